@@ -39,6 +39,14 @@ test('push() gives views of a chunk that holds whole frames', () => {
   for (const frame of frames) expect(frame.buffer).toBe(chunk.buffer)
 })
 
+test('push() gives views of the whole frames behind one that began in an earlier chunk', () => {
+  const splitter = new FrameSplitter(10)
+  const stream = Buffer.concat([framed(Buffer.from('ab')), framed(Buffer.from('c'))])
+  const frames = [...splitter.push(stream.subarray(0, 5)), ...splitter.push(stream.subarray(5))]
+  stream.fill('x')
+  expect(frames.map(String)).toEqual(['ab', 'x'])
+})
+
 test.each([
   ['negative', 'ffffffff'],
   ['the smallest', '80000000'],

@@ -1,21 +1,20 @@
 import { DecodeError } from './byte-reader.ts'
 
-const empty = Buffer.alloc(0)
-
 /** Of an int32. */
 const lengthBytes = 4
 
 /**
- * Cuts a byte stream into frames: a head that ends with an int32 length, then that many bytes. A frame that lies in one chunk is a view of it; a
- * larger one is gathered in one buffer that grows with what has arrived, so a length alone allocates nothing.
+ * Cuts a byte stream into frames: a head that ends with an int32 length, then that many bytes. A frame that lies in one chunk is a view of it;
+ * any other is copied once, when all of it has arrived, so a length alone allocates nothing.
  */
 export class FrameSplitter {
   readonly #maxBytes: number
   readonly #headBytes: number
-  #rest: Buffer = empty
-  /** Chunks of an unfinished frame, after `#rest`. */
-  #chunks: Buffer[] = []
-  #chunkBytes = 0
+  /** Of the frame that has not arrived whole. */
+  #parts: Buffer[] = []
+  #pendingBytes = 0
+  /** Its size with the head. Undefined while it has not been read. */
+  #wholeBytes: number | undefined
 
   constructor(maxBytes: number, headBytes = lengthBytes) {
     this.#maxBytes = maxBytes
@@ -24,48 +23,45 @@ export class FrameSplitter {
 
   /** Bytes of the frame that has not arrived whole. */
   get pendingBytes(): number {
-    return this.#rest.length + this.#chunkBytes
+    return this.#pendingBytes
   }
 
   /** The frames that `chunk` completes. Throws DecodeError where a length is negative or too large, after the frames before it. */
   *push(chunk: Buffer): Generator<Buffer> {
-    if (this.pendingBytes > 0) {
-      this.#chunks.push(chunk)
-      this.#chunkBytes += chunk.length
-      if (!this.#isWhole()) return
-      this.#rest = Buffer.concat([this.#rest, ...this.#chunks])
-      this.#chunks = []
-      this.#chunkBytes = 0
-    } else {
-      this.#rest = chunk
-    }
-    const bytes = this.#rest
     let at = 0
-    while (bytes.length - at >= this.#headBytes) {
-      const from = at + this.#headBytes
-      const to = from + this.#checked(bytes.readInt32BE(from - lengthBytes))
-      if (to > bytes.length) break
-      yield bytes.subarray(from, to)
+    while (at < chunk.length) {
+      this.#wholeBytes ??= this.#readHead(chunk, at)
+      const to = at + (this.#wholeBytes ?? this.#headBytes) - this.#pendingBytes
+      if (to > chunk.length) {
+        this.#parts.push(at === 0 ? chunk : chunk.subarray(at))
+        this.#pendingBytes += chunk.length - at
+        return
+      }
+      this.#wholeBytes = undefined
+      yield this.#pendingBytes === 0
+        ? chunk.subarray(at + this.#headBytes, to)
+        : this.#join(chunk.subarray(0, to))
       at = to
     }
-    this.#rest = at === bytes.length ? empty : bytes.subarray(at)
   }
 
-  #isWhole(): boolean {
-    if (this.pendingBytes < this.#headBytes) return false
-    if (this.#rest.length < this.#headBytes) {
-      this.#rest = Buffer.concat([this.#rest, ...this.#chunks])
-      this.#chunks = []
-      this.#chunkBytes = 0
-    }
-    const length = this.#checked(this.#rest.readInt32BE(this.#headBytes - lengthBytes))
-    return this.pendingBytes - this.#headBytes >= length
-  }
-
-  #checked(length: number): number {
+  /** The size of the next frame with its head. Undefined while a part of the head is missing. */
+  #readHead(chunk: Buffer, at: number): number | undefined {
+    const headBytes = this.#headBytes
+    if (this.#pendingBytes + chunk.length - at < headBytes) return undefined
+    const bytes =
+      this.#pendingBytes === 0 ? chunk : Buffer.concat([...this.#parts, chunk], headBytes)
+    const length = bytes.readInt32BE(at + headBytes - lengthBytes)
     if (length < 0 || length > this.#maxBytes) {
       throw new DecodeError(`Frame of ${length} bytes: at most ${this.#maxBytes} are taken`)
     }
-    return length
+    return headBytes + length
+  }
+
+  #join(last: Buffer): Buffer {
+    const whole = Buffer.concat([...this.#parts, last])
+    this.#parts = []
+    this.#pendingBytes = 0
+    return whole.subarray(this.#headBytes)
   }
 }
