@@ -279,8 +279,8 @@ async function lookForTimestamp(
   { timestamp, from: first, upTo }: { timestamp: bigint; from: bigint; upTo: bigint },
 ): Promise<Buffer | undefined> {
   for (const segment of [...log.segments]) {
+    if ((await log.storage.maxTimestampOf(log, segment)) < timestamp) continue
     const { time, offset } = await log.storage.indexesOf(log, segment)
-    if (segment.maxTimestamp < timestamp) continue
     const lower = time.lowerEntry(timestamp)
     const from = lower === undefined ? 0 : offset.floorPosition(lower.relativeOffset)
     const found = await findBatch(log, segment, {
@@ -303,8 +303,8 @@ async function lookForMaxTimestamp(log: Log): Promise<bigint | undefined> {
   let newest: Segment | undefined
   for (const segment of [...log.segments]) {
     if (segment.sizeBytes === 0) continue
-    await log.storage.indexesOf(log, segment)
-    if (newest === undefined || segment.maxTimestamp > newest.maxTimestamp) newest = segment
+    const maxTimestamp = await log.storage.maxTimestampOf(log, segment)
+    if (newest === undefined || maxTimestamp > newest.maxTimestamp) newest = segment
   }
   return newest?.maxTimestampOffset
 }

@@ -73,6 +73,17 @@ export class LogStorage {
     if (indexes === undefined || this.#forgotten.has(log)) return
     const files = contentOf(indexes)
     void this.#inTurn(log, () => this.#storeIndexes(log, segment, files))
+    this.unloadWhenStored(log, segment)
+  }
+
+  /** Lets go of the indexes of a sealed segment, after the pending write of them. They take up to 5 MB for a GB, and most are never read. */
+  unloadWhenStored(log: Log, segment: Segment): void {
+    const { indexes } = segment
+    if (this.#forgotten.has(log)) return
+    void this.#inTurn(log, async () => {
+      // After a truncation others may be in the making.
+      if (segment.indexes === indexes) segment.indexes = undefined
+    })
   }
 
   /** Stores only the leader epochs, after a truncation. */
@@ -240,6 +251,12 @@ export class LogStorage {
     segment.load(indexes)
     unloadOthers(log, segment)
     return indexes
+  }
+
+  /** The largest timestamp in a segment. Its indexes are read for that once at most. */
+  async maxTimestampOf(log: Log, segment: Segment): Promise<bigint> {
+    if (segment.maxTimestamp < 0n) await this.indexesOf(log, segment)
+    return segment.maxTimestamp
   }
 
   /** Beside the segment: others read it meanwhile. */

@@ -309,6 +309,7 @@ export class Log {
     assert(this.#derived !== undefined, `Log ${this.name} is not loaded`)
     sealed.seal()
     this.storage.persistDerived(this, sealed, this.#derived.capture())
+    this.storage.unloadWhenStored(this, sealed)
     this.#segments.push(this.#newSegment(this.#logEndOffset))
     // Without pending writes the log now ends in the new segment, and the old one may be removed.
     if (this.#written.endOffset !== this.#logEndOffset) return

@@ -18,9 +18,8 @@ export async function segmentFacts(log: Log): Promise<readonly RetainedSegment[]
 
 /** Reads the newest timestamp of a closed segment from its index, once. */
 async function learnNewest(log: Log, segment: Segment): Promise<void> {
-  if (segment.maxTimestamp >= 0n) return
   try {
-    await log.storage.indexesOf(log, segment)
+    await log.storage.maxTimestampOf(log, segment)
   } catch (error) {
     // Retention was faster.
     if (log.segments.includes(segment)) throw error

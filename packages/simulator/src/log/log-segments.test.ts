@@ -1,4 +1,5 @@
-// When a log begins another segment.
+// When a log begins another segment, and what it keeps of the earlier ones.
+import { batchForTimestamp, offsetOfMaxTimestamp } from '@naru/log'
 import { expect, it } from 'vitest'
 import { LogWorld } from './log-world.ts'
 
@@ -46,4 +47,24 @@ it('a log of which all is old keeps no segment of it', async () => {
   await world.settle()
   expect(world.log('a-0').segments.map(({ sizeBytes }) => sizeBytes)).toEqual([0])
   await world.quiet()
+})
+
+it('keeps the indexes of a sealed segment in memory only for who looks something up in it', async () => {
+  const world = new LogWorld(1, { journal })
+  await world.open()
+  world.create('a-0', 'ack', 0)
+  await world.settle()
+  for (const weeks of [0, 2, 4, 6]) {
+    world.append('a-0', { valueBytes: 1, timestampMs: weeks * weekMs })
+  }
+  await world.quiet()
+  const log = world.log('a-0')
+  const loaded = () => log.segments.map(({ indexes }) => indexes !== undefined)
+  expect(loaded()).toEqual([false, false, false, true])
+
+  const wanted = { timestamp: BigInt(weekMs), from: 0n, upTo: log.confirmedOffset }
+  const batch = await world.clock.drive(batchForTimestamp(log, wanted))
+  expect(batch?.readBigInt64BE()).toBe(log.segments[1]?.baseOffset)
+  expect(await world.clock.drive(offsetOfMaxTimestamp(log))).toBe(log.logEndOffset - 1n)
+  expect(loaded()).toEqual([false, true, false, true])
 })
