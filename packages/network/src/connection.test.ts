@@ -142,6 +142,7 @@ function connect() {
     send: (bytes: Buffer) => socket.events?.data(bytes),
     closed: () => closed,
     end: () => connection.end(),
+    reset: () => connection.reset(),
   }
 }
 
@@ -233,6 +234,22 @@ describe('Connection', () => {
     expect(started).toHaveLength(300)
     expect(socket.answered).toEqual(Array.from({ length: 300 }, (_, id) => id))
     expect(socket.isPaused).toBe(false)
+  })
+
+  it('starts the writes that a client has sent before it left, and nothing else', () => {
+    const { socket, started, send } = connect()
+    const requests = Array.from({ length: 300 }, (_, id) => request(id, { pipelined: id !== 5 }))
+    send(Buffer.concat(requests))
+    expect(started).toHaveLength(5)
+    socket.events?.close(undefined)
+    expect(started).toHaveLength(299)
+  })
+
+  it('starts nothing after it was reset', () => {
+    const { started, send, reset } = connect()
+    send(Buffer.concat([request(1), request(2, { pipelined: true })]))
+    reset()
+    expect(started).toEqual([0])
   })
 
   it('starts nothing more for a client that does not read its answers', async () => {

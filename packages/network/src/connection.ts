@@ -55,6 +55,7 @@ export class Connection {
   #isPaused = false
   #isBlocked = false
   #isClosed = false
+  /** This side ends it: no further request is taken. */
   #isEnding = false
   #flushScheduled = false
   #isContinuing = false
@@ -95,6 +96,7 @@ export class Connection {
   }
 
   reset(): void {
+    this.#isEnding = true
     this.#options.socket.reset()
   }
 
@@ -137,7 +139,7 @@ export class Connection {
     const finish = (outcome: Outcome) => {
       this.#unordered--
       this.#inWorkBytes -= bytes
-      if (outcome === closeConnection) this.#options.socket.end()
+      if (outcome === closeConnection) this.#hangUp()
       else if (outcome !== undefined) this.#overtaking.push(...outcome)
       this.#scheduleFlush()
     }
@@ -154,7 +156,7 @@ export class Connection {
       reason: error.message,
     })
     if (this.#hasWork) this.end()
-    else this.#options.socket.reset()
+    else this.reset()
   }
 
   #startWaiting(): void {
@@ -231,7 +233,7 @@ export class Connection {
       this.#inWorkBytes -= slot.bytes
       if (slot.outcome === closeConnection) {
         this.#send(chunks, sent)
-        this.#options.socket.end()
+        this.#hangUp()
         return
       }
       if (slot.outcome !== undefined) chunks.push(...slot.outcome)
@@ -242,6 +244,11 @@ export class Connection {
     this.#updatePause()
     if (this.#frames !== undefined) this.#continueNextTurn()
     if (this.#isEnding && !this.#hasWork) this.#options.socket.end()
+  }
+
+  #hangUp(): void {
+    this.#isEnding = true
+    this.#options.socket.end()
   }
 
   #send(chunks: Buffer[], sent: readonly (() => void)[]): void {
@@ -298,11 +305,23 @@ export class Connection {
   #closed(): void {
     if (this.#isClosed) return
     this.#isClosed = true
+    if (!this.#isEnding) this.#startLastWrites()
     this.#slots.length = 0
     this.#chunks.length = 0
     this.#frames = undefined
     this.#tellClosing()
     this.#options.onClose()
+  }
+
+  /** A producer with acks=0 leaves as soon as it has sent, while its requests may still wait for their turn. They are in memory anyway. */
+  #startLastWrites(): void {
+    do {
+      for (const slot of this.#slots.splice(0)) {
+        if (slot.state === 'waiting' && slot.dispatch.isPipelined) this.#start(slot)
+      }
+      this.#inWorkBytes = 0
+      this.#takeFrames()
+    } while (this.#slots.length > 0)
   }
 
   #tellClosing(): void {
