@@ -22,6 +22,12 @@ export interface ProduceRequest {
 }
 
 /**
+ * For acks=0. Its producer waits for nothing, so only the limits of its connection keep it to the pace of the disk: a request has to count
+ * against them for as long as its batch is in memory.
+ */
+const untilWritten = { acks: 1, timeoutMs: 2 ** 31 - 1 } as const
+
+/**
  * Appends one batch and calls `done` when it is acknowledged. Batches of a partition are appended in the order of the calls, also while its
  * log is being loaded.
  */
@@ -61,8 +67,7 @@ function appendNow(
     done({ error: kafkaErrors.NONE, message: null, baseOffset, logAppendTimeMs, logStartOffset })
   }
   const { acks, timeoutMs } = request
-  if (acks === 0) finish(undefined)
-  else host.whenAcknowledged(endOffset, { acks, timeoutMs }, finish)
+  host.whenAcknowledged(endOffset, acks === 0 ? untilWritten : { acks, timeoutMs }, finish)
 }
 
 /** An answer for a partition to which nothing was appended. */

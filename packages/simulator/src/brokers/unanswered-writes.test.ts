@@ -1,0 +1,18 @@
+// With acks=0 nothing but its connection holds a producer back, and that counts the requests that are not done.
+import { kafkaErrors } from '@naru/model'
+import { encodeBatch } from '@naru/records'
+import { type ProduceResult, produce } from '@naru/services'
+import { expect, it } from 'vitest'
+import { SimulatedClock } from '../machine/simulated-clock.ts'
+import { assignment, startReplica } from './single-replica.ts'
+
+it('a write with acks=0 is done when the leader has written it, whatever its timeout', async () => {
+  const clock = new SimulatedClock()
+  const { host } = await clock.drive(startReplica(clock, { ...assignment, leader: 1 }))
+  const bytes = encodeBatch([{ key: null, value: Buffer.from('a'), headers: [], timestamp: 0n }])
+  const { promise, resolve } = Promise.withResolvers<ProduceResult & { written: bigint }>()
+  produce(host, { bytes, produceVersion: 9, acks: 0, timeoutMs: 0 }, (result) =>
+    resolve({ ...result, written: host.log.confirmedOffset }),
+  )
+  expect(await clock.drive(promise)).toMatchObject({ error: kafkaErrors.NONE, written: 1n })
+})
