@@ -60,18 +60,17 @@ test('a large heap is collected before it is a multiple of what is alive', () =>
 
 /** Lets go of 40 MB of buffers that have survived young collections, while others come and go. */
 const released = `
-  const pause = () => new Promise(setImmediate)
-  const collectYoung = async (megabytes) => {
-    for (let i = 0; i < megabytes; i++) {
-      for (let k = 0; k < 1_000; k++) new Array(128).fill(0.5)
-      await pause()
-    }
+  const megabyte = () => {
+    for (let k = 0; k < 1_000; k++) new Array(128).fill(0.5)
   }
   let waiting = Array.from({ length: 40 }, () => Buffer.alloc(1 << 20))
-  await collectYoung(40)
+  for (let i = 0; i < 40; i++) megabyte()
   waiting = []
   begin()
-  await collectYoung(1_000)
+  for (let i = 0; i < 1_000; i++) {
+    megabyte()
+    await new Promise(setImmediate)
+  }
   end(waiting)
 `
 
@@ -112,4 +111,23 @@ const dying = `
 
 test('large buffers that die young do not pile up', () => {
   expect(outputOf(dying, true)).toBeLessThan(90)
+}, 60_000)
+
+/** The same, but each lives on for 12 MB of others, and through young collections: like batches that wait for a slow disk. */
+const lingering = `
+  // V8 does not collect a heap of less than 8 MB beside the other work. A broker has more.
+  globalThis.kept = Array.from({ length: 20 }, () => new Array(1 << 17).fill(0.5))
+  const recent = []
+  let most = 0
+  for (let i = 0; i < 1_000; i++) {
+    recent[i % 48] = Buffer.allocUnsafeSlow(256 << 10)
+    for (let k = 0; k < 800; k++) globalThis.garbage = new Array(128).fill(0.5)
+    await new Promise((resolve) => setTimeout(resolve, 3))
+    most = Math.max(most, process.memoryUsage().external)
+  }
+  console.log(Math.round(most / 2 ** 20))
+`
+
+test('buffers that die old do not pile up', () => {
+  expect(outputOf(lingering, true)).toBeLessThan(110)
 }, 60_000)

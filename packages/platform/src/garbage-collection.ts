@@ -7,7 +7,7 @@ import {
 } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { MemoryGrowth, type MemoryUse } from './memory-growth.ts'
+import { MemoryBudget, type MemoryUse } from './memory-budget.ts'
 
 /**
  * What may be allocated from one full collection to the next, buffers included. A broker that moves 300 MB/s makes 115 MB of buffers from
@@ -17,20 +17,13 @@ const headroomBytes = 256 << 20
 /** V8 doubles the young generation, up to 128 MB, whenever much waits for the disk, and seldom gives it back. */
 const youngBytesMax = 16 << 20
 
-/**
- * So many buffers may be made until the next young collection. V8 counts only the objects that stand for them: of batches of 256 KB it let
- * 150 MB wait, nearly all dead, and a broker wrote to new memory all the time.
- */
-const newBufferBytesMax = 24 << 20
-const checkMsMin = 50
-/** Where hardly any are made: to wake up twenty times a second takes half a percent of a core. */
-const checkMsMax = 1_000
-const idleBytesMax = 256 << 10
+/** How often a busy process counts its buffers. */
+const checkMs = 10
 
 /** See {@link keepTickShape}. */
 const keptTicks: object[] = []
 
-interface Collection {
+interface CollectionEntry extends PerformanceEntry {
   readonly detail: NodeGCPerformanceDetail
 }
 
@@ -41,33 +34,36 @@ interface Collection {
  */
 export function collectForThroughput(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
+  // Else dead buffers count until a thread has freed them, and nobody knows how many have survived.
+  setFlagsFromString('--no-concurrent-array-buffer-sweeping')
   keepTickShape()
   const atStart = memoryUse()
-  const growth = new MemoryGrowth(atStart)
+  const budget = new MemoryBudget(atStart)
   adapt(atStart, false)
-  /** After the last collection. Less once a thread has freed the dead ones. */
-  let oldBuffers = atStart.buffers
   const observer = new PerformanceObserver((list) => {
-    const collections = list.getEntries() as (PerformanceEntry & Collection)[]
+    const entries = list.getEntries() as CollectionEntry[]
     const used = memoryUse()
-    oldBuffers = used.buffers
-    adapt(used, growth.isFullCollectionDue(used, collections.some(isFull)))
+    budget.collected({ used, isFull: entries.some(isFull), atMs: performance.now() })
+    adapt(used, budget.isFullCollectionDue)
   })
   observer.observe({ entryTypes: ['gc'] })
+  collectYoungWithin(budget)
+}
+
+/** V8 begins a young collection after so many objects, however large their buffers: of batches of 256 KB it let 150 MB wait, nearly all dead. */
+function collectYoungWithin(budget: MemoryBudget): void {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as (options: { type: 'minor' }) => void
-  let checkMs = checkMsMin
-  let lastBuffers = atStart.buffers
+  let dueMs = 0
   const check = () => {
-    const { buffers } = memoryUse()
-    const isIdle = Math.abs(buffers - lastBuffers) <= idleBytesMax
-    checkMs = isIdle ? Math.min(2 * checkMs, checkMsMax) : checkMsMin
-    lastBuffers = buffers
-    oldBuffers = Math.min(oldBuffers, buffers)
-    if (buffers > oldBuffers + newBufferBytesMax) collect({ type: 'minor' })
-    setTimeout(check, checkMs).unref()
+    // At the end of the next turn of the loop, without causing one. A timer would wake an idle process, or be late for a sudden load.
+    setImmediate(check).unref()
+    const nowMs = performance.now()
+    if (nowMs < dueMs) return
+    dueMs = nowMs + checkMs
+    if (budget.isYoungCollectionDue(memoryUse())) collect({ type: 'minor' })
   }
-  setTimeout(check, checkMs).unref()
+  check()
 }
 
 /**
@@ -93,7 +89,7 @@ function memoryUse(): MemoryUse {
   return { heap, buffers }
 }
 
-function isFull({ detail }: Collection): boolean {
+function isFull({ detail }: CollectionEntry): boolean {
   return detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR
 }
 
