@@ -34,7 +34,8 @@ interface InPlaceWrite {
 
 export class InPlaceWrites {
   readonly #options: InPlaceWritesOptions
-  readonly #writes = new Map<Log, InPlaceWrite>()
+  /** Not a `Map`, whose replaced tables would keep the batches until a full collection: see `TransientSet`. */
+  readonly #writes = new WeakMap<Log, InPlaceWrite>()
   /** How often a log had been cut when it was covered last. */
   readonly #coveredCuts = new WeakMap<Log, number>()
 

@@ -1,0 +1,25 @@
+import { execFileSync } from 'node:child_process'
+import { expect, it } from 'vitest'
+
+/** Becomes old, writes a megabyte of each of six logs twenty times, and prints the megabytes that young collections have left. */
+const program = `
+  import { InPlaceWrites } from '${new URL('in-place-writes.ts', import.meta.url).href}'
+  const storage = { openSegment: () => ({ file: { write() {} }, release() {} }) }
+  const writes = new InPlaceWrites({ bytesMin: 1, storage, syncSegment() {}, onWritten() {} })
+  const takePending = () => [{ buffers: [Buffer.alloc(1 << 20)] }]
+  const logs = Array.from({ length: 6 }, () => ({ flushMode: 'ack', pendingBytes: 1, cuts: 0, takePending }))
+  for (let i = 0; i < 3; i++) gc()
+  for (let i = 0; i < 20; i++) {
+    for (const log of logs) writes.begin(log)
+    await new Promise(setImmediate)
+    for (const log of logs) if (writes.takeWritten(log).length !== 1) process.exit(1)
+    gc({ type: 'minor' })
+    console.log(process.memoryUsage().arrayBuffers / 2 ** 20)
+  }
+`
+
+it('lets batches that are written die young', () => {
+  const options = ['--expose-gc', '--input-type=module', '-e', program]
+  const output = execFileSync(process.execPath, options, { env: { NO_COLOR: '1' } })
+  expect(Math.max(...output.toString().split('\n').map(Number))).toBeLessThan(20)
+})
