@@ -61,7 +61,7 @@ function collectYoungWithin(budget: MemoryBudget): void {
     const nowMs = performance.now()
     if (nowMs < dueMs) return
     dueMs = nowMs + checkMs
-    if (budget.isYoungCollectionDue(memoryUse())) collect({ type: 'minor' })
+    if (budget.isYoungCollectionDue(memoryUse(), nowMs)) collect({ type: 'minor' })
   }
   check()
 }

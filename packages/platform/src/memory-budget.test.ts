@@ -38,7 +38,7 @@ test('a large heap may grow by a quarter', () => {
 })
 
 test('buffers are due when old ones take half of the room', () => {
-  expect(due(young(27, 27, 28, 28))).toEqual([3])
+  expect(due(young(21, 21, 22, 22))).toEqual([3])
 })
 
 test('buffers that are freed in between are not old', () => {
@@ -58,12 +58,18 @@ test('full collections for buffers rest in between', () => {
 })
 
 test.each([
-  ['none are old', [], 44],
-  ['some are old', young(30), 44],
+  ['none are old', [], 32],
+  ['some are old', young(20), 32],
   ['the old ones alone are too many', young(50), 56],
   ['many are alive', [{ buffers: 100, isFull: true }], 116],
 ])('young buffers have what is left of the budget when %s', (_, collections, limit) => {
   const budget = after(collections)
-  expect(budget.isYoungCollectionDue(useOf({ buffers: limit }))).toBe(false)
-  expect(budget.isYoungCollectionDue(useOf({ buffers: limit + 1 }))).toBe(true)
+  expect(budget.isYoungCollectionDue(useOf({ buffers: limit }), 100)).toBe(false)
+  expect(budget.isYoungCollectionDue(useOf({ buffers: limit + 1 }), 100)).toBe(true)
+})
+
+test('young buffers may exceed the budget right after a collection, but not without a limit', () => {
+  const budget = after(young(20))
+  expect(budget.isYoungCollectionDue(useOf({ buffers: 52 }), 99)).toBe(false)
+  expect(budget.isYoungCollectionDue(useOf({ buffers: 53 }), 99)).toBe(true)
 })
