@@ -253,7 +253,7 @@ export class LogStorage {
     return indexes
   }
 
-  /** The largest timestamp in a segment. Its indexes are read for that once at most. */
+  /** The largest timestamp in a segment. Its indexes are only read while none is known. */
   async maxTimestampOf(log: Log, segment: Segment): Promise<bigint> {
     if (segment.maxTimestamp < 0n) await this.indexesOf(log, segment)
     return segment.maxTimestamp
