@@ -10,6 +10,7 @@ import {
 } from './compaction/compaction.ts'
 import type { Compactor } from './compaction/compactor.ts'
 import { DelayedRemovals } from './delayed-removals.ts'
+import type { DerivedState } from './derived-state.ts'
 import { type Aside, asidePath, removeOldestDamaged } from './directories/aside.ts'
 import { makeLogDirectory } from './directories/log-creation.ts'
 import { holdsSegments } from './directories/partition-directories.ts'
@@ -22,7 +23,7 @@ import { GroupCommit } from './journal/group-commit.ts'
 import { defaultInPlaceBytesMin } from './journal/in-place-writes.ts'
 import { Journal } from './journal/journal.ts'
 import { JournalFiles } from './journal/journal-files.ts'
-import { type DerivedState, Log, type LogConfig } from './log.ts'
+import { Log, type LogConfig } from './log.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
 import { loadLog } from './log-loader.ts'
 import { LogStorage } from './log-storage.ts'
@@ -386,7 +387,7 @@ export class LogDirectory implements AsyncDisposable {
   /** Runs a change during which nothing may be appended, and drops waiting appends at or above `endOffset`. */
   async #cutting(log: Log, endOffset: bigint, cut: () => Promise<void>): Promise<void> {
     log.beginTruncation()
-    log.dropPending(endOffset)
+    log.pending.dropFrom(endOffset)
     try {
       await this.#change(log, cut)
     } catch (error) {

@@ -3,10 +3,11 @@
  * snapshot at the end.
  */
 import { readFileIfPresent } from './atomic-file.ts'
+import type { DerivedState } from './derived-state.ts'
 import { LogDirectoryError } from './errors.ts'
 import { leaderEpochCheckpointName, offsetOfFileName, segmentFileName } from './file-names.ts'
 import { scanHeaders } from './header-scan.ts'
-import type { DerivedState, Log } from './log.ts'
+import type { Log } from './log.ts'
 import { OffsetIndex } from './offset-index.ts'
 import { join } from './paths.ts'
 import type { Segment } from './segment.ts'

@@ -3,52 +3,21 @@
  * the directory. `confirmedOffset` tells what may be acknowledged.
  */
 import { assert } from '@naru/base'
-import { type BatchHeader, baseOffsetAt, batchSizeAt } from '@naru/records'
+import type { BatchHeader } from '@naru/records'
+import type { DerivedState } from './derived-state.ts'
 import { LogDirectoryError } from './errors.ts'
 import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
-import type { PlannedEntry } from './journal/journal-round.ts'
 import { type ReadRequest, readBatches } from './log-reader.ts'
 import type { LogStorage } from './log-storage.ts'
+import { type LogRun, PendingRuns } from './pending-runs.ts'
+import { type RollPolicy, shouldRoll } from './roll-policy.ts'
 import { Segment } from './segment.ts'
 
-/** Limit for a run, which a round takes whole. */
-const runBytesMax = 4 << 20
-
-export interface LogConfig {
-  readonly segmentBytes: number
-  readonly segmentMs: number
-  readonly segmentIndexBytes: number
+export interface LogConfig extends RollPolicy {
   readonly indexIntervalBytes: number
   readonly retentionMs: number
   readonly retentionBytes: number
   readonly fileDeleteDelayMs: number
-}
-
-/** Contiguous batches in one segment that wait for the next round, or a truncation. */
-export interface LogRun extends PlannedEntry {
-  readonly segment: Segment
-}
-
-interface GrowingRun extends LogRun {
-  nextOffset: bigint
-  lengthBytes: number
-  buffers: Buffer[]
-}
-
-/** State that is derived from the log. It is stored beside the segments, and later batches are replayed. */
-export interface DerivedState {
-  /** Restores what was stored at `offset`. False for invalid bytes. Without `producers` it starts empty. */
-  restore(stored: {
-    producers: Buffer | undefined
-    epochs: Buffer | undefined
-    offset: bigint
-  }): boolean
-  replay(header: BatchHeader): void
-  /** Forgets everything. */
-  reset(): void
-  /** The log was cut at `endOffset`: drops everything from there on. */
-  truncateEnd(endOffset: bigint): void
-  capture(): { producers: Buffer; epochs: Buffer }
 }
 
 export interface LogOptions {
@@ -74,6 +43,7 @@ export class Log {
   readonly name: string
   readonly path: string
   readonly storage: LogStorage
+  readonly pending = new PendingRuns()
   config: LogConfig
   flushMode: FlushMode
   /** Its end may have been lost. Stays set until that is reported. */
@@ -81,7 +51,6 @@ export class Log {
   readonly #onPending: (log: Log) => void
   #logId: Buffer
   #segments: Segment[]
-  #pending: GrowingRun[] = []
   #logStartOffset: bigint
   #logEndOffset: bigint
   #written: LogEnd
@@ -202,17 +171,6 @@ export class Log {
     return this.#derived !== undefined
   }
 
-  /** Something waits for a round. */
-  get isPending(): boolean {
-    return this.#pending.length > 0
-  }
-
-  get pendingBytes(): number {
-    let bytes = 0
-    for (const { lengthBytes } of this.#pending) bytes += lengthBytes
-    return bytes
-  }
-
   /** Attaches the loaded derived state. */
   attach(derived: DerivedState): void {
     this.#derived = derived
@@ -236,7 +194,7 @@ export class Log {
       `Batch at ${header.baseOffset} does not continue ${this.name} at ${this.#logEndOffset}`,
     )
     const segment = this.#segmentFor(header)
-    this.#extendRun(batch, header, segment)
+    this.pending.addBatch(this.#logId, segment, batch, header)
     segment.append(header, this.config.indexIntervalBytes)
     this.#logEndOffset = header.lastOffset + 1n
     this.#onPending(this)
@@ -245,20 +203,6 @@ export class Log {
   /** Batches from `offset` on; see {@link readBatches}. */
   read(request: ReadRequest): Promise<Buffer> {
     return readBatches(this, request)
-  }
-
-  /** Takes what waits for a round, at least one run and then up to `bytesMax`. */
-  takePending(bytesMax: number): LogRun[] {
-    const taken: GrowingRun[] = []
-    let bytes = 0
-    while (this.#pending.length > 0) {
-      const run = this.#pending[0] as GrowingRun
-      if (taken.length > 0 && bytes + run.lengthBytes > bytesMax) break
-      taken.push(run)
-      this.#pending.shift()
-      bytes += run.lengthBytes
-    }
-    return taken
   }
 
   /** The round of `run` is complete, and so are all before it. */
@@ -359,34 +303,10 @@ export class Log {
     this.#truncationsUnderWay--
   }
 
-  /** Drops waiting batches from `endOffset` on. */
-  dropPending(endOffset: bigint): void {
-    for (let run = this.#pending.at(-1); run?.kind === 'append'; run = this.#pending.at(-1)) {
-      while (run.nextOffset > endOffset && run.buffers.length > 0) {
-        const batch = run.buffers.pop() as Buffer
-        run.nextOffset = baseOffsetAt(batch, 0)
-        run.lengthBytes -= batch.length
-      }
-      if (run.buffers.length > 0) return
-      this.#pending.pop()
-    }
-  }
-
   /** Adds a truncation to the next round. No append may be under way. */
-  planTruncation({ endOffset, segmentBaseOffset, position }: LogEnd): void {
-    assert(!this.isPending, `Batches of ${this.name} wait for a round while it is cut`)
-    this.#pending.push({
-      kind: 'truncate',
-      logId: this.#logId,
-      segment: this.segmentOf(segmentBaseOffset),
-      baseOffset: endOffset,
-      nextOffset: endOffset,
-      segmentBaseOffset,
-      position,
-      lengthBytes: 0,
-      leaderEpoch: -1,
-      buffers: [],
-    })
+  planTruncation(end: LogEnd): void {
+    assert(this.pending.isEmpty, `Cannot truncate ${this.name} while appends are pending`)
+    this.pending.addTruncation(this.#logId, this.segmentOf(end.segmentBaseOffset), end)
     this.#onPending(this)
   }
 
@@ -425,53 +345,9 @@ export class Log {
   #segmentFor(header: BatchHeader): Segment {
     const active = this.activeSegment
     if (active.sizeBytes === 0 && active.baseOffset === header.baseOffset) return active
-    if (!this.#isFull(active, header)) return active
+    if (!shouldRoll(active, header, this.config)) return active
     this.roll()
     return this.activeSegment
-  }
-
-  /**
-   * `segment.ms` is measured in record timestamps, like in Kafka. By the clock, each old record of a mirror or an import would get a
-   * segment of its own. Records without a timestamp (-1) do not count.
-   */
-  #isFull(active: Segment, header: BatchHeader): boolean {
-    const { segmentBytes, segmentMs, segmentIndexBytes } = this.config
-    const { firstTimestamp = -1n } = active
-    const hasLasted =
-      firstTimestamp >= 0n && Number(header.maxTimestamp - firstTimestamp) > segmentMs
-    return (
-      active.sizeBytes + header.sizeBytes > segmentBytes ||
-      !active.canHold(header.lastOffset, header.sizeBytes) ||
-      (active.indexes?.offset.entries ?? 0) * 8 >= segmentIndexBytes ||
-      hasLasted
-    )
-  }
-
-  #extendRun(batch: Buffer, header: BatchHeader, segment: Segment): void {
-    assert(
-      baseOffsetAt(batch, 0) === header.baseOffset && batchSizeAt(batch, 0) === batch.length,
-      'Batch and header differ',
-    )
-    const last = this.#pending.at(-1)
-    const isContinued = last?.segment === segment && last.leaderEpoch === header.leaderEpoch
-    if (last !== undefined && isContinued && last.lengthBytes + batch.length <= runBytesMax) {
-      last.buffers.push(batch)
-      last.lengthBytes += batch.length
-      last.nextOffset = header.lastOffset + 1n
-      return
-    }
-    this.#pending.push({
-      kind: 'append',
-      logId: this.#logId,
-      segment,
-      baseOffset: header.baseOffset,
-      nextOffset: header.lastOffset + 1n,
-      segmentBaseOffset: segment.baseOffset,
-      position: segment.sizeBytes,
-      lengthBytes: batch.length,
-      leaderEpoch: header.leaderEpoch,
-      buffers: [batch],
-    })
   }
 
   #newSegment(baseOffset: bigint): Segment {

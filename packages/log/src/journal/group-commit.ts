@@ -4,8 +4,9 @@
  * witness of the last one. Large appends are written before their round: see in-place-writes.ts.
  */
 import { type Clock, type Timer, TransientSet } from '@naru/base'
-import type { Log, LogRun } from '../log.ts'
+import type { Log } from '../log.ts'
 import type { LogStorage } from '../log-storage.ts'
+import type { LogRun } from '../pending-runs.ts'
 import { InPlaceWrites, type InPlaceWritesOptions } from './in-place-writes.ts'
 import { type Journal, roundsInFlightLimit } from './journal.ts'
 import { roundEntriesLimit } from './journal-round.ts'
@@ -103,7 +104,7 @@ export class GroupCommit {
   /** Starts rounds again for a log that was held. */
   release(log: Log): void {
     log.isHeld = false
-    if (log.isPending) this.add(log)
+    if (!log.pending.isEmpty) this.add(log)
   }
 
   /** Starts no further round. Those in flight never confirm. */
@@ -115,7 +116,7 @@ export class GroupCommit {
 
   #isBusyWith(log: Log): boolean {
     return (
-      (!log.isHeld && log.isPending) ||
+      (!log.isHeld && !log.pending.isEmpty) ||
       this.#inPlace.isBusyWith(log) ||
       (this.#prepared?.some((entry) => entry.log === log) ?? false) ||
       this.#rounds.some((round) => round.runs.some((entry) => entry.log === log))
@@ -168,11 +169,11 @@ export class GroupCommit {
       this.#waiting.delete(log)
       entries.push(...this.#inPlace.takeWritten(log))
       if (log.isHeld || this.#inPlace.isBusyWith(log) || this.#inPlace.begin(log)) continue
-      for (const run of log.takePending(Math.max(0, roundBytesMax - bytes))) {
+      for (const run of log.pending.take(Math.max(0, roundBytesMax - bytes))) {
         entries.push({ log, run })
         bytes += run.lengthBytes
       }
-      if (log.isPending) this.#waiting.add(log)
+      if (!log.pending.isEmpty) this.#waiting.add(log)
       if (bytes >= roundBytesMax || entries.length >= roundEntriesLimit - 1) break
     }
     return entries

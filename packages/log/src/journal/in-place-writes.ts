@@ -2,8 +2,10 @@
  * Large appends. Through the journal, each byte would be written to the disk twice. So they go to their segments and are flushed there, and
  * only then the journal says that they are there. A flush takes longer than a write to the journal, so small appends go the other way.
  */
-import type { Log, LogRun } from '../log.ts'
+
+import type { Log } from '../log.ts'
 import type { LogStorage } from '../log-storage.ts'
+import type { LogRun } from '../pending-runs.ts'
 import type { Segment } from '../segment.ts'
 import type { RoundRun } from './group-commit.ts'
 
@@ -51,8 +53,8 @@ export class InPlaceWrites {
   /** Takes what waits, if it is enough. */
   begin(log: Log): boolean {
     const { bytesMin, onWritten, onError } = this.#options
-    if (log.flushMode !== 'ack' || log.pendingBytes < bytesMin) return false
-    const write: InPlaceWrite = { runs: log.takePending(inPlaceBytesMax), isDurable: false }
+    if (log.flushMode !== 'ack' || log.pending.sizeBytes < bytesMin) return false
+    const write: InPlaceWrite = { runs: log.pending.take(inPlaceBytesMax), isDurable: false }
     this.#writes.set(log, write)
     this.#write(log, write.runs).then(() => {
       write.isDurable = true

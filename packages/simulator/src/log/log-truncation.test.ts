@@ -273,7 +273,7 @@ describe('a truncation', () => {
     world.disk.delay = (operation, path) =>
       operation === 'rename' && path.endsWith('.snapshot.tmp') ? 300 : 0
     world.truncate('a-0', middleOf(world, 0))
-    await world.until(() => log.isPending)
+    await world.until(() => !log.pending.isEmpty)
     const captured = log.derived?.capture()
     if (captured !== undefined) log.storage.persistDerived(log, log.activeSegment, captured)
     await world.settle()

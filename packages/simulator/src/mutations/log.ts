@@ -239,7 +239,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a truncation forgets what no round has taken',
     file: log('log-directory'),
-    from: '    log.dropPending(endOffset)\n',
+    from: '    log.pending.dropFrom(endOffset)\n',
     to: '',
     shownBy: 'packages/simulator/src/log/log-truncation.test.ts',
   },
