@@ -16,21 +16,17 @@ import { makeLogDirectory } from './directories/log-creation.ts'
 import { holdsSegments } from './directories/partition-directories.ts'
 import { directoryOffline, LogDirectoryError, logDeleted } from './errors.ts'
 import { identityName } from './file-names.ts'
-import { defaultDirtyBytesMax, Flusher, type UnflushedRounds } from './flusher.ts'
-import type { FlushMode, LogCheckpoint } from './journal/checkpoint.ts'
-import { Checkpoints, defaultCheckpointBytes } from './journal/checkpoints.ts'
-import { GroupCommit } from './journal/group-commit.ts'
-import { defaultInPlaceBytesMin } from './journal/in-place-writes.ts'
-import { Journal } from './journal/journal.ts'
-import { JournalFiles } from './journal/journal-files.ts'
+import type { UnflushedRounds } from './flusher.ts'
+import type { FlushMode } from './journal/checkpoint.ts'
+import type { Journal } from './journal/journal.ts'
 import { Log, type LogConfig } from './log.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
 import { loadLog } from './log-loader.ts'
-import { LogStorage } from './log-storage.ts'
 import { join } from './paths.ts'
-import { type RecoveredDirectory, recoverDirectory } from './recovery/recovery.ts'
+import { openDirectory } from './recovery/open-directory.ts'
+import type { RecoveredDirectory } from './recovery/recovery.ts'
 import type { Segment } from './segment.ts'
-import { Truncation } from './truncation.ts'
+import { WritePipeline } from './write-pipeline.ts'
 
 interface LogState {
   readonly topicId: string
@@ -46,12 +42,7 @@ export class LogDirectory implements AsyncDisposable {
   /** Logs of an earlier process are missing: they were being deleted, or are lost. Stays set until that is reported. */
   lacksLogs: boolean
   readonly #options: LogDirectoryOptions
-  readonly #journal: Journal
-  readonly #storage: LogStorage
-  readonly #rounds: GroupCommit
-  readonly #flusher: Flusher
-  readonly #checkpoints: Checkpoints
-  readonly #truncation: Truncation
+  readonly #pipeline: WritePipeline
   readonly #compaction: Compaction
   readonly #logs = new Map<string, Log>()
   readonly #states = new Map<Log, LogState>()
@@ -68,59 +59,20 @@ export class LogDirectory implements AsyncDisposable {
     this.start = recovered
     this.lacksLogs = recovered.lacksLogs
     this.#options = options
-    this.#journal = journal
     const onError = (error: unknown) => this.#goOffline(error)
     const forget = () => this.checkpoint()
-    const { fileSystem, openFiles, logger, clock } = options
+    const { fileSystem, clock } = options
     this.#removals = new DelayedRemovals({ fileSystem, clock, forget, onError })
-    this.#storage = new LogStorage({ fileSystem, openFiles, logger, onError })
-    this.#rounds = new GroupCommit({
-      clock,
-      journal,
-      storage: this.#storage,
-      inPlace: {
-        bytesMin: options.inPlaceBytesMin ?? defaultInPlaceBytesMin,
-        syncSegment: (segment) => this.#flusher.syncSegment(segment),
-        cover: async (log) => {
-          await this.#flusher.flush(log)
-          await this.checkpoint()
-        },
-      },
-      onWritten: (runs, lsn) => {
-        this.#flusher.noteWritten(runs, lsn)
-        this.#checkpoints.noteWritten(runs)
-      },
-      onFull: () => void this.#checkpoints.makeRoom(),
-      onError,
-    })
-    this.#flusher = new Flusher({
-      storage: this.#storage,
-      completedLsn: () => this.#rounds.completedLsn,
-      dirtyBytesMax: options.dirtyBytesMax ?? defaultDirtyBytesMax,
-      turnBytesMax: () => journal.limits.turnBytesMax,
-      onError,
-    })
-    this.#checkpoints = new Checkpoints({
-      ...options,
-      checkpointBytes: options.journal.checkpointBytes ?? defaultCheckpointBytes,
-      journal,
-      rounds: this.#rounds,
-      flusher: this.#flusher,
-      logs: () => this.#logsOfCheckpoint(),
-      logCount: () => this.#logs.size,
+    this.#pipeline = new WritePipeline(options, journal, {
+      logs: this.#logs,
       lacksLogs: () => this.lacksLogs,
       isOffline: () => this.#offline !== undefined,
+      checkpoint: () => this.checkpoint(),
       onError,
     })
-    this.#truncation = new Truncation({
-      storage: this.#storage,
-      rounds: this.#rounds,
-      flusher: this.#flusher,
-      checkpoint: () => this.checkpoint(),
-    })
     this.#compaction = new Compaction({
-      storage: this.#storage,
-      flusher: this.#flusher,
+      storage: this.#pipeline.storage,
+      flusher: this.#pipeline.flusher,
       removals: this.#removals,
       checkpoint: () => this.checkpoint(),
       change: (log, work) =>
@@ -135,7 +87,7 @@ export class LogDirectory implements AsyncDisposable {
           ...found,
           logId: Buffer.from(found.identity.logId, 'hex'),
           config: options.configOf(found.name),
-          storage: this.#storage,
+          storage: this.#pipeline.storage,
           onPending: (log) => this.#onPending(log),
         }),
         found.identity.topicId,
@@ -143,30 +95,12 @@ export class LogDirectory implements AsyncDisposable {
       )
     }
     for (const path of recovered.deleted) this.#removals.add(0, path)
-    this.#checkpoints.start()
+    this.#pipeline.checkpoints.start()
   }
 
   /** Recovers the directory and opens it for appends. */
   static async open(options: LogDirectoryOptions): Promise<LogDirectory> {
-    const { fileSystem, path, random, logger } = options
-    const journalPath = join(path, '.journal')
-    await fileSystem.makeDirectory(journalPath)
-    // The checkpoint's name may not be durable yet, and the start changes files because of what it says.
-    await fileSystem.syncDirectory(path)
-    const runId = random.bytes(16)
-    const recovered = await recoverDirectory({ ...options, journalPath, runId })
-    const { fileCount, fileBytes, fileBytesMax, fileCountMax } = options.journal
-    const files = new JournalFiles(fileSystem, journalPath)
-    const { kept } = recovered
-    const used = await files.prepare({
-      count: fileCount,
-      countMax: fileCountMax,
-      sizeBytes: fileBytes,
-      isNeeded: (number) => kept.isIn(number),
-    })
-    const journal = new Journal({ files, used, kept, runId, fileBytesMax, fileCountMax })
-    const damaged = recovered.logs.filter((log) => log.isDamaged).map((log) => log.name)
-    if (damaged.length > 0) logger.error('logs-damaged', { directory: path, logs: damaged })
+    const { journal, recovered } = await openDirectory(options)
     return new LogDirectory(options, journal, recovered)
   }
 
@@ -217,7 +151,7 @@ export class LogDirectory implements AsyncDisposable {
       end: { endOffset: firstOffset, segmentBaseOffset: firstOffset, position: 0 },
       segments: [],
       isDamaged: false,
-      storage: this.#storage,
+      storage: this.#pipeline.storage,
       onPending: (pending) => this.#onPending(pending),
     })
     this.#add(log, topicId)
@@ -245,12 +179,12 @@ export class LogDirectory implements AsyncDisposable {
   deleteLog(log: Log, { suffix = 'delete' }: { suffix?: Aside } = {}): Promise<void> {
     return this.#change(log, async () => {
       log.isHeld = true
-      await this.#rounds.settled(log)
+      await this.#pipeline.rounds.settled(log)
       const unique = this.#options.random.bytes(16).toString('hex')
       const { fileSystem, openFiles, clock } = this.#options
       const aside = asidePath(log.path, { suffix, nowMs: clock.now(), unique })
-      await this.#flusher.remove(log, async () => {
-        await this.#storage.forget(log)
+      await this.#pipeline.flusher.remove(log, async () => {
+        await this.#pipeline.storage.forget(log)
         await this.#guard(fileSystem.rename(log.path, aside))
         await openFiles.forgetDirectory(log.path)
         await this.#guard(fileSystem.syncDirectory(this.path))
@@ -268,12 +202,12 @@ export class LogDirectory implements AsyncDisposable {
       if (log.flushMode === mode) return
       log.isHeld = true
       try {
-        await this.#rounds.settled(log)
-        await this.#flusher.flush(log)
+        await this.#pipeline.rounds.settled(log)
+        await this.#pipeline.flusher.flush(log)
         log.flushMode = mode
         await this.checkpoint()
       } finally {
-        this.#rounds.release(log)
+        this.#pipeline.rounds.release(log)
       }
     })
   }
@@ -286,9 +220,9 @@ export class LogDirectory implements AsyncDisposable {
       const isDone = offset <= log.logStartOffset && !log.hasSegmentBelowStart
       if (offset > log.logEndOffset || isDone) return
       log.moveStart(offset)
-      await this.#flusher.flush(log)
+      await this.#pipeline.flusher.flush(log)
       // The checkpoint names this segment or a later one, even after further appends.
-      const { segmentBaseOffset } = this.#flusher.flushedOf(log)
+      const { segmentBaseOffset } = this.#pipeline.flusher.flushedOf(log)
       await this.checkpoint()
       for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {
         await this.#retire(log, segment)
@@ -302,7 +236,7 @@ export class LogDirectory implements AsyncDisposable {
    */
   async truncate(log: Log, endOffset: bigint): Promise<bigint> {
     await this.#cutting(log, endOffset, async () => {
-      const boundary = await this.#truncation.truncate(log, endOffset)
+      const boundary = await this.#pipeline.truncation.truncate(log, endOffset)
       if (boundary !== undefined) await this.#beginAnew(log, boundary)
     })
     return log.logEndOffset
@@ -328,7 +262,7 @@ export class LogDirectory implements AsyncDisposable {
   /** Makes a checkpoint durable that includes everything up to this call. */
   async checkpoint(): Promise<void> {
     this.#assertOnline()
-    await this.#checkpoints.write()
+    await this.#pipeline.checkpoints.write()
     this.#assertOnline()
   }
 
@@ -336,37 +270,20 @@ export class LogDirectory implements AsyncDisposable {
   async close(): Promise<void> {
     if (this.#isClosing) return
     this.#isClosing = true
-    this.#checkpoints.stop()
+    this.#pipeline.checkpoints.stop()
     this.#removals.cancel()
-    if (this.#offline === undefined) await this.#closeCleanly()
-    this.#rounds.stop()
+    if (this.#offline === undefined) {
+      for (const { changing } of this.#states.values()) await changing
+      await this.#pipeline.drain()
+    }
+    this.#pipeline.rounds.stop()
     const { openFiles } = this.#options
     await Promise.all([...this.#logs.values()].map(({ path }) => openFiles.forgetDirectory(path)))
-    await this.#journal.close()
+    await this.#pipeline.journal.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
-  }
-
-  async #closeCleanly(): Promise<void> {
-    for (const { changing } of this.#states.values()) await changing
-    for (const log of this.#logs.values()) await this.#rounds.settled(log)
-    await this.#checkpoints.settled()
-    // Nothing may be acknowledged after this: the next start trusts the clean checkpoint.
-    this.#rounds.stop()
-    await this.#flusher.flushAll()
-    let isClean = !this.#rounds.isInFlight
-    for (const log of this.#logs.values()) {
-      const { derived } = log
-      const isWhole = log.confirmedOffset === log.logEndOffset && !log.isTruncating
-      isClean &&= isWhole
-      if (derived !== undefined && isWhole && log.derivedOffset !== log.logEndOffset) {
-        this.#storage.persistDerived(log, log.activeSegment, derived.capture())
-      }
-      await this.#storage.settled(log)
-    }
-    await this.#checkpoints.writeLast({ isClean })
   }
 
   /** Runs changes of a log one after the other, since each relies on the files and the checkpoint. Changes after a deletion are dropped. */
@@ -404,7 +321,7 @@ export class LogDirectory implements AsyncDisposable {
     } catch (error) {
       if (error instanceof FileSystemError && error.isShortage) {
         delete state.loading
-        throw this.#storage.unreadable(log, error)
+        throw this.#pipeline.storage.unreadable(log, error)
       }
       throw this.#failureOf(error)
     }
@@ -412,43 +329,22 @@ export class LogDirectory implements AsyncDisposable {
 
   #beginAnew(log: Log, offset: bigint): Promise<void> {
     const logId = this.#options.random.bytes(16)
-    return this.#truncation.beginAnew(log, { offset, logId, topicId: this.topicIdOf(log) })
+    return this.#pipeline.truncation.beginAnew(log, { offset, logId, topicId: this.topicIdOf(log) })
   }
 
   #add(log: Log, topicId: string, unflushed?: UnflushedRounds): void {
     this.#logs.set(log.name, log)
     this.#states.set(log, { topicId, changing: Promise.resolve() })
-    this.#flusher.add(log, unflushed)
+    this.#pipeline.flusher.add(log, unflushed)
   }
 
   #onPending(log: Log): void {
-    if (this.#offline === undefined) this.#rounds.add(log)
-  }
-
-  #logsOfCheckpoint(): LogCheckpoint[] {
-    const { successors } = this.#truncation
-    const logs = [...this.#logs.values()].map((log) => {
-      const { endOffset, segmentBaseOffset, position, coveredLsn } = this.#flusher.flushedOf(log)
-      return {
-        logId: log.logId,
-        endOffset,
-        segmentBaseOffset,
-        position,
-        coveredLsn,
-        logStartOffset: log.logStartOffset,
-        cleanOffset: log.cleanOffset,
-        compactedOffset: log.compactedOffset,
-        flushMode: log.flushMode,
-        isDamaged: log.isDamaged,
-        isBeginningAnew: successors.has(log),
-      }
-    })
-    return [...logs, ...successors.values()]
+    if (this.#offline === undefined) this.#pipeline.rounds.add(log)
   }
 
   /** Renames the files of a segment at once, and removes them later, since readers may still use them. */
   async #retire(log: Log, segment: Segment): Promise<void> {
-    const retired = await this.#storage.retire(log, segment)
+    const retired = await this.#pipeline.storage.retire(log, segment)
     await this.#options.openFiles.forget(segment.path)
     for (const path of retired) this.#removals.add(log.config.fileDeleteDelayMs, path)
   }
@@ -486,8 +382,8 @@ export class LogDirectory implements AsyncDisposable {
   #goOffline(cause: unknown): void {
     if (this.#offline !== undefined) return
     this.#offline = directoryOffline(this.path, cause)
-    this.#rounds.stop()
-    this.#storage.stop()
+    this.#pipeline.rounds.stop()
+    this.#pipeline.storage.stop()
     this.#options.onOffline(this.#offline)
   }
 }

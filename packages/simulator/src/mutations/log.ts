@@ -53,9 +53,9 @@ export const logMutations: readonly Mutation[] = [
   },
   {
     rule: 'each start begins a run of its own',
-    file: log('log-directory'),
-    from: '    const runId = random.bytes(16)\n',
-    to: '    const runId = Buffer.alloc(16, random.bytes(16).length)\n',
+    file: log('recovery/open-directory'),
+    from: '  const runId = random.bytes(16)\n',
+    to: '  const runId = Buffer.alloc(16, random.bytes(16).length)\n',
   },
   {
     rule: 'rounds are read in their order',
@@ -101,7 +101,7 @@ export const logMutations: readonly Mutation[] = [
   },
   {
     rule: 'a checkpoint has the starts of the logs',
-    file: log('log-directory'),
+    file: log('write-pipeline'),
     from: '      logStartOffset: log.logStartOffset,\n',
     to: '      logStartOffset: 0n,\n',
   },
@@ -126,7 +126,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a change of the flush mode flushes first',
     file: log('log-directory'),
-    from: '        await this.#flusher.flush(log)\n        log.flushMode = mode\n',
+    from: '        await this.#pipeline.flusher.flush(log)\n        log.flushMode = mode\n',
     to: '        log.flushMode = mode\n',
   },
   {
@@ -138,9 +138,9 @@ export const logMutations: readonly Mutation[] = [
   },
   {
     rule: 'a start makes the checkpoint that it reads durable',
-    file: log('log-directory'),
-    from: '    await fileSystem.syncDirectory(path)\n    const runId',
-    to: '    const runId',
+    file: log('recovery/open-directory'),
+    from: '  await fileSystem.syncDirectory(path)\n  const runId',
+    to: '  const runId',
     shownBy: 'packages/simulator/src/log/log-interrupted-start.test.ts',
   },
   {
@@ -226,7 +226,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'an error of the disk takes the directory offline',
     file: log('log-directory'),
-    from: '    this.#rounds.stop()\n    this.#storage.stop()\n    this.#options.onOffline(this.#offline)\n',
+    from: '    this.#pipeline.rounds.stop()\n    this.#pipeline.storage.stop()\n    this.#options.onOffline(this.#offline)\n',
     to: '',
     shownBy: 'packages/simulator/src/log/log-faults.test.ts',
   },
