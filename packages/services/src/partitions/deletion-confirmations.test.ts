@@ -3,11 +3,11 @@ import { emptyImage, refusal } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { SimulatedClock } from '@naru/simulator'
 import { beforeEach, expect, it } from 'vitest'
+import type { Deletion } from './deletion-confirmations.ts'
 import {
   DeletionConfirmations,
   type DeletionConfirmationsOptions,
 } from './deletion-confirmations.ts'
-import type { Deletion } from './partitions.ts'
 
 const nodeId = 2
 const timedOut = refusal(kafkaErrors.REQUEST_TIMED_OUT, 'no controller')

@@ -5,8 +5,14 @@
 import type { Clock, Logger, Timer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { isRefusal } from '@naru/metadata'
+import type { TopicId } from '@naru/model'
 import { type NodeId, topicPartitionKey } from '@naru/model'
-import type { Deletion } from './partitions.ts'
+
+/** `partition` is -1 for all of a deleted topic. */
+export interface Deletion {
+  readonly topicId: TopicId
+  readonly partition: number
+}
 
 const deletionsMax = 2_000
 /** Pause before a retry; doubles each time. */

@@ -18,7 +18,10 @@ import {
   topicPartitionKey,
 } from '@naru/model'
 import type { LeadingReplica } from '@naru/replication'
+import type { Deletion } from './deletion-confirmations.ts'
 import { PartitionHost, type ReplicaSurroundings } from './partition-host.ts'
+import { ReplicaLoader } from './replica-loader.ts'
+import { logOf, removeUnclaimedLogs, unlessOffline } from './replica-logs.ts'
 
 export interface PartitionsOptions {
   readonly nodeId: NodeId
@@ -34,12 +37,6 @@ export interface PartitionsOptions {
   readonly onDeleted: (deletions: readonly Deletion[]) => void
 }
 
-/** `partition` is -1 for all of a deleted topic. */
-export interface Deletion {
-  readonly topicId: TopicId
-  readonly partition: number
-}
-
 /** `unknown`: the previous process did not have the log either. */
 export interface AbsentReplica {
   readonly topicId: TopicId
@@ -48,9 +45,6 @@ export interface AbsentReplica {
 }
 
 const parallelCreations = 16
-const parallelOpenings = 16
-/** Until a log is tried again that could not be loaded for want of descriptors. */
-const reopeningMs = 1_000
 /** The event loop gets a turn after this many topics: the end of a broker may change thousands. */
 const topicsPerTurn = 500
 
@@ -59,9 +53,7 @@ export class Partitions {
   readonly #hosts = new Map<string, PartitionHost[]>()
   /** Of the topics that have hosts, by name. */
   readonly #topicIds = new Map<string, TopicId>()
-  /** Replicated partitions, whose logs are loaded before their first use. */
-  readonly #toOpen = new Set<PartitionHost>()
-  #opening = 0
+  readonly #loader: ReplicaLoader
   #topicsInTurn = 0
   #turn: Promise<void> = Promise.resolve()
   /** The controller knows the replicas that were missing at the start. */
@@ -69,6 +61,7 @@ export class Partitions {
 
   constructor(options: PartitionsOptions) {
     this.#options = options
+    this.#loader = new ReplicaLoader(options.around.clock, options.logger)
   }
 
   get(topic: string, partition: number): PartitionHost | undefined {
@@ -124,23 +117,14 @@ export class Partitions {
 
   /** At the start: takes over the logs on the disks, creates missing ones, and sets unknown ones aside. */
   async adopt(): Promise<void> {
-    const { image, logger, around } = this.#options
+    const { image, around } = this.#options
     around.onBrokerSettings()
     const claimed = new Set<Log>()
     for (const topic of [...image.topics.values()]) {
       await this.#yieldTurn()
       await this.#ensure(topic, claimed)
     }
-    for (const directory of this.#options.directories.values()) {
-      for (const log of [...directory.logs.values()]) {
-        if (claimed.has(log)) continue
-        const isDeleted =
-          image.deletedTopics.has(directory.topicIdOf(log)) || this.#isMovedAway(directory, log)
-        if (!isDeleted) logger.error('stray-log', { log: log.path })
-        const suffix = isDeleted ? 'delete' : 'stray'
-        await this.#unlessOffline(() => directory.deleteLog(log, { suffix }))
-      }
-    }
+    await removeUnclaimedLogs(this.#options, claimed)
     this.#confirmDeletions(image.deletedTopics.keys())
     for (const topic of image.topics.values()) this.#confirmRemovals(topic)
   }
@@ -243,7 +227,7 @@ export class Partitions {
       if (hosts[partition] !== host) return
       host.remove(kafkaErrors.KAFKA_STORAGE_ERROR)
       delete hosts[partition]
-      await this.#unlessOffline(() => directory.deleteLog(log, { suffix: 'damaged' }))
+      await unlessOffline(() => directory.deleteLog(log, { suffix: 'damaged' }))
       const known = this.#options.image.topicsById.get(host.topicId)
       if (known !== undefined) await this.#ensure(known, new Set())
     })
@@ -292,7 +276,7 @@ export class Partitions {
         host.assume(this.#assignmentOf(partition))
         hosts[number] = host
         claimed.add(host.log)
-        if (partition.replicas.length > 1) this.#open(host)
+        if (partition.replicas.length > 1) this.#loader.add(host)
       }
     }
     await Promise.all(Array.from({ length: Math.min(parallelCreations, mine.length) }, runner))
@@ -306,29 +290,6 @@ export class Partitions {
     const { nodeId, isRegistered } = this.#options
     const isMeant = partition.leader !== nodeId || isRegistered()
     return isMeant ? partition : { ...partition, leader: -1 }
-  }
-
-  /** Loads the logs of replicated partitions, a few at a time. */
-  #open(host: PartitionHost): void {
-    this.#toOpen.add(host)
-    if (this.#opening >= parallelOpenings) return
-    this.#opening++
-    void this.#openNext().finally(() => this.#opening--)
-  }
-
-  async #openNext(): Promise<void> {
-    const { logger, around } = this.#options
-    for (const host of this.#toOpen) {
-      this.#toOpen.delete(host)
-      try {
-        await host.open()
-      } catch (error) {
-        if (!(error instanceof LogDirectoryError)) throw error
-        logger.error('partition-offline', { log: host.log.name, err: error })
-        const mayOpen = error.code === 'LOG_UNREADABLE'
-        if (mayOpen) around.clock.setTimer(reopeningMs, () => this.#open(host))
-      }
-    }
   }
 
   /**
@@ -352,16 +313,7 @@ export class Partitions {
     if (host === undefined) return
     delete hosts[partition]
     host.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    await this.#unlessOffline(() => host.directory.deleteLog(host.log))
-  }
-
-  #isMovedAway(directory: LogDirectory, log: Log): boolean {
-    const { image, nodeId } = this.#options
-    const topic = image.topicsById.get(directory.topicIdOf(log))
-    const partition = topic?.partitions.find(
-      ({ partition: number }) => topicPartitionKey(topic.name, number) === log.name,
-    )
-    return partition?.removedReplicas.includes(nodeId) ?? false
+    await unlessOffline(() => host.directory.deleteLog(host.log))
   }
 
   #confirmRemovals({ topicId, name, partitions }: TopicImage): void {
@@ -412,7 +364,7 @@ export class Partitions {
     for (const host of hosts) {
       if (host === undefined) continue
       host.remove(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
-      await this.#unlessOffline(() => host.directory.deleteLog(host.log, { suffix }))
+      await unlessOffline(() => host.directory.deleteLog(host.log, { suffix }))
     }
   }
 
@@ -442,31 +394,8 @@ export class Partitions {
       if (host === undefined) continue
       host.config = config
       host.log.config = config
-      await this.#unlessOffline(() => host.directory.setFlushMode(host.log, config.flush))
+      await unlessOffline(() => host.directory.setFlushMode(host.log, config.flush))
       host.configured()
     }
   }
-
-  /** A directory that fails reports that itself. */
-  async #unlessOffline(work: () => Promise<unknown>): Promise<void> {
-    try {
-      await work()
-    } catch (error) {
-      if (!(error instanceof LogDirectoryError)) throw error
-    }
-  }
-}
-
-/** Brings the flush mode of a log up to date: the settings may have changed while the broker was down. */
-async function logOf(
-  directory: LogDirectory,
-  { name, topicId, config }: { name: string; topicId: TopicId; config: TopicConfig },
-): Promise<Log> {
-  const found = directory.logs.get(name)
-  if (found !== undefined && directory.topicIdOf(found) === topicId) {
-    await directory.setFlushMode(found, config.flush)
-    return found
-  }
-  if (found !== undefined) await directory.deleteLog(found, { suffix: 'stray' })
-  return directory.createLog({ name, topicId, firstOffset: 0n, flushMode: config.flush, config })
 }

@@ -1,0 +1,41 @@
+import type { Clock, Logger } from '@naru/base'
+import { LogDirectoryError } from '@naru/log'
+import type { PartitionHost } from './partition-host.ts'
+
+const maxConcurrentLoads = 16
+/** Backoff for a log that could not be loaded for lack of descriptors. */
+const retryBackoffMs = 1_000
+
+/** Loads the logs of replicated partitions ahead of their first use, a few at a time. */
+export class ReplicaLoader {
+  readonly #clock: Clock
+  readonly #logger: Logger
+  readonly #queue = new Set<PartitionHost>()
+  #inFlight = 0
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock
+    this.#logger = logger
+  }
+
+  add(host: PartitionHost): void {
+    this.#queue.add(host)
+    if (this.#inFlight >= maxConcurrentLoads) return
+    this.#inFlight++
+    void this.#drain().finally(() => this.#inFlight--)
+  }
+
+  async #drain(): Promise<void> {
+    for (const host of this.#queue) {
+      this.#queue.delete(host)
+      try {
+        await host.open()
+      } catch (error) {
+        if (!(error instanceof LogDirectoryError)) throw error
+        this.#logger.error('partition-offline', { log: host.log.name, err: error })
+        const isRetriable = error.code === 'LOG_UNREADABLE'
+        if (isRetriable) this.#clock.setTimer(retryBackoffMs, () => this.add(host))
+      }
+    }
+  }
+}
