@@ -26,13 +26,16 @@ export { GroupCoordinators } from './groups/group-coordinators.ts'
 export { OffsetsTopic } from './groups/offsets-topic.ts'
 export { DeletionConfirmations } from './partitions/deletion-confirmations.ts'
 export { IsrProposals } from './partitions/isr-proposals.ts'
+export type { Acks } from './partitions/leader-append.ts'
+export { appendFromClient } from './partitions/leader-append.ts'
 export { logEndsOperation, ReplicaLogEnds } from './partitions/log-ends.ts'
 export { LostReplicas } from './partitions/lost-replicas.ts'
-export type { Acks, ReplicaSurroundings } from './partitions/partition-host.ts'
+export type { ReplicaSurroundings } from './partitions/partition-host.ts'
 export { PartitionHost } from './partitions/partition-host.ts'
 export type { PartitionsOptions } from './partitions/partitions.ts'
 export { Partitions } from './partitions/partitions.ts'
 export type { FoundOffset } from './partitions/timestamp-lookup.ts'
+export { offsetForMaxTimestamp, offsetForTimestamp } from './partitions/timestamp-lookup.ts'
 export type {
   AnswerMemory,
   FetchedPartition,

@@ -1,7 +1,13 @@
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import { type FoundOffset, PartitionHost, storageError } from '@naru/services'
+import {
+  type FoundOffset,
+  offsetForMaxTimestamp,
+  offsetForTimestamp,
+  PartitionHost,
+  storageError,
+} from '@naru/services'
 import type { Ports } from '../ports.ts'
 
 /** Before clients told how long they wait. */
@@ -92,12 +98,12 @@ async function find(
       return { offset, timestamp: -1n, leaderEpoch: host.epochOf(offset) }
     }
     case maxTimestamp:
-      return host.offsetOfMaxTimestamp(timeoutMs)
+      return offsetForMaxTimestamp(host, timeoutMs)
     case latestTiered:
     case earliestPendingUpload:
       return notFound
     default:
-      return host.offsetForTimestamp(timestamp, end)
+      return offsetForTimestamp(host, timestamp, end)
   }
 }
 

@@ -1,4 +1,5 @@
 import type { CoordinatorLog } from '@naru/coordinator-runtime'
+import { appendFromCoordinator } from '../partitions/leader-append.ts'
 import type { PartitionHost } from '../partitions/partition-host.ts'
 
 /** Read at once. Decoding this much takes a few milliseconds. */
@@ -13,7 +14,7 @@ export function coordinatorLog(host: PartitionHost, timeoutMs: number): Coordina
     // Includes uncommitted records, which will be committed when the followers have them.
     read: (offset) =>
       log.read({ offset, maxBytes: readBytes, upTo: log.logEndOffset, atLeastOne: true }),
-    append: (batch) => host.appendOwn(batch)?.endOffset,
+    append: (batch) => appendFromCoordinator(host, batch)?.endOffset,
     whenCommitted: (endOffset, done) =>
       host.whenAcknowledged(endOffset, { acks: -1, timeoutMs }, done),
   }

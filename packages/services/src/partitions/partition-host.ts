@@ -1,10 +1,9 @@
 /**
- * The replica of one partition on this broker: a leader, a follower or neither, as the metadata say. Serves the requests of clients. All
- * inputs are taken in one thread, so there is nothing to lock.
+ * The replica of one partition on this broker, and its transitions between leader, follower and
+ * neither, as the metadata dictates. Writes are in `leader-append.ts`.
  */
 import { type Clock, clamp, type Logger } from '@naru/base'
-import { batchAt, type Log, type LogDirectory, offsetOfMaxTimestamp } from '@naru/log'
-import { refusal } from '@naru/metadata'
+import type { Log, LogDirectory } from '@naru/log'
 import {
   type KafkaError,
   kafkaErrors,
@@ -19,13 +18,6 @@ import {
   type PartitionRegistration,
 } from '@naru/partition'
 import {
-  assignLogAppendTime,
-  assignOffset,
-  type BatchRefusal,
-  newestRecord,
-  readBatchHeader,
-} from '@naru/records'
-import {
   FollowingReplica,
   LeadingReplica,
   type RecentBytes,
@@ -33,20 +25,7 @@ import {
 } from '@naru/replication'
 import { storageError } from '../storage-error.ts'
 import { PartitionState } from './partition-state.ts'
-import { judgeProduced } from './produced-batch.ts'
 import { type ReadableReplica, readableFollower, readableLeader } from './readable-replica.ts'
-import { type FoundOffset, foundIn, notFound, recordSince } from './timestamp-lookup.ts'
-
-export interface Appended {
-  readonly baseOffset: bigint
-  /** The high watermark that acknowledges it. */
-  readonly endOffset: bigint
-  /** -1, except with `LogAppendTime` and for a repeated batch: then its largest timestamp. */
-  readonly logAppendTimeMs: bigint
-}
-
-/** A producer waits for nothing (0), the leader's log (1) or all in-sync replicas (-1). */
-export type Acks = 0 | 1 | -1
 
 /** What the metadata says of the partition. */
 export interface PartitionAssignment extends PartitionRegistration {
@@ -83,8 +62,8 @@ export class PartitionHost {
   readonly log: Log
   readonly directory: LogDirectory
   config: TopicConfig
-  readonly #around: ReplicaSurroundings
-  readonly #state = new PartitionState()
+  readonly around: ReplicaSurroundings
+  readonly state = new PartitionState()
   #assignment: PartitionAssignment | undefined
   #leading: LeadingReplica | undefined
   #following: FollowingReplica | undefined
@@ -114,9 +93,9 @@ export class PartitionHost {
     this.log = options.log
     this.directory = options.directory
     this.config = options.config
-    this.#around = options.around
+    this.around = options.around
     this.#highWatermark = options.log.logStartOffset
-    options.log.onCorrupt = () => this.#around.onDamaged(this)
+    options.log.onCorrupt = () => this.around.onDamaged(this)
     options.log.onConfirmed = () => (this.#leading ?? this.#following)?.confirmed()
   }
 
@@ -135,7 +114,7 @@ export class PartitionHost {
 
   /** By the metadata. The log may not be loaded yet. */
   get isLeading(): boolean {
-    return this.#assignment?.leader === this.#around.nodeId
+    return this.#assignment?.leader === this.around.nodeId
   }
 
   /** The replica for readers, or the error for them. `ofFollowers`: the client may read from followers (KIP-392). */
@@ -179,7 +158,7 @@ export class PartitionHost {
     const leading = this.#leading
     if (leading !== undefined && this.isLeading && leading.core.leaderEpoch === leaderEpoch) {
       leading.adopt(assignment)
-      this.#around.onLeading(this)
+      this.around.onLeading(this)
       return
     }
     this.#endLeading(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
@@ -196,41 +175,6 @@ export class PartitionHost {
     // A truncation from its time as a follower has to end first.
     await this.#following?.changing
     return this.#leading?.core
-  }
-
-  /** Validates and appends one batch. Offsets are assigned in the order of calls. The caller waits for `endOffset`. */
-  append(
-    bytes: Buffer,
-    { produceVersion, acks }: { produceVersion: number; acks: Acks },
-  ): Appended | BatchRefusal {
-    const leading = this.#leading
-    if (!this.isOnline) return refusal(kafkaErrors.KAFKA_STORAGE_ERROR, this.#offlineReason)
-    if (leading === undefined) {
-      return refusal(kafkaErrors.NOT_LEADER_OR_FOLLOWER, 'It leads no more')
-    }
-    if (acks === -1 && !leading.core.hasEnoughInSync) {
-      const { members } = leading.core.inSync
-      const message = `In sync are ${members.length}: min.insync.replicas is ${leading.core.registration.minIsr}`
-      return refusal(kafkaErrors.NOT_ENOUGH_REPLICAS, message)
-    }
-    const nowMs = this.#around.clock.now()
-    const { topic, config } = this
-    const { producers } = this.#state
-    const judged = judgeProduced(bytes, { topic, config, producers }, { produceVersion, nowMs })
-    if (judged.kind === 'refuse') return judged.refusal
-    if (judged.kind === 'append') return this.#write(leading, judged.batch, nowMs)
-    const { baseOffset, lastOffset, timestamp } = judged.of
-    return { baseOffset, endOffset: lastOffset + 1n, logAppendTimeMs: timestamp }
-  }
-
-  /**
-   * Appends records of a coordinator, also while too few replicas are in sync, since its memory has them already. Undefined when the
-   * partition is led elsewhere.
-   */
-  appendOwn(batch: Buffer): Appended | undefined {
-    const leading = this.#leading
-    if (leading === undefined || !this.isOnline) return undefined
-    return this.#write(leading, batch, this.#around.clock.now())
   }
 
   /** Calls `done` when everything below `endOffset` is acknowledged, or with the error that prevents it. */
@@ -252,28 +196,9 @@ export class PartitionHost {
     return () => this.#watchers.delete(callback)
   }
 
-  /** The first record at or after a timestamp, below `upTo`. */
-  offsetForTimestamp(timestamp: bigint, upTo: bigint): Promise<FoundOffset> {
-    return recordSince(this.log, timestamp, upTo)
-  }
-
-  /** The record with the largest timestamp of all that were appended before the call (KIP-734). */
-  async offsetOfMaxTimestamp(timeoutMs: number): Promise<FoundOffset> {
-    const newest = await offsetOfMaxTimestamp(this.log)
-    if (newest === undefined) return notFound
-    // It may still be on its way to the disks.
-    const endOffset = this.log.logEndOffset
-    const failed = await new Promise<KafkaError | undefined>((resolve) =>
-      this.whenAcknowledged(endOffset, { acks: -1, timeoutMs }, resolve),
-    )
-    const batch = failed === undefined ? await batchAt(this.log, newest) : undefined
-    const record = batch === undefined ? undefined : newestRecord(batch)
-    return batch === undefined || record === undefined ? notFound : foundIn(batch, record)
-  }
-
   /** The epoch that holds `offset`; -1 when it is not known. */
   epochOf(offset: bigint): number {
-    return this.#state.epochs.epochOf(offset) ?? -1
+    return this.state.epochs.epochOf(offset) ?? -1
   }
 
   /** The end of the log, in any role. */
@@ -285,7 +210,7 @@ export class PartitionHost {
 
   /** Where the largest epoch at or below `leaderEpoch` ends (KIP-320). */
   endOfEpoch(leaderEpoch: number): { epoch: number; endOffset: bigint } {
-    const known = this.#state.epochs.endOffsetOf(leaderEpoch, this.log.logEndOffset)
+    const known = this.state.epochs.endOffsetOf(leaderEpoch, this.log.logEndOffset)
     return known ?? { epoch: -1, endOffset: -1n }
   }
 
@@ -307,16 +232,16 @@ export class PartitionHost {
     // Also if the log begins there already: an earlier call may not be durable yet.
     await this.directory.moveStart(this.log, offset)
     leading.startMoved(offset)
-    this.#state.epochs.truncateStart(offset)
+    this.state.epochs.truncateStart(offset)
   }
 
   async producers(): Promise<PartitionState['producers']> {
     await this.open()
-    return this.#state.producers
+    return this.state.producers
   }
 
   expireProducers(expirationMs: number): void {
-    this.#state.producers.expire(BigInt(this.#around.clock.now()), BigInt(expirationMs))
+    this.state.producers.expire(BigInt(this.around.clock.now()), BigInt(expirationMs))
   }
 
   /** The settings of the topic have changed. */
@@ -342,7 +267,7 @@ export class PartitionHost {
 
   async #load(): Promise<void> {
     try {
-      await this.directory.load(this.log, this.#state)
+      await this.directory.load(this.log, this.state)
     } catch (error) {
       // The directory knows whether it makes sense to try again.
       this.#opening = undefined
@@ -365,16 +290,16 @@ export class PartitionHost {
   #endFollowing(): void {
     const following = this.#following
     if (following === undefined || following.isOver) return
-    this.#around.unfollow(following)
+    this.around.unfollow(following)
     following.end()
     this.#wakeWatchers()
   }
 
   /** Another replica is in sync now, so a damaged one need not be kept. */
   #reconsider({ isr }: PartitionAssignment): void {
-    if (!this.#isKept || isr.every((id) => id === this.#around.nodeId)) return
+    if (!this.#isKept || isr.every((id) => id === this.around.nodeId)) return
     this.#isKept = false
-    this.#around.onDamaged(this)
+    this.around.onDamaged(this)
   }
 
   /** Takes the role that the metadata give, once the log is loaded and not being changed. */
@@ -398,7 +323,7 @@ export class PartitionHost {
 
   #lead(assignment: PartitionAssignment): void {
     if (this.#leading !== undefined) return
-    const { nodeId, brokers, lagMsMax, clock, recentBytes, onProposalDue, onLeading } = this.#around
+    const { nodeId, brokers, lagMsMax, clock, recentBytes, onProposalDue, onLeading } = this.around
     const { logStartOffset, logEndOffset } = this.log
     const highWatermark = clamp(this.#highWatermark, logStartOffset, logEndOffset)
     const core = new PartitionLeader({
@@ -412,7 +337,7 @@ export class PartitionHost {
     this.#leading = new LeadingReplica({
       core,
       log: this.log,
-      epochs: this.#state.epochs,
+      epochs: this.state.epochs,
       clock,
       recentBytes,
       onMoved: () => this.#wakeWatchers(),
@@ -423,7 +348,7 @@ export class PartitionHost {
   }
 
   #follow(assignment: PartitionAssignment): void {
-    const { clock, logger, follow } = this.#around
+    const { clock, logger, follow } = this.around
     const { leader, leaderEpoch, isRecovering } = assignment
     const { topicId, partition, log, directory } = this
     const { logStartOffset, logEndOffset } = log
@@ -434,7 +359,7 @@ export class PartitionHost {
       core: new PartitionFollower({ leader, leaderEpoch, highWatermark, isRecovering }),
       log,
       directory,
-      derived: this.#state,
+      derived: this.state,
       clock,
       onMoved: () => this.#wakeWatchers(),
       onFatal: (endOffset) =>
@@ -447,7 +372,7 @@ export class PartitionHost {
   /** Throttles the replicas that the topic names (KIP-73), except in-sync ones. */
   #throttle(): void {
     const { partition, config } = this
-    const { nodeId } = this.#around
+    const { nodeId } = this.around
     if (this.#leading !== undefined) {
       this.#leading.isThrottled = config.throttledLeaders.has(partition, nodeId)
     }
@@ -455,24 +380,7 @@ export class PartitionHost {
     this.#following?.throttle(!isInSync && config.throttledFollowers.has(partition, nodeId))
   }
 
-  #write(leading: LeadingReplica, batch: Buffer, nowMs: number): Appended {
-    const isStamped = this.config.hasLogAppendTime
-    const { leaderEpoch, logEndOffset: baseOffset } = leading.core
-    assignOffset(batch, 0, { baseOffset, leaderEpoch })
-    if (isStamped) assignLogAppendTime(batch, 0, batch.length, BigInt(nowMs))
-    const header = readBatchHeader(batch)
-    this.log.append(batch, header)
-    this.#state.replay(header)
-    leading.appended(batch, header)
-    const endOffset = header.lastOffset + 1n
-    return { baseOffset, endOffset, logAppendTimeMs: isStamped ? BigInt(nowMs) : -1n }
-  }
-
   #wakeWatchers(): void {
     for (const watcher of [...this.#watchers]) watcher()
-  }
-
-  get #offlineReason(): string {
-    return this.directory.offline?.message ?? ''
   }
 }

@@ -1,6 +1,8 @@
 /** Records by their time, in the log of one partition. */
-import { batchForTimestamp, type Log } from '@naru/log'
-import { firstRecordSince, readBatchHeader, type StoredRecord } from '@naru/records'
+import { batchAt, batchForTimestamp, offsetOfMaxTimestamp } from '@naru/log'
+import type { KafkaError } from '@naru/model'
+import { firstRecordSince, newestRecord, readBatchHeader, type StoredRecord } from '@naru/records'
+import type { PartitionHost } from './partition-host.ts'
 
 export interface FoundOffset {
   readonly offset: bigint
@@ -8,10 +10,14 @@ export interface FoundOffset {
   readonly leaderEpoch: number
 }
 
-export const notFound: FoundOffset = { offset: -1n, timestamp: -1n, leaderEpoch: -1 }
+const notFound: FoundOffset = { offset: -1n, timestamp: -1n, leaderEpoch: -1 }
 
 /** The first record at or after a timestamp that is not deleted and not beyond `upTo`. */
-export async function recordSince(log: Log, timestamp: bigint, upTo: bigint): Promise<FoundOffset> {
+export async function offsetForTimestamp(
+  { log }: PartitionHost,
+  timestamp: bigint,
+  upTo: bigint,
+): Promise<FoundOffset> {
   let from = log.logStartOffset
   for (;;) {
     const batch = await batchForTimestamp(log, { timestamp, from, upTo })
@@ -23,6 +29,23 @@ export async function recordSince(log: Log, timestamp: bigint, upTo: bigint): Pr
   }
 }
 
-export function foundIn(batch: Buffer, { offset, timestamp }: StoredRecord): FoundOffset {
+/** The record with the largest timestamp of all that were appended before the call (KIP-734). */
+export async function offsetForMaxTimestamp(
+  host: PartitionHost,
+  timeoutMs: number,
+): Promise<FoundOffset> {
+  const newest = await offsetOfMaxTimestamp(host.log)
+  if (newest === undefined) return notFound
+  // It may still be on its way to the disks.
+  const endOffset = host.log.logEndOffset
+  const failed = await new Promise<KafkaError | undefined>((resolve) =>
+    host.whenAcknowledged(endOffset, { acks: -1, timeoutMs }, resolve),
+  )
+  const batch = failed === undefined ? await batchAt(host.log, newest) : undefined
+  const record = batch === undefined ? undefined : newestRecord(batch)
+  return batch === undefined || record === undefined ? notFound : foundIn(batch, record)
+}
+
+function foundIn(batch: Buffer, { offset, timestamp }: StoredRecord): FoundOffset {
   return { offset, timestamp, leaderEpoch: readBatchHeader(batch).leaderEpoch }
 }

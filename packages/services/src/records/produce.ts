@@ -1,6 +1,7 @@
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { RefusedRecord } from '@naru/records'
-import type { Acks, PartitionHost } from '../partitions/partition-host.ts'
+import { type Acks, appendFromClient } from '../partitions/leader-append.ts'
+import type { PartitionHost } from '../partitions/partition-host.ts'
 import { storageError } from '../storage-error.ts'
 
 export interface ProduceResult {
@@ -51,7 +52,7 @@ function appendNow(
   request: ProduceRequest,
   done: (result: ProduceResult) => void,
 ): void {
-  const outcome = host.append(request.bytes, request)
+  const outcome = appendFromClient(host, request.bytes, request)
   if ('error' in outcome) {
     const { error, message, records = [] } = outcome
     done({ ...failed(error, message), records })

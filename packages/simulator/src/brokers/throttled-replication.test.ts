@@ -7,7 +7,7 @@ import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage, type MetadataImage, type MetadataRecord, replay } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
 import { encodeBatch } from '@naru/records'
-import { Partitions, TopicConfigs } from '@naru/services'
+import { appendFromClient, Partitions, TopicConfigs } from '@naru/services'
 import { describe, expect, it } from 'vitest'
 import { SeededRandom } from '../machine/seeded-random.ts'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
@@ -83,7 +83,8 @@ class World {
     for (let i = 0; i < count; i++) {
       const value = Buffer.alloc(batchBytes - 80, i)
       const record = { key: null, value, headers: [], timestamp: BigInt(this.clock.now()) }
-      host?.append(encodeBatch([record]), { produceVersion: 9, acks: 1 })
+      if (host !== undefined)
+        appendFromClient(host, encodeBatch([record]), { produceVersion: 9, acks: 1 })
     }
     await this.run(20)
   }

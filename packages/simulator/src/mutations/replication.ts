@@ -134,7 +134,7 @@ const leaderRules: readonly Mutation[] = [
   {
     rule: 'followers that came early are heard when there are other replicas',
     file: services('partitions/partition-host'),
-    from: '      leading.adopt(assignment)\n      this.#around.onLeading(this)\n',
+    from: '      leading.adopt(assignment)\n      this.around.onLeading(this)\n',
     to: '      leading.adopt(assignment)\n',
   },
   {

@@ -63,7 +63,7 @@ export class SimulatedConsumer {
       answerMs,
       ({ partitions }, { process: clock, runtime }, done) => {
         const found = partitions?.replica(topic, partition)
-        const host = found !== undefined && 'append' in found ? found : undefined
+        const host = found !== undefined && 'log' in found ? found : undefined
         const isThis = host?.topicId === topicId
         const asked = {
           host: isThis ? host : undefined,
@@ -153,7 +153,7 @@ export class SimulatedConsumer {
       answerMs,
       ({ partitions }, _, done) => {
         const host = partitions?.leading(topic, partition)
-        const isThis = host !== undefined && 'append' in host && host.topicId === topicId
+        const isThis = host !== undefined && 'log' in host && host.topicId === topicId
         done(isThis ? host.leader?.logStartOffset : undefined)
       },
       (logStartOffset) => this.#began(logStartOffset),

@@ -103,7 +103,7 @@ export class SimulatedProducer {
         ({ partitions }, _, done) => {
           const { topic, topicId, partition } = this.name
           const host = partitions?.leading(topic, partition)
-          if (host === undefined || !('append' in host)) return done(failure(host))
+          if (host === undefined || !('log' in host)) return done(failure(host))
           if (host.topicId !== topicId) return done(failure(undefined))
           const request = { produceVersion: 9, acks, timeoutMs: requestMs }
           produce(host, { ...request, bytes: this.#encode(batch) }, done)

@@ -1,0 +1,78 @@
+/** Appends to the log of a partition that this broker leads. */
+import { refusal } from '@naru/metadata'
+import { kafkaErrors } from '@naru/model'
+import {
+  assignLogAppendTime,
+  assignOffset,
+  type BatchRefusal,
+  readBatchHeader,
+} from '@naru/records'
+import type { LeadingReplica } from '@naru/replication'
+import type { PartitionHost } from './partition-host.ts'
+import { judgeProduced } from './produced-batch.ts'
+
+export interface Appended {
+  readonly baseOffset: bigint
+  /** The high watermark that acknowledges it. */
+  readonly endOffset: bigint
+  /** -1, except with `LogAppendTime` and for a repeated batch: then its largest timestamp. */
+  readonly logAppendTimeMs: bigint
+}
+
+/** A producer waits for nothing (0), the leader's log (1) or all in-sync replicas (-1). */
+export type Acks = 0 | 1 | -1
+
+/** Validates and appends one batch. Offsets are assigned in the order of calls. The caller waits for `endOffset`. */
+export function appendFromClient(
+  host: PartitionHost,
+  bytes: Buffer,
+  { produceVersion, acks }: { produceVersion: number; acks: Acks },
+): Appended | BatchRefusal {
+  const leading = host.leading
+  if (!host.isOnline)
+    return refusal(kafkaErrors.KAFKA_STORAGE_ERROR, host.directory.offline?.message ?? '')
+  if (leading === undefined) {
+    return refusal(kafkaErrors.NOT_LEADER_OR_FOLLOWER, 'It leads no more')
+  }
+  if (acks === -1 && !leading.core.hasEnoughInSync) {
+    const { members } = leading.core.inSync
+    const message = `In sync are ${members.length}: min.insync.replicas is ${leading.core.registration.minIsr}`
+    return refusal(kafkaErrors.NOT_ENOUGH_REPLICAS, message)
+  }
+  const nowMs = host.around.clock.now()
+  const { topic, config } = host
+  const { producers } = host.state
+  const judged = judgeProduced(bytes, { topic, config, producers }, { produceVersion, nowMs })
+  if (judged.kind === 'refuse') return judged.refusal
+  if (judged.kind === 'append') return write(host, leading, judged.batch, nowMs)
+  const { baseOffset, lastOffset, timestamp } = judged.of
+  return { baseOffset, endOffset: lastOffset + 1n, logAppendTimeMs: timestamp }
+}
+
+/**
+ * Appends records of a coordinator, also while too few replicas are in sync, since its memory has them already. Undefined when the
+ * partition is led elsewhere.
+ */
+export function appendFromCoordinator(host: PartitionHost, batch: Buffer): Appended | undefined {
+  const leading = host.leading
+  if (leading === undefined || !host.isOnline) return undefined
+  return write(host, leading, batch, host.around.clock.now())
+}
+
+function write(
+  host: PartitionHost,
+  leading: LeadingReplica,
+  batch: Buffer,
+  nowMs: number,
+): Appended {
+  const isStamped = host.config.hasLogAppendTime
+  const { leaderEpoch, logEndOffset: baseOffset } = leading.core
+  assignOffset(batch, 0, { baseOffset, leaderEpoch })
+  if (isStamped) assignLogAppendTime(batch, 0, batch.length, BigInt(nowMs))
+  const header = readBatchHeader(batch)
+  host.log.append(batch, header)
+  host.state.replay(header)
+  leading.appended(batch, header)
+  const endOffset = header.lastOffset + 1n
+  return { baseOffset, endOffset, logAppendTimeMs: isStamped ? BigInt(nowMs) : -1n }
+}
