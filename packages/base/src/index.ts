@@ -12,6 +12,7 @@ export { FrameSplitter } from './frame-splitter.ts'
 export { readInt64BE, readInt64LE, writeInt64BE, writeInt64LE } from './int64.ts'
 export type { LogFields, Logger } from './logger.ts'
 export { silentLogger } from './logger.ts'
+export { type MemoryKind, type MemoryLease, MemoryPool } from './memory-pool.ts'
 export type {
   AcceptStream,
   MessageNetwork,
@@ -22,6 +23,7 @@ export type {
 } from './message-network.ts'
 export { pause } from './pause.ts'
 export { type Random, randomId } from './random.ts'
+export type { MemoryHolder } from './slow-client-monitor.ts'
 export { SpareBuffers } from './spare-buffers.ts'
 export { TransientSet } from './transient-set.ts'
 export { unsignedVarintSize, zigzag, zigzag64 } from './varint.ts'

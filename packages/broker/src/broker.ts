@@ -5,6 +5,7 @@ import type {
   Clock,
   FileSystem,
   Logger,
+  MemoryPool,
   MessageNetwork,
   MessageStream,
   Random,
@@ -44,6 +45,7 @@ import { startGrpcListener } from './listeners/grpc-listener.ts'
 import { startHttpListener } from './listeners/http-listener.ts'
 import { startKafkaListeners } from './listeners/kafka-listeners.ts'
 import { join } from './membership.ts'
+import { createMemoryPool } from './memory.ts'
 import { openMetadata } from './metadata.ts'
 import { hostPartitions } from './partitions.ts'
 import type { Replication } from './replication.ts'
@@ -70,6 +72,11 @@ export interface BrokerOptions {
   readonly onFatal: (error: unknown) => void
 }
 
+/** The options, and the resources that all parts of a broker share. */
+export interface BrokerContext extends BrokerOptions {
+  readonly memory: MemoryPool
+}
+
 export interface Broker extends AsyncDisposable {
   readonly nodeId: number
   readonly clusterId: string
@@ -91,7 +98,11 @@ export interface QuorumView {
 }
 
 /** Starts a broker. It serves when this resolves. Disposing of it stops it cleanly. */
-export async function createBroker(options: BrokerOptions): Promise<Broker> {
+export function createBroker(options: BrokerOptions): Promise<Broker> {
+  return startBroker({ ...options, memory: createMemoryPool(options.config, options.clock) })
+}
+
+async function startBroker(options: BrokerContext): Promise<Broker> {
   const { config, logger } = options
   await using started = new AsyncDisposableStack()
   if (config.withoutEffect.length > 0) {

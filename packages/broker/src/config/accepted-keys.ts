@@ -165,7 +165,6 @@ const defaults = {
     'metadata.max.retention.bytes': '104857600',
     'metadata.max.retention.ms': '604800000',
     'metrics.sample.window.ms': '30000',
-    'queued.max.request.bytes': '-1',
     'remote.list.offsets.request.timeout.ms': '30000',
     'remote.log.index.file.cache.total.size.bytes': '1073741824',
     'remote.log.manager.copy.max.bytes.per.second': '9223372036854775807',

@@ -319,6 +319,13 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     documentation: 'Largest request that is taken.',
   },
   {
+    name: 'queued.max.request.bytes',
+    ...long,
+    default: '-1',
+    documentation:
+      'Memory for all clients together: requests, pending writes, decompressed records and unsent responses. Zero or less selects 256 MiB; other values are raised to at least 16 MiB.',
+  },
+  {
     name: 'naru.connection.max.inflight.bytes',
     ...int,
     default: '33554432',

@@ -1,0 +1,205 @@
+import type { Clock } from './clock.ts'
+import { type MemoryHolder, SlowClientMonitor } from './slow-client-monitor.ts'
+
+/**
+ * What memory is used for, in lock order: the holder of a lease may wait only for a kind further
+ * down. Each kind has a reserve that the others cannot take, so such a wait always ends.
+ */
+const kinds = [
+  'grpc-request',
+  'grpc-write',
+  'grpc-response',
+  'large-request',
+  'request',
+  'decompression',
+  'response',
+] as const
+
+export type MemoryKind = (typeof kinds)[number]
+
+/** Bytes charged to a {@link MemoryPool}. */
+export interface MemoryLease extends Disposable {
+  readonly bytes: number
+  /** Never fails: growth may overdraw the pool. Has no effect after `release`. */
+  resize(bytes: number): void
+  /** Idempotent. */
+  release(): void
+}
+
+interface Waiter {
+  readonly bytes: number
+  readonly grant: (lease: MemoryLease) => void
+}
+
+interface Account {
+  usedBytes: number
+  /** In order of arrival. */
+  readonly waiters: Waiter[]
+  grants: number
+}
+
+/**
+ * The broker-wide budget for memory that clients control (`queued.max.request.bytes`, KIP-72).
+ * It only counts; callers allocate. Half of the capacity is divided into a reserve for each kind,
+ * and the other half is shared. A lease that is too large for both is granted once nothing else of
+ * its kind is held.
+ */
+export class MemoryPool {
+  readonly capacityBytes: number
+  readonly #reserveBytes: number
+  /** Negative when overdrawn. */
+  #sharedFreeBytes: number
+  #waiterCount = 0
+  readonly #accounts = Object.fromEntries(
+    kinds.map((kind): [MemoryKind, Account] => [kind, { usedBytes: 0, waiters: [], grants: 0 }]),
+  ) as Record<MemoryKind, Account>
+  readonly #monitor: SlowClientMonitor<MemoryKind>
+
+  constructor(capacityBytes: number, clock: Pick<Clock, 'setTimer'>) {
+    this.capacityBytes = capacityBytes
+    this.#reserveBytes = Math.floor(capacityBytes / 2 / kinds.length)
+    this.#sharedFreeBytes = capacityBytes - kinds.length * this.#reserveBytes
+    this.#monitor = new SlowClientMonitor(clock, () => kinds.filter((kind) => this.isScarce(kind)))
+  }
+
+  get usedBytes(): number {
+    return kinds.reduce((sum, kind) => sum + this.#accounts[kind].usedBytes, 0)
+  }
+
+  /** Bytes that can be taken now without overtaking a waiter. */
+  available(kind: MemoryKind): number {
+    const account = this.#accounts[kind]
+    return account.waiters.length > 0 ? 0 : this.#freeBytes(account)
+  }
+
+  /** Whether the kind is nearly exhausted. Slow clients that hold it are evicted meanwhile. */
+  isScarce(kind: MemoryKind): boolean {
+    return this.available(kind) < this.#reserveBytes / 4
+  }
+
+  /** Whether `charge` has taken the kind beyond the whole capacity. Callers must then shed load. */
+  isOverdrawn(kind: MemoryKind): boolean {
+    return this.#accounts[kind].usedBytes > this.capacityBytes
+  }
+
+  /** Returns undefined if the caller would have to wait. */
+  tryAcquire(kind: MemoryKind, bytes: number): MemoryLease | undefined {
+    const account = this.#accounts[kind]
+    if (account.waiters.length > 0 || !this.#fits(account, bytes)) return undefined
+    return this.#lease(account, bytes)
+  }
+
+  /** Waits for a lease. Resolves with undefined if `signal` aborts first. */
+  acquire(kind: MemoryKind, bytes: number): Promise<MemoryLease>
+  acquire(kind: MemoryKind, bytes: number, signal?: AbortSignal): Promise<MemoryLease | undefined>
+  acquire(kind: MemoryKind, bytes: number, signal?: AbortSignal): Promise<MemoryLease | undefined> {
+    if (signal?.aborted) return Promise.resolve(undefined)
+    const lease = this.tryAcquire(kind, bytes)
+    if (lease !== undefined) return Promise.resolve(lease)
+    const account = this.#accounts[kind]
+    return new Promise((resolve) => {
+      const waiter: Waiter = {
+        bytes,
+        grant: (granted) => {
+          signal?.removeEventListener('abort', cancel)
+          resolve(granted)
+        },
+      }
+      const cancel = () => {
+        this.#dequeue(account, waiter)
+        resolve(undefined)
+        this.#grant(account)
+      }
+      signal?.addEventListener('abort', cancel, { once: true })
+      account.waiters.push(waiter)
+      this.#waiterCount++
+      this.#monitor.start()
+      this.#grant(account)
+    })
+  }
+
+  /** Accounts for memory that is already allocated. Never waits, and may overdraw the pool. */
+  charge(kind: MemoryKind, bytes: number): MemoryLease {
+    return this.#lease(this.#accounts[kind], bytes)
+  }
+
+  /** Makes `holder` subject to eviction until the returned function is called. */
+  watch(holder: MemoryHolder<MemoryKind>): () => void {
+    return this.#monitor.watch(holder)
+  }
+
+  #freeBytes({ usedBytes }: Account): number {
+    return Math.max(0, this.#reserveBytes - usedBytes) + Math.max(0, this.#sharedFreeBytes)
+  }
+
+  #fits(account: Account, bytes: number): boolean {
+    return account.usedBytes === 0 || bytes <= this.#freeBytes(account)
+  }
+
+  #lease(account: Account, bytes: number): MemoryLease {
+    const lease = new Lease(account, this.#adjust)
+    lease.resize(bytes)
+    return lease
+  }
+
+  readonly #adjust = (account: Account, deltaBytes: number): void => {
+    const before = Math.max(account.usedBytes, this.#reserveBytes)
+    account.usedBytes += deltaBytes
+    this.#sharedFreeBytes -= Math.max(account.usedBytes, this.#reserveBytes) - before
+    if (this.#sharedFreeBytes < this.#reserveBytes) this.#monitor.start()
+    if (deltaBytes >= 0 || this.#waiterCount === 0) return
+    for (const kind of kinds) this.#grant(this.#accounts[kind])
+  }
+
+  #grant(account: Account): void {
+    while (account.waiters.length > 0) {
+      const waiter = nextWaiter(account)
+      if (!this.#fits(account, waiter.bytes)) return
+      this.#dequeue(account, waiter)
+      account.grants++
+      waiter.grant(this.#lease(account, waiter.bytes))
+    }
+  }
+
+  #dequeue({ waiters }: Account, waiter: Waiter): void {
+    waiters.splice(waiters.indexOf(waiter), 1)
+    this.#waiterCount--
+  }
+}
+
+/**
+ * The smallest, the newest and the oldest waiter take turns. The oldest rules out starvation; the
+ * other two let a healthy client pass a backlog of stalled ones, which drains only by eviction.
+ */
+function nextWaiter({ waiters, grants }: Account): Waiter {
+  const turn = grants % 3
+  if (turn === 0) return waiters.reduce((best, each) => (each.bytes < best.bytes ? each : best))
+  return waiters.at(turn === 1 ? -1 : 0) as Waiter
+}
+
+class Lease implements MemoryLease {
+  bytes = 0
+  #account: Account | undefined
+  readonly #adjust: (account: Account, deltaBytes: number) => void
+
+  constructor(account: Account, adjust: (account: Account, deltaBytes: number) => void) {
+    this.#account = account
+    this.#adjust = adjust
+  }
+
+  resize(bytes: number): void {
+    if (this.#account === undefined) return
+    const deltaBytes = bytes - this.bytes
+    this.bytes = bytes
+    this.#adjust(this.#account, deltaBytes)
+  }
+
+  release(): void {
+    this.resize(0)
+    this.#account = undefined
+  }
+
+  [Symbol.dispose](): void {
+    this.release()
+  }
+}
