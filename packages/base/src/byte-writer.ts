@@ -1,4 +1,3 @@
-import { assert } from './assert.ts'
 import { writeInt64BE } from './int64.ts'
 import { zigzag, zigzag64 } from './varint.ts'
 
@@ -23,9 +22,9 @@ export class ByteWriter {
     return this.#chunksBytes + this.#position - this.#chunkStart
   }
 
-  /** What was written so far: a view, valid until the next write. */
+  /** Everything written so far as one buffer, valid until the next write. */
   finish(): Buffer {
-    assert(this.#chunks.length === 0, 'Bytes were taken by reference: use finishChunks')
+    if (this.#chunks.length > 0) return Buffer.concat(this.finishChunks())
     return this.#buffer.subarray(0, this.#position)
   }
 

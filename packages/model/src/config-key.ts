@@ -1,3 +1,4 @@
+import { maxStringBytes } from './protocol-numbers.ts'
 import { parseDuration, parseSize } from './units.ts'
 
 /** One configuration key, declared once: parsing, validation, DescribeConfigs and the documentation derive from it. */
@@ -59,6 +60,11 @@ export type CheckedValue =
   | { readonly value?: undefined; readonly problem: string }
 
 export function checkedValue(key: ConfigKey, given: string): CheckedValue {
+  // DescribeConfigs could not return a longer value.
+  const size = Buffer.byteLength(given)
+  if (size > maxStringBytes) {
+    return { problem: `${key.name} must be at most ${maxStringBytes} bytes, got ${size}` }
+  }
   const value = canonicalValue(key, given)
   const problem = invalidValue(key, value)
   if (problem === undefined) return { value }
@@ -70,7 +76,7 @@ export function listOf(value: string): string[] {
 }
 
 const wholeNumber = /^-?\d{1,30}$/
-const realNumber = /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$/
+const realNumber = /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/
 /** Largest value of the types of whole numbers. */
 const limits: Readonly<Record<string, bigint>> = {
   short: 2n ** 15n - 1n,
@@ -110,6 +116,8 @@ export function nearestName(mistyped: string, names: Iterable<string>): string |
   let nearest: string | undefined
   let least = Math.max(2, Math.floor(mistyped.length / 3)) + 1
   for (const name of names) {
+    // The distance is at least the difference in length, which a client controls.
+    if (Math.abs(mistyped.length - name.length) >= least) continue
     const distance = editDistance(mistyped, name)
     if (distance < least) {
       least = distance

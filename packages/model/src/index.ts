@@ -13,7 +13,7 @@ export type { NaruErrorEntry, NaruErrorName } from './naru-errors.ts'
 export { naruErrors } from './naru-errors.ts'
 export type { Setting } from './properties.ts'
 export { parseProperties } from './properties.ts'
-export { configSources, resourceTypes, upgradeTypes } from './protocol-numbers.ts'
+export { configSources, maxStringBytes, resourceTypes, upgradeTypes } from './protocol-numbers.ts'
 export type { CompactionConfig, TopicConfig, TopicConfigKey } from './topic-config.ts'
 export {
   checkedTopicConfig,

@@ -21,3 +21,6 @@ export const configSources = {
 
 /** How the level of a feature changes. A safe downgrade loses nothing; an unsafe one may. */
 export const upgradeTypes = { upgrade: 1, 'safe-downgrade': 2, 'unsafe-downgrade': 3 } as const
+
+/** The longest string of the Kafka protocol, whose older versions give the length as an int16. */
+export const maxStringBytes = 0x7fff

@@ -72,18 +72,18 @@ export class Api<Q, R> {
   }
 
   #request(version: number): Codec<Q> {
-    this.#requests[version] ??= this.#resolve(this.definition.request, version)
+    this.#requests[version] ??= this.#resolve(this.definition.request, version, true)
     return this.#requests[version]
   }
 
   #response(version: number): Codec<R> {
-    this.#responses[version] ??= this.#resolve(this.definition.response, version)
+    this.#responses[version] ??= this.#resolve(this.definition.response, version, false)
     return this.#responses[version]
   }
 
-  #resolve<T>(type: Type<T>, version: number): Codec<T> {
+  #resolve<T>(type: Type<T>, version: number, isClientInput: boolean): Codec<T> {
     if (!this.has(version)) throw new RangeError(`${this.name} has no version ${version}`)
-    const codec = type.resolve({ version, isFlexible: this.isFlexible(version) })
+    const codec = type.resolve({ version, isFlexible: this.isFlexible(version), isClientInput })
     if ('absent' in codec) throw new TypeError(`${this.name} has no body in version ${version}`)
     return codec
   }

@@ -10,6 +10,7 @@ export const consumerSubscription = new VersionedMessage({
   name: 'ConsumerProtocolSubscription',
   versions: [0, 3],
   isOpenEnded: true,
+  isClientInput: true,
   type: s.struct({
     topics: s.array(s.string),
     userData: s.nullableBytes,
@@ -24,5 +25,6 @@ export const consumerAssignment = new VersionedMessage({
   name: 'ConsumerProtocolAssignment',
   versions: [0, 3],
   isOpenEnded: true,
+  isClientInput: true,
   type: s.struct({ assignedPartitions: topicPartitions, userData: s.nullableBytes }),
 })

@@ -11,7 +11,7 @@ export {
   skipHeaderTags,
   writeRequestHeader,
 } from './request-header.ts'
-export type { Codec, Type, ValueOf } from './schema.ts'
+export type { Codec, Shape, Type, ValueOf } from './schema.ts'
 export {
   array,
   boolean,

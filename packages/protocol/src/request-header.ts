@@ -1,5 +1,6 @@
 import { type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
 import type { Api } from './api.ts'
+import { readClientString } from './schema.ts'
 
 const apiVersionsKey = 18
 /** A field that only brokers of Naru know: the answer may overtake others, and holds up none. Everybody else skips it, and answers in order. */
@@ -20,7 +21,8 @@ export function readRequestHeader(reader: ByteReader): RequestHeader {
   // An int16 length even in flexible versions (KIP-482): old brokers must be able to read it.
   const length = reader.int16()
   if (length < -1) throw new DecodeError(`Client id of ${length} bytes`)
-  return { apiKey, apiVersion, correlationId, clientId: length < 0 ? null : reader.utf8(length) }
+  const clientId = length < 0 ? null : readClientString(reader, length)
+  return { apiKey, apiVersion, correlationId, clientId }
 }
 
 /** Moves past the tagged fields of header version 2; gives whether the answer is wanted as soon as it is there, in whatever order. */

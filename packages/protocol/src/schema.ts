@@ -3,16 +3,29 @@
  * that decoding meets no version checks. Flexible versions (KIP-482) use compact lengths and tagged fields.
  */
 import { assert, type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
-import { type TopicId, topicIdFromBytes, topicIdToBytes } from '@naru/model'
+import { maxStringBytes, type TopicId, topicIdFromBytes, topicIdToBytes } from '@naru/model'
 
 export interface Codec<T> {
   read(reader: ByteReader): T
   write(writer: ByteWriter, value: T): void
+  /** Absent from hand-written codecs. */
+  readonly shape?: Shape | undefined
 }
+
+type Scalar = `int${8 | 16 | 32 | 64}` | `uint${16 | 32}` | 'float64' | 'boolean' | 'uuid'
+
+/** Describes the values of a codec, for tools that generate or inspect messages. */
+export type Shape = { readonly isNullable?: boolean } & (
+  | { readonly kind: Scalar | 'string' | 'bytes' }
+  | { readonly kind: 'array'; readonly element: Codec<unknown> }
+  | { readonly kind: 'struct'; readonly fields: readonly (Field | TaggedField)[] }
+)
 
 export interface Version {
   readonly version: number
   readonly isFlexible: boolean
+  /** Set for messages written by clients, whose strings are limited to `maxStringBytes`. */
+  readonly isClientInput?: boolean
 }
 
 /** `resolve` gives the codec of one version, or what to take for the value where the version does not carry it. */
@@ -25,22 +38,32 @@ export interface Type<T> {
 /** The TypeScript type of a wire type's values. */
 export type ValueOf<Y> = Y extends Type<infer T> ? T : never
 
-function plain<T>(codec: Codec<T>): Type<T> {
+function plain<T>(kind: Scalar, { read, write }: Codec<T>): Type<T> {
+  const codec = { shape: { kind }, read, write }
   return { resolve: () => codec }
 }
 
-export const int8 = plain<number>({ read: (r) => r.int8(), write: (w, v) => w.int8(v) })
-export const int16 = plain<number>({ read: (r) => r.int16(), write: (w, v) => w.int16(v) })
-export const uint16 = plain<number>({ read: (r) => r.uint16(), write: (w, v) => w.uint16(v) })
-export const int32 = plain<number>({ read: (r) => r.int32(), write: (w, v) => w.int32(v) })
-export const uint32 = plain<number>({ read: (r) => r.uint32(), write: (w, v) => w.uint32(v) })
-export const int64 = plain<bigint>({ read: (r) => r.int64(), write: (w, v) => w.int64(v) })
-export const float64 = plain<number>({ read: (r) => r.float64(), write: (w, v) => w.float64(v) })
-export const boolean = plain<boolean>({
+export const int8 = plain<number>('int8', { read: (r) => r.int8(), write: (w, v) => w.int8(v) })
+export const int16 = plain<number>('int16', { read: (r) => r.int16(), write: (w, v) => w.int16(v) })
+export const uint16 = plain<number>('uint16', {
+  read: (r) => r.uint16(),
+  write: (w, v) => w.uint16(v),
+})
+export const int32 = plain<number>('int32', { read: (r) => r.int32(), write: (w, v) => w.int32(v) })
+export const uint32 = plain<number>('uint32', {
+  read: (r) => r.uint32(),
+  write: (w, v) => w.uint32(v),
+})
+export const int64 = plain<bigint>('int64', { read: (r) => r.int64(), write: (w, v) => w.int64(v) })
+export const float64 = plain<number>('float64', {
+  read: (r) => r.float64(),
+  write: (w, v) => w.float64(v),
+})
+export const boolean = plain<boolean>('boolean', {
   read: (r) => r.int8() !== 0,
   write: (w, v) => w.int8(v ? 1 : 0),
 })
-export const uuid = plain<TopicId>({
+export const uuid = plain<TopicId>('uuid', {
   read: (r) => topicIdFromBytes(r.bytes(16)),
   write(w, v) {
     const id = topicIdToBytes(v)
@@ -70,22 +93,55 @@ function writeLength(
   else writer.int32(length)
 }
 
+/**
+ * Reads a string that every response and record version can encode again. The size on the wire
+ * does not guarantee that: each invalid UTF-8 byte decodes to U+FFFD, which takes three.
+ */
+export function readClientString(reader: ByteReader, length: number): string {
+  if (length > maxStringBytes) throw new DecodeError(stringTooLong(length))
+  const value = reader.utf8(length)
+  const size = 3 * length > maxStringBytes ? Buffer.byteLength(value) : length
+  if (size > maxStringBytes) throw new DecodeError(stringTooLong(size))
+  return value
+}
+
+function stringTooLong(size: number): string {
+  return `String must be at most ${maxStringBytes} bytes of UTF-8, got ${size}`
+}
+
 export const nullableString: Type<string | null> = {
-  resolve: ({ isFlexible }) => ({
+  resolve: ({ isFlexible, isClientInput = false }) => ({
+    shape: { kind: 'string', isNullable: true },
     read(reader) {
       const length = readLength(reader, isFlexible, true)
-      return length < 0 ? null : reader.utf8(length)
+      if (length < 0) return null
+      return isClientInput ? readClientString(reader, length) : reader.utf8(length)
     },
     write(writer, value) {
       const length = value === null ? -1 : Buffer.byteLength(value)
+      if (isClientInput && length > maxStringBytes) throw new RangeError(stringTooLong(length))
       writeLength(writer, length, { isFlexible, isShort: true })
       if (value !== null) writer.utf8(value)
     },
   }),
 }
 
+const maxErrorMessageLength = 2_048
+
+/** Truncated when written: a message may quote client input that fills a string on its own. */
+export const errorMessage: Type<string | null> = {
+  resolve(version) {
+    const codec = present(nullableString, version)
+    return {
+      ...codec,
+      write: (writer, value) => codec.write(writer, value?.slice(0, maxErrorMessageLength) ?? null),
+    }
+  },
+}
+
 export const nullableBytes: Type<Buffer | null> = {
   resolve: ({ isFlexible }) => ({
+    shape: { kind: 'bytes', isNullable: true },
     read(reader) {
       const length = readLength(reader, isFlexible, false)
       return length < 0 ? null : reader.bytes(length)
@@ -109,6 +165,7 @@ export function nullableArray<T>(of: Type<T>): Type<T[] | null> {
       const { isFlexible } = version
       const element = present(of, version)
       return {
+        shape: { kind: 'array', element, isNullable: true },
         read(reader) {
           const length = readLength(reader, isFlexible, false)
           if (length < 0) return null
@@ -136,6 +193,7 @@ function notNull<T>(type: Type<T | null>): Type<T> {
     resolve(version) {
       const codec = present(type, version)
       return {
+        shape: codec.shape && { ...codec.shape, isNullable: false },
         read(reader) {
           const value = codec.read(reader)
           if (value === null) throw new DecodeError('Null where a value must be')
@@ -191,6 +249,7 @@ export function nullableStruct<T>(of: Type<T>): Type<T | null> {
     resolve(version) {
       const codec = present(of, version)
       return {
+        shape: codec.shape && { ...codec.shape, isNullable: true },
         read: (reader) => (reader.int8() < 0 ? null : codec.read(reader)),
         write(writer, value) {
           writer.int8(value === null ? -1 : 1)
@@ -264,6 +323,7 @@ function structCodec(
 ): Codec<Record<string, unknown>> {
   const { plainFields, absentFields, taggedFields } = parts
   return {
+    shape: { kind: 'struct', fields: [...plainFields, ...taggedFields] },
     read(reader) {
       // Not a copy of a template: adding field by field takes two thirds of the time.
       const value: Record<string, unknown> = {}

@@ -8,6 +8,8 @@ export interface VersionedDefinition<T> {
   readonly flexibleSince?: number
   /** Newer versions only add to the end: what is known of them is read, and the rest left alone. */
   readonly isOpenEnded?: boolean
+  /** Written by clients: see `Version.isClientInput`. */
+  readonly isClientInput?: boolean
   readonly type: Type<T>
 }
 
@@ -47,7 +49,8 @@ export class VersionedMessage<T> {
     if (version < versions[0] || version > versions[1]) return undefined
     const known = this.#codecs[version]
     if (known !== undefined) return known
-    const codec = type.resolve({ version, isFlexible: version >= flexibleSince })
+    const { isClientInput = false } = this.definition
+    const codec = type.resolve({ version, isFlexible: version >= flexibleSince, isClientInput })
     if ('absent' in codec) throw new TypeError(`${name} has no body in version ${version}`)
     this.#codecs[version] = codec
     return codec

@@ -18,6 +18,6 @@ export const addRaftVoterApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.int32,
     errorCode: s.int16,
-    errorMessage: s.nullableString,
+    errorMessage: s.errorMessage,
   }),
 })

@@ -8,7 +8,7 @@ export const alterConfigsResponse = s.struct({
   responses: s.array(
     s.struct({
       errorCode: s.int16,
-      errorMessage: s.nullableString,
+      errorMessage: s.errorMessage,
       /** 2 topic, 4 broker, 8 loggers, 16 client metrics, 32 group. */
       resourceType: s.int8,
       resourceName: s.string,

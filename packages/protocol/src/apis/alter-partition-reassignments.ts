@@ -27,12 +27,12 @@ export const alterPartitionReassignmentsApi = defineApi({
     throttleTimeMs: s.int32,
     allowReplicationFactorChange: s.since(1, s.boolean, true),
     errorCode: s.int16,
-    errorMessage: s.nullableString,
+    errorMessage: s.errorMessage,
     responses: s.array(
       s.struct({
         name: s.string,
         partitions: s.array(
-          s.struct({ partitionIndex: s.int32, errorCode: s.int16, errorMessage: s.nullableString }),
+          s.struct({ partitionIndex: s.int32, errorCode: s.int16, errorMessage: s.errorMessage }),
         ),
       }),
     ),

@@ -22,7 +22,7 @@ export const consumerGroupDescribeApi = defineApi({
     groups: s.array(
       s.struct({
         errorCode: s.int16,
-        errorMessage: s.nullableString,
+        errorMessage: s.errorMessage,
         groupId: s.string,
         groupState: s.string,
         groupEpoch: s.int32,

@@ -27,7 +27,7 @@ export const consumerGroupHeartbeatApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.int32,
     errorCode: s.int16,
-    errorMessage: s.nullableString,
+    errorMessage: s.errorMessage,
     memberId: s.nullableString,
     memberEpoch: s.int32,
     heartbeatIntervalMs: s.int32,

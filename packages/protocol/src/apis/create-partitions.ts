@@ -23,7 +23,7 @@ export const createPartitionsApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.int32,
     results: s.array(
-      s.struct({ name: s.string, errorCode: s.int16, errorMessage: s.nullableString }),
+      s.struct({ name: s.string, errorCode: s.int16, errorMessage: s.errorMessage }),
     ),
   }),
 })

@@ -31,7 +31,7 @@ export const createTopicsApi = defineApi({
         name: s.string,
         topicId: s.since(7, s.uuid, zeroTopicId),
         errorCode: s.int16,
-        errorMessage: s.nullableString,
+        errorMessage: s.errorMessage,
         /** Why the configs are missing. */
         topicConfigErrorCode: s.tagged(0, 5, s.int16, 0),
         numPartitions: s.since(5, s.int32, -1),

@@ -20,7 +20,7 @@ export const deleteTopicsApi = defineApi({
         name: s.nullableString,
         topicId: s.since(6, s.uuid, zeroTopicId),
         errorCode: s.int16,
-        errorMessage: s.since(5, s.nullableString, null),
+        errorMessage: s.since(5, s.errorMessage, null),
       }),
     ),
   }),

@@ -16,7 +16,7 @@ export const describeClusterApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.int32,
     errorCode: s.int16,
-    errorMessage: s.nullableString,
+    errorMessage: s.errorMessage,
     endpointType: s.since(1, s.int8, 1),
     clusterId: s.string,
     controllerId: s.int32,

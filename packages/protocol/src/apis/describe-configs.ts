@@ -25,7 +25,7 @@ export const describeConfigsApi = defineApi({
     results: s.array(
       s.struct({
         errorCode: s.int16,
-        errorMessage: s.nullableString,
+        errorMessage: s.errorMessage,
         resourceType: s.int8,
         resourceName: s.string,
         configs: s.array(

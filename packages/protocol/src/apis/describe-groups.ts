@@ -19,7 +19,7 @@ export const describeGroupsApi = defineApi({
     groups: s.array(
       s.struct({
         errorCode: s.int16,
-        errorMessage: s.since(6, s.nullableString, null),
+        errorMessage: s.since(6, s.errorMessage, null),
         groupId: s.string,
         groupState: s.string,
         protocolType: s.string,

@@ -19,7 +19,7 @@ export const describeProducersApi = defineApi({
           s.struct({
             partitionIndex: s.int32,
             errorCode: s.int16,
-            errorMessage: s.nullableString,
+            errorMessage: s.errorMessage,
             activeProducers: s.array(
               s.struct({
                 producerId: s.int64,

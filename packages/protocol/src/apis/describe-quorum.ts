@@ -32,7 +32,7 @@ export const describeQuorumApi = defineApi({
   }),
   response: s.struct({
     errorCode: s.int16,
-    errorMessage: s.since(2, s.nullableString, null),
+    errorMessage: s.since(2, s.errorMessage, null),
     topics: s.array(
       s.struct({
         topicName: s.string,
@@ -40,7 +40,7 @@ export const describeQuorumApi = defineApi({
           s.struct({
             partitionIndex: s.int32,
             errorCode: s.int16,
-            errorMessage: s.since(2, s.nullableString, null),
+            errorMessage: s.since(2, s.errorMessage, null),
             leaderId: s.int32,
             leaderEpoch: s.int32,
             highWatermark: s.int64,

@@ -21,7 +21,7 @@ export const electLeadersApi = defineApi({
       s.struct({
         topic: s.string,
         partitionResult: s.array(
-          s.struct({ partitionId: s.int32, errorCode: s.int16, errorMessage: s.nullableString }),
+          s.struct({ partitionId: s.int32, errorCode: s.int16, errorMessage: s.errorMessage }),
         ),
       }),
     ),

@@ -16,7 +16,7 @@ export const findCoordinatorApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.since(1, s.int32, 0),
     errorCode: s.until(3, s.int16, 0),
-    errorMessage: s.between(1, 3, s.nullableString, null),
+    errorMessage: s.between(1, 3, s.errorMessage, null),
     nodeId: s.until(3, s.int32, -1),
     host: s.until(3, s.string, ''),
     port: s.until(3, s.int32, -1),
@@ -29,7 +29,7 @@ export const findCoordinatorApi = defineApi({
           host: s.string,
           port: s.int32,
           errorCode: s.int16,
-          errorMessage: s.nullableString,
+          errorMessage: s.errorMessage,
         }),
       ),
       [],

@@ -15,7 +15,7 @@ export const listPartitionReassignmentsApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.int32,
     errorCode: s.int16,
-    errorMessage: s.nullableString,
+    errorMessage: s.errorMessage,
     topics: s.array(
       s.struct({
         name: s.string,

@@ -39,10 +39,10 @@ export const produceApi = defineApi({
             /** The records that made the whole batch refused. */
             recordErrors: s.since(
               8,
-              s.array(s.struct({ batchIndex: s.int32, batchIndexErrorMessage: s.nullableString })),
+              s.array(s.struct({ batchIndex: s.int32, batchIndexErrorMessage: s.errorMessage })),
               [],
             ),
-            errorMessage: s.since(8, s.nullableString, null),
+            errorMessage: s.since(8, s.errorMessage, null),
             /** Where to send it instead, with NOT_LEADER_OR_FOLLOWER. */
             currentLeader: s.taggedOptional(
               0,

@@ -15,6 +15,6 @@ export const removeRaftVoterApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.int32,
     errorCode: s.int16,
-    errorMessage: s.nullableString,
+    errorMessage: s.errorMessage,
   }),
 })

@@ -11,6 +11,6 @@ export const unregisterBrokerApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.int32,
     errorCode: s.int16,
-    errorMessage: s.nullableString,
+    errorMessage: s.errorMessage,
   }),
 })

@@ -24,10 +24,10 @@ export const updateFeaturesApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.int32,
     errorCode: s.int16,
-    errorMessage: s.nullableString,
+    errorMessage: s.errorMessage,
     results: s.until(
       1,
-      s.array(s.struct({ feature: s.string, errorCode: s.int16, errorMessage: s.nullableString })),
+      s.array(s.struct({ feature: s.string, errorCode: s.int16, errorMessage: s.errorMessage })),
       [],
     ),
   }),
