@@ -1,4 +1,4 @@
-import { isInternalTopic, type TopicId } from '@naru/model'
+import type { TopicId } from '@naru/model'
 import { compilePattern, type TopicPattern } from './topic-pattern.ts'
 
 /** As the metadata has it. */
@@ -34,7 +34,7 @@ export class GroupTopics {
   changed(names: Iterable<string>): void {
     this.#version++
     for (const name of names) {
-      const isThere = this.get(name) !== undefined && !isInternalTopic(name)
+      const isThere = this.get(name) !== undefined
       for (const { pattern, names: matching } of this.#matching.values()) {
         if (isThere && pattern.matches(name)) matching.add(name)
         else matching.delete(name)
@@ -42,14 +42,14 @@ export class GroupTopics {
     }
   }
 
-  /** Topics that match a pattern, without internal ones, which have to be named. */
+  /** Topics that match a pattern, including internal ones as in Kafka. */
   matching(text: string): ReadonlySet<string> {
     const known = this.#matching.get(text)
     if (known !== undefined) return known.names
     const pattern = compilePattern(text)
     const names = new Set<string>()
     for (const name of this.#all().keys()) {
-      if (!isInternalTopic(name) && pattern.matches(name)) names.add(name)
+      if (pattern.matches(name)) names.add(name)
     }
     if (this.#matching.size >= patternsMax) this.#matching.clear()
     this.#matching.set(text, { pattern, names })

@@ -284,7 +284,9 @@ describe('topics', () => {
     expect(member.beat()).toBe('3 eu.orders:0 eu.payments:0 us.orders:0')
     world.setTopic('eu.payments', 0)
     expect(member.settle()).toBe('eu.orders:0 us.orders:0')
-    expect(member.beat({ topicPattern: '.*' })).toBe('5 eu.orders:0 us.orders.old:0 us.orders:0')
+    expect(member.beat({ topicPattern: '.*' })).toBe(
+      '5 __consumer_offsets:0 eu.orders:0 us.orders.old:0 us.orders:0',
+    )
     expect(member.beat({ topicPattern: '', topicNames: ['eu.orders'] })).toBe('5 eu.orders:0')
   })
 })
