@@ -12,7 +12,7 @@ import type {
   Moment,
   RecordCodec,
 } from './coordinator-core.ts'
-import { encodeBatches } from './record-batches.ts'
+import { type EncodedRecord, encodeBatches } from './record-batches.ts'
 
 export interface CoordinationOptions<C, R> {
   readonly core: C
@@ -20,8 +20,11 @@ export interface CoordinationOptions<C, R> {
   readonly log: CoordinatorLog
   readonly clock: Clock
   readonly logger: Logger
-  /** Called when the log cannot be read. */
-  readonly onFailed: (error: unknown) => void
+  /**
+   * Called once, after an exception has ended this instance. The core may be half updated, but none
+   * of that has reached the log, so a new instance can load from it.
+   */
+  readonly onFailed: (error: unknown, phase: 'loading' | 'running') => void
 }
 
 type Command<C, T> = (core: C, answer: Answer<T>, at: Moment) => void
@@ -36,7 +39,7 @@ export class Coordination<C extends CoordinatorCore<R>, R> {
   /** Requests that wait for the log. Undefined once it is read. */
   #early: (() => void)[] | undefined = []
   #isPatient = true
-  #records: R[] = []
+  #records: EncodedRecord[] = []
   #answers: ((failed?: KafkaError) => void)[] = []
   #isWriteDue = false
   /** Behind the last batch of this coordinator. */
@@ -49,10 +52,7 @@ export class Coordination<C extends CoordinatorCore<R>, R> {
     this.#endOffset = options.log.logEndOffset
     const patience = options.clock.setTimer(patienceMs, () => this.#refuseEarly())
     this.#load()
-      .catch((error: unknown) => {
-        this.end()
-        options.onFailed(error)
-      })
+      .catch((error: unknown) => this.#fail(error, 'loading'))
       .finally(() => patience.cancel())
   }
 
@@ -67,10 +67,7 @@ export class Coordination<C extends CoordinatorCore<R>, R> {
         if (this.#asked.delete(answer)) resolve(result)
       }
       this.#asked.add(answer)
-      const run = () => {
-        command(this.#options.core, answer, this.#moment)
-        this.#settle()
-      }
+      const run = () => this.#run(() => command(this.#options.core, answer, this.#moment), answer)
       if (this.#early === undefined) run()
       else this.#early.push(run)
     })
@@ -110,8 +107,8 @@ export class Coordination<C extends CoordinatorCore<R>, R> {
     const early = this.#early ?? []
     this.#early = undefined
     core.begin(this.#moment)
-    for (const run of early) run()
     this.#settle()
+    for (const run of early) run()
     logger.info('coordinator-loaded', {
       records: count,
       ms: Math.round(clock.monotonic() - startMs),
@@ -125,12 +122,30 @@ export class Coordination<C extends CoordinatorCore<R>, R> {
     for (const answer of [...this.#asked]) answer(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
   }
 
-  /** Takes the output of the core. It is written at the end of this turn. */
+  /** Runs one step of the core. If it throws, only its own request gets a non-retriable error. */
+  #run(step: () => void, answer?: Answer<never>): void {
+    if (this.#isOver) return
+    try {
+      step()
+      this.#settle()
+    } catch (error) {
+      answer?.(kafkaErrors.UNKNOWN_SERVER_ERROR)
+      this.#fail(error, 'running')
+    }
+  }
+
+  #fail(error: unknown, phase: 'loading' | 'running'): void {
+    if (this.#isOver) return
+    this.end()
+    this.#options.onFailed(error, phase)
+  }
+
+  /** Takes and encodes the output of the core. It is written at the end of this turn. */
   #settle(): void {
     if (this.#isOver) return
-    const { core, clock } = this.#options
+    const { core, codec, clock } = this.#options
     const { records, answers } = core.take()
-    for (const record of records) this.#records.push(record)
+    for (const record of records) this.#records.push(codec.encode(record))
     for (const answer of answers) this.#answers.push(answer)
     this.#await(core.nextDeadlineMs)
     if (this.#records.length === 0) this.#write()
@@ -149,8 +164,8 @@ export class Coordination<C extends CoordinatorCore<R>, R> {
     this.#answers = []
     this.#records = []
     if (this.#isOver || answers.length + records.length === 0) return
-    const { log, codec, clock } = this.#options
-    for (const batch of encodeBatches(records.map(codec.encode), clock.now())) {
+    const { log, clock } = this.#options
+    for (const batch of encodeBatches(records, clock.now())) {
       const endOffset = log.append(batch)
       if (endOffset === undefined) {
         // The core is ahead of the log now, and useless. The next coordinator reads the log.
@@ -173,8 +188,7 @@ export class Coordination<C extends CoordinatorCore<R>, R> {
     if (dueMs === Number.POSITIVE_INFINITY) return
     const timer = clock.setTimer(Math.max(0, dueMs - clock.monotonic()), () => {
       this.#timer = undefined
-      core.expire(this.#moment)
-      this.#settle()
+      this.#run(() => core.expire(this.#moment))
     })
     this.#timer = { dueMs, timer }
   }

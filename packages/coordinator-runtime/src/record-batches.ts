@@ -1,6 +1,6 @@
 import { encodeBatch } from '@naru/records'
 
-interface Encoded {
+export interface EncodedRecord {
   readonly key: Buffer
   readonly value: Buffer | null
 }
@@ -10,7 +10,7 @@ const batchBytes = 512 * 1024
 
 /** Encodes records into as few batches as possible. */
 export function* encodeBatches(
-  records: readonly Encoded[],
+  records: readonly EncodedRecord[],
   timestampMs: number,
 ): Generator<Buffer> {
   let from = 0

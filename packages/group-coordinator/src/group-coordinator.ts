@@ -37,6 +37,12 @@ import {
 import { type Answer, type GroupOutput, Outbox } from './outbox.ts'
 import type { GroupRecord } from './records.ts'
 import type { GroupSettings } from './settings.ts'
+import {
+  isCommitTooLarge,
+  isJoinTooLarge,
+  isSubscriptionTooLarge,
+  isSyncTooLarge,
+} from './size-limits.ts'
 
 /** `nowMs`: of the monotonic clock. `timestampMs`: since the epoch. */
 export type Moment = Pick<GroupContext, 'nowMs' | 'timestampMs'>
@@ -80,6 +86,10 @@ export class GroupCoordinator {
       this.#outbox.answer(answer, kafkaErrors.UNKNOWN_MEMBER_ID)
       return
     }
+    if (isJoinTooLarge(this.#groups.get(groupId), request)) {
+      this.#outbox.answer(answer, kafkaErrors.GROUP_MAX_SIZE_REACHED)
+      return
+    }
     const group = this.#groups.joinedClassic(groupId, context)
     if (group.kind === 'classic') {
       joinGroup(group, request, answer, context)
@@ -96,6 +106,8 @@ export class GroupCoordinator {
     const context = this.#context(at)
     if (group === undefined) {
       this.#outbox.answer(answer, kafkaErrors.UNKNOWN_MEMBER_ID)
+    } else if (isSyncTooLarge(request)) {
+      this.#outbox.answer(answer, kafkaErrors.INVALID_REQUEST)
     } else if (group.kind === 'classic') {
       syncGroup(group, request, answer, context)
       this.#awaitDeadlineOf(group)
@@ -138,6 +150,10 @@ export class GroupCoordinator {
     answer: Answer<consumer.HeardMember>,
     at: Moment,
   ): void {
+    if (isSubscriptionTooLarge(request)) {
+      this.#outbox.answer(answer, kafkaErrors.INVALID_REQUEST)
+      return
+    }
     const context = this.#context(at)
     const group =
       consumer.invalidHeartbeat(request, context) ?? this.#groups.joinedConsumer(request, context)
@@ -153,6 +169,10 @@ export class GroupCoordinator {
 
   /** Commits all offsets of a request, except those with too much metadata. */
   commitOffsets(request: CommitRequest, answer: Answer<Outcomes>, at: Moment): void {
+    if (isCommitTooLarge(request)) {
+      this.#outbox.answer(answer, kafkaErrors.INVALID_COMMIT_OFFSET_SIZE)
+      return
+    }
     const { groupId, generationId, retentionMs, offsets } = request
     const context = this.#context(at)
     const group = this.#groups.get(groupId)

@@ -1,3 +1,4 @@
+import { min } from '@naru/base'
 import { type KafkaError, kafkaErrors, type TopicId } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import type { CommittedOffset } from './committed-offsets.ts'
@@ -24,6 +25,8 @@ export interface CommitRequest {
   readonly offsets: readonly OffsetToCommit[]
 }
 
+const maxInt64 = 2n ** 63n - 1n
+
 /** The value to store for an offset, or an error. */
 export function offsetToKeep(
   { metadata, offset, leaderEpoch, topicId }: OffsetToCommit,
@@ -34,6 +37,6 @@ export function offsetToKeep(
     return kafkaErrors.OFFSET_METADATA_TOO_LARGE
   }
   const commitTimestamp = BigInt(timestampMs)
-  const expireTimestamp = retentionMs < 0n ? -1n : commitTimestamp + retentionMs
+  const expireTimestamp = retentionMs < 0n ? -1n : min(commitTimestamp + retentionMs, maxInt64)
   return { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId }
 }

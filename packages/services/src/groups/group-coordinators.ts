@@ -38,6 +38,11 @@ interface Led {
   unwatch(): void
 }
 
+/** Delay before a failed coordinator is reloaded. A failed load is likely to fail again. */
+const reloadDelayMs = { running: 100, loading: 5_000 }
+/** Leaves room for the random suffix of a member id within a protocol string. */
+const maxMemberIdPrefixLength = 1_000
+
 export class GroupCoordinators {
   readonly #options: GroupCoordinatorsOptions
   readonly #topics: GroupTopics
@@ -51,7 +56,8 @@ export class GroupCoordinators {
 
   /** A new member id, from the client id as in Kafka. */
   newMemberId(client: string): string {
-    return `${client}-${randomId(this.#options.random)}`
+    const prefix = client.slice(0, maxMemberIdPrefixLength).toWellFormed()
+    return `${prefix}-${randomId(this.#options.random)}`
   }
 
   /** The broker that coordinates a group. */
@@ -150,15 +156,24 @@ export class GroupCoordinators {
 
   #coordinate(host: PartitionHost): Led['coordination'] {
     const { settings, codec, clock, logger, commitMsMax } = this.#options
-    return new Coordination({
+    const coordination = new Coordination({
       core: new GroupCoordinator(settings, this.#topics),
       codec,
       log: coordinatorLog(host, commitMsMax),
       clock,
       logger: logger.child(`groups-${host.partition}`),
-      // The log reports its damage itself, and will be led elsewhere.
-      onFailed: (err) => logger.error('coordinator-failed', { partition: host.partition, err }),
+      onFailed: (err, phase) => {
+        logger.error('coordinator-failed', { partition: host.partition, phase, err })
+        clock.setTimer(reloadDelayMs[phase], () => this.#reload(host, coordination))
+      },
     })
+    return coordination
+  }
+
+  #reload(host: PartitionHost, failed: Led['coordination']): void {
+    if (this.#led.get(host.partition)?.coordination !== failed) return
+    this.#end(host.partition)
+    this.lead(host)
   }
 
   #end(partition: number): void {
