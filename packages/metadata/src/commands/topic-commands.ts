@@ -13,6 +13,7 @@ import {
 import type { ControllerSettings } from '../controller-settings.ts'
 import { isRefusal, refusal } from '../decision.ts'
 import type { TopicImage } from '../image.ts'
+import { validateDeletion } from '../topics/offsets-topic.ts'
 import {
   decideCreatePartitions,
   decideCreateTopic,
@@ -64,6 +65,8 @@ export const topicCommands = {
       const topic = findTopic(image, named)
       if (isRefusal(topic)) return refused(topic)
       const { topicId, name } = topic
+      const rejected = validateDeletion(name)
+      if (rejected !== undefined) return refused(rejected)
       return {
         records: [{ type: 'removeTopic', topicId, holders: null }],
         response: { topicId, name },

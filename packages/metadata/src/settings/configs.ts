@@ -13,6 +13,7 @@ import { configKey, type MetadataImage } from '../image.ts'
 import { changedPartition } from '../partitions/partition-change.ts'
 import { changeContext, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
+import { validateRequiredConfig } from '../topics/offsets-topic.ts'
 
 /** By Kafka's numbers. */
 export const configOperations = ['set', 'delete', 'append', 'subtract'] as const
@@ -53,6 +54,8 @@ export function decideTopicConfig(
     seen.add(change.name)
     const value = changedValue(image, { topic: request.topic, change }, settings)
     if (typeof value === 'object' && value !== null) return value
+    const rejected = validateRequiredConfig(request.topic, change.name, value)
+    if (rejected !== undefined) return rejected
     // Deleting an unknown key is allowed, as in Kafka.
     if (value === null && topicConfigKey(change.name) === undefined) continue
     records.push({

@@ -15,6 +15,7 @@ import { type Refusal, refusal } from '../decision.ts'
 import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
+import { requiredConfigs, validateGrowth, validateRequiredConfig } from './offsets-topic.ts'
 import { placeReplicas } from './placement.ts'
 
 /** Most partitions that one request may create. */
@@ -91,14 +92,16 @@ function refusedName(image: MetadataImage, name: string): Refusal | undefined {
 }
 
 function checkedConfigs(topic: NewTopic): readonly { name: string; value: string }[] | Refusal {
-  const configs: { name: string; value: string }[] = []
+  const configs = requiredConfigs(topic.name)
   for (const { name, value } of topic.configs) {
     if (value === null) return refusal(kafkaErrors.INVALID_CONFIG, `Null value for ${name}`)
     const checked = checkedTopicConfig(name, value)
     if (checked.problem !== undefined) return refusal(kafkaErrors.INVALID_CONFIG, checked.problem)
-    configs.push({ name, value: checked.value })
+    const rejected = validateRequiredConfig(topic.name, name, checked.value)
+    if (rejected !== undefined) return rejected
+    configs.set(name, checked.value)
   }
-  return configs
+  return [...configs].map(([name, value]) => ({ name, value }))
 }
 
 function assign(
@@ -259,6 +262,8 @@ export function decideCreatePartitions(
   if (topic === undefined) {
     return refusal(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, `Topic ${request.name} does not exist`)
   }
+  const rejected = validateGrowth(topic.name)
+  if (rejected !== undefined) return rejected
   const present = topic.partitions.length
   const added = request.count - present
   if (added <= 0) {
