@@ -33,16 +33,13 @@ export class ClusterModel implements ClusterAdmin, AsyncDisposable {
     const metadata = { image: this.image, lastIndex: 7n, features } as Ports['metadata']
     const ports: Partial<Ports> = { cluster: this, metadata, clock: systemClock }
     const handlers = createHandlers(ports as Ports)
-    const onBug = (error: unknown) => {
-      throw error
-    }
     this.#listener = new Listener({
       name: 'PLAINTEXT',
       address: { host: '127.0.0.1', port: 0 },
       transport: tcpTransport,
       clock: systemClock,
       logger: silentLogger,
-      dispatcher: new Dispatcher({ handlers, logger: silentLogger, onBug }),
+      dispatcher: new Dispatcher({ handlers, logger: silentLogger }),
       limits,
     })
   }

@@ -1,9 +1,12 @@
-/** A broken invariant: a bug. Never caught except at the top of the process and by the simulator. */
+/**
+ * A broken invariant: a bug. It fails the request or reloads the coordinator in which it is thrown,
+ * and ends the process anywhere else.
+ */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError'
 }
 
-/** Stays on in production: a process that has lost an invariant ends and recovers instead of guessing. */
+/** Stays on in production: code that has lost an invariant stops instead of guessing. */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionError(message)
 }

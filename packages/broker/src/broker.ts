@@ -236,7 +236,7 @@ function createDispatcher(
     ofFile: () => ReturnType<BrokerConfig['describe']>
   },
 ): Dispatcher {
-  const { config, clock, random, fileSystem, logger, onFatal } = options
+  const { config, clock, random, fileSystem, logger } = options
   const { metadata, ofFile } = parts
   const slots = config.number('max.incremental.fetch.session.cache.slots')
   const topics = new Topics({ metadata, random })
@@ -260,5 +260,5 @@ function createDispatcher(
       describedPartitionsMax: config.number('max.request.partition.size.limit'),
     },
   })
-  return new Dispatcher({ handlers, logger: logger.child('network'), onBug: onFatal })
+  return new Dispatcher({ handlers, logger: logger.child('network') })
 }

@@ -108,7 +108,7 @@ function connect() {
       later({ throttleTimeMs: 0, topics: [] }, context),
     ) as Handler,
   ]
-  const dispatcher = new Dispatcher({ handlers, logger: silentLogger, onBug: () => {} })
+  const dispatcher = new Dispatcher({ handlers, logger: silentLogger })
   const socket = new FakeSocket()
   /** Whether the socket is read, each time that something is left for the next turn. */
   const pausedBetweenTurns: boolean[] = []
@@ -308,7 +308,7 @@ it('an unknown version of ApiVersions is answered in version 0 with the range (K
       throw new Error('must not be asked')
     }) as Handler,
   ]
-  const dispatcher = new Dispatcher({ handlers, logger: silentLogger, onBug: () => {} })
+  const dispatcher = new Dispatcher({ handlers, logger: silentLogger })
   const frame = Buffer.from([0, 18, 0, 99, 0, 0, 0, 5, 0xff, 0xff])
   const context = { connectionId: 1, listener: 'L', clientHost: 'h', onClose() {}, onSent() {} }
   const answer = Buffer.concat(dispatcher.prepare(frame).start(context) as Buffer[])

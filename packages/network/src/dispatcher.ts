@@ -1,5 +1,5 @@
 /** From a frame to the chunks of its answer: header, version, decode, handle, encode. The same for every API. */
-import { AssertionError, ByteReader, ByteWriter, DecodeError, type Logger } from '@naru/base'
+import { ByteReader, ByteWriter, DecodeError, type Logger } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import {
   apis,
@@ -30,17 +30,13 @@ export interface Dispatch {
 export class Dispatcher {
   readonly #handlers = new Map<number, Handler>()
   readonly #logger: Logger
-  readonly #onBug: (error: unknown) => void
 
   constructor(options: {
     handlers: readonly Handler[]
     logger: Logger
-    /** A broken invariant in a handler: the process must end. */
-    onBug: (error: unknown) => void
   }) {
     for (const handler of options.handlers) this.#handlers.set(handler.api.key, handler)
     this.#logger = options.logger
-    this.#onBug = options.onBug
   }
 
   /** Reads a frame's header. Throws DecodeError when there is no answering it but by closing the connection. */
@@ -91,7 +87,6 @@ export class Dispatcher {
 
   /** The one place where a stray error becomes what the client sees: its connection ends, and it tries again. */
   #failed(handler: Handler, header: RequestHeader, error: unknown): Outcome {
-    if (error instanceof AssertionError) this.#onBug(error)
     this.#logger.error('request-failed', {
       api: handler.api.name,
       version: header.apiVersion,

@@ -72,7 +72,7 @@ async function listening(limits: Partial<ListenerLimits> = {}) {
     transport,
     clock,
     logger: silentLogger,
-    dispatcher: new Dispatcher({ handlers: [], logger: silentLogger, onBug: () => {} }),
+    dispatcher: new Dispatcher({ handlers: [], logger: silentLogger }),
     limits: {
       connectionsMax: 10,
       connectionsPerIpMax: 10,

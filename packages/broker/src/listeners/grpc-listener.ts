@@ -87,7 +87,7 @@ async function reachCluster(
   return {
     address,
     transport: selfTransport({ transport, clock, itself, accept }),
-    writeHere: writeHere(services.partitions, options.onFatal),
+    writeHere: writeHere(services.partitions),
   }
 }
 

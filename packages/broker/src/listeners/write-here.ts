@@ -1,16 +1,12 @@
-import { AssertionError } from '@naru/base'
 import type { GrpcApiOptions } from '@naru/grpc-api'
 import { apis } from '@naru/protocol'
 import { PartitionHost, type Partitions, produce } from '@naru/services'
 
 /**
  * For a client inside of this broker: what it writes to partitions that are led here goes straight to them. Not while a log is being loaded,
- * which may take longer than the client waits. `onBug`: a broken invariant, after which the process must end.
+ * which may take longer than the client waits.
  */
-export function writeHere(
-  partitions: Partitions,
-  onBug: (error: unknown) => void,
-): GrpcApiOptions['cluster']['writeHere'] {
+export function writeHere(partitions: Partitions): GrpcApiOptions['cluster']['writeHere'] {
   return ({ topic, partition }, { records, acks, timeoutMs }) => {
     const isForAll = acks === 'all'
     const host = isForAll
@@ -22,14 +18,9 @@ export function writeHere(
     const produceVersion = apis.produce.maxVersion
     const request = { bytes, produceVersion, acks: isForAll ? -1 : 1, timeoutMs } as const
     return new Promise((resolve) => {
-      try {
-        produce(host, request, ({ error, message, baseOffset }) =>
-          resolve({ errorCode: error.code, errorMessage: message, baseOffset }),
-        )
-      } catch (error) {
-        if (error instanceof AssertionError) onBug(error)
-        throw error
-      }
+      produce(host, request, ({ error, message, baseOffset }) =>
+        resolve({ errorCode: error.code, errorMessage: message, baseOffset }),
+      )
     })
   }
 }

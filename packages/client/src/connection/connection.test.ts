@@ -38,7 +38,7 @@ beforeEach(async () => {
   listener = new Listener({
     ...{ name: 'L', transport: tcpTransport, clock: systemClock, logger: silentLogger },
     address: { host: '127.0.0.1', port: 0 },
-    dispatcher: new Dispatcher({ handlers, logger: silentLogger, onBug: () => {} }),
+    dispatcher: new Dispatcher({ handlers, logger: silentLogger }),
     limits: { connectionsMax: 9, connectionsPerIpMax: 9, idleMs: 60_000, ...sizes },
   })
   const address: Address = await listener.start()
