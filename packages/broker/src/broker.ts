@@ -14,6 +14,7 @@ import { lockDirectory, type MetadataRuntime } from '@naru/consensus'
 import { createHandlers } from '@naru/kafka-api'
 import type { Compactor, LogDirectory } from '@naru/log'
 import type { AskedReplicas, SupportedFeature } from '@naru/metadata'
+import { replicaSelectors } from '@naru/model'
 import { Dispatcher } from '@naru/network'
 import {
   BrokerConfigs,
@@ -39,7 +40,7 @@ import {
 import { cleanupOf } from './cleanup.ts'
 import type { BoundAddresses } from './config/bound-addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
-import { replicaSelectors } from './config/config-keys.ts'
+import { type DynamicConfig, reconcileMinIsr } from './config/dynamic-config.ts'
 import type { Endpoint } from './config/endpoints.ts'
 import { startGrpcListener } from './listeners/grpc-listener.ts'
 import { startHttpListener } from './listeners/http-listener.ts'
@@ -124,6 +125,7 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
       onApplied: (records) => {
         parts.groups?.follow(records)
         parts.watches?.follow(records)
+        parts.dynamicConfig?.refresh()
       },
     }),
   )
@@ -145,7 +147,7 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
     ...{ groupConfigs, ofFile },
   }
   const dispatcher = createDispatcher(options, services)
-  const cleanup = cleanupOf(options, partitions, started)
+  const cleanup = cleanupOf(options, hosted, started)
   const listeners = await startKafkaListeners(options, dispatcher, started)
   const events = new EventWatches({ nodeId: config.nodeId, metadata, clock: options.clock })
   const watches = new MetadataWatches(metadata.image, options.clock)
@@ -162,6 +164,7 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
     onRegistered: (brokerEpoch) => replication.registered(brokerEpoch),
   })
   health.joined({ metadata, cluster })
+  await reconcileMinIsr(metadata, topicConfigs, logger)
   cleanup.start()
   await groups.begin()
   const stop = started.move()
@@ -191,6 +194,7 @@ export interface Parts {
   replication?: Replication
   logEnds?: ReplicaLogEnds
   groups?: GroupCoordinators
+  dynamicConfig?: DynamicConfig
   watches?: MetadataWatches
 }
 

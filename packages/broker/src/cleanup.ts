@@ -1,10 +1,11 @@
 import { CompactionTask, type Partitions, RetentionTask } from '@naru/services'
 import type { BrokerOptions } from './broker.ts'
+import type { DynamicConfig } from './config/dynamic-config.ts'
 
 /** Retention and compaction (`cleanup.policy`). */
 export function cleanupOf(
   options: BrokerOptions,
-  partitions: Partitions,
+  { partitions, dynamicConfig }: { partitions: Partitions; dynamicConfig: DynamicConfig },
   started: AsyncDisposableStack,
 ): { start(): void } {
   const { config } = options
@@ -12,26 +13,35 @@ export function cleanupOf(
     ...options,
     partitions,
     intervalMs: config.number('log.retention.check.interval.ms'),
-    producerExpirationMs: config.number('producer.id.expiration.ms'),
+    producerExpirationMs: () => dynamicConfig.number('producer.id.expiration.ms'),
   })
-  const threads = config.number('log.cleaner.threads')
   const compaction = new CompactionTask({
     ...options,
-    ...{ partitions, threads },
-    intervalMs: config.number('log.cleaner.backoff.ms'),
-    limits: {
-      keyBytesMax: Math.floor(config.number('log.cleaner.dedupe.buffer.size') / threads),
-      loadFactor: config.number('log.cleaner.io.buffer.load.factor'),
-      bufferBytes: Math.floor(config.number('log.cleaner.io.buffer.size') / threads),
-      bytesPerSecondMax: config.number('log.cleaner.io.max.bytes.per.second') / threads,
-    },
+    partitions,
+    cleanerConfig: () => cleanerConfig(dynamicConfig),
   })
+  dynamicConfig.watch(['log.cleaner.backoff.ms'], () => compaction.reschedule())
   started.defer(() => retention.stop())
   started.defer(() => compaction.stop())
   return {
     start: () => {
       retention.start()
       if (config.flag('log.cleaner.enable')) compaction.start()
+    },
+  }
+}
+
+function cleanerConfig(config: DynamicConfig) {
+  const threads = config.number('log.cleaner.threads')
+  const perThread = (name: string) => config.number(name) / Math.max(1, threads)
+  return {
+    threads,
+    intervalMs: Math.max(1, config.number('log.cleaner.backoff.ms')),
+    limits: {
+      keyBytesMax: Math.floor(perThread('log.cleaner.dedupe.buffer.size')),
+      loadFactor: config.number('log.cleaner.io.buffer.load.factor'),
+      bufferBytes: Math.floor(perThread('log.cleaner.io.buffer.size')),
+      bytesPerSecondMax: perThread('log.cleaner.io.max.bytes.per.second'),
     },
   }
 }

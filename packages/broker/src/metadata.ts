@@ -14,6 +14,7 @@ import {
   type MetadataRecord,
 } from '@naru/metadata'
 import type { BrokerOptions } from './broker.ts'
+import { bindHost } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { directoryIdOf } from './directory-id.ts'
 
@@ -83,7 +84,7 @@ function quorumSettings({ quorum, internal, peerAddresses }: BrokerConfig): Quor
     voters: new Map(voters.map(({ nodeId, host, port }) => [nodeId, { host, port }])),
     bootstrapServers,
     electionTimeoutMs,
-    listen: internal?.listen,
+    listen: internal && { host: bindHost(internal.listen.host), port: internal.listen.port },
     advertised: internal?.advertised ?? { host: 'localhost', port: 0 },
     peerAddresses,
   }

@@ -11,11 +11,13 @@ import {
   TopicConfigs,
 } from '@naru/services'
 import type { BrokerOptions, Parts } from './broker.ts'
+import { DynamicConfig } from './config/dynamic-config.ts'
 import { createGroups } from './groups.ts'
 import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 
 interface Hosted {
+  readonly dynamicConfig: DynamicConfig
   readonly topicConfigs: TopicConfigs
   /** By directory id. */
   readonly directories: ReadonlyMap<string, LogDirectory>
@@ -38,6 +40,7 @@ export async function hostPartitions(
   { parts, started, health }: Surroundings,
 ): Promise<Hosted> {
   const { config, logger } = options
+  const dynamicConfig = new DynamicConfig(config, metadata.image)
   const topicConfigs = new TopicConfigs(metadata.image, config)
   const directories = await openLogDirectories(options, {
     metadata,
@@ -67,10 +70,10 @@ export async function hostPartitions(
   const groupConfigs = new GroupConfigs({ metadata, ofBroker })
   const groups = createGroups(options, { metadata, partitions, groupConfigs })
   started.defer(() => groups.stop())
-  Object.assign(parts, { partitions, replication, groups })
+  Object.assign(parts, { dynamicConfig, partitions, replication, groups })
   replication.serve(partitions)
   await metadata.follow(partitions)
-  return { topicConfigs, directories, replication, partitions, groupConfigs, groups }
+  return { dynamicConfig, topicConfigs, directories, replication, partitions, groupConfigs, groups }
 }
 
 /** Tells the controller of deletions until the broker stops. */

@@ -28,6 +28,7 @@ export type {
 export { cloneImage, configKey, emptyImage } from './image.ts'
 export type { AlteredPartition, ProposedIsr } from './partitions/alter-partition.ts'
 export type { Candidate, ElectionKind } from './partitions/elections.ts'
+export { minIsrOf } from './partitions/partition-change.ts'
 export type { PartitionResult } from './partitions/partition-results.ts'
 export { type LedElsewhere, ledElsewhere } from './partitions/preferred-leaders.ts'
 export { directoryOf, isActive, isDirectoryOnline } from './partitions/replicas.ts'
@@ -45,10 +46,14 @@ export {
   MetadataRecordsWriter,
 } from './records/records.ts'
 export { replay } from './records/replay.ts'
-export { brokerSetting, madeTopicDefault } from './settings/broker-settings.ts'
-export type { ConfigChange } from './settings/configs.ts'
-export { configOperations } from './settings/configs.ts'
+export {
+  brokerSetting,
+  dynamicBrokerSetting,
+  madeTopicDefault,
+} from './settings/broker-settings.ts'
 export type { SupportedFeature } from './settings/feature-levels.ts'
 export { initialLevels, supportedFeatures, writtenLevel } from './settings/feature-levels.ts'
+export type { ConfigChange } from './settings/setting-changes.ts'
+export { configOperations } from './settings/setting-changes.ts'
 export { placeReplicas } from './topics/placement.ts'
 export type { NewTopic } from './topics/topics.ts'

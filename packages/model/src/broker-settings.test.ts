@@ -3,7 +3,7 @@ import { brokerSettingKeys, rateOf } from './broker-settings.ts'
 import { checkedValue } from './config-key.ts'
 import { parseThrottledReplicas } from './throttled-replicas.ts'
 
-it.each(brokerSettingKeys.filter(({ name }) => name.endsWith('.rate')))(
+it.each(brokerSettingKeys.filter(({ name }) => name.endsWith('.throttled.rate')))(
   '$name is a rate that is not negative, and without limit at first',
   (key) => {
     expect(checkedValue(key, ' +02000 ')).toEqual({ value: '2000' })

@@ -1,10 +1,13 @@
-/** Settings of brokers that change while they run: they are part of the metadata, for one broker or for all, and go before what a file says. */
+/** Dynamic broker configs (KIP-226): stored in the metadata, per broker or cluster-wide. */
+import { acceptedKeys } from './broker-keys/accepted-keys.ts'
+import { brokerConfigKeys } from './broker-keys/config-keys.ts'
 import type { ConfigKey } from './config-key.ts'
+import { topicConfigKeys } from './topic-config.ts'
 
 /** As a rate: there is none. */
 const unlimited = '9223372036854775807'
 
-export const brokerSettingKeys: readonly ConfigKey[] = [
+const dynamicOnlyKeys: readonly ConfigKey[] = [
   {
     name: 'follower.replication.throttled.rate',
     type: 'long',
@@ -23,15 +26,40 @@ export const brokerSettingKeys: readonly ConfigKey[] = [
     documentation:
       'Bytes a second that this broker sends to replicas that catch up, from leaders that their topic names in `leader.replication.throttled.replicas`.',
   },
-  {
-    name: 'unclean.leader.election.enable',
-    type: 'boolean',
-    default: 'false',
-    effect: 'works',
-    documentation:
-      'What topics that do not set it themselves have. Of the settings for one broker that of the controller counts.',
-  },
 ]
+
+const dynamicNames = new Set([
+  // The controller and all replicas must agree on `naru.flush`, so only topics alter it.
+  ...topicConfigKeys.map(({ synonym }) => synonym).filter((name) => name !== 'naru.flush'),
+  'log.cleaner.backoff.ms',
+  'log.cleaner.dedupe.buffer.size',
+  'log.cleaner.io.buffer.load.factor',
+  'log.cleaner.io.buffer.size',
+  'log.cleaner.io.max.bytes.per.second',
+  'log.cleaner.threads',
+  'producer.id.expiration.ms',
+  // No effect, but dynamic in Kafka and commonly set by provisioning tools.
+  'background.threads',
+  'metric.reporters',
+  'num.io.threads',
+  'num.network.threads',
+  'num.recovery.threads.per.data.dir',
+  'num.replica.fetchers',
+  'transaction.partition.verification.enable',
+])
+
+export const brokerSettingKeys: readonly ConfigKey[] = [
+  ...dynamicOnlyKeys,
+  ...[...brokerConfigKeys, ...acceptedKeys].filter(({ name }) => dynamicNames.has(name)),
+]
+
+/** Keys that apply, in order, if the one in milliseconds is not set; each with its unit in ms. */
+export const brokerKeyFallbacks: Readonly<Record<string, Readonly<Record<string, bigint>>>> = {
+  'log.flush.interval.ms': { 'log.flush.scheduler.interval.ms': 1n },
+  'log.retention.ms': { 'log.retention.minutes': 60_000n, 'log.retention.hours': 3_600_000n },
+  'log.roll.jitter.ms': { 'log.roll.jitter.hours': 3_600_000n },
+  'log.roll.ms': { 'log.roll.hours': 3_600_000n },
+}
 
 const byName = new Map(brokerSettingKeys.map((key) => [key.name, key]))
 

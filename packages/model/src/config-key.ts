@@ -10,8 +10,14 @@ export interface ConfigKey {
   readonly max?: number
   /** Allowed values of a string or whole number, or of each element of a list. */
   readonly oneOf?: readonly string[]
-  /** What the text of a string or list must look like. */
+  /** What the text of a string, list or whole number must look like. */
   readonly form?: { readonly pattern: RegExp; readonly words: string }
+  /** Values are lowercased before validation. */
+  readonly isCaseInsensitive?: true
+  /** Narrows Kafka's valid values to those that are honored. `documentation` gives the reason. */
+  readonly supported?:
+    | { readonly values: string; test(value: string, key: ConfigKey): boolean }
+    | undefined
   /** `accepted`: stored and shown, without effect. */
   readonly effect: 'works' | 'accepted'
   readonly documentation: string
@@ -23,7 +29,7 @@ export interface ConfigKey {
  */
 export function canonicalValue(key: ConfigKey, value: string): string {
   const text = withoutUnit(key, value.trim())
-  if (key.type === 'boolean') return text.toLowerCase()
+  if (key.type === 'boolean' || key.isCaseInsensitive) return text.toLowerCase()
   return key.type in limits && /^[+-]?\d{1,30}$/.test(text)
     ? String(BigInt(text.replace('+', '')))
     : text
@@ -43,7 +49,7 @@ export function invalidValue(key: ConfigKey, value: string): string | undefined 
     case 'int':
     case 'long':
       return wholeNumber.test(value)
-        ? (invalidNumber(key, value) ?? invalidChoice(key, [value]))
+        ? (invalidNumber(key, value) ?? invalidText(key, value) ?? invalidChoice(key, [value]))
         : 'must be a whole number'
     case 'double':
       return realNumber.test(value) ? invalidNumber(key, value) : 'must be a number'
@@ -67,8 +73,13 @@ export function checkedValue(key: ConfigKey, given: string): CheckedValue {
   }
   const value = canonicalValue(key, given)
   const problem = invalidValue(key, value)
-  if (problem === undefined) return { value }
-  return { problem: `Invalid value ${given} for ${key.name}: it ${problem}` }
+  if (problem !== undefined)
+    return { problem: `Invalid value ${given} for ${key.name}: it ${problem}` }
+  const { name, supported, documentation } = key
+  if (supported === undefined || supported.test(value, key)) return { value }
+  return {
+    problem: `Unsupported value ${given} for ${name}: it must be ${supported.values}. ${documentation}`,
+  }
 }
 
 export function listOf(value: string): string[] {
@@ -112,9 +123,13 @@ function invalidChoice(key: ConfigKey, values: readonly string[]): string | unde
 }
 
 /** The name of `names` that is closest to a mistyped one, when any is close. */
-export function nearestName(mistyped: string, names: Iterable<string>): string | undefined {
+export function nearestName(
+  mistyped: string,
+  names: Iterable<string>,
+  maxDistance = Math.max(2, Math.floor(mistyped.length / 3)),
+): string | undefined {
   let nearest: string | undefined
-  let least = Math.max(2, Math.floor(mistyped.length / 3)) + 1
+  let least = maxDistance + 1
   for (const name of names) {
     // The distance is at least the difference in length, which a client controls.
     if (Math.abs(mistyped.length - name.length) >= least) continue

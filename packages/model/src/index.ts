@@ -1,4 +1,11 @@
-export { brokerSettingKey, brokerSettingKeys, rateOf } from './broker-settings.ts'
+export { acceptedKeyGroups, acceptedKeys } from './broker-keys/accepted-keys.ts'
+export { brokerConfigKeys, replicaSelectors } from './broker-keys/config-keys.ts'
+export {
+  brokerKeyFallbacks,
+  brokerSettingKey,
+  brokerSettingKeys,
+  rateOf,
+} from './broker-settings.ts'
 export { ConfigError } from './config-error.ts'
 export type { ConfigKey } from './config-key.ts'
 export { checkedValue, listOf, nearestName } from './config-key.ts'

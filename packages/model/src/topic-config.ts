@@ -40,7 +40,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'compression.gzip.level',
     oneOf: gzipLevels,
     effect: 'accepted',
-    documentation: 'Level of gzip when the broker compresses.',
+    documentation: 'Performance tuning only: the broker compresses with a fixed gzip level.',
   },
   {
     name: 'compression.lz4.level',
@@ -50,7 +50,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     min: 1,
     max: 17,
     effect: 'accepted',
-    documentation: 'Level of lz4 when the broker compresses.',
+    documentation: 'Performance tuning only: the broker compresses with a fixed lz4 level.',
   },
   {
     name: 'compression.type',
@@ -69,7 +69,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     min: -131_072,
     max: 22,
     effect: 'accepted',
-    documentation: 'Level of zstd when the broker compresses.',
+    documentation: 'Performance tuning only: the broker compresses with a fixed zstd level.',
   },
   {
     name: 'delete.retention.ms',
@@ -97,8 +97,9 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: forever,
     synonym: 'log.flush.interval.messages',
     min: 1,
-    effect: 'accepted',
-    documentation: 'Durability is decided by naru.flush.',
+    effect: 'works',
+    documentation:
+      'Maximum number of unflushed records. With any limit, every write is flushed regardless of `naru.flush`.',
   },
   {
     name: 'flush.ms',
@@ -107,8 +108,9 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.flush.interval.ms',
     isSynonymUnset: true,
     min: 0,
-    effect: 'accepted',
-    documentation: 'Durability is decided by naru.flush.',
+    effect: 'works',
+    documentation:
+      'Maximum time before a record is flushed, regardless of `naru.flush`. Below 1 s every write is flushed; any other limit flushes at least as often as `async`.',
   },
   {
     name: 'follower.replication.throttled.replicas',
@@ -146,7 +148,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.local.retention.bytes',
     min: -2,
     effect: 'accepted',
-    documentation: 'Bytes kept locally with tiered storage.',
+    documentation: 'Applies only to tiered storage, which cannot be enabled.',
   },
   {
     name: 'local.retention.ms',
@@ -155,7 +157,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.local.retention.ms',
     min: -2,
     effect: 'accepted',
-    documentation: 'Time that records stay local with tiered storage.',
+    documentation: 'Applies only to tiered storage, which cannot be enabled.',
   },
   {
     name: 'max.compaction.lag.ms',
@@ -255,7 +257,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: 'false',
     synonym: '',
     effect: 'accepted',
-    documentation: 'Stops copying to tiered storage.',
+    documentation: 'Applies only to tiered storage, which cannot be enabled.',
   },
   {
     name: 'remote.log.delete.on.disable',
@@ -263,7 +265,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: 'false',
     synonym: '',
     effect: 'accepted',
-    documentation: 'Removes remote segments when tiered storage is switched off.',
+    documentation: 'Applies only to tiered storage, which cannot be enabled.',
   },
   {
     name: 'remote.storage.enable',
@@ -317,7 +319,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     isSynonymUnset: true,
     min: 0,
     effect: 'accepted',
-    documentation: 'Spread of the time at which segments are closed.',
+    documentation: 'Performance tuning only: segments roll without jitter.',
   },
   {
     name: 'segment.ms',
@@ -377,7 +379,10 @@ export interface TopicConfig {
   readonly timestampBeforeMaxMs: bigint
   readonly timestampAfterMaxMs: bigint
   readonly minInSyncReplicas: number
+  /** The strictest of `naru.flush`, `flush.messages` and `flush.ms`. */
   readonly flush: 'ack' | 'async' | 'never'
+  /** `naru.flush=ack`: elections may rely on acknowledged records surviving a power loss. */
+  readonly isFlushGuaranteed: boolean
   readonly segmentBytes: number
   readonly segmentMs: number
   readonly segmentIndexBytes: number
@@ -405,7 +410,8 @@ export function parseTopicConfig(setting: (name: string) => string): TopicConfig
     timestampBeforeMaxMs: BigInt(setting('message.timestamp.before.max.ms')),
     timestampAfterMaxMs: BigInt(setting('message.timestamp.after.max.ms')),
     minInSyncReplicas: Number(setting('min.insync.replicas')),
-    flush: setting('naru.flush') as TopicConfig['flush'],
+    flush: parseFlushMode(setting),
+    isFlushGuaranteed: setting('naru.flush') === 'ack',
     segmentBytes: Number(setting('segment.bytes')),
     // Only what lies in a closed segment is compacted.
     segmentMs: Math.min(Number(setting('segment.ms')), compaction?.maxLagMs ?? Infinity),
@@ -419,6 +425,16 @@ export function parseTopicConfig(setting: (name: string) => string): TopicConfig
     throttledLeaders: parseThrottledReplicas(setting('leader.replication.throttled.replicas')),
     throttledFollowers: parseThrottledReplicas(setting('follower.replication.throttled.replicas')),
   }
+}
+
+/** The shortest `flush.ms` that background flushing meets with a margin. */
+const minAsyncFlushMs = 1_000
+
+function parseFlushMode(setting: (name: string) => string): TopicConfig['flush'] {
+  const flushMs = setting('flush.ms')
+  if (setting('flush.messages') !== forever || Number(flushMs) < minAsyncFlushMs) return 'ack'
+  const mode = setting('naru.flush') as TopicConfig['flush']
+  return mode === 'never' && flushMs !== forever ? 'async' : mode
 }
 
 function parseCompaction(setting: (name: string) => string): CompactionConfig {

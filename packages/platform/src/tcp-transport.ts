@@ -47,7 +47,9 @@ class TcpSocket implements ByteSocket {
 
   constructor(socket: net.Socket) {
     this.#socket = socket
-    this.remote = { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }
+    // A dual-stack listener reports IPv4 peers as IPv4-mapped addresses.
+    const host = (socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '')
+    this.remote = { host, port: socket.remotePort ?? 0 }
     this.local = { host: socket.localAddress ?? '', port: socket.localPort ?? 0 }
     // An error before anybody listens must not end the process; `close` follows it.
     socket.on('error', (error) => {

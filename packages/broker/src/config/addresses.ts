@@ -61,9 +61,14 @@ export function parseListenAddress(setting: Placed): Address | undefined {
   throw invalid(setting, `${setting.name} takes one address, and there is ${second} too`)
 }
 
-/** An address that others can connect to: `localhost` in place of every address. */
-export function reachable({ host, port }: Address): Address {
-  return { host: isEveryAddress(host) ? 'localhost' : host, port }
+/** An address that others can connect to: `hostname` in place of every address. */
+export function reachable({ host, port }: Address, hostname = 'localhost'): Address {
+  return { host: isEveryAddress(host) ? hostname : host, port }
+}
+
+/** Every wildcard is dual-stack, as on the JVM: for '' Node binds `::`, or 0.0.0.0 without IPv6. */
+export function bindHost(host: string): string {
+  return isEveryAddress(host) ? '' : host
 }
 
 export function isEveryAddress(host: string): boolean {

@@ -117,3 +117,62 @@ describe('resolveConfig()', () => {
     expect(parse('num.io.threads=8').withoutEffect).toEqual(['num.io.threads'])
   })
 })
+
+describe('existing Kafka configurations', () => {
+  it.each([
+    'security.inter.broker.protocol=PLAINTEXT',
+    'authorizer.class.name=',
+    'authorizer.class.name=X\nauthorizer.class.name=',
+    'ssl.client.auth=none',
+    'ssl.endpoint.identification.algorithm=',
+    'sasl.login.refresh.buffer.seconds=300',
+    'remote.log.storage.system.enable=false',
+    'inter.broker.protocol.version=3.9',
+    'zookeeper.connection.timeout.ms=18000',
+    'broker.id=-1',
+    'log.cleaner.threads=0',
+    'log.retention.bytes=-2',
+    'group.consumer.migration.policy=DISABLED',
+    'group.coordinator.rebalance.protocols=classic,consumer,share',
+    'cruise.control.metrics.topic=metrics',
+  ])('accepts %j, which requests nothing missing', (text) => {
+    expect(parse(text).nodeId).toBe(1)
+  })
+
+  it.each([
+    ['security.inter.broker.protocol=SSL', 'no TLS'],
+    ['listener.name.inside.ssl.client.auth=required', 'no TLS'],
+    ['listener.name.inside.plain.sasl.jaas.config=secret', 'no authentication'],
+    ['remote.log.storage.system.enable=true', 'no tiered storage'],
+    ['zookeeper.connect=zk:2181', 'no ZooKeeper'],
+    ['controller.quorum.auto.join.enable=true', 'added by an administrator'],
+    ['group.coordinator.rebalance.protocols=classic', 'cannot be disabled'],
+    ['metadata.max.retention.bytes=1000', 'cannot be tightened'],
+    ['advertised.listeners=PLAINTEXT://0.0.0.0:9092', 'must be routable'],
+    ['naru.no.such.key.at.all=1', 'Unknown key'],
+  ])('rejects %s with a reason', (text, reason) => {
+    expect(() => parse(text)).toThrow(reason)
+  })
+
+  it('reports an ignored key without exposing its value', () => {
+    const config = parse('ssl.key.password=hunter2')
+    expect(config.withoutEffect).toEqual(['ssl.key.password'])
+    expect(JSON.stringify(config.describe())).not.toContain('hunter2')
+  })
+
+  it('disables the idle timeout with -1', () => {
+    expect(parse('connections.max.idle.ms=-1').connectionsMaxIdleMs).toBe(Number.POSITIVE_INFINITY)
+  })
+
+  it('advertises the host name for wildcards, also to the peers of a broker-only node', () => {
+    const listeners = set('listeners', 'A://:1,B://0.0.0.0:2')
+    const single = resolveConfig([listeners], 'b.test')
+    expect(single.advertised.map(({ host }) => host)).toEqual(['b.test', 'localhost'])
+    const member = resolveConfig([listeners, set('controller.quorum.voters', '2@c:3')], 'b.test')
+    expect(member.advertised.map(({ host }) => host)).toEqual(['b.test', 'b.test'])
+    expect(member.internal).toEqual({
+      listen: { host: '', port: 9292 },
+      advertised: { host: 'b.test', port: 9292 },
+    })
+  })
+})

@@ -1,5 +1,5 @@
 import { ConfigError, listOf } from '@naru/model'
-import { type ListenAddress, type Placed, reachable } from './addresses.ts'
+import type { ListenAddress, Placed } from './addresses.ts'
 
 export interface Endpoint {
   readonly listener: string
@@ -38,6 +38,10 @@ export function resolveListeners(settings: ListenerSettings): {
     const message = `Listener ${stranger.listener} is advertised, but nobody listens there`
     throw new ConfigError('NARU-CFG-003', { message, where: settings.advertised.where })
   }
+  if (told.some(({ host }) => host === '0.0.0.0')) {
+    const message = 'advertised.listeners must be routable, got 0.0.0.0'
+    throw new ConfigError('NARU-CFG-003', { message, where: settings.advertised.where })
+  }
   const advertised = listeners.map(
     (own) => told.find(({ listener }) => listener === own.listener) ?? own,
   )
@@ -50,7 +54,8 @@ export function resolveInterBrokerListener(
   listeners: readonly Endpoint[],
 ): string {
   const names = listeners.map(({ listener }) => listener)
-  const name = text.toUpperCase() || (names[0] as string)
+  const name =
+    text.toUpperCase() || (names.includes('PLAINTEXT') ? 'PLAINTEXT' : (names[0] as string))
   if (names.includes(name)) return name
   const message = `Brokers are to ask each other on listener ${name}, and there is none of that name`
   throw new ConfigError('NARU-CFG-003', { message, where, hint: `One of ${names.join(', ')}` })
@@ -65,7 +70,7 @@ export function resolveControllerListener(settings: ListenerSettings): ListenAdd
   checkProtocol(own.listener, parseProtocols(settings.protocols), settings.listeners.where)
   const told = parseListeners(settings.advertised).find(({ listener }) => listener === own.listener)
   const { host, port } = own
-  return { listen: { host, port }, advertised: reachable(told ?? own) }
+  return { listen: { host, port }, advertised: told ?? own }
 }
 
 function controllersOf({ controllers }: ListenerSettings): string[] {

@@ -65,11 +65,67 @@ it('names what sets nothing, with the reason and what may have been meant', () =
     KAFKA_ADVERTISED_LISTENER: 'no such key; did you mean KAFKA_ADVERTISED_LISTENERS?',
     NARU_FLUHS: 'no such key; did you mean NARU_FLUSH?',
     NARU_NUM_PARTITION: 'no such key; did you mean NARU_NUM_PARTITIONS?',
-    NARU_PORT: 'no such key',
-    NARU_SERVICE_HOST: 'no such key',
-    KAFKA_PORT_9092_TCP_ADDR: 'no such key',
     KAFKA_HEAP_OPTS: 'no Java runs here',
     KAFKA_OPTS: 'no Java runs here',
     KAFKA_LOG4J_ROOT_LOGLEVEL: 'NARU_LOG_LEVEL says what is logged',
   })
+})
+
+it.each(['KAFKA', 'KAFKA_SSL', 'KAFKA_SASL', 'KAFKA_ZOOKEEPER', 'KAFKA_CFG', 'NARU_SECURITY'])(
+  'ignores the Kubernetes service links of %s',
+  (service) => {
+    const ports = ['TCP', 'UDP', 'SCTP'].flatMap((protocol) =>
+      ['', '_PROTO', '_PORT', '_ADDR'].map((part) => `PORT_9092_${protocol}${part}`),
+    )
+    const links = ['SERVICE_HOST', 'SERVICE_PORT', 'SERVICE_PORT_SSL_CLIENT_AUTH', 'PORT', ...ports]
+    const environment = Object.fromEntries(
+      links.map((link) => [`${service}_${link}`, 'tcp://10.0.0.1:9092']),
+    )
+    expect(environmentSettings(environment)).toEqual({ settings: [], withoutEffect: {} })
+  },
+)
+
+it('resolves the environment of a Bitnami cluster', () => {
+  const { settings } = environmentSettings({
+    KAFKA_CFG_NODE_ID: '0',
+    KAFKA_BROKER_ID: '9',
+    KAFKA_ENABLE_KRAFT: 'yes',
+    KAFKA_KRAFT_CLUSTER_ID: 'abcdefghijklmnopqrstuv',
+    KAFKA_CFG_PROCESS_ROLES: 'controller,broker',
+    KAFKA_CFG_CONTROLLER_QUORUM_VOTERS: '0@kafka-0:9093,1@kafka-1:9093,2@kafka-2:9093',
+    KAFKA_CFG_LISTENERS: 'EXTERNAL://:9094,PLAINTEXT://:9092,CONTROLLER://:9093',
+    KAFKA_CFG_ADVERTISED_LISTENERS: 'PLAINTEXT://:9092,EXTERNAL://localhost:9094',
+    KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP: 'EXTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT',
+    KAFKA_CFG_CONTROLLER_LISTENER_NAMES: 'CONTROLLER',
+    KAFKA_CFG_SASL_ENABLED_MECHANISMS: 'PLAIN,SCRAM-SHA-256',
+    KAFKA_CFG_MAX_REQUEST_SIZE: '1048576',
+  })
+  expect(resolveConfig(settings, 'kafka-0')).toMatchObject({
+    nodeId: 0,
+    quorum: { isAlone: false },
+    interBrokerListener: 'PLAINTEXT',
+    advertised: [{ host: 'localhost' }, { host: 'kafka-0' }],
+  })
+  const secured = environmentSettings({ KAFKA_CFG_AUTHORIZER_CLASS_NAME: 'X' })
+  expect(() => resolveConfig(secured.settings)).toThrow('no authorization')
+})
+
+it('resolves the environment of a Confluent broker', () => {
+  const { settings } = environmentSettings({
+    KAFKA_NODE_ID: '1',
+    KAFKA_PROCESS_ROLES: 'broker,controller',
+    KAFKA_CONTROLLER_QUORUM_VOTERS: '1@broker:29093',
+    KAFKA_LISTENERS:
+      'PLAINTEXT://broker:29092,CONTROLLER://broker:29093,PLAINTEXT_HOST://0.0.0.0:9092',
+    KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://broker:29092,PLAINTEXT_HOST://localhost:9092',
+    KAFKA_METRIC_REPORTERS: 'io.confluent.metrics.reporter.ConfluentMetricsReporter',
+    KAFKA_CONFLUENT_LICENSE_TOPIC_REPLICATION_FACTOR: '1',
+    KAFKA_JMX_PORT: '9101',
+    KAFKA_ZOOKEEPER_CONNECT: 'ignored',
+  })
+  expect(resolveConfig(settings).withoutEffect).toEqual([
+    'metric.reporters',
+    'confluent.license.topic.replication.factor',
+    'zookeeper.connect',
+  ])
 })

@@ -1,17 +1,19 @@
-/** Settings from environment variables, named as in Kafka's container image. */
+/** Settings from environment variables, named as in the Apache, Confluent and Bitnami images. */
 import type { Setting } from '@naru/model'
 import { isBrokerKey, nearestBrokerKey } from './config.ts'
 
 export interface EnvironmentSettings {
-  /** Those of `KAFKA_*`, then those of `NARU_*`, which win. */
+  /** In rising precedence: `KAFKA_*`, `KAFKA_CFG_*`, `NARU_*`. */
   readonly settings: readonly Setting[]
   /** Variables that set nothing, and why. */
   readonly withoutEffect: Readonly<Record<string, string>>
 }
 
+const prefixes = ['KAFKA', 'KAFKA_CFG', 'NARU']
+
 /** What Kafka's image takes that is no key. */
 const ofKafkaImage: readonly (readonly [RegExp, string])[] = [
-  [/^CLUSTER_ID$/, 'a new cluster gives itself an id'],
+  [/^(KAFKA_(KRAFT_)?)?CLUSTER_ID$/, 'a new cluster gives itself an id'],
   [/^KAFKA_(TOOLS_)?LOG4J_/, 'NARU_LOG_LEVEL says what is logged'],
   [/^KAFKA_((\w+_)?OPTS|JMX_\w+)$/, 'no Java runs here'],
 ]
@@ -23,20 +25,30 @@ const ofKafkaImage: readonly (readonly [RegExp, string])[] = [
 export function environmentSettings(
   environment: Readonly<Record<string, string | undefined>>,
 ): EnvironmentSettings {
-  const settings = { KAFKA: [] as Setting[], NARU: [] as Setting[] }
+  const settings = new Map(prefixes.map((prefix) => [prefix, [] as Setting[]]))
   const withoutEffect: Record<string, string> = {}
   for (const [variable, value] of Object.entries(environment)) {
+    if (value === undefined || isServiceLink(variable, value)) continue
     const reason = ofKafkaImage.find(([pattern]) => pattern.test(variable))?.[1]
-    const [, prefix, rest = ''] = /^(KAFKA|NARU)_(.+)$/.exec(variable) ?? []
+    const prefix = prefixes.findLast((each) => variable.startsWith(`${each}_`))
     if (reason !== undefined) withoutEffect[variable] = reason
-    else if ((prefix === 'KAFKA' || prefix === 'NARU') && value !== undefined) {
-      const key = keyOf(rest)
+    else if (prefix !== undefined) {
+      const key = keyOf(variable.slice(prefix.length + 1))
       const name = [...(prefix === 'NARU' ? [`naru.${key}`] : []), key].find(isBrokerKey)
       if (name === undefined) withoutEffect[variable] = suggestion(prefix, key)
-      else settings[prefix].push({ name, value, where: `environment variable ${variable}` })
+      else settings.get(prefix)?.push({ name, value, where: `environment variable ${variable}` })
     }
   }
-  return { settings: [...settings.KAFKA, ...settings.NARU], withoutEffect }
+  return { settings: [...settings.values()].flat(), withoutEffect }
+}
+
+/** Kubernetes sets these in every pod for each service of the namespace, such as `kafka-ssl`. */
+function isServiceLink(variable: string, value: string): boolean {
+  return (
+    /_SERVICE_(HOST|PORT(_\w+)?)$/.test(variable) ||
+    /_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(variable) ||
+    (variable.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value))
+  )
 }
 
 function suggestion(prefix: string, key: string): string {

@@ -239,6 +239,9 @@ it('refuses a session that one lost heartbeat would end', () => {
   expect(parse().number('broker.session.timeout.ms')).toBe(2000)
   expect(parse().number('broker.heartbeat.interval.ms')).toBe(200)
   expect(() => parse('broker.session.timeout.ms=300')).toThrow('less than twice')
-  expect(() => parse('broker.heartbeat.interval.ms=1001')).toThrow('(server.properties, line 1)')
+  expect(parse('broker.heartbeat.interval.ms=2000').number('broker.session.timeout.ms')).toBe(9000)
+  expect(() =>
+    parse('broker.session.timeout.ms=2000', 'broker.heartbeat.interval.ms=1001'),
+  ).toThrow('(server.properties, line 1)')
   parse('broker.session.timeout.ms=9s', 'broker.heartbeat.interval.ms=2s')
 })

@@ -27,6 +27,10 @@ export interface QuorumConfig {
 interface QuorumSettings {
   readonly nodeId: number
   readonly placed: (name: string) => Placed
+  /** Advertised in place of a wildcard. */
+  readonly hostname: string
+  /** Used by a node without a controller listener, such as one with `process.roles=broker`. */
+  readonly interBrokerHosts: { readonly listen: string; readonly advertised: string }
   /** The listener of `controller.listener.names`. Called only when needed. */
   readonly controllerListener: () => ListenAddress | undefined
 }
@@ -108,7 +112,7 @@ export function checkSession(session: Placed, heartbeat: Placed): void {
 }
 
 function resolveInternal(
-  { nodeId, placed, controllerListener }: QuorumSettings,
+  { nodeId, placed, hostname, controllerListener, interBrokerHosts }: QuorumSettings,
   own: NodeAddress | undefined,
   isOfSeveral: boolean,
 ): ListenAddress | undefined {
@@ -120,9 +124,14 @@ function resolveInternal(
   }
   const controller = set === undefined ? controllerListener() : undefined
   const address = own && { host: own.host, port: own.port }
-  const listen = set ?? controller?.listen ?? address ?? defaultInternal(nodeId, listeners)
+  const configured = set ?? controller?.listen ?? address
+  const listen = configured ?? {
+    host: interBrokerHosts.listen,
+    port: defaultInternalPort(nodeId, listeners),
+  }
+  const implied = configured ?? { host: interBrokerHosts.advertised, port: listen.port }
   const told = parseAdvertised(advertisedListeners)
-  const advertised = told ?? address ?? controller?.advertised ?? reachable(listen)
+  const advertised = told ?? address ?? reachable(controller?.advertised ?? implied, hostname)
   const port = (told ?? listen).port
   if (own === undefined || own.port === port) return { listen, advertised }
   const key = told === undefined ? listeners : advertisedListeners
@@ -134,9 +143,9 @@ function resolveInternal(
   )
 }
 
-function defaultInternal(nodeId: number, listeners: Placed): Address {
+function defaultInternalPort(nodeId: number, listeners: Placed): number {
   const port = internalPortBase + nodeId
-  if (port <= 65_535) return { host: 'localhost', port }
+  if (port <= 65_535) return port
   throw invalid(listeners, `There is no port for the internal listener of node.id ${nodeId}`)
 }
 

@@ -43,7 +43,7 @@ export function createListener(
     limits: {
       connectionsMax: config.number('max.connections'),
       connectionsPerIpMax: config.number('max.connections.per.ip'),
-      idleMs: config.number('connections.max.idle.ms'),
+      idleMs: config.connectionsMaxIdleMs,
       requestBytesMax: config.number('socket.request.max.bytes'),
       inWorkBytesMax: config.number('naru.connection.max.inflight.bytes'),
     },

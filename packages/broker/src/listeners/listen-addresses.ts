@@ -1,5 +1,7 @@
-/** `localhost` is both loopback addresses: clients try either. An empty host is every address. */
+import { bindHost } from '../config/addresses.ts'
+
+/** The hosts to bind. `localhost` is both loopback addresses: clients try either. */
 export function addressesOf(host: string): string[] {
   if (host === 'localhost') return ['127.0.0.1', '::1']
-  return [host === '' ? '::' : host]
+  return [bindHost(host)]
 }

@@ -187,12 +187,12 @@ interface PartitionChanges {
 }
 
 /**
- * The changes of all partitions for a change of a broker. `changeOf` must return nothing for a partition that was changed already, or a
+ * The changes of all partitions for a change of a broker or a default. `changeOf` must return nothing for a partition that was changed already, or a
  * decision in several batches would never end.
  */
 export function partitionChanges(
   image: MetadataImage,
-  { broker, context }: { broker: BrokerImage; context: DecideContext },
+  { broker, context }: { broker?: BrokerImage; context: DecideContext },
   changeOf: (partition: PartitionImage) => PartitionChange | undefined,
 ): PartitionChanges {
   const { settings } = context

@@ -4,14 +4,10 @@ import { type Decision, isRefusal, type Refusal } from '../decision.ts'
 import { enumeration } from '../enumeration.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { decideBrokerSettings } from '../settings/broker-settings.ts'
-import {
-  type ConfigChange,
-  configOperations,
-  decideTopicConfig,
-  replacingChanges,
-} from '../settings/configs.ts'
+import { decideBrokerSettings } from '../settings/alter-broker-settings.ts'
+import { decideTopicConfig, replacingChanges } from '../settings/configs.ts'
 import { decideGroupSettings } from '../settings/group-settings.ts'
+import { type ConfigChange, configOperations } from '../settings/setting-changes.ts'
 import { defineCommand, refused } from './command-definition.ts'
 
 const changes = array(
@@ -50,9 +46,7 @@ export const configCommands = {
     request: struct({ broker: string, changes, validateOnly: boolean }),
     response: struct({}),
     isRepeatable: false,
-    decide(image, { broker, changes: asked, validateOnly }) {
-      return answered(decideBrokerSettings(image, { broker, changes: asked }), validateOnly)
-    },
+    decide: decideBrokerSettings,
   }),
   alterGroupConfig: defineCommand({
     request: struct({ group: string, changes, validateOnly: boolean }),

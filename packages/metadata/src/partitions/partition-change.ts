@@ -69,7 +69,7 @@ export function changedPartition(
 }
 
 /** Newcomers of a reassignment do not count, or a partition with one replica could not be written to until they are in sync. */
-function minIsrOf(assignment: Assignment, setting: number): number {
+export function minIsrOf(assignment: Assignment, setting: number): number {
   const { replicas, addingReplicas } = assignment
   return Math.min(setting, replicas.length - addingReplicas.length)
 }

@@ -3,7 +3,7 @@ import type { NodeId } from '@naru/model'
 import { resourceTypes } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
 import { type BrokerImage, configKey, type MetadataImage, type PartitionImage } from '../image.ts'
-import { madeTopicDefault } from '../settings/broker-settings.ts'
+import { topicDefault } from '../settings/broker-settings.ts'
 import type { ChangeContext, ReplicaActivity } from './partition-change.ts'
 
 /** May take replicas and leaderships. */
@@ -15,7 +15,7 @@ export function isActive(broker: BrokerImage): boolean {
 export function changeContext(
   image: MetadataImage,
   topic: string,
-  options: { settings: ControllerSettings; broker?: BrokerImage },
+  options: { settings: ControllerSettings; broker?: BrokerImage | undefined },
 ): ChangeContext {
   const { settings, broker: changed } = options
   return {
@@ -63,5 +63,5 @@ export function topicSetting(
   { name, settings }: { name: string; settings: ControllerSettings },
 ): string {
   const own = image.configs.get(configKey(resourceTypes.topic, topic))?.get(name)
-  return own ?? madeTopicDefault(image, settings.nodeId, name) ?? settings.configDefault(name)
+  return own ?? topicDefault(image, name, settings)
 }

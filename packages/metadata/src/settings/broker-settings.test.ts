@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { TestCluster } from '../testing/cluster.ts'
+import { settingsWith, TestCluster } from '../testing/cluster.ts'
 import { brokerSetting } from './broker-settings.ts'
-import type { ConfigChange } from './configs.ts'
+import type { ConfigChange } from './setting-changes.ts'
 
 const name = 'leader.replication.throttled.rate'
 
@@ -39,5 +39,74 @@ describe('settings of brokers that run', () => {
     const cluster = new TestCluster(1)
     expect(altered(cluster, '1', { name: 'x', operation: 'delete', value: null })).toBeUndefined()
     expect(cluster.records).toEqual([])
+  })
+})
+
+describe('cluster-wide topic defaults', () => {
+  const minIsr = (value: string | null): ConfigChange => ({
+    name: 'min.insync.replicas',
+    operation: value === null ? 'delete' : 'set',
+    value,
+  })
+  const minIsrs = (cluster: TestCluster) =>
+    cluster.image.topics.get('orders')?.partitions.map((partition) => partition.minIsr)
+
+  it('min.insync.replicas reaches existing partitions in bounded batches before it is visible', () => {
+    const cluster = new TestCluster(1, 2, 3)
+    cluster.topic([1, 2, 3])
+    cluster.accepted({
+      type: 'createPartitions',
+      name: 'orders',
+      count: 3,
+      assignments: null,
+      validateOnly: false,
+    })
+    cluster.settings = { ...cluster.settings, changesPerBatch: 1 }
+    const visible: number[] = []
+    cluster.onPart = () => visible.push(cluster.image.configs.size)
+    altered(cluster, '', minIsr('3'))
+    expect(visible).toEqual([0, 0])
+    expect(minIsrs(cluster)).toEqual([3, 3, 3])
+    altered(cluster, '', minIsr(null))
+    expect(minIsrs(cluster)).toEqual([2, 2, 2])
+  })
+
+  it('min.insync.replicas applies to new topics', () => {
+    const cluster = new TestCluster(1, 2, 3)
+    altered(cluster, '', minIsr('3'))
+    cluster.topic([1, 2, 3])
+    expect(minIsrs(cluster)).toEqual([3])
+  })
+
+  it('a topic override wins until it is deleted', () => {
+    const cluster = new TestCluster(1, 2, 3)
+    cluster.topic([1, 2, 3], { 'min.insync.replicas': '1' })
+    altered(cluster, '', minIsr('3'))
+    expect(minIsrs(cluster)).toEqual([1])
+    cluster.accepted({
+      type: 'alterTopicConfig',
+      topic: 'orders',
+      changes: [minIsr(null)],
+      validateOnly: false,
+    })
+    expect(minIsrs(cluster)).toEqual([3])
+  })
+
+  it('an empty alteration applies a changed static min.insync.replicas', () => {
+    const cluster = new TestCluster(1, 2, 3)
+    cluster.topic([1, 2, 3])
+    cluster.settings = settingsWith({ 'min.insync.replicas': '3' })
+    altered(cluster, '')
+    expect(minIsrs(cluster)).toEqual([3])
+  })
+
+  it('min.insync.replicas is rejected per broker', () => {
+    expect(altered(new TestCluster(1), '1', minIsr('1'))).toBe('INVALID_CONFIG')
+  })
+
+  it('appends to a list', () => {
+    const cluster = new TestCluster(1)
+    altered(cluster, '', { name: 'log.cleanup.policy', operation: 'append', value: 'compact' })
+    expect(brokerSetting(cluster.image, 1, 'log.cleanup.policy')).toBe('delete,compact')
   })
 })

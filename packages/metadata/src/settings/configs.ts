@@ -3,7 +3,6 @@ import {
   checkedTopicConfig,
   invalidTopicName,
   kafkaErrors,
-  listOf,
   resourceTypes,
   topicConfigKey,
 } from '@naru/model'
@@ -14,16 +13,8 @@ import { changedPartition } from '../partitions/partition-change.ts'
 import { changeContext, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
 import { validateRequiredConfig } from '../topics/offsets-topic.ts'
-
-/** By Kafka's numbers. */
-export const configOperations = ['set', 'delete', 'append', 'subtract'] as const
-export type ConfigOperation = (typeof configOperations)[number]
-
-export interface ConfigChange {
-  readonly name: string
-  readonly operation: ConfigOperation
-  readonly value: string | null
-}
+import { topicDefault } from './broker-settings.ts'
+import { type ConfigChange, givenValue } from './setting-changes.ts'
 
 interface TopicConfigRequest {
   readonly topic: string
@@ -78,7 +69,7 @@ function changedPartitions(
   const settingOf = (name: string) => {
     const changed = records.find((record) => record.name === name)
     if (changed === undefined) return topicSetting(image, topic, { name, settings })
-    return changed.value ?? settings.configDefault(name)
+    return changed.value ?? topicDefault(image, name, settings)
   }
   const isNamed = (name: string) => records.some((record) => record.name === name)
   const isMinIsrChange = isNamed('min.insync.replicas')
@@ -117,21 +108,12 @@ function changedValue(
 ): string | null | Refusal {
   const { name, operation } = change
   if (operation === 'delete') return null
-  if (change.value === null) {
-    return refusal(kafkaErrors.INVALID_REQUEST, `Null value for ${name}`)
-  }
-  let value = change.value
-  if (operation !== 'set') {
-    if (topicConfigKey(name)?.type !== 'list') {
-      return refusal(kafkaErrors.INVALID_CONFIG, `${name} is not a list: it can only be set`)
-    }
-    const before = listOf(topicSetting(image, topic, { name, settings }))
-    const named = listOf(value)
-    value =
-      operation === 'append'
-        ? [...before, ...named.filter((element) => !before.includes(element))].join(',')
-        : before.filter((element) => !named.includes(element)).join(',')
-  }
+  const isList = topicConfigKey(name)?.type === 'list'
+  const value = givenValue(
+    change,
+    isList ? topicSetting(image, topic, { name, settings }) : undefined,
+  )
+  if (typeof value === 'object') return value
   const checked = checkedTopicConfig(name, value)
   if (checked.problem === undefined) return checked.value
   return refusal(kafkaErrors.INVALID_CONFIG, checked.problem)

@@ -2,7 +2,7 @@ import { resourceTypes } from '@naru/model'
 import { expect, it } from 'vitest'
 import { configKey } from '../image.ts'
 import { TestCluster } from '../testing/cluster.ts'
-import type { ConfigChange } from './configs.ts'
+import type { ConfigChange } from './setting-changes.ts'
 
 const name = 'consumer.session.timeout.ms'
 

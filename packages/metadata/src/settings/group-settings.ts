@@ -3,8 +3,7 @@ import { checkedGroupConfig, kafkaErrors, resourceTypes } from '@naru/model'
 import { type Refusal, refusal } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import type { ConfigChange } from './configs.ts'
-import { changedSettings, givenValue } from './setting-changes.ts'
+import { type ConfigChange, changedSettings, givenValue } from './setting-changes.ts'
 
 /** The group need not be there yet. */
 export function decideGroupSettings(

@@ -1,9 +1,18 @@
-/** Changes settings of brokers and groups. Unlike those of topics, none is a list. */
-import { kafkaErrors } from '@naru/model'
+/** Incremental config changes (KIP-339). */
+import { kafkaErrors, listOf } from '@naru/model'
 import { type Refusal, refusal } from '../decision.ts'
 import { configKey, type MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import type { ConfigChange } from './configs.ts'
+
+/** By Kafka's numbers. */
+export const configOperations = ['set', 'delete', 'append', 'subtract'] as const
+export type ConfigOperation = (typeof configOperations)[number]
+
+export interface ConfigChange {
+  readonly name: string
+  readonly operation: ConfigOperation
+  readonly value: string | null
+}
 
 const { INVALID_CONFIG, INVALID_REQUEST } = kafkaErrors
 
@@ -30,8 +39,19 @@ export function changedSettings(
   return records
 }
 
-export function givenValue({ name, operation, value }: ConfigChange): string | Refusal {
+/** The unvalidated result of a change. `currentList`: the current value, if the key is a list. */
+export function givenValue(
+  { name, operation, value }: ConfigChange,
+  currentList?: string,
+): string | Refusal {
   if (value === null) return refusal(INVALID_REQUEST, `Null value for ${name}`)
   if (operation === 'set') return value
-  return refusal(INVALID_CONFIG, `${name} is not a list: it can only be set`)
+  if (currentList === undefined)
+    return refusal(INVALID_CONFIG, `${name} is not a list: it can only be set`)
+  const elements = new Set(listOf(currentList))
+  for (const element of listOf(value)) {
+    if (operation === 'append') elements.add(element)
+    else elements.delete(element)
+  }
+  return [...elements].join(',')
 }

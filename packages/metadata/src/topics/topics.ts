@@ -15,6 +15,7 @@ import { type Refusal, refusal } from '../decision.ts'
 import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
+import { topicDefault } from '../settings/broker-settings.ts'
 import { requiredConfigs, validateGrowth, validateRequiredConfig } from './offsets-topic.ts'
 import { placeReplicas } from './placement.ts'
 
@@ -56,7 +57,7 @@ export function decideCreateTopic(
     return refusal(kafkaErrors.INVALID_REQUEST, `The topic id ${topicId} is in use`)
   }
   const settingOf = (key: string) =>
-    configs.find((config) => config.name === key)?.value ?? settings.configDefault(key)
+    configs.find((config) => config.name === key)?.value ?? topicDefault(image, key, settings)
   const records: MetadataRecord[] = [{ type: 'topic', topicId, name }]
   for (const [partition, replicas] of assignment.entries()) {
     records.push(newPartition(image, { topicId, partition, replicas, settingOf }))

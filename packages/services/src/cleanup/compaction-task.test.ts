@@ -16,7 +16,8 @@ async function triesOf(code: LogDirectoryError['code']): Promise<number> {
     },
   }
   const partitions = { all: () => [host] }
-  const task = new CompactionTask({ partitions, logger: silentLogger } as never)
+  const cleanerConfig = () => ({ threads: 1 })
+  const task = new CompactionTask({ partitions, cleanerConfig, logger: silentLogger } as never)
   for (let turn = 0; turn < 3; turn++) await task.runOnce()
   return tries
 }

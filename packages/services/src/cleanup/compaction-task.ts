@@ -15,16 +15,21 @@ import { maxTimestampAt, noTimestamp } from '@naru/records'
 import type { PartitionHost } from '../partitions/partition-host.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 
-export interface CompactionTaskOptions {
-  readonly partitions: Pick<Partitions, 'all'>
-  readonly clock: Clock
-  readonly random: Random
-  readonly logger: Logger
+interface CleanerConfig {
   readonly intervalMs: number
   /** `log.cleaner.threads` */
   readonly threads: number
   /** Of each thread. */
   readonly limits: CompactionLimits
+}
+
+export interface CompactionTaskOptions {
+  readonly partitions: Pick<Partitions, 'all'>
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  /** Called before each use: the values are dynamic. */
+  readonly cleanerConfig: () => CleanerConfig
   readonly openCompactor: () => Compactor
 }
 
@@ -48,12 +53,20 @@ export class CompactionTask {
   }
 
   start(): void {
-    const { clock, intervalMs } = this.#options
-    this.#timer = clock.setTimer(intervalMs, () => {
+    const { clock, cleanerConfig } = this.#options
+    this.#timer = clock.setTimer(cleanerConfig().intervalMs, () => {
+      this.#timer = undefined
       this.#running = this.runOnce().finally(() => {
         if (!this.#isStopped) this.start()
       })
     })
+  }
+
+  /** Restarts a pending wait after the interval changed. */
+  reschedule(): void {
+    if (this.#timer === undefined || this.#isStopped) return
+    this.#timer.cancel()
+    this.start()
   }
 
   /** Aborts a compaction, which leaves its log as it was. */
@@ -71,7 +84,7 @@ export class CompactionTask {
       if (dirty?.range.isDue === true) due.push(dirty)
     }
     due.sort((a, b) => b.range.dirtyRatio - a.range.dirtyRatio)
-    const threads = Math.min(this.#options.threads, due.length)
+    const threads = Math.min(this.#options.cleanerConfig().threads, due.length)
     await Promise.all(Array.from({ length: threads }, () => this.#compactAll(due)))
   }
 
@@ -88,14 +101,14 @@ export class CompactionTask {
   }
 
   async #compact({ host, range, config }: DirtyLog, compactor: Compactor): Promise<void> {
-    const { clock, random, logger, limits } = this.#options
+    const { clock, random, logger, cleanerConfig } = this.#options
     const { log, directory } = host
     const before = log.sizeBytes
     const beganMs = clock.monotonic()
     const outcome = await directory.compact(
       log,
       {
-        limits,
+        limits: cleanerConfig().limits,
         seed: random.bytes(8),
         producedAt: await newestBatches(host),
         nowMs: clock.now(),

@@ -10,7 +10,7 @@ interface RetentionTaskOptions {
   readonly logger: Logger
   readonly intervalMs: number
   /** `producer.id.expiration.ms` */
-  readonly producerExpirationMs: number
+  readonly producerExpirationMs: () => number
 }
 
 export class RetentionTask {
@@ -50,7 +50,7 @@ export class RetentionTask {
 
   async #apply(host: PartitionHost): Promise<void> {
     const { log, config } = host
-    host.expireProducers(this.#options.producerExpirationMs)
+    host.expireProducers(this.#options.producerExpirationMs())
     if (!host.isOnline || (config.retentionMs < 0 && config.retentionBytes < 0)) return
     // An empty log is not even loaded for this.
     if (log.logStartOffset === log.logEndOffset) return

@@ -2,6 +2,7 @@
 import type { MetadataRuntime } from '@naru/consensus'
 import { type ConfigChange, configKey, type Refusal, refusalIn } from '@naru/metadata'
 import {
+  brokerKeyFallbacks,
   brokerSettingKey,
   brokerSettingKeys,
   configSources,
@@ -37,12 +38,17 @@ export class BrokerConfigs {
       ['', configSources.dynamicAllBrokers],
     ])
     const madeOf = new Map(made.map((config) => [config.name, config]))
-    const filed = ofFile().map((config) => {
-      const { name, synonyms } = config
-      const own = madeOf.get(name)
-      if (own === undefined) return { ...config, isReadOnly: brokerSettingKey(name) === undefined }
+    const staticConfigs = ofFile()
+    const synonymsOf = new Map(staticConfigs.map(({ name, synonyms }) => [name, synonyms]))
+    const filed = staticConfigs.map((config) => {
+      const { name } = config
+      const dynamic = madeOf.get(name)
       madeOf.delete(name)
-      return { ...own, synonyms: [...own.synonyms, ...synonyms] }
+      const own = [...(dynamic?.synonyms ?? []), ...config.synonyms]
+      // Kafka lists fallbacks, such as hours for milliseconds, only after a value of the key itself.
+      const fallbacks = own.length === 0 ? [] : Object.keys(brokerKeyFallbacks[name] ?? {})
+      const synonyms = [...own, ...fallbacks.flatMap((each) => synonymsOf.get(each) ?? [])]
+      return { ...(dynamic ?? config), synonyms, isReadOnly: brokerSettingKey(name) === undefined }
     })
     return [...filed, ...madeOf.values()]
   }

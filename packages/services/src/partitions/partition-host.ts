@@ -249,7 +249,7 @@ export class PartitionHost {
     this.#throttle()
     // The new flush mode changes what counts as confirmed.
     ;(this.#leading ?? this.#following)?.confirmed()
-    this.#leading?.wantFlushed(this.config.flush === 'ack')
+    this.#leading?.wantFlushed(this.config.isFlushGuaranteed)
   }
 
   /** Ends the replica for good, even if its log is still being loaded or changed. */

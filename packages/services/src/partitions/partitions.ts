@@ -147,14 +147,14 @@ export class Partitions {
     const changed = new Set<string>()
     const removed: TopicId[] = []
     let hasOtherBrokers = false
+    if (records.some(isBrokerConfig)) await this.#configureAll()
     for (const record of records) {
       if (record.type === 'removeTopic') removed.push(record.topicId)
       else if (record.type === 'partition' || record.type === 'partitionStates') {
         changed.add(this.#nameOf(record.topicId))
       } else if (record.type === 'config' && record.resourceType === resourceTypes.topic) {
         await this.#configure(record.resourceName)
-      } else if (record.type === 'config') this.#options.around.onBrokerSettings()
-      else if (record.type === 'broker' || record.type === 'brokerState') hasOtherBrokers = true
+      } else if (record.type === 'broker' || record.type === 'brokerState') hasOtherBrokers = true
     }
     for (const topicId of removed) changed.add(this.#nameOf(topicId))
     for (const name of changed) {
@@ -388,6 +388,15 @@ export class Partitions {
     if (gone.length > 0) onDeleted(gone.map((topicId) => ({ topicId, partition: -1 })))
   }
 
+  /** Broker configs are the defaults of every topic. */
+  async #configureAll(): Promise<void> {
+    this.#options.around.onBrokerSettings()
+    for (const topic of [...this.#hosts.keys()]) {
+      await this.#yieldTurn()
+      await this.#configure(topic)
+    }
+  }
+
   async #configure(topic: string): Promise<void> {
     const config = this.#options.configOf(topic)
     for (const host of this.#hosts.get(topic) ?? []) {
@@ -398,4 +407,8 @@ export class Partitions {
       host.configured()
     }
   }
+}
+
+function isBrokerConfig(record: MetadataRecord): boolean {
+  return record.type === 'config' && record.resourceType === resourceTypes.broker
 }

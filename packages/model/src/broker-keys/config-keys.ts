@@ -1,8 +1,5 @@
-/**
- * The keys of the broker configuration. Those of the quorum, of groups and of compaction have files of their own. Keys of Kafka without
- * effect here are in accepted-keys.ts. Keys that would promise what this version cannot do are in `refusedKeys`.
- */
-import type { ConfigKey } from '@naru/model'
+/** The broker keys that take effect. The others are in accepted-keys.ts. */
+import type { ConfigKey } from '../config-key.ts'
 import { cleanerKeys } from './cleaner-keys.ts'
 import { groupKeys } from './group-keys.ts'
 import { quorumKeys } from './quorum-keys.ts'
@@ -38,13 +35,15 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     name: 'listeners',
     ...list,
     default: 'PLAINTEXT://localhost:9092',
-    documentation: 'Where the broker listens: NAME://host:port. An empty host means every address.',
+    documentation:
+      'Where the broker listens: NAME://host:port. An empty host or 0.0.0.0 binds every IPv4 and IPv6 address.',
   },
   {
     name: 'advertised.listeners',
     ...list,
     default: '',
-    documentation: 'What clients are told to connect to; what `listeners` says where it is empty.',
+    documentation:
+      'What clients are told to connect to; defaults to `listeners`. An empty host is the canonical host name. A listener on 0.0.0.0 defaults to that name in a cluster, and to localhost on a single broker.',
   },
   {
     name: 'listener.security.protocol.map',
@@ -58,7 +57,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...string,
     default: '',
     documentation:
-      'Listener on which brokers ask each other for what their gRPC clients want; the first of `listeners` where it is empty.',
+      'Listener on which brokers ask each other for what their gRPC clients want; defaults to PLAINTEXT, else to the first of `listeners`.',
   },
   ...quorumKeys,
   {
@@ -73,6 +72,13 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...string,
     default: '/tmp/naru-logs',
     documentation: 'Directory of the partition logs where `log.dirs` is empty.',
+  },
+  {
+    name: 'naru.log.dir.candidates',
+    ...list,
+    default: '',
+    documentation:
+      'For container images. If `log.dirs` is empty, it becomes the last of these directories that holds data, else the first on a mounted volume, else the last.',
   },
   {
     name: 'metadata.log.dir',
@@ -177,6 +183,27 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
       'What an acknowledgement waits for: `ack` the disk, `async` and `never` the page cache.',
   },
   {
+    name: 'log.flush.interval.messages',
+    ...long,
+    default: forever,
+    min: 1,
+    documentation: 'Default of the topic key `flush.messages`.',
+  },
+  {
+    name: 'log.flush.interval.ms',
+    ...long,
+    default: '',
+    min: 0,
+    documentation: 'Default of the topic key `flush.ms`.',
+  },
+  {
+    name: 'log.flush.scheduler.interval.ms',
+    ...long,
+    default: forever,
+    min: 0,
+    documentation: 'Used if `log.flush.interval.ms` is not set.',
+  },
+  {
     name: 'log.segment.bytes',
     ...int,
     default: '1073741824',
@@ -213,14 +240,13 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     name: 'log.retention.ms',
     ...long,
     default: '',
-    min: -1,
+    form: { pattern: /[1-9]/, words: '-1 (unlimited) or at least 1' },
     documentation: 'As log.retention.minutes, which it comes before.',
   },
   {
     name: 'log.retention.bytes',
     ...long,
     default: '-1',
-    min: -1,
     documentation: 'Size that a partition is kept to; -1 for no limit.',
   },
   {
@@ -336,8 +362,8 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     name: 'connections.max.idle.ms',
     ...long,
     default: '600000',
-    min: 1,
-    documentation: 'Time after which a connection that does nothing is closed.',
+    form: { pattern: /[1-9]/, words: '-1 (unlimited) or at least 1' },
+    documentation: 'Time after which a connection that does nothing is closed; -1 for no limit.',
   },
   {
     name: 'max.connections',
@@ -396,29 +422,4 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     oneOf: ['auto', 'json', 'pretty'],
     documentation: 'Form of log lines; `auto` is pretty on a terminal.',
   },
-]
-
-/** Keys that would promise what this version cannot do. A broker with one of them does not start. */
-export const refusedKeys: readonly { readonly prefix: string; readonly reason: string }[] = [
-  { prefix: 'ssl.', reason: 'this version has no TLS: connections would not be protected' },
-  { prefix: 'sasl.', reason: 'this version has no authentication: anybody could connect' },
-  {
-    prefix: 'authorizer.class.name',
-    reason: 'this version has no authorization: every client may do everything',
-  },
-  {
-    prefix: 'super.users',
-    reason: 'this version has no authorization: every client may do everything',
-  },
-  { prefix: 'security.', reason: 'this version has no TLS and no authentication' },
-  { prefix: 'principal.builder.class', reason: 'this version has no authentication' },
-  { prefix: 'delegation.token.secret.key', reason: 'this version has no authentication' },
-  { prefix: 'listener.name.', reason: 'this version has no settings for single listeners' },
-  { prefix: 'create.topic.policy.class.name', reason: 'this version has no policies' },
-  { prefix: 'alter.config.policy.class.name', reason: 'this version has no policies' },
-  { prefix: 'client.quota.callback.class', reason: 'this version has no quotas' },
-  { prefix: 'config.providers', reason: 'values are taken as they are written' },
-  { prefix: 'cordoned.log.dirs', reason: 'every log directory takes new partitions' },
-  { prefix: 'zookeeper.', reason: 'there is no ZooKeeper: metadata is kept by the brokers' },
-  { prefix: 'remote.log.storage.', reason: 'this version has no tiered storage' },
 ]

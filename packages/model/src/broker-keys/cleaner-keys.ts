@@ -1,5 +1,5 @@
 /** Keys of log compaction. */
-import type { ConfigKey } from '@naru/model'
+import type { ConfigKey } from '../config-key.ts'
 
 const long = { type: 'long', effect: 'works' } as const
 const double = { type: 'double', effect: 'works' } as const
@@ -17,7 +17,7 @@ export const cleanerKeys: readonly ConfigKey[] = [
     name: 'log.cleaner.threads',
     type: 'int',
     default: '1',
-    min: 1,
+    min: 0,
     max: 64,
     effect: 'works',
     documentation: 'Logs that are compacted at once, each in a thread of its own.',
@@ -26,7 +26,7 @@ export const cleanerKeys: readonly ConfigKey[] = [
     name: 'log.cleaner.backoff.ms',
     ...long,
     default: '15000',
-    min: 1,
+    min: 0,
     documentation: 'How often the broker looks for logs that are to be compacted.',
   },
   {

@@ -1,5 +1,5 @@
 /** Keys of consumer groups and of `__consumer_offsets`. */
-import type { ConfigKey } from '@naru/model'
+import type { ConfigKey } from '../config-key.ts'
 
 const int = { type: 'int', effect: 'works' } as const
 const long = { type: 'long', effect: 'works' } as const
@@ -90,6 +90,7 @@ export const groupKeys: readonly ConfigKey[] = [
     name: 'group.consumer.migration.policy',
     ...{ type: 'string', effect: 'works' },
     default: 'bidirectional',
+    isCaseInsensitive: true,
     oneOf: ['bidirectional', 'upgrade', 'downgrade', 'disabled'],
     documentation:
       'Whether a group with members changes from the classic protocol to the consumer protocol when the first member comes that speaks it (`upgrade`), and back when the last one goes (`downgrade`).',

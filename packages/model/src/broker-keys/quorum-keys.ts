@@ -1,5 +1,5 @@
 /** Keys of the quorum and of the listeners for brokers, gRPC clients and probes. */
-import type { ConfigKey } from '@naru/model'
+import type { ConfigKey } from '../config-key.ts'
 
 const int = { type: 'int', effect: 'works' } as const
 const list = { type: 'list', effect: 'works' } as const
@@ -47,7 +47,7 @@ export const quorumKeys: readonly ConfigKey[] = [
     default: '2000',
     min: 1,
     documentation:
-      'Time without a heartbeat after which a broker is fenced; at least twice `broker.heartbeat.interval.ms`.',
+      'Time without a heartbeat after which a broker is fenced; at least twice `broker.heartbeat.interval.ms`. If not set, it is at least 4.5 heartbeat intervals.',
   },
   {
     name: 'broker.heartbeat.interval.ms',
@@ -61,7 +61,7 @@ export const quorumKeys: readonly ConfigKey[] = [
     ...list,
     default: '',
     documentation:
-      "Where this broker listens for the other brokers: one host:port; an empty host means every address. Where it is empty: the listener of `controller.listener.names`, then this broker's own address among the voters, then localhost and the port 9291 + node.id; none for a broker without voters and bootstrap servers.",
+      "Where this broker listens for the other brokers: one host:port; an empty host means every address. Where it is empty: the listener of `controller.listener.names`, then this broker's own address among the voters, then the host of the inter-broker listener and the port 9291 + node.id; none for a broker without voters and bootstrap servers.",
   },
   {
     name: 'naru.internal.advertised.listeners',

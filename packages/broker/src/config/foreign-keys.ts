@@ -1,0 +1,166 @@
+/**
+ * Keys found in Kafka configurations that are not broker keys here. Their values may be secrets,
+ * so they are never stored, described or logged.
+ */
+
+interface KeyRule {
+  /** Key names; `*` matches any text. */
+  readonly names: readonly string[]
+  readonly reason: string
+}
+
+interface UnsupportedKeyRule extends KeyRule {
+  /** The value that, like an empty one, leaves the feature off. */
+  readonly off?: string
+}
+
+const noTls = 'this version has no TLS: connections would not be protected'
+const noAuthentication = 'this version has no authentication: any client could connect'
+
+/** Keys that enable a missing feature. They fail startup unless they leave it off. */
+export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
+  {
+    names: [
+      '*ssl.keystore.location',
+      '*ssl.keystore.filename',
+      '*ssl.keystore.key',
+      '*ssl.truststore.location',
+      '*ssl.truststore.certificates',
+    ],
+    reason: noTls,
+  },
+  { names: ['*ssl.client.auth'], off: 'none', reason: noTls },
+  {
+    names: ['security.inter.broker.protocol', 'security.protocol'],
+    off: 'PLAINTEXT',
+    reason: 'this version has no TLS and no authentication',
+  },
+  {
+    names: ['*sasl.jaas.config', 'delegation.token.secret.key', 'delegation.token.master.key'],
+    reason: noAuthentication,
+  },
+  {
+    names: ['*principal.builder.class'],
+    off: 'org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder',
+    reason: noAuthentication,
+  },
+  {
+    names: ['authorizer.class.name'],
+    reason: 'this version has no authorization: every client may do everything',
+  },
+  {
+    names: ['listener.name.*.max.connections', 'listener.name.*.max.connection.creation.rate'],
+    off: '2147483647',
+    reason: 'connection limits cannot be set per listener',
+  },
+  {
+    names: ['create.topic.policy.class.name', 'alter.config.policy.class.name'],
+    reason: 'this version has no policies',
+  },
+  { names: ['client.quota.callback.class'], reason: 'this version has no quotas' },
+  {
+    names: ['quota.producer.default', 'quota.consumer.default'],
+    off: '9223372036854775807',
+    reason: 'this version has no quotas',
+  },
+  {
+    names: ['*.replication.throttled.rate'],
+    off: '9223372036854775807',
+    reason: 'it can only be set dynamically',
+  },
+  {
+    names: ['log.message.timestamp.difference.max.ms'],
+    off: '9223372036854775807',
+    reason: 'use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms',
+  },
+  { names: ['config.providers'], reason: 'placeholders in values are not resolved' },
+  { names: ['cordoned.log.dirs'], reason: 'every log directory takes new partitions' },
+  {
+    names: ['zookeeper.metadata.migration.enable'],
+    off: 'false',
+    reason: 'metadata cannot be migrated from ZooKeeper',
+  },
+  {
+    names: ['remote.log.storage.system.enable'],
+    off: 'false',
+    reason: 'this version has no tiered storage',
+  },
+]
+
+/** Keys that are ignored with a warning, unless `unsupportedKeys` matches. */
+export const ignoredKeys: readonly KeyRule[] = [
+  {
+    names: [
+      'ssl.*',
+      'sasl.*',
+      'security.providers',
+      'listener.name.*',
+      'super.users',
+      'allow.everyone.if.no.acl.found',
+      'config.providers.*',
+      'remote.log.*',
+    ],
+    reason: 'Parameters of a feature that is off; enabling the feature is rejected.',
+  },
+  {
+    names: ['zookeeper.*'],
+    reason:
+      'Unused with KRaft. `zookeeper.connect` is rejected unless a controller quorum is configured.',
+  },
+  {
+    names: [
+      'advertised.host.name',
+      'advertised.port',
+      'auto.include.jmx.reporter',
+      'broker.id.generation.enable',
+      'control.plane.listener.name',
+      'controlled.shutdown.max.retries',
+      'controlled.shutdown.retry.backoff.ms',
+      'group.coordinator.new.enable',
+      'host.name',
+      'inter.broker.protocol.version',
+      'leader.imbalance.per.broker.percentage',
+      'log.message.downconversion.enable',
+      'log.message.format.version',
+      'offsets.commit.required.acks',
+      'password.encoder.*',
+      'port',
+      'reserved.broker.max.id',
+    ],
+    reason: 'Removed from Kafka, which ignores them too.',
+  },
+  {
+    names: [
+      'confluent.*',
+      'controller.performance.*',
+      'group.consumer.regex.refresh.interval.ms',
+      'group.share.*',
+      'internal.*',
+      'log.initial.task.delay.ms',
+      'producer.id.expiration.check.interval.ms',
+      'server.max.startup.time.ms',
+      'share.coordinator.*',
+      'unclean.leader.election.interval.ms',
+      'unstable.*',
+    ],
+    reason: 'Internal to Kafka or specific to one distribution.',
+  },
+]
+
+export function isForeignKey(name: string): boolean {
+  return [...unsupportedKeys, ...ignoredKeys].some((rule) => matches(rule, name))
+}
+
+/** Why the setting cannot be honored, or undefined if it requests nothing that is missing. */
+export function unsupportedReason(name: string, value: string): string | undefined {
+  const rule = unsupportedKeys.find((each) => matches(each, name))
+  const isOff = ['', rule?.off?.toLowerCase()].includes(value.trim().toLowerCase())
+  return isOff ? undefined : rule?.reason
+}
+
+function matches({ names }: KeyRule, name: string): boolean {
+  return names.some((pattern) => {
+    const [prefix = '', suffix] = pattern.split('*')
+    return suffix === undefined ? name === prefix : name.startsWith(prefix) && name.endsWith(suffix)
+  })
+}

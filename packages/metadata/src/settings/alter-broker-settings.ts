@@ -1,0 +1,94 @@
+/** Validates changes of dynamic broker configs and applies them to partitions. */
+import { brokerSettingKey, checkedValue, kafkaErrors, resourceTypes } from '@naru/model'
+import { partitionChanges } from '../brokers/brokers.ts'
+import type { DecideContext } from '../controller-settings.ts'
+import { type Decision, isRefusal, type Refusal, refusal } from '../decision.ts'
+import { configKey, type MetadataImage } from '../image.ts'
+import { minIsrOf } from '../partitions/partition-change.ts'
+import { topicSetting } from '../partitions/replicas.ts'
+import type { MetadataRecord } from '../records/records.ts'
+import { replay } from '../records/replay.ts'
+import { type ConfigChange, changedSettings, givenValue } from './setting-changes.ts'
+
+const { INVALID_CONFIG, INVALID_REQUEST } = kafkaErrors
+const minIsrKey = 'min.insync.replicas'
+/** Kafka's limit. Longer values do not fit the strings of older DescribeConfigs versions. */
+const maxValueBytes = 32_767
+
+interface AlterBrokerRequest {
+  /** A node id, or empty for the cluster-wide defaults. */
+  readonly broker: string
+  readonly changes: readonly ConfigChange[]
+  readonly validateOnly: boolean
+}
+
+/**
+ * A cluster-wide request also brings `minIsr` of all partitions up to date. If that takes several
+ * batches, the config records go in the last: a visible value is in force everywhere.
+ */
+export function decideBrokerSettings(
+  image: MetadataImage,
+  { broker, changes, validateOnly }: AlterBrokerRequest,
+  context: DecideContext,
+): Decision<object | Refusal> {
+  const resource = { resourceType: resourceTypes.broker, resourceName: broker }
+  const records = changedSettings(image, resource, changes, (change) =>
+    changedValue(image, broker, change),
+  )
+  if (isRefusal(records)) return { records: [], response: records }
+  if (validateOnly) return { records: [], response: {} }
+  if (broker !== '') return { records, response: {} }
+  const updates = updateMinIsr(withClusterDefaults(image, records), context)
+  if (updates.isPart) return { ...updates, response: {} }
+  return { records: [...records, ...updates.records], response: {} }
+}
+
+function changedValue(
+  image: MetadataImage,
+  broker: string,
+  change: ConfigChange,
+): string | Refusal {
+  const { name } = change
+  const key = brokerSettingKey(name)
+  if (key === undefined)
+    return refusal(INVALID_REQUEST, `Cannot update these configs dynamically: ${name}`)
+  // Eligible leader replicas need one value per partition, whichever broker leads (KIP-966).
+  if (name === minIsrKey && broker !== '') {
+    return refusal(
+      INVALID_CONFIG,
+      `Broker-level ${name} cannot be altered; set it cluster-wide or per topic`,
+    )
+  }
+  const current = image.configs.get(configKey(resourceTypes.broker, broker))?.get(name)
+  const given = givenValue(change, key.type === 'list' ? (current ?? key.default) : undefined)
+  if (typeof given === 'object') return given
+  if (Buffer.byteLength(given) > maxValueBytes) {
+    return refusal(INVALID_CONFIG, `The value of ${name} must be at most ${maxValueBytes} bytes`)
+  }
+  const checked = checkedValue(key, given)
+  return checked.problem === undefined ? checked.value : refusal(INVALID_REQUEST, checked.problem)
+}
+
+/** A view of the image after cluster-wide config records. */
+function withClusterDefaults(
+  image: MetadataImage,
+  records: readonly MetadataRecord[],
+): MetadataImage {
+  const key = configKey(resourceTypes.broker, '')
+  const configs = new Map(image.configs).set(key, new Map(image.configs.get(key)))
+  const view = { ...image, configs }
+  for (const record of records) replay(view, record)
+  return view
+}
+
+function updateMinIsr(image: MetadataImage, context: DecideContext) {
+  const { settings } = context
+  const byTopicId = new Map<string, number>()
+  for (const { topicId, name } of image.topics.values()) {
+    byTopicId.set(topicId, Number(topicSetting(image, name, { name: minIsrKey, settings })))
+  }
+  return partitionChanges(image, { context }, (partition) => {
+    const minIsr = minIsrOf(partition, byTopicId.get(partition.topicId) as number)
+    return minIsr === partition.minIsr ? undefined : { isMinIsrChange: true }
+  })
+}

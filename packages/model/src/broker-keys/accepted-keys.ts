@@ -1,0 +1,309 @@
+/**
+ * Kafka's broker keys that have no effect, grouped by the reason why that is safe. They are
+ * validated, described, and logged at startup. A key that promises a limit, security or durability
+ * belongs here only if its subject cannot exist, or with `supported` restricting its values.
+ */
+import { type ConfigKey, listOf } from '../config-key.ts'
+
+interface AcceptedKeyGroup extends Pick<ConfigKey, 'supported'> {
+  readonly reason: string
+  readonly keys: Readonly<Record<string, readonly [type: ConfigKey['type'], kafkaDefault: string]>>
+}
+
+export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
+  {
+    reason: 'Voters are only added by an administrator.',
+    supported: { values: 'false', test: (value) => value === 'false' },
+    keys: {
+      'controller.quorum.auto.join.enable': ['boolean', 'false'],
+    },
+  },
+  {
+    reason: 'The classic and consumer group protocols cannot be disabled.',
+    supported: {
+      values: 'a list with classic and consumer',
+      test: (value) =>
+        ['classic', 'consumer'].every((name) => listOf(value.toLowerCase()).includes(name)),
+    },
+    keys: {
+      'group.coordinator.rebalance.protocols': ['list', 'classic,consumer,streams'],
+    },
+  },
+  {
+    reason: 'The metadata log is truncated after each snapshot; its retention cannot be tightened.',
+    supported: {
+      values: "-1, Kafka's default or more",
+      test: (value, key) => Number(value) < 0 || Number(value) >= Number(key.default),
+    },
+    keys: {
+      'metadata.max.retention.bytes': ['long', '104857600'],
+      'metadata.max.retention.ms': ['long', '604800000'],
+    },
+  },
+  {
+    reason: 'This limit is not enforced.',
+    supported: { values: 'the default', test: (value, key) => value === key.default },
+    keys: {
+      'max.connection.creation.rate': ['int', '2147483647'],
+      'max.connections.per.ip.overrides': ['string', ''],
+    },
+  },
+  {
+    reason:
+      'Transactional requests are rejected, so there is no transaction state to limit or replicate.',
+    keys: {
+      'add.partitions.to.txn.retry.backoff.max.ms': ['int', '100'],
+      'add.partitions.to.txn.retry.backoff.ms': ['int', '20'],
+      'transaction.abort.timed.out.transaction.cleanup.interval.ms': ['int', '10000'],
+      'transaction.max.timeout.ms': ['int', '900000'],
+      'transaction.partition.verification.enable': ['boolean', 'true'],
+      'transaction.remove.expired.transaction.cleanup.interval.ms': ['int', '3600000'],
+      'transaction.state.log.load.buffer.size': ['int', '5242880'],
+      'transaction.state.log.min.isr': ['int', '2'],
+      'transaction.state.log.num.partitions': ['int', '50'],
+      'transaction.state.log.replication.factor': ['short', '3'],
+      'transaction.state.log.segment.bytes': ['int', '104857600'],
+      'transaction.two.phase.commit.enable': ['boolean', 'false'],
+      'transactional.id.expiration.ms': ['int', '604800000'],
+    },
+  },
+  {
+    reason:
+      'Share groups and streams groups cannot be created, so there is no state to limit or replicate.',
+    keys: {
+      'group.share.assignment.interval.ms': ['int', '1000'],
+      'group.share.assignors': ['list', 'simple'],
+      'group.share.delivery.count.limit': ['int', '5'],
+      'group.share.heartbeat.interval.ms': ['int', '5000'],
+      'group.share.max.assignment.interval.ms': ['int', '15000'],
+      'group.share.max.delivery.count.limit': ['int', '10'],
+      'group.share.max.heartbeat.interval.ms': ['int', '15000'],
+      'group.share.max.partition.max.record.locks': ['int', '4000'],
+      'group.share.max.record.lock.duration.ms': ['int', '60000'],
+      'group.share.max.session.timeout.ms': ['int', '60000'],
+      'group.share.max.share.sessions': ['int', '2000'],
+      'group.share.max.size': ['int', '200'],
+      'group.share.min.assignment.interval.ms': ['int', '0'],
+      'group.share.min.delivery.count.limit': ['int', '2'],
+      'group.share.min.heartbeat.interval.ms': ['int', '5000'],
+      'group.share.min.partition.max.record.locks': ['int', '100'],
+      'group.share.min.record.lock.duration.ms': ['int', '15000'],
+      'group.share.min.session.timeout.ms': ['int', '45000'],
+      'group.share.partition.max.record.locks': ['int', '2000'],
+      'group.share.record.lock.duration.ms': ['int', '30000'],
+      'group.share.session.timeout.ms': ['int', '45000'],
+      'group.streams.assignment.interval.ms': ['int', '1000'],
+      'group.streams.heartbeat.interval.ms': ['int', '5000'],
+      'group.streams.initial.rebalance.delay.ms': ['int', '3000'],
+      'group.streams.max.assignment.interval.ms': ['int', '15000'],
+      'group.streams.max.heartbeat.interval.ms': ['int', '15000'],
+      'group.streams.max.session.timeout.ms': ['int', '60000'],
+      'group.streams.max.size': ['int', '2147483647'],
+      'group.streams.max.standby.replicas': ['int', '2'],
+      'group.streams.min.assignment.interval.ms': ['int', '0'],
+      'group.streams.min.heartbeat.interval.ms': ['int', '5000'],
+      'group.streams.min.session.timeout.ms': ['int', '45000'],
+      'group.streams.num.standby.replicas': ['int', '0'],
+      'group.streams.session.timeout.ms': ['int', '45000'],
+      'share.coordinator.append.linger.ms': ['int', '-1'],
+      'share.coordinator.cached.buffer.max.bytes': ['int', '1048588'],
+      'share.coordinator.load.buffer.size': ['int', '5242880'],
+      'share.coordinator.snapshot.update.records.per.snapshot': ['int', '500'],
+      'share.coordinator.state.topic.compression.codec': ['int', '0'],
+      'share.coordinator.state.topic.min.isr': ['short', '2'],
+      'share.coordinator.state.topic.num.partitions': ['int', '50'],
+      'share.coordinator.state.topic.replication.factor': ['short', '3'],
+      'share.coordinator.state.topic.segment.bytes': ['int', '104857600'],
+      'share.coordinator.threads': ['int', '1'],
+      'share.coordinator.write.timeout.ms': ['int', '5000'],
+      'share.fetch.purgatory.purge.interval.requests': ['int', '1000'],
+    },
+  },
+  {
+    reason: 'Applies only to tiered storage, which cannot be enabled.',
+    keys: {
+      'follower.fetch.last.tiered.offset.enable': ['boolean', 'false'],
+      'log.local.retention.bytes': ['long', '-2'],
+      'log.local.retention.ms': ['long', '-2'],
+      'remote.fetch.max.wait.ms': ['int', '500'],
+      'remote.list.offsets.request.timeout.ms': ['long', '30000'],
+      'remote.log.index.file.cache.total.size.bytes': ['long', '1073741824'],
+      'remote.log.manager.copier.thread.pool.size': ['int', '10'],
+      'remote.log.manager.copy.max.bytes.per.second': ['long', '9223372036854775807'],
+      'remote.log.manager.copy.quota.window.num': ['int', '11'],
+      'remote.log.manager.copy.quota.window.size.seconds': ['int', '1'],
+      'remote.log.manager.expiration.thread.pool.size': ['int', '10'],
+      'remote.log.manager.fetch.max.bytes.per.second': ['long', '9223372036854775807'],
+      'remote.log.manager.fetch.quota.window.num': ['int', '11'],
+      'remote.log.manager.fetch.quota.window.size.seconds': ['int', '1'],
+      'remote.log.manager.follower.thread.pool.size': ['int', '2'],
+      'remote.log.manager.task.interval.ms': ['long', '30000'],
+      'remote.log.manager.thread.pool.size': ['int', '2'],
+      'remote.log.metadata.custom.metadata.max.bytes': ['int', '128'],
+      'remote.log.metadata.manager.class.name': [
+        'string',
+        'org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager',
+      ],
+      'remote.log.metadata.manager.class.path': ['string', ''],
+      'remote.log.metadata.manager.impl.prefix': ['string', 'rlmm.config.'],
+      'remote.log.metadata.manager.listener.name': ['string', ''],
+      'remote.log.reader.max.pending.tasks': ['int', '100'],
+      'remote.log.reader.threads': ['int', '10'],
+    },
+  },
+  {
+    reason: 'Applies only with authentication or authorization, which cannot be enabled.',
+    keys: {
+      'connection.failed.authentication.delay.ms': ['int', '100'],
+      'connections.max.reauth.ms': ['long', '0'],
+      'delegation.token.expiry.check.interval.ms': ['long', '3600000'],
+      'delegation.token.expiry.time.ms': ['long', '86400000'],
+      'delegation.token.max.lifetime.ms': ['long', '604800000'],
+      'early.start.listeners': ['list', ''],
+      'sasl.login.refresh.buffer.seconds': ['short', '300'],
+      'sasl.login.refresh.min.period.seconds': ['short', '60'],
+    },
+  },
+  {
+    reason:
+      'Sets the sampling window of a quota, not the quota. Replication throttles use a fixed window.',
+    keys: {
+      'alter.log.dirs.replication.quota.window.num': ['int', '11'],
+      'alter.log.dirs.replication.quota.window.size.seconds': ['int', '1'],
+      'controller.quota.window.num': ['int', '11'],
+      'controller.quota.window.size.seconds': ['int', '1'],
+      'quota.window.num': ['int', '11'],
+      'quota.window.size.seconds': ['int', '1'],
+      'replication.quota.window.num': ['int', '11'],
+      'replication.quota.window.size.seconds': ['int', '1'],
+    },
+  },
+  {
+    reason: 'There are no JMX metrics, Java reporters or client telemetry.',
+    keys: {
+      'confluent.support.metrics.enable': ['boolean', 'true'],
+      'kafka.metrics.polling.interval.secs': ['int', '10'],
+      'kafka.metrics.reporters': ['list', ''],
+      'metric.reporters': ['list', 'org.apache.kafka.common.metrics.JmxReporter'],
+      'metrics.num.samples': ['int', '2'],
+      'metrics.recording.level': ['string', 'INFO'],
+      'metrics.sample.window.ms': ['long', '30000'],
+      'telemetry.max.bytes': ['int', '1048576'],
+    },
+  },
+  {
+    reason: 'Affects recovery time only. The journal schedules its own checkpoints.',
+    keys: {
+      'log.flush.offset.checkpoint.interval.ms': ['int', '60000'],
+      'log.flush.start.offset.checkpoint.interval.ms': ['int', '60000'],
+      'replica.high.watermark.checkpoint.interval.ms': ['long', '5000'],
+    },
+  },
+  {
+    reason:
+      'Tunes replica fetchers. Leaders push to followers over flow-controlled streams instead.',
+    keys: {
+      'num.replica.fetchers': ['int', '1'],
+      'replica.fetch.backoff.ms': ['int', '1000'],
+      'replica.fetch.max.bytes': ['int', '1048576'],
+      'replica.fetch.min.bytes': ['int', '1'],
+      'replica.fetch.response.max.bytes': ['int', '10485760'],
+      'replica.fetch.wait.max.ms': ['int', '500'],
+      'replica.socket.receive.buffer.bytes': ['int', '65536'],
+      'replica.socket.timeout.ms': ['int', '30000'],
+    },
+  },
+  {
+    reason:
+      'Sizes a thread pool or queue of Kafka. Requests run on an event loop and are limited in bytes.',
+    keys: {
+      'background.threads': ['int', '10'],
+      'delete.records.purgatory.purge.interval.requests': ['int', '1'],
+      'fetch.purgatory.purge.interval.requests': ['int', '1000'],
+      'group.coordinator.background.threads': ['int', '2'],
+      'group.coordinator.threads': ['int', '4'],
+      'num.io.threads': ['int', '8'],
+      'num.network.threads': ['int', '3'],
+      'num.recovery.threads.per.data.dir': ['int', '2'],
+      'num.replica.alter.log.dirs.threads': ['int', ''],
+      'producer.purgatory.purge.interval.requests': ['int', '1000'],
+      'queued.max.requests': ['int', '500'],
+    },
+  },
+  {
+    reason: 'A broker always transfers its leaderships before it stops.',
+    keys: {
+      'controlled.shutdown.enable': ['boolean', 'true'],
+    },
+  },
+  {
+    reason: 'Heartbeats report failed directories, so a broker that cannot report one is fenced.',
+    keys: {
+      'log.dir.failure.timeout.ms': ['long', '30000'],
+    },
+  },
+  {
+    reason: 'A starting broker waits for its quorum indefinitely and is not ready meanwhile.',
+    keys: {
+      'initial.broker.registration.timeout.ms': ['int', '60000'],
+    },
+  },
+  {
+    reason:
+      'Tunes KRaft and inter-broker clients. The quorum has its own transport, timers and snapshot schedule.',
+    keys: {
+      'controller.quorum.append.linger.ms': ['int', '25'],
+      'controller.quorum.election.backoff.max.ms': ['int', '1000'],
+      'controller.quorum.fetch.max.bytes': ['int', '1048576'],
+      'controller.quorum.fetch.snapshot.max.bytes': ['int', '1048576'],
+      'controller.quorum.fetch.timeout.ms': ['int', '2000'],
+      'controller.quorum.request.timeout.ms': ['int', '2000'],
+      'controller.quorum.retry.backoff.ms': ['int', '20'],
+      'controller.socket.timeout.ms': ['int', '30000'],
+      'metadata.log.max.record.bytes.between.snapshots': ['long', '20971520'],
+      'metadata.log.max.snapshot.interval.ms': ['long', '3600000'],
+      'metadata.log.segment.bytes': ['int', '1073741824'],
+      'metadata.log.segment.ms': ['long', '604800000'],
+      'metadata.max.idle.interval.ms': ['int', '500'],
+      'request.timeout.ms': ['int', '30000'],
+      'socket.connection.setup.timeout.max.ms': ['long', '30000'],
+      'socket.connection.setup.timeout.ms': ['long', '10000'],
+    },
+  },
+  {
+    reason: 'The operating system and the runtime size socket buffers and the accept queue.',
+    keys: {
+      'socket.listen.backlog.size': ['int', '50'],
+      'socket.receive.buffer.bytes': ['int', '102400'],
+      'socket.send.buffer.bytes': ['int', '102400'],
+    },
+  },
+  {
+    reason:
+      'Performance tuning that does not change which records are accepted, retained or durable.',
+    keys: {
+      'compression.gzip.level': ['int', '-1'],
+      'compression.lz4.level': ['int', '9'],
+      'compression.zstd.level': ['int', '3'],
+      'group.coordinator.append.linger.ms': ['int', '-1'],
+      'group.coordinator.cached.buffer.max.bytes': ['int', '1048588'],
+      'log.preallocate': ['boolean', 'false'],
+      'log.roll.jitter.hours': ['int', '0'],
+      'log.roll.jitter.ms': ['long', ''],
+      'offsets.load.buffer.size': ['int', '5242880'],
+      'offsets.topic.compression.codec': ['int', '0'],
+    },
+  },
+]
+
+export const acceptedKeys: readonly ConfigKey[] = acceptedKeyGroups.flatMap(
+  ({ reason, supported, keys }) =>
+    Object.entries(keys).map(([name, [type, kafkaDefault]]) => ({
+      name,
+      type,
+      default: kafkaDefault,
+      supported,
+      effect: 'accepted',
+      documentation: reason,
+    })),
+)
