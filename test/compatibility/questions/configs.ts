@@ -231,6 +231,34 @@ export const configQuestions: Questions = {
     }
   },
 
+  'AlterConfigs: dynamic broker defaults': async (asked) => {
+    await asked.make('c.dynamic')
+    const incremental = (name: string, key: string, value: string) =>
+      asked.ask(apis.incrementalAlterConfigs, 1, alter(name, [[key, set, value]], { type: broker }))
+    const replace = (...changes: [string, number, string][]) =>
+      asked.ask(apis.alterConfigs, 2, alter('1', changes, { type: broker }))
+    const ofBroker = (key: string, value: string) =>
+      oneOf(asked, { type: broker, name: '1', key }, value)
+    const ofTopic = (key: string, value: string) =>
+      oneOf(asked, { type: topic, name: 'c.dynamic', key }, value)
+    return {
+      'hours are static': await incremental('', 'log.retention.hours', '1'),
+      'num.partitions is static': await replace(['num.partitions', set, '2']),
+      'not a number': await incremental('', 'message.max.bytes', 'large'),
+      'out of range': await incremental('', 'log.segment.bytes', '1'),
+      'no retention': await incremental('1', 'log.retention.ms', '0'),
+      'min ISR per broker': await incremental('1', 'min.insync.replicas', '2'),
+      threads: await incremental('1', 'num.io.threads', '9'),
+      retention: await incremental('1', 'log.retention.ms', '999999999'),
+      'retention of the broker': await ofBroker('log.retention.ms', '999999999'),
+      replaced: await replace(['message.max.bytes', set, '2000000']),
+      'size of the broker': await ofBroker('message.max.bytes', '2000000'),
+      'size of the topic': await ofTopic('max.message.bytes', '2000000'),
+      cleared: await replace(),
+      'static size': await ofTopic('max.message.bytes', '1100000'),
+    }
+  },
+
   'AlterConfigs: what is not named goes back to its default': async (asked) => {
     await asked.make('c.replace', { configs: { 'retention.ms': '1', 'segment.ms': '2' } })
     const ask = (

@@ -1,98 +1,106 @@
-import type { ConfigChange, Refusal } from '@naru/metadata'
-import { configOperations, refusal } from '@naru/metadata'
-import { kafkaErrors, resourceTypes } from '@naru/model'
+import { type ConfigChange, configOperations, type Refusal, refusal } from '@naru/metadata'
+import {
+  brokerSettingKeys,
+  type ConfigKey,
+  groupConfigKeys,
+  kafkaErrors,
+  resourceTypes,
+} from '@naru/model'
 import { defineHandler } from '@naru/network'
-import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
+import { apis, type ResponseOf } from '@naru/protocol'
 import { outcomeOf } from '../outcome.ts'
 import type { Ports } from '../ports.ts'
 
-type Responses = ResponseOf<typeof apis.alterConfigs>['responses']
-type Change = RequestOf<typeof apis.incrementalAlterConfigs>['resources'][number]['configs'][number]
-
+type AlterPorts = Pick<Ports, 'topics' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'>
 type Resource = { readonly resourceType: number; readonly resourceName: string }
+type Response = ResponseOf<typeof apis.alterConfigs>
 
-/** Finds resources that a request names more than once: each of them is refused. */
-function namedTwice(resources: readonly Resource[]): ReadonlySet<string> {
-  const seen = new Set<string>()
-  return new Set(resources.map(keyOf).filter((key) => seen.size === seen.add(key).size))
+const { INVALID_REQUEST } = kafkaErrors
+const maxInFlight = 100
+
+/** Replaces the dynamic configs of each resource: keys that are not named are deleted. */
+export function alterConfigs(ports: AlterPorts) {
+  return defineHandler(apis.alterConfigs, ({ resources, validateOnly }) =>
+    alterAll(resources, (resource) => {
+      const { resourceType, resourceName, configs } = resource
+      if (resourceType === resourceTypes.topic) {
+        return ports.topics.replaceConfig(resourceName, configs, validateOnly)
+      }
+      const keys = resourceType === resourceTypes.broker ? brokerSettingKeys : groupConfigKeys
+      return alter(ports, resource, replacement(keys, configs), validateOnly)
+    }),
+  )
+}
+
+export function incrementalAlterConfigs(ports: AlterPorts) {
+  return defineHandler(apis.incrementalAlterConfigs, ({ resources, validateOnly }) =>
+    alterAll(resources, async (resource) => {
+      const changes: ConfigChange[] = []
+      for (const { name, value, configOperation } of resource.configs) {
+        const operation = configOperations[configOperation]
+        if (operation === undefined)
+          return refusal(INVALID_REQUEST, `Unknown config operation ${configOperation}`)
+        changes.push({ name, operation, value })
+      }
+      return alter(ports, resource, changes, validateOnly)
+    }),
+  )
+}
+
+/** Submits resources concurrently, so that the controller commits them together. */
+async function alterAll<R extends Resource>(
+  resources: readonly R[],
+  alterOne: (resource: R) => Promise<Refusal | undefined>,
+): Promise<Response> {
+  const byKey = Map.groupBy(resources, keyOf)
+  const respond = async (resource: R) => {
+    const { resourceType, resourceName } = resource
+    const error =
+      byKey.get(keyOf(resource))?.length === 1
+        ? await alterOne(resource)
+        : refusal(INVALID_REQUEST, 'The request names the resource twice')
+    return { ...outcomeOf(error), resourceType, resourceName }
+  }
+  const responses: Response['responses'] = []
+  for (let start = 0; start < resources.length; start += maxInFlight) {
+    responses.push(...(await Promise.all(resources.slice(start, start + maxInFlight).map(respond))))
+  }
+  return { throttleTimeMs: 0, responses }
 }
 
 function keyOf({ resourceType, resourceName }: Resource): string {
   return `${resourceType}:${resourceName}`
 }
 
-export function alterConfigs({ topics }: Pick<Ports, 'topics'>) {
-  return defineHandler(apis.alterConfigs, async (request) => {
-    const responses: Responses = []
-    const twice = namedTwice(request.resources)
-    for (const { resourceType, resourceName, configs } of request.resources) {
-      const refused =
-        refusedResource({ resourceType, resourceName }, twice) ??
-        (await topics.replaceConfig(resourceName, configs, request.validateOnly))
-      responses.push({ ...outcomeOf(refused), resourceType, resourceName })
-    }
-    return { throttleTimeMs: 0, responses }
-  })
-}
-
-type Altered = Pick<Ports, 'topics' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'>
-
-export function incrementalAlterConfigs(ports: Altered) {
-  const { topics, brokerConfigs, groupConfigs, nodeId } = ports
-  return defineHandler(apis.incrementalAlterConfigs, async (request) => {
-    const responses: Responses = []
-    const twice = namedTwice(request.resources)
-    for (const { resourceType, resourceName, configs } of request.resources) {
-      const resource = { resourceType, resourceName }
-      const refused = await alter(resource, { configs, twice, isDry: request.validateOnly })
-      responses.push({ ...outcomeOf(refused), ...resource })
-    }
-    return { throttleTimeMs: 0, responses }
-  })
-
-  async function alter(
-    resource: Resource,
-    asked: { configs: readonly Change[]; twice: ReadonlySet<string>; isDry: boolean },
-  ): Promise<Refusal | undefined> {
-    const { configs, twice, isDry } = asked
-    const changes = configs.map(({ name, value, configOperation }): ConfigChange | undefined => {
-      const operation = configOperations[configOperation]
-      return operation === undefined ? undefined : { name, operation, value }
-    })
-    const altered = isOfBroker(resource, nodeId)
-      ? brokerConfigs
-      : resource.resourceType === resourceTypes.group
-        ? groupConfigs
-        : undefined
-    const refused =
-      altered === undefined ? refusedResource(resource, twice) : refusedTwice(resource, twice)
-    if (refused !== undefined) return refused
-    if (changes.includes(undefined)) {
-      return refusal(kafkaErrors.INVALID_REQUEST, 'The operation is not known')
-    }
-    const known = changes as ConfigChange[]
-    return altered === undefined
-      ? topics.alterConfig(resource.resourceName, known, isDry)
-      : altered.alter(resource.resourceName, known, isDry)
+async function alter(
+  { topics, brokerConfigs, groupConfigs, nodeId }: AlterPorts,
+  { resourceType, resourceName }: Resource,
+  changes: readonly ConfigChange[],
+  validateOnly: boolean,
+): Promise<Refusal | undefined> {
+  switch (resourceType) {
+    case resourceTypes.topic:
+      return topics.alterConfig(resourceName, changes, validateOnly)
+    case resourceTypes.group:
+      return groupConfigs.alter(resourceName, changes, validateOnly)
+    case resourceTypes.broker:
+      return resourceName === '' || resourceName === String(nodeId)
+        ? brokerConfigs.alter(resourceName, changes, validateOnly)
+        : refusal(INVALID_REQUEST, `Broker id must be ${nodeId} or empty, got ${resourceName}`)
+    default:
+      return refusal(INVALID_REQUEST, `Resource type ${resourceType} has no alterable configs`)
   }
 }
 
-/** A broker changes its own settings. Those of all brokers can be changed by any. */
-function isOfBroker({ resourceType, resourceName }: Resource, nodeId: number): boolean {
-  return resourceType === resourceTypes.broker && ['', String(nodeId)].includes(resourceName)
-}
-
-function refusedTwice(resource: Resource, twice: ReadonlySet<string>): Refusal | undefined {
-  if (!twice.has(keyOf(resource))) return undefined
-  return refusal(kafkaErrors.INVALID_REQUEST, 'The request names the resource twice')
-}
-
-function refusedResource(resource: Resource, twice: ReadonlySet<string>): Refusal | undefined {
-  const refused = refusedTwice(resource, twice)
-  if (refused !== undefined || resource.resourceType === resourceTypes.topic) return refused
-  const message =
-    resource.resourceType === resourceTypes.broker
-      ? 'A broker is configured by itself, with IncrementalAlterConfigs'
-      : 'Only topics are configured like this, and brokers and groups with IncrementalAlterConfigs'
-  return refusal(kafkaErrors.INVALID_REQUEST, message)
+/** Deletes every other key, set or not, so the result does not depend on this broker's metadata. */
+function replacement(
+  keys: readonly ConfigKey[],
+  configs: readonly Omit<ConfigChange, 'operation'>[],
+): ConfigChange[] {
+  const named = new Set(configs.map(({ name }) => name))
+  const others = keys.filter(({ name }) => !named.has(name))
+  return [
+    ...configs.map(({ name, value }): ConfigChange => ({ name, operation: 'set', value })),
+    ...others.map(({ name }): ConfigChange => ({ name, operation: 'delete', value: null })),
+  ]
 }
