@@ -14,25 +14,28 @@ RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund
 FROM dependencies AS build
 COPY . .
 # The image has no system but what Node and its addons load: no shell, no package manager.
-RUN mkdir -p /system/tmp /system/data node_modules/.cache \
+RUN mkdir -p /system/tmp node_modules/.cache \
  && ldd /usr/local/bin/node $(find node_modules -name '*.node') 2>/dev/null \
       | awk '/\/.*\(0x/ { print $(NF - 1) }' | sort -u \
       | xargs cp --parents --dereference --target-directory=/system \
           /etc/nsswitch.conf /usr/bin/env /usr/local/bin/node \
  && ln -s /opt/naru/packages/cli/bin/naru.js /usr/local/bin/naru \
  && cp --parents --no-dereference /usr/local/bin/naru /system \
- && chmod 1777 /system/tmp && chown 10001:0 /system/data node_modules/.cache && chmod 770 /system/data
+ && chmod 1777 /system/tmp && chown 10001:0 node_modules/.cache \
+ && cd /system && install -d -o 10001 -g 0 -m 770 data var/lib/kafka/data bitnami/kafka/data
 # A broker that has run once leaves its compiled code behind, which is kept for each user apart.
 USER 10001:0
 RUN naru start -c deploy/server.properties --set log.dirs=/tmp/data \
       --set controller.quorum.voters=1@localhost:9292 & \
     naru cluster health --until healthy --timeout 2m && kill $! && wait $! \
- && node packages/cli/src/broker/compaction-entry.js
+ && node packages/cli/src/broker/compaction-entry.js \
+ && chmod -R a-w node_modules/.cache
 
 FROM scratch
 COPY --from=build /system /
 COPY --from=build /opt/naru /opt/naru
 USER 10001:0
+# The other candidates in server.properties are not declared: they count only if a user mounts them.
 VOLUME /data
 EXPOSE 9092 9192 9292 9392
 HEALTHCHECK --interval=5s --timeout=5s --start-period=5m \

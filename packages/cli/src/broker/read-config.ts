@@ -1,10 +1,12 @@
 /** The configuration of a broker. Flags win over the environment, and that wins over the file. */
 import { readFileSync } from 'node:fs'
+import { hostname } from 'node:os'
 import { type BrokerConfig, environmentSettings, resolveConfig } from '@naru/broker'
-import { ConfigError, parseProperties, type Setting } from '@naru/model'
+import { ConfigError, listOf, parseProperties, type Setting } from '@naru/model'
 import { exitCodes } from '../exit-codes.ts'
 import { configFailure, Failure } from '../failure.ts'
 import { fromHere } from '../working-directory.ts'
+import { canonicalHostname, selectLogDir } from './host-defaults.ts'
 
 export interface StartOptions {
   readonly config?: string
@@ -15,15 +17,15 @@ export interface StartOptions {
 const ofClients: readonly string[] = ['NARU_BOOTSTRAP', 'KAFKA_BOOTSTRAP_SERVERS']
 
 /** `idleVariables`: variables of the environment that set nothing, each with the reason. */
-export function readConfig(options: StartOptions): {
+export async function readConfig(options: StartOptions): Promise<{
   config: BrokerConfig
   idleVariables: [string, string][]
-} {
+}> {
   try {
     const file = options.config === undefined ? [] : readProperties(options.config)
     const environment = environmentSettings(process.env)
     const flags = options.set.map((text, index) => flagSetting(text, index))
-    const config = absolute(resolveConfig([...file, ...environment.settings, ...flags]))
+    const config = absolute(await resolveOnHost([...file, ...environment.settings, ...flags]))
     const idleVariables = Object.entries(environment.withoutEffect).filter(
       ([variable]) => !ofClients.includes(variable),
     )
@@ -31,6 +33,23 @@ export function readConfig(options: StartOptions): {
   } catch (error) {
     throw error instanceof ConfigError ? configFailure(error) : error
   }
+}
+
+/** The first pass finds out which host defaults are needed: a DNS lookup can take seconds. */
+async function resolveOnHost(settings: readonly Setting[]): Promise<BrokerConfig> {
+  const host = hostname()
+  const config = resolveConfig(settings, host)
+  const where = 'naru.log.dir.candidates'
+  const candidates = config.text('log.dirs') === '' ? listOf(config.text(where)).map(fromHere) : []
+  const logDirs =
+    candidates.length === 0 ? [] : [{ name: 'log.dirs', value: selectLogDir(candidates), where }]
+  const isAdvertised = [...config.advertised, config.internal?.advertised].some(
+    (address) => address?.host === host,
+  )
+  return resolveConfig(
+    [...settings, ...logDirs],
+    isAdvertised ? await canonicalHostname(host) : host,
+  )
 }
 
 function readProperties(name: string): Setting[] {

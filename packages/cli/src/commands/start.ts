@@ -14,7 +14,7 @@ export async function start(
   options: StartOptions,
   features: readonly SupportedFeature[] = supportedFeatures,
 ): Promise<void> {
-  const { config, idleVariables } = readConfig(options)
+  const { config, idleVariables } = await readConfig(options)
   const logger = await createLogger(config)
   if (idleVariables.length > 0) {
     logger.warn('variables-without-effect', Object.fromEntries(idleVariables))
