@@ -10,7 +10,7 @@ import {
   type PartitionsOptions,
   TopicConfigs,
 } from '@naru/services'
-import type { BrokerOptions, Parts } from './broker.ts'
+import type { BrokerContext, Parts } from './broker.ts'
 import { DynamicConfig } from './config/dynamic-config.ts'
 import { createGroups } from './groups.ts'
 import { openLogDirectories } from './log-directories.ts'
@@ -35,7 +35,7 @@ interface Surroundings {
 
 /** Resolves when the partitions are in line with the metadata. */
 export async function hostPartitions(
-  options: BrokerOptions,
+  options: BrokerContext,
   metadata: MetadataRuntime,
   { parts, started, health }: Surroundings,
 ): Promise<Hosted> {
@@ -78,7 +78,7 @@ export async function hostPartitions(
 
 /** Tells the controller of deletions until the broker stops. */
 function confirmer(
-  { config: { nodeId }, clock, logger }: BrokerOptions,
+  { config: { nodeId }, clock, logger }: BrokerContext,
   metadata: MetadataRuntime,
   started: AsyncDisposableStack,
 ): PartitionsOptions['onDeleted'] {
@@ -87,12 +87,19 @@ function confirmer(
   return (deletions) => confirmations.add(deletions)
 }
 
-function replicationOptions({ config, clock, logger, network }: BrokerOptions): ReplicationOptions {
+function replicationOptions({
+  config,
+  clock,
+  logger,
+  network,
+  memory,
+}: BrokerContext): ReplicationOptions {
   return {
     nodeId: config.nodeId,
     network: network ?? noNetwork(clock),
     clock,
     logger: logger.child('replication'),
+    memory,
     lagMsMax: config.number('replica.lag.time.max.ms'),
     peerAddresses: config.peerAddresses,
   }

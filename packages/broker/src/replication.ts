@@ -1,10 +1,19 @@
 /** Creates replication: streams to leaders, streams from followers, and requests to the controller. */
-import type { Address, Clock, Logger, MessageNetwork, MessageStream, Timer } from '@naru/base'
+import type {
+  Address,
+  Clock,
+  Logger,
+  MemoryPool,
+  MessageNetwork,
+  MessageStream,
+  Timer,
+} from '@naru/base'
 import { internalAddressOf, type MetadataRuntime } from '@naru/consensus'
 import { brokerSetting, isActive, type MetadataImage } from '@naru/metadata'
 import { type NodeId, rateOf } from '@naru/model'
 import { LeaderStreams, RecentBytes, ReplicationServer, Throttle } from '@naru/replication'
 import {
+  BatchStreamer,
   IsrProposals,
   LostReplicas,
   type Partitions,
@@ -26,6 +35,7 @@ export interface ReplicationOptions {
   readonly network: MessageNetwork
   readonly clock: Clock
   readonly logger: Logger
+  readonly memory: MemoryPool
   /** `replica.lag.time.max.ms` */
   readonly lagMsMax: number
   /** Addresses of other brokers, in place of the advertised ones. */
@@ -70,6 +80,7 @@ export function createReplication(
     logger,
     lagMsMax,
     recentBytes: new RecentBytes(),
+    streamer: new BatchStreamer(clock, options.memory),
     isTrusted: () => metadata.membership.isTrusted,
     brokers: brokersOf(image),
     follow: (replica) => streams.follow(replica),

@@ -5,7 +5,7 @@
  * base offset and leader epoch are ours to write.
  */
 import { crc32c, readInt64BE, writeInt64BE } from '@naru/base'
-import { attributeBits } from './attributes.ts'
+import { attributeBits, hasLogAppendTime } from './attributes.ts'
 
 export const batchHeaderBytes = 61
 /** Bytes before the part that the length field counts. */
@@ -83,6 +83,12 @@ export function completeBatch(batch: Buffer, fields: BatchFields): Buffer {
   batch.writeInt32BE(fields.recordCount, 57)
   batch.writeUInt32BE(crc32c(batch.subarray(attributesPosition)), crcPosition)
   return batch
+}
+
+/** The timestamp of a record of this batch. Wraps around like Java's long. */
+export function timestampOf(header: BatchHeader, timestampDelta: number): bigint {
+  if (hasLogAppendTime(header.attributes)) return header.maxTimestamp
+  return BigInt.asIntN(64, header.baseTimestamp + BigInt(timestampDelta))
 }
 
 export function baseOffsetAt(buffer: Buffer, at: number): bigint {

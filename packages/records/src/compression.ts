@@ -1,47 +1,75 @@
-/** The four codecs of the protocol. Output is bounded: a batch that would decompress to more than the limit is refused. */
-import zlib from 'node:zlib'
 import { DecodeError } from '@naru/base'
-import { compressLz4Frame, decompressLz4Frame } from './lz4-frame.ts'
-import { compressSnappy, decompressSnappy } from './snappy-xerial.ts'
+import {
+  type Codec,
+  type CompressedPart,
+  type Compressor,
+  DecompressionLimitError,
+} from './codec.ts'
+import { lz4Codec } from './lz4-frame.ts'
+import { snappyCodec } from './snappy-xerial.ts'
+import { gzipCodec, zstdCodec } from './zlib-codecs.ts'
 
 export const compressionTypes = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 export type CompressionType = (typeof compressionTypes)[number]
 
-/** Most bytes that one batch may decompress to: more is a bomb, not a message. */
-export const decompressedBytesMax = 128 << 20
+/** Per batch. Compaction and consumers hold a whole decompressed batch in memory. */
+export const decompressedBytesMax = 256 << 20
+/** A part takes time even when it is empty, so a size limit also limits the number of parts. */
+const minPartCostBytes = 4096
 
-/** Decompresses the records part of a batch. Throws DecodeError when it is damaged or larger than `maxBytes`. */
+const codecs: Readonly<Record<CompressionType, Codec>> = {
+  none: {
+    split: (bytes) => [{ decompress: () => bytes }],
+    compress: (bytes) => bytes,
+    createCompressor: () => ({ blocksOf: (bytes) => [bytes] }),
+  },
+  gzip: gzipCodec,
+  snappy: snappyCodec,
+  lz4: lz4Codec,
+  zstd: zstdCodec,
+}
+
+/** Throws DecodeError if `bytes` is corrupt, and DecompressionLimitError beyond `maxBytes`. */
 export function decompress(type: CompressionType, bytes: Buffer, maxBytes: number): Buffer {
+  if (type === 'none') return bytes
+  const chunks: Buffer[] = []
+  let size = 0
   try {
-    switch (type) {
-      case 'none':
-        return bytes
-      case 'gzip':
-        return zlib.gunzipSync(bytes, { maxOutputLength: maxBytes })
-      case 'snappy':
-        return decompressSnappy(bytes, maxBytes)
-      case 'lz4':
-        return decompressLz4Frame(bytes, maxBytes)
-      case 'zstd':
-        return zlib.zstdDecompressSync(bytes, { maxOutputLength: maxBytes })
+    for (const part of compressedParts(type, bytes, maxBytes)) {
+      const chunk = part.decompress(maxBytes - size)
+      size += chunk.length
+      if (size > maxBytes) throw new DecompressionLimitError(maxBytes)
+      chunks.push(chunk)
     }
   } catch (error) {
-    if (error instanceof DecodeError) throw error
-    throw new DecodeError(`Cannot decompress ${type} records`, { cause: error })
+    throw decompressionError(type, error)
+  }
+  return chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, size)
+}
+
+/** Splits a payload for incremental decompression. */
+export function* compressedParts(
+  type: CompressionType,
+  bytes: Buffer,
+  maxBytes: number,
+): Generator<CompressedPart> {
+  let count = 0
+  for (const part of codecs[type].split(bytes)) {
+    if (count++ * minPartCostBytes > maxBytes) throw new DecompressionLimitError(maxBytes)
+    yield part
   }
 }
 
+/** Wraps whatever a compression library has thrown. */
+export function decompressionError(type: CompressionType, cause: unknown): DecodeError {
+  if (cause instanceof DecompressionLimitError) return cause
+  return new DecodeError(`Cannot decompress ${type} records`, { cause })
+}
+
 export function compress(type: CompressionType, bytes: Buffer): Buffer {
-  switch (type) {
-    case 'none':
-      return bytes
-    case 'gzip':
-      return zlib.gzipSync(bytes)
-    case 'snappy':
-      return compressSnappy(bytes)
-    case 'lz4':
-      return compressLz4Frame(bytes)
-    case 'zstd':
-      return zlib.zstdCompressSync(bytes)
-  }
+  return codecs[type].compress(bytes)
+}
+
+export function createCompressor(type: CompressionType): Compressor {
+  return codecs[type].createCompressor()
 }

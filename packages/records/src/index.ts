@@ -23,20 +23,30 @@ export {
   readBatchHeader,
   recordCountAt,
 } from './batch-header.ts'
+export { DecompressionLimitError, slicesOf } from './codec.ts'
 export { emptiedBatch, fillerBatch, retainRecords } from './compacted-batch.ts'
 export type { CompressionType } from './compression.ts'
-export { compress, compressionTypes } from './compression.ts'
+export {
+  compress,
+  compressedParts,
+  compressionTypes,
+  createCompressor,
+  decompressedBytesMax,
+  decompressionError,
+} from './compression.ts'
 export type { BatchOptions, Record, RecordHeader, StoredRecord } from './record-batch.ts'
 export {
   batchesOf,
   encodeBatch,
   endOffsetOf,
-  firstRecordSince,
-  newestRecord,
   recompressBatch,
   recordsOf,
+  withCompression,
 } from './record-batch.ts'
 export type { RecordPlace } from './record-places.ts'
-export { visitRecords } from './record-places.ts'
-export type { BatchRefusal, RefusedRecord } from './validate-batch.ts'
-export { tooLarge, validateBatch } from './validate-batch.ts'
+export { contentWithin, visitRecords } from './record-places.ts'
+export type { RecordScanner } from './record-scanner.ts'
+export type { TimestampTarget } from './timestamp-search.ts'
+export { TimestampSearch } from './timestamp-search.ts'
+export type { BatchRefusal, RefusedRecord, Validation, ValidationRules } from './validate-batch.ts'
+export { RecordValidator, tooLarge, validateBatch } from './validate-batch.ts'

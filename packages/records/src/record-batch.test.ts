@@ -3,14 +3,8 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { readBatchHeader } from './batch-header.ts'
 import { compressionTypes, decompress } from './compression.ts'
-import {
-  batchesOf,
-  encodeBatch,
-  firstRecordSince,
-  newestRecord,
-  recompressBatch,
-  recordsOf,
-} from './record-batch.ts'
+import { batchesOf, encodeBatch, recompressBatch, recordsOf } from './record-batch.ts'
+import { TimestampSearch, type TimestampTarget } from './timestamp-search.ts'
 
 const bytes = fc.uint8Array({ maxLength: 200 }).map((array) => Buffer.from(array))
 const record = fc.record({
@@ -48,25 +42,30 @@ it('recompressBatch() keeps offsets and producer', () => {
   expect([...recordsOf(batch)][0]?.value).toEqual(Buffer.from('v'.repeat(100)))
 })
 
-it('firstRecordSince() and newestRecord() look inside a batch', () => {
+it('TimestampSearch looks inside a batch', () => {
   const at = (timestamp: bigint) => ({ key: null, value: null, headers: [], timestamp })
   const batch = encodeBatch([at(10n), at(30n), at(20n), at(30n)], { baseOffset: 100n })
-  const since = (timestamp: bigint, offset = 0n) => firstRecordSince(batch, { timestamp, offset })
+  const find = (target: TimestampTarget) => {
+    const search = new TimestampSearch(readBatchHeader(batch), target)
+    search.scanner.end(batch.subarray(61))
+    return search.found
+  }
+  const since = (timestamp: bigint, offset = 0n) => find({ timestamp, offset })
   expect(since(11n)?.offset).toBe(101n)
   expect(since(11n, 102n)?.offset).toBe(102n)
   expect(since(21n, 102n)?.offset).toBe(103n)
   expect(since(31n)).toBeUndefined()
-  expect(newestRecord(batch)?.offset).toBe(101n)
+  expect(find('newest')?.offset).toBe(101n)
 })
 
 it('decompress() refuses a bomb instead of unpacking it', () => {
   const zeros = Buffer.alloc(4 << 20)
   const bombs = { gzip: zlib.gzipSync(zeros), zstd: zlib.zstdCompressSync(zeros) }
   for (const [type, bomb] of Object.entries(bombs)) {
-    expect(() => decompress(type as 'gzip', bomb, 1 << 20)).toThrow('Cannot decompress')
+    expect(() => decompress(type as 'gzip', bomb, 1 << 20)).toThrow('exceeds the limit')
   }
   const snappy = encodeBatch([{ key: null, value: zeros, headers: [], timestamp: 0n }], {
     compression: 'snappy',
   })
-  expect(() => decompress('snappy', snappy.subarray(61), 1 << 20)).toThrow('more than')
+  expect(() => decompress('snappy', snappy.subarray(61), 1 << 20)).toThrow('exceeds the limit')
 })

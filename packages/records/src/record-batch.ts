@@ -1,4 +1,4 @@
-/** Whole batches as objects: for clients, look-ups by timestamp and tests. The broker's hot path reads headers only. */
+/** Whole batches as objects: for clients and tests. The broker's hot path reads headers only. */
 import { ByteReader, DecodeError } from '@naru/base'
 import { attributeBits, compressionOf, hasLogAppendTime } from './attributes.ts'
 import {
@@ -121,33 +121,19 @@ export function endOffsetOf(bytes: Buffer): bigint | undefined {
   return end
 }
 
-/** The first record of a batch that is at or after both a timestamp and an offset. */
-export function firstRecordSince(
-  batch: Buffer,
-  { timestamp, offset }: { timestamp: bigint; offset: bigint },
-): StoredRecord | undefined {
-  for (const record of recordsOf(batch)) {
-    if (record.timestamp >= timestamp && record.offset >= offset) return record
-  }
-  return undefined
-}
-
-/** The first record of a batch that has the batch's largest timestamp. */
-export function newestRecord(batch: Buffer): StoredRecord | undefined {
-  let newest: StoredRecord | undefined
-  for (const record of recordsOf(batch)) {
-    if (newest === undefined || record.timestamp > newest.timestamp) newest = record
-  }
-  return newest
-}
-
 /** The same records with another codec, offsets and producer fields kept. */
 export function recompressBatch(batch: Buffer, compression: CompressionType): Buffer {
   const header = readBatchHeader(batch)
   if (compressionOf(header.attributes) === compression) return batch
-  return encodeBatch([...recordsOf(batch, header)], {
-    ...header,
-    compression,
-    isTransactional: (header.attributes & attributeBits.transactional) !== 0,
-  })
+  return withCompression(header, compression, [compress(compression, contentOf(batch, header))])
+}
+
+/** A batch with this header and `payload`, its records compressed with `compression`. */
+export function withCompression(
+  header: BatchHeader,
+  compression: CompressionType,
+  payload: readonly Buffer[],
+): Buffer {
+  const attributes = (header.attributes & ~7) | compressionTypes.indexOf(compression)
+  return assembleBatch({ ...header, attributes }, payload)
 }

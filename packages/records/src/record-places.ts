@@ -2,6 +2,7 @@
 import { DecodeError } from '@naru/base'
 import { compressionOf } from './attributes.ts'
 import { type BatchHeader, batchHeaderBytes } from './batch-header.ts'
+import { DecompressionLimitError } from './codec.ts'
 import { decompress, decompressedBytesMax } from './compression.ts'
 import { VarintCursor } from './varint-cursor.ts'
 
@@ -68,8 +69,26 @@ export function visitRecords(
 }
 
 /** The records of an undamaged batch, decompressed. */
-export function contentOf(batch: Buffer, { attributes }: BatchHeader): Buffer {
+export function contentOf(
+  batch: Buffer,
+  { attributes }: BatchHeader,
+  maxBytes = decompressedBytesMax,
+): Buffer {
   const type = compressionOf(attributes)
   if (type === undefined) throw new DecodeError('The compression is unknown')
-  return decompress(type, batch.subarray(batchHeaderBytes), decompressedBytesMax)
+  return decompress(type, batch.subarray(batchHeaderBytes), maxBytes)
+}
+
+/** Like {@link contentOf}, but undefined for a batch that is larger than `maxBytes` in any form. */
+export function contentWithin(
+  batch: Buffer,
+  header: BatchHeader,
+  maxBytes: number,
+): Buffer | undefined {
+  try {
+    return batch.length > maxBytes ? undefined : contentOf(batch, header, maxBytes)
+  } catch (error) {
+    if (error instanceof DecompressionLimitError) return undefined
+    throw error
+  }
 }

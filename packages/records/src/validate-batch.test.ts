@@ -33,12 +33,12 @@ function errorAfter(change: (batch: Buffer) => void, options: Partial<Validation
   const batch = encodeBatch(three)
   change(batch)
   batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
-  return validateBatch(batch, { ...rules, ...options }).refusal?.error
+  return validateBatch(batch, { ...rules, ...options })!.refusal?.error
 }
 
 describe('validateBatch()', () => {
   it.each(compressionTypes)('takes a batch with %s compression', (compression) => {
-    const validation = validateBatch(encodeBatch(three, { compression }), rules)
+    const validation = validateBatch(encodeBatch(three, { compression }), rules)!
     expect(validation.refusal).toBeUndefined()
   })
 
@@ -46,7 +46,7 @@ describe('validateBatch()', () => {
     const batch = encodeBatch(three)
     const damaged = Buffer.from(batch)
     damaged[70] = (damaged[70] as number) ^ 1
-    const errorOf = (bytes: Buffer) => validateBatch(bytes, rules).refusal?.error
+    const errorOf = (bytes: Buffer) => validateBatch(bytes, rules)!.refusal?.error
     expect(errorOf(damaged)).toBe(kafkaErrors.CORRUPT_MESSAGE)
     for (const length of [0, 11, 16, 40, batch.length - 1]) {
       expect(errorOf(batch.subarray(0, length))).toBe(kafkaErrors.INVALID_RECORD)
@@ -89,14 +89,14 @@ describe('validateBatch()', () => {
     const batch = encodeBatch([record('aaaa'), record('bbbb')])
     batch[61] = (batch[61] as number) + 2
     batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
-    const { refusal } = validateBatch(batch, rules)
+    const { refusal } = validateBatch(batch, rules)!
     expect(refusal?.error).toBe(kafkaErrors.INVALID_RECORD)
     expect(refusal?.message).toContain('Record 0')
   })
 
   it('holds the size, the timestamps and the keys to the topic', () => {
     const errorOf = (options: Partial<ValidationRules>) =>
-      validateBatch(encodeBatch(three), { ...rules, ...options }).refusal?.error
+      validateBatch(encodeBatch(three), { ...rules, ...options })!.refusal?.error
     expect(errorOf({ maxMessageBytes: 50 })).toBe(kafkaErrors.MESSAGE_TOO_LARGE)
     expect(errorOf({ needsKeys: true })).toBe(kafkaErrors.INVALID_RECORD)
     const at = (nowMs: bigint) => ({ timestamps: { nowMs, beforeMaxMs: 100n, afterMaxMs: 100n } })
@@ -113,7 +113,8 @@ describe('validateBatch()', () => {
       const timestamps = { nowMs: 1_000n, beforeMaxMs: 100n, afterMaxMs: 100n }
       const refusalOf = (...indexes: number[]) => {
         const chosen = indexes.map((index) => records[index]!)
-        return validateBatch(encodeBatch(chosen, { compression }), { ...rules, timestamps }).refusal
+        return validateBatch(encodeBatch(chosen, { compression }), { ...rules, timestamps })!
+          .refusal
       }
       expect(refusalOf(0, 1, 2, 3, 4)?.error).toBe(kafkaErrors.INVALID_TIMESTAMP)
       expect(refusalOf(0, 1, 2, 3, 4)?.records?.map(({ index }) => index)).toEqual([1, 3])
@@ -124,7 +125,7 @@ describe('validateBatch()', () => {
       expect(refusalOf(0, 4)).toBeUndefined()
       const beyond = [record('x'), { ...record('x'), timestamp: -(2n ** 62n) }]
       const wide = { ...timestamps, beforeMaxMs: 2n ** 63n - 1n }
-      const far = validateBatch(encodeBatch(beyond), { ...rules, timestamps: wide })
+      const far = validateBatch(encodeBatch(beyond), { ...rules, timestamps: wide })!
       expect(far.refusal?.error).toBe(kafkaErrors.INVALID_TIMESTAMP)
     },
   )
@@ -137,7 +138,7 @@ describe('validateBatch()', () => {
     const batch = encodeBatch(records)
     batch.writeBigInt64BE(9_999_999n, 35)
     batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
-    const validation = validateBatch(batch, rules)
+    const validation = validateBatch(batch, rules)!
     expect(validation).toMatchObject({ newestTimestamp: 123_456n })
   })
 
@@ -151,7 +152,7 @@ describe('validateBatch()', () => {
 
   it('takes zstd from Produce version 7 on (KIP-110)', () => {
     const batch = encodeBatch(three, { compression: 'zstd' })
-    expect(validateBatch(batch, { ...rules, produceVersion: 6 }).refusal?.error).toBe(
+    expect(validateBatch(batch, { ...rules, produceVersion: 6 })?.refusal?.error).toBe(
       kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE,
     )
   })

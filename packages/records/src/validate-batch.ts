@@ -14,10 +14,11 @@ import {
   noProducerId,
   noTimestamp,
   readBatchHeader,
+  timestampOf,
 } from './batch-header.ts'
-import { decompress, decompressedBytesMax } from './compression.ts'
-import { visitRecords } from './record-places.ts'
-import { type RecordWalk, timestampDeltasOf, walkRecords } from './record-walk.ts'
+import { decompressedBytesMax } from './compression.ts'
+import { contentWithin } from './record-places.ts'
+import { RecordScanner, type ScannedRecord } from './record-scanner.ts'
 
 export interface ValidationRules {
   /** Of the Produce request: zstd needs 7. */
@@ -54,29 +55,34 @@ const namedRecordsMax = 1_000
 /** A length field below it cannot be that of any batch, however old its format. */
 const lengthMin = 14
 
+/** Of records, and of headers, in a batch. Consumers decode a batch into an object for each. */
+const maxElements = 1_000_000
+
 /**
- * Checks the records of one partition in a Produce request as Kafka's broker does: exactly one batch, undamaged, with the
- * records that its header promises. Compressed batches are decompressed for it and stored as they came.
+ * Validates the records of one partition in a Produce request as Kafka does: exactly one intact
+ * batch, with the records that its header declares. Undefined if it decompresses to more than
+ * `maxBytes`: the header is valid then, and the caller streams the rest to a {@link RecordValidator}.
  */
-export function validateBatch(bytes: Buffer, rules: ValidationRules): Validation {
+export function validateBatch(
+  bytes: Buffer,
+  rules: ValidationRules,
+  maxBytes = decompressedBytesMax,
+): Validation | undefined {
   const structure = checkStructure(bytes, rules)
   if (structure !== undefined) return { refusal: structure }
   const header = readBatchHeader(bytes)
   const refusal = checkHeader(header)
   if (refusal !== undefined) return { refusal }
-  const records = recordsOf(bytes, header)
-  if ('error' in records) return { refusal: records }
-  const { bytes: content, from, to } = records
-  const walk = walkRecords(content, { from, to, count: header.recordCount })
-  if (walk.problem !== undefined) {
-    return { refusal: invalid(`Record ${walk.at} ${walk.problem}`) }
+  try {
+    const content = contentWithin(bytes, header, maxBytes)
+    if (content === undefined) return undefined
+    const validator = new RecordValidator(header, rules)
+    validator.scanner.end(content)
+    return validator.result()
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error
+    return { refusal: invalid(error.message) }
   }
-  if (rules.needsKeys && walk.lacksKeys) return { refusal: withoutKeys(bytes, header) }
-  const refused = areTimely(header, rules, walk)
-    ? undefined
-    : checkTimestamps(header, rules, records)
-  if (refused !== undefined) return { refusal: refused }
-  return { header, newestTimestamp: newestOf(header, walk) }
 }
 
 function refuse(error: KafkaError, message: string): BatchRefusal {
@@ -130,84 +136,80 @@ function checkHeader(header: BatchHeader): BatchRefusal | undefined {
   if (producerId !== noProducerId && header.baseSequence < 0) {
     return invalid(`Sequence ${header.baseSequence} of producer ${producerId} is negative`)
   }
-  return undefined
-}
-
-interface RecordsPart {
-  readonly bytes: Buffer
-  readonly from: number
-  readonly to: number
-}
-
-function recordsOf(bytes: Buffer, header: BatchHeader): RecordsPart | BatchRefusal {
-  const type = compressionOf(header.attributes)
-  if (type === undefined) {
-    const message = `Compression ${header.attributes & 7} is not known`
+  if (compressionOf(attributes) === undefined) {
+    const message = `Compression ${attributes & 7} is not known`
     return refuse(kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE, message)
   }
-  if (type === 'none') return { bytes, from: batchHeaderBytes, to: bytes.length }
-  try {
-    const content = decompress(type, bytes.subarray(batchHeaderBytes), decompressedBytesMax)
-    return { bytes: content, from: 0, to: content.length }
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error
-    return invalid(error.message)
+  if (recordCount <= maxElements) return undefined
+  return invalid(`A batch may have at most ${maxElements} records, got ${recordCount}`)
+}
+
+/** Validates the records that are written to its `scanner`, in one pass. */
+export class RecordValidator {
+  readonly scanner: RecordScanner
+  readonly #header: BatchHeader
+  readonly #rules: ValidationRules
+  readonly #missingKeys: RefusedRecord[] = []
+  readonly #invalidTimestamps: RefusedRecord[] = []
+  /** Timestamp deltas in this range are valid, which saves bigint arithmetic per record. */
+  readonly #minDelta: number = Number.MIN_SAFE_INTEGER
+  readonly #maxDelta: number = Number.MAX_SAFE_INTEGER
+  #newestDelta = Number.NEGATIVE_INFINITY
+  #headerCount = 0
+
+  constructor(header: BatchHeader, rules: ValidationRules) {
+    this.#header = header
+    this.#rules = rules
+    this.scanner = new RecordScanner(header.recordCount, (record) => this.#check(record))
+    if (hasLogAppendTime(header.attributes)) this.#maxDelta = Number.NEGATIVE_INFINITY
+    else if (rules.timestamps !== undefined) {
+      const { nowMs, beforeMaxMs, afterMaxMs } = rules.timestamps
+      const nowDelta = nowMs - header.baseTimestamp
+      this.#minDelta = Math.max(this.#minDelta, Number(nowDelta - beforeMaxMs))
+      this.#maxDelta = Math.min(this.#maxDelta, Number(nowDelta + afterMaxMs))
+    }
+  }
+
+  /** To be called after the scanner has ended. */
+  result(): Validation {
+    const refusal =
+      rejectRecords(kafkaErrors.INVALID_RECORD, this.#missingKeys) ??
+      rejectRecords(kafkaErrors.INVALID_TIMESTAMP, this.#invalidTimestamps)
+    if (refusal !== undefined) return { refusal }
+    return { header: this.#header, newestTimestamp: timestampOf(this.#header, this.#newestDelta) }
+  }
+
+  #check({ index, offsetDelta, timestampDelta, hasKey, headerCount }: ScannedRecord): void {
+    if (offsetDelta !== index) throw new DecodeError(`Record ${index} has an offset out of order`)
+    this.#headerCount += headerCount
+    if (this.#headerCount > maxElements) {
+      throw new DecodeError(`A batch may have at most ${maxElements} record headers`)
+    }
+    if (!hasKey && this.#rules.needsKeys && this.#missingKeys.length < namedRecordsMax) {
+      this.#missingKeys.push({ index, message: 'A compacted topic takes no record without a key' })
+    }
+    if (timestampDelta > this.#newestDelta) this.#newestDelta = timestampDelta
+    if (timestampDelta >= this.#minDelta && timestampDelta <= this.#maxDelta) return
+    if (this.#invalidTimestamps.length === namedRecordsMax) return
+    const message = this.#timestampProblem(timestampDelta)
+    if (message !== undefined) this.#invalidTimestamps.push({ index, message })
+  }
+
+  #timestampProblem(delta: number): string | undefined {
+    const { timestamps } = this.#rules
+    const isStamped = hasLogAppendTime(this.#header.attributes)
+    if (timestamps === undefined) {
+      return isStamped ? 'Only the broker stamps records with LogAppendTime' : undefined
+    }
+    const problem = untimely(timestampOf(this.#header, delta), timestamps)
+    if (problem !== undefined || isStamped || Number.isSafeInteger(delta)) return problem
+    return `Timestamp delta ${delta} is out of range`
   }
 }
 
-function withoutKeys(bytes: Buffer, header: BatchHeader): BatchRefusal {
-  const message = 'A compacted topic takes no record without a key'
-  const records: RefusedRecord[] = []
-  visitRecords(bytes, header, ({ offsetDelta: index, keyFrom }) => {
-    if (keyFrom < 0 && records.length < namedRecordsMax) records.push({ index, message })
-  })
-  return { ...invalid(message), records }
-}
-
-function newestOf(header: BatchHeader, { newestDelta }: RecordWalk): bigint {
-  if (hasLogAppendTime(header.attributes)) return header.maxTimestamp
-  return header.baseTimestamp + BigInt(newestDelta)
-}
-
-/** Whether the oldest and the newest record speak for all between them. */
-function areTimely(header: BatchHeader, rules: ValidationRules, walk: RecordWalk): boolean {
-  const { timestamps } = rules
-  const isStamped = hasLogAppendTime(header.attributes)
-  if (timestamps === undefined) return !isStamped
-  if (isStamped) return untimely(header.maxTimestamp, timestamps) === undefined
-  const { oldestDelta, newestDelta } = walk
-  if (!Number.isSafeInteger(oldestDelta) || !Number.isSafeInteger(newestDelta)) return false
-  const isNewestFine = untimely(newestOf(header, walk), timestamps) === undefined
-  if (oldestDelta === newestDelta || !isNewestFine) return isNewestFine
-  const oldest = header.baseTimestamp + BigInt(oldestDelta)
-  // A record without a timestamp is older than all, and says nothing about the others.
-  return oldest !== noTimestamp && untimely(oldest, timestamps) === undefined
-}
-
-/** Looks at each record, and names those whose timestamps make the batch refused. */
-function checkTimestamps(
-  header: BatchHeader,
-  { timestamps }: ValidationRules,
-  { bytes, from }: RecordsPart,
-): BatchRefusal | undefined {
-  const isStamped = hasLogAppendTime(header.attributes)
-  const records: RefusedRecord[] = []
-  let isExact = true
-  let index = 0
-  for (const delta of timestampDeltasOf(bytes, { from, count: header.recordCount })) {
-    const timestamp = isStamped ? header.maxTimestamp : header.baseTimestamp + BigInt(delta)
-    const message =
-      timestamps === undefined
-        ? 'Only the broker stamps records with LogAppendTime'
-        : untimely(timestamp, timestamps)
-    isExact &&= isStamped || Number.isSafeInteger(delta)
-    if (message !== undefined) records.push({ index, message })
-    if (records.length === namedRecordsMax) break
-    index++
-  }
-  if (records.length === 0 && isExact) return undefined
-  const message = records[0]?.message ?? 'A timestamp is beyond all bounds'
-  return { ...refuse(kafkaErrors.INVALID_TIMESTAMP, message), records }
+function rejectRecords(error: KafkaError, records: RefusedRecord[]): BatchRefusal | undefined {
+  const first = records[0]
+  return first === undefined ? undefined : { error, message: first.message, records }
 }
 
 /** Why a record cannot have this timestamp; undefined when it can. */

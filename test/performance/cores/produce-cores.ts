@@ -36,7 +36,7 @@ export function produceCores(): Core[] {
       name: 'produce: validate',
       run(batches) {
         for (let count = 0; count < batches; count++) {
-          const { refusal } = validateBatch(records, rules)
+          const { refusal } = validateBatch(records, rules)!
           if (refusal !== undefined) throw new Error(refusal.message)
         }
       },

@@ -9,7 +9,7 @@ import {
 } from '@naru/records'
 import type { LeadingReplica } from '@naru/replication'
 import type { PartitionHost } from './partition-host.ts'
-import { judgeProduced } from './produced-batch.ts'
+import type { PreparedBatch } from './produced-batch.ts'
 
 export interface Appended {
   readonly baseOffset: bigint
@@ -22,11 +22,11 @@ export interface Appended {
 /** A producer waits for nothing (0), the leader's log (1) or all in-sync replicas (-1). */
 export type Acks = 0 | 1 | -1
 
-/** Validates and appends one batch. Offsets are assigned in the order of calls. The caller waits for `endOffset`. */
+/** Appends one batch, unless it is a duplicate. The caller waits for `endOffset`. */
 export function appendFromClient(
   host: PartitionHost,
-  bytes: Buffer,
-  { produceVersion, acks }: { produceVersion: number; acks: Acks },
+  prepared: PreparedBatch,
+  acks: Acks,
 ): Appended | BatchRefusal {
   const leading = host.leading
   if (!host.isOnline)
@@ -39,13 +39,12 @@ export function appendFromClient(
     const message = `In sync are ${members.length}: min.insync.replicas is ${leading.core.registration.minIsr}`
     return refusal(kafkaErrors.NOT_ENOUGH_REPLICAS, message)
   }
-  const nowMs = host.around.clock.now()
-  const { topic, config } = host
-  const { producers } = host.state
-  const judged = judgeProduced(bytes, { topic, config, producers }, { produceVersion, nowMs })
-  if (judged.kind === 'refuse') return judged.refusal
-  if (judged.kind === 'append') return write(host, leading, judged.batch, nowMs)
-  const { baseOffset, lastOffset, timestamp } = judged.of
+  if ('error' in prepared) return prepared
+  const verdict = host.state.producers.check(prepared.header)
+  if (verdict.kind === 'refuse') return refusal(verdict.error, verdict.message)
+  if (verdict.kind !== 'duplicate')
+    return write(host, leading, prepared.batch, host.around.clock.now())
+  const { baseOffset, lastOffset, timestamp } = verdict.of
   return { baseOffset, endOffset: lastOffset + 1n, logAppendTimeMs: timestamp }
 }
 

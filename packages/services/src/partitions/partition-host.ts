@@ -24,6 +24,7 @@ import {
   type WaitOver,
 } from '@naru/replication'
 import { storageError } from '../storage-error.ts'
+import type { BatchStreamer } from './batch-streamer.ts'
 import { PartitionState } from './partition-state.ts'
 import { type ReadableReplica, readableFollower, readableLeader } from './readable-replica.ts'
 
@@ -41,6 +42,7 @@ export interface ReplicaSurroundings {
   /** `replica.lag.time.max.ms` */
   readonly lagMsMax: number
   readonly recentBytes: RecentBytes
+  readonly streamer: BatchStreamer
   /** False while this broker may have been fenced and replaced without knowing it. */
   isTrusted(): boolean
   follow(replica: FollowingReplica): void

@@ -1,7 +1,13 @@
 /** Records by their time, in the log of one partition. */
 import { batchAt, batchForTimestamp, offsetOfMaxTimestamp } from '@naru/log'
 import type { KafkaError } from '@naru/model'
-import { firstRecordSince, newestRecord, readBatchHeader, type StoredRecord } from '@naru/records'
+import {
+  contentWithin,
+  readBatchHeader,
+  TimestampSearch,
+  type TimestampTarget,
+} from '@naru/records'
+import { maxInlineBytes } from './batch-streamer.ts'
 import type { PartitionHost } from './partition-host.ts'
 
 export interface FoundOffset {
@@ -14,16 +20,17 @@ const notFound: FoundOffset = { offset: -1n, timestamp: -1n, leaderEpoch: -1 }
 
 /** The first record at or after a timestamp that is not deleted and not beyond `upTo`. */
 export async function offsetForTimestamp(
-  { log }: PartitionHost,
+  host: PartitionHost,
   timestamp: bigint,
   upTo: bigint,
 ): Promise<FoundOffset> {
+  const { log } = host
   let from = log.logStartOffset
   for (;;) {
     const batch = await batchForTimestamp(log, { timestamp, from, upTo })
     if (batch === undefined) return notFound
-    const record = firstRecordSince(batch, { timestamp, offset: from })
-    if (record !== undefined) return foundIn(batch, record)
+    const found = await search(host, batch, { timestamp, offset: from })
+    if (found !== notFound) return found
     // The log begins within that batch, behind the record that it was found for.
     from = readBatchHeader(batch).lastOffset + 1n
   }
@@ -42,10 +49,20 @@ export async function offsetForMaxTimestamp(
     host.whenAcknowledged(endOffset, { acks: -1, timeoutMs }, resolve),
   )
   const batch = failed === undefined ? await batchAt(host.log, newest) : undefined
-  const record = batch === undefined ? undefined : newestRecord(batch)
-  return batch === undefined || record === undefined ? notFound : foundIn(batch, record)
+  return batch === undefined ? notFound : search(host, batch, 'newest')
 }
 
-function foundIn(batch: Buffer, { offset, timestamp }: StoredRecord): FoundOffset {
-  return { offset, timestamp, leaderEpoch: readBatchHeader(batch).leaderEpoch }
+async function search(
+  { around: { streamer } }: PartitionHost,
+  batch: Buffer,
+  target: TimestampTarget,
+): Promise<FoundOffset> {
+  if (streamer.slicer.shouldYield()) await streamer.slicer.yield()
+  const header = readBatchHeader(batch)
+  const lookup = new TimestampSearch(header, target)
+  const content = contentWithin(batch, header, maxInlineBytes)
+  if (content === undefined) await streamer.scan(batch, lookup.scanner)
+  else lookup.scanner.end(content)
+  const { found } = lookup
+  return found === undefined ? notFound : { ...found, leaderEpoch: header.leaderEpoch }
 }

@@ -2,6 +2,7 @@ import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { RefusedRecord } from '@naru/records'
 import { type Acks, appendFromClient } from '../partitions/leader-append.ts'
 import type { PartitionHost } from '../partitions/partition-host.ts'
+import { type PreparedBatch, prepareBatch } from '../partitions/produced-batch.ts'
 import { storageError } from '../storage-error.ts'
 
 export interface ProduceResult {
@@ -28,31 +29,66 @@ export interface ProduceRequest {
  */
 const untilWritten = { acks: 1, timeoutMs: 2 ** 31 - 1 } as const
 
+type Done = (result: ProduceResult) => void
+
+/** The last append of each partition that has appends waiting. */
+const lastPending = new WeakMap<PartitionHost, Promise<void>>()
+
 /**
- * Appends one batch and calls `done` when it is acknowledged. Batches of a partition are appended in the order of the calls, also while its
- * log is being loaded.
+ * Appends one batch and calls `done` when it is acknowledged. Batches of a partition are appended
+ * in call order, even if some wait for the log to load, for a later turn or for their validation.
  */
-export function produce(
+export function produce(host: PartitionHost, request: ProduceRequest, done: Done): void {
+  const previous = lastPending.get(host)
+  const mustWait =
+    previous !== undefined || host.leader === undefined || host.around.streamer.slicer.shouldYield()
+  const pending = mustWait
+    ? appendAfter(previous, host, request, done)
+    : validateAndAppend(host, request, done)
+  if (pending === undefined) return
+  lastPending.set(host, pending)
+  void pending.finally(() => {
+    if (lastPending.get(host) === pending) lastPending.delete(host)
+  })
+}
+
+async function appendAfter(
+  previous: Promise<void> | undefined,
   host: PartitionHost,
   request: ProduceRequest,
-  done: (result: ProduceResult) => void,
-): void {
-  if (host.leader !== undefined) {
-    appendNow(host, request, done)
-    return
+  done: Done,
+): Promise<void> {
+  await previous
+  try {
+    if (host.leader === undefined) await host.open()
+  } catch (error) {
+    return done(failed(storageError(error), 'The log cannot be opened'))
   }
-  host.open().then(
-    () => appendNow(host, request, done),
-    (error: unknown) => done(failed(storageError(error), 'The log cannot be opened')),
-  )
+  const { slicer } = host.around.streamer
+  if (slicer.shouldYield()) await slicer.yield()
+  await validateAndAppend(host, request, done)
+}
+
+/** Returns a promise if the batch is not appended or rejected yet. */
+function validateAndAppend(
+  host: PartitionHost,
+  request: ProduceRequest,
+  done: Done,
+): Promise<void> | undefined {
+  const prepared = prepareBatch(host, request.bytes, request.produceVersion)
+  if (prepared instanceof Promise)
+    return prepared.then((batch) => appendNow(host, batch, request, done))
+  appendNow(host, prepared, request, done)
+  return undefined
 }
 
 function appendNow(
   host: PartitionHost,
+  prepared: PreparedBatch,
   request: ProduceRequest,
-  done: (result: ProduceResult) => void,
+  done: Done,
 ): void {
-  const outcome = appendFromClient(host, request.bytes, request)
+  const outcome = appendFromClient(host, prepared, request.acks)
   if ('error' in outcome) {
     const { error, message, records = [] } = outcome
     done({ ...failed(error, message), records })

@@ -1,5 +1,5 @@
 // What a broker makes of the logs that it finds, on a simulated disk.
-import { silentLogger } from '@naru/base'
+import { MemoryPool, silentLogger } from '@naru/base'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import {
   configKey,
@@ -12,7 +12,13 @@ import {
 import { kafkaErrors, resourceTypes } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { RecentBytes } from '@naru/replication'
-import { appendFromClient, type PartitionHost, Partitions, TopicConfigs } from '@naru/services'
+import {
+  BatchStreamer,
+  type PartitionHost,
+  Partitions,
+  produce,
+  TopicConfigs,
+} from '@naru/services'
 import { describe, expect, it } from 'vitest'
 import { SeededRandom } from '../machine/seeded-random.ts'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
@@ -93,6 +99,7 @@ class World {
         brokers: { epochOf: () => 1n, isActive: () => this.isActive },
         lagMsMax: 5_000,
         recentBytes: new RecentBytes(),
+        streamer: new BatchStreamer(clock, new MemoryPool(1 << 20, clock)),
         isTrusted: () => this.isTrusted,
         follow: () => {
           this.following++
@@ -319,7 +326,7 @@ it('tells of no deletion that a crash would undo, also when another epoch began 
   if (known === undefined) throw new Error('There is one')
   await world.clock.drive(host.open())
   const bytes = encodeBatch([{ key: null, value: Buffer.alloc(9), headers: [], timestamp: 0n }])
-  appendFromClient(host, bytes, { produceVersion: 9, acks: 1 })
+  produce(host, { bytes, produceVersion: 9, acks: 1, timeoutMs: 30_000 }, () => {})
   while (host.leading?.core.highWatermark !== 1n) await world.clock.step()
   world.disk.delay = (operation, path) =>
     operation === 'rename' && path.endsWith('naru-checkpoint.tmp') ? 500 : 0
@@ -339,7 +346,11 @@ it('knows no producer as of before what is deleted, when it has not written down
   for (let sequence = 0; sequence < 6; sequence++) {
     const records = [{ key: null, value: Buffer.alloc(90), headers: [], timestamp: 0n }]
     const producer = { producerId: 7n, producerEpoch: 0, baseSequence: sequence }
-    appendFromClient(host, encodeBatch(records, producer), { produceVersion: 9, acks: -1 })
+    produce(
+      host,
+      { bytes: encodeBatch(records, producer), produceVersion: 9, acks: -1, timeoutMs: 30_000 },
+      () => {},
+    )
     while (host.leading?.core.highWatermark !== BigInt(sequence + 1)) await world.clock.step()
   }
   const pause = () => new Promise<void>((resolve) => world.clock.setTimer(2_500, resolve))
@@ -465,7 +476,7 @@ describe('a replica that was found damaged', () => {
     const host = partitions.get('orders', 0) as PartitionHost
     await world.clock.drive(host.open())
     const bytes = encodeBatch([{ key: null, value: Buffer.alloc(9), headers: [], timestamp: 0n }])
-    appendFromClient(host, bytes, { produceVersion: 9, acks: 1 })
+    produce(host, { bytes, produceVersion: 9, acks: 1, timeoutMs: 30_000 }, () => {})
     while (host.log.confirmedOffset === 0n) await world.clock.step()
     world.disk.file('/data/orders-0/00000000000000000000.log')?.flip(70)
     const read = () =>

@@ -1,9 +1,9 @@
 /** The replica of one partition on broker 1, with its real shells on a simulated disk. The test plays its leader. */
-import { silentLogger } from '@naru/base'
+import { MemoryPool, silentLogger } from '@naru/base'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage } from '@naru/metadata'
 import { type FollowingReplica, RecentBytes } from '@naru/replication'
-import { PartitionHost, TopicConfigs } from '@naru/services'
+import { BatchStreamer, PartitionHost, TopicConfigs } from '@naru/services'
 import { SeededRandom } from '../machine/seeded-random.ts'
 import type { SimulatedClock } from '../machine/simulated-clock.ts'
 import { SimulatedDisk } from '../machine/simulated-disk.ts'
@@ -49,6 +49,7 @@ export async function startReplica(
     ...{ nodeId: 1, clock, logger: silentLogger, lagMsMax: 5_000 },
     brokers: { epochOf: () => 1n, isActive: () => true },
     recentBytes: new RecentBytes(),
+    streamer: new BatchStreamer(clock, new MemoryPool(1 << 20, clock)),
     follow: (replica: FollowingReplica) => {
       following = replica
     },

@@ -1,13 +1,13 @@
 // Replicas that catch up under a limit (KIP-73): two brokers as `createBroker` composes them, without a quorum, on virtual time.
 
-import { silentLogger } from '@naru/base'
+import { MemoryPool, silentLogger } from '@naru/base'
 import { createReplication } from '@naru/broker'
 import { internalListener } from '@naru/consensus'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage, type MetadataImage, type MetadataRecord, replay } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
 import { encodeBatch } from '@naru/records'
-import { appendFromClient, Partitions, TopicConfigs } from '@naru/services'
+import { Partitions, produce, TopicConfigs } from '@naru/services'
 import { describe, expect, it } from 'vitest'
 import { SeededRandom } from '../machine/seeded-random.ts'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
@@ -84,7 +84,11 @@ class World {
       const value = Buffer.alloc(batchBytes - 80, i)
       const record = { key: null, value, headers: [], timestamp: BigInt(this.clock.now()) }
       if (host !== undefined)
-        appendFromClient(host, encodeBatch([record]), { produceVersion: 9, acks: 1 })
+        produce(
+          host,
+          { bytes: encodeBatch([record]), produceVersion: 9, acks: 1, timeoutMs: 30_000 },
+          () => {},
+        )
     }
     await this.run(20)
   }
@@ -126,7 +130,15 @@ class World {
       submit: async () => ({ replicas: [] }),
     } as unknown as Parameters<typeof createReplication>[1]
     const replication = createReplication(
-      { nodeId, network, clock, logger: silentLogger, lagMsMax: 5_000, peerAddresses: new Map() },
+      {
+        nodeId,
+        network,
+        clock,
+        logger: silentLogger,
+        lagMsMax: 5_000,
+        peerAddresses: new Map(),
+        memory: new MemoryPool(64 << 20, clock),
+      },
       metadata,
     )
     const partitions = new Partitions({

@@ -1,5 +1,5 @@
 /** One process of a broker as `createBroker` composes it, with simulated disks for its logs and without listeners for clients. */
-import type { Logger, MessageNetwork, MessageStream } from '@naru/base'
+import { type Logger, MemoryPool, type MessageNetwork, type MessageStream } from '@naru/base'
 import { applyWith, createReplication, type Replication, writeSession } from '@naru/broker'
 import type { MetadataRuntime } from '@naru/consensus'
 import { defaultGroupSettings, groupRecordCodec } from '@naru/group-coordinator'
@@ -109,7 +109,15 @@ export class SimulatedBroker implements NodeWork {
     })
     for (const data of this.#disks) await this.#openDirectory(data, runtime, topicConfigs)
     const replication = createReplication(
-      { nodeId: node.id, network, clock: process, logger, lagMsMax, peerAddresses: new Map() },
+      {
+        nodeId: node.id,
+        network,
+        clock: process,
+        logger,
+        lagMsMax,
+        peerAddresses: new Map(),
+        memory: new MemoryPool(64 << 20, process),
+      },
       runtime,
     )
     const confirmations = new DeletionConfirmations({

@@ -1,0 +1,44 @@
+import { type ByteReader, DecodeError } from '@naru/base'
+
+/** The records may be valid, but decompressing them exceeds the caller's limit. */
+export class DecompressionLimitError extends DecodeError {
+  constructor(maxBytes: number) {
+    super(`Decompressing the records exceeds the limit of ${maxBytes} bytes`)
+  }
+}
+
+/** A part of a compressed payload, such as a frame or block. Parts are decompressed in order. */
+export interface CompressedPart {
+  /** May stop with DecompressionLimitError once the output exceeds `maxBytes`. */
+  decompress(maxBytes: number): Buffer
+  /** For parts whose output has no bound: decompresses in chunks, on the thread pool. */
+  stream?(): AsyncIterable<Buffer>
+}
+
+/** A format whose blocks are compressed independently of each other. */
+export interface BlockFormat {
+  readonly header?: Buffer
+  blocksOf(bytes: Buffer): Iterable<Buffer>
+  readonly trailer?: Buffer
+}
+
+export type Compressor = NodeJS.ReadWriteStream | BlockFormat
+
+export interface Codec {
+  split(bytes: Buffer): Iterable<CompressedPart>
+  compress(bytes: Buffer): Buffer
+  /** Writes a single frame, since not every client reads more than one. */
+  createCompressor(): Compressor
+}
+
+/** Skips a frame of user data, if one is next. zstd and LZ4 share its format (RFC 8878 §3.1.2). */
+export function skipSkippableFrame(reader: ByteReader): boolean {
+  const { buffer, position, remaining } = reader
+  if (remaining < 8 || buffer.readUInt32LE(position) >>> 4 !== 0x184d2a5) return false
+  reader.take(8 + buffer.readUInt32LE(position + 4))
+  return true
+}
+
+export function* slicesOf(bytes: Buffer, sliceBytes: number): Generator<Buffer> {
+  for (let at = 0; at < bytes.length; at += sliceBytes) yield bytes.subarray(at, at + sliceBytes)
+}

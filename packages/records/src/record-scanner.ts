@@ -1,0 +1,113 @@
+import { DecodeError } from '@naru/base'
+import { VarintCursor } from './varint-cursor.ts'
+
+/** Valid during the callback only: the same object describes every record. */
+export interface ScannedRecord {
+  readonly index: number
+  readonly offsetDelta: number
+  /** Exact up to 2^53. */
+  readonly timestampDelta: number
+  readonly hasKey: boolean
+  readonly headerCount: number
+}
+
+/** The fields of a record, grouped so that only the last of a step has unbounded length. */
+const steps = { key: 0, value: 1, headerCount: 2, headerKey: 3, headerValue: 4 }
+/** The longest step: length, attributes, timestamp delta, offset delta and key length. */
+const maxStepBytes = 5 + 1 + 10 + 5 + 5
+const empty = Buffer.alloc(0)
+
+/**
+ * Parses uncompressed records from chunks that may end anywhere. Keys, values and headers are
+ * skipped, so it needs constant memory and allocates nothing per record. Throws DecodeError unless
+ * the input is exactly `recordCount` well-formed records.
+ */
+export class RecordScanner implements ScannedRecord {
+  index = 0
+  offsetDelta = 0
+  timestampDelta = 0
+  hasKey = false
+  headerCount = 0
+  readonly #recordCount: number
+  readonly #visit: (record: ScannedRecord) => void
+  #step = steps.key
+  #headersLeft = 0
+  /** The unparsed end of the previous chunk. The positions below count from its start. */
+  #rest: Buffer = empty
+  #position = 0
+  #recordEnd = 0
+
+  constructor(recordCount: number, visit: (record: ScannedRecord) => void) {
+    this.#recordCount = recordCount
+    this.#visit = visit
+  }
+
+  write(chunk: Buffer): void {
+    this.#scan(chunk, maxStepBytes)
+  }
+
+  end(chunk: Buffer = empty): void {
+    this.#scan(chunk, 0)
+    if (this.#position > 0) throw new DecodeError('The last record is truncated')
+    if (this.index < this.#recordCount) throw this.#error('is truncated')
+  }
+
+  #scan(chunk: Buffer, lookaheadBytes: number): void {
+    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
+    const cursor = new VarintCursor(bytes, this.#position)
+    const limit = bytes.length - lookaheadBytes
+    while (cursor.position < limit) {
+      if (this.#step === steps.key) this.#readKey(cursor)
+      else if (this.#step === steps.value) this.#skipField(cursor, steps.headerCount)
+      else this.#readHeaders(cursor)
+    }
+    const consumed = Math.min(cursor.position, bytes.length)
+    this.#rest = consumed === bytes.length ? empty : bytes.subarray(consumed)
+    this.#position = cursor.position - consumed
+    this.#recordEnd -= consumed
+  }
+
+  #readKey(cursor: VarintCursor): void {
+    if (this.index === this.#recordCount) throw this.#error('exceeds the record count')
+    const length = cursor.varint()
+    this.#recordEnd = cursor.position + length
+    cursor.position++
+    this.timestampDelta = cursor.varlong()
+    this.offsetDelta = cursor.varint()
+    this.hasKey = this.#skipField(cursor, steps.value)
+  }
+
+  #readHeaders(cursor: VarintCursor): void {
+    if (this.#step === steps.headerKey) {
+      if (!this.#skipField(cursor, steps.headerValue)) throw this.#error('has a null header key')
+      return
+    }
+    if (this.#step === steps.headerCount) {
+      this.headerCount = cursor.varint()
+      this.#headersLeft = this.headerCount
+      this.#step = steps.headerKey
+    } else {
+      this.#skipField(cursor, steps.headerKey)
+      this.#headersLeft--
+    }
+    if (this.#headersLeft > 0) return
+    if (this.#headersLeft < 0 || cursor.position !== this.#recordEnd)
+      throw this.#error('is malformed')
+    this.#visit(this)
+    this.index++
+    this.#step = steps.key
+  }
+
+  /** Skips a length-prefixed field. Returns false if it is null. */
+  #skipField(cursor: VarintCursor, nextStep: number): boolean {
+    const length = cursor.varint()
+    if (length > 0) cursor.position += length
+    if (cursor.failed || cursor.position > this.#recordEnd) throw this.#error('is malformed')
+    this.#step = nextStep
+    return length >= 0
+  }
+
+  #error(problem: string): DecodeError {
+    return new DecodeError(`Record ${this.index} ${problem}`)
+  }
+}

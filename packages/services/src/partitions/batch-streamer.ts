@@ -1,0 +1,112 @@
+import { pipeline } from 'node:stream'
+import { type Clock, type MemoryPool, TimeSlicer } from '@naru/base'
+import {
+  batchHeaderBytes,
+  type CompressionType,
+  compressedParts,
+  compressionOf,
+  createCompressor,
+  DecompressionLimitError,
+  decompressedBytesMax,
+  decompressionError,
+  type RecordScanner,
+  readBatchHeader,
+  slicesOf,
+  withCompression,
+} from '@naru/records'
+
+/** Batches up to this size, decompressed, are scanned in one step. Default clients send 1 MB. */
+export const maxInlineBytes = 2 << 20
+/** Covers the window of zstd up to level 19, and the largest LZ4 block. */
+const workingBytes = 8 << 20
+const chunkBytes = 256 << 10
+
+/**
+ * Processes large batches chunk by chunk, yielding to the event loop. A broker streams one batch at
+ * a time, which bounds decompression memory and leaves threads of the pool to disk I/O.
+ */
+export class BatchStreamer {
+  /** Also limits the time that small batches take per turn. */
+  readonly slicer: TimeSlicer
+  readonly #memory: MemoryPool
+  #tail: Promise<unknown> = Promise.resolve()
+
+  constructor(clock: Pick<Clock, 'monotonic' | 'afterTurn'>, memory: MemoryPool) {
+    this.#memory = memory
+    this.slicer = new TimeSlicer(clock)
+  }
+
+  /** Writes the records to `scanner` and ends it. Rejects with DecodeError. */
+  scan(batch: Buffer, scanner: RecordScanner): Promise<void> {
+    return this.#enqueue(async () => {
+      for await (const chunk of this.#chunksOf(batch)) scanner.write(chunk)
+      scanner.end()
+    })
+  }
+
+  /** Recompresses a valid batch. If the result exceeds `maxBytes`, returns only its size. */
+  recompress(batch: Buffer, type: CompressionType, maxBytes: number): Promise<Buffer | number> {
+    return this.#enqueue(async () => {
+      const payload: Buffer[] = []
+      let size = batchHeaderBytes
+      for await (const chunk of compressChunks(type, this.#chunksOf(batch))) {
+        size += chunk.length
+        if (size <= maxBytes) payload.push(chunk)
+      }
+      return size > maxBytes ? size : withCompression(readBatchHeader(batch), type, payload)
+    })
+  }
+
+  #enqueue<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.#tail.then(async () => {
+      using _lease = await this.#memory.acquire('decompression', workingBytes)
+      return await task()
+    })
+    this.#tail = result.then(
+      () => {},
+      () => {},
+    )
+    return result
+  }
+
+  async *#chunksOf(batch: Buffer): AsyncGenerator<Buffer> {
+    let size = 0
+    for await (const output of this.#decompress(batch)) {
+      using _lease = this.#memory.charge('decompression', output.length)
+      size += output.length
+      if (size > decompressedBytesMax) throw new DecompressionLimitError(decompressedBytesMax)
+      for (const chunk of slicesOf(output, chunkBytes)) {
+        if (this.slicer.shouldYield()) await this.slicer.yield()
+        yield chunk
+      }
+    }
+  }
+
+  async *#decompress(batch: Buffer): AsyncGenerator<Buffer> {
+    const type = compressionOf(readBatchHeader(batch).attributes) ?? 'none'
+    const payload = batch.subarray(batchHeaderBytes)
+    try {
+      for (const part of compressedParts(type, payload, decompressedBytesMax)) {
+        if (this.slicer.shouldYield()) await this.slicer.yield()
+        yield* part.stream?.() ?? [part.decompress(decompressedBytesMax)]
+      }
+    } catch (error) {
+      throw decompressionError(type, error)
+    }
+  }
+}
+
+async function* compressChunks(
+  type: CompressionType,
+  chunks: AsyncIterable<Buffer>,
+): AsyncGenerator<Buffer> {
+  const compressor = createCompressor(type)
+  if (!('blocksOf' in compressor)) {
+    // A failure destroys the stream, and so surfaces in the iteration.
+    yield* pipeline(chunks, compressor, () => {}) as AsyncIterable<Buffer>
+    return
+  }
+  if (compressor.header !== undefined) yield compressor.header
+  for await (const chunk of chunks) yield* compressor.blocksOf(chunk)
+  if (compressor.trailer !== undefined) yield compressor.trailer
+}
