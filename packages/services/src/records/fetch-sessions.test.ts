@@ -31,6 +31,18 @@ const numbersOf = (plan: { partitions: readonly SessionPartition[] }) =>
   plan.partitions.map((each) => each.partition)
 
 describe('FetchSessions', () => {
+  it('bounds the memory of all sessions together', () => {
+    const { plan, open } = sessions()
+    const topic = 't'.repeat(10_000)
+    const partitions = Array.from({ length: 2_000 }, (_, index) => ({ ...partition(index), topic }))
+    const first = plan(0, 0, { partitions })
+    expect(plan(0, 0, { partitions }).sessionId).toBe(0)
+    const grown = plan(open(0).sessionId, 1, { partitions })
+    expect(grown.error).toBe(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)
+    plan(first.sessionId, -1)
+    expect(plan(0, 0, { partitions }).sessionId).not.toBe(0)
+  })
+
   it('sends a partition that had its turn to the end', () => {
     const { plan, open } = sessions()
     const opened = open(0, 1, 2)

@@ -25,6 +25,7 @@ export interface Told {
 interface Session {
   epoch: number
   usedMs: number
+  sizeBytes: number
   readonly usesTopicIds: boolean
   readonly partitions: Map<string, { request: SessionPartition; told: Told | undefined }>
 }
@@ -57,6 +58,8 @@ const finalEpoch = -1
 const initialEpoch = 0
 /** A session that was used this recently is not evicted for a new one. */
 const idleMsMin = 120_000
+/** Of all sessions. Clients that get no session fall back to full fetch requests. */
+const maxCacheBytes = 64 << 20
 
 export class FetchSessions {
   readonly #clock: Clock
@@ -64,6 +67,7 @@ export class FetchSessions {
   readonly #slots: number
   /** Least recently used first. */
   readonly #sessions = new Map<number, Session>()
+  #sizeBytes = 0
 
   constructor({ clock, random, slots }: { clock: Clock; random: Random; slots: number }) {
     this.#clock = clock
@@ -79,7 +83,7 @@ export class FetchSessions {
   plan(request: SessionRequest): SessionPlan {
     const { sessionId, sessionEpoch } = request
     if (sessionEpoch === finalEpoch || sessionEpoch === initialEpoch) {
-      this.#sessions.delete(sessionId)
+      this.#remove(sessionId)
       if (sessionEpoch === finalEpoch) return this.#full(0, request)
       return this.#create(request)
     }
@@ -95,9 +99,11 @@ export class FetchSessions {
   }
 
   #create(request: SessionRequest): SessionPlan {
-    if (!this.#hasRoom()) return this.#full(0, request)
+    const sizeBytes = sizeOf(request.partitions)
+    if (!this.#makeRoom(1, sizeBytes)) return this.#full(0, request)
     const session: Session = {
       epoch: 1,
+      sizeBytes,
       usedMs: this.#clock.monotonic(),
       usesTopicIds: request.usesTopicIds,
       partitions: new Map(),
@@ -106,6 +112,7 @@ export class FetchSessions {
       session.partitions.set(keyOf(partition), { request: partition, told: undefined })
     }
     const id = this.#newId()
+    this.#sizeBytes += sizeBytes
     this.#sessions.set(id, session)
     return { ...this.#full(id, request), isNews: newsOf(session, { isFull: true }) }
   }
@@ -121,13 +128,21 @@ export class FetchSessions {
       session.partitions.set(keyOf(partition), { request: partition, told })
     }
     if (session.partitions.size === 0) {
-      this.#sessions.delete(id)
+      this.#remove(id)
       return this.#full(0, request)
     }
+    const partitions = [...session.partitions.values()].map((entry) => entry.request)
+    const growthBytes = sizeOf(partitions) - session.sizeBytes
+    if (!this.#makeRoom(0, growthBytes)) {
+      this.#remove(id)
+      return this.#refuse(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)
+    }
+    session.sizeBytes += growthBytes
+    this.#sizeBytes += growthBytes
     return {
       error: kafkaErrors.NONE,
       sessionId: id,
-      partitions: [...session.partitions.values()].map((entry) => entry.request),
+      partitions,
       isNews: newsOf(session, { isFull: false }),
     }
   }
@@ -147,16 +162,26 @@ export class FetchSessions {
     }
   }
 
-  /** Whether there is room for a new session, if need be by evicting an idle one. */
-  #hasRoom(): boolean {
-    if (this.#sessions.size < this.#slots) return true
+  /** Evicts idle sessions as needed. False if there is still no room. */
+  #makeRoom(slots: number, bytes: number): boolean {
+    const fits = () =>
+      this.#sessions.size + slots <= this.#slots && this.#sizeBytes + bytes <= maxCacheBytes
     for (const [id, { usedMs }] of this.#sessions) {
-      if (this.#clock.monotonic() - usedMs < idleMsMin) return false
-      this.#sessions.delete(id)
-      return true
+      if (fits() || this.#clock.monotonic() - usedMs < idleMsMin) break
+      this.#remove(id)
     }
-    return false
+    return fits()
   }
+
+  #remove(id: number): void {
+    this.#sizeBytes -= this.#sessions.get(id)?.sizeBytes ?? 0
+    this.#sessions.delete(id)
+  }
+}
+
+/** Estimated heap size. A topic name is stored in both the key and the entry. */
+function sizeOf(partitions: readonly SessionPartition[]): number {
+  return partitions.reduce((sum, { topic }) => sum + 400 + 2 * topic.length, 0)
 }
 
 function keyOf(partition: { topic: string; topicId: TopicId; partition: number }): string {
