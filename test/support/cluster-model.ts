@@ -1,5 +1,5 @@
 /** Our handlers on a socket, over a cluster that is made up: states that real brokers do not easily get into. */
-import { silentLogger } from '@naru/base'
+import { MemoryPool, silentLogger } from '@naru/base'
 import { createHandlers, type Ports } from '@naru/kafka-api'
 import { emptyImage, refusal, supportedFeatures } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
@@ -34,6 +34,7 @@ export class ClusterModel implements ClusterAdmin, AsyncDisposable {
     const ports: Partial<Ports> = { cluster: this, metadata, clock: systemClock }
     const handlers = createHandlers(ports as Ports)
     this.#listener = new Listener({
+      memory: new MemoryPool(256 << 20, systemClock),
       name: 'PLAINTEXT',
       address: { host: '127.0.0.1', port: 0 },
       transport: tcpTransport,

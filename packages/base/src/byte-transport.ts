@@ -30,8 +30,8 @@ export interface ByteSocket {
     close(error: TransportError | undefined): void
   }): void
   /**
-   * Queues the buffers in order. False means: wait for `drain` before writing more. `onTaken` is called when their memory may be used
-   * again; on a connection that ends before, it may never be.
+   * Queues the buffers in order. False means: wait for `drain` before writing more. `onTaken` is called in order, when they have left the
+   * queue and may be reused; on a connection that ends before, it may never be.
    */
   write(buffers: readonly Uint8Array[], onTaken?: () => void): boolean
   /** Bytes that were written and not yet handed to the kernel. */

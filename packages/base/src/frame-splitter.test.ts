@@ -79,7 +79,7 @@ test('push() keeps only what has arrived of a large frame', () => {
   expect(splitter.pendingBytes).toBe(5)
 })
 
-test('push() copies the bytes of a frame that comes in many chunks once', () => {
+test('push() joins the bytes of a frame that comes in many chunks once', () => {
   const size = 100_000
   const stream = framed(Buffer.alloc(size, 7))
   const splitter = new FrameSplitter(size)

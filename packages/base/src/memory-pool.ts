@@ -77,9 +77,9 @@ export class MemoryPool {
     return this.available(kind) < this.#reserveBytes / 4
   }
 
-  /** Whether `charge` has taken the kind beyond the whole capacity. Callers must then shed load. */
+  /** Whether `charge` has taken the kind well past its limit. Callers must then shed load. */
   isOverdrawn(kind: MemoryKind): boolean {
-    return this.#accounts[kind].usedBytes > this.capacityBytes
+    return this.#accounts[kind].usedBytes > this.capacityBytes / 2 + 2 * this.#reserveBytes
   }
 
   /** Returns undefined if the caller would have to wait. */

@@ -227,7 +227,7 @@ function introduce(
 }
 
 function createDispatcher(
-  options: BrokerOptions,
+  options: BrokerContext,
   parts: {
     metadata: MetadataRuntime
     cluster: Cluster
@@ -248,6 +248,7 @@ function createDispatcher(
   const handlers = createHandlers({
     nodeId: config.nodeId,
     clock,
+    memory: options.memory,
     ...parts,
     topics,
     fetchSessions: new FetchSessions({ clock, random, slots }),

@@ -1,4 +1,4 @@
-import type { Clock } from '@naru/base'
+import type { Clock, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import type { NodeId } from '@naru/model'
@@ -28,6 +28,7 @@ export interface AnswerLimits {
 export interface Ports {
   readonly nodeId: NodeId
   readonly clock: Clock
+  readonly memory: MemoryPool
   readonly metadata: MetadataRuntime
   readonly partitions: Partitions
   readonly cluster: ClusterAdmin

@@ -1,6 +1,7 @@
 // Connections over a byte stream in memory: order, bounds, and bytes that no client would send.
-import { type ByteSocket, ByteWriter, silentLogger } from '@naru/base'
+import { type ByteSocket, ByteWriter, MemoryPool, silentLogger } from '@naru/base'
 import { apis, writeRequestHeader } from '@naru/protocol'
+import { SimulatedClock } from '@naru/simulator'
 import { describe, expect, it } from 'vitest'
 import { Connection } from './connection.ts'
 import { Dispatcher } from './dispatcher.ts'
@@ -13,11 +14,9 @@ class FakeSocket implements ByteSocket {
   readonly local = { host: 'broker', port: 2 }
   events: Events | undefined
   readonly sent: Buffer[] = []
-  queuedBytes = 0
+  readonly queuedBytes = 0
   isPaused = false
   state: 'open' | 'ended' | 'reset' = 'open'
-  /** The client reads nothing. */
-  isStuck = false
   /** Of each write: its memory may be used again. */
   readonly taken: ((() => void) | undefined)[] = []
 
@@ -27,11 +26,8 @@ class FakeSocket implements ByteSocket {
 
   write(buffers: readonly Uint8Array[], onTaken?: () => void): boolean {
     this.taken.push(onTaken)
-    for (const buffer of buffers) {
-      this.sent.push(Buffer.from(buffer))
-      if (this.isStuck) this.queuedBytes += buffer.length
-    }
-    return !this.isStuck
+    for (const buffer of buffers) this.sent.push(Buffer.from(buffer))
+    return true
   }
 
   pause(): void {
@@ -64,7 +60,7 @@ class FakeSocket implements ByteSocket {
 
 function request(
   correlationId: number,
-  { pipelined = false, isUnordered = false, bytes = 10 } = {},
+  { pipelined = false, isUnordered = false, bytes = 10, padding = 0 } = {},
 ): Buffer {
   const writer = new ByteWriter()
   const api = pipelined ? apis.produce : apis.deleteRecords
@@ -80,19 +76,29 @@ function request(
     apis.produce.encodeRequest(writer, apiVersion, empty)
   } else apis.deleteRecords.encodeRequest(writer, 0, { topics: [], timeoutMs: correlationId })
   const length = Buffer.alloc(4)
-  length.writeInt32BE(writer.position)
-  return Buffer.concat([length, ...writer.finishChunks()])
+  length.writeInt32BE(writer.position + padding)
+  return Buffer.concat([length, ...writer.finishChunks(), Buffer.alloc(padding)])
 }
 
-function connect() {
+function connect({
+  memory = new MemoryPool(256 << 20, new SimulatedClock()),
+  requestBytesMax = 10_000,
+  responseKiB = 0,
+} = {}) {
+  const contexts: RequestContext[] = []
+  const topics = Array.from({ length: responseKiB }, () => ({
+    name: 'x'.repeat(1024),
+    partitions: [],
+  }))
   const pending = new Map<number, () => void>()
   const started: number[] = []
   let serial = 0
   const sent: number[] = []
-  const later = <R>(answer: R, { onSent }: RequestContext) =>
+  const later = <R>(answer: R, context: RequestContext) =>
     new Promise<R>((resolve) => {
       const id = serial++
-      onSent(() => sent.push(id))
+      contexts.push(context)
+      context.attachToResponse(undefined, () => sent.push(id))
       started.push(id)
       pending.set(id, () => resolve(answer))
     })
@@ -105,7 +111,7 @@ function connect() {
       },
     ) as Handler,
     defineHandler(apis.deleteRecords, (_, context) =>
-      later({ throttleTimeMs: 0, topics: [] }, context),
+      later({ throttleTimeMs: 0, topics }, context),
     ) as Handler,
   ]
   const dispatcher = new Dispatcher({ handlers, logger: silentLogger })
@@ -116,6 +122,7 @@ function connect() {
   const connection = new Connection({
     socket,
     dispatcher,
+    memory,
     clock: {
       afterTurn(callback) {
         pausedBetweenTurns.push(socket.isPaused)
@@ -125,7 +132,7 @@ function connect() {
     logger: silentLogger,
     id: 1,
     listener: 'PLAINTEXT',
-    requestBytesMax: 10_000,
+    requestBytesMax,
     inWorkBytesMax: 50_000,
     onClose: () => closed++,
   })
@@ -136,6 +143,7 @@ function connect() {
   return {
     socket,
     started,
+    contexts,
     sent,
     pausedBetweenTurns,
     settle,
@@ -167,10 +175,10 @@ describe('Connection', () => {
     await settle(2)
     expect(socket.taken).toHaveLength(2)
     expect(sent).toEqual([])
-    socket.taken[1]?.()
-    expect(sent).toEqual([2])
     socket.taken[0]?.()
-    expect(sent).toEqual([2, 0, 1])
+    expect(sent).toEqual([0, 1])
+    socket.taken[1]?.()
+    expect(sent).toEqual([0, 1, 2])
   })
 
   it('starts a request that is not pipelined only when all before it are answered', async () => {
@@ -253,17 +261,17 @@ describe('Connection', () => {
   })
 
   it('starts nothing more for a client that does not read its answers', async () => {
-    const { socket, started, settle, send } = connect()
-    socket.isStuck = true
-    send(request(1, { pipelined: true }))
-    socket.queuedBytes = 5 << 20
+    const { socket, started, settle, send } = connect({ responseKiB: 5 << 10 })
+    send(request(1))
     await settle(0)
     send(request(2, { pipelined: true }))
     expect(started).toEqual([0])
     expect(socket.isPaused).toBe(true)
-    socket.queuedBytes = 0
-    socket.isStuck = false
-    socket.events?.drain()
+    for (const onTaken of socket.taken) {
+      onTaken?.()
+      await settle(0)
+    }
+    expect(socket.answered).toEqual([1])
     expect(started).toEqual([0, 1])
   })
 
@@ -302,6 +310,85 @@ describe('Connection', () => {
   })
 })
 
+describe('Connection memory', () => {
+  function createPool() {
+    const clock = new SimulatedClock()
+    const memory = new MemoryPool(16 << 20, clock)
+    const open = (responseKiB = 0) => connect({ memory, requestBytesMax: 100 << 20, responseKiB })
+    return { memory, open, elapse: () => clock.drive(clock.pause(2_000)) }
+  }
+  const largeWrite = request(1, { pipelined: true, padding: 8 << 20 })
+
+  it('reserves nothing for a frame that is only announced', () => {
+    const { memory, open } = createPool()
+    open().send(largeWrite.subarray(0, 100))
+    expect(memory.usedBytes).toBe(0)
+  })
+
+  it.each([
+    ['a partial frame', largeWrite.subarray(0, 1 << 20)],
+    ['a large long poll', request(1, { padding: 500_000 })],
+    ['a write behind a long poll', Buffer.concat([request(1), largeWrite])],
+  ])('evicts the holder of %s once another client waits', async (_, bytes) => {
+    const { memory, open, elapse } = createPool()
+    const [slow, other] = [open(), open()]
+    slow.send(bytes)
+    await elapse()
+    expect(slow.socket.state).toBe('open')
+    other.send(largeWrite)
+    expect(other.started).toEqual([])
+    expect(other.socket.isPaused).toBe(true)
+    await elapse()
+    expect(slow.socket.state).toBe('reset')
+    await other.settle(0)
+    expect(other.socket.answered).toEqual([1])
+    other.socket.taken[0]?.()
+    expect(memory.usedBytes).toBe(0)
+  })
+
+  it('does not evict clients that wait for the broker', async () => {
+    const { open, elapse } = createPool()
+    const clients = [open(), open()]
+    for (const { send } of clients) send(largeWrite)
+    await elapse()
+    expect(clients.map(({ socket }) => socket.state)).toEqual(['open', 'open'])
+  })
+
+  it('holds a retained write beyond its response and its connection', async () => {
+    const { memory, open } = createPool()
+    const { send, contexts, settle, reset } = open()
+    send(largeWrite)
+    const release = contexts[0]!.retainRequest()
+    await settle(0)
+    reset()
+    expect(memory.usedBytes).toBeGreaterThan(8 << 20)
+    release()
+    expect(memory.usedBytes).toBe(0)
+  })
+
+  it('serves small requests while the pool is overdrawn', async () => {
+    const { memory, open } = createPool()
+    for (const kind of ['request', 'response'] as const) memory.charge(kind, 32 << 20)
+    const { send, settle, socket } = open()
+    send(request(1))
+    await settle(0)
+    expect(socket.answered).toEqual([1])
+  })
+
+  it('bounds unread responses and evicts their clients', async () => {
+    const { memory, open, elapse } = createPool()
+    for (let count = 0; count < 10; count++) {
+      const { send, settle } = open(3 << 10)
+      send(request(1))
+      await settle(0)
+    }
+    expect(memory.usedBytes).toBeGreaterThan(8 << 20)
+    expect(memory.usedBytes).toBeLessThan(memory.capacityBytes)
+    await elapse()
+    expect(memory.usedBytes).toBe(0)
+  })
+})
+
 it('an unknown version of ApiVersions is answered in version 0 with the range (KIP-511)', () => {
   const handlers = [
     defineHandler(apis.apiVersions, () => {
@@ -310,7 +397,14 @@ it('an unknown version of ApiVersions is answered in version 0 with the range (K
   ]
   const dispatcher = new Dispatcher({ handlers, logger: silentLogger })
   const frame = Buffer.from([0, 18, 0, 99, 0, 0, 0, 5, 0xff, 0xff])
-  const context = { connectionId: 1, listener: 'L', clientHost: 'h', onClose() {}, onSent() {} }
+  const context = {
+    connectionId: 1,
+    listener: 'L',
+    clientHost: 'h',
+    onClose() {},
+    attachToResponse() {},
+    retainRequest: () => () => {},
+  }
   const answer = Buffer.concat(dispatcher.prepare(frame).start(context) as Buffer[])
   expect(answer.readInt32BE(4)).toBe(5)
   expect(answer.readInt16BE(8)).toBe(35)

@@ -1,74 +1,69 @@
-/**
- * One client connection. Answers leave in the order of their requests, but for those of which the client says that they need not. Requests
- * that came are bounded in number and bytes: beyond that the socket is not read, and the client waits. A client that does not read its
- * answers gets no further ones.
- */
 import {
   type ByteSocket,
   type Clock,
   DecodeError,
-  FrameSplitter,
   type Logger,
-  TransientSet,
+  type MemoryHolder,
+  type MemoryKind,
+  type MemoryPool,
 } from '@naru/base'
-import type { Dispatch, Dispatcher, Outcome } from './dispatcher.ts'
-import { closeConnection, type RequestContext } from './handler.ts'
-
-const requestsMax = 128
-/** Of those whose answers need no order: they may wait long, and others are not to wait for them. */
-const unorderedMax = 4_096
-const queuedAnswerBytesMax = 4 << 20
-
-interface Slot {
-  readonly dispatch: Dispatch
-  readonly bytes: number
-  state: 'waiting' | 'started' | 'done'
-  outcome: Outcome
-  onSent?: () => void
-}
+import type { Dispatcher, Outcome } from './dispatcher.ts'
+import { closeConnection } from './handler.ts'
+import { RequestPipeline } from './request-pipeline.ts'
+import { RequestReader } from './request-reader.ts'
+import { type ResponseResources, ResponseWriter } from './response-writer.ts'
 
 export interface ConnectionOptions {
   readonly socket: ByteSocket
   readonly dispatcher: Dispatcher
+  readonly memory: MemoryPool
   readonly clock: Pick<Clock, 'afterTurn'>
   readonly logger: Logger
   readonly id: number
   readonly listener: string
   readonly requestBytesMax: number
-  /** Bytes of requests in work that this connection may hold. */
+  /** Bytes of in-flight requests that this connection may hold. */
   readonly inWorkBytesMax: number
   readonly onClose: () => void
 }
 
-export class Connection {
+/** `draining` reads no more requests. `closing` also starts none, and drops further responses. */
+type State = 'open' | 'draining' | 'closing' | 'closed'
+
+/**
+ * One client connection: moves requests from the reader through the pipeline to the writer, and
+ * pauses the socket while any of them is full.
+ */
+export class Connection implements MemoryHolder<MemoryKind> {
   readonly #options: ConnectionOptions
-  readonly #splitter: FrameSplitter
-  /** What has come and is not split yet: chunks, and the frames of the one before them. */
-  readonly #chunks: Buffer[] = []
-  #frames: Iterator<Buffer> | undefined
-  /** In order of arrival. */
-  readonly #slots: Slot[] = []
-  /** Requests in work whose answers need no order, and answers to some. */
-  #unordered = 0
-  readonly #overtaking: Buffer[] = []
-  #inWorkBytes = 0
+  readonly #reader: RequestReader
+  readonly #pipeline: RequestPipeline
+  readonly #writer: ResponseWriter
+  readonly #unwatch: () => void
+  #state: State = 'open'
   #isPaused = false
-  #isBlocked = false
-  #isClosed = false
-  /** This side ends it: no further request is taken. */
-  #isEnding = false
-  #flushScheduled = false
-  #isContinuing = false
-  readonly #closeCallbacks = new TransientSet<() => void>()
-  /** Grows with each request and each byte taken by the client: the listener closes connections where it stands still. */
-  activity = 0
+  #isFlushScheduled = false
+  #isReadScheduled = false
 
   constructor(options: ConnectionOptions) {
+    const { socket, memory, id, listener } = options
     this.#options = options
-    this.#splitter = new FrameSplitter(options.requestBytesMax)
-    options.socket.handle({
+    this.#reader = new RequestReader({
+      memory,
+      maxRequestBytes: options.requestBytesMax,
+      onReady: () => this.#read(),
+    })
+    this.#pipeline = new RequestPipeline({
+      origin: { connectionId: id, listener, clientHost: socket.remote.host },
+      maxInFlightBytes: options.inWorkBytesMax,
+      onOutcome: (outcome, resources) => this.#respond(outcome, resources),
+      onRoom: () => this.#scheduleFlush(),
+    })
+    this.#writer = new ResponseWriter(socket, memory, () => this.#scheduleFlush())
+    this.#unwatch = memory.watch(this)
+    socket.handle({
       data: (chunk) => this.#receive(chunk),
-      drain: () => this.#drained(),
+      drain() {},
       close: () => this.#closed(),
     })
   }
@@ -77,256 +72,168 @@ export class Connection {
     return this.#options.socket.remote.host
   }
 
-  /** The client has requests in work or answers that it has not taken. */
+  get transferredBytes(): number {
+    return this.#reader.receivedBytes + this.#writer.sentBytes
+  }
+
+  /** Whether the client is waiting for the broker. */
   get isBusy(): boolean {
-    return this.#hasWork || this.#isBlocked
+    return !this.#pipeline.isEmpty || this.#reader.isWaitingForMemory
   }
 
-  /** Its answers wait for it to read them. */
+  /** Whether the broker is waiting for the client to read. */
   get isStalled(): boolean {
-    return this.#isBlocked
+    return this.#writer.isBlocked
   }
 
-  /** Answers what has come, long polls at once, then closes. */
+  heldBytes(kind: MemoryKind): number {
+    if (kind === 'response') return this.#writer.heldBytes
+    return this.#reader.heldBytes(kind) + this.#pipeline.heldBytes(kind)
+  }
+
+  evict(): void {
+    this.#warn('connection-evicted', 'Client is too slow for the memory that it holds')
+    this.reset()
+  }
+
+  /** Responds to in-flight requests, to long polls immediately, and then closes. */
   end(): void {
-    this.#isEnding = true
+    if (this.#state !== 'open') return
+    this.#state = 'draining'
     this.#options.socket.pause()
-    if (!this.#hasWork) this.#options.socket.end()
-    this.#tellClosing()
+    this.#reader.close()
+    this.#pipeline.interrupt()
+    this.#flush()
   }
 
   reset(): void {
-    this.#isEnding = true
+    this.#close()
     this.#options.socket.reset()
   }
 
   #receive(chunk: Buffer): void {
-    if (this.#isClosed || this.#isEnding) return
-    this.activity++
-    this.#chunks.push(chunk)
-    this.#continue()
+    if (this.#state !== 'open') return
+    this.#reader.push(chunk)
+    this.#read()
   }
 
-  /** Takes requests out of what has come, as many as may be in work. */
-  #takeFrames(): void {
+  #read(): void {
+    while (this.#state === 'open' && !this.#isFull && this.#acceptNext());
+    this.#startRequests()
+    this.#updatePause()
+  }
+
+  #acceptNext(): boolean {
+    let next: ReturnType<RequestReader['next']>
     try {
-      while (!this.#isFull && !this.#isEnding) {
-        const next = this.#frames?.next()
-        if (next !== undefined && next.done !== true) {
-          this.#accept(next.value)
-          continue
-        }
-        const chunk = this.#chunks.shift()
-        this.#frames = chunk === undefined ? undefined : this.#splitter.push(chunk)
-        if (chunk === undefined) return
-      }
+      next = this.#reader.next()
+      if (next === undefined) return false
+      this.#pipeline.add(this.#options.dispatcher.prepare(next.frame), next.reservation)
+      return true
     } catch (error) {
+      next?.reservation.release()
       if (!(error instanceof DecodeError)) throw error
-      this.#refuse(error)
+      this.#reject(error)
+      return false
     }
   }
 
-  #accept(frame: Buffer): void {
-    const dispatch = this.#options.dispatcher.prepare(frame)
-    const { length: bytes } = frame
-    this.#inWorkBytes += bytes
-    if (dispatch.isUnordered) this.#startUnordered(dispatch, bytes)
-    else this.#slots.push({ dispatch, bytes, state: 'waiting', outcome: undefined })
+  /** Like Kafka, responds to the requests before a malformed one and then closes. */
+  #reject(error: DecodeError): void {
+    this.#warn('connection-refused', error.message)
+    if (this.#state !== 'open') return
+    if (this.#pipeline.isEmpty && this.#writer.isFlushed) this.reset()
+    else this.end()
   }
 
-  #startUnordered(dispatch: Dispatch, bytes: number): void {
-    this.#unordered++
-    const finish = (outcome: Outcome) => {
-      this.#unordered--
-      this.#inWorkBytes -= bytes
-      if (outcome === closeConnection) this.#hangUp()
-      else if (outcome !== undefined) this.#overtaking.push(...outcome)
-      this.#scheduleFlush()
+  #startRequests(): void {
+    while (this.#isResponding && !this.#writer.isBlocked && this.#pipeline.startNext());
+  }
+
+  #respond(outcome: Outcome, resources: ResponseResources): void {
+    if (!this.#isResponding || outcome === undefined) resources.lease?.release()
+    else if (outcome === closeConnection) {
+      resources.lease?.release()
+      this.#state = 'closing'
+    } else if (!this.#writer.enqueue(outcome, resources)) {
+      this.#warn('connection-evicted', 'Unsent responses exceed queued.max.request.bytes')
+      this.reset()
     }
-    const outcome = dispatch.start({ ...this.#context, onSent() {} })
-    if (outcome instanceof Promise) outcome.then(finish, () => finish(closeConnection))
-    else finish(outcome)
-  }
-
-  /** Kafka's answer to bytes that make no sense is to close the connection, once what came before them is answered. */
-  #refuse(error: DecodeError): void {
-    this.#options.logger.warn('connection-refused', {
-      client: this.remoteHost,
-      listener: this.#options.listener,
-      reason: error.message,
-    })
-    if (this.#hasWork) this.end()
-    else this.reset()
-  }
-
-  #startWaiting(): void {
-    let hasEarlierStarted = false
-    let hasEarlierSerial = false
-    for (const slot of this.#slots) {
-      if (this.#isBlocked || this.#isClosed) return
-      const isPipelined = slot.dispatch.isPipelined
-      if (slot.state === 'waiting') {
-        if (isPipelined ? hasEarlierSerial : hasEarlierStarted) return
-        this.#start(slot)
-      }
-      if (slot.state !== 'done') {
-        hasEarlierStarted = true
-        if (!isPipelined) hasEarlierSerial = true
-      }
-    }
-  }
-
-  #start(slot: Slot): void {
-    slot.state = 'started'
-    const onSent = (callback: () => void) => {
-      slot.onSent = callback
-    }
-    const outcome = slot.dispatch.start({ ...this.#context, onSent })
-    if (outcome instanceof Promise) {
-      outcome.then(
-        (value) => this.#finish(slot, value),
-        () => this.#finish(slot, closeConnection),
-      )
-    } else {
-      slot.state = 'done'
-      slot.outcome = outcome
-      this.#scheduleFlush()
-    }
-  }
-
-  #finish(slot: Slot, outcome: Outcome): void {
-    slot.state = 'done'
-    slot.outcome = outcome
     this.#scheduleFlush()
   }
 
-  get #context(): Omit<RequestContext, 'apiVersion' | 'clientId' | 'onSent'> {
-    const { id, listener } = this.#options
-    return {
-      connectionId: id,
-      listener,
-      clientHost: this.remoteHost,
-      onClose: (callback) => {
-        if (this.#isClosed || this.#isEnding) callback()
-        else this.#closeCallbacks.add(callback)
-      },
-    }
-  }
-
-  /** Answers that become ready in the same moment leave in one write. */
+  /** Responses that complete together leave in one write. */
   #scheduleFlush(): void {
-    if (this.#flushScheduled || this.#isClosed) return
-    this.#flushScheduled = true
+    if (this.#isFlushScheduled) return
+    this.#isFlushScheduled = true
     queueMicrotask(() => {
-      this.#flushScheduled = false
+      this.#isFlushScheduled = false
       this.#flush()
     })
   }
 
   #flush(): void {
-    if (this.#isClosed) return
-    const chunks = this.#overtaking.splice(0)
-    const sent: (() => void)[] = []
-    while (this.#slots[0]?.state === 'done') {
-      const slot = this.#slots.shift() as Slot
-      this.#closeCallbacks.clear()
-      this.#inWorkBytes -= slot.bytes
-      if (slot.outcome === closeConnection) {
-        this.#send(chunks, sent)
-        this.#hangUp()
-        return
-      }
-      if (slot.outcome !== undefined) chunks.push(...slot.outcome)
-      if (slot.onSent !== undefined) sent.push(slot.onSent)
-    }
-    this.#send(chunks, sent)
-    this.#startWaiting()
+    if (this.#state === 'closed') return
+    this.#writer.flush()
+    this.#startRequests()
     this.#updatePause()
-    if (this.#frames !== undefined) this.#continueNextTurn()
-    if (this.#isEnding && !this.#hasWork) this.#options.socket.end()
+    if (this.#reader.hasBacklog) this.#scheduleRead()
+    if (this.#state === 'draining' && this.#pipeline.isEmpty) this.#state = 'closing'
+    if (this.#state === 'closing' && this.#writer.isFlushed) this.#options.socket.end()
   }
 
-  #hangUp(): void {
-    this.#isEnding = true
-    this.#options.socket.end()
-  }
-
-  #send(chunks: Buffer[], sent: readonly (() => void)[]): void {
-    if (chunks.length === 0) return
-    const { socket } = this.#options
-    socket.write(chunks, () => {
-      for (const callback of sent) callback()
-    })
-    this.#isBlocked = socket.queuedBytes > queuedAnswerBytesMax
-  }
-
-  #drained(): void {
-    this.activity++
-    if (!this.#isBlocked) return
-    this.#isBlocked = false
-    this.#continue()
-  }
-
-  /** What is left of a chunk waits for a turn of the event loop: other connections come in between. */
-  #continueNextTurn(): void {
-    if (this.#isContinuing) return
-    this.#isContinuing = true
+  /** The backlog waits for the next turn of the event loop, so that other connections get theirs. */
+  #scheduleRead(): void {
+    if (this.#isReadScheduled) return
+    this.#isReadScheduled = true
     this.#options.clock.afterTurn(() => {
-      this.#isContinuing = false
-      this.#continue()
+      this.#isReadScheduled = false
+      this.#read()
     })
   }
 
-  #continue(): void {
-    if (this.#isClosed) return
-    this.#takeFrames()
-    this.#startWaiting()
-    this.#updatePause()
-  }
-
-  get #hasWork(): boolean {
-    return this.#slots.length > 0 || this.#unordered > 0
+  get #isResponding(): boolean {
+    return this.#state === 'open' || this.#state === 'draining'
   }
 
   get #isFull(): boolean {
-    if (this.#slots.length >= requestsMax || this.#unordered >= unorderedMax) return true
-    return this.#isBlocked || this.#inWorkBytes >= this.#options.inWorkBytesMax
+    return this.#pipeline.isFull || this.#writer.isBlocked
   }
 
   #updatePause(): void {
-    const { socket } = this.#options
-    const hasEnough = this.#isFull || this.#frames !== undefined
-    if (hasEnough === this.#isPaused || this.#isEnding) return
-    this.#isPaused = hasEnough
-    if (hasEnough) socket.pause()
-    else socket.resume()
+    const shouldPause = this.#isFull || this.#reader.hasBacklog || this.#reader.isWaitingForMemory
+    if (shouldPause === this.#isPaused || this.#state !== 'open') return
+    this.#isPaused = shouldPause
+    if (shouldPause) this.#options.socket.pause()
+    else this.#options.socket.resume()
   }
 
   #closed(): void {
-    if (this.#isClosed) return
-    this.#isClosed = true
-    if (!this.#isEnding) this.#startLastWrites()
-    this.#slots.length = 0
-    this.#chunks.length = 0
-    this.#frames = undefined
-    this.#tellClosing()
+    if (this.#state === 'open') this.#startLastWrites()
+    this.#close()
     this.#options.onClose()
   }
 
-  /** A producer with acks=0 leaves as soon as it has sent, while its requests may still wait for their turn. They are in memory anyway. */
+  /** A producer with acks=0 may disconnect while its requests are still waiting for their turn. */
   #startLastWrites(): void {
-    do {
-      for (const slot of this.#slots.splice(0)) {
-        if (slot.state === 'waiting' && slot.dispatch.isPipelined) this.#start(slot)
-      }
-      this.#inWorkBytes = 0
-      this.#takeFrames()
-    } while (this.#slots.length > 0)
+    this.#state = 'closing'
+    this.#pipeline.interrupt()
+    this.#reader.stopWaiting()
+    do this.#pipeline.abandon({ startWrites: true })
+    while (this.#acceptNext())
   }
 
-  #tellClosing(): void {
-    const callbacks = [...this.#closeCallbacks]
-    this.#closeCallbacks.clear()
-    for (const callback of callbacks) callback()
+  #close(): void {
+    this.#state = 'closed'
+    this.#unwatch()
+    this.#reader.close()
+    this.#pipeline.interrupt()
+    this.#pipeline.abandon({ startWrites: false })
+    this.#writer.close()
+  }
+
+  #warn(event: string, reason: string): void {
+    const { logger, listener } = this.#options
+    logger.warn(event, { client: this.remoteHost, listener, reason })
   }
 }

@@ -1,3 +1,4 @@
+import type { MemoryLease } from '@naru/base'
 import type { Api } from '@naru/protocol'
 
 /** What a handler may know of where a request came from. */
@@ -10,8 +11,13 @@ export interface RequestContext {
   readonly connectionId: number
   /** Calls back once when the connection ends, or is about to, before the answer: a long poll gives up then. */
   onClose(callback: () => void): void
-  /** Calls back when the answer is sent and its memory may be used again; where the connection ends before, perhaps never. */
-  onSent(callback: () => void): void
+  /**
+   * Hands over memory that was reserved for the response; the connection always releases it.
+   * `onSent` is called when the buffers may be reused, and never if the connection closes first.
+   */
+  attachToResponse(lease: MemoryLease | undefined, onSent: () => void): void
+  /** Keeps the request's memory reserved beyond its response, until the result is called once. */
+  retainRequest(): () => void
 }
 
 /** Returned instead of an answer where the protocol has none: Produce with acks=0. */

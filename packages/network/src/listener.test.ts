@@ -1,6 +1,11 @@
 // Listeners over sockets in memory and virtual time: who is let in, who is shown out, and how it ends.
-import type { ByteServer, ByteSocket, ByteTransport } from '@naru/base'
-import { silentLogger } from '@naru/base'
+import {
+  type ByteServer,
+  type ByteSocket,
+  type ByteTransport,
+  MemoryPool,
+  silentLogger,
+} from '@naru/base'
 import { SimulatedClock } from '@naru/simulator'
 import { expect, it } from 'vitest'
 import { Dispatcher } from './dispatcher.ts'
@@ -67,6 +72,7 @@ async function listening(limits: Partial<ListenerLimits> = {}) {
     connect: () => Promise.reject(new Error('nobody connects')),
   }
   const listener = new Listener({
+    memory: new MemoryPool(256 << 20, clock),
     name: 'PLAINTEXT',
     address: server.address,
     transport,

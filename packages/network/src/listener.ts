@@ -5,6 +5,7 @@ import type {
   ByteTransport,
   Clock,
   Logger,
+  MemoryPool,
   Timer,
 } from '@naru/base'
 import { Connection } from './connection.ts'
@@ -30,6 +31,7 @@ export interface ListenerOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly dispatcher: Dispatcher
+  readonly memory: MemoryPool
   readonly limits: ListenerLimits
 }
 
@@ -97,6 +99,7 @@ export class Listener {
     const connection = new Connection({
       socket,
       dispatcher,
+      memory: this.#options.memory,
       clock,
       logger,
       id: this.#nextId++,
@@ -129,8 +132,11 @@ export class Listener {
     this.#sweep = clock.setTimer(intervalMs, () => {
       const now = clock.monotonic()
       for (const [connection, seen] of this.#connections) {
-        if (connection.activity !== seen.activity || (connection.isBusy && !connection.isStalled)) {
-          seen.activity = connection.activity
+        if (
+          connection.transferredBytes !== seen.activity ||
+          (connection.isBusy && !connection.isStalled)
+        ) {
+          seen.activity = connection.transferredBytes
           seen.sinceMs = now
         }
         const limitMs = connection.isStalled ? stalledMs : limits.idleMs

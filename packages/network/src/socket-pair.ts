@@ -23,7 +23,7 @@ class SocketEnd implements ByteSocket {
   readonly #clock: Pick<Clock, 'afterTurn'>
   #events: Events | undefined
   /** What the peer has written. */
-  readonly #come: Buffer[] = []
+  readonly #come: { chunk: Buffer; onTaken: (() => void) | undefined }[] = []
   #comeBytes = 0
   #isTaking = false
   #isPaused = false
@@ -50,8 +50,7 @@ class SocketEnd implements ByteSocket {
     const { peer } = this
     // One chunk: who cuts it into frames needs no other copy.
     const chunk = Buffer.concat(buffers)
-    onTaken?.()
-    peer.#come.push(chunk)
+    peer.#come.push({ chunk, onTaken })
     peer.#comeBytes += chunk.length
     peer.#takeSoon()
     this.#needsDrain ||= peer.#comeBytes > queuedBytesMax
@@ -88,10 +87,11 @@ class SocketEnd implements ByteSocket {
 
   #take(): void {
     while (!this.#isPaused && !this.#isClosed) {
-      const chunk = this.#come.shift()
-      if (chunk === undefined) break
-      this.#comeBytes -= chunk.length
-      this.#events?.data(chunk)
+      const next = this.#come.shift()
+      if (next === undefined) break
+      this.#comeBytes -= next.chunk.length
+      this.#events?.data(next.chunk)
+      next.onTaken?.()
     }
     if (this.#come.length === 0) this.peer.#taken()
   }

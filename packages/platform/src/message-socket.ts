@@ -54,9 +54,10 @@ export class MessageSocket implements ByteSocket {
   write(buffers: readonly Uint8Array[], onTaken?: () => void): boolean {
     if (this.#isClosed || this.#isEnding) return false
     const bytes = Buffer.concat(buffers)
-    onTaken?.()
+    if (bytes.length === 0) onTaken?.()
     for (let at = 0; at < bytes.length; at += messageBytesMax) {
-      this.#send(bytes.subarray(at, at + messageBytesMax))
+      const end = at + messageBytesMax
+      this.#send(bytes.subarray(at, end), end >= bytes.length ? onTaken : undefined)
     }
     this.#needsDrain ||= this.#queuedBytes > queuedBytesMax
     return !this.#needsDrain
@@ -90,10 +91,11 @@ export class MessageSocket implements ByteSocket {
     queueMicrotask(() => this.#events?.close(error))
   }
 
-  #send(data: Buffer): void {
+  #send(data: Buffer, onTaken: (() => void) | undefined): void {
     this.#queuedBytes += data.length
     this.#options.messages.write({ data }, () => {
       this.#queuedBytes -= data.length
+      onTaken?.()
       if (!this.#needsDrain || this.#queuedBytes > 0 || this.#isClosed) return
       this.#needsDrain = false
       this.#events?.drain()

@@ -5,13 +5,13 @@ import { resetSocket } from './reset-socket.ts'
 
 type Events = Parameters<ByteSocket['handle']>[0]
 
-/** Fewer, larger reads: a chunk is what one system call brings. */
-const readBytes = 1 << 20
+/** A paused socket reads ahead until it has this much, which no budget accounts for. */
+const readAheadBytes = 16 << 10
 
 /** TCP on Node's sockets. */
 export const tcpTransport: ByteTransport = {
   listen: async (address, accept) => {
-    const options = { noDelay: true, keepAlive: true, highWaterMark: readBytes }
+    const options = { noDelay: true, keepAlive: true, highWaterMark: readAheadBytes }
     const server = net.createServer(options, (socket) => accept(new TcpSocket(socket)))
     return {
       address: await listenOn(server, address),
@@ -92,7 +92,7 @@ class TcpSocket implements ByteSocket {
 
   end(): void {
     // Not `end`: it would wait for the other side, who may never close.
-    this.#socket.destroySoon()
+    if (!this.#socket.writableEnded) this.#socket.destroySoon()
   }
 
   reset(): void {

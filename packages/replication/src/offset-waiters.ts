@@ -61,7 +61,7 @@ export class OffsetWaiters {
     const late = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs)
     this.#waiting = this.#waiting.filter(({ deadlineMs }) => deadlineMs > nowMs)
     const next = this.#waiting.map(({ deadlineMs }) => deadlineMs)
-    if (next.length > 0) this.#arm(Math.min(...next))
+    if (next.length > 0) this.#arm(next.reduce((a, b) => Math.min(a, b)))
     for (const { done } of late) done(kafkaErrors.REQUEST_TIMED_OUT)
   }
 }

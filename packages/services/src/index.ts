@@ -37,13 +37,13 @@ export { Partitions } from './partitions/partitions.ts'
 export type { FoundOffset } from './partitions/timestamp-lookup.ts'
 export { offsetForMaxTimestamp, offsetForTimestamp } from './partitions/timestamp-lookup.ts'
 export type {
-  AnswerMemory,
   FetchedPartition,
   FetchPartition,
   FetchRequest,
   FollowerReads,
 } from './records/fetch.ts'
 export { fetch } from './records/fetch.ts'
+export { FetchMemory } from './records/fetch-memory.ts'
 export type { SessionPartition, SessionPlan } from './records/fetch-sessions.ts'
 export { FetchSessions } from './records/fetch-sessions.ts'
 export type { ProduceResult } from './records/produce.ts'

@@ -10,7 +10,7 @@ import type {
   PartitionAdmin,
   Partitions,
 } from '@naru/services'
-import type { BrokerOptions } from '../broker.ts'
+import type { BrokerContext } from '../broker.ts'
 import { type ListenAddress, reachable } from '../config/addresses.ts'
 import type { Endpoint } from '../config/endpoints.ts'
 import { createListener } from './kafka-listeners.ts'
@@ -20,7 +20,7 @@ import { writeHere } from './write-here.ts'
 
 /** Opens the listener for gRPC clients, if it is configured. It ends with `started`. Returns its address with the bound port. */
 export async function startGrpcListener(
-  options: BrokerOptions,
+  options: BrokerContext,
   services: {
     readonly cluster: ClusterAdmin
     readonly events: EventWatcher
@@ -68,7 +68,7 @@ export async function startGrpcListener(
 
 /** The cluster as a client of this broker sees it: on the listener on which brokers ask each other. */
 async function reachCluster(
-  options: BrokerOptions,
+  options: BrokerContext,
   services: {
     readonly listeners: readonly Endpoint[]
     readonly dispatcher: Dispatcher
@@ -87,13 +87,13 @@ async function reachCluster(
   return {
     address,
     transport: selfTransport({ transport, clock, itself, accept }),
-    writeHere: writeHere(services.partitions),
+    writeHere: writeHere(services.partitions, options.memory),
   }
 }
 
 /** A listener for connections that come on no port. */
 async function listenWithin(
-  options: BrokerOptions,
+  options: BrokerContext,
   dispatcher: Dispatcher,
   { name, started }: { readonly name: string; readonly started: AsyncDisposableStack },
 ): Promise<(socket: ByteSocket) => void> {

@@ -1,6 +1,6 @@
 import type { Address, ByteTransport } from '@naru/base'
 import { type Dispatcher, Listener } from '@naru/network'
-import type { BrokerOptions } from '../broker.ts'
+import type { BrokerContext } from '../broker.ts'
 import type { Endpoint } from '../config/endpoints.ts'
 import { addressesOf } from './listen-addresses.ts'
 
@@ -12,7 +12,7 @@ export interface ListenerPlace {
 
 /** Opens the listeners for Kafka clients. They end with `started`. Returns their addresses with the bound ports. */
 export async function startKafkaListeners(
-  options: BrokerOptions,
+  options: BrokerContext,
   dispatcher: Dispatcher,
   started: AsyncDisposableStack,
 ): Promise<Endpoint[]> {
@@ -33,12 +33,13 @@ export async function startKafkaListeners(
 
 /** `transport`: by default the broker's. */
 export function createListener(
-  { config, clock, logger, ...options }: BrokerOptions,
+  { config, clock, logger, ...options }: BrokerContext,
   dispatcher: Dispatcher,
   { name, address, transport = options.transport }: ListenerPlace,
 ): Listener {
   return new Listener({
     ...{ name, address, transport, clock, dispatcher },
+    memory: options.memory,
     logger: logger.child('network'),
     limits: {
       connectionsMax: config.number('max.connections'),

@@ -1,3 +1,4 @@
+import type { MemoryPool } from '@naru/base'
 import type { GrpcApiOptions } from '@naru/grpc-api'
 import { apis } from '@naru/protocol'
 import { PartitionHost, type Partitions, produce } from '@naru/services'
@@ -6,7 +7,10 @@ import { PartitionHost, type Partitions, produce } from '@naru/services'
  * For a client inside of this broker: what it writes to partitions that are led here goes straight to them. Not while a log is being loaded,
  * which may take longer than the client waits.
  */
-export function writeHere(partitions: Partitions): GrpcApiOptions['cluster']['writeHere'] {
+export function writeHere(
+  partitions: Partitions,
+  memory: MemoryPool,
+): GrpcApiOptions['cluster']['writeHere'] {
   return ({ topic, partition }, { records, acks, timeoutMs }) => {
     const isForAll = acks === 'all'
     const host = isForAll
@@ -16,7 +20,11 @@ export function writeHere(partitions: Partitions): GrpcApiOptions['cluster']['wr
     // The log numbers its records in place, and the client may have to write the same elsewhere.
     const bytes = Buffer.from(records)
     const produceVersion = apis.produce.maxVersion
-    const request = { bytes, produceVersion, acks: isForAll ? -1 : 1, timeoutMs } as const
+    const retain = () => {
+      const lease = memory.charge('grpc-write', bytes.length)
+      return () => lease.release()
+    }
+    const request = { bytes, produceVersion, acks: isForAll ? -1 : 1, timeoutMs, retain } as const
     return new Promise((resolve) => {
       produce(host, request, ({ error, message, baseOffset }) =>
         resolve({ errorCode: error.code, errorMessage: message, baseOffset }),

@@ -1,5 +1,5 @@
 // Against the connections of a broker, whose writes are answered when the test says so.
-import { type Address, silentLogger } from '@naru/base'
+import { type Address, MemoryPool, silentLogger } from '@naru/base'
 import { type Answer, Dispatcher, defineHandler, type Handler, Listener } from '@naru/network'
 import { systemClock, tcpTransport } from '@naru/platform'
 import { apis, type ResponseOf } from '@naru/protocol'
@@ -36,6 +36,7 @@ beforeEach(async () => {
   ] as unknown as Handler[]
   const sizes = { requestBytesMax: 10_000, inWorkBytesMax: 10_000 }
   listener = new Listener({
+    memory: new MemoryPool(256 << 20, systemClock),
     ...{ name: 'L', transport: tcpTransport, clock: systemClock, logger: silentLogger },
     address: { host: '127.0.0.1', port: 0 },
     dispatcher: new Dispatcher({ handlers, logger: silentLogger }),

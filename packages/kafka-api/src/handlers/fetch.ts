@@ -3,8 +3,8 @@ import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler, type RequestContext } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
-  type AnswerMemory,
   type FetchedPartition,
+  FetchMemory,
   type FetchPartition,
   type FollowerReads,
   PartitionHost,
@@ -20,7 +20,7 @@ type Topic = Response['responses'][number]
 
 type FetchPorts = Pick<
   Ports,
-  'partitions' | 'fetchSessions' | 'clock' | 'metadata' | 'limits' | 'replicaSelector'
+  'partitions' | 'fetchSessions' | 'clock' | 'metadata' | 'limits' | 'replicaSelector' | 'memory'
 >
 
 /** Since this version clients send their rack, and can be sent to another replica (KIP-392). */
@@ -29,13 +29,14 @@ const followerReadsVersion = 11
 const spareBytesMax = 16 << 20
 
 export function fetch(ports: FetchPorts) {
-  const memory = new SpareBuffers(spareBytesMax)
+  const spare = new SpareBuffers(spareBytesMax)
   return defineHandler(apis.fetch, async (request, context) => {
     const { apiVersion, onClose } = context
     const plan = ports.fetchSessions.plan(sessionRequest(request, apiVersion))
     if (plan.error !== kafkaErrors.NONE) return answer(plan, [])
     const isReadCommitted = request.isolationLevel === 1
     const followers = followerReads(ports, request, context)
+    const memory = new FetchMemory(ports.memory, spare)
     const results = await read(ports, {
       partitions: plan.partitions.map((partition) =>
         located(ports, partition, { apiVersion, followers }),
@@ -46,27 +47,10 @@ export function fetch(ports: FetchPorts) {
       isReadCommitted,
       followers,
       onClose,
-      memory: lent(memory, context),
-    })
+      memory,
+    }).finally(() => context.attachToResponse(memory.finish(), () => memory.release()))
     return answer(plan, topicsOf(plan, results, { isReadCommitted, apiVersion }))
   })
-}
-
-/** Memory for an answer, until that is sent. */
-function lent(memory: SpareBuffers, { onSent }: RequestContext): AnswerMemory {
-  const inUse: Buffer[] = []
-  const release = () => {
-    for (const buffer of inUse.splice(0)) memory.release(buffer)
-  }
-  onSent(release)
-  return {
-    allocate(size) {
-      const buffer = memory.allocate(size)
-      inUse.push(buffer)
-      return buffer
-    },
-    release,
-  }
 }
 
 function sessionRequest(request: Request, apiVersion: number) {

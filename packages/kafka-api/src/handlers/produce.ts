@@ -1,5 +1,11 @@
 import { kafkaErrors } from '@naru/model'
-import { type Answer, closeConnection, defineHandler, noResponse } from '@naru/network'
+import {
+  type Answer,
+  closeConnection,
+  defineHandler,
+  noResponse,
+  type RequestContext,
+} from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
   type Acks,
@@ -17,9 +23,9 @@ type Topic = Response['responses'][number]
 export function produce({ partitions }: Pick<Ports, 'partitions'>) {
   return defineHandler(
     apis.produce,
-    (request, { apiVersion }) =>
+    (request, context) =>
       new Promise<Answer<Response>>((resolve) => {
-        appendAll(partitions, request, apiVersion, resolve)
+        appendAll(partitions, request, context, resolve)
       }),
     { isPipelined: true },
   )
@@ -29,7 +35,7 @@ export function produce({ partitions }: Pick<Ports, 'partitions'>) {
 function appendAll(
   partitions: Ports['partitions'],
   request: Request,
-  apiVersion: number,
+  { apiVersion, retainRequest: retain }: RequestContext,
   resolve: (answer: Answer<Response>) => void,
 ): void {
   let waiting = 1
@@ -64,7 +70,7 @@ function appendAll(
         const bytes = partition.records ?? Buffer.alloc(0)
         const { timeoutMs } = request
         const acks = request.acks as Acks
-        append(host, { bytes, produceVersion: apiVersion, acks, timeoutMs }, done)
+        append(host, { bytes, produceVersion: apiVersion, acks, timeoutMs, retain }, done)
       }
     }
   }

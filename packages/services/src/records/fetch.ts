@@ -11,6 +11,7 @@ import {
   readObstacle,
 } from '../partitions/readable-replica.ts'
 import { storageError } from '../storage-error.ts'
+import type { FetchMemory } from './fetch-memory.ts'
 import { hasRecords, readRecords } from './readable-records.ts'
 
 export interface FetchPartition extends ReadPosition {
@@ -36,14 +37,7 @@ export interface FetchRequest {
   readonly followers?: FollowerReads | undefined
   /** Registers a callback for the end of the connection. */
   readonly onClose: (callback: () => void) => void
-  /** For the records; by default memory is new. */
-  readonly memory?: AnswerMemory
-}
-
-export interface AnswerMemory {
-  allocate(size: number): Buffer
-  /** Nothing that was read for the answer up to now is needed. */
-  release(): void
+  readonly memory: FetchMemory
 }
 
 export interface FetchedPartition {
@@ -58,6 +52,8 @@ export interface FetchedPartition {
 }
 
 const noRecords = Buffer.alloc(0)
+/** Caps what is reserved for a first batch of unknown size. A larger one overdraws the pool. */
+const maxFirstBatchBytes = 16 << 20
 
 export interface FetchPorts {
   readonly clock: Clock
@@ -77,13 +73,12 @@ export async function fetch(
   }
   request.onClose(() => {
     waiter.isOver = true
+    request.memory.cancel()
     waiter.wake?.()
   })
   for (const { host } of request.partitions) if (host?.leader === undefined) await opened(host)
   let isCurrent = false
   for (;;) {
-    // Of the round before: an answer that waits for more would otherwise hold what it has read again and again.
-    request.memory?.release()
     const results: FetchedPartition[] = []
     let bytes = 0
     let isAnswer = false
@@ -99,6 +94,7 @@ export async function fetch(
       // A replaced leader that does not know it yet lacks the records of its successor. Some clients would start over at the log's start.
       isCurrent = await metadata.isCurrent()
       if (!isCurrent) return results.map((result) => (isOutOfRange(result) ? doubted : result))
+      request.memory.release()
       continue
     }
     const remainingMs = deadline - clock.monotonic()
@@ -107,7 +103,10 @@ export async function fetch(
     // Waiting does not help where records were left out for lack of room.
     if (bytes > 0 && results.some((each, i) => isCutShort(each, request.partitions[i])))
       return results
-    await advance(clock, request, results, { remainingMs, waiter })
+    // A parked fetch holds no records.
+    const highWatermarks = results.splice(0).map(({ highWatermark }) => highWatermark)
+    request.memory.release()
+    await advance(clock, request, highWatermarks, { remainingMs, waiter })
   }
 }
 
@@ -143,10 +142,11 @@ async function opened(host: PartitionHost | undefined): Promise<void> {
 
 async function readPartition(
   partition: FetchPartition,
-  { followers, memory }: FetchRequest,
+  request: FetchRequest,
   limits: { maxBytes: number; atLeastOne: boolean },
 ): Promise<FetchedPartition> {
   const { host, fetchOffset } = partition
+  const { followers, memory } = request
   if (host === undefined) return failed(partition.missing ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
   const replica = host.readable({ ofFollowers: followers !== undefined })
   if (!('isLeader' in replica)) return failed(replica)
@@ -166,13 +166,22 @@ async function readPartition(
     if (preferredReplica !== undefined) return { ...base, preferredReplica }
   }
   if (fetchOffset >= highWatermark || (limits.maxBytes <= 0 && !limits.atLeastOne)) return base
+  const firstBatchBytes = Math.min(host.config.maxMessageBytes, maxFirstBatchBytes)
+  if (!memory.tryAcquire(firstBatchBytes)) {
+    // The replica may change during the wait.
+    return (await memory.acquire(firstBatchBytes))
+      ? readPartition(partition, request, limits)
+      : base
+  }
+  const maxBytes = memory.extend(Math.max(1, limits.maxBytes))
+  if (maxBytes === 0) return base
   try {
     const records = await readRecords(host.log, {
       offset: fetchOffset,
-      maxBytes: Math.max(0, limits.maxBytes),
+      maxBytes,
       upTo: highWatermark,
       atLeastOne: limits.atLeastOne,
-      ...(memory && { allocate: memory.allocate }),
+      allocate: memory.allocate,
     })
     return { ...base, records }
   } catch (error) {
@@ -206,7 +215,7 @@ const doubted = failed(kafkaErrors.OFFSET_NOT_AVAILABLE)
 function advance(
   clock: Clock,
   request: FetchRequest,
-  results: readonly FetchedPartition[],
+  highWatermarks: readonly bigint[],
   { remainingMs, waiter }: { remainingMs: number; waiter: { wake: (() => void) | undefined } },
 ): Promise<void> {
   return new Promise((resolve) => {
@@ -224,8 +233,7 @@ function advance(
       stops.push(host.watch(wake))
       // The partition may have changed while others were read.
       const replica = host.readable({ ofFollowers: request.followers !== undefined })
-      const hasMoved =
-        !('isLeader' in replica) || replica.highWatermark !== results[index]?.highWatermark
+      const hasMoved = !('isLeader' in replica) || replica.highWatermark !== highWatermarks[index]
       if (hasMoved) queueMicrotask(wake)
     }
   })

@@ -21,6 +21,8 @@ export interface ProduceRequest {
   readonly acks: Acks
   /** For the acknowledgement of other replicas. */
   readonly timeoutMs: number
+  /** Called on a timeout: keeps `bytes` charged to the memory pool until the result is called. */
+  readonly retain?: () => () => void
 }
 
 /**
@@ -96,6 +98,10 @@ function appendNow(
   }
   const { baseOffset, endOffset, logAppendTimeMs } = outcome
   const finish = (error: KafkaError | undefined) => {
+    // The batch stays in memory until it is written, however short the timeout.
+    if (error === kafkaErrors.REQUEST_TIMED_OUT && request.retain !== undefined) {
+      host.whenAcknowledged(endOffset, untilWritten, request.retain())
+    }
     if (error !== undefined) {
       done(failed(error, error.description))
       return

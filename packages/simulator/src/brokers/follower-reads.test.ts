@@ -1,7 +1,8 @@
+import { MemoryPool, SpareBuffers } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { assignOffset, encodeBatch } from '@naru/records'
 import type { FollowingReplica } from '@naru/replication'
-import { type FetchRequest, fetch, type PartitionHost } from '@naru/services'
+import { FetchMemory, type FetchRequest, fetch, type PartitionHost } from '@naru/services'
 import { describe, expect, it } from 'vitest'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 import { assignment, type SingleReplica, startReplica } from './single-replica.ts'
@@ -14,6 +15,7 @@ const nobodyNearer = { nearest: () => undefined }
 
 class World {
   readonly clock = new SimulatedClock()
+  readonly memory = new MemoryPool(256 << 20, this.clock)
   /** Whether the controller confirms that this broker knows who leads. */
   isCurrent = true
   #replica!: SingleReplica
@@ -71,6 +73,7 @@ class World {
         ...{ maxWaitMs: waitMs, minBytes: 1, maxBytes: 1 << 20, isReadCommitted: false },
         followers: nobodyNearer,
         onClose: () => {},
+        memory: new FetchMemory(this.memory, new SpareBuffers(0)),
         ...changes,
       },
     )
@@ -85,6 +88,33 @@ class World {
     return { error, highWatermark, hasRecords: records.length > 0, preferredReplica, isEarly }
   }
 }
+
+describe('fetch memory', () => {
+  async function withRecords(): Promise<World> {
+    const world = await World.start()
+    world.accept()
+    world.send(2, 2n)
+    await world.written()
+    return world
+  }
+
+  it('is released while a fetch waits for more records', async () => {
+    const world = await withRecords()
+    const reading = world.read(0n, { minBytes: 10_000 })
+    await world.clock.drive(world.clock.pause(waitMs / 2))
+    expect(world.memory.usedBytes).toBe(0)
+    expect(await world.answer(reading)).toMatchObject({ hasRecords: true })
+  })
+
+  it('is reserved before reading', async () => {
+    const world = await withRecords()
+    const held = world.memory.charge('response', world.memory.available('response'))
+    const reading = world.read(0n)
+    expect(await world.clock.drive(Promise.race([reading, world.clock.pause(100)]))).toBeUndefined()
+    held.release()
+    expect(await world.answer(reading)).toMatchObject({ hasRecords: true })
+  })
+})
 
 describe('a follower', () => {
   it('gives what is committed as soon as it hears of that', async () => {

@@ -16,3 +16,17 @@ it('a write with acks=0 is done when the leader has written it, whatever its tim
   )
   expect(await clock.drive(promise)).toMatchObject({ error: kafkaErrors.NONE, written: 1n })
 })
+
+it('a write that times out retains its memory until it is written', async () => {
+  const clock = new SimulatedClock()
+  const { host } = await clock.drive(startReplica(clock, { ...assignment, leader: 1 }))
+  const bytes = encodeBatch([{ key: null, value: Buffer.from('a'), headers: [], timestamp: 0n }])
+  const released = Promise.withResolvers<bigint>()
+  const retain = () => () => released.resolve(host.log.confirmedOffset)
+  const responses: unknown[] = []
+  produce(host, { bytes, produceVersion: 9, acks: 1, timeoutMs: 0, retain }, ({ error }) =>
+    responses.push([error, host.log.confirmedOffset]),
+  )
+  expect(await clock.drive(released.promise)).toBe(1n)
+  expect(responses).toEqual([[kafkaErrors.REQUEST_TIMED_OUT, 0n]])
+})

@@ -1,8 +1,10 @@
 /** A consumer of one partition, which reads from the leader or any replica (KIP-392). Checks that it gets the committed records. */
+
+import { MemoryPool, SpareBuffers } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { kafkaErrors } from '@naru/model'
 import { batchesOf, readBatchHeader } from '@naru/records'
-import { type FetchedPartition, fetch } from '@naru/services'
+import { type FetchedPartition, FetchMemory, fetch } from '@naru/services'
 import type { SeededRandom } from '../machine/seeded-random.ts'
 import { mustHold } from '../raft/raft-history.ts'
 import { ClientConnection } from './client-connection.ts'
@@ -80,6 +82,7 @@ export class SimulatedConsumer {
           isReadCommitted: false,
           followers: { nearest: () => undefined },
           onClose: () => {},
+          memory: new FetchMemory(new MemoryPool(256 << 20, clock), new SpareBuffers(0)),
         }
         void fetch({ clock, metadata: runtime as MetadataRuntime }, request).then(([result]) =>
           done(result as FetchedPartition),

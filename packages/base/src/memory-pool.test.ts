@@ -1,0 +1,97 @@
+import { expect, it } from 'vitest'
+import { type MemoryLease, MemoryPool } from './memory-pool.ts'
+
+function createPool() {
+  const timers: (() => void)[] = []
+  const pool = new MemoryPool(16_000, {
+    setTimer(_, callback) {
+      timers.push(callback)
+      return { cancel() {} }
+    },
+  })
+  const exhaust = () => pool.charge('request', pool.available('request'))
+  return { pool, timers, exhaust }
+}
+
+it('keeps a reserve for each kind', () => {
+  const { pool, exhaust } = createPool()
+  exhaust()
+  expect(pool.tryAcquire('request', 1)).toBeUndefined()
+  expect(pool.tryAcquire('response', 400)).toBeDefined()
+  expect(pool.tryAcquire('response', 400)).toBeDefined()
+  expect(pool.tryAcquire('response', 400)).toBeUndefined()
+})
+
+it('grants an oversized lease once nothing else of its kind is held', async () => {
+  const { pool } = createPool()
+  const small = pool.charge('request', 1)
+  const oversized = pool.acquire('request', 50_000)
+  expect(pool.usedBytes).toBe(1)
+  expect(pool.tryAcquire('request', 1)).toBeUndefined()
+  small.release()
+  expect((await oversized).bytes).toBe(50_000)
+})
+
+it('ignores a lease after its release', () => {
+  const { pool } = createPool()
+  const lease = pool.charge('request', 100)
+  lease.release()
+  lease.release()
+  lease.resize(5)
+  expect(pool.usedBytes).toBe(0)
+})
+
+it('grants nothing to a cancelled waiter', async () => {
+  const { pool, exhaust } = createPool()
+  const held = exhaust()
+  const abort = new AbortController()
+  const waiting = pool.acquire('request', 10, abort.signal)
+  abort.abort()
+  held.release()
+  expect(await waiting).toBeUndefined()
+  expect(pool.usedBytes).toBe(0)
+})
+
+it('serves the smallest, the newest and the oldest waiter in turn', async () => {
+  const { pool, exhaust } = createPool()
+  const held = exhaust()
+  const order: number[] = []
+  const use = (lease: MemoryLease) => {
+    order.push(lease.bytes)
+    lease.release()
+  }
+  const waiting = [8_000, 7_000, 5_000, 7_000, 6_000].map((bytes) =>
+    pool.acquire('request', bytes).then(use),
+  )
+  held.release()
+  await Promise.all(waiting)
+  expect(order).toEqual([5_000, 6_000, 8_000, 7_000, 7_000])
+})
+
+it('evicts only slow holders of scarce memory, and only under pressure', () => {
+  const { pool, timers, exhaust } = createPool()
+  const evicted: string[] = []
+  const holder = (name: string, held: string, rate: number) => ({
+    rate,
+    transferredBytes: 0,
+    heldBytes: (kind: string) => (kind === held ? 1_000 : 0),
+    evict: () => evicted.push(name),
+  })
+  const holders = [
+    holder('silent', 'request', 0),
+    holder('trickling', 'request', 1),
+    holder('steady', 'request', 50),
+    holder('unrelated', 'response', 0),
+  ]
+  for (const each of holders) pool.watch(each)
+  expect(timers).toEqual([])
+  const held = exhaust()
+  for (let sample = 0; sample < 20; sample++) {
+    for (const each of holders) each.transferredBytes += each.rate
+    timers.shift()?.()
+  }
+  expect(evicted).toEqual(['silent', 'trickling'])
+  held.release()
+  timers.shift()?.()
+  expect(timers).toEqual([])
+})

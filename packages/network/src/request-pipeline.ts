@@ -1,0 +1,167 @@
+import { type MemoryKind, type MemoryLease, TransientSet } from '@naru/base'
+import type { Dispatch, Outcome } from './dispatcher.ts'
+import { closeConnection, type RequestContext } from './handler.ts'
+import type { Reservation } from './request-reader.ts'
+import type { ResponseResources } from './response-writer.ts'
+
+const maxOrderedRequests = 128
+/** Higher, because unordered requests may wait long and must not hold up others. */
+const maxUnorderedRequests = 4_096
+
+interface Request {
+  readonly dispatch: Dispatch
+  readonly reservation: Reservation
+  /** One for the pipeline and one for each `retainRequest`. The last releases the reservation. */
+  references: number
+  isComplete: boolean
+  outcome: Outcome
+  lease: MemoryLease | undefined
+  onSent: (() => void) | undefined
+}
+
+export interface RequestPipelineOptions {
+  readonly origin: Pick<RequestContext, 'connectionId' | 'listener' | 'clientHost'>
+  readonly maxInFlightBytes: number
+  /** Called once for each started request, in response order. Takes over the resources. */
+  readonly onOutcome: (outcome: Outcome, resources: ResponseResources) => void
+  /** Called when there is room for more requests. */
+  readonly onRoom: () => void
+}
+
+/**
+ * The in-flight requests of a connection. Pipelined requests run concurrently, others one at a
+ * time. Outcomes are delivered in request order, unless the client has waived that.
+ */
+export class RequestPipeline {
+  readonly #options: RequestPipelineOptions
+  readonly #waiting: Request[] = []
+  /** Either pipelined requests, or a single other one. */
+  readonly #started: Request[] = []
+  readonly #closeCallbacks = new TransientSet<() => void>()
+  #unorderedCount = 0
+  #inFlightBytes = 0
+  #isInterrupted = false
+
+  constructor(options: RequestPipelineOptions) {
+    this.#options = options
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.length + this.#started.length + this.#unorderedCount === 0
+  }
+
+  get isFull(): boolean {
+    return (
+      this.#waiting.length + this.#started.length >= maxOrderedRequests ||
+      this.#unorderedCount >= maxUnorderedRequests ||
+      this.#inFlightBytes >= this.#options.maxInFlightBytes
+    )
+  }
+
+  /** Bytes held by a long poll or by unread responses. Writes in progress wait for the broker. */
+  heldBytes(kind: MemoryKind): number {
+    if (this.#started[0]?.dispatch.isPipelined) return 0
+    return [...this.#started, ...this.#waiting]
+      .filter(({ reservation }) => reservation.kind === kind)
+      .reduce((sum, { reservation }) => sum + reservation.frameBytes, 0)
+  }
+
+  add(dispatch: Dispatch, reservation: Reservation): void {
+    const request: Request = {
+      dispatch,
+      reservation,
+      references: 1,
+      isComplete: false,
+      outcome: undefined,
+      lease: undefined,
+      onSent: undefined,
+    }
+    this.#inFlightBytes += reservation.frameBytes
+    if (dispatch.isUnordered) this.#start(request)
+    else this.#waiting.push(request)
+  }
+
+  /** Starts the next request if its turn has come. */
+  startNext(): boolean {
+    const next = this.#waiting[0]
+    const running = this.#started[0]
+    if (next === undefined) return false
+    if (running && !(running.dispatch.isPipelined && next.dispatch.isPipelined)) return false
+    this.#waiting.shift()
+    this.#start(next)
+    return true
+  }
+
+  /** Makes long polls respond now. */
+  interrupt(): void {
+    this.#isInterrupted = true
+    const callbacks = [...this.#closeCallbacks]
+    this.#closeCallbacks.clear()
+    for (const callback of callbacks) callback()
+  }
+
+  /** Gives up all requests but writes, which keep their memory until they complete. */
+  abandon({ startWrites }: { startWrites: boolean }): void {
+    // A JoinGroup may stay parked for minutes after its connection is gone.
+    if (this.#started[0]?.dispatch.isPipelined === false) {
+      this.#release(this.#started.shift() as Request)
+    }
+    for (const request of this.#waiting.splice(0)) {
+      if (startWrites && request.dispatch.isPipelined) this.#start(request)
+      else this.#release(request)
+    }
+  }
+
+  #start(request: Request): void {
+    if (request.dispatch.isUnordered) this.#unorderedCount++
+    else this.#started.push(request)
+    const outcome = request.dispatch.start({
+      ...this.#options.origin,
+      onClose: (callback) => {
+        if (this.#isInterrupted) callback()
+        else this.#closeCallbacks.add(callback)
+      },
+      attachToResponse: (lease, onSent) => {
+        request.lease = lease
+        request.onSent = onSent
+      },
+      retainRequest: () => {
+        request.references++
+        return () => this.#release(request)
+      },
+    })
+    if (outcome instanceof Promise) {
+      outcome.then(
+        (value) => this.#complete(request, value),
+        () => this.#complete(request, closeConnection),
+      )
+    } else this.#complete(request, outcome)
+  }
+
+  #complete(request: Request, outcome: Outcome): void {
+    request.isComplete = true
+    request.outcome = outcome
+    const isAbandoned = request.references === 0
+    if (isAbandoned) this.#options.onOutcome(undefined, request)
+    else if (request.dispatch.isUnordered) {
+      this.#unorderedCount--
+      this.#deliver(request)
+    }
+    while (this.#started[0]?.isComplete) {
+      this.#closeCallbacks.clear()
+      this.#deliver(this.#started.shift() as Request)
+    }
+  }
+
+  #deliver(request: Request): void {
+    this.#release(request)
+    this.#options.onOutcome(request.outcome, request)
+  }
+
+  #release(request: Request): void {
+    if (--request.references > 0) return
+    this.#inFlightBytes -= request.reservation.frameBytes
+    request.reservation.release()
+    this.#options.onRoom()
+  }
+}

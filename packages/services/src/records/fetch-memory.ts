@@ -1,0 +1,77 @@
+import type { MemoryLease, MemoryPool, SpareBuffers } from '@naru/base'
+
+/**
+ * The record buffers of one fetch response. Only the first read waits for the pool, while nothing
+ * is held. Later reads take what is available, so responses shrink under pressure.
+ */
+export class FetchMemory {
+  readonly #pool: MemoryPool
+  readonly #spare: SpareBuffers
+  readonly #buffers: Buffer[] = []
+  #allocatedBytes = 0
+  #lease: MemoryLease | undefined
+  #wait: AbortController | undefined
+  #isCancelled = false
+
+  constructor(pool: MemoryPool, spare: SpareBuffers) {
+    this.#pool = pool
+    this.#spare = spare
+  }
+
+  /** Reserves `bytes` unless there is a reservation. False if that requires `acquire`. */
+  tryAcquire(bytes: number): boolean {
+    this.#lease ??= this.#pool.tryAcquire('response', bytes)
+    return this.#lease !== undefined
+  }
+
+  /** Waits for the first reservation. False if cancelled. */
+  async acquire(bytes: number): Promise<boolean> {
+    if (this.#isCancelled) return false
+    this.#wait = new AbortController()
+    this.#lease = await this.#pool.acquire('response', bytes, this.#wait.signal)
+    return this.#lease !== undefined
+  }
+
+  cancel(): void {
+    this.#isCancelled = true
+    this.#wait?.abort()
+  }
+
+  /**
+   * Extends the reservation for a read of up to `bytes`, and returns how many may be read.
+   * A response leaves as much to others as it takes.
+   */
+  extend(bytes: number): number {
+    const reservedBytes = this.#lease?.bytes ?? 0
+    const fairShare = Math.floor((reservedBytes + this.#pool.available('response')) / 2)
+    const granted = Math.min(bytes, Math.max(reservedBytes, fairShare) - this.#allocatedBytes)
+    this.#reserveAtLeast(this.#allocatedBytes + granted)
+    return granted
+  }
+
+  readonly allocate = (size: number): Buffer => {
+    const buffer = this.#spare.allocate(size)
+    this.#buffers.push(buffer)
+    this.#allocatedBytes += size
+    this.#reserveAtLeast(this.#allocatedBytes)
+    return buffer
+  }
+
+  /** Returns the lease, reduced to what was allocated. */
+  finish(): MemoryLease | undefined {
+    this.#lease?.resize(this.#allocatedBytes)
+    return this.#lease
+  }
+
+  /** Recycles the buffers, which must no longer be in use. */
+  release(): void {
+    for (const buffer of this.#buffers.splice(0)) this.#spare.release(buffer)
+    this.#allocatedBytes = 0
+    this.#lease?.release()
+    this.#lease = undefined
+  }
+
+  #reserveAtLeast(bytes: number): void {
+    if (this.#lease !== undefined && this.#lease.bytes < bytes) this.#lease.resize(bytes)
+  }
+}
