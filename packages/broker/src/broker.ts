@@ -11,7 +11,7 @@ import type {
   Random,
 } from '@naru/base'
 import { lockDirectory, type MetadataRuntime } from '@naru/consensus'
-import { createHandlers } from '@naru/kafka-api'
+import { BatchExecutor, createHandlers } from '@naru/kafka-api'
 import type { Compactor, LogDirectory } from '@naru/log'
 import type { AskedReplicas, SupportedFeature } from '@naru/metadata'
 import { replicaSelectors } from '@naru/model'
@@ -259,6 +259,8 @@ function createDispatcher(
     directories: [...parts.directories.values()],
     diskSpace: (path) => fileSystem.diskSpace(path),
     brokerConfigs: new BrokerConfigs({ nodeId: config.nodeId, metadata, ofFile }),
+    executor: new BatchExecutor(clock),
+    defaultPartitions: config.number('num.partitions'),
     autoCreates: config.flag('auto.create.topics.enable'),
     limits: {
       fetchBytesMax: config.number('fetch.max.bytes'),

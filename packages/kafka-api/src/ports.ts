@@ -15,6 +15,7 @@ import type {
   TopicConfigs,
   Topics,
 } from '@naru/services'
+import type { BatchExecutor } from './batch-executor.ts'
 
 /** Limits for answers. */
 export interface AnswerLimits {
@@ -29,6 +30,7 @@ export interface Ports {
   readonly nodeId: NodeId
   readonly clock: Clock
   readonly memory: MemoryPool
+  readonly executor: BatchExecutor
   readonly metadata: MetadataRuntime
   readonly partitions: Partitions
   readonly cluster: ClusterAdmin
@@ -46,5 +48,7 @@ export interface Ports {
   readonly groupConfigs: Pick<GroupConfigs, 'names' | 'describe' | 'alter'>
   /** `auto.create.topics.enable` */
   readonly autoCreates: boolean
+  /** `num.partitions` */
+  readonly defaultPartitions: number
   readonly limits: AnswerLimits
 }

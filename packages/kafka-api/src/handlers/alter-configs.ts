@@ -11,17 +11,16 @@ import { apis, type ResponseOf } from '@naru/protocol'
 import { outcomeOf } from '../outcome.ts'
 import type { Ports } from '../ports.ts'
 
-type AlterPorts = Pick<Ports, 'topics' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'>
+type AlterPorts = Pick<Ports, 'executor' | 'topics' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'>
 type Resource = { readonly resourceType: number; readonly resourceName: string }
 type Response = ResponseOf<typeof apis.alterConfigs>
 
 const { INVALID_REQUEST } = kafkaErrors
-const maxInFlight = 100
 
 /** Replaces the dynamic configs of each resource: keys that are not named are deleted. */
 export function alterConfigs(ports: AlterPorts) {
   return defineHandler(apis.alterConfigs, ({ resources, validateOnly }) =>
-    alterAll(resources, (resource) => {
+    alterAll(ports, resources, (resource) => {
       const { resourceType, resourceName, configs } = resource
       if (resourceType === resourceTypes.topic) {
         return ports.topics.replaceConfig(resourceName, configs, validateOnly)
@@ -34,7 +33,7 @@ export function alterConfigs(ports: AlterPorts) {
 
 export function incrementalAlterConfigs(ports: AlterPorts) {
   return defineHandler(apis.incrementalAlterConfigs, ({ resources, validateOnly }) =>
-    alterAll(resources, async (resource) => {
+    alterAll(ports, resources, async (resource) => {
       const changes: ConfigChange[] = []
       for (const { name, value, configOperation } of resource.configs) {
         const operation = configOperations[configOperation]
@@ -49,6 +48,7 @@ export function incrementalAlterConfigs(ports: AlterPorts) {
 
 /** Submits resources concurrently, so that the controller commits them together. */
 async function alterAll<R extends Resource>(
+  { executor }: AlterPorts,
   resources: readonly R[],
   alterOne: (resource: R) => Promise<Refusal | undefined>,
 ): Promise<Response> {
@@ -61,10 +61,7 @@ async function alterAll<R extends Resource>(
         : refusal(INVALID_REQUEST, 'The request names the resource twice')
     return { ...outcomeOf(error), resourceType, resourceName }
   }
-  const responses: Response['responses'] = []
-  for (let start = 0; start < resources.length; start += maxInFlight) {
-    responses.push(...(await Promise.all(resources.slice(start, start + maxInFlight).map(respond))))
-  }
+  const responses = await executor.mutate(resources, respond)
   return { throttleTimeMs: 0, responses }
 }
 

@@ -11,24 +11,25 @@ type Described = ResponseOf<typeof apis.consumerGroupDescribe>['groups'][number]
 
 const memberTypes = { classic: 0, consumer: 1 }
 
-export function consumerGroupDescribe({ groups, metadata }: Pick<Ports, 'groups' | 'metadata'>) {
+export function consumerGroupDescribe({
+  executor,
+  groups,
+  metadata,
+}: Pick<Ports, 'executor' | 'groups' | 'metadata'>) {
   return defineHandler(
     apis.consumerGroupDescribe,
     async ({ groupIds, includeAuthorizedOperations }) => {
       const authorizedOperations = includeAuthorizedOperations
         ? groupOperations
         : operationsNotAsked
-      const described: Described[] = []
-      for (const groupId of groupIds) {
+      const described = await executor.query(groupIds, async (groupId) => {
         const view = await groups.ask<ConsumerGroupView>(groupId, (coordinator, answer, at) =>
           coordinator.describeConsumerGroup(groupId, answer, at),
         )
-        described.push(
-          'code' in view
-            ? refused(groupId, view)
-            : { ...describedGroup(view, metadata.image), authorizedOperations },
-        )
-      }
+        return 'code' in view
+          ? refused(groupId, view)
+          : { ...describedGroup(view, metadata.image), authorizedOperations }
+      })
       return { throttleTimeMs: 0, groups: described }
     },
   )

@@ -1,4 +1,4 @@
-import { isRefusal } from '@naru/metadata'
+import { isRefusal, partitionsPerRequestMax, tooManyPartitions } from '@naru/metadata'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
@@ -9,34 +9,31 @@ import { timeLeft } from '../time-left.ts'
 type Wanted = RequestOf<typeof apis.createTopics>['topics'][number]
 type Created = ResponseOf<typeof apis.createTopics>['topics'][number]
 
-/** How many topics of a request are sent to the controller at once. */
-const atOnce = 100
-
 export function createTopics({
+  executor,
+  defaultPartitions,
   topics,
   topicConfigs,
   clock,
-}: Pick<Ports, 'topics' | 'topicConfigs' | 'clock'>) {
+}: Pick<Ports, 'executor' | 'defaultPartitions' | 'topics' | 'topicConfigs' | 'clock'>) {
   return defineHandler(apis.createTopics, async (request) => {
     const left = timeLeft(clock, request.timeoutMs)
-    const byName = [...Map.groupBy(request.topics, (topic) => topic.name)]
-    const created: Created[] = []
-    // The controller decides these in order, and writes them together.
-    while (created.length < byName.length) {
-      const some = byName.slice(created.length, created.length + atOnce)
-      const { validateOnly } = request
-      created.push(
-        ...(await Promise.all(
-          some.map(([name, [wanted, another]]) =>
-            wanted === undefined || another !== undefined
-              ? refused(name, kafkaErrors.INVALID_REQUEST.code, 'The request names the topic twice')
-              : create(wanted, validateOnly, left()),
-          ),
-        )),
-      )
-    }
+    const total = request.topics.reduce((sum, topic) => sum + partitionCount(topic), 0)
+    const excess = total > partitionsPerRequestMax ? tooManyPartitions(total) : undefined
+    const byName = Map.groupBy(request.topics, (topic) => topic.name)
+    const created = await executor.mutate(byName, ([name, [wanted, another]]) => {
+      if (excess !== undefined) return refused(name, excess.error.code, excess.message)
+      return wanted === undefined || another !== undefined
+        ? refused(name, kafkaErrors.INVALID_REQUEST.code, 'The request names the topic twice')
+        : create(wanted, request.validateOnly, left())
+    })
     return { throttleTimeMs: 0, topics: created }
   })
+
+  function partitionCount({ assignments, numPartitions }: Wanted): number {
+    if (assignments.length > 0) return assignments.length
+    return numPartitions === -1 ? defaultPartitions : Math.max(0, numPartitions)
+  }
 
   async function create(
     wanted: Wanted,

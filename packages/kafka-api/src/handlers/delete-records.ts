@@ -2,22 +2,18 @@ import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { PartitionHost, storageError } from '@naru/services'
+import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
 type Topics = ResponseOf<typeof apis.deleteRecords>['topics']
 type Answered = Topics[number]['partitions'][number]
 
-export function deleteRecords({ partitions }: Pick<Ports, 'partitions'>) {
+export function deleteRecords({ executor, partitions }: Pick<Ports, 'executor' | 'partitions'>) {
   return defineHandler(apis.deleteRecords, async (request) => {
-    const topics: Topics = []
-    for (const { name, partitions: wanted } of request.topics) {
-      const answered: Answered[] = []
-      for (const { partitionIndex, offset } of wanted) {
-        const host = partitions.leading(name, partitionIndex)
-        answered.push({ partitionIndex, ...(await remove(host, offset)) })
-      }
-      topics.push({ name, partitions: answered })
-    }
+    const topics = await mapPartitions(executor.mutate, request.topics, async (name, wanted) => {
+      const { partitionIndex, offset } = wanted
+      return { partitionIndex, ...(await remove(partitions.leading(name, partitionIndex), offset)) }
+    })
     return { throttleTimeMs: 0, topics }
   })
 }

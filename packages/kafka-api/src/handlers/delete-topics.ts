@@ -1,7 +1,7 @@
 import { isRefusal, type Refusal, refusal } from '@naru/metadata'
 import { kafkaErrors, type TopicId, zeroTopicId } from '@naru/model'
 import { defineHandler } from '@naru/network'
-import { apis, type ResponseOf } from '@naru/protocol'
+import { apis } from '@naru/protocol'
 import { outcomeOf } from '../outcome.ts'
 import type { Ports } from '../ports.ts'
 import { timeLeft } from '../time-left.ts'
@@ -12,28 +12,26 @@ interface Named {
 }
 
 export function deleteTopics({
+  executor,
   topics,
   metadata,
   clock,
-}: Pick<Ports, 'topics' | 'metadata' | 'clock'>) {
+}: Pick<Ports, 'executor' | 'topics' | 'metadata' | 'clock'>) {
   return defineHandler(apis.deleteTopics, async (request, { apiVersion }) => {
     const left = timeLeft(clock, request.timeoutMs)
     const named: Named[] =
       apiVersion >= 6
         ? request.topics
         : request.topicNames.map((name) => ({ name, topicId: zeroTopicId }))
-    const responses: ResponseOf<typeof apis.deleteTopics>['responses'] = []
     const wanted = Map.groupBy(named, (topic) => idOf(topic) ?? `${topic.name}:${topic.topicId}`)
-    for (const same of wanted.values()) {
+    const responses = await executor.mutate(wanted.values(), async (same) => {
       const name = same.find((topic) => topic.name !== null)?.name ?? null
       const topicId = same.find((topic) => topic.topicId !== zeroTopicId)?.topicId ?? zeroTopicId
       const result = refusedNames(same) ?? (await topics.delete({ name, topicId }, left()))
-      responses.push(
-        isRefusal(result)
-          ? { name, topicId, ...outcomeOf(result) }
-          : { name: result.name, topicId: result.topicId, ...outcomeOf(undefined) },
-      )
-    }
+      return isRefusal(result)
+        ? { name, topicId, ...outcomeOf(result) }
+        : { name: result.name, topicId: result.topicId, ...outcomeOf(undefined) }
+    })
     return { throttleTimeMs: 0, responses }
   })
 

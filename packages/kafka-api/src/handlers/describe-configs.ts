@@ -15,17 +15,19 @@ const sensitive = { value: null, isSensitive: true }
 
 type Described = Pick<
   Ports,
-  'metadata' | 'topicConfigs' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'
+  'executor' | 'metadata' | 'topicConfigs' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'
 >
 
 /** One resource of an unknown type fails the whole request, as in Kafka. */
 export function describeConfigs(ports: Described) {
-  return defineHandler(apis.describeConfigs, (request) => {
+  return defineHandler(apis.describeConfigs, async (request) => {
     const known = Object.values<number>(resourceTypes)
     const stranger = request.resources.find(({ resourceType }) => !known.includes(resourceType))
     const results =
       stranger === undefined
-        ? request.resources.map((wanted) => describe(ports, request, wanted))
+        ? await ports.executor.query(request.resources, (wanted) =>
+            describe(ports, request, wanted),
+          )
         : request.resources.map((wanted) => ({
             ...wanted,
             errorCode: kafkaErrors.INVALID_REQUEST.code,
@@ -44,9 +46,9 @@ function describe(ports: Described, request: Request, wanted: Wanted): Result {
     const errorCode = error.code
     return { errorCode, errorMessage: message, resourceType, resourceName, configs: [] }
   }
-  const keys = wanted.configurationKeys
+  const keys = new Set(wanted.configurationKeys)
   const configs = found.configs
-    .filter(({ name }) => keys === null || keys.length === 0 || keys.includes(name))
+    .filter(({ name }) => keys.size === 0 || keys.has(name))
     .map((config) => wireConfig(config, request))
   return {
     errorCode: kafkaErrors.NONE.code,

@@ -7,20 +7,19 @@ import type { Ports } from '../ports.ts'
 
 type Described = ResponseOf<typeof apis.describeGroups>['groups'][number]
 
-export function describeGroups({ groups }: Pick<Ports, 'groups'>) {
+export function describeGroups({ executor, groups }: Pick<Ports, 'executor' | 'groups'>) {
   return defineHandler(
     apis.describeGroups,
     async ({ groups: asked, includeAuthorizedOperations }, { apiVersion }) => {
       const authorizedOperations = includeAuthorizedOperations
         ? groupOperations
         : operationsNotAsked
-      const described: Described[] = []
-      for (const groupId of asked) {
+      const described = await executor.query(asked, async (groupId) => {
         const view = await groups.ask<GroupView>(groupId, (coordinator, answer) =>
           coordinator.describeGroup(groupId, answer),
         )
-        described.push({ ...describedGroup(groupId, view, apiVersion), authorizedOperations })
-      }
+        return { ...describedGroup(groupId, view, apiVersion), authorizedOperations }
+      })
       return { throttleTimeMs: 0, groups: described }
     },
   )

@@ -13,17 +13,17 @@ export function describeLogDirs({
   diskSpace,
 }: Pick<Ports, 'directories' | 'diskSpace'>) {
   return defineHandler(apis.describeLogDirs, async (request) => {
-    const results: Result[] = []
-    for (const directory of directories) {
-      results.push(await describe(directory, request.topics, diskSpace))
-    }
+    const isWanted = filterOf(request.topics)
+    const results = await Promise.all(
+      directories.map((each) => describe(each, isWanted, diskSpace)),
+    )
     return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, results }
   })
 }
 
 async function describe(
   directory: LogDirectory,
-  wanted: Wanted,
+  isWanted: (named: NamedPartition) => boolean,
   diskSpace: Ports['diskSpace'],
 ): Promise<Result> {
   const logDir = directory.path
@@ -34,7 +34,7 @@ async function describe(
   const topics = new Map<string, Result['topics'][number]>()
   for (const log of directory.logs.values()) {
     const named = topicPartitionOfDirectory(log.name)
-    if (named === undefined || !isWanted(wanted, named)) continue
+    if (named === undefined || !isWanted(named)) continue
     const topic = topics.get(named.topic) ?? { name: named.topic, partitions: [] }
     topics.set(named.topic, topic)
     topic.partitions.push({
@@ -54,9 +54,11 @@ async function describe(
   }
 }
 
-function isWanted(wanted: Wanted, named: NamedPartition): boolean {
-  if (wanted === null) return true
-  return wanted.some(
-    ({ topic, partitions }) => topic === named.topic && partitions.includes(named.partition),
-  )
+function filterOf(wanted: Wanted): (named: NamedPartition) => boolean {
+  if (wanted === null) return () => true
+  const byTopic = new Map<string, Set<number>>()
+  for (const [topic, entries] of Map.groupBy(wanted, (entry) => entry.topic)) {
+    byTopic.set(topic, new Set(entries.flatMap(({ partitions }) => partitions)))
+  }
+  return ({ topic, partition }) => byTopic.get(topic)?.has(partition) ?? false
 }

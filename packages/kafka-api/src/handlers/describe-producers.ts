@@ -3,26 +3,27 @@ import { defineHandler } from '@naru/network'
 import { isKeyed } from '@naru/partition'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { PartitionHost, storageError } from '@naru/services'
+import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
 type Topics = ResponseOf<typeof apis.describeProducers>['topics']
 type Answered = Topics[number]['partitions'][number]
 
-export function describeProducers({ partitions }: Pick<Ports, 'partitions'>) {
+export function describeProducers({
+  executor,
+  partitions,
+}: Pick<Ports, 'executor' | 'partitions'>) {
   return defineHandler(apis.describeProducers, async (request) => {
-    const topics: Topics = []
-    for (const { name, partitionIndexes } of request.topics) {
-      const answered: Answered[] = []
-      for (const partitionIndex of partitionIndexes) {
-        const host = partitions.leading(name, partitionIndex)
-        answered.push(
-          !(host instanceof PartitionHost) && invalidTopicName(name) !== undefined
-            ? refused(partitionIndex, kafkaErrors.INVALID_TOPIC_EXCEPTION)
-            : await describe(host, partitionIndex),
-        )
-      }
-      topics.push({ name, partitions: answered })
-    }
+    const wanted = request.topics.map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes,
+    }))
+    const topics = await mapPartitions(executor.query, wanted, (name, partitionIndex) => {
+      const host = partitions.leading(name, partitionIndex)
+      return !(host instanceof PartitionHost) && invalidTopicName(name) !== undefined
+        ? refused(partitionIndex, kafkaErrors.INVALID_TOPIC_EXCEPTION)
+        : describe(host, partitionIndex)
+    })
     return { throttleTimeMs: 0, topics }
   })
 }

@@ -9,7 +9,7 @@ type Coordinator = Omit<ResponseOf<typeof apis.findCoordinator>['coordinators'][
 const groupKey = 0
 
 /** Finds coordinators of groups. Refuses transactions and share groups with a fatal error, so that clients do not retry. */
-export function findCoordinator(ports: Pick<Ports, 'groups' | 'metadata'>) {
+export function findCoordinator(ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>) {
   return defineHandler(apis.findCoordinator, async (request, { apiVersion, listener }) => {
     const find = (key: string) =>
       request.keyType === groupKey
@@ -18,8 +18,10 @@ export function findCoordinator(ports: Pick<Ports, 'groups' | 'metadata'>) {
     if (apiVersion < 4) {
       return { throttleTimeMs: 0, ...(await find(request.key)), coordinators: [] }
     }
-    const coordinators: ResponseOf<typeof apis.findCoordinator>['coordinators'] = []
-    for (const key of request.coordinatorKeys) coordinators.push({ key, ...(await find(key)) })
+    const coordinators = await ports.executor.query(request.coordinatorKeys, async (key) => ({
+      key,
+      ...(await find(key)),
+    }))
     return { throttleTimeMs: 0, ...refused(kafkaErrors.NONE, null), coordinators }
   })
 }

@@ -10,6 +10,7 @@ import type { Handler, RequestContext } from '@naru/network'
 import type { apis, RequestOf } from '@naru/protocol'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { idOf, TestCluster } from '../../../metadata/src/testing/cluster.ts'
+import { BatchExecutor } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 import { consumerGroupHeartbeat } from './consumer-group-heartbeat.ts'
 import { describeGroups } from './describe-groups.ts'
@@ -54,11 +55,16 @@ class LocalGroups implements Groups {
   }
 }
 
-let ports: Pick<Ports, 'groups' | 'metadata'>
+const executor = new BatchExecutor({ monotonic: () => 0, afterTurn() {} })
+let ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>
 beforeEach(() => {
   const cluster = new TestCluster(1)
   cluster.topic([1])
-  ports = { groups: new LocalGroups(cluster), metadata: { image: cluster.image } as never }
+  ports = {
+    executor,
+    groups: new LocalGroups(cluster),
+    metadata: { image: cluster.image } as never,
+  }
 })
 
 async function ask<Q, R>(handler: Handler<Q, R>, apiVersion: number, request: Q): Promise<R> {

@@ -8,6 +8,7 @@ import {
   PartitionHost,
   storageError,
 } from '@naru/services'
+import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
 /** Before clients told how long they wait. */
@@ -24,28 +25,27 @@ const earliestLocal = -4n
 const latestTiered = -5n
 const earliestPendingUpload = -6n
 
-export function listOffsets({ partitions }: Pick<Ports, 'partitions'>) {
+export function listOffsets({ executor, partitions }: Pick<Ports, 'executor' | 'partitions'>) {
   return defineHandler(apis.listOffsets, async (request, { apiVersion }) => {
-    const topics: ResponseOf<typeof apis.listOffsets>['topics'] = []
     const { isolationLevel: isolation } = request
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : defaultTimeoutMs
-    for (const topic of request.topics) {
-      const answered: Answered[] = []
-      const wanted = Map.groupBy(topic.partitions, ({ partitionIndex }) => partitionIndex)
-      for (const [partitionIndex, [asked, another]] of wanted) {
-        if (asked === undefined) continue
-        if (another !== undefined) {
-          answered.push(refused(partitionIndex, kafkaErrors.INVALID_REQUEST))
-          continue
-        }
+    const wanted = request.topics.map((topic) => ({
+      name: topic.name,
+      partitions: [...Map.groupBy(topic.partitions, ({ partitionIndex }) => partitionIndex)],
+    }))
+    const topics = await mapPartitions(
+      executor.query,
+      wanted,
+      (name, [index, [asked, another]]) => {
+        if (asked === undefined || another !== undefined)
+          return refused(index, kafkaErrors.INVALID_REQUEST)
         const host =
           asked.timestamp === latest
-            ? partitions.leadingAlone(topic.name, partitionIndex)
-            : partitions.leading(topic.name, partitionIndex)
-        answered.push(await answer(host, asked, { apiVersion, isolation, timeoutMs }))
-      }
-      topics.push({ name: topic.name, partitions: answered })
-    }
+            ? partitions.leadingAlone(name, index)
+            : partitions.leading(name, index)
+        return answer(host, asked, { apiVersion, isolation, timeoutMs })
+      },
+    )
     return { throttleTimeMs: 0, topics }
   })
 }

@@ -1,5 +1,5 @@
 import type { PartitionImage, TopicImage } from '@naru/metadata'
-import { isRefusal } from '@naru/metadata'
+import { isRefusal, partitionsPerRequestMax } from '@naru/metadata'
 import {
   invalidTopicName,
   isInternalTopic,
@@ -18,6 +18,7 @@ import { replicaView } from '../replica-view.ts'
 
 /** Limits how long the creation of a topic holds up later answers of the connection. */
 const creationMsMax = 5_000
+const maxAutoCreatedTopics = 256
 
 type Request = RequestOf<typeof apis.metadata>
 type Response = ResponseOf<typeof apis.metadata>
@@ -25,17 +26,18 @@ type Topic = Response['topics'][number]
 
 type Wanted = { readonly name: string | null; readonly topicId: TopicId }
 
-export function metadata(ports: Pick<Ports, 'cluster' | 'topics' | 'autoCreates'> & ReplicaPorts) {
+export function metadata(ports: Pick<Ports, 'cluster'> & CreationPorts & ReplicaPorts) {
   const { image } = ports.metadata
   return defineHandler(apis.metadata, async (request, { apiVersion, listener }) => {
     if (namesByIdTooEarly(request, apiVersion)) return refused(request)
     const operations = request.includeTopicAuthorizedOperations
       ? topicOperations
       : operationsNotAsked
-    const topics: Topic[] = []
-    for (const wanted of wantedTopics(request, apiVersion, ports)) {
-      topics.push(await describe(ports, request, wanted))
-    }
+    const wanted = [...wantedTopics(request, apiVersion, ports)]
+    const missing =
+      ports.autoCreates && request.allowAutoTopicCreation ? creatable(ports, wanted) : []
+    const creationErrors = missing.length > 0 ? await autoCreate(ports, missing) : undefined
+    const topics = wanted.map((topic) => describe(ports, topic, creationErrors))
     const brokers = addressesOf(image, listener)
     return {
       throttleTimeMs: 0,
@@ -86,11 +88,11 @@ function wantedTopics(
   return wanted.values()
 }
 
-async function describe(
-  ports: Pick<Ports, 'topics' | 'autoCreates'> & ReplicaPorts,
-  request: Request,
+function describe(
+  ports: ReplicaPorts,
   wanted: Wanted,
-): Promise<Topic> {
+  creationErrors: ReadonlyMap<string, KafkaError> | undefined,
+): Topic {
   const { image } = ports.metadata
   const { name, topicId } = wanted
   if (name === null) {
@@ -104,20 +106,48 @@ async function describe(
   if (invalidTopicName(name) !== undefined) {
     return absent(name, zeroTopicId, kafkaErrors.INVALID_TOPIC_EXCEPTION)
   }
-  // Internal topics are created by their features, with the settings that those need.
-  const isCreated = ports.autoCreates && request.allowAutoTopicCreation && !isInternalTopic(name)
-  if (!isCreated || isReservedTopic(name)) {
-    return absent(name, zeroTopicId, kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
-  }
-  const created = await ports.topics.create(
-    { name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] },
-    false,
-    creationMsMax,
+  return absent(
+    name,
+    zeroTopicId,
+    creationErrors?.get(name) ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
   )
-  const isKnown = !isRefusal(created) || created.error === kafkaErrors.TOPIC_ALREADY_EXISTS
-  const made = image.topics.get(name)
-  if (isKnown && made !== undefined) return present(made, ports)
-  return absent(name, zeroTopicId, isRefusal(created) ? created.error : kafkaErrors.NONE)
+}
+
+/** Internal topics are created by their features, with the settings that those need. */
+function creatable(ports: Pick<Ports, 'metadata'>, wanted: readonly Wanted[]): string[] {
+  return wanted
+    .map(({ name }) => name ?? '')
+    .filter(
+      (name) =>
+        !ports.metadata.image.topics.has(name) &&
+        invalidTopicName(name) === undefined &&
+        !isInternalTopic(name) &&
+        !isReservedTopic(name),
+    )
+}
+
+type CreationPorts = Pick<Ports, 'topics' | 'autoCreates' | 'defaultPartitions'>
+
+/** Topics beyond the limits get a retriable error, and are created when the client retries. */
+async function autoCreate(
+  { topics, defaultPartitions }: CreationPorts,
+  names: readonly string[],
+): Promise<Map<string, KafkaError>> {
+  const errors = new Map<string, KafkaError>(
+    names.map((name) => [name, kafkaErrors.LEADER_NOT_AVAILABLE]),
+  )
+  const count = Math.min(
+    maxAutoCreatedTopics,
+    Math.max(1, Math.floor(partitionsPerRequestMax / defaultPartitions)),
+  )
+  const create = async (name: string) => {
+    const topic = { name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] }
+    const created = await topics.create(topic, false, creationMsMax)
+    if (isRefusal(created) && created.error !== kafkaErrors.TOPIC_ALREADY_EXISTS)
+      errors.set(name, created.error)
+  }
+  await Promise.all(names.slice(0, count).map(create))
+  return errors
 }
 
 function absent(name: string | null, topicId: string, error: KafkaError): Topic {

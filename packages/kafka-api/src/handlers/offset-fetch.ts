@@ -11,18 +11,19 @@ type FetchedGroup = ResponseOf<typeof apis.offsetFetch>['groups'][number]
 type FetchedTopic = FetchedGroup['topics'][number]
 
 /** Ignores `requireStable`: without transactions every committed offset is stable. */
-export function offsetFetch(ports: Pick<Ports, 'groups' | 'metadata'>) {
+export function offsetFetch(ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>) {
   return defineHandler(apis.offsetFetch, async (request, { apiVersion }) => {
     const none = { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code }
+    const fetchAll = (all: AskedGroup[]) =>
+      ports.executor.query(all, (group) => fetchGroup(group, apiVersion, ports))
     if (apiVersion < 8) {
       const { groupId } = request
       const topics = request.topics?.map((topic) => ({ ...topic, topicId: zeroTopicId })) ?? null
       const asked = { groupId, memberId: null, memberEpoch: -1, topics }
-      const { errorCode, topics: fetched } = await fetchGroup(asked, apiVersion, ports)
+      const { errorCode, topics: fetched } = (await fetchAll([asked]))[0] as FetchedGroup
       return { ...none, errorCode, topics: fetched, groups: [] }
     }
-    const groups: FetchedGroup[] = []
-    for (const asked of request.groups) groups.push(await fetchGroup(asked, apiVersion, ports))
+    const groups = await fetchAll(request.groups)
     return { ...none, topics: [], groups }
   })
 }

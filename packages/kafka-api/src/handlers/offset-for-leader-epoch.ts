@@ -2,21 +2,22 @@ import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { PartitionHost, storageError } from '@naru/services'
+import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
 type Asked = RequestOf<typeof apis.offsetForLeaderEpoch>['topics'][number]['partitions'][number]
 type Answered = ResponseOf<typeof apis.offsetForLeaderEpoch>['topics'][number]['partitions'][number]
 
-export function offsetForLeaderEpoch({ partitions }: Pick<Ports, 'partitions'>) {
+export function offsetForLeaderEpoch({
+  executor,
+  partitions,
+}: Pick<Ports, 'executor' | 'partitions'>) {
   return defineHandler(apis.offsetForLeaderEpoch, async (request) => {
-    const topics: ResponseOf<typeof apis.offsetForLeaderEpoch>['topics'] = []
-    for (const { topic, partitions: wanted } of request.topics) {
-      const answered: Answered[] = []
-      for (const asked of wanted) {
-        answered.push(await answer(partitions.leading(topic, asked.partition), asked))
-      }
-      topics.push({ topic, partitions: answered })
-    }
+    const wanted = request.topics.map((each) => ({ name: each.topic, partitions: each.partitions }))
+    const results = await mapPartitions(executor.query, wanted, (name, asked) =>
+      answer(partitions.leading(name, asked.partition), asked),
+    )
+    const topics = results.map((each) => ({ topic: each.name, partitions: each.partitions }))
     return { throttleTimeMs: 0, topics }
   })
 }

@@ -2,6 +2,7 @@
 import { kafkaErrors } from '@naru/model'
 import { closeConnection, type Handler, type RequestContext } from '@naru/network'
 import { expect, it } from 'vitest'
+import { BatchExecutor } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 import { listOffsets } from './list-offsets.ts'
 import { produce } from './produce.ts'
@@ -26,6 +27,7 @@ function errorIn(answer: unknown): number {
   return Number(/"errorCode":(-?\d+)/.exec(text)?.[1])
 }
 
+const executor = new BatchExecutor({ monotonic: () => 0, afterTurn() {} })
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
 
 it.each([
@@ -50,5 +52,5 @@ it.each([
   const asked = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp }]
   const topics = [{ name: 'orders', partitions: asked }]
   const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 }
-  expect(errorIn(await answerOf(listOffsets({ partitions }), request))).toBe(error.code)
+  expect(errorIn(await answerOf(listOffsets({ executor, partitions }), request))).toBe(error.code)
 })

@@ -20,7 +20,7 @@ import { requiredConfigs, validateGrowth, validateRequiredConfig } from './offse
 import { placeReplicas } from './placement.ts'
 
 /** Most partitions that one request may create. */
-const partitionsPerRequestMax = 10_000
+export const partitionsPerRequestMax = 10_000
 
 export interface NewTopic {
   readonly name: string
@@ -124,7 +124,7 @@ function assign(
   if (count < 1) {
     return refusal(kafkaErrors.INVALID_PARTITIONS, 'The number of partitions must be above 0')
   }
-  if (count > partitionsPerRequestMax) return tooMany(count)
+  if (count > partitionsPerRequestMax) return tooManyPartitions(count)
   const problem = refusedFactor(brokers, replicationFactor)
   if (problem !== undefined) return problem
   const start = image.topics.size
@@ -152,7 +152,7 @@ function refusedFactor(
   return refusal(kafkaErrors.INVALID_REPLICATION_FACTOR, message)
 }
 
-function tooMany(count: number): Refusal {
+export function tooManyPartitions(count: number): Refusal {
   const message = `A request creates at most ${partitionsPerRequestMax} partitions, not ${count}`
   return refusal(kafkaErrors.POLICY_VIOLATION, message)
 }
@@ -166,7 +166,7 @@ function givenAssignment(
     const message = 'With an assignment, partitions and replication factor must be -1'
     return refusal(kafkaErrors.INVALID_REQUEST, message)
   }
-  if (assignments.length > partitionsPerRequestMax) return tooMany(assignments.length)
+  if (assignments.length > partitionsPerRequestMax) return tooManyPartitions(assignments.length)
   const ordered = [...assignments].sort((a, b) => a.partition - b.partition)
   if (ordered.some(({ partition }, index) => partition !== index)) {
     const message = 'The assignment must name partitions 0, 1, 2 ... once each'
@@ -271,7 +271,7 @@ export function decideCreatePartitions(
     const message = `Topic ${request.name} has ${present} partitions: the number can only grow, not become ${request.count}`
     return refusal(kafkaErrors.INVALID_PARTITIONS, message)
   }
-  if (added > partitionsPerRequestMax) return tooMany(added)
+  if (added > partitionsPerRequestMax) return tooManyPartitions(added)
   const replicationFactor = topic.partitions[0]?.replicas.length ?? 1
   if (request.assignments !== null && request.assignments.length !== added) {
     const message = `${added} partitions are added, ${request.assignments.length} assigned`

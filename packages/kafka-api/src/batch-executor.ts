@@ -1,0 +1,101 @@
+import { type Clock, TimeSlicer } from '@naru/base'
+
+/** Enough for the controller and the coordinators to commit many changes with one flush. */
+const maxConcurrentMutations = 128
+/** Low, because a single query may read a batch or describe a large group. */
+const maxConcurrentQueries = 8
+const largeResponseBytes = 1 << 20
+const maxResponseBytes = 128 << 20
+const objectBytes = 96
+
+/** Runs `task` for each item of a request. Results are in the order of the items. */
+export type MapItems = <T, R>(items: Iterable<T>, task: (item: T) => R | Promise<R>) => Promise<R[]>
+
+/** Processes the topics, partitions or groups of a request concurrently, in time slices. */
+export class BatchExecutor {
+  readonly #slicer: TimeSlicer
+  /** Resolves when no large response is being built. */
+  #largeResponses: Promise<void> = Promise.resolve()
+
+  constructor(clock: Pick<Clock, 'monotonic' | 'afterTurn'>) {
+    this.#slicer = new TimeSlicer(clock)
+  }
+
+  /** For tasks that wait for a commit. */
+  readonly mutate: MapItems = (items, task) => this.#map(items, task, maxConcurrentMutations)
+
+  /**
+   * For tasks whose results can be far larger than the request, which may name one item many times.
+   * Large responses are built one at a time. Rejects with RangeError if a response is too large.
+   */
+  readonly query: MapItems = async (items, task) => {
+    const finished = Promise.withResolvers<void>()
+    let turn: Promise<void> | undefined
+    let bytes = 0
+    try {
+      return await this.#map(
+        items,
+        async (item) => {
+          const result = await task(item)
+          bytes += estimateBytes(result)
+          if (bytes > maxResponseBytes) {
+            throw new RangeError(`Response must take at most ${maxResponseBytes} bytes of memory`)
+          }
+          if (turn === undefined && bytes > largeResponseBytes) {
+            turn = this.#largeResponses
+            this.#largeResponses = turn.then(() => finished.promise)
+          }
+          await turn
+          return result
+        },
+        maxConcurrentQueries,
+      )
+    } finally {
+      finished.resolve()
+    }
+  }
+
+  async #map<T, R>(
+    items: Iterable<T>,
+    task: (item: T) => R | Promise<R>,
+    concurrency: number,
+  ): Promise<R[]> {
+    const results: R[] = []
+    const inFlight: Promise<R>[] = []
+    for (const item of items) {
+      if (inFlight.length === concurrency) results.push(await (inFlight.shift() as Promise<R>))
+      if (this.#slicer.shouldYield()) await this.#slicer.yield()
+      const result = Promise.resolve(task(item))
+      // It may fail while an earlier one is awaited.
+      result.catch(() => {})
+      inFlight.push(result)
+    }
+    return results.concat(await Promise.all(inFlight))
+  }
+}
+
+/** Maps the partitions of all topics as one batch, and groups the results by topic again. */
+export async function mapPartitions<P, R>(
+  map: MapItems,
+  topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
+  task: (topic: string, partition: P) => R | Promise<R>,
+): Promise<{ name: string; partitions: R[] }[]> {
+  const items = topics
+    .values()
+    .flatMap(({ name, partitions }) => partitions.map((partition) => ({ name, partition })))
+  const results = await map(items, ({ name, partition }) => task(name, partition))
+  let next = 0
+  return topics.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(() => results[next++] as R),
+  }))
+}
+
+function estimateBytes(value: unknown): number {
+  if (typeof value === 'string' || value instanceof Uint8Array) return value.length
+  if (typeof value !== 'object' || value === null) return 0
+  const isArray = Array.isArray(value)
+  let bytes = isArray ? 8 * value.length : objectBytes
+  for (const field of isArray ? value : Object.values(value)) bytes += estimateBytes(field)
+  return bytes
+}
