@@ -1,8 +1,9 @@
 /** From a frame to the chunks of its answer: header, version, decode, handle, encode. The same for every API. */
-import { ByteReader, ByteWriter, DecodeError, type Logger } from '@naru/base'
+import { ByteWriter, DecodeError, type Logger } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import {
   apis,
+  BoundedReader,
   hasResponseHeaderTags,
   type RequestHeader,
   readRequestHeader,
@@ -41,7 +42,7 @@ export class Dispatcher {
 
   /** Reads a frame's header. Throws DecodeError when there is no answering it but by closing the connection. */
   prepare(frame: Buffer): Dispatch {
-    const reader = new ByteReader(frame)
+    const reader = new BoundedReader(frame)
     const header = readRequestHeader(reader)
     const handler = this.#handlers.get(header.apiKey)
     if (handler === undefined) throw new DecodeError(`API key ${header.apiKey} is not offered`)

@@ -1,5 +1,6 @@
 export type { Api, RequestOf, ResponseOf } from './api.ts'
 export { apis } from './apis/index.ts'
+export { BoundedReader } from './bounded-reader.ts'
 export { consumerAssignment, consumerSubscription } from './consumer-protocol.ts'
 export type { StoredGroupRecord } from './group-records/index.ts'
 export { decodeGroupRecord, encodeGroupRecord } from './group-records/index.ts'

@@ -1,5 +1,6 @@
 import { type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
 import type { Api } from './api.ts'
+import { BoundedReader } from './bounded-reader.ts'
 import { readClientString } from './schema.ts'
 
 const apiVersionsKey = 18
@@ -29,6 +30,7 @@ export function readRequestHeader(reader: ByteReader): RequestHeader {
 export function skipHeaderTags(reader: ByteReader): boolean {
   let isUnordered = false
   const count = reader.unsignedVarint()
+  BoundedReader.countElements(reader, count)
   for (let i = 0; i < count; i++) {
     if (reader.unsignedVarint() === unorderedTag) isUnordered = true
     reader.take(reader.unsignedVarint())

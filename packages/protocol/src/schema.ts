@@ -4,6 +4,7 @@
  */
 import { assert, type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
 import { maxStringBytes, type TopicId, topicIdFromBytes, topicIdToBytes } from '@naru/model'
+import { BoundedReader } from './bounded-reader.ts'
 
 export interface Codec<T> {
   read(reader: ByteReader): T
@@ -171,6 +172,7 @@ export function nullableArray<T>(of: Type<T>): Type<T[] | null> {
           if (length < 0) return null
           // Every element takes at least a byte: a count beyond that would only allocate.
           if (length > reader.remaining) throw new DecodeError(`Array of ${length} is cut off`)
+          BoundedReader.countElements(reader, length)
           const values: T[] = []
           for (let i = 0; i < length; i++) values.push(element.read(reader))
           return values
@@ -345,6 +347,7 @@ function readTagged(
   value: Record<string, unknown>,
 ): void {
   const count = reader.unsignedVarint()
+  BoundedReader.countElements(reader, count)
   let before = -1
   for (let i = 0; i < count; i++) {
     const tag = reader.unsignedVarint()

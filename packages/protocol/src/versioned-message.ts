@@ -1,4 +1,5 @@
 import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
+import { BoundedReader } from './bounded-reader.ts'
 import type { Codec, Type } from './schema.ts'
 
 export interface VersionedDefinition<T> {
@@ -33,7 +34,7 @@ export class VersionedMessage<T> {
 
   decode(bytes: Buffer): T {
     const { name, versions, isOpenEnded = false } = this.definition
-    const reader = new ByteReader(bytes)
+    const reader = this.definition.isClientInput ? new BoundedReader(bytes) : new ByteReader(bytes)
     const version = reader.int16()
     const codec = this.#codec(isOpenEnded ? Math.min(version, versions[1]) : version)
     if (codec === undefined) throw new DecodeError(`${name} of unknown version ${version}`)
