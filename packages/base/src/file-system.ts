@@ -21,17 +21,33 @@ export interface FileSystem {
   rename(from: string, to: string): Promise<void>
   /** Removes a file; absent is not an error. */
   remove(path: string): Promise<void>
-  /** Removes a directory and all that is in it; absent is not an error. */
-  removeDirectory(path: string): Promise<void>
+  /**
+   * Removes a directory if it exists and is empty. There is deliberately no recursive removal:
+   * callers name each file that they own.
+   */
+  removeDirectoryIfEmpty(path: string): Promise<void>
   syncDirectory(path: string): Promise<void>
   /** Size in bytes and kind, or undefined when there is nothing at `path`. */
   stat(
     path: string,
   ): Promise<{ sizeBytes: number; isDirectory: boolean; modifiedMs: number } | undefined>
+  /** Describes the entry itself, without following a symbolic link. Undefined when absent. */
+  lstat(path: string): Promise<EntryStatus | undefined>
+  /** The absolute path with symbolic links resolved. Its last components need not exist. */
+  realPath(path: string): Promise<string>
+  /** Whether a process holds a lock on the file. Read-only; false where that cannot be seen. */
+  isLocked(path: string): Promise<boolean>
   /** Whole file; small files only. */
   readFile(path: string): Promise<Buffer>
   /** Free and total bytes of the disk that holds `path`. */
   diskSpace(path: string): Promise<{ totalBytes: number; usableBytes: number }>
+}
+
+interface EntryStatus {
+  readonly kind: 'file' | 'directory' | 'symlink'
+  readonly sizeBytes: number
+  /** Number of hard links. */
+  readonly linkCount: number
 }
 
 export interface File {

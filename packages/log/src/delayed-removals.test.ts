@@ -9,7 +9,11 @@ function start(files: Readonly<Record<string, number>>, onTruncate = () => {}) {
   const done: string[] = []
   const name = (path: string) => path.slice(1)
   const fileSystem = {
-    stat: async (path: string) => ({ sizeBytes: files[name(path)] ?? 0 }),
+    lstat: async (path: string) => ({
+      kind: path.endsWith('-delete') ? 'directory' : 'file',
+      sizeBytes: files[name(path)] ?? 0,
+      linkCount: 1,
+    }),
     list: async () => Object.keys(files).map((path) => path.split('/').at(-1)),
     open: async (path: string): Promise<Pick<File, 'truncate' | 'close'>> => ({
       truncate: async (sizeBytes) => {
@@ -19,7 +23,7 @@ function start(files: Readonly<Record<string, number>>, onTruncate = () => {}) {
       close: async () => void done.push(`close ${name(path)}`),
     }),
     remove: async (path: string) => void done.push(`remove ${name(path)}`),
-    removeDirectory: async (path: string) => void done.push(`remove all of ${name(path)}`),
+    removeDirectoryIfEmpty: async (path: string) => void done.push(`rmdir ${name(path)}`),
   } as unknown as FileSystem
   const clock = {
     setTimer: (ms: number, callback: () => void) => {
@@ -48,12 +52,14 @@ it('lets a large file go in small steps: what is to be durable meanwhile waits f
 })
 
 it('lets the files of a log go one by one, after it is durable that the log is gone', async () => {
-  const { removals, done } = start({ 'x-delete/1': 3 * mib, 'x-delete/2': mib })
+  const identity = 'x-delete/partition.metadata'
+  const segment = 'x-delete/00000000000000000000.log'
+  const { removals, done } = start({ [identity]: 100, [segment]: 3 * mib })
   removals.add(0, '/x-delete')
-  await expect.poll(() => done.at(-1)).toBe('remove all of x-delete')
+  await expect.poll(() => done.at(-1)).toBe('rmdir x-delete')
   expect(done).toEqual([
-    ...['after 0 ms', 'forget', 'x-delete/1 to 1', 'after 4 ms', 'close x-delete/1'],
-    ...['remove x-delete/1', 'remove x-delete/2', 'remove all of x-delete'],
+    ...['after 0 ms', 'forget', `${segment} to 1`, 'after 4 ms', `close ${segment}`],
+    ...[`remove ${segment}`, `remove ${identity}`, 'rmdir x-delete'],
   ])
 })
 

@@ -1,5 +1,6 @@
 import { type Clock, type FileSystem, pause, type Timer } from '@naru/base'
-import { deletedSuffix } from './file-names.ts'
+import { listLogFiles } from './directories/log-files.ts'
+import { deletedSuffix, identityName } from './file-names.ts'
 import { forEachParallel } from './parallel.ts'
 import { join } from './paths.ts'
 
@@ -50,7 +51,7 @@ export class DelayedRemovals {
     const isFile = (path: string) => path.endsWith(deletedSuffix)
     this.#isRemoving = true
     while (this.#due.length > 0 && !this.#isCancelled) {
-      const due = this.#due
+      const due = [...new Set(this.#due)]
       this.#due = []
       if (!due.every(isFile)) await forget()
       await forEachParallel(due, parallelRemovals, (path) =>
@@ -63,15 +64,25 @@ export class DelayedRemovals {
   async #removeLog(path: string): Promise<void> {
     if (this.#isCancelled) return
     const { fileSystem } = this.#options
-    for (const name of await fileSystem.list(path)) await this.#removeFile(join(path, name))
-    if (!this.#isCancelled) await fileSystem.removeDirectory(path)
+    const entry = await fileSystem.lstat(path)
+    if (entry?.kind === 'symlink') await fileSystem.remove(path)
+    if (entry?.kind !== 'directory') return
+    for (const name of await listLogFiles(fileSystem, path)) {
+      if (name !== identityName) await this.#removeFile(join(path, name))
+    }
+    // Last, because it proves to the next startup that an interrupted removal may be resumed.
+    await this.#removeFile(join(path, identityName))
+    if (!this.#isCancelled) await fileSystem.removeDirectoryIfEmpty(path)
   }
 
   async #removeFile(path: string): Promise<void> {
     if (this.#isCancelled) return
     const { fileSystem } = this.#options
-    const { sizeBytes } = (await fileSystem.stat(path)) ?? { sizeBytes: 0 }
-    if (sizeBytes > stepBytes) await this.#shrink(path, sizeBytes)
+    const entry = await fileSystem.lstat(path)
+    if (entry === undefined || entry.kind === 'directory') return
+    // Truncation would also empty the other names of the file, such as a backup made by `cp -l`.
+    const isExclusive = entry.kind === 'file' && entry.linkCount === 1
+    if (isExclusive && entry.sizeBytes > stepBytes) await this.#shrink(path, entry.sizeBytes)
     if (!this.#isCancelled) await fileSystem.remove(path)
   }
 

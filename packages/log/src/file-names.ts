@@ -5,6 +5,19 @@ export const leaderEpochCheckpointName = 'leader-epoch-checkpoint'
 export const identityName = 'partition.metadata'
 export const deletedSuffix = '.deleted'
 
+const offsetFile = /^\d{20}\.(log|index|timeindex|snapshot)(\.tmp|\.cleaned|(\.\d+)?\.deleted)?$/
+const stateFile = /^(partition\.metadata|leader-epoch-checkpoint)(\.tmp)?$/
+export const swapFile = /^(\d{20})-(\d{20})\.swap$/
+
+/** Whether a log creates files of this name. Nothing else in its directory may be touched. */
+export function isLogFile(name: string): boolean {
+  return offsetFile.test(name) || stateFile.test(name) || swapFile.test(name)
+}
+
+export function isSegmentFile(name: string): boolean {
+  return offsetOfFileName(name, '.log') !== undefined
+}
+
 export function segmentFileName(offset: bigint, suffix: SegmentSuffix): string {
   return offset.toString().padStart(20, '0') + suffix
 }

@@ -1,4 +1,4 @@
-export { replaceFile } from './atomic-file.ts'
+export { readFileIfPresent, replaceFile } from './atomic-file.ts'
 export type {
   CompactionLimits,
   CompactionRequest,
@@ -15,6 +15,7 @@ export { LogDirectoryError } from './errors.ts'
 export { topicPartitionOfDirectory } from './file-names.ts'
 export type { DirtyBytesMax } from './flusher.ts'
 export type { FlushMode } from './journal/checkpoint.ts'
+export { checkpointName, isNewerCheckpoint } from './journal/checkpoint.ts'
 export type { Log } from './log.ts'
 export { LogDirectory } from './log-directory.ts'
 export type { JournalSize } from './log-directory-options.ts'

@@ -27,6 +27,11 @@ export interface LogDirectoryOptions {
   readonly inPlaceBytesMin?: number
   /** Settings of a log that was found on the disk, by the name of its directory. */
   readonly configOf: (name: string) => LogConfig
+  /**
+   * Whether the cluster metadata places a log in this directory, or has its deletion pending.
+   * Decides about logs that the checkpoint cannot vouch for. Default: true.
+   */
+  readonly isAssigned?: (name: string, topicId: string) => boolean
   /** Called once the start knows the number of logs, and after each log. */
   readonly onRecovering?: (progress: RecoveryProgress) => void
   readonly onOffline: (error: LogDirectoryError) => void

@@ -11,18 +11,15 @@ import {
 import type { Compactor } from './compaction/compactor.ts'
 import { DelayedRemovals } from './delayed-removals.ts'
 import type { DerivedState } from './derived-state.ts'
-import { type Aside, asidePath, removeOldestDamaged } from './directories/aside.ts'
-import { makeLogDirectory } from './directories/log-creation.ts'
-import { holdsSegments } from './directories/partition-directories.ts'
+import { type Aside, asidePath, excessDamagedLogs } from './directories/aside.ts'
+import { makeLogDirectory, reserveName } from './directories/log-creation.ts'
 import { directoryOffline, LogDirectoryError, logDeleted } from './errors.ts'
-import { identityName } from './file-names.ts'
 import type { UnflushedRounds } from './flusher.ts'
 import type { FlushMode } from './journal/checkpoint.ts'
 import type { Journal } from './journal/journal.ts'
 import { Log, type LogConfig } from './log.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
 import { loadLog } from './log-loader.ts'
-import { join } from './paths.ts'
 import { openDirectory } from './recovery/open-directory.ts'
 import type { RecoveredDirectory } from './recovery/recovery.ts'
 import type { Segment } from './segment.ts'
@@ -131,12 +128,15 @@ export class LogDirectory implements AsyncDisposable {
     if (this.#logs.has(name)) {
       throw new LogDirectoryError('LOG_EXISTS', this.path, `Cannot create ${name}: it exists`)
     }
-    await this.#assertFree(name)
+    await reserveName(this.#options, name).catch((error: unknown) => {
+      throw this.#failureOf(error)
+    })
+    const runId = this.#pipeline.journal.runId.toString('hex')
     const logId = this.#options.random.bytes(16)
     const path = await this.#guard(
       makeLogDirectory(this.#options.fileSystem, this.path, {
         name,
-        identity: { topicId, logId: logId.toString('hex'), firstOffset, flushMode },
+        identity: { topicId, logId: logId.toString('hex'), firstOffset, flushMode, name, runId },
       }),
     )
     const log = new Log({
@@ -191,7 +191,10 @@ export class LogDirectory implements AsyncDisposable {
         this.#logs.delete(log.name)
         this.#states.delete(log)
       })
-      if (suffix === 'damaged') await this.#guard(removeOldestDamaged(fileSystem, this.path))
+      if (suffix === 'damaged') {
+        const excess = await this.#guard(excessDamagedLogs(fileSystem, this.path))
+        for (const path of excess) this.#removals.add(0, path)
+      }
       if (suffix === 'delete') this.#removals.add(log.config.fileDeleteDelayMs, aside)
     })
   }
@@ -362,17 +365,6 @@ export class LogDirectory implements AsyncDisposable {
   #failureOf(error: unknown): unknown {
     if (error instanceof FileSystemError) this.#goOffline(error)
     return this.#offline ?? error
-  }
-
-  /**
-   * Refuses to create an empty log in a directory that has segments without an identity: acknowledged data would seem never to have
-   * existed.
-   */
-  async #assertFree(name: string): Promise<void> {
-    const path = join(this.path, name)
-    if (!(await holdsSegments(this.#options.fileSystem, path))) return
-    const message = `Cannot create ${name}: ${path} holds segments, but no valid ${identityName}. Restore that file, or move the directory away to begin anew.`
-    throw new LogDirectoryError('LOG_UNIDENTIFIED', this.path, message)
   }
 
   #assertOnline(): void {

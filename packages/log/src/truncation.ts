@@ -91,7 +91,13 @@ export class Truncation {
       isDamaged,
       isBeginningAnew: true,
     }
-    const identity = { topicId, logId: logId.toString('hex'), firstOffset: offset, flushMode }
+    const identity = {
+      topicId,
+      logId: logId.toString('hex'),
+      firstOffset: offset,
+      flushMode,
+      name: log.name,
+    }
     await flusher.inPlaceOfFlush(log, async () => {
       await storage.removeAll(log)
       this.#successors.set(log, successor)

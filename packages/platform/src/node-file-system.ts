@@ -3,7 +3,9 @@
  * the system call.
  */
 import fs from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import { type DirectFile, type File, type FileSystem, FileSystemError } from '@naru/base'
+import { isFileLocked } from './file-locks.ts'
 
 /** Linux takes at most 1024 buffers in one writev. */
 const buffersPerWrite = 1024
@@ -30,6 +32,19 @@ function operate<T>(name: string, path: string, start: (done: Callback<T>) => vo
 
 function mapped(error: NodeJS.ErrnoException, operation: string, path: string): FileSystemError {
   return new FileSystemError(error.code ?? 'EIO', operation, path, error)
+}
+
+/** Resolves to undefined when the operation fails with one of `codes`. */
+async function ignoring<T>(
+  codes: readonly string[],
+  operation: Promise<T>,
+): Promise<T | undefined> {
+  try {
+    return await operation
+  } catch (error) {
+    if (error instanceof FileSystemError && codes.includes(error.code)) return undefined
+    throw error
+  }
 }
 
 export const nodeFileSystem: FileSystem = {
@@ -66,9 +81,10 @@ export const nodeFileSystem: FileSystem = {
       fs.rm(path, { force: true }, done as fs.NoParamCallback),
     ),
 
-  removeDirectory: (path) =>
-    operate<void>('remove directory', path, (done) =>
-      fs.rm(path, { force: true, recursive: true }, done as fs.NoParamCallback),
+  removeDirectoryIfEmpty: (path) =>
+    ignoring(
+      ['ENOENT', 'ENOTEMPTY', 'EEXIST'],
+      operate<void>('remove directory', path, (done) => fs.rmdir(path, done as fs.NoParamCallback)),
     ),
 
   async syncDirectory(path) {
@@ -81,18 +97,37 @@ export const nodeFileSystem: FileSystem = {
   },
 
   async stat(path) {
-    try {
-      const stats = await operate<fs.Stats>('stat', path, (done) => fs.stat(path, done))
-      return {
-        sizeBytes: stats.size,
-        isDirectory: stats.isDirectory(),
-        modifiedMs: stats.mtimeMs,
-      }
-    } catch (error) {
-      if (error instanceof FileSystemError && error.code === 'ENOENT') return undefined
-      throw error
+    const stats = await ignoring(
+      ['ENOENT'],
+      operate<fs.Stats>('stat', path, (done) => fs.stat(path, done)),
+    )
+    if (stats === undefined) return undefined
+    return { sizeBytes: stats.size, isDirectory: stats.isDirectory(), modifiedMs: stats.mtimeMs }
+  },
+
+  async lstat(path) {
+    const stats = await ignoring(
+      ['ENOENT'],
+      operate<fs.Stats>('stat', path, (done) => fs.lstat(path, done)),
+    )
+    if (stats === undefined) return undefined
+    const kind = stats.isDirectory() ? 'directory' : 'file'
+    return {
+      kind: stats.isSymbolicLink() ? 'symlink' : kind,
+      sizeBytes: stats.size,
+      linkCount: stats.nlink,
     }
   },
+
+  async realPath(path) {
+    const resolved = await ignoring(
+      dirname(path) === path ? [] : ['ENOENT'],
+      operate<string>('resolve', path, (done) => fs.realpath.native(path, done)),
+    )
+    return resolved ?? join(await nodeFileSystem.realPath(dirname(path)), basename(path))
+  },
+
+  isLocked: isFileLocked,
 
   readFile: async (path) => {
     const fd = await operate<number>('open', path, (done) => fs.open(path, O_RDONLY, done))

@@ -72,7 +72,7 @@ export function writeFiles(places: readonly BrokerPlace[]): void {
     if (lines === undefined) continue
     attempt(`Cannot write ${file}`, () => {
       mkdirSync(dirname(file), { recursive: true })
-      writeFileSync(file, [...lines, ''].join('\n'))
+      writeFileSync(file, [...lines, ''].join('\n'), { flag: 'wx' })
     })
   }
 }

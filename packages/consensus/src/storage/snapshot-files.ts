@@ -9,6 +9,7 @@ import type { Snapshot } from '@naru/raft'
 
 const kept = 2
 const receivedName = 'snapshot.received'
+const ownName = /^snapshot(-\d+-\d+(\.tmp)?|\.received)$/
 
 interface Header {
   readonly voters: readonly string[]
@@ -27,11 +28,12 @@ export class SnapshotFiles {
     this.#directory = directory
   }
 
-  /** Finds complete snapshots, and removes others. */
+  /** Finds complete snapshots, and removes partial and corrupt ones. Other files stay. */
   static async open(fileSystem: FileSystem, directory: string): Promise<SnapshotFiles> {
     const files = new SnapshotFiles(fileSystem, directory)
     await fileSystem.makeDirectory(directory)
     for (const name of await fileSystem.list(directory)) {
+      if (!ownName.test(name)) continue
       const match = /^snapshot-(\d+)-(\d+)$/.exec(name)
       const content =
         match === null ? undefined : decode(await fileSystem.readFile(`${directory}/${name}`))

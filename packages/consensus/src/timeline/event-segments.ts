@@ -46,6 +46,8 @@ export interface FrameBatch {
   readonly lastMs: number
 }
 
+const segmentName = /^events-(\d{20})$/
+
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
 export class EventSegments {
@@ -61,6 +63,14 @@ export class EventSegments {
     this.#fileSystem = fileSystem
     this.#directory = directory
     this.#limits = limits
+  }
+
+  /** Removes the segment files of a directory, and nothing else. */
+  static async removeAll(fileSystem: FileSystem, directory: string): Promise<void> {
+    if ((await fileSystem.stat(directory)) === undefined) return
+    for (const name of await fileSystem.list(directory)) {
+      if (segmentName.test(name)) await fileSystem.remove(`${directory}/${name}`)
+    }
   }
 
   static async open(
@@ -151,7 +161,7 @@ export class EventSegments {
     const isThere = (await this.#fileSystem.stat(this.#directory)) !== undefined
     const names = isThere ? await this.#fileSystem.list(this.#directory) : []
     const indexes = names.flatMap((name) => {
-      const match = /^events-(\d{20})$/.exec(name)
+      const match = segmentName.exec(name)
       return match === null ? [] : [BigInt(match[1] as string)]
     })
     for (const index of indexes.sort((a, b) => (a < b ? -1 : 1))) {

@@ -192,7 +192,7 @@ export class Timeline {
 
   async #opened(): Promise<EventSegments> {
     const { fileSystem, directory, limits = defaultTimelineLimits } = this.#options
-    if (this.#isStale) await fileSystem.removeDirectory(directory)
+    if (this.#isStale) await EventSegments.removeAll(fileSystem, directory)
     this.#isStale = false
     return EventSegments.open(fileSystem, directory, limits)
   }

@@ -3,11 +3,11 @@
  * names the range whose segments it replaces: whoever finds it finishes that.
  */
 import type { FileSystem } from '@naru/base'
-import { offsetOfFileName, segmentFileName } from '../file-names.ts'
+import { listLogFiles } from '../directories/log-files.ts'
+import { offsetOfFileName, segmentFileName, swapFile } from '../file-names.ts'
 import { join } from '../paths.ts'
 
 export const cleanedSuffix = '.cleaned'
-const swapName = /^(\d{20})-(\d{20})\.swap$/
 
 export function swapFileName(baseOffset: bigint, nextOffset: bigint): string {
   return `${digits(baseOffset)}-${digits(nextOffset)}.swap`
@@ -26,10 +26,10 @@ export async function finishSwaps(
   path: string,
   names: readonly string[],
 ): Promise<readonly string[]> {
-  const isLeftOver = (name: string) => name.endsWith(cleanedSuffix) || swapName.test(name)
+  const isLeftOver = (name: string) => name.endsWith(cleanedSuffix) || swapFile.test(name)
   if (!names.some(isLeftOver)) return names
   for (const name of names) {
-    const range = swapName.exec(name)
+    const range = swapFile.exec(name)
     if (range !== null) {
       // It may have got this name only just before the process ended.
       await fileSystem.syncDirectory(path)
@@ -39,7 +39,7 @@ export async function finishSwaps(
       await fileSystem.syncDirectory(path)
     } else if (name.endsWith(cleanedSuffix)) await fileSystem.remove(join(path, name))
   }
-  return fileSystem.list(path)
+  return listLogFiles(fileSystem, path)
 }
 
 /** Durably: the next step takes one of their names. */

@@ -1,6 +1,7 @@
 /** Names of log directories that were put aside, and how many are kept. */
 import type { FileSystem } from '@naru/base'
 import { dirname, join } from '../paths.ts'
+import { readIdentity } from './log-files.ts'
 
 /**
  * `delete`: removed soon, at the latest by the next start. `stray`: of an unknown topic. `damaged`: replaced by another log. Neither Naru
@@ -29,15 +30,17 @@ export function asidePath(
 }
 
 export function isAside(name: string): boolean {
-  return /-(delete|stray|damaged)$/.test(name)
+  return /\.[0-9a-f]{32}-(delete|stray)$/.test(name) || damagedName.test(name)
 }
 
-/** Removes the oldest damaged logs beyond the limit. */
-export async function removeOldestDamaged(fileSystem: FileSystem, path: string): Promise<void> {
+/** Paths of the oldest damaged logs beyond the limit. */
+export async function excessDamagedLogs(fileSystem: FileSystem, path: string): Promise<string[]> {
   const ageOf = (name: string) => damagedName.exec(name)?.[1] ?? ''
-  const damaged = (await fileSystem.list(path)).filter((name) => ageOf(name) !== '')
-  damaged.sort((a, b) => (ageOf(a) < ageOf(b) ? -1 : 1))
-  for (const name of damaged.slice(0, Math.max(0, damaged.length - damagedLogsMax))) {
-    await fileSystem.removeDirectory(join(path, name))
+  const damaged: string[] = []
+  for (const name of await fileSystem.list(path)) {
+    const directory = join(path, name)
+    if (damagedName.test(name) && (await readIdentity(fileSystem, directory)))
+      damaged.push(directory)
   }
+  return damaged.sort((a, b) => (ageOf(a) < ageOf(b) ? -1 : 1)).slice(0, -damagedLogsMax)
 }

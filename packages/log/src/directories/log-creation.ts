@@ -1,8 +1,33 @@
 import type { FileSystem } from '@naru/base'
 import { replaceFile } from '../atomic-file.ts'
+import { LogDirectoryError } from '../errors.ts'
 import { identityName } from '../file-names.ts'
+import type { LogDirectoryOptions } from '../log-directory-options.ts'
 import { join } from '../paths.ts'
+import { asidePath } from './aside.ts'
 import { encodeIdentity, type LogIdentity } from './log-identity.ts'
+import { occupantOf } from './partition-directories.ts'
+
+/**
+ * Frees the name of a new log. A valid log of another origin is renamed to `-stray`, as in Kafka.
+ * Anything else stays and causes LOG_UNIDENTIFIED: it is either not ours, or acknowledged data
+ * that an empty log would hide.
+ */
+export async function reserveName(options: LogDirectoryOptions, name: string): Promise<void> {
+  const { fileSystem, clock, random, logger } = options
+  const path = join(options.path, name)
+  const occupant = await occupantOf(fileSystem, path)
+  if (occupant === 'unidentified') {
+    const message = `Cannot create ${name}: ${path} exists, but has no valid ${identityName}. Restore that file or move the entry away, then restart the broker.`
+    throw new LogDirectoryError('LOG_UNIDENTIFIED', options.path, message)
+  }
+  if (occupant === 'log') {
+    const unique = random.bytes(16).toString('hex')
+    const renamedTo = asidePath(path, { suffix: 'stray', nowMs: clock.now(), unique })
+    await fileSystem.rename(path, renamedTo)
+    logger.error('stray-log', { log: path, renamedTo })
+  }
+}
 
 /** Creates the directory of a log with its identity, durably: journal entries refer to the identity from the first append on. */
 export async function makeLogDirectory(

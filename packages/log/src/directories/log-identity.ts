@@ -1,5 +1,5 @@
 /**
- * `partition.metadata` in the directory of a partition: Kafka's two lines, and four more. The log id tells the journal entries of this
+ * `partition.metadata` in the directory of a partition: Kafka's two lines, and our own. The log id tells the journal entries of this
  * directory from those of an earlier one of the same name. The checksum protects it: with a wrong id a start would empty the log.
  */
 import { crc32c } from '@naru/base'
@@ -12,12 +12,18 @@ export interface LogIdentity {
   readonly logId: string
   readonly firstOffset: bigint
   readonly flushMode: FlushMode
+  /** Name of the directory, which tells the log from a copy of it. Older logs have none. */
+  readonly name?: string | undefined
+  /** The journal run that created the log, in hex. Proves ownership until a checkpoint lists it. */
+  readonly runId?: string | undefined
 }
 
 export function encodeIdentity(identity: LogIdentity): Buffer {
   const fields =
     `version: 0\ntopic_id: ${identity.topicId}\nnaru_log_id: ${identity.logId}\n` +
-    `naru_first_offset: ${identity.firstOffset}\nnaru_flush: ${identity.flushMode}\n`
+    `naru_first_offset: ${identity.firstOffset}\nnaru_flush: ${identity.flushMode}\n` +
+    (identity.name === undefined ? '' : `naru_name: ${identity.name}\n`) +
+    (identity.runId === undefined ? '' : `naru_run_id: ${identity.runId}\n`)
   return Buffer.from(`${fields}naru_crc: ${checksum(fields)}\n`)
 }
 
@@ -39,7 +45,14 @@ export function decodeIdentity(bytes: Buffer): LogIdentity | undefined {
   if (topicId === undefined || logId === undefined || firstOffset === undefined) return undefined
   if (!/^[0-9a-f]{32}$/.test(logId) || !/^\d+$/.test(firstOffset)) return undefined
   if (flushMode !== 'ack' && flushMode !== 'async' && flushMode !== 'never') return undefined
-  return { topicId, logId, firstOffset: BigInt(firstOffset), flushMode }
+  return {
+    topicId,
+    logId,
+    firstOffset: BigInt(firstOffset),
+    flushMode,
+    name: fields.get('naru_name'),
+    runId: fields.get('naru_run_id'),
+  }
 }
 
 function checksum(fields: string): string {

@@ -104,11 +104,22 @@ function writePlace(writer: ByteWriter, { lsn, fileNumber, position }: RoundPlac
   writer.int64(BigInt(position))
 }
 
-/** Undefined for damaged bytes. */
-export function decodeCheckpoint(bytes: Buffer): DirectoryCheckpoint | undefined {
+/** Whether the checkpoint is intact, but in a format that this version does not know. */
+export function isNewerCheckpoint(bytes: Buffer): boolean {
+  const magic = verifiedBody(bytes)?.readUInt32BE()
+  return magic !== undefined && !Object.values(magics).includes(magic)
+}
+
+function verifiedBody(bytes: Buffer): Buffer | undefined {
   if (bytes.length < 8) return undefined
   const body = bytes.subarray(0, bytes.length - 4)
-  if (crc32c(body) !== bytes.readUInt32BE(body.length)) return undefined
+  return crc32c(body) === bytes.readUInt32BE(body.length) ? body : undefined
+}
+
+/** Undefined for damaged bytes. */
+export function decodeCheckpoint(bytes: Buffer): DirectoryCheckpoint | undefined {
+  const body = verifiedBody(bytes)
+  if (body === undefined) return undefined
   try {
     return readCheckpoint(new ByteReader(body))
   } catch (error) {

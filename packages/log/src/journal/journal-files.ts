@@ -150,7 +150,7 @@ export async function listJournalFiles(
 ): Promise<{ number: number; sizeBytes: number }[]> {
   const files: { number: number; sizeBytes: number }[] = []
   for (const name of await fileSystem.list(directory)) {
-    const match = /^journal-(\d+)$/.exec(name)
+    const match = /^journal-([1-9]\d*)$/.exec(name)
     if (match === null) continue
     const stat = await fileSystem.stat(join(directory, name))
     if (stat !== undefined) files.push({ number: Number(match[1]), sizeBytes: stat.sizeBytes })

@@ -1,9 +1,15 @@
 import { type FileSystem, min } from '@naru/base'
+import { listLogFiles } from '../directories/log-files.ts'
 import type { LogIdentity } from '../directories/log-identity.ts'
 import type { PartitionFound } from '../directories/partition-directories.ts'
-import { deletedSuffix, offsetOfFileName, segmentFileName } from '../file-names.ts'
+import { deletedSuffix, isSegmentFile, offsetOfFileName, segmentFileName } from '../file-names.ts'
 import type { UnflushedRounds } from '../flusher.ts'
-import type { FlushMode, LogCheckpoint, LogEnd } from '../journal/checkpoint.ts'
+import type {
+  DirectoryCheckpoint,
+  FlushMode,
+  LogCheckpoint,
+  LogEnd,
+} from '../journal/checkpoint.ts'
 import type { RecoveredEntry } from '../journal/journal-round.ts'
 import type { Lease, OpenFiles } from '../open-files.ts'
 import { join } from '../paths.ts'
@@ -73,6 +79,18 @@ export class LogRecovery {
 
   markDamaged(): void {
     this.#isDamaged = true
+  }
+
+  /**
+   * Whether the segments were written elsewhere, for example restored from a backup. Neither the
+   * checkpoint nor the journal knows their end then. Valid after the journal replay.
+   */
+  isImported(checkpoint: DirectoryCheckpoint | undefined): boolean {
+    const { identity, fileNames } = this.#partition
+    if (this.#stored !== undefined || this.#firstLsn !== undefined) return false
+    const isNew =
+      checkpoint?.isClean === false && checkpoint.runId.toString('hex') === identity.runId
+    return !isNew && fileNames.some(isSegmentFile)
   }
 
   /** Checks that the files reach the checkpointed end, before the replay could hide a loss. */
@@ -193,7 +211,7 @@ export class LogRecovery {
       identity: this.#partition.identity,
       end: this.#end,
       unflushed: this.#unflushed,
-      logStartOffset: upToEnd(this.#stored?.logStartOffset),
+      logStartOffset: upToEnd(this.#stored?.logStartOffset ?? this.#segments[0]?.baseOffset),
       cleanOffset: upToEnd(this.#stored?.cleanOffset),
       compactedOffset: upToEnd(this.#stored?.compactedOffset),
       flushMode: this.flushMode,
@@ -341,7 +359,7 @@ export class LogRecovery {
   }
 
   async #listNames(): Promise<readonly string[]> {
-    this.#names ??= await this.#fileSystem.list(this.#partition.path)
+    this.#names ??= await listLogFiles(this.#fileSystem, this.#partition.path)
     return this.#names
   }
 

@@ -4,7 +4,12 @@
  */
 import { type FileSystem, type Logger, max, min } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '../atomic-file.ts'
-import { listPartitions, type PartitionFound } from '../directories/partition-directories.ts'
+import { finishSwaps } from '../compaction/swap-names.ts'
+import {
+  listPartitions,
+  type Ownership,
+  type PartitionFound,
+} from '../directories/partition-directories.ts'
 import {
   checkpointName,
   type DirectoryCheckpoint,
@@ -50,15 +55,16 @@ export interface RecoveryOptions {
   /** Of the run that begins. */
   readonly runId: Buffer
   readonly logger: Logger
+  readonly isAssigned?: Ownership['isAssigned']
   readonly onRecovering?: (progress: RecoveryProgress) => void
 }
 
 export async function recoverDirectory(options: RecoveryOptions): Promise<RecoveredDirectory> {
-  const { fileSystem, path, journalPath, logger, onRecovering = () => {} } = options
+  const { fileSystem, path, journalPath, onRecovering = () => {} } = options
   const checkpoint = await readCheckpoint(fileSystem, path)
-  const { found: partitions, aside, deleted } = await listPartitions(fileSystem, path, logger)
-  const logs = new Map<string, LogRecovery>()
   const known = new Map(checkpoint?.logs.map((log) => [log.logId.toString('hex'), log]))
+  const { partitions, deleted, hasMissingLogs } = await findLogs(options, known)
+  const logs = new Map<string, LogRecovery>()
   for (const partition of partitions) {
     const stored = known.get(partition.identity.logId)
     logs.set(partition.identity.logId, new LogRecovery(options, partition, stored))
@@ -74,17 +80,38 @@ export async function recoverDirectory(options: RecoveryOptions): Promise<Recove
   }
   const mayStayUnflushed = kept.runCount <= earlierRunsMax
   await forEachParallel(all, parallelLogs, async (log) => {
-    await log.finish(kind, { mayStayUnflushed })
+    await log.finish(log.isImported(checkpoint) ? 'unknown' : kind, { mayStayUnflushed })
     progress.recovered++
     onRecovering({ ...progress })
   })
-  const isLacking = ([logId, { isBeginningAnew }]: [string, LogCheckpoint]) =>
-    !logs.has(logId) && !aside.has(logId) && !isBeginningAnew
-  const lacksLogs =
-    kind === 'unknown' || checkpoint?.lacksLogs === true || [...known].some(isLacking)
+  const lacksLogs = kind === 'unknown' || checkpoint?.lacksLogs === true || hasMissingLogs
   const recovered = { logs: all.map((log) => log.result()), lacksLogs, kept }
   await storeCheckpoint(options, recovered)
   return { ...recovered, kind, deleted }
+}
+
+/** Finds the logs that the directory owns, and completes their interrupted compactions. */
+async function findLogs(
+  { fileSystem, path, logger, isAssigned = () => true }: RecoveryOptions,
+  known: ReadonlyMap<string, LogCheckpoint>,
+) {
+  const ownership = { isAssigned, isCheckpointed: (logId: string) => known.has(logId) }
+  const { found, aside, deleted, ignored, accessError } = await listPartitions(
+    fileSystem,
+    path,
+    ownership,
+  )
+  const present = new Set([...aside, ...found.map(({ identity }) => identity.logId)])
+  const hasMissingLogs = [...known].some(([id, log]) => !present.has(id) && !log.isBeginningAnew)
+  // The unreadable entry may be the missing log, whose journal entries recovery would discard.
+  if (hasMissingLogs && accessError !== undefined) throw accessError
+  if (ignored.length > 0) logger.warn('log-unidentified', { directory: path, ignored })
+  const partitions = [...found]
+  await forEachParallel([...found.entries()], parallelLogs, async ([index, log]) => {
+    const fileNames = await finishSwaps(fileSystem, log.path, log.fileNames)
+    partitions[index] = { ...log, fileNames }
+  })
+  return { partitions, deleted, hasMissingLogs }
 }
 
 async function readCheckpoint(

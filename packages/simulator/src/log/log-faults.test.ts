@@ -344,7 +344,7 @@ describe('damage on the disk', () => {
     world.create('a-0', 'ack', 0)
     await world.settle()
     expect(await world.audit(() => 'any loss')).toEqual([
-      expect.stringContaining('holds segments, but no valid partition.metadata'),
+      expect.stringContaining('exists, but has no valid partition.metadata'),
     ])
     expect(world.directory.offline).toBeUndefined()
     expect(world.disk.file(firstSegment)?.cached.length).toBeGreaterThan(0)

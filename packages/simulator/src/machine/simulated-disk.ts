@@ -144,8 +144,12 @@ export class SimulatedDisk implements FileSystem {
     })
   }
 
-  removeDirectory(path: string): Promise<void> {
-    return this.remove(path)
+  removeDirectoryIfEmpty(path: string): Promise<void> {
+    return this.#operate('remove', path, () => {
+      const node = this.#find(path)
+      if (node?.kind !== 'directory' || node.names.size > 0) return
+      this.#parent(path).change((names) => names.delete(nameOf(path)))
+    })
   }
 
   syncDirectory(path: string): Promise<void> {
@@ -160,6 +164,24 @@ export class SimulatedDisk implements FileSystem {
       const sizeBytes = node.kind === 'file' ? node.sizeBytes : 0
       return { sizeBytes, isDirectory, modifiedMs: 0 }
     })
+  }
+
+  async lstat(path: string): ReturnType<FileSystem['lstat']> {
+    const stat = await this.stat(path)
+    if (stat === undefined) return undefined
+    return {
+      kind: stat.isDirectory ? 'directory' : 'file',
+      sizeBytes: stat.sizeBytes,
+      linkCount: 1,
+    }
+  }
+
+  realPath(path: string): Promise<string> {
+    return Promise.resolve(path)
+  }
+
+  isLocked(): Promise<boolean> {
+    return Promise.resolve(false)
   }
 
   readFile(path: string): Promise<Buffer> {
