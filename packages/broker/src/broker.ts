@@ -10,7 +10,7 @@ import type {
   MessageStream,
   Random,
 } from '@naru/base'
-import { lockDirectory, type MetadataRuntime } from '@naru/consensus'
+import type { MetadataRuntime } from '@naru/consensus'
 import { BatchExecutor, createHandlers } from '@naru/kafka-api'
 import type { Compactor, LogDirectory } from '@naru/log'
 import type { AskedReplicas, SupportedFeature } from '@naru/metadata'
@@ -42,6 +42,7 @@ import type { BoundAddresses } from './config/bound-addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { type DynamicConfig, reconcileMinIsr } from './config/dynamic-config.ts'
 import type { Endpoint } from './config/endpoints.ts'
+import { checkListenAddresses } from './listeners/check-addresses.ts'
 import { startGrpcListener } from './listeners/grpc-listener.ts'
 import { startHttpListener } from './listeners/http-listener.ts'
 import { startKafkaListeners } from './listeners/kafka-listeners.ts'
@@ -50,6 +51,7 @@ import { createMemoryPool } from './memory.ts'
 import { openMetadata } from './metadata.ts'
 import { hostPartitions } from './partitions.ts'
 import type { Replication } from './replication.ts'
+import { BrokerStorage, checkStorage } from './storage/broker-storage.ts'
 
 export interface BrokerOptions {
   readonly config: BrokerConfig
@@ -109,13 +111,13 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
   if (config.withoutEffect.length > 0) {
     logger.warn('keys-without-effect', { keys: config.withoutEffect })
   }
-  await lockDirectories(options, started)
+  const { storage, identity } = await acquireStorage(options, started)
   const health = new BrokerHealth({ nodeId: config.nodeId, clock: options.clock })
   const http = await startHttpListener(options, health, started)
   const parts: Parts = {}
   const history = new PartitionHistory()
   const metadata = started.use(
-    await openMetadata(options, {
+    await openMetadata(options, identity, {
       configDefault: (name) => defaultTopicConfig(config.topicDefaults, name),
       ...answeredBy(parts),
       onEvents: (events) => {
@@ -130,7 +132,7 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
     }),
   )
   health.stage = 'recovering'
-  const hosted = await hostPartitions(options, metadata, { parts, started, health })
+  const hosted = await hostPartitions(options, metadata, { parts, started, health, storage })
   const { topicConfigs, directories, partitions, replication, groupConfigs, groups } = hosted
   const cluster = new Cluster(metadata)
   const logEnds = new ReplicaLogEnds({ metadata, partitions })
@@ -144,7 +146,7 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
   const ofFile = () => config.describe(bound.addresses)
   const services = {
     ...{ metadata, cluster, partitionAdmin, topicConfigs, partitions, groups, directories },
-    ...{ groupConfigs, ofFile },
+    ...{ groupConfigs, ofFile, storage },
   }
   const dispatcher = createDispatcher(options, services)
   const cleanup = cleanupOf(options, hosted, started)
@@ -160,7 +162,7 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
   bound.addresses = { listeners, grpc, http }
   health.stage = 'joining'
   await join(options, metadata, {
-    ...{ listeners, grpc: grpc?.advertised, directories },
+    ...{ listeners, grpc: grpc?.advertised, directories, offlineIds: storage.offlineIds },
     onRegistered: (brokerEpoch) => replication.registered(brokerEpoch),
   })
   health.joined({ metadata, cluster })
@@ -178,14 +180,12 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
   }
 }
 
-async function lockDirectories(
-  { config: { logDirs, metadataDir }, fileSystem }: BrokerOptions,
-  started: AsyncDisposableStack,
-): Promise<void> {
-  for (const path of new Set([...logDirs, metadataDir])) {
-    await fileSystem.makeDirectory(path)
-    started.use(await lockDirectory(path))
-  }
+/** Runs every check that needs no write, and only then locks the directories. */
+async function acquireStorage(options: BrokerOptions, started: AsyncDisposableStack) {
+  const checked = await checkStorage(options)
+  await checkListenAddresses(options.transport, options.config)
+  const storage = started.use(new BrokerStorage(options))
+  return { storage, identity: await storage.lock(checked) }
 }
 
 /** Parts that other brokers may ask for before they exist. */
@@ -237,6 +237,7 @@ function createDispatcher(
     groupConfigs: GroupConfigs
     groups: GroupCoordinators
     directories: ReadonlyMap<string, LogDirectory>
+    storage: BrokerStorage
     ofFile: () => ReturnType<BrokerConfig['describe']>
   },
 ): Dispatcher {
@@ -257,6 +258,7 @@ function createDispatcher(
       : leaderSelector,
     producerIds: new ProducerIds(metadata),
     directories: [...parts.directories.values()],
+    failedLogDirs: parts.storage.failedPaths,
     diskSpace: (path) => fileSystem.diskSpace(path),
     brokerConfigs: new BrokerConfigs({ nodeId: config.nodeId, metadata, ofFile }),
     executor: new BatchExecutor(clock),

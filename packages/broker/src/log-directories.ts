@@ -5,11 +5,11 @@ import {
   type RecoveryProgress,
   topicPartitionOfDirectory,
 } from '@naru/log'
-import type { TopicConfigs } from '@naru/services'
+import { isAssignedLog, type TopicConfigs } from '@naru/services'
 import type { BrokerOptions } from './broker.ts'
 import type { BrokerConfig } from './config/config.ts'
-import { claimForCluster, directoryIdOf } from './directory-id.ts'
 import { noteCleanStop } from './membership.ts'
+import type { BrokerStorage } from './storage/broker-storage.ts'
 
 /** Of all that the process may have open. Clients need the rest. */
 const segmentShare = 0.5
@@ -20,38 +20,42 @@ export async function openLogDirectories(
   parts: {
     readonly metadata: MetadataRuntime
     readonly topicConfigs: TopicConfigs
+    readonly storage: BrokerStorage
     readonly started: AsyncDisposableStack
     readonly onRecovering: (progress: RecoveryProgress) => void
     readonly onFailed: (directory: LogDirectory) => void
   },
 ): Promise<ReadonlyMap<string, LogDirectory>> {
   const { config, logger, fileSystem, descriptorsMax } = options
-  const { metadata, topicConfigs, started, onRecovering, onFailed } = parts
+  const { metadata, topicConfigs, storage, started, onRecovering, onFailed } = parts
   const openFilesMax = Math.floor(descriptorsMax * segmentShare)
   const openFiles = new OpenFiles(
     fileSystem,
     Math.min(openFilesMax, config.number('naru.log.max.open.files')),
   )
   started.defer(() => openFiles.closeAll())
-  const owner = { ...options, nodeId: config.nodeId }
-  for (const path of new Set([config.metadataDir, ...config.logDirs])) {
-    await claimForCluster(owner, path, metadata.image.clusterId)
-  }
+  const { image } = metadata
+  const { nodeId } = config
+  const paths = await storage.claim(image.clusterId, image.brokers.get(nodeId))
   const directories = new Map<string, LogDirectory>()
   const failed = (directory: LogDirectory, error: unknown) => {
     logger.error('log-directory-offline', { directory: directory.path, err: error })
     onFailed(directory)
     const offline = [...directories].filter(([, each]) => each.offline !== undefined)
     if (offline.length === directories.size) options.onFatal(error)
-    else metadata.membership.directoriesFailed(offline.map(([id]) => id))
+    else
+      metadata.membership.directoriesFailed([...storage.offlineIds, ...offline.map(([id]) => id)])
   }
-  for (const path of config.logDirs) {
+  const open = async (id: string, path: string) => {
+    const otherDirectories = [...paths.keys()].filter((other) => other !== id)
     const directory: LogDirectory = await LogDirectory.open({
       ...options,
       path,
       openFiles,
       journal: journalSize(config),
       configOf: (name) => topicConfigs.of(topicPartitionOfDirectory(name)?.topic ?? ''),
+      isAssigned: (name, topicId) =>
+        isAssignedLog(image, { nodeId, name, topicId, otherDirectories }),
       onRecovering,
       onOffline: (error) => failed(directory, error),
     })
@@ -59,8 +63,10 @@ export async function openLogDirectories(
       await directory[Symbol.asyncDispose]()
       if (directory.offline === undefined) await noteCleanStop(options, metadata, path)
     })
-    directories.set(await directoryIdOf(owner, path), directory)
+    directories.set(id, directory)
   }
+  for (const [id, path] of paths) await storage.attempt(path, () => open(id, path))
+  if (storage.offlineIds.length > 0) metadata.membership.directoriesFailed(storage.offlineIds)
   return directories
 }
 

@@ -61,6 +61,14 @@ it('counts on a disk whose processes died right after they had registered, for t
 })
 
 it('does not count on a disk that has failed', async () => {
+  await writeSession(nodeFileSystem, path, {
+    brokerEpoch: 7n,
+    bootId: 'boot',
+    incarnationId: 'i',
+    isClean: true,
+  })
   const offline = new LogDirectoryError('LOG_DIRECTORY_OFFLINE', path, 'it has failed')
-  expect(await registered(new Map([['d', { path, offline }]]))).toEqual([])
+  expect(await registered(new Map([['d', { path, offline }]]))).toEqual([
+    { directoryId: 'd', cleanliness: 'unknown', brokerEpoch: -1n },
+  ])
 })

@@ -21,12 +21,14 @@ export async function join(
     readonly listeners: readonly Endpoint[]
     readonly grpc: Address | undefined
     readonly directories: Directories
+    /** Log directories that were not opened. */
+    readonly offlineIds: readonly string[]
     /** Called after the registration at the start and after each later one. */
     readonly onRegistered: (brokerEpoch: bigint) => Promise<void>
   },
 ): Promise<void> {
   const { config, fileSystem, bootId } = options
-  const { listeners, grpc, directories, onRegistered } = started
+  const { listeners, grpc, directories, offlineIds, onRegistered } = started
   const internal = config.internal === undefined ? undefined : metadata.internalAddress
   const endpoints = [
     ...advertised(config, listeners),
@@ -37,10 +39,14 @@ export async function join(
   const registration = async () => ({
     rack: config.rack,
     endpoints,
-    directories: await registeredDirectories(fileSystem, directories, {
-      ...{ bootId, incarnationId },
-      registered: metadata.image.brokers.get(config.nodeId),
-    }),
+    directories: [
+      ...(await registeredDirectories(fileSystem, directories, {
+        bootId,
+        incarnationId,
+        registered: metadata.image.brokers.get(config.nodeId),
+      })),
+      ...offlineIds.map(offlineDirectory),
+    ],
   })
   await metadata.membership.register(registration, async (brokerEpoch) => {
     const session = { brokerEpoch, bootId, incarnationId, isClean: false }
@@ -50,17 +56,26 @@ export async function join(
   await metadata.membership.takePart()
 }
 
-/** The log directories that work. A failed one does not return before a restart, since its last writes may be lost. */
+/** The state of each log directory, for a registration. */
 export async function registeredDirectories(
   fileSystem: FileSystem,
   directories: Directories,
   applicant: Applicant,
 ): Promise<RegisteredDirectory[]> {
   const found: RegisteredDirectory[] = []
-  for (const [directoryId, { path }] of online(directories)) {
-    found.push({ directoryId, ...(await applyWith(fileSystem, path, applicant)) })
+  for (const [directoryId, { path, offline }] of directories) {
+    if (offline !== undefined) found.push(offlineDirectory(directoryId))
+    else found.push({ directoryId, ...(await applyWith(fileSystem, path, applicant)) })
   }
   return found
+}
+
+/**
+ * An offline directory stays in the registration, or the controller would reassign its replicas.
+ * Heartbeats report it as offline before the broker is unfenced.
+ */
+function offlineDirectory(directoryId: string): RegisteredDirectory {
+  return { directoryId, cleanliness: 'unknown', brokerEpoch: -1n }
 }
 
 function online(directories: Directories) {

@@ -16,7 +16,8 @@ import {
 import type { BrokerOptions } from './broker.ts'
 import { bindHost } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
-import { directoryIdOf } from './directory-id.ts'
+import { metadataLogName } from './storage/directory-files.ts'
+import { metadataLogMissing } from './storage/validation.ts'
 
 /** Callbacks of the parts that use the metadata. */
 interface MetadataSurroundings
@@ -30,18 +31,21 @@ interface MetadataSurroundings
 /** Resolves when the quorum has a leader and this copy is up to date. */
 export async function openMetadata(
   options: BrokerOptions,
+  { directoryId, clusterId }: { directoryId: string; clusterId: string | undefined },
   { configDefault, ...above }: MetadataSurroundings,
 ): Promise<MetadataRuntime> {
   const { config, clock, random, fileSystem, network, features, onFatal } = options
   const logger = options.logger.child('metadata')
   const { nodeId, metadataDir } = config
-  const directoryId = await directoryIdOf({ ...options, nodeId }, metadataDir)
-  const directory = `${metadataDir}/__cluster_metadata`
+  const directory = `${metadataDir}/${metadataLogName}`
   const self = `${nodeId}/${directoryId}`
   return MetadataRuntime.open({
     nodeId,
     directoryId,
     openStorage: () => openMetadataStorage({ fileSystem, directory, self, logger }),
+    beforeNewCluster: () => {
+      if (clusterId !== undefined) throw metadataLogMissing(metadataDir, clusterId)
+    },
     timeline: { fileSystem, directory: `${directory}/timeline` },
     quorum: quorumSettings(config),
     controller: {

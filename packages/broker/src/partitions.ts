@@ -15,6 +15,7 @@ import { DynamicConfig } from './config/dynamic-config.ts'
 import { createGroups } from './groups.ts'
 import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
+import type { BrokerStorage } from './storage/broker-storage.ts'
 
 interface Hosted {
   readonly dynamicConfig: DynamicConfig
@@ -31,13 +32,14 @@ interface Surroundings {
   readonly parts: Parts
   readonly started: AsyncDisposableStack
   readonly health: BrokerHealth
+  readonly storage: BrokerStorage
 }
 
 /** Resolves when the partitions are in line with the metadata. */
 export async function hostPartitions(
   options: BrokerContext,
   metadata: MetadataRuntime,
-  { parts, started, health }: Surroundings,
+  { parts, started, health, storage }: Surroundings,
 ): Promise<Hosted> {
   const { config, logger } = options
   const dynamicConfig = new DynamicConfig(config, metadata.image)
@@ -46,6 +48,7 @@ export async function hostPartitions(
     metadata,
     topicConfigs,
     started,
+    storage,
     onRecovering: (progress) => health.recovers(progress),
     onFailed: (directory) => parts.partitions?.directoryFailed(directory),
   })

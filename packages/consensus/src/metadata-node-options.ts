@@ -17,6 +17,8 @@ export interface MetadataNodeOptions {
   /** Of the log directory that holds the metadata. */
   readonly directoryId: string
   readonly openStorage: () => Promise<RaftStorage>
+  /** Called before this node bootstraps a new cluster. Throws to prevent that. */
+  readonly beforeNewCluster?: () => void
   /** Where a voter stores events. Default: nowhere. */
   readonly timeline?: TimelineFiles
   readonly quorum: QuorumSettings

@@ -42,6 +42,8 @@ export interface Ports {
   readonly groups: Pick<GroupCoordinators, 'ask' | 'askAll' | 'find' | 'newMemberId'>
   readonly producerIds: ProducerIds
   readonly directories: readonly LogDirectory[]
+  /** Paths of the log directories that could not be opened at startup. */
+  readonly failedLogDirs: readonly string[]
   /** Total and usable bytes of the disk that holds a directory. */
   readonly diskSpace: (path: string) => Promise<{ totalBytes: number; usableBytes: number }>
   readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeOfAll' | 'alter'>

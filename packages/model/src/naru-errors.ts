@@ -109,6 +109,21 @@ const table = {
     'A directory cannot be made, read or written',
     'Use a directory that this user may write, on a disk that is well',
   ],
+  UNSUPPORTED_DIRECTORY: [
+    'NARU-DIR-006',
+    'The directory was written by Apache Kafka or by a newer version',
+    'Use an empty directory, or the program that wrote it',
+  ],
+  OVERLAPPING_DIRECTORIES: [
+    'NARU-DIR-007',
+    'Two directories are identical, nested, or copies of each other',
+    'Correct log.dirs',
+  ],
+  DIRECTORY_MISSING: [
+    'NARU-DIR-008',
+    'A disk or the metadata log of this broker is missing',
+    'Mount the disk, or replace it as described in docs/STORAGE.md',
+  ],
   ADDRESS_IN_USE: [
     'NARU-NET-001',
     'Another program listens on the address',

@@ -34,6 +34,7 @@ export type { ReplicaSurroundings } from './partitions/partition-host.ts'
 export { PartitionHost } from './partitions/partition-host.ts'
 export type { PartitionsOptions } from './partitions/partitions.ts'
 export { Partitions } from './partitions/partitions.ts'
+export { isAssignedLog } from './partitions/replica-logs.ts'
 export type { FoundOffset } from './partitions/timestamp-lookup.ts'
 export { offsetForMaxTimestamp, offsetForTimestamp } from './partitions/timestamp-lookup.ts'
 export type {

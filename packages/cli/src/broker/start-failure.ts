@@ -1,4 +1,5 @@
 import { FileSystemError, TransportError } from '@naru/base'
+import { DirectoryValidationError } from '@naru/broker'
 import { MetadataStoreError, SessionError } from '@naru/consensus'
 import { LogDirectoryError } from '@naru/log'
 import { ConfigError } from '@naru/model'
@@ -13,7 +14,7 @@ export function startFailure(error: unknown): unknown {
   if (error instanceof FileSystemError || error instanceof LogDirectoryError) {
     return new Failure('UNUSABLE_DIRECTORY', error.message, { cause: error })
   }
-  if (error instanceof MetadataStoreError) {
+  if (error instanceof MetadataStoreError || error instanceof DirectoryValidationError) {
     const { code, message, hint } = error
     return new Failure(code, message, { hint, cause: error })
   }

@@ -16,6 +16,8 @@ export interface FoundingOptions {
   readonly self: ReplicaKey
   readonly quorum: QuorumSettings
   readonly openStorage: () => Promise<RaftStorage>
+  /** Called before this node bootstraps a new cluster. Throws to prevent that. */
+  readonly beforeNewCluster?: () => void
   readonly greet: (nodeId: number) => Promise<Hello | LinkEnd>
   /** Called before the first entry is written. */
   readonly onFounding: () => void
@@ -36,6 +38,7 @@ export async function foundedStorage(
   // A log without voters is of an old version, for a single broker.
   const voters = isEmptyLog(storage) ? await firstVoters(options) : [self]
   if (voters === undefined) return storage
+  if (isEmptyLog(storage)) options.beforeNewCluster?.()
   logger.info('quorum-founded', { voters })
   onFounding()
   await writeFirstVoters(storage, self, voters)

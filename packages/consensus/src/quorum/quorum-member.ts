@@ -29,6 +29,8 @@ export interface QuorumMemberOptions {
   readonly logLimits?: LogLimits
   /** Opens the storage. Called again after the first entry was written. */
   readonly openStorage: () => Promise<RaftStorage>
+  /** Called before this node bootstraps a new cluster. Throws to prevent that. */
+  readonly beforeNewCluster?: () => void
   /** Called before any entry is applied. */
   readonly onStorage: (log: { readonly isEmpty: boolean }) => Promise<void> | undefined
   readonly stateMachine: StateMachine

@@ -1,3 +1,4 @@
+import { type FileSystem, FileSystemError } from '@naru/base'
 import { Level } from 'level'
 import { MetadataStoreError } from '../errors.ts'
 
@@ -15,15 +16,18 @@ export async function openLevel(directory: string): Promise<BinaryLevel> {
   try {
     await level.open()
   } catch (error) {
-    if (!isLocked(error)) throw error
-    throw new MetadataStoreError('DIRECTORY_LOCKED', {
-      directory,
-      message: `Cannot open ${directory}: another process uses it`,
-      hint: 'Stop the other broker, or give this one a directory of its own (log.dirs)',
-      cause: error,
-    })
+    throw isLocked(error) ? directoryLocked(directory, error) : error
   }
   return level
+}
+
+function directoryLocked(directory: string, cause?: unknown): MetadataStoreError {
+  return new MetadataStoreError('DIRECTORY_LOCKED', {
+    directory,
+    message: `Cannot open ${directory}: another process uses it`,
+    hint: 'Stop the other broker, or give this one a directory of its own (log.dirs)',
+    cause,
+  })
 }
 
 function isLocked(error: unknown): boolean {
@@ -36,6 +40,18 @@ function isLocked(error: unknown): boolean {
  * holds a kernel lock on a file.
  */
 export async function lockDirectory(directory: string): Promise<AsyncDisposable> {
-  const level = await openLevel(`${directory}/.lock`)
+  const level = await openLevel(`${directory}/.lock`).catch((error: Error) => {
+    if (error instanceof MetadataStoreError) throw error
+    const code = (error.cause as { code?: string } | undefined)?.code ?? 'EIO'
+    throw new FileSystemError(code, 'lock', directory, error)
+  })
   return { [Symbol.asyncDispose]: () => level.close() }
+}
+
+/**
+ * Throws DIRECTORY_LOCKED if the lock is visibly held. Unlike a failed {@link lockDirectory}, which
+ * rotates LevelDB's diagnostic log, this writes nothing.
+ */
+export async function assertUnlocked(fileSystem: FileSystem, directory: string): Promise<void> {
+  if (await fileSystem.isLocked(`${directory}/.lock/LOCK`)) throw directoryLocked(directory)
 }

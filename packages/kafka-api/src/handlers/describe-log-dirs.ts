@@ -10,13 +10,13 @@ type Result = ResponseOf<typeof apis.describeLogDirs>['results'][number]
 
 export function describeLogDirs({
   directories,
+  failedLogDirs,
   diskSpace,
-}: Pick<Ports, 'directories' | 'diskSpace'>) {
+}: Pick<Ports, 'directories' | 'failedLogDirs' | 'diskSpace'>) {
   return defineHandler(apis.describeLogDirs, async (request) => {
     const isWanted = filterOf(request.topics)
-    const results = await Promise.all(
-      directories.map((each) => describe(each, isWanted, diskSpace)),
-    )
+    const opened = await Promise.all(directories.map((each) => describe(each, isWanted, diskSpace)))
+    const results = [...failedLogDirs.map(offlineResult), ...opened]
     return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, results }
   })
 }
@@ -27,10 +27,7 @@ async function describe(
   diskSpace: Ports['diskSpace'],
 ): Promise<Result> {
   const logDir = directory.path
-  if (directory.offline !== undefined) {
-    const errorCode = kafkaErrors.KAFKA_STORAGE_ERROR.code
-    return { errorCode, logDir, topics: [], totalBytes: -1n, usableBytes: -1n }
-  }
+  if (directory.offline !== undefined) return offlineResult(logDir)
   const topics = new Map<string, Result['topics'][number]>()
   for (const log of directory.logs.values()) {
     const named = topicPartitionOfDirectory(log.name)
@@ -61,4 +58,9 @@ function filterOf(wanted: Wanted): (named: NamedPartition) => boolean {
     byTopic.set(topic, new Set(entries.flatMap(({ partitions }) => partitions)))
   }
   return ({ topic, partition }) => byTopic.get(topic)?.has(partition) ?? false
+}
+
+function offlineResult(logDir: string): Result {
+  const errorCode = kafkaErrors.KAFKA_STORAGE_ERROR.code
+  return { errorCode, logDir, topics: [], totalBytes: -1n, usableBytes: -1n }
 }

@@ -246,13 +246,20 @@ describe('a replica whose directory is not there any more', () => {
     expect(cluster.partition).toMatchObject({ isr: [1, 3], replicas: [1, 2, 3] })
   })
 
-  it('keeps its place while one disk of several is away', () => {
+  it('keeps its place while its disk is offline, and moves once the disk is given up', () => {
     register(directoryOfBroker(2), other)
     cluster.unfence(2)
     cluster.topic([1, 2, 3])
     const { directories } = cluster.partition
     const missing = directories[1]
-    register(...[directoryOfBroker(2), other].filter((id) => id !== missing))
+    cluster.accepted({
+      type: 'reportOfflineDirectories',
+      ...cluster.key(2),
+      directories: [missing as string],
+    })
+    register(directoryOfBroker(2), other)
     expect(cluster.partition.directories).toEqual(directories)
+    register(...[directoryOfBroker(2), other].filter((id) => id !== missing))
+    expect(cluster.partition.directories).not.toContain(missing)
   })
 })

@@ -118,13 +118,18 @@ function changeAtReturn(
   const directory = request.directories.find((each) => each.directoryId === directoryId)
   const cleanliness = believed(directory, stored)
   if (cleanliness === 'unknown') {
-    return { targetIsr, ...moved, unclean: { nodeId, lost: 'everything' } }
+    // No replica can have more than the only one, so it stays a candidate while it has its disk.
+    const isOnlyCopy = partition.replicas.length === 1 && directory !== undefined
+    return { targetIsr, ...moved, unclean: { nodeId, lost: isOnlyCopy ? 'end' : 'everything' } }
   }
   const mayLackEnd = cleanliness === 'os-crash' && !partition.isFlushed
   return mayLackEnd ? { targetIsr, unclean: { nodeId, lost: 'end' } } : { targetIsr }
 }
 
-/** Moves a replica to another directory if its disk was replaced. If the disk is only missing beside others, the replica keeps it. */
+/**
+ * Reassigns a replica whose directory was given up, preferably to a replacement disk. A directory
+ * that is merely offline is still part of the registration.
+ */
 function onPresentDisk(
   partition: PartitionImage,
   stored: BrokerImage | undefined,
@@ -133,8 +138,13 @@ function onPresentDisk(
   const present = directories.map(({ directoryId }) => directoryId)
   const own = directoryOf(partition, nodeId)
   if (own === undefined || present.includes(own)) return undefined
-  if (present.length === 0 || present.length < (stored?.directories.length ?? 0)) return undefined
-  const chosen = present[partition.partition % present.length] as string
+  const added = present.filter((id) => !stored?.directories.includes(id))
+  const readable = directories
+    .filter(({ cleanliness }) => cleanliness !== 'unknown')
+    .map(({ directoryId }) => directoryId)
+  const targets = [added, readable, present].find((ids) => ids.length > 0)
+  if (targets === undefined) return undefined
+  const chosen = targets[partition.partition % targets.length] as string
   return {
     ...partition,
     directories: partition.directories.map((each, at) =>

@@ -87,6 +87,13 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     documentation: 'Directory of the metadata; the first log directory where it is empty.',
   },
   {
+    name: 'naru.lost.directory.ids',
+    ...list,
+    default: '',
+    documentation:
+      'Ids of directories whose data is permanently lost. Their replicas are recreated in the remaining directories. Has no effect on a directory that is present.',
+  },
+  {
     name: 'num.partitions',
     ...int,
     default: '1',

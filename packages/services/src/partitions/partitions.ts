@@ -194,7 +194,9 @@ export class Partitions {
         const isHere = this.get(name, partition.partition)?.topicId === partition.topicId
         if (isHere || !partition.replicas.includes(nodeId)) continue
         const directory = directories.get(directoryOf(partition, nodeId) ?? '')
-        const lost = directory?.lacksLogs === false ? 'unknown' : 'everything'
+        // The registration has accounted for directories that are offline or replaced.
+        if (directory === undefined) continue
+        const lost = directory.lacksLogs ? 'everything' : 'unknown'
         yield { topicId: partition.topicId, partition: partition.partition, lost }
       }
     }

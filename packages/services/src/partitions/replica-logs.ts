@@ -1,7 +1,12 @@
 /** Matches the logs on disk with the replicas that the metadata assigns to this broker. */
 import type { Logger } from '@naru/base'
-import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
-import type { MetadataImage } from '@naru/metadata'
+import {
+  type Log,
+  type LogDirectory,
+  LogDirectoryError,
+  topicPartitionOfDirectory,
+} from '@naru/log'
+import { directoryOf, type MetadataImage, type PartitionImage } from '@naru/metadata'
 import { type NodeId, type TopicConfig, type TopicId, topicPartitionKey } from '@naru/model'
 
 interface LocalLogs {
@@ -30,12 +35,17 @@ export async function removeUnclaimedLogs(
   local: LocalLogs,
   claimed: ReadonlySet<Log>,
 ): Promise<void> {
-  const { image, directories, logger } = local
+  const { image, nodeId, directories, logger } = local
   for (const directory of directories.values()) {
     for (const log of [...directory.logs.values()]) {
       if (claimed.has(log)) continue
+      const topicId = directory.topicIdOf(log)
+      const partition = partitionOf(image, log.name, topicId)
+      const assigned = partition && directoryOf(partition, nodeId)
+      // The broker last ran on other disks. Its registration will assign the replica back.
+      if (assigned !== undefined && !directories.has(assigned)) continue
       const isDeleted =
-        image.deletedTopics.has(directory.topicIdOf(log)) || isMovedAway(local, directory, log)
+        image.deletedTopics.has(topicId) || partition?.removedReplicas.includes(nodeId)
       if (!isDeleted) logger.error('stray-log', { log: log.path })
       const suffix = isDeleted ? 'delete' : 'stray'
       await unlessOffline(() => directory.deleteLog(log, { suffix }))
@@ -43,12 +53,42 @@ export async function removeUnclaimedLogs(
   }
 }
 
-function isMovedAway({ image, nodeId }: LocalLogs, directory: LogDirectory, log: Log): boolean {
-  const topic = image.topicsById.get(directory.topicIdOf(log))
-  const partition = topic?.partitions.find(
-    ({ partition: number }) => topicPartitionKey(topic.name, number) === log.name,
-  )
-  return partition?.removedReplicas.includes(nodeId) ?? false
+interface FoundLog {
+  readonly nodeId: NodeId
+  readonly name: string
+  readonly topicId: TopicId
+  /** Ids of the broker's usable log directories, without the one that holds the log. */
+  readonly otherDirectories: readonly string[]
+}
+
+/** Whether the metadata expects a log where it was found, either to serve it or to delete it. */
+export function isAssignedLog(
+  image: MetadataImage,
+  { nodeId, name, topicId, otherDirectories }: FoundLog,
+): boolean {
+  const deleted = image.deletedTopics.get(topicId)
+  if (deleted !== undefined)
+    return (
+      deleted.name === topicPartitionOfDirectory(name)?.topic && deleted.holders.includes(nodeId)
+    )
+  const partition = partitionOf(image, name, topicId)
+  if (partition === undefined) return false
+  const assigned = directoryOf(partition, nodeId)
+  return assigned === undefined
+    ? partition.removedReplicas.includes(nodeId)
+    : !otherDirectories.includes(assigned)
+}
+
+function partitionOf(
+  image: MetadataImage,
+  name: string,
+  topicId: TopicId,
+): PartitionImage | undefined {
+  const topic = image.topicsById.get(topicId)
+  const index = topicPartitionOfDirectory(name)?.partition ?? -1
+  return topic && topicPartitionKey(topic.name, index) === name
+    ? topic.partitions[index]
+    : undefined
 }
 
 /** Ignores the failure of a log directory, which reports that itself. */

@@ -1,0 +1,166 @@
+import { type FileSystem, type Logger, type Random, randomId } from '@naru/base'
+import { assertUnlocked, lockDirectory } from '@naru/consensus'
+import { readFileIfPresent, replaceFile } from '@naru/log'
+import type { BrokerImage } from '@naru/metadata'
+import { listOf } from '@naru/model'
+import type { BrokerConfig } from '../config/config.ts'
+import {
+  formatManifest,
+  formatMetaProperties,
+  type ManifestEntry,
+  manifestName,
+  metaPropertiesName,
+} from './directory-files.ts'
+import { type InspectedDirectory, inspectDirectories, isDiskFailure } from './inspection.ts'
+import { type Expectations, validateDirectories } from './validation.ts'
+
+interface StorageOptions {
+  readonly config: BrokerConfig
+  readonly fileSystem: FileSystem
+  readonly random: Random
+  readonly logger: Logger
+}
+
+/** Rejects if the directories are unsafe to use, or in use. Writes nothing. */
+export async function checkStorage({
+  config,
+  fileSystem,
+}: StorageOptions): Promise<InspectedDirectory[]> {
+  const directories = await inspectDirectories(fileSystem, config)
+  for (const { path } of directories) await assertUnlocked(fileSystem, path)
+  validateDirectories(directories, expectationsOf(config))
+  return directories
+}
+
+/** The validated and locked directories of a broker. */
+export class BrokerStorage implements AsyncDisposable {
+  readonly #options: StorageOptions
+  readonly #locks = new AsyncDisposableStack()
+  readonly #failedPaths = new Set<string>()
+  #entries: ManifestEntry[] = []
+  #missing: readonly ManifestEntry[] = []
+  #metadataPath = ''
+
+  constructor(options: StorageOptions) {
+    this.#options = options
+  }
+
+  /** Configured log directories that failed during startup. */
+  get failedPaths(): string[] {
+    return [...this.#failedPaths]
+  }
+
+  /** Ids of the log directories that are missing, or failed during startup. */
+  get offlineIds(): string[] {
+    const failed = this.#entries.filter(({ path }) => this.#failedPaths.has(path ?? ''))
+    return [...this.#missing, ...failed].filter((each) => each.isLogDir).map(({ id }) => id)
+  }
+
+  /**
+   * Locks the directories that {@link checkStorage} returned. Resolves to the id of the metadata
+   * directory, and to the cluster that the directories belong to so far.
+   */
+  async lock(
+    checked: readonly InspectedDirectory[],
+  ): Promise<{ directoryId: string; clusterId: string | undefined }> {
+    const { config, fileSystem, random } = this.#options
+    const ordered = checked.toSorted((a, b) => Number(b.isMetadataDir) - Number(a.isMetadataDir))
+    this.#metadataPath = (ordered[0] as InspectedDirectory).path
+    for (const { path, error } of ordered) {
+      await this.attempt(path, async () => {
+        if (error) throw error
+        await fileSystem.makeDirectory(path)
+        this.#locks.use(await lockDirectory(path))
+      })
+    }
+    // Again, because another process may have used the directories before they were locked.
+    const directories = await inspectDirectories(fileSystem, config)
+    const { metadataDir, clusterId } = validateDirectories(directories, expectationsOf(config))
+    const { path, meta } = metadataDir
+    const directoryId = meta?.directoryId ?? randomId(random)
+    if (meta === undefined)
+      await this.#write(path, metaPropertiesName, formatMetaProperties(config.nodeId, directoryId))
+    return { directoryId, clusterId }
+  }
+
+  /**
+   * Validates the directories against the metadata log, and binds them to its cluster. Resolves to
+   * the paths of the usable log directories, by id.
+   */
+  async claim(
+    clusterId: string,
+    registration?: Pick<BrokerImage, 'metadataDirectory' | 'directories'>,
+  ): Promise<Map<string, string>> {
+    const { config, fileSystem, random, logger } = this.#options
+    const directories = await inspectDirectories(fileSystem, config)
+    // A node that has lost all its disks is not bound by the registration of its predecessor.
+    const isOwn = directories.some(
+      ({ meta }) => meta?.directoryId === registration?.metadataDirectory,
+    )
+    const registeredIds = registration && isOwn ? registration.directories : []
+    const expected = { ...expectationsOf(config), clusterId, registeredIds }
+    this.#missing = validateDirectories(directories, expected).missing
+    const entries: (ManifestEntry & { path: string })[] = []
+    for (const { path, meta, isLogDir, error } of directories) {
+      const id = meta?.directoryId ?? randomId(random)
+      await this.attempt(path, async () => {
+        if (error) throw error
+        await this.#write(
+          path,
+          metaPropertiesName,
+          formatMetaProperties(config.nodeId, id, clusterId),
+        )
+      })
+      if (meta || !this.#failedPaths.has(path)) entries.push({ id, path, isLogDir })
+    }
+    this.#entries = entries
+    const manifest = formatManifest(clusterId, [...entries, ...this.#missing])
+    for (const { path } of entries)
+      await this.attempt(path, () => this.#write(path, manifestName, manifest))
+    for (const { id, path } of this.#missing) {
+      const hint = `Its replicas stay offline until it returns, or naru.lost.directory.ids lists ${id}`
+      logger.error('log-directory-missing', { directory: path, directoryId: id, hint })
+    }
+    const usable = entries.filter(({ path, isLogDir }) => isLogDir && !this.#failedPaths.has(path))
+    return new Map(usable.map(({ id, path }) => [id, path]))
+  }
+
+  /**
+   * Runs a startup step on a directory, unless an earlier one failed. A disk failure takes only that
+   * directory offline (KIP-112), except for the metadata directory and the last log directory.
+   */
+  async attempt(path: string, step: () => Promise<void>): Promise<void> {
+    if (this.#failedPaths.has(path)) return
+    const { config, logger } = this.#options
+    try {
+      await step()
+    } catch (error) {
+      this.#failedPaths.add(path)
+      const isLast = config.logDirs.every((each) => this.#failedPaths.has(each))
+      if (!isDiskFailure(error) || isLast || path === this.#metadataPath) throw error
+      logger.error('log-directory-offline', { directory: path, err: error })
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#locks.disposeAsync()
+  }
+
+  /** Skips unchanged files, which needs neither an fsync nor free space. */
+  async #write(directory: string, name: string, text: string): Promise<void> {
+    const { fileSystem } = this.#options
+    const path = `${directory}/${name}`
+    const stored = await readFileIfPresent(fileSystem, path)
+    if (stored?.toString() !== text) await replaceFile(fileSystem, path, Buffer.from(text))
+  }
+}
+
+function expectationsOf(config: BrokerConfig): Expectations {
+  const { nodeId, quorum } = config
+  return {
+    nodeId,
+    hasPeers:
+      quorum.bootstrapServers.length > 0 || quorum.voters.some((voter) => voter.nodeId !== nodeId),
+    lostIds: listOf(config.text('naru.lost.directory.ids')),
+  }
+}

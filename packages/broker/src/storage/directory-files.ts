@@ -1,0 +1,71 @@
+/** The files that tie a directory to a node, to a cluster, and to the node's other directories. */
+
+export const metaPropertiesName = 'meta.properties'
+export const manifestName = 'naru-directories.json'
+/** The subdirectory of `metadata.log.dir` that holds the metadata log. */
+export const metadataLogName = '__cluster_metadata'
+/** The version of both files. */
+export const formatVersion = 1
+
+/** Kafka's `meta.properties`. */
+export interface MetaProperties {
+  readonly version: number
+  readonly nodeId: number | undefined
+  /** Undefined until the node has joined a cluster. */
+  readonly clusterId: string | undefined
+  readonly directoryId: string | undefined
+}
+
+/** All directories of the node. Each has a copy, so that any disk can tell which are missing. */
+export interface Manifest {
+  readonly version: number
+  readonly clusterId: string
+  readonly directories: readonly ManifestEntry[]
+}
+
+export interface ManifestEntry {
+  readonly id: string
+  /** Where it was last seen. Null when only the cluster metadata knows the directory. */
+  readonly path: string | null
+  /** False for a directory that holds only the metadata log. */
+  readonly isLogDir: boolean
+}
+
+export function parseMetaProperties(text: string): MetaProperties {
+  const nodeId = /^node\.id=(\d+)$/m.exec(text)?.[1]
+  return {
+    version: Number(/^version=(\d+)$/m.exec(text)?.[1] ?? formatVersion),
+    nodeId: nodeId === undefined ? undefined : Number(nodeId),
+    clusterId: /^cluster\.id=(\S+)$/m.exec(text)?.[1],
+    directoryId: /^directory\.id=([\w-]{22})$/m.exec(text)?.[1],
+  }
+}
+
+export function formatMetaProperties(
+  nodeId: number,
+  directoryId: string,
+  clusterId?: string,
+): string {
+  const cluster = clusterId === undefined ? '' : `cluster.id=${clusterId}\n`
+  return `version=${formatVersion}\nnode.id=${nodeId}\n${cluster}directory.id=${directoryId}\n`
+}
+
+/** Undefined when corrupt: the other copies or the broker's registration take its place. */
+export function parseManifest(text: string): Manifest | undefined {
+  try {
+    const { version, clusterId, directories } = JSON.parse(text) ?? {}
+    if (version > formatVersion) return { version, clusterId: '', directories: [] }
+    const isValid =
+      typeof clusterId === 'string' &&
+      Array.isArray(directories) &&
+      directories.every((entry) => /^[\w-]{22}$/.test(entry?.id))
+    return isValid ? { version, clusterId, directories } : undefined
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined
+    throw error
+  }
+}
+
+export function formatManifest(clusterId: string, directories: readonly ManifestEntry[]): string {
+  return `${JSON.stringify({ version: formatVersion, clusterId, directories }, undefined, 2)}\n`
+}

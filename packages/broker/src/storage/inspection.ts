@@ -1,0 +1,102 @@
+/** The read-only first phase of a startup: collects facts about the configured directories. */
+import { type FileSystem, FileSystemError } from '@naru/base'
+import { checkpointName, isNewerCheckpoint, readFileIfPresent } from '@naru/log'
+import type { BrokerConfig } from '../config/config.ts'
+import {
+  formatVersion,
+  type Manifest,
+  type MetaProperties,
+  manifestName,
+  metadataLogName,
+  metaPropertiesName,
+  parseManifest,
+  parseMetaProperties,
+} from './directory-files.ts'
+
+interface Contents {
+  readonly path: string
+  readonly realPath: string
+  /** Why the directory cannot be read. Nothing below is set then. */
+  readonly error?: FileSystemError
+  readonly meta?: MetaProperties | undefined
+  readonly manifest?: Manifest | undefined
+  readonly hasLogs?: boolean
+  readonly hasMetadataLog?: boolean
+  readonly isNewerFormat?: boolean
+  /** An entry that only Apache Kafka creates. */
+  readonly kafkaFile?: string | undefined
+}
+
+export interface InspectedDirectory extends Contents {
+  readonly isLogDir: boolean
+  readonly isMetadataDir: boolean
+}
+
+const kafkaFiles = [
+  '__cluster_metadata-0',
+  'bootstrap.checkpoint',
+  '.kafka_cleanshutdown',
+  'recovery-point-offset-checkpoint',
+  'replication-offset-checkpoint',
+  'log-start-offset-checkpoint',
+  'cleaner-offset-checkpoint',
+]
+
+/** One entry per log directory, plus one for the metadata directory unless it is among them. */
+export async function inspectDirectories(
+  fileSystem: FileSystem,
+  { logDirs, metadataDir }: Pick<BrokerConfig, 'logDirs' | 'metadataDir'>,
+): Promise<InspectedDirectory[]> {
+  const logs = await Promise.all(logDirs.map((path) => inspect(fileSystem, path)))
+  const metadata =
+    logs.find(({ path }) => path === metadataDir) ?? (await inspect(fileSystem, metadataDir))
+  const shared = logs.find(({ realPath }) => realPath === metadata.realPath)
+  const inspected = logs.map((each) => ({
+    ...each,
+    isLogDir: true,
+    isMetadataDir: each === shared,
+  }))
+  return shared ? inspected : [{ ...metadata, isLogDir: false, isMetadataDir: true }, ...inspected]
+}
+
+/** Whether an error is the fault of a disk, as opposed to a bug or a lack of descriptors. */
+export function isDiskFailure(error: unknown): error is FileSystemError {
+  return error instanceof FileSystemError && !error.isShortage
+}
+
+async function inspect(fileSystem: FileSystem, path: string): Promise<Contents> {
+  try {
+    return await readContents(fileSystem, path)
+  } catch (error) {
+    if (isDiskFailure(error)) return { path, realPath: path, error }
+    throw error
+  }
+}
+
+async function readContents(fileSystem: FileSystem, path: string): Promise<Contents> {
+  const list = async (directory: string): Promise<string[]> =>
+    (await fileSystem.stat(directory)) === undefined ? [] : fileSystem.list(directory)
+  const read = (name: string) => readFileIfPresent(fileSystem, `${path}/${name}`)
+  const names = await list(path)
+  const [metaBytes, manifestBytes, checkpoint] = await Promise.all(
+    [metaPropertiesName, manifestName, checkpointName].map(read),
+  )
+  const meta = metaBytes && parseMetaProperties(metaBytes.toString())
+  const manifest = manifestBytes && parseManifest(manifestBytes.toString())
+  // Kafka's lock is a file, ours a directory. Version 0 is from Kafka's ZooKeeper mode.
+  const kafkaLock =
+    (await fileSystem.stat(`${path}/.lock`))?.isDirectory === false ? '.lock' : undefined
+  const kafkaMeta = meta?.version === 0 ? metaPropertiesName : undefined
+  return {
+    path,
+    realPath: await fileSystem.realPath(path),
+    meta,
+    manifest,
+    hasLogs: checkpoint !== undefined,
+    hasMetadataLog: (await list(`${path}/${metadataLogName}`)).length > 0,
+    isNewerFormat:
+      Math.max(meta?.version ?? 0, manifest?.version ?? 0) > formatVersion ||
+      (checkpoint !== undefined && isNewerCheckpoint(checkpoint)),
+    kafkaFile: kafkaFiles.find((name) => names.includes(name)) ?? kafkaLock ?? kafkaMeta,
+  }
+}

@@ -1,0 +1,188 @@
+/** Decides whether a broker may start on its directories. Pure. See docs/STORAGE.md. */
+import { type ManifestEntry, metadataLogName, metaPropertiesName } from './directory-files.ts'
+import type { InspectedDirectory } from './inspection.ts'
+
+/** The directories are not safe to use. `hint` tells the operator what to do. */
+export class DirectoryValidationError extends Error {
+  override readonly name = 'DirectoryValidationError'
+  readonly code:
+    | 'IDENTITY_MISMATCH'
+    | 'UNSUPPORTED_DIRECTORY'
+    | 'OVERLAPPING_DIRECTORIES'
+    | 'DIRECTORY_MISSING'
+  readonly hint: string
+
+  constructor(code: DirectoryValidationError['code'], message: string, hint: string) {
+    super(message)
+    this.code = code
+    this.hint = hint
+  }
+}
+
+export interface Expectations {
+  readonly nodeId: number
+  /** Whether other nodes can supply the metadata log. */
+  readonly hasPeers: boolean
+  /** Directories that the operator has given up. */
+  readonly lostIds: readonly string[]
+  /** From the metadata log, once it is open. */
+  readonly clusterId?: string
+  /** Log directories of the last registration. Used when no directory has a manifest. */
+  readonly registeredIds?: readonly string[]
+}
+
+export interface StoragePlan {
+  readonly metadataDir: InspectedDirectory
+  /** Undefined for a node that has not joined a cluster yet. */
+  readonly clusterId: string | undefined
+  /** Directories of the node that were not found. Their replicas stay offline. */
+  readonly missing: readonly ManifestEntry[]
+}
+
+type Directories = readonly InspectedDirectory[]
+
+/** Throws DirectoryValidationError, or the FileSystemError of an indispensable directory. */
+export function validateDirectories(directories: Directories, expected: Expectations): StoragePlan {
+  const metadataDir = directories.find((each) => each.isMetadataDir) as InspectedDirectory
+  const logDirs = directories.filter((each) => each.isLogDir)
+  if (metadataDir.error) throw metadataDir.error
+  if (logDirs.every((each) => each.error)) throw logDirs[0]?.error
+  for (const directory of directories) {
+    validateFormat(directory)
+    validateOwner(directory, expected.nodeId)
+    for (const other of directories) if (other !== directory) validateDistinct(directory, other)
+  }
+  const clusterId = commonClusterId([metadataDir, ...logDirs], expected.clusterId)
+  if (!metadataDir.hasMetadataLog)
+    validateEmptyMetadata(metadataDir, logDirs, { hasPeers: expected.hasPeers, clusterId })
+  const missing = knownDirectories(metadataDir, logDirs, expected).filter(
+    ({ id, isLogDir }) =>
+      !(isLogDir ? logDirs : directories).some(({ meta }) => meta?.directoryId === id),
+  )
+  validateMounted(directories, missing, expected.lostIds)
+  return { metadataDir, clusterId, missing }
+}
+
+function validateFormat(directory: InspectedDirectory): void {
+  const { path, kafkaFile, isNewerFormat, hasLogs, hasMetadataLog } = directory
+  if (kafkaFile !== undefined && !hasLogs && !hasMetadataLog) {
+    throw new DirectoryValidationError(
+      'UNSUPPORTED_DIRECTORY',
+      `${path} is a data directory of Apache Kafka (found ${kafkaFile})`,
+      'Use an empty directory, which needs no formatting, and copy topics over the network',
+    )
+  }
+  if (isNewerFormat) {
+    throw new DirectoryValidationError(
+      'UNSUPPORTED_DIRECTORY',
+      `${path} has a newer format than this version supports`,
+      'Run the version that last used the directory',
+    )
+  }
+}
+
+function validateOwner(directory: InspectedDirectory, nodeId: number): void {
+  const { path, meta, manifest, hasLogs, hasMetadataLog } = directory
+  if (meta?.nodeId !== undefined && meta.nodeId !== nodeId) {
+    throw new DirectoryValidationError(
+      'IDENTITY_MISMATCH',
+      `${path} belongs to node.id ${meta.nodeId}, but this broker has node.id ${nodeId}`,
+      `Start with node.id=${meta.nodeId}, or use this broker's own directory`,
+    )
+  }
+  if (meta?.directoryId === undefined && (meta || hasLogs || hasMetadataLog)) {
+    const id = manifest?.directories.find((entry) => entry.path === path)?.id
+    throw new DirectoryValidationError(
+      'IDENTITY_MISMATCH',
+      `${path} holds data, but its ${metaPropertiesName} is missing or has no valid directory.id`,
+      `Restore the file${id ? ` (the line directory.id=${id} is enough)` : ''}, or use an empty directory`,
+    )
+  }
+}
+
+function validateDistinct(a: InspectedDirectory, b: InspectedDirectory): void {
+  const overlap = (relation: string) =>
+    new DirectoryValidationError(
+      'OVERLAPPING_DIRECTORIES',
+      `${a.path} ${relation} ${b.path}`,
+      'List each directory once, and neither a copy nor a subdirectory of another',
+    )
+  if (a.realPath === b.realPath) throw overlap('is the same directory as')
+  if (a.isLogDir && b.isLogDir && a.realPath.startsWith(`${b.realPath}/`))
+    throw overlap('is inside')
+  const id = a.meta?.directoryId
+  if (id !== undefined && id === b.meta?.directoryId) throw overlap('has the same directory.id as')
+}
+
+function commonClusterId(directories: Directories, known: string | undefined): string | undefined {
+  let expected = known
+  for (const { path, meta, manifest } of directories) {
+    for (const found of [manifest?.clusterId, meta?.clusterId]) {
+      expected ??= found
+      if (found === undefined || found === expected) continue
+      throw new DirectoryValidationError(
+        'IDENTITY_MISMATCH',
+        `${path} belongs to cluster ${found}, but this broker belongs to cluster ${expected}`,
+        `Use the log.dirs of cluster ${expected}; or, to serve this data, the metadata.log.dir and the voters of cluster ${found}`,
+      )
+    }
+  }
+  return expected
+}
+
+/** Starting without the metadata log would create a new cluster that knows none of the logs. */
+function validateEmptyMetadata(
+  { path }: InspectedDirectory,
+  logDirs: Directories,
+  { hasPeers, clusterId }: { hasPeers: boolean; clusterId: string | undefined },
+): void {
+  const holder = logDirs.find((each) => each.hasMetadataLog)
+  if (holder !== undefined) {
+    throw new DirectoryValidationError(
+      'DIRECTORY_MISSING',
+      `The metadata log is in ${holder.path}, but is expected in ${path}`,
+      `Set metadata.log.dir=${holder.path}. It defaults to the first entry of log.dirs`,
+    )
+  }
+  if (clusterId !== undefined && !hasPeers) throw metadataLogMissing(path, clusterId)
+}
+
+export function metadataLogMissing(path: string, clusterId: string): DirectoryValidationError {
+  return new DirectoryValidationError(
+    'DIRECTORY_MISSING',
+    `The metadata log of cluster ${clusterId} is missing from ${path}, and no other node has a copy`,
+    `Mount its disk, correct metadata.log.dir, or restore ${metadataLogName} from a backup. For a new cluster, use empty directories`,
+  )
+}
+
+function knownDirectories(
+  metadataDir: InspectedDirectory,
+  logDirs: Directories,
+  { registeredIds = [], lostIds }: Expectations,
+): ManifestEntry[] {
+  // The metadata directory takes part in every run, so its copy is never stale.
+  const manifest = metadataDir.manifest ?? logDirs.find((each) => each.manifest)?.manifest
+  const known =
+    manifest?.directories ?? registeredIds.map((id) => ({ id, path: null, isLogDir: true }))
+  return known.filter(({ id }) => !lostIds.includes(id))
+}
+
+/** A bare mount point looks exactly like a replacement disk. Only the operator can tell. */
+function validateMounted(
+  directories: Directories,
+  missing: readonly ManifestEntry[],
+  lostIds: readonly string[],
+): void {
+  const blank = directories.find(({ error, meta }) => !error && !meta)
+  const unexplained = missing.filter(
+    ({ path }) => !directories.some((each) => each.error && each.path === path),
+  )
+  if (blank === undefined || unexplained.length === 0) return
+  const names = unexplained.map(({ id, path }) => (path ? `${id} (last seen at ${path})` : id))
+  const ids = [...lostIds, ...unexplained.map(({ id }) => id)]
+  throw new DirectoryValidationError(
+    'DIRECTORY_MISSING',
+    `${blank.path} has no ${metaPropertiesName}, and directory ${names.join(', ')} is missing`,
+    `Mount the disk or correct the path. If the disk was replaced and its data is gone, start with naru.lost.directory.ids=${ids.join(',')}`,
+  )
+}

@@ -1,0 +1,203 @@
+// Operator mistakes and failed disks, on a broker with the two log directories `a` and `b`.
+import fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { crc32c, silentLogger } from '@naru/base'
+import { createBroker, resolveConfig } from '@naru/broker'
+import { supportedFeatures } from '@naru/metadata'
+import { kafkaErrors } from '@naru/model'
+import { tcpTransport } from '@naru/platform'
+import { apis } from '@naru/protocol'
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { surroundingsOf } from '../../packages/cli/src/broker/broker-surroundings.ts'
+import { Asked } from '../support/asked.ts'
+import { plantFile, snapshotTree } from '../support/file-tree.ts'
+import { batch, listOffsets, metadata } from '../support/requests.ts'
+
+type Settings = Record<string, string>
+
+const root = fs.mkdtempSync(join(tmpdir(), 'naru-startup-'))
+const at = (name: string) => join(root, 'node', name)
+const logDirs = (...names: string[]) => ({ 'log.dirs': names.map(at).join() })
+const remove = (name: string) => fs.rmSync(at(name), { recursive: true })
+const read = (name: string) => fs.readFileSync(at(name), 'utf8')
+const setProperty = (directory: string, key: string, value: string) => {
+  const file = `${directory}/meta.properties`
+  plantFile(at(file), read(file).replace(new RegExp(`${key}=.*`), `${key}=${value}`))
+}
+const partitionIn = (directory: string) => (fs.existsSync(at(`${directory}/orders-0`)) ? 0 : 1)
+
+/** Starts a broker in this process, runs `use`, and stops it. */
+async function withBroker(settings: Settings, use?: (client: Asked) => Promise<void>) {
+  const all = { listeners: 'PLAINTEXT://127.0.0.1:0', ...logDirs('a', 'b'), ...settings }
+  const config = resolveConfig(
+    Object.entries(all).map(([name, value]) => ({ name, value, where: 'test' })),
+  )
+  await using broker = await createBroker({
+    ...(await surroundingsOf(config)),
+    config,
+    features: supportedFeatures,
+    logger: silentLogger,
+    onFatal: (error) => {
+      throw error
+    },
+  })
+  await using client = new Asked(`127.0.0.1:${broker.listeners[0]?.port}`)
+  await use?.(client)
+}
+
+async function expectRejection(settings: Settings, code: string, message: string) {
+  const before = snapshotTree(at(''))
+  await expect(withBroker(settings)).rejects.toMatchObject({
+    code,
+    message: expect.stringContaining(message),
+  })
+  expect(snapshotTree(at(''))).toEqual(before)
+}
+
+async function expectAllRecords(client: Asked) {
+  await client.usable('orders', 2)
+  const request = listOffsets(
+    'orders',
+    [0, 1].map((partitionIndex) => ({ partitionIndex, timestamp: -1n })),
+  )
+  const { topics } = await client.exact(apis.listOffsets, 7, request)
+  expect(topics[0]?.partitions.map(({ offset }) => offset)).toEqual([1n, 1n])
+}
+
+function unmount(name: string) {
+  fs.renameSync(at(name), at('unmounted'))
+  fs.mkdirSync(at(`${name}/lost+found`), { recursive: true })
+}
+
+function mount(name: string) {
+  remove(name)
+  fs.renameSync(at('unmounted'), at(name))
+}
+
+function writeNewerCheckpoint() {
+  const bytes = Buffer.from('NCK9....')
+  bytes.writeUInt32BE(crc32c(bytes.subarray(0, 4)), 4)
+  plantFile(at('b/naru-checkpoint'), bytes)
+}
+
+beforeAll(async () => {
+  await withBroker({}, async (client) => {
+    await client.make('orders', { numPartitions: 2 })
+    for (const partition of [0, 1]) await client.write('orders', batch(['x']), partition)
+  })
+  // A clean shutdown needs no journal, which is most of the bytes to copy.
+  fs.cpSync(at(''), join(root, 'template'), {
+    recursive: true,
+    filter: (path) => !path.endsWith('.journal'),
+  })
+})
+
+beforeEach(() => {
+  remove('')
+  fs.cpSync(join(root, 'template'), at(''), { recursive: true })
+})
+
+afterAll(() => fs.rmSync(root, { recursive: true }))
+
+it.each<[string, () => void, string, string]>([
+  ['another node', () => setProperty('b', 'node.id', '7'), 'IDENTITY_MISMATCH', 'node.id 7'],
+  ['another cluster', () => setProperty('b', 'cluster.id', 'x'), 'IDENTITY_MISMATCH', 'cluster x'],
+  ['no identity', () => remove('b/meta.properties'), 'IDENTITY_MISMATCH', 'holds data'],
+  ['a newer version', () => setProperty('b', 'version', '2'), 'UNSUPPORTED_DIRECTORY', 'newer'],
+  ['a newer checkpoint', writeNewerCheckpoint, 'UNSUPPORTED_DIRECTORY', 'newer'],
+  ['Kafka', () => plantFile(at('c/bootstrap.checkpoint')), 'UNSUPPORTED_DIRECTORY', 'Apache Kafka'],
+  ['a symlink', () => fs.symlinkSync('b', at('c')), 'OVERLAPPING_DIRECTORIES', 'same directory as'],
+  [
+    'a clone',
+    () => fs.cpSync(at('b'), at('c'), { recursive: true }),
+    'OVERLAPPING_DIRECTORIES',
+    'same directory.id',
+  ],
+  ['an unmounted disk', () => unmount('b'), 'DIRECTORY_MISSING', 'last seen at'],
+  ['an unmounted metadata disk', () => unmount('a'), 'DIRECTORY_MISSING', 'metadata log'],
+  ['wiped metadata', () => remove('a/__cluster_metadata'), 'DIRECTORY_MISSING', 'metadata log'],
+])('rejects a directory without writing: %s', async (_, mistake, code, message) => {
+  mistake()
+  await expectRejection(logDirs('a', 'b', 'c'), code, message)
+})
+
+it('rejects nested and reordered directories without writing', async () => {
+  await expectRejection(logDirs('a', 'b', 'b/new/c'), 'OVERLAPPING_DIRECTORIES', 'is inside')
+  await expectRejection(logDirs('b', 'a'), 'DIRECTORY_MISSING', 'The metadata log is in')
+})
+
+it('rejects a port in use without writing', async () => {
+  const server = await tcpTransport.listen({ host: '127.0.0.1', port: 0 }, () => {})
+  const address = `127.0.0.1:${server.address.port}`
+  await expectRejection({ listeners: `PLAINTEXT://${address}` }, 'EADDRINUSE', address)
+  await expectRejection({ 'naru.grpc.listeners': address }, 'EADDRINUSE', address)
+  await server.close()
+})
+
+it('rejects a directory that another broker has locked', async () => {
+  await withBroker({}, async () => {
+    await expect(withBroker(logDirs('a', 'b', 'c'))).rejects.toMatchObject({
+      code: 'DIRECTORY_LOCKED',
+    })
+    expect(fs.existsSync(at('c'))).toBe(false)
+  })
+})
+
+it('does not bootstrap a new cluster over an emptied metadata log', async () => {
+  remove('a/__cluster_metadata')
+  const foreign = ['snapshots', 'timeline'].map((name) => `a/__cluster_metadata/${name}/notes`)
+  for (const name of foreign) plantFile(at(name))
+  await expect(withBroker({})).rejects.toMatchObject({ code: 'DIRECTORY_MISSING' })
+  expect(foreign.map(read)).toEqual(['precious', 'precious'])
+})
+
+it('detects an unmounted disk from the registration when there is no manifest', async () => {
+  for (const name of 'ab') remove(`${name}/naru-directories.json`)
+  unmount('b')
+  await expect(withBroker({})).rejects.toMatchObject({ code: 'DIRECTORY_MISSING' })
+  mount('b')
+  await withBroker({}, expectAllRecords)
+})
+
+it('keeps the replicas of a failed disk offline across restarts until it returns', async () => {
+  const offline = partitionIn('b')
+  fs.renameSync(at('b'), at('unmounted'))
+  plantFile(at('b'))
+  await withBroker({}, async (client) => {
+    const { results } = await client.exact(apis.describeLogDirs, 4, { topics: null })
+    expect(results).toMatchObject([
+      { logDir: at('b'), errorCode: kafkaErrors.KAFKA_STORAGE_ERROR.code },
+      { errorCode: 0 },
+    ])
+    await client.make('created', { numPartitions: 2 })
+  })
+  await withBroker(logDirs('a'), async (client) => {
+    const { topics } = await client.exact(apis.metadata, 12, metadata(['orders']))
+    expect(topics[0]?.partitions[offline]?.leaderId).toBe(-1)
+  })
+  mount('b')
+  await withBroker({}, expectAllRecords)
+})
+
+it('serves the other disks when recovery fails on one', async () => {
+  plantFile(at('b/.journal'))
+  await withBroker({}, (client) => client.write('orders', batch(['y']), partitionIn('a')))
+})
+
+it('recreates replicas on a replacement disk once the old one is declared lost', async () => {
+  const partition = partitionIn('b')
+  const id = /directory\.id=(.*)/.exec(read('b/meta.properties'))![1]!
+  unmount('b')
+  await expect(withBroker({})).rejects.toMatchObject({
+    hint: expect.stringContaining(`naru.lost.directory.ids=${id}`),
+  })
+  await withBroker({ 'naru.lost.directory.ids': id })
+  await withBroker({})
+  expect(fs.existsSync(at(`b/orders-${partition}`))).toBe(true)
+})
+
+it('accepts added and renamed directories', async () => {
+  fs.renameSync(at('b'), at('renamed'))
+  await withBroker(logDirs('a', 'added', 'renamed'), expectAllRecords)
+})
