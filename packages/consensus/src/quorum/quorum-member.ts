@@ -93,7 +93,8 @@ export class QuorumMember implements AsyncDisposable {
 
   /** Resolves when the replica runs. There may be no leader yet. */
   static async start(options: QuorumMemberOptions): Promise<QuorumMember> {
-    const member = new QuorumMember(options)
+    await using onFailure = new AsyncDisposableStack()
+    const member = onFailure.use(new QuorumMember(options))
     // Before other nodes can ask whether the log is empty.
     const storage = await options.openStorage()
     member.#storage = storage
@@ -110,6 +111,7 @@ export class QuorumMember implements AsyncDisposable {
       },
     })
     await member.#run(member.#storage)
+    onFailure.move()
     return member
   }
 
