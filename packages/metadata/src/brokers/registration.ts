@@ -116,11 +116,11 @@ function changeAtReturn(
   const targetIsr = partition.isr.filter((other) => other !== nodeId)
   const directoryId = directoryOf(partition, nodeId)
   const directory = request.directories.find((each) => each.directoryId === directoryId)
+  // No replica can have more than the only one, so it stays eligible as long as it has its disk.
+  if (partition.replicas.length === 1 && directory !== undefined) return { targetIsr }
   const cleanliness = believed(directory, stored)
   if (cleanliness === 'unknown') {
-    // No replica can have more than the only one, so it stays a candidate while it has its disk.
-    const isOnlyCopy = partition.replicas.length === 1 && directory !== undefined
-    return { targetIsr, ...moved, unclean: { nodeId, lost: isOnlyCopy ? 'end' : 'everything' } }
+    return { targetIsr, ...moved, unclean: { nodeId, lost: 'everything' } }
   }
   const mayLackEnd = cleanliness === 'os-crash' && !partition.isFlushed
   return mayLackEnd ? { targetIsr, unclean: { nodeId, lost: 'end' } } : { targetIsr }

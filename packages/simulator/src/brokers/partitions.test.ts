@@ -542,6 +542,8 @@ it('keeps the newest four damaged logs, under names that a file system takes', a
     world.clock.setTimer(10, () => {})
     await world.clock.drive(world.directory.deleteLog(log, { suffix: 'damaged' }))
   }
+  await world.clock.drive(new Promise<void>((resolve) => world.clock.setTimer(100, resolve)))
+  await world.clock.settle()
   const aside = await world.clock.drive(world.disk.list('/data'))
   const damaged = aside.filter((each) => each.endsWith('-damaged'))
   expect(damaged).toHaveLength(4)

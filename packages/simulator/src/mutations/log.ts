@@ -406,7 +406,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a log that was beginning anew is not missed',
     file: log('recovery/recovery'),
-    from: ' && !isBeginningAnew',
+    from: ' && !log.isBeginningAnew',
     to: '',
     shownBy: 'packages/simulator/src/brokers/partitions.test.ts',
   },

@@ -296,8 +296,8 @@ const lossRules: readonly Mutation[] = [
   {
     rule: 'loss: a log that was put aside is not missed',
     file: 'packages/log/src/recovery/recovery.ts',
-    from: '!logs.has(logId) && !aside.has(logId)',
-    to: '!logs.has(logId)',
+    from: '...aside, ',
+    to: '',
     shownBy: 'packages/simulator/src/brokers/partitions.test.ts',
   },
   {
