@@ -51,6 +51,7 @@ export class MetadataNode implements AsyncDisposable {
     })
     this.#operations = new LeaderOperations({
       clock: options.clock,
+      logger: options.logger,
       member: () => this.#member,
       controller: () => this.#controller,
     })

@@ -38,6 +38,8 @@ const changeMsMax = 300_000
 const commitMs = 2_000
 /** How long somebody waits to hear whether this copy is up to date. */
 const currentMs = 1_000
+/** Keeps a command, and the entry that it becomes, within one message between brokers. */
+const maxCommandBytes = 16 << 20
 const nothing = Buffer.alloc(0)
 
 export class MetadataRuntime implements AsyncDisposable {
@@ -177,10 +179,15 @@ export class MetadataRuntime implements AsyncDisposable {
   ): Promise<ResponseOf<T> | Refusal> {
     const { type } = command
     if (timeoutMs <= 0) return refusal(kafkaErrors.REQUEST_TIMED_OUT, 'No time was left for it')
+    const encoded = encodeCommand(command)
+    if (encoded.length > maxCommandBytes) {
+      const message = `${type} must be at most ${maxCommandBytes} bytes, got ${encoded.length}`
+      return refusal(kafkaErrors.POLICY_VIOLATION, message)
+    }
     const deadlineMs = this.#clock.monotonic() + Math.min(timeoutMs, commandMs)
     try {
       const limits = { timeoutMs: Math.min(timeoutMs, commandMs), isRepeatable: isRepeatable(type) }
-      const { index, payload } = await this.#ask('submit', encodeCommand(command), limits)
+      const { index, payload } = await this.#ask('submit', encoded, limits)
       await this.#shown(index, deadlineMs)
       return decodeResult<T>(type, payload)
     } catch (error) {

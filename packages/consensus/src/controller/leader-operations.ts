@@ -1,6 +1,7 @@
 /** Answers requests of other nodes to the leader of the quorum. */
-import type { Clock } from '@naru/base'
-import { type Command, decodeCommand, encodeResult } from '@naru/metadata'
+import type { Clock, Logger } from '@naru/base'
+import { type Command, decodeCommand, encodeResult, refusal } from '@naru/metadata'
+import { kafkaErrors } from '@naru/model'
 import { ConsensusError } from '../errors.ts'
 import type { CallOutcome } from '../peers/frame.ts'
 import type { QuorumMember } from '../quorum/quorum-member.ts'
@@ -12,6 +13,7 @@ export type Operation = 'submit' | 'readIndex' | 'quorumStatus' | 'quorumChange'
 
 export interface LeaderOperationsOptions {
   readonly clock: Clock
+  readonly logger: Logger
   /** Undefined until it runs. Others may still take this node for the leader, from its previous process. */
   readonly member: () => QuorumMember | undefined
   /** Undefined while this node does not lead. */
@@ -49,8 +51,17 @@ export class LeaderOperations {
   async #submit(command: Command): Promise<CallOutcome> {
     const controller = this.#options.controller()
     if (controller === undefined) return notLeader
-    const { index, result } = await controller.submit(command)
-    return { index, payload: encodeResult(command.type, result) }
+    try {
+      const { index, result } = await controller.submit(command)
+      return { index, payload: encodeResult(command.type, result) }
+    } catch (error) {
+      if (error instanceof ConsensusError) throw error
+      // Safe to continue: deciding is pure, and records are encoded before they are proposed.
+      this.#options.logger.error('command-failed', { command: command.type, err: error })
+      const message = `The controller failed to process ${command.type}; see its log`
+      const failed = refusal(kafkaErrors.UNKNOWN_SERVER_ERROR, message)
+      return { index: 0n, payload: encodeResult(command.type, failed) }
+    }
   }
 
   async #readIndex(): Promise<CallOutcome> {

@@ -263,6 +263,12 @@ export function loggerOf(
   note: (event: string, fields: Readonly<Record<string, unknown>>) => void,
 ): Logger {
   const say = (event: string, fields: Readonly<Record<string, unknown>> = {}) => note(event, fields)
-  const logger: Logger = { debug: say, info: say, warn: say, error: say, child: () => logger }
+  const error: Logger['error'] = (event, fields = {}) => {
+    // A broker contains these bugs; a simulation must expose them.
+    const isCoordinatorBug = event === 'coordinator-failed' && fields['phase'] === 'running'
+    if (isCoordinatorBug || event === 'command-failed') throw fields['err']
+    say(event, fields)
+  }
+  const logger: Logger = { debug: say, info: say, warn: say, error, child: () => logger }
   return logger
 }

@@ -1,4 +1,7 @@
 // What a node answers that others take for the leader.
+import { silentLogger } from '@naru/base'
+import { decodeResult, encodeCommand } from '@naru/metadata'
+import { kafkaErrors, zeroTopicId } from '@naru/model'
 import { expect, it } from 'vitest'
 import type { ActiveController } from '../../../consensus/src/controller/active-controller.ts'
 import { LeaderOperations } from '../../../consensus/src/controller/leader-operations.ts'
@@ -9,6 +12,7 @@ import { SimulatedClock } from '../machine/simulated-clock.ts'
 it('a node that still starts does not lead, whatever it is asked', async () => {
   const operations = new LeaderOperations({
     clock: new SimulatedClock(),
+    logger: silentLogger,
     member: () => undefined,
     controller: () => undefined,
   })
@@ -32,6 +36,7 @@ it('hands nothing over before its controller has begun, which it could not do me
   const changes: string[] = []
   const operations = new LeaderOperations({
     clock: new SimulatedClock(),
+    logger: silentLogger,
     member: () => ({ change: async ({ kind }) => void changes.push(kind) }) as QuorumMember,
     controller: () => ({ begun: () => begun.promise }) as ActiveController,
   })
@@ -43,4 +48,18 @@ it('hands nothing over before its controller has begun, which it could not do me
   begun.resolve()
   await answer
   expect(changes).toEqual(['transfer'])
+})
+
+it('an exception in the controller fails only that command', async () => {
+  const operations = new LeaderOperations({
+    clock: new SimulatedClock(),
+    logger: silentLogger,
+    member: () => undefined,
+    controller: () => ({ submit: () => Promise.reject(new RangeError('bug')) }) as never,
+  })
+  const command = encodeCommand({ type: 'deleteTopic', name: 'orders', topicId: zeroTopicId })
+  const outcome = await operations.answer('submit', command)
+  expect('payload' in outcome && decodeResult('deleteTopic', outcome.payload)).toMatchObject({
+    error: kafkaErrors.UNKNOWN_SERVER_ERROR,
+  })
 })
