@@ -82,7 +82,8 @@ function joinFirst(joining: Joining): void {
 function joinAgain(joining: Joining): void {
   const [group, request, answer, context] = joining
   const { memberId, groupInstanceId, protocols } = request
-  if (group.pendingMembers.has(memberId)) {
+  // Only dynamic members are pending: the instance id may belong to another member.
+  if (groupInstanceId === null && group.pendingMembers.has(memberId)) {
     add(memberId, joining)
     return
   }

@@ -1,5 +1,5 @@
 import type { TopicId } from '@naru/model'
-import { compilePattern, type TopicPattern } from './topic-pattern.ts'
+import { compilePattern, expandedSize, type TopicPattern } from './topic-pattern.ts'
 
 /** As the metadata has it. */
 export interface GroupTopic {
@@ -7,13 +7,15 @@ export interface GroupTopic {
   readonly partitions: { readonly length: number }
 }
 
-/** Patterns whose matches are cached. */
-const patternsMax = 10_000
+/** Total expanded size of the cached patterns. Each counts as at least `minEntrySize`. */
+const maxCacheSize = 500_000
+const minEntrySize = 50
 
 /** The topics of the cluster, for all groups of a broker. */
 export class GroupTopics {
   readonly #all: () => ReadonlyMap<string, GroupTopic>
   readonly #matching = new Map<string, { pattern: TopicPattern; names: Set<string> }>()
+  #cacheSize = 0
   #version = 0
 
   /** `all`: by name, as they are at the moment. */
@@ -51,7 +53,11 @@ export class GroupTopics {
     for (const name of this.#all().keys()) {
       if (pattern.matches(name)) names.add(name)
     }
-    if (this.#matching.size >= patternsMax) this.#matching.clear()
+    if (this.#cacheSize >= maxCacheSize) {
+      this.#matching.clear()
+      this.#cacheSize = 0
+    }
+    this.#cacheSize += Math.max(minEntrySize, expandedSize(text))
     this.#matching.set(text, { pattern, names })
     return names
   }

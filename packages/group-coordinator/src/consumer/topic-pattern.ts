@@ -10,6 +10,13 @@ export interface TopicPattern {
   matches(name: string): boolean
 }
 
+/** Compiling and matching take time and memory in proportion to the expanded size. */
+const maxExpandedSize = 32_768
+
+/** A quoted literal or flags, an escape, a class, a counted repetition or a single character. */
+const tokens =
+  /(\\Q.*?(?:\\E|$)|\(\?[\w-]*\))|\\[pPx]\{[^}\\]*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|\{(\d+)(?:,(\d*))?\}|./gs
+
 const load = createRequire(import.meta.url)
 let loaded: typeof import('re2js') | undefined
 
@@ -20,6 +27,10 @@ export function compilePattern(pattern: string): TopicPattern {
 
 /** Why a pattern is invalid. */
 export function invalidPattern(pattern: string): string | undefined {
+  const size = expandedSize(pattern)
+  if (size > maxExpandedSize) {
+    return `Pattern must expand to at most ${maxExpandedSize} characters, got ${size}`
+  }
   try {
     compile(pattern)
     return undefined
@@ -27,6 +38,27 @@ export function invalidPattern(pattern: string): string | undefined {
     if (error instanceof re2().RE2JSException) return error.message
     throw error
   }
+}
+
+/** An upper bound for the size of a pattern with its counted repetitions written out. */
+export function expandedSize(pattern: string): number {
+  const groupStarts: number[] = []
+  let size = 0
+  let operandSize = 1
+  for (const [token, quotedOrFlags, min, max] of pattern.matchAll(tokens)) {
+    if (min !== undefined) {
+      const copies = Math.max(1, Number(max || min))
+      size += (copies - 1) * operandSize
+      operandSize *= copies
+      continue
+    }
+    size += quotedOrFlags?.length ?? 1
+    if (token === '(') groupStarts.push(size - 1)
+    if (token === ')') operandSize = size - (groupStarts.pop() ?? 0)
+    // After flags or an empty literal, a repetition applies to the operand before.
+    else if (quotedOrFlags === undefined) operandSize = 1
+  }
+  return size
 }
 
 function compile(pattern: string): RE2JS {
