@@ -163,8 +163,14 @@ export class Connection {
     const correlationId = number & 0x7fffffff
     const writer = new ByteWriter(256)
     const { clientId } = this.#options
-    writeRequestHeader(writer, api, { apiVersion, correlationId, clientId, isUnordered })
-    api.encodeRequest(writer, apiVersion, request)
+    try {
+      writeRequestHeader(writer, api, { apiVersion, correlationId, clientId, isUnordered })
+      api.encodeRequest(writer, apiVersion, request)
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error
+      const message = `Cannot encode the ${api.name} request: ${error.message}`
+      return Promise.reject(new NaruError('NARU_INVALID', message))
+    }
     const length = Buffer.alloc(4)
     length.writeInt32BE(writer.position)
     return new Promise((resolve, reject) => {

@@ -84,6 +84,6 @@ export function failureOf(
   { logger, ...call }: { logger: Logger; method: string; requestId: string },
 ): CallError {
   if (NaruError.is(error)) return refusalOf(error)
-  logger.error('call-failed', { ...call, error })
+  logger.error('call-failed', { ...call, err: error })
   return { error: kafkaErrors.UNKNOWN_SERVER_ERROR }
 }
