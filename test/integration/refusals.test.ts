@@ -118,4 +118,9 @@ it("nobody but brokers makes or writes the brokers' own topics", async () => {
   const request = produce([{ topic: name, records: batch(['one']) }])
   const answer = await asked.exact(apis.produce, 9, request)
   expect(answer.responses[0]?.partitionResponses[0]?.errorCode).toBe(invalidTopic)
+  const deleted = await asked.exact(apis.deleteRecords, 2, {
+    topics: [{ name, partitions: [{ partitionIndex: 0, offset: -1n }] }],
+    timeoutMs: 5_000,
+  })
+  expect(deleted.topics[0]?.partitions[0]?.errorCode).toBe(invalidTopic)
 })

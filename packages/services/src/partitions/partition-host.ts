@@ -5,6 +5,7 @@
 import { type Clock, clamp, type Logger } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
+  isInternalTopic,
   type KafkaError,
   kafkaErrors,
   type NodeId,
@@ -218,6 +219,7 @@ export class PartitionHost {
 
   /** Deletes records below `offset` (KIP-107). Resolves with the new start of the log. */
   async deleteRecords(offset: bigint): Promise<bigint | KafkaError> {
+    if (isInternalTopic(this.topic)) return kafkaErrors.INVALID_TOPIC_EXCEPTION
     if (!this.config.isDeletable) return kafkaErrors.POLICY_VIOLATION
     const leader = await this.open()
     if (leader === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
