@@ -1,4 +1,7 @@
+import { silentLogger } from '@naru/base'
+import { defaultGroupSettings, groupRecordCodec } from '@naru/group-coordinator'
 import { kafkaErrors, offsetsTopic } from '@naru/model'
+import { SimulatedClock } from '@naru/simulator'
 import { expect, it } from 'vitest'
 import { TestCluster } from '../../../metadata/src/testing/cluster.ts'
 import { GroupCoordinators } from './group-coordinators.ts'
@@ -34,4 +37,34 @@ it.each([
   const leader = await groupsOf(cluster, ids.slice(0, 3)).find(groupId)
   expect(cluster.image.topics.get(offsetsTopic)?.partitions[partition]?.leader).toBe(leader)
   expect(leader).toBe(partition + 1)
+})
+
+it('reloads a coordinator after an exception', async () => {
+  const clock = new SimulatedClock()
+  const host = {
+    topic: offsetsTopic,
+    partition: 0,
+    leader: {},
+    log: { logStartOffset: 0n, logEndOffset: 0n },
+    watch: () => () => {},
+    whenAcknowledged: (_offset: bigint, _wait: object, done: () => void) => done(),
+  }
+  const groups = new GroupCoordinators({
+    metadata: new TestCluster(1),
+    partitions: { leadingAlone: () => host },
+    topic: { image: { partitions: [host] } },
+    codec: groupRecordCodec,
+    settings: defaultGroupSettings,
+    clock,
+    logger: silentLogger,
+  } as never)
+  groups.lead(host as never)
+  const list = () => groups.ask('g', (coordinator, answer) => coordinator.listGroups(answer))
+  const failed = groups.ask('g', () => {
+    throw new Error('bug')
+  })
+  expect(await failed).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
+  expect(await list()).toBe(kafkaErrors.NOT_COORDINATOR)
+  await clock.drive(clock.pause(1_000))
+  expect(await list()).toEqual([])
 })

@@ -45,7 +45,10 @@ class Sum {
 }
 
 const codec = {
-  encode: (number: number) => ({ key: Buffer.from('n'), value: Buffer.from(String(number)) }),
+  encode: (number: number) => ({
+    key: Buffer.from('n'),
+    value: Buffer.from(String(BigInt(number))),
+  }),
   decode: (_: Buffer, value: Buffer | null) => Number(value),
 }
 
@@ -57,6 +60,9 @@ class World implements CoordinatorLog {
   isLeading = true
   readMs = 0
   readonly #waiting: { endOffset: bigint; done: (error: KafkaError | undefined) => void }[] = []
+  onFailed = (error: unknown): void => {
+    throw error
+  }
   core = new Sum()
   coordination = this.lead()
 
@@ -64,9 +70,7 @@ class World implements CoordinatorLog {
     this.core = new Sum()
     this.coordination = new Coordination({
       ...{ core: this.core, codec, log: this, clock: this.clock, logger: silentLogger },
-      onFailed: (error) => {
-        throw error
-      },
+      onFailed: (error) => this.onFailed(error),
     })
     return this.coordination
   }
@@ -219,5 +223,41 @@ describe('Coordination', () => {
     expect([asked.result, world.batches.length]).toEqual([0, 0])
     await world.run(200)
     expect([world.core.total, world.batches.length]).toEqual([1_000, 1])
+  })
+})
+
+describe('an exception', () => {
+  const bug = () => {
+    throw new RangeError('bug')
+  }
+
+  async function loaded() {
+    const world = new World()
+    const failures: unknown[] = []
+    world.onFailed = (error) => void failures.push(error)
+    await world.run()
+    return { world, failures }
+  }
+
+  it.each([
+    ['a command', (core: Sum) => core.add(bug(), () => {})],
+    ['the codec', (core: Sum) => core.add(0.5, () => {})],
+  ])('in %s fails that request, has others retry, and writes nothing', async (_, command) => {
+    const { world, failures } = await loaded()
+    const other = world.add(1)
+    expect(await world.coordination.ask(command)).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
+    await world.run()
+    expect(other.result).toBe(kafkaErrors.NOT_COORDINATOR)
+    expect(world.batches).toEqual([])
+    expect(failures).toEqual([expect.any(RangeError)])
+  })
+
+  it('in a timer ends the coordinator', async () => {
+    const { world, failures } = await loaded()
+    world.core.nextDeadlineMs = world.clock.monotonic() + 1
+    world.core.expire = bug
+    world.add(0)
+    await world.run()
+    expect(failures).toEqual([expect.any(RangeError)])
   })
 })

@@ -1,0 +1,52 @@
+import { offsetsTopic, resourceTypes } from '@naru/model'
+import { expect, it } from 'vitest'
+import type { Command } from '../commands/commands.ts'
+import { configKey } from '../image.ts'
+import { idOf, TestCluster } from '../testing/cluster.ts'
+
+const deletePolicy = { name: 'cleanup.policy', value: 'compact,delete' }
+const validateOnly = false
+
+function creation(configs: (typeof deletePolicy)[]): Command {
+  const topic = {
+    name: offsetsTopic,
+    partitions: 1,
+    replicationFactor: 1,
+    assignments: [],
+    configs,
+  }
+  return { type: 'createTopic', topic, topicId: idOf(1), validateOnly }
+}
+
+it('an offsets topic created by an operator is compacted', () => {
+  const cluster = new TestCluster(1)
+  expect(cluster.refused(creation([deletePolicy]))).toBe('INVALID_CONFIG')
+  cluster.accepted(creation([]))
+  const configs = cluster.image.configs.get(configKey(resourceTypes.topic, offsetsTopic))
+  expect(configs?.get('cleanup.policy')).toBe('compact')
+})
+
+it.each<[Command, string]>([
+  [
+    { type: 'createPartitions', name: offsetsTopic, count: 5, assignments: null, validateOnly },
+    'INVALID_TOPIC_EXCEPTION',
+  ],
+  [{ type: 'deleteTopic', name: null, topicId: idOf(1) }, 'INVALID_TOPIC_EXCEPTION'],
+  [
+    { type: 'replaceTopicConfig', topic: offsetsTopic, configs: [], validateOnly },
+    'INVALID_CONFIG',
+  ],
+  [
+    {
+      type: 'alterTopicConfig',
+      topic: offsetsTopic,
+      changes: [{ ...deletePolicy, operation: 'append' }],
+      validateOnly,
+    },
+    'INVALID_CONFIG',
+  ],
+])('rejects a command that would lose offsets: $0.type', (command, error) => {
+  const cluster = new TestCluster(1)
+  cluster.accepted(creation([]))
+  expect(cluster.refused(command)).toBe(error)
+})
