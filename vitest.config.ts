@@ -54,6 +54,7 @@ export default defineConfig({
           hookTimeout: 120_000,
         },
       },
+      { test: { name: 'fuzz', include: ['test/fuzz/*.test.ts'] } },
       {
         test: {
           name: 'faults',

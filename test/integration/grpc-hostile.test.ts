@@ -6,12 +6,8 @@ import { memory } from '../../packages/cli/src/process-usage.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { GrpcMember } from '../support/grpc-member.ts'
-import { definitionsFor, GrpcStub, methodsOf, type ServiceName } from '../support/grpc-stub.ts'
-import { RandomMessages } from '../support/random-messages.ts'
+import { GrpcStub, methodsOf, type ServiceName } from '../support/grpc-stub.ts'
 
-const seed = Number(process.env['NARU_SEED'] ?? Math.floor(Math.random() * 2 ** 31))
-const calls = 240
-const atOnce = 60
 /** 1 GB in all, for which the broker would take 2 GB. */
 const largeMessages = 60
 const floodMegabytesMax = 1_200
@@ -94,34 +90,6 @@ function send(stub: GrpcStub, method: Method, messages: readonly Buffer[], deadl
     call.on('status', resolve).on('error', () => {})
   })
 }
-
-const unclear = [grpc.status.UNKNOWN, grpc.status.INTERNAL]
-
-/** Those by which nobody can take away what the other tests need. */
-const harmless = [
-  ...(['ProducerService', 'ConsumerService', 'MetadataService'] as const),
-  ...(['GroupService', 'OperationService', 'PartitionService'] as const),
-]
-
-it.each(harmless)(`%s is clear whatever it is asked (NARU_SEED=${seed})`, async (service) => {
-  const stub = stubOf(service)
-  const random = new RandomMessages(definitionsFor(service), seed)
-  const methods = Object.values(methodsOf(service)) as readonly Method[]
-  const wrong: unknown[] = []
-  const ask = async () => {
-    const method = methods[random.int(methods.length)] as Method
-    const inPackage = method.path.slice(1, method.path.lastIndexOf('.'))
-    const type = `${inPackage}.${method.requestType?.type.name}`
-    const messages = Array.from({ length: 1 + random.int(6) }, () => random.message(type))
-    const { code, details } = await send(stub, method, messages)
-    const sent = messages.map((message) => message.subarray(0, 100).toString('hex'))
-    if (unclear.includes(code)) wrong.push([method.path, code, details, sent])
-  }
-  for (let asked = 0; asked < calls; asked += atOnce) {
-    await Promise.all([...Array.from({ length: atOnce }, ask), othersAreWell()])
-  }
-  expect(wrong).toEqual([])
-})
 
 const start = { group: 'g', topics: ['known'] }
 const numbered = { producerId: '5', producerEpoch: 32_768 }

@@ -25,7 +25,7 @@ export type ServiceName = keyof typeof files
 /** 64-bit integers are texts, and what is optional is absent where nobody has set it. */
 const options = { includeDirs: [join(root, 'proto')], longs: String, enums: String, defaults: true }
 
-export function definitionsFor(service: ServiceName): PackageDefinition {
+function definitionsFor(service: ServiceName): PackageDefinition {
   return loadSync(files[service], options)
 }
 

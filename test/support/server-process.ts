@@ -73,6 +73,11 @@ export class ServerProcess {
     return this.#lines.slice(-reportedLines).join('\n')
   }
 
+  /** Calls back with every line that it logs from now on. */
+  watch(watcher: (line: string) => void): void {
+    this.#watchers.add(watcher)
+  }
+
   /** Lines of the log with this event. */
   events(event: string): LogLine[] {
     const lines = this.#lines.filter((line) => line.includes(`"event":"${event}"`))

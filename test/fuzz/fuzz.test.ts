@@ -1,0 +1,15 @@
+import { expect, it } from 'vitest'
+import { fuzz } from './fuzz.ts'
+
+const seed = Number(process.env['NARU_SEED'] ?? 1)
+const requests = 8_000
+
+it(`broker survives generated requests to every API (NARU_SEED=${seed})`, async () => {
+  const report = await fuzz({ requests, seed, brokers: 1 })
+  expect([...report.failures.values()]).toEqual([])
+  expect(report.requests).toBe(requests)
+  // These succeed only with valid batches and with state learned from earlier responses.
+  for (const api of ['Produce', 'Fetch', 'SyncGroup', 'OffsetCommit', 'ConsumerGroupHeartbeat']) {
+    expect(report.outcomes.get(api)?.get('ok'), api).toBeGreaterThan(0)
+  }
+}, 180_000)
