@@ -252,6 +252,8 @@ class NodeDirectFile implements DirectFile {
     )
     // A short direct write means a full or failing disk: a rest could not be written aligned.
     if (written !== buffer.length) throw new FileSystemError('EIO', 'write', this.#path)
+    // On macOS O_DSYNC leaves data in the drive's cache. libuv's fdatasync issues F_FULLFSYNC.
+    if (process.platform === 'darwin') await new NodeFile(this.#fd, this.#path).datasync()
   }
 
   close(): Promise<void> {
