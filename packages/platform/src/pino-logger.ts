@@ -7,6 +7,9 @@ export interface PinoOptions {
   readonly isPretty: boolean
 }
 
+/** Lines that cannot be written are kept up to this size, then dropped. */
+const maxBufferedBytes = 1 << 20
+
 /**
  * Logs to standard output. Lines are written at once: the last one before an end is the one that matters. Pino is loaded here: what
  * only wants a socket of this package must not wait for it.
@@ -14,20 +17,25 @@ export interface PinoOptions {
 export async function createPinoLogger(options: PinoOptions): Promise<Logger> {
   const { pino } = await import('pino')
   const base = { level: options.level, base: null, messageKey: 'event' }
-  const destination = options.isPretty ? await prettyStream() : pino.destination({ sync: true })
+  const output = pino.destination({ sync: true, maxLength: maxBufferedBytes })
+  // Standard output may be a file on a full disk, which must not end the process.
+  output.on('error', () => {})
+  // Only a write that fits into the buffer retries the buffered lines.
+  output.on('drop', (line: string) => line !== '' && output.write(''))
+  const destination = options.isPretty ? await prettyStream(output) : output
   return new PinoLogger(pino({ ...base, timestamp: pino.stdTimeFunctions.isoTime }, destination))
 }
 
 /** Loaded only when it is wanted: it takes as long to load as everything else of the logger. */
-async function prettyStream(): Promise<pino.DestinationStream> {
-  const { PinoPretty } = await import('pino-pretty')
-  return PinoPretty({
-    sync: true,
+async function prettyStream(output: pino.DestinationStream): Promise<pino.DestinationStream> {
+  const { prettyFactory } = await import('pino-pretty')
+  const format = prettyFactory({
     messageKey: 'event',
     translateTime: 'SYS:HH:MM:ss.l',
     ignore: 'component',
     messageFormat: '{component} {event}',
   })
+  return { write: (line) => output.write(format(line)) }
 }
 
 class PinoLogger implements Logger {
