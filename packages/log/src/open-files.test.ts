@@ -44,3 +44,20 @@ it('keeps open what is used again and again', async () => {
     expect(openNow).toContain('/data/busy-1/0.log')
   }
 })
+
+it('queues opens while every descriptor is pinned', async () => {
+  const hold = async (path: string) => {
+    const lease = await files.open(path, { create: true })
+    await new Promise(setImmediate)
+    expect(openNow).toContain(path)
+    lease.release()
+  }
+  await Promise.all(Array.from({ length: 200 }, (_, index) => hold(`/data/a-${index % 70}/0.log`)))
+  expect(mostOpen).toBe(limit)
+})
+
+it('returns the descriptor of a failed open', async () => {
+  const open = () => Promise.reject(new Error('ENOENT'))
+  files = new OpenFiles({ open } as Pick<FileSystem, 'open'> as FileSystem, 1)
+  await Promise.all(['/a/0', '/a/1'].map((path) => expect(use(path)).rejects.toThrow('ENOENT')))
+})

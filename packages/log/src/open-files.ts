@@ -1,5 +1,6 @@
 import type { File, FileSystem } from '@naru/base'
 import { dirname } from './paths.ts'
+import { Semaphore } from './resources/semaphore.ts'
 
 /** A pinned open file: the pool does not close it before `release`. */
 export interface Lease {
@@ -7,156 +8,150 @@ export interface Lease {
   release(): void
 }
 
-/** For one file that is opened, so that it never goes through thousands. */
-const secondChancesMax = 100
+/** Bounds the scan of one eviction. */
+const maxSecondChances = 100
 
-class PooledFile implements Lease {
+interface Entry {
   readonly path: string
-  readonly file: File
-  pins = 1
-  /** Since it was last considered for closing. */
-  wasUsed = false
-  #isForgotten = false
-
-  constructor(path: string, file: File) {
-    this.path = path
-    this.file = file
-  }
-
-  release(): void {
-    this.pins--
-    // Ignores errors: the data is written already.
-    if (this.#isForgotten && this.pins === 0) this.file.close().catch(() => {})
-  }
-
-  /** Closes the file as soon as nobody uses it. */
-  async forget(): Promise<void> {
-    this.#isForgotten = true
-    if (this.pins === 0) await this.file.close()
-  }
-}
-
-interface Opening {
-  readonly pooled: Promise<PooledFile>
+  opening?: Promise<Lease>
+  /** Set while the file is open. */
+  lease?: Lease | undefined
+  /** Includes callers that wait for the file to open. */
+  pins: number
+  /** Since it was last considered for eviction. */
+  wasUsed: boolean
   isForgotten: boolean
 }
 
 /**
- * Open files of all partitions. Beyond `naru.log.max.open.files` it closes some that were not used of late, since a broker may have more
- * segments than file descriptors. Files in use are never closed.
+ * The open segment files of all partitions. Never holds more than `limit` descriptors: it evicts
+ * idle files, and `open` waits while all are pinned. To rule out deadlock, a caller must not open
+ * one file while it holds the lease of another.
  */
 export class OpenFiles {
   readonly #fileSystem: FileSystem
-  readonly #limit: number
-  /** In the order in which they are considered for closing. Those that were used meanwhile get a second chance (the clock algorithm). */
-  readonly #files = new Map<string, PooledFile>()
-  /** Paths of open files by directory: a topic may have thousands. */
+  readonly #descriptors: Semaphore
+  /** In eviction order. Recently used files get a second chance (the clock algorithm). */
+  readonly #entries = new Map<string, Entry>()
   readonly #byDirectory = new Map<string, Set<string>>()
-  readonly #opening = new Map<string, Opening>()
+  #closingCount = 0
 
   constructor(fileSystem: FileSystem, limit: number) {
     this.#fileSystem = fileSystem
-    this.#limit = limit
+    this.#descriptors = new Semaphore(limit)
   }
 
   /** The file if it is open. Synchronous, for the hot path. */
   lease(path: string): Lease | undefined {
-    const pooled = this.#files.get(path)
-    if (pooled === undefined) return undefined
-    pooled.wasUsed = true
-    pooled.pins++
-    return pooled
+    const entry = this.#entries.get(path)
+    if (entry?.lease === undefined) return undefined
+    entry.wasUsed = true
+    entry.pins++
+    return entry.lease
   }
 
   /** Opens for reading and writing; `create` makes an absent file, otherwise absence is an error. */
   async open(path: string, { create }: { create: boolean }): Promise<Lease> {
     const present = this.lease(path)
     if (present !== undefined) return present
-    const underWay = this.#opening.get(path)
-    if (underWay !== undefined) {
-      const pooled = await underWay.pooled
-      pooled.pins++
-      return pooled
-    }
-    const opening: Opening = {
-      pooled: this.#open(path, create, () => opening.isForgotten),
-      isForgotten: false,
-    }
-    this.#opening.set(path, opening)
-    try {
-      return await opening.pooled
-    } finally {
-      if (this.#opening.get(path) === opening) this.#opening.delete(path)
-    }
+    const entry = this.#entries.get(path) ?? this.#add(path)
+    entry.pins++
+    entry.opening ??= this.#open(entry, create)
+    return entry.opening
   }
 
-  /** Forgets a file, also one that is being opened, since its path may be reused. It is closed when it is no longer in use. */
+  /** Forgets an open or opening file, since its path may be reused. It closes once unpinned. */
   async forget(path: string): Promise<void> {
-    const opening = this.#opening.get(path)
-    if (opening !== undefined) {
-      this.#opening.delete(path)
-      opening.isForgotten = true
-    }
-    const pooled = this.#files.get(path)
-    if (pooled === undefined) return
-    this.#drop(path)
-    await pooled.forget()
+    const entry = this.#entries.get(path)
+    if (entry === undefined) return
+    this.#drop(entry)
+    if (entry.pins === 0) await this.#close(entry)
   }
 
-  /** Forgets the files that lie in a directory. */
+  /** Forgets the files in a directory. */
   async forgetDirectory(directory: string): Promise<void> {
-    const opening = [...this.#opening.keys()].filter((path) => dirname(path) === directory)
-    const open = this.#byDirectory.get(directory) ?? []
-    await Promise.all([...opening, ...open].map((path) => this.forget(path)))
+    const paths = this.#byDirectory.get(directory) ?? []
+    await Promise.all([...paths].map((path) => this.forget(path)))
   }
 
+  /** Closes all files, pinned ones when they are released. */
   async closeAll(): Promise<void> {
-    const all = [...this.#files.values()]
-    this.#files.clear()
-    this.#byDirectory.clear()
-    await Promise.all(all.map((pooled) => pooled.file.close()))
+    await Promise.all([...this.#entries.keys()].map((path) => this.forget(path)))
   }
 
-  async #open(path: string, create: boolean, isForgotten: () => boolean): Promise<PooledFile> {
-    // Before it is open: thousands may be opened at once.
-    await this.#makeRoom()
-    const file = await this.#fileSystem.open(path, create ? 'write' : 'update')
-    const pooled = new PooledFile(path, file)
-    if (isForgotten()) {
-      await pooled.forget()
-      return pooled
+  /** Waiting opens that no close in flight will satisfy. If there are any, all files are pinned. */
+  get #shortfall(): number {
+    return this.#descriptors.waiterCount - this.#closingCount
+  }
+
+  async #open(entry: Entry, create: boolean): Promise<Lease> {
+    const acquired = this.#descriptors.acquire()
+    if (this.#shortfall === 1) this.#evictIdle()
+    await acquired
+    try {
+      const file = await this.#fileSystem.open(entry.path, create ? 'write' : 'update')
+      entry.lease = { file, release: () => this.#unpin(entry) }
+      return entry.lease
+    } catch (error) {
+      this.#drop(entry)
+      this.#descriptors.release()
+      throw error
     }
-    this.#files.set(path, pooled)
-    const directory = dirname(path)
-    const beside = this.#byDirectory.get(directory)
-    if (beside === undefined) this.#byDirectory.set(directory, new Set([path]))
-    else beside.add(path)
-    return pooled
   }
 
-  #drop(path: string): void {
-    this.#files.delete(path)
-    const directory = dirname(path)
-    const beside = this.#byDirectory.get(directory)
-    beside?.delete(path)
-    if (beside?.size === 0) this.#byDirectory.delete(directory)
+  #unpin(entry: Entry): void {
+    entry.pins--
+    if (entry.pins === 0 && (entry.isForgotten || this.#shortfall > 0)) this.#evict(entry)
   }
 
-  async #makeRoom(): Promise<void> {
-    const isFull = () => this.#files.size + this.#opening.size >= this.#limit
-    if (!isFull()) return
-    let chances = secondChancesMax
-    for (const [path, pooled] of this.#files) {
-      if (pooled.pins > 0) continue
-      if (pooled.wasUsed && chances-- > 0) {
-        pooled.wasUsed = false
-        this.#files.delete(path)
-        this.#files.set(path, pooled)
-        continue
+  #evictIdle(): void {
+    let chances = maxSecondChances
+    for (const [path, entry] of this.#entries) {
+      if (entry.pins > 0) continue
+      if (!entry.wasUsed || chances-- === 0) {
+        this.#evict(entry)
+        return
       }
-      this.#drop(path)
-      await pooled.file.close()
-      if (!isFull()) return
+      entry.wasUsed = false
+      this.#entries.delete(path)
+      this.#entries.set(path, entry)
     }
+  }
+
+  #evict(entry: Entry): void {
+    this.#drop(entry)
+    // Durability rests on the later fsync of the segment, not on close.
+    this.#close(entry).catch(() => {})
+  }
+
+  async #close(entry: Entry): Promise<void> {
+    this.#closingCount++
+    try {
+      await entry.lease?.file.close()
+    } finally {
+      this.#closingCount--
+      this.#descriptors.release()
+    }
+  }
+
+  #add(path: string): Entry {
+    const entry = { path, lease: undefined, pins: 0, wasUsed: false, isForgotten: false }
+    this.#entries.set(path, entry)
+    const directory = dirname(path)
+    this.#byDirectory.set(
+      directory,
+      (this.#byDirectory.get(directory) ?? new Set<string>()).add(path),
+    )
+    return entry
+  }
+
+  #drop(entry: Entry): void {
+    if (entry.isForgotten) return
+    entry.isForgotten = true
+    this.#entries.delete(entry.path)
+    const directory = dirname(entry.path)
+    const siblings = this.#byDirectory.get(directory)
+    siblings?.delete(entry.path)
+    if (siblings?.size === 0) this.#byDirectory.delete(directory)
   }
 }
