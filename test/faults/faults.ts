@@ -64,12 +64,7 @@ const faults: Readonly<Record<FaultName, (scene: Scene, step: Step) => Promise<M
     const broker = anyBroker(scene, step)
     const disk = scene.disks.get(broker)
     disk?.fill()
-    return async () => {
-      disk?.free()
-      // A log directory that has failed is used again after a restart.
-      await broker.stop()
-      await broker.start()
-    }
+    return async () => disk?.free()
   },
   'wipe disk': async (scene, step) => {
     // One disk may be lost, and no second one before its replicas are filled again.

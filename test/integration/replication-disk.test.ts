@@ -1,16 +1,18 @@
-// One of two log directories of a broker takes no write any more: its partitions are led elsewhere, the broker
-// goes on with the others, and clients notice nothing. Needs the right to mount a disk that can be filled.
+// A log directory of a broker fails or fills up. Needs the right to mount a disk.
+
+import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { createReplicated, partitionsOf } from '../support/replicated-topic.ts'
+import { createReplicated, partitionsOf, untilWhole } from '../support/replicated-topic.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
+import { batch, produce } from '../support/requests.ts'
 import { SmallDisk } from '../support/small-disk.ts'
 import { SteadySender } from '../support/steady-sender.ts'
 
 const diskMb = 64
 const partitions = 6
 
-it('goes on without a log directory that is full', async (context) => {
+it('goes on without a log directory that has failed', async (context) => {
   using disk = SmallDisk.mount(diskMb)
   if (disk === undefined) return context.skip('nothing may be mounted here')
   await using cluster = await prepareCluster()
@@ -21,7 +23,9 @@ it('goes on without a log directory that is full', async (context) => {
   await using sender = await SteadySender.start(cluster.bootstrap, 'steady')
   await sender.acknowledged.more(100)
 
-  disk.fill()
+  disk.fail()
+  // Open files still work: the broker notices when it creates a log.
+  await createReplicated(cluster, 'trigger', partitions)
   const left = await eventually('broker 1 has left some partitions, and only those', async () => {
     const shown = await partitionsOf(cluster, 'steady')
     const offline = shown?.filter(({ offlineReplicas }) => offlineReplicas.includes(1)) ?? []
@@ -39,4 +43,27 @@ it('goes on without a log directory that is full', async (context) => {
   )
   expect(sender.failed).toBe(0)
   expect(await sender.acknowledged.lost(cluster.bootstrap)).toEqual([])
+}, 120_000)
+
+it('a follower with a full disk leaves the ISR and catches up when there is space', async (context) => {
+  using disk = SmallDisk.mount(2 * diskMb)
+  if (disk === undefined) return context.skip('nothing may be mounted here')
+  await using cluster = await prepareCluster()
+  for (const { settings } of cluster.brokers) settings.set('replica.lag.time.max.ms', '2000')
+  cluster.broker(1).settings.set('log.dirs', disk.path)
+  await cluster.startAll()
+  await createReplicated(cluster, 'orders', 3)
+  const ledByTwo = async () =>
+    (await partitionsOf(cluster, 'orders'))?.find(({ leaderId }) => leaderId === 2)
+  const { partitionIndex: partition } = await eventually('broker 2 leads', ledByTwo)
+  const request = produce([{ topic: 'orders', partition, records: batch(['x'.repeat(50_000)]) }])
+
+  disk.fill()
+  await eventually('broker 1 has left the ISR', async () => {
+    await cluster.broker(2).ask(apis.produce, 9, request)
+    return (await ledByTwo())?.isrNodes.includes(1) === false || undefined
+  })
+  expect((await ledByTwo())?.offlineReplicas).toEqual([])
+  disk.free()
+  await untilWhole(cluster, 'orders')
 }, 120_000)

@@ -15,17 +15,22 @@ export class BrokerProcess implements AsyncDisposable {
   #port = 0
   #grpcPort = 0
   #log = ''
+  readonly #maxDescriptors: number | undefined
   readonly #settings: readonly string[]
   /** From the start of the process to the first answer, in milliseconds. */
   startMs = 0
 
-  private constructor(settings: readonly string[]) {
+  private constructor(settings: readonly string[], maxDescriptors: number | undefined) {
+    this.#maxDescriptors = maxDescriptors
     this.directory = mkdtempSync(join(tmpdir(), 'naru-test-'))
     this.#settings = settings
   }
 
-  static async start(settings: readonly string[] = []): Promise<BrokerProcess> {
-    const broker = new BrokerProcess(settings)
+  static async start(
+    settings: readonly string[] = [],
+    { maxDescriptors }: { maxDescriptors?: number } = {},
+  ): Promise<BrokerProcess> {
+    const broker = new BrokerProcess(settings, maxDescriptors)
     await broker.restart()
     return broker
   }
@@ -66,10 +71,15 @@ export class BrokerProcess implements AsyncDisposable {
     ]
     const flags = settings.flatMap((setting) => ['--set', setting])
     const startedAt = performance.now()
-    const child = spawn(process.execPath, [entrance, 'start', ...flags], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, NODE_ENV: 'production' },
-    })
+    const limit = this.#maxDescriptors === undefined ? '' : `ulimit -n ${this.#maxDescriptors};`
+    const child = spawn(
+      'sh',
+      ['-c', `${limit} exec "$@"`, 'sh', process.execPath, entrance, 'start', ...flags],
+      {
+        stdio: ['ignore', 'pipe', 'pipe'],
+        env: { ...process.env, NODE_ENV: 'production' },
+      },
+    )
     this.#child = child
     child.once('close', (code, signal) => this.#ended(child, code ?? signal))
     await this.#ready(child)

@@ -8,8 +8,6 @@ import { systemClock, tcpTransport } from '@naru/platform'
 import type { ClusterAdmin, FeatureUpdate, QuorumStatus, VoterKey } from '@naru/services'
 
 const limits = {
-  connectionsMax: 100,
-  connectionsPerIpMax: 100,
   idleMs: 600_000,
   requestBytesMax: 1 << 20,
   inWorkBytesMax: 1 << 20,

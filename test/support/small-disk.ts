@@ -6,8 +6,10 @@ import { join } from 'node:path'
 
 export class SmallDisk implements Disposable {
   readonly path: string
+  #isFailed = false
   /** Also at the exit of a process that was interrupted. */
   readonly #unmount = () => {
+    if (this.#isFailed) execFileSync('umount', ['-l', this.path])
     execFileSync('umount', ['-l', this.path])
     rmdirSync(this.path)
   }
@@ -42,6 +44,12 @@ export class SmallDisk implements Disposable {
     } finally {
       closeSync(file)
     }
+  }
+
+  /** Hides the disk behind a read-only one, so that opening or creating a file fails. */
+  fail(): void {
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'ro', 'tmpfs', this.path])
+    this.#isFailed = true
   }
 
   /** Takes back what `fill` took. */

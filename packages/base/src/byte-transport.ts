@@ -1,9 +1,11 @@
+import type { ConnectionQuota } from './connection-quota.ts'
+
 /** The port of byte streams between programs: TCP in production, queues in the simulator. */
 export interface ByteTransport {
   /** Listens on `host:port` (port 0 picks a free one). `accept` is called once per connection. */
   listen(address: Address, accept: (socket: ByteSocket) => void): Promise<ByteServer>
-  /** Rejects with a {@link TransportError} when nothing answers within `timeoutMs`. */
-  connect(address: Address, timeoutMs: number): Promise<ByteSocket>
+  /** Rejects with a {@link TransportError} when nothing answers within `timeoutMs`, or `quota` is exhausted. */
+  connect(address: Address, timeoutMs: number, quota?: ConnectionQuota): Promise<ByteSocket>
 }
 
 export interface Address {

@@ -57,7 +57,7 @@ export interface File {
   readSync(target: Uint8Array, position: number): number
   /** Writes all of `buffers`, one after the other, at `position`. */
   write(buffers: readonly Uint8Array[], position: number): Promise<void>
-  /** As `write`, on the calling thread: for small appends. */
+  /** As `write`, on the calling thread: for small appends. After EAGAIN, repeat it with `write`. */
   writeSync(buffers: readonly Uint8Array[], position: number): void
   truncate(sizeBytes: number): Promise<void>
   /** Makes data and size durable (`fdatasync`). */
@@ -82,6 +82,11 @@ export class FileSystemError extends Error {
     super(`Cannot ${operation} ${path}: ${code}`, { cause })
     this.code = code
     this.path = path
+  }
+
+  /** The disk is full, or a quota is reached. */
+  get isOutOfSpace(): boolean {
+    return this.code === 'ENOSPC' || this.code === 'EDQUOT'
   }
 
   /** There are no descriptors or no memory left: no fault of the disk, and soon over. */

@@ -5,6 +5,8 @@ export type { Address, ByteServer, ByteSocket, ByteTransport } from './byte-tran
 export { TransportError } from './byte-transport.ts'
 export { ByteWriter } from './byte-writer.ts'
 export type { Clock, Timer } from './clock.ts'
+export type { ConnectionQuota, TrackedConnection } from './connection-quota.ts'
+export { admitSocket, unlimitedConnections } from './connection-quota.ts'
 export { crc32c } from './crc32c.ts'
 export type { DirectFile, File, FileSystem } from './file-system.ts'
 export { FileSystemError } from './file-system.ts'

@@ -3,11 +3,13 @@
  * the shape of a protobuf message: strings, numbers, booleans, Buffers, arrays and objects of these. 64-bit integers are strings in
  * `peer` and bigints in `replication`, where bytes are given as several buffers and arrive as one, a view.
  */
+
 import type { Address } from './byte-transport.ts'
+import type { ConnectionQuota } from './connection-quota.ts'
 
 export interface MessageNetwork {
   /** Serves streams of every service at `address` (port 0 picks a free one). `accept` is called once per stream. */
-  listen(address: Address, accept: AcceptStream): Promise<MessageServer>
+  listen(address: Address, accept: AcceptStream, quota?: ConnectionQuota): Promise<MessageServer>
   /** Opens a stream, over a connection of its own. That nobody is there shows as its close. */
   open(address: Address, service: StreamService): MessageStream
 }

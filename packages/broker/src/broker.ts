@@ -1,4 +1,5 @@
 /** The composition root: creates and connects all parts of a broker, and ends them in reverse order. */
+
 import type {
   Address,
   ByteTransport,
@@ -51,6 +52,7 @@ import { createMemoryPool } from './memory.ts'
 import { openMetadata } from './metadata.ts'
 import { hostPartitions } from './partitions.ts'
 import type { Replication } from './replication.ts'
+import { createResources, type Resources } from './resources/resources.ts'
 import { BrokerStorage, checkStorage } from './storage/broker-storage.ts'
 
 export interface BrokerOptions {
@@ -76,7 +78,7 @@ export interface BrokerOptions {
 }
 
 /** The options, and the resources that all parts of a broker share. */
-export interface BrokerContext extends BrokerOptions {
+export interface BrokerContext extends BrokerOptions, Resources {
   readonly memory: MemoryPool
 }
 
@@ -102,10 +104,13 @@ export interface QuorumView {
 
 /** Starts a broker. It serves when this resolves. Disposing of it stops it cleanly. */
 export function createBroker(options: BrokerOptions): Promise<Broker> {
-  return startBroker({ ...options, memory: createMemoryPool(options.config, options.clock) })
+  const parts: Parts = {}
+  const resources = createResources(options, () => parts.dynamicConfig ?? options.config)
+  const memory = createMemoryPool(options.config, options.clock)
+  return startBroker({ ...options, ...resources, memory }, parts)
 }
 
-async function startBroker(options: BrokerContext): Promise<Broker> {
+async function startBroker(options: BrokerContext, parts: Parts): Promise<Broker> {
   const { config, logger } = options
   await using started = new AsyncDisposableStack()
   if (config.withoutEffect.length > 0) {
@@ -114,7 +119,6 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
   const { storage, identity } = await acquireStorage(options, started)
   const health = new BrokerHealth({ nodeId: config.nodeId, clock: options.clock })
   const http = await startHttpListener(options, health, started)
-  const parts: Parts = {}
   const history = new PartitionHistory()
   const metadata = started.use(
     await openMetadata(options, identity, {
@@ -174,6 +178,7 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
     ...introduce(config, metadata, bound.addresses),
     [Symbol.asyncDispose]: async () => {
       health.stage = 'stopping'
+      for (const reserve of options.diskReserves.values()) await reserve.stop()
       await metadata.membership.leave()
       await stop.disposeAsync()
     },
@@ -181,9 +186,10 @@ async function startBroker(options: BrokerContext): Promise<Broker> {
 }
 
 /** Runs every check that needs no write, and only then locks the directories. */
-async function acquireStorage(options: BrokerOptions, started: AsyncDisposableStack) {
+async function acquireStorage(options: BrokerContext, started: AsyncDisposableStack) {
   const checked = await checkStorage(options)
   await checkListenAddresses(options.transport, options.config)
+  for (const reserve of options.diskReserves.values()) await reserve.ensureHeadroom()
   const storage = started.use(new BrokerStorage(options))
   return { storage, identity: await storage.lock(checked) }
 }

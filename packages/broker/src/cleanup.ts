@@ -1,10 +1,10 @@
 import { CompactionTask, type Partitions, RetentionTask } from '@naru/services'
-import type { BrokerOptions } from './broker.ts'
+import type { BrokerContext } from './broker.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 
 /** Retention and compaction (`cleanup.policy`). */
 export function cleanupOf(
-  options: BrokerOptions,
+  options: BrokerContext,
   { partitions, dynamicConfig }: { partitions: Partitions; dynamicConfig: DynamicConfig },
   started: AsyncDisposableStack,
 ): { start(): void } {
@@ -21,6 +21,7 @@ export function cleanupOf(
     cleanerConfig: () => cleanerConfig(dynamicConfig),
   })
   dynamicConfig.watch(['log.cleaner.backoff.ms'], () => compaction.reschedule())
+  for (const reserve of options.diskReserves.values()) reserve.watch(() => retention.expedite())
   started.defer(() => retention.stop())
   started.defer(() => compaction.stop())
   return {

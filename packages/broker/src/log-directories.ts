@@ -6,17 +6,13 @@ import {
   topicPartitionOfDirectory,
 } from '@naru/log'
 import { isAssignedLog, type TopicConfigs } from '@naru/services'
-import type { BrokerOptions } from './broker.ts'
-import type { BrokerConfig } from './config/config.ts'
+import type { BrokerContext } from './broker.ts'
 import { noteCleanStop } from './membership.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 
-/** Of all that the process may have open. Clients need the rest. */
-const segmentShare = 0.5
-
 /** Opens the log directories, by id. They end with `started`. `onFailed`: called when one fails later. */
 export async function openLogDirectories(
-  options: BrokerOptions,
+  options: BrokerContext,
   parts: {
     readonly metadata: MetadataRuntime
     readonly topicConfigs: TopicConfigs
@@ -26,13 +22,9 @@ export async function openLogDirectories(
     readonly onFailed: (directory: LogDirectory) => void
   },
 ): Promise<ReadonlyMap<string, LogDirectory>> {
-  const { config, logger, fileSystem, descriptorsMax } = options
+  const { config, logger, fileSystem, descriptors } = options
   const { metadata, topicConfigs, storage, started, onRecovering, onFailed } = parts
-  const openFilesMax = Math.floor(descriptorsMax * segmentShare)
-  const openFiles = new OpenFiles(
-    fileSystem,
-    Math.min(openFilesMax, config.number('naru.log.max.open.files')),
-  )
+  const openFiles = new OpenFiles(fileSystem, descriptors.segments)
   started.defer(() => openFiles.closeAll())
   const { image } = metadata
   const { nodeId } = config
@@ -52,7 +44,8 @@ export async function openLogDirectories(
       ...options,
       path,
       openFiles,
-      journal: journalSize(config),
+      reserve: options.diskReserves.get(path),
+      journal: journalSize(options),
       configOf: (name) => topicConfigs.of(topicPartitionOfDirectory(name)?.topic ?? ''),
       isAssigned: (name, topicId) =>
         isAssignedLog(image, { nodeId, name, topicId, otherDirectories }),
@@ -70,11 +63,11 @@ export async function openLogDirectories(
   return directories
 }
 
-function journalSize(config: BrokerConfig) {
+function journalSize({ config, descriptors }: BrokerContext) {
   return {
     fileCount: 3,
     fileBytes: config.number('naru.journal.file.bytes'),
     fileBytesMax: config.number('naru.journal.file.max.bytes'),
-    fileCountMax: config.number('naru.journal.files.max'),
+    fileCountMax: descriptors.journalFiles,
   }
 }

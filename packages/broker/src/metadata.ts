@@ -13,7 +13,7 @@ import {
   initialLevels,
   type MetadataRecord,
 } from '@naru/metadata'
-import type { BrokerOptions } from './broker.ts'
+import type { BrokerContext } from './broker.ts'
 import { bindHost } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { metadataLogName } from './storage/directory-files.ts'
@@ -30,7 +30,7 @@ interface MetadataSurroundings
 
 /** Resolves when the quorum has a leader and this copy is up to date. */
 export async function openMetadata(
-  options: BrokerOptions,
+  options: BrokerContext,
   { directoryId, clusterId }: { directoryId: string; clusterId: string | undefined },
   { configDefault, ...above }: MetadataSurroundings,
 ): Promise<MetadataRuntime> {
@@ -39,10 +39,11 @@ export async function openMetadata(
   const { nodeId, metadataDir } = config
   const directory = `${metadataDir}/${metadataLogName}`
   const self = `${nodeId}/${directoryId}`
+  const ensureSpace = async () => options.diskReserves.get(metadataDir)?.ensureHeadroom()
   return MetadataRuntime.open({
     nodeId,
     directoryId,
-    openStorage: () => openMetadataStorage({ fileSystem, directory, self, logger }),
+    openStorage: () => openMetadataStorage({ fileSystem, directory, self, logger, ensureSpace }),
     beforeNewCluster: () => {
       if (clusterId !== undefined) throw metadataLogMissing(metadataDir, clusterId)
     },

@@ -52,6 +52,7 @@ export async function hostPartitions(
     onRecovering: (progress) => health.recovers(progress),
     onFailed: (directory) => parts.partitions?.directoryFailed(directory),
   })
+  await startDiskReserves(options, directories, started)
   const replication = started.use(createReplication(replicationOptions(options), metadata))
   const partitions = new Partitions({
     nodeId: config.nodeId,
@@ -76,7 +77,27 @@ export async function hostPartitions(
   Object.assign(parts, { dynamicConfig, partitions, replication, groups })
   replication.serve(partitions)
   await metadata.follow(partitions)
+  for (const { reserve } of directories.values()) {
+    reserve?.watch(() => {
+      // Creates the replicas that were deferred while the disk was full.
+      if (!reserve.isFull) partitions.followAll().catch(options.onFatal)
+    })
+  }
   return { dynamicConfig, topicConfigs, directories, replication, partitions, groupConfigs, groups }
+}
+
+/** Only for directories that are in use: starting a reserve writes its ballast file. */
+async function startDiskReserves(
+  { config, diskReserves }: BrokerContext,
+  directories: Hosted['directories'],
+  started: AsyncDisposableStack,
+): Promise<void> {
+  const inUse = [config.metadataDir, ...[...directories.values()].map(({ path }) => path)]
+  for (const [path, reserve] of diskReserves) {
+    if (!inUse.includes(path)) continue
+    started.defer(() => reserve.stop())
+    await reserve.start()
+  }
 }
 
 /** Tells the controller of deletions until the broker stops. */

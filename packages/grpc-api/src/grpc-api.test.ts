@@ -1,11 +1,18 @@
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
+import http2 from 'node:http2'
 import net from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import * as grpc from '@grpc/grpc-js'
 import { loadSync, type Options } from '@grpc/proto-loader'
-import { type Clock, type Logger, silentLogger } from '@naru/base'
+import {
+  type Clock,
+  type ConnectionQuota,
+  type Logger,
+  silentLogger,
+  unlimitedConnections,
+} from '@naru/base'
 import { NaruError } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
@@ -67,7 +74,8 @@ async function serve(
   other: {
     clock?: Clock
     logger?: Logger
-    connectionsMax?: number
+    quota?: ConnectionQuota
+    maxIdleMs?: number
     events?: EventWatcher
     partitions?: PartitionExplainer
     known?: KnownCluster
@@ -76,7 +84,8 @@ async function serve(
 ) {
   const api = await createGrpcApi({
     address: { host: '127.0.0.1', port: 0 },
-    connectionsMax: 10,
+    quota: unlimitedConnections,
+    maxIdleMs: 600_000,
     streamsMax: 10,
     keepaliveMs: 20_000,
     clock: systemClock,
@@ -534,7 +543,8 @@ describe('the server', () => {
   })
 
   it('closes connections above the limit', async () => {
-    const api = await serve({}, { connectionsMax: 1 })
+    const permits = [() => {}]
+    const api = await serve({}, { quota: { admit: () => permits.pop() } })
     const first = net.connect(api.address.port, '127.0.0.1')
     await once(first, 'connect')
     const second = net.connect(api.address.port, '127.0.0.1').resume()
@@ -542,6 +552,12 @@ describe('the server', () => {
     await once(second, 'close')
     expect(first.destroyed).toBe(false)
     first.destroy()
+  })
+
+  it('closes a connection that has no calls', async () => {
+    const api = await serve({}, { maxIdleMs: 20 })
+    const session = http2.connect(`http://127.0.0.1:${api.address.port}`)
+    await once(session, 'close')
   })
 
   it('survives bytes that are not HTTP/2', async () => {
@@ -558,7 +574,8 @@ describe('the server', () => {
     const { address } = await serve({})
     const taken = createGrpcApi({
       address,
-      connectionsMax: 1,
+      quota: unlimitedConnections,
+      maxIdleMs: 600_000,
       streamsMax: 10,
       keepaliveMs: 20_000,
       clock: systemClock,
@@ -584,7 +601,8 @@ describe('the server', () => {
       const loaded = () =>
         Object.keys(createRequire(import.meta.url).cache).some((each) => each.includes('@grpc/'))
       const api = await createGrpcApi({
-        address: { host: '127.0.0.1', port: 0 }, connectionsMax: 1, admin: {},
+        address: { host: '127.0.0.1', port: 0 }, admin: {},
+        quota: { admit: () => () => {} }, maxIdleMs: 600000,
         cluster: { address: { host: '127.0.0.1', port: 1 } }, clock: { afterTurn: setImmediate },
         known: {},
       })

@@ -1,13 +1,12 @@
 import net from 'node:net'
-import { type Address, pause } from '@naru/base'
+import { type Address, admitSocket, type ConnectionQuota, pause } from '@naru/base'
 import { listenOn } from '@naru/platform'
 import type { ApiPorts, ApiServer } from './api-server.ts'
 
 export interface GrpcApiOptions extends ApiPorts {
   /** Port 0 picks a free one. */
   readonly address: Address
-  /** Connections at a time; those above are closed at once. */
-  readonly connectionsMax: number
+  readonly quota: ConnectionQuota
 }
 
 export interface GrpcApi extends AsyncDisposable {
@@ -24,19 +23,15 @@ export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
   let server: Promise<ApiServer> | undefined
   const listener = net.createServer({ noDelay: true, keepAlive: true }, (socket) => {
     socket.on('error', () => {})
-    if (sockets.size >= options.connectionsMax) {
-      options.logger.warn('connection-refused', {
-        client: socket.remoteAddress,
-        reason: 'too many',
-      })
-      socket.destroy()
-      return
-    }
+    if (!admitSocket(options.quota, socket, () => socket.bytesRead > 0)) return
     sockets.add(socket)
     socket.on('close', () => sockets.delete(socket))
     server ??= load(options)
     server.then(
-      ({ inject }) => inject(socket),
+      ({ inject }) => {
+        // It may have been evicted while gRPC was loading.
+        if (!socket.destroyed) inject(socket)
+      },
       (error: unknown) => {
         options.logger.error('grpc-failed', { error })
         socket.destroy()

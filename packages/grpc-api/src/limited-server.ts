@@ -15,6 +15,8 @@ const windowBytes = 1 << 20
 export interface LimitedServerOptions {
   /** After which a client is asked for a sign of life, and in which it has to give one: nobody else tells of a cable that was pulled. */
   readonly keepaliveMs: number
+  /** `connections.max.idle.ms`: a connection without calls is closed after this time. */
+  readonly maxIdleMs: number
   readonly random: Random
 }
 
@@ -24,10 +26,15 @@ export interface LimitedServer {
   readonly inject: (socket: Socket) => void
 }
 
-export function limitedServer({ keepaliveMs, random }: LimitedServerOptions): LimitedServer {
+export function limitedServer({
+  keepaliveMs,
+  maxIdleMs,
+  random,
+}: LimitedServerOptions): LimitedServer {
   const server = new Server({
     'grpc.enable_channelz': 0,
     'grpc.max_receive_message_length': messageBytesMax,
+    'grpc.max_connection_idle_ms': Math.min(maxIdleMs, 2 ** 31 - 1),
     'grpc.keepalive_time_ms': keepaliveMs,
     'grpc.keepalive_timeout_ms': keepaliveMs,
     interceptors: [withWindow(windowBytes), bounded(new ReceivedBytes(receivedBytesMax), random)],

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import net from 'node:net'
-import { silentLogger } from '@naru/base'
+import { silentLogger, unlimitedConnections } from '@naru/base'
 import type { HealthReport } from '@naru/services'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Health } from './health-paths.ts'
@@ -29,7 +29,7 @@ beforeEach(async () => {
     stopSafety: () => reports.stopSafety(),
   }
   const address = { host: '127.0.0.1', port: 0 }
-  api = await createHttpApi({ address, health, logger: silentLogger })
+  api = await createHttpApi({ address, health, quota: unlimitedConnections, logger: silentLogger })
 })
 
 afterEach(() => api[Symbol.asyncDispose]())
@@ -88,6 +88,11 @@ it('survives its own failure and what is no HTTP, and stops with connections ope
 })
 
 it('says which address it cannot use', async () => {
-  const options = { address: api.address, health: reports, logger: silentLogger }
+  const options = {
+    address: api.address,
+    health: reports,
+    quota: unlimitedConnections,
+    logger: silentLogger,
+  }
   await expect(createHttpApi(options)).rejects.toMatchObject({ code: 'EADDRINUSE' })
 })

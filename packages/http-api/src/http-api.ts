@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createRequire } from 'node:module'
-import type { Address, Logger } from '@naru/base'
+import { type Address, admitSocket, type ConnectionQuota, type Logger } from '@naru/base'
 import { listenOn } from '@naru/platform'
 import { type Health, healthPaths } from './health-paths.ts'
 
@@ -10,6 +10,7 @@ const { createServer }: typeof import('node:http') = createRequire(import.meta.u
 export interface HttpApiOptions {
   /** Port 0 picks a free one. */
   readonly address: Address
+  readonly quota: ConnectionQuota
   readonly health: Health
   readonly logger: Logger
 }
@@ -19,23 +20,29 @@ export interface HttpApi extends AsyncDisposable {
   readonly address: Address
 }
 
-/** Probes are few and short: more connections, or longer ones, are a mistake of somebody. */
+/** Probes are small and short. */
 const limits = {
-  connectionsMax: 100,
   headerBytesMax: 8_192,
   requestMsMax: 5_000,
 }
 
-export async function createHttpApi({ address, health, logger }: HttpApiOptions): Promise<HttpApi> {
-  const { connectionsMax, headerBytesMax, requestMsMax } = limits
+export async function createHttpApi({
+  address,
+  quota,
+  health,
+  logger,
+}: HttpApiOptions): Promise<HttpApi> {
+  const { headerBytesMax, requestMsMax } = limits
   const options = { maxHeaderSize: headerBytesMax, requestTimeout: requestMsMax }
+  const established = new WeakSet<object>()
   const server = createServer(options, (request, response) => {
+    established.add(request.socket)
     answer(health, request, response).catch((error: unknown) => {
       logger.error('http-failed', { path: request.url, err: error })
       response.destroy()
     })
   })
-  server.maxConnections = connectionsMax
+  server.on('connection', (socket) => admitSocket(quota, socket, () => established.has(socket)))
   return {
     address: await listenOn(server, address),
     [Symbol.asyncDispose]: () =>

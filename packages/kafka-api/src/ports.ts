@@ -39,7 +39,7 @@ export interface Ports {
   readonly topicConfigs: TopicConfigs
   readonly fetchSessions: FetchSessions
   readonly replicaSelector: ReplicaSelector
-  readonly groups: Pick<GroupCoordinators, 'ask' | 'askAll' | 'find' | 'newMemberId'>
+  readonly groups: Pick<GroupCoordinators, 'ask' | 'askAll' | 'commit' | 'find' | 'newMemberId'>
   readonly producerIds: ProducerIds
   readonly directories: readonly LogDirectory[]
   /** Paths of the log directories that could not be opened at startup. */

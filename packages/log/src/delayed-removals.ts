@@ -21,7 +21,7 @@ export interface DelayedRemovalsOptions {
 /** Removes renamed files and directories after a delay, since readers may still use them. */
 export class DelayedRemovals {
   readonly #options: DelayedRemovalsOptions
-  readonly #timers = new Set<Timer>()
+  readonly #timers = new Map<Timer, string>()
   #due: string[] = []
   #isRemoving = false
   #isCancelled = false
@@ -31,19 +31,28 @@ export class DelayedRemovals {
   }
 
   add(delayMs: number, path: string): void {
-    const { clock, onError } = this.#options
-    const timer = clock.setTimer(delayMs, () => {
-      this.#timers.delete(timer)
-      this.#due.push(path)
-      if (!this.#isRemoving) this.#removeDue().catch(onError)
-    })
-    this.#timers.add(timer)
+    const timer = this.#options.clock.setTimer(delayMs, () => this.#makeDue(timer, path))
+    this.#timers.set(timer, path)
+  }
+
+  /** Ends all delays, because the space is needed. Readers tolerate that, as with a delay of 0. */
+  expedite(): void {
+    for (const [timer, path] of this.#timers) {
+      timer.cancel()
+      this.#makeDue(timer, path)
+    }
   }
 
   /** The next start removes what is left. */
   cancel(): void {
     this.#isCancelled = true
-    for (const timer of this.#timers) timer.cancel()
+    for (const timer of this.#timers.keys()) timer.cancel()
+  }
+
+  #makeDue(timer: Timer, path: string): void {
+    this.#timers.delete(timer)
+    this.#due.push(path)
+    if (!this.#isRemoving) this.#removeDue().catch(this.#options.onError)
   }
 
   async #removeDue(): Promise<void> {

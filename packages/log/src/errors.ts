@@ -3,6 +3,7 @@ export class LogDirectoryError extends Error {
   override readonly name = 'LogDirectoryError'
   readonly code:
     | 'LOG_DIRECTORY_OFFLINE'
+    | 'LOG_DIRECTORY_FULL'
     | 'LOG_CORRUPT'
     | 'LOG_DELETED'
     | 'LOG_EXISTS'

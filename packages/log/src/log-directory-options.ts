@@ -4,6 +4,7 @@ import type { DirtyBytesMax } from './flusher.ts'
 import type { LogConfig } from './log.ts'
 import type { OpenFiles } from './open-files.ts'
 import type { RecoveryProgress } from './recovery/recovery.ts'
+import type { DiskReserve } from './resources/disk-reserve.ts'
 
 export interface JournalSize {
   readonly fileCount: number
@@ -21,6 +22,8 @@ export interface LogDirectoryOptions {
   readonly random: Random
   readonly logger: Logger
   readonly openFiles: OpenFiles
+  /** Without one, appends may fill the disk. */
+  readonly reserve?: DiskReserve | undefined
   readonly journal: JournalSize
   readonly dirtyBytesMax?: DirtyBytesMax
   /** So much of a log goes to its segments before the journal hears of it. */

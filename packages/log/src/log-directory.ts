@@ -2,6 +2,7 @@
  * One log directory (an entry of `log.dirs`) with its logs, journal and checkpoint. The first failed write or fsync takes the whole
  * directory offline, since the kernel may have dropped what it could not write.
  */
+
 import { assert, FileSystemError } from '@naru/base'
 import {
   Compaction,
@@ -22,8 +23,12 @@ import type { LogDirectoryOptions } from './log-directory-options.ts'
 import { loadLog } from './log-loader.ts'
 import { openDirectory } from './recovery/open-directory.ts'
 import type { RecoveredDirectory } from './recovery/recovery.ts'
+import type { DiskReserve } from './resources/disk-reserve.ts'
 import type { Segment } from './segment.ts'
 import { WritePipeline } from './write-pipeline.ts'
+
+/** A directory and its identity file take a block each. */
+const emptyLogBytes = 8 << 10
 
 interface LogState {
   readonly topicId: string
@@ -38,6 +43,7 @@ export class LogDirectory implements AsyncDisposable {
   readonly start: Pick<RecoveredDirectory, 'kind'>
   /** Logs of an earlier process are missing: they were being deleted, or are lost. Stays set until that is reported. */
   lacksLogs: boolean
+  readonly reserve: DiskReserve | undefined
   readonly #options: LogDirectoryOptions
   readonly #pipeline: WritePipeline
   readonly #compaction: Compaction
@@ -55,6 +61,7 @@ export class LogDirectory implements AsyncDisposable {
     this.path = options.path
     this.start = recovered
     this.lacksLogs = recovered.lacksLogs
+    this.reserve = options.reserve
     this.#options = options
     const onError = (error: unknown) => this.#goOffline(error)
     const forget = () => this.checkpoint()
@@ -71,6 +78,7 @@ export class LogDirectory implements AsyncDisposable {
       storage: this.#pipeline.storage,
       flusher: this.#pipeline.flusher,
       removals: this.#removals,
+      claimSpace: (bytes) => (this.reserve === undefined ? () => {} : this.reserve.claim(bytes)),
       checkpoint: () => this.checkpoint(),
       change: (log, work) =>
         this.#change(log, async () => {
@@ -93,6 +101,7 @@ export class LogDirectory implements AsyncDisposable {
     }
     for (const path of recovered.deleted) this.#removals.add(0, path)
     this.#pipeline.checkpoints.start()
+    this.reserve?.watch(() => this.#reclaimSpace())
   }
 
   /** Recovers the directory and opens it for appends. */
@@ -115,7 +124,12 @@ export class LogDirectory implements AsyncDisposable {
     return (this.#states.get(log) as LogState).topicId
   }
 
-  /** Creates an empty log, durably. */
+  /** Accounts for an append to `log`. False if the disk is full and it must be rejected. */
+  admit(log: Log, bytes: number): boolean {
+    return this.reserve?.admit(log, bytes) ?? true
+  }
+
+  /** Creates an empty log, durably. Throws LOG_DIRECTORY_FULL rather than use the disk reserve. */
   async createLog(request: {
     name: string
     topicId: string
@@ -127,6 +141,10 @@ export class LogDirectory implements AsyncDisposable {
     const { name, topicId, firstOffset, flushMode, config } = request
     if (this.#logs.has(name)) {
       throw new LogDirectoryError('LOG_EXISTS', this.path, `Cannot create ${name}: it exists`)
+    }
+    if (this.reserve?.admit({ name, unwrittenBytes: 0 }, emptyLogBytes) === false) {
+      const message = `Cannot create ${name}: log directory ${this.path} is full`
+      throw new LogDirectoryError('LOG_DIRECTORY_FULL', this.path, message)
     }
     await reserveName(this.#options, name).catch((error: unknown) => {
       throw this.#failureOf(error)
@@ -277,7 +295,7 @@ export class LogDirectory implements AsyncDisposable {
     this.#removals.cancel()
     if (this.#offline === undefined) {
       for (const { changing } of this.#states.values()) await changing
-      await this.#pipeline.drain()
+      await this.#pipeline.drain({ storeDerived: this.reserve?.isFull !== true })
     }
     this.#pipeline.rounds.stop()
     const { openFiles } = this.#options
@@ -339,6 +357,18 @@ export class LogDirectory implements AsyncDisposable {
     this.#logs.set(log.name, log)
     this.#states.set(log, { topicId, changing: Promise.resolve() })
     this.#pipeline.flusher.add(log, unflushed)
+  }
+
+  /** Frees the space of deleted records now, also in active segments that hold nothing else. */
+  #reclaimSpace(): void {
+    if (this.#offline !== undefined || this.#isClosing) return
+    this.#removals.expedite()
+    for (const log of this.#logs.values()) {
+      if (!log.isLoaded || log.isTruncating) continue
+      if (log.logStartOffset === log.logEndOffset) log.roll()
+      if (!log.hasSegmentBelowStart) continue
+      this.moveStart(log, log.logStartOffset).catch((error: unknown) => this.#goOffline(error))
+    }
   }
 
   #onPending(log: Log): void {

@@ -226,6 +226,17 @@ export class Log {
     return segment.baseOffset === segmentBaseOffset ? position : 0
   }
 
+  /** Appended bytes that have yet to reach the segment files. */
+  get unwrittenBytes(): number {
+    if (this.storage.isForgotten(this)) return 0
+    const { segmentBaseOffset } = this.#written
+    const first =
+      this.#segments.findLastIndex(({ baseOffset }) => baseOffset < segmentBaseOffset) + 1
+    return this.#segments
+      .slice(first)
+      .reduce((sum, each) => sum + each.sizeBytes - this.readableBytes(each), 0)
+  }
+
   /** The segment that holds `offset`: the last one that begins at or below it. */
   segmentOf(offset: bigint): Segment {
     let low = 0

@@ -81,8 +81,8 @@ export class WritePipeline {
     })
   }
 
-  /** Writes and flushes everything, then writes the final checkpoint. */
-  async drain(): Promise<void> {
+  /** Writes and flushes everything, then writes the final checkpoint. Derived state only speeds up loading. */
+  async drain({ storeDerived }: { storeDerived: boolean }): Promise<void> {
     for (const log of this.#logs.values()) await this.rounds.settled(log)
     await this.checkpoints.settled()
     // Nothing may be acknowledged after this: the next start trusts the clean checkpoint.
@@ -90,7 +90,7 @@ export class WritePipeline {
     await this.flusher.flushAll()
     let isClean = !this.rounds.isInFlight
     for (const log of this.#logs.values()) {
-      const { derived } = log
+      const derived = storeDerived ? log.derived : undefined
       const isWhole = log.confirmedOffset === log.logEndOffset && !log.isTruncating
       isClean &&= isWhole
       if (derived !== undefined && isWhole && log.derivedOffset !== log.logEndOffset) {

@@ -28,6 +28,13 @@ const dynamicOnlyKeys: readonly ConfigKey[] = [
   },
 ]
 
+/** A stored limit of 0 would lock out the client that could raise it again. */
+const connectionLimitKeys = brokerConfigKeys
+  .filter(({ name }) =>
+    ['max.connections', 'max.connections.per.ip', 'max.connection.creation.rate'].includes(name),
+  )
+  .map((key) => ({ ...key, min: 1 }))
+
 const dynamicNames = new Set([
   // The controller and all replicas must agree on `naru.flush`, so only topics alter it.
   ...topicConfigKeys.map(({ synonym }) => synonym).filter((name) => name !== 'naru.flush'),
@@ -50,6 +57,7 @@ const dynamicNames = new Set([
 
 export const brokerSettingKeys: readonly ConfigKey[] = [
   ...dynamicOnlyKeys,
+  ...connectionLimitKeys,
   ...[...brokerConfigKeys, ...acceptedKeys].filter(({ name }) => dynamicNames.has(name)),
 ]
 

@@ -78,7 +78,7 @@ const table = {
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED: [53, false, 'Not authorized for the transactional id'],
   SECURITY_DISABLED: [54, false, 'Security features are disabled'],
   OPERATION_NOT_ATTEMPTED: [55, false, 'The operation was not tried'],
-  KAFKA_STORAGE_ERROR: [56, true, 'The log directory failed'],
+  KAFKA_STORAGE_ERROR: [56, true, 'The log directory is full or has failed'],
   LOG_DIR_NOT_FOUND: [57, false, "The log directory is not among the broker's"],
   SASL_AUTHENTICATION_FAILED: [58, false, 'The authentication failed'],
   UNKNOWN_PRODUCER_ID: [59, false, 'The producer id is not known'],

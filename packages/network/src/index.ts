@@ -1,3 +1,4 @@
+export { type ConnectionPool, ConnectionQuotas } from './connection-quotas.ts'
 export { Dispatcher } from './dispatcher.ts'
 export type { Answer, Handler, RequestContext } from './handler.ts'
 export { closeConnection, defineHandler, noResponse } from './handler.ts'

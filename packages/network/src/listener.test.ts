@@ -8,8 +8,9 @@ import {
 } from '@naru/base'
 import { SimulatedClock } from '@naru/simulator'
 import { expect, it } from 'vitest'
+import { type ClientConnectionLimits, ConnectionQuotas } from './connection-quotas.ts'
 import { Dispatcher } from './dispatcher.ts'
-import { Listener, type ListenerLimits } from './listener.ts'
+import { Listener } from './listener.ts'
 
 class QuietSocket implements ByteSocket {
   readonly remote: { host: string; port: number }
@@ -54,7 +55,7 @@ class QuietSocket implements ByteSocket {
   }
 }
 
-async function listening(limits: Partial<ListenerLimits> = {}) {
+async function listening(limits: Partial<ClientConnectionLimits> = {}) {
   const clock = new SimulatedClock()
   let accept: ((socket: ByteSocket) => void) | undefined
   let isListening = true
@@ -71,6 +72,12 @@ async function listening(limits: Partial<ListenerLimits> = {}) {
     },
     connect: () => Promise.reject(new Error('nobody connects')),
   }
+  const quotas = new ConnectionQuotas({
+    clock,
+    logger: silentLogger,
+    capacity: { client: 4, peer: 0, probe: 0 },
+    limits: () => ({ maxConnections: 10, maxConnectionsPerIp: 10, maxCreationRate: 10, ...limits }),
+  })
   const listener = new Listener({
     memory: new MemoryPool(256 << 20, clock),
     name: 'PLAINTEXT',
@@ -79,13 +86,11 @@ async function listening(limits: Partial<ListenerLimits> = {}) {
     clock,
     logger: silentLogger,
     dispatcher: new Dispatcher({ handlers: [], logger: silentLogger }),
+    quota: quotas.addListener('PLAINTEXT', 'client'),
     limits: {
-      connectionsMax: 10,
-      connectionsPerIpMax: 10,
       idleMs: 10_000,
       requestBytesMax: 1_000,
       inWorkBytesMax: 1_000,
-      ...limits,
     },
   })
   await listener.start()
@@ -112,16 +117,24 @@ it('closes a connection on which nothing comes, and no other', async () => {
 })
 
 it('lets in as many connections as may be, in all and from one address', async () => {
-  const { join } = await listening({ connectionsMax: 3, connectionsPerIpMax: 2 })
+  const { join } = await listening({ maxConnections: 3, maxConnectionsPerIp: 2 })
   const states = ['a', 'a', 'a', 'b', 'c'].map((host) => join(host)).map(({ state }) => state)
   expect(states).toEqual(['open', 'open', 'reset', 'open', 'reset'])
 })
 
 it('takes the place of a connection that was closed', async () => {
-  const { join } = await listening({ connectionsMax: 1 })
+  const { join } = await listening({ maxConnections: 1 })
   const first = join()
   first.reset()
   expect(join().state).toBe('open')
+})
+
+it('evicts the oldest unused connection when descriptors run out', async () => {
+  const { join } = await listening()
+  const sockets = [join(), join(), join(), join()]
+  sockets[0]?.sendByte()
+  sockets.push(join())
+  expect(sockets.map(({ state }) => state)).toEqual(['open', 'reset', 'open', 'open', 'open'])
 })
 
 it('stops without waiting for clients that want nothing', async () => {

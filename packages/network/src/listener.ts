@@ -1,21 +1,19 @@
-import type {
-  Address,
-  ByteServer,
-  ByteSocket,
-  ByteTransport,
-  Clock,
-  Logger,
-  MemoryPool,
-  Timer,
+import {
+  type Address,
+  type ByteServer,
+  type ByteSocket,
+  type ByteTransport,
+  type Clock,
+  type ConnectionQuota,
+  type Logger,
+  type MemoryPool,
+  type Timer,
+  unlimitedConnections,
 } from '@naru/base'
 import { Connection } from './connection.ts'
 import type { Dispatcher } from './dispatcher.ts'
 
 export interface ListenerLimits {
-  /** `max.connections` */
-  readonly connectionsMax: number
-  /** `max.connections.per.ip` */
-  readonly connectionsPerIpMax: number
   /** `connections.max.idle.ms` */
   readonly idleMs: number
   /** `socket.request.max.bytes` */
@@ -33,6 +31,8 @@ export interface ListenerOptions {
   readonly dispatcher: Dispatcher
   readonly memory: MemoryPool
   readonly limits: ListenerLimits
+  /** Omitted for in-process connections, which need no descriptors. */
+  readonly quota?: ConnectionQuota | undefined
 }
 
 /** How long a client may leave its answers unread before its connection is closed. */
@@ -90,13 +90,17 @@ export class Listener {
 
   #accept(socket: ByteSocket): void {
     const { limits, logger, dispatcher, name, clock } = this.#options
-    if (this.#isFull(socket.remote.host)) {
-      logger.warn('connection-refused', { client: socket.remote.host, reason: 'too many' })
+    const release = (this.#options.quota ?? unlimitedConnections).admit({
+      host: socket.remote.host,
+      isEstablished: () => connection.transferredBytes > 0,
+      close: () => connection.reset(),
+    })
+    if (release === undefined) {
       socket.handle({ data() {}, drain() {}, close() {} })
       socket.reset()
       return
     }
-    const connection = new Connection({
+    const connection: Connection = new Connection({
       socket,
       dispatcher,
       memory: this.#options.memory,
@@ -107,22 +111,12 @@ export class Listener {
       requestBytesMax: limits.requestBytesMax,
       inWorkBytesMax: limits.inWorkBytesMax,
       onClose: () => {
+        release()
         this.#connections.delete(connection)
         if (this.#connections.size === 0) this.#onDrained?.()
       },
     })
     this.#connections.set(connection, { activity: 0, sinceMs: clock.monotonic() })
-  }
-
-  #isFull(host: string): boolean {
-    const { connectionsMax, connectionsPerIpMax } = this.#options.limits
-    if (this.#connections.size >= connectionsMax) return true
-    if (connectionsPerIpMax >= connectionsMax) return false
-    let fromHost = 0
-    for (const connection of this.#connections.keys()) {
-      if (connection.remoteHost === host) fromHost++
-    }
-    return fromHost >= connectionsPerIpMax
   }
 
   /** One timer for all connections: closes those that were idle, or left answers unread, for too long. */

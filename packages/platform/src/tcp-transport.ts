@@ -1,5 +1,12 @@
 import net from 'node:net'
-import { type Address, type ByteSocket, type ByteTransport, TransportError } from '@naru/base'
+import {
+  type Address,
+  admitSocket,
+  type ByteSocket,
+  type ByteTransport,
+  TransportError,
+  unlimitedConnections,
+} from '@naru/base'
 import { listenOn, transportError } from './listening.ts'
 import { resetSocket } from './reset-socket.ts'
 
@@ -19,9 +26,15 @@ export const tcpTransport: ByteTransport = {
     }
   },
 
-  connect: (address, timeoutMs) =>
+  connect: (address, timeoutMs, quota = unlimitedConnections) =>
     new Promise((resolve, reject) => {
       const socket = net.connect({ ...address, noDelay: true })
+      if (!admitSocket(quota, socket, () => true)) {
+        throw new TransportError(
+          'EMFILE',
+          `No descriptor left to connect to ${address.host}:${address.port}`,
+        )
+      }
       socket.setTimeout(timeoutMs, () => {
         socket.destroy()
         const { host, port } = address

@@ -21,6 +21,9 @@ import type {
 } from '@naru/rpc/replication'
 import { offsetsOf } from './leading-replica.ts'
 
+/** How often a follower with a full disk resubscribes, to learn what the leader has deleted. */
+const fullDiskBackoffMs = 3_000
+
 /** The way to the leader. */
 export interface LeaderLink {
   /** The log has come further. */
@@ -67,6 +70,7 @@ export class FollowingReplica {
   #leaderStart = 0n
   #isOver = false
   #isThrottled = false
+  #backoffEndMs = 0
   /** What readers were last told of. */
   #toldEnd: bigint | undefined
 
@@ -124,9 +128,14 @@ export class FollowingReplica {
     this.#link = link
   }
 
-  /** Begins a subscription. Undefined while the log is being changed. */
+  /** Begins a subscription. Undefined while the log is being changed or the disk is full. */
   subscribe(id: number): Subscription | undefined {
     if (this.#changing !== undefined || this.#isOver) return undefined
+    const { directory, clock } = this.#options
+    if (directory.reserve?.isFull && clock.monotonic() < this.#backoffEndMs) {
+      this.#link?.subscribeLater(this)
+      return undefined
+    }
     this.#id = id
     this.core.subscribed(id)
     const { topicId, partition, core } = this
@@ -207,6 +216,15 @@ export class FollowingReplica {
       derived.epochs.truncateStart(startOffset)
       derived.epochs.truncateEnd(startOffset)
     }
+  }
+
+  /** Claims disk space for batches. If there is none, the caller must end the subscription. */
+  admit({ id, records }: Batches): boolean {
+    const { directory, clock } = this.#options
+    if (id !== this.#id || records.length === 0 || directory.admit(this.#log, records.length))
+      return true
+    this.#backoffEndMs = clock.monotonic() + fullDiskBackoffMs
+    return false
   }
 
   /** Appends whole batches. Throws DamagedBatchError before anything damaged is appended. */

@@ -200,6 +200,10 @@ export class LeaderStream implements LeaderLink {
   #received(batches: Batches): void {
     const replica = this.#byId.get(batches.id)
     if (replica === undefined) return
+    if (!replica.admit(batches)) {
+      this.#suspend(replica)
+      return
+    }
     try {
       replica.received(batches)
     } catch (error) {
@@ -217,6 +221,10 @@ export class LeaderStream implements LeaderLink {
     const { topicId, partition, logEndOffset } = replica
     const { leader, logger } = this.#options
     logger.error('replication-damaged', { leader, topicId, partition, logEndOffset })
+    this.#suspend(replica)
+  }
+
+  #suspend(replica: FollowingReplica): void {
     this.#cancel(replica)
     replica.disconnected()
     this.subscribeLater(replica)

@@ -1,4 +1,4 @@
-import type { Clock, MessageNetwork } from '@naru/base'
+import { type Clock, type MessageNetwork, unlimitedConnections } from '@naru/base'
 import { openStream } from './outgoing-stream.ts'
 import { streamCodecs } from './stream-codecs.ts'
 import { StreamServer } from './stream-server.ts'
@@ -7,7 +7,8 @@ import { StreamServer } from './stream-server.ts'
 export function createGrpcNetwork(clock: Clock): MessageNetwork {
   const codecs = streamCodecs()
   return {
-    listen: (address, accept) => new StreamServer(codecs, clock, accept).listen(address),
+    listen: (address, accept, quota = unlimitedConnections) =>
+      new StreamServer(codecs, clock, accept, quota).listen(address),
     open: (address, service) => openStream(address, service, codecs[service], clock),
   }
 }

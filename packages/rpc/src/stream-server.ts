@@ -3,7 +3,9 @@ import net from 'node:net'
 import {
   type AcceptStream,
   type Address,
+  admitSocket,
   type Clock,
+  type ConnectionQuota,
   type MessageServer,
   type StreamService,
   TransportError,
@@ -16,12 +18,15 @@ import type { StreamCodecs } from './stream-codecs.ts'
 /** https://grpc.io/docs/guides/status-codes */
 const statusCodes = { ok: '0', unimplemented: '12', unavailable: '14' } as const
 const headers = { ':status': 200, 'content-type': 'application/grpc' } as const
+/** A peer opens its stream as soon as it has connected. */
+const handshakeTimeoutMs = 10_000
 
 /** Serves streams. */
 export class StreamServer implements MessageServer {
   readonly #codecs: StreamCodecs
   readonly #clock: Clock
   readonly #accept: AcceptStream
+  readonly #quota: ConnectionQuota
   readonly #services: ReadonlyMap<string | undefined, StreamService>
   readonly #listener = net.createServer({ noDelay: true }, (socket) => this.#connected(socket))
   readonly #fates = new Set<SocketFate>()
@@ -29,7 +34,8 @@ export class StreamServer implements MessageServer {
   #address: Address = { host: '', port: 0 }
   #isClosing = false
 
-  constructor(codecs: StreamCodecs, clock: Clock, accept: AcceptStream) {
+  constructor(codecs: StreamCodecs, clock: Clock, accept: AcceptStream, quota: ConnectionQuota) {
+    this.#quota = quota
     this.#codecs = codecs
     this.#clock = clock
     this.#accept = accept
@@ -60,14 +66,23 @@ export class StreamServer implements MessageServer {
   }
 
   #connected(socket: net.Socket): void {
+    let hasStream = false
+    if (!admitSocket(this.#quota, socket, () => hasStream)) return
     const fate = new SocketFate(socket)
+    const handshake = this.#clock.setTimer(handshakeTimeoutMs, () => {
+      if (!hasStream) fate.destroy()
+    })
+    fate.whenClosed(() => handshake.cancel())
     this.#fates.add(fate)
     fate.whenClosed(() => this.#fates.delete(fate))
     const { windowBytes } = streamLimits.peer
     const session = http2.performServerHandshake(socket, sessionOptions(windowBytes))
     session.setLocalWindowSize(windowBytes)
     session.on('error', fate.failed)
-    session.on('stream', (call, { ':path': path }) => this.#called(call, path, fate))
+    session.on('stream', (call, { ':path': path }) => {
+      hasStream ||= this.#services.has(path)
+      this.#called(call, path, fate)
+    })
   }
 
   #called(call: ServerHttp2Stream, path: string | undefined, fate: SocketFate): void {

@@ -1,4 +1,5 @@
 /** The configuration of one broker: turns settings into typed values, or into an error that names the place of the setting. */
+
 import type { Address } from '@naru/base'
 import {
   acceptedKeys,
@@ -23,6 +24,7 @@ import {
   reachable,
 } from './addresses.ts'
 import { type BoundAddresses, boundValue } from './bound-addresses.ts'
+import { parseConnectionOverrides } from './connection-overrides.ts'
 import {
   type Endpoint,
   resolveControllerListener,
@@ -54,6 +56,8 @@ export interface BrokerConfig {
   readonly http: ListenAddress | undefined
   /** Addresses of other brokers, by node id, in place of the advertised ones. */
   readonly peerAddresses: ReadonlyMap<number, Address>
+  /** `max.connections.per.ip.overrides`, by IP address. */
+  readonly connectionOverrides: ReadonlyMap<string, number>
   readonly logDirs: readonly string[]
   readonly metadataDir: string
   /** Infinite if `connections.max.idle.ms` is negative. */
@@ -127,6 +131,7 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     nodeId: Number(text('node.id')),
     rack: text('broker.rack') || null,
     ...network,
+    connectionOverrides: parseConnectionOverrides(placed('max.connections.per.ip.overrides')),
     logDirs: [...new Set(logDirs)],
     metadataDir: text('metadata.log.dir') || (logDirs[0] as string),
     connectionsMaxIdleMs: idleMs < 0 ? Number.POSITIVE_INFINITY : idleMs,

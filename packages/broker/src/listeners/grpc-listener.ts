@@ -1,4 +1,4 @@
-import type { ByteSocket, ByteTransport } from '@naru/base'
+import type { ByteSocket, ByteTransport, ConnectionQuota } from '@naru/base'
 import { createGrpcApi, type GrpcApiOptions, grpcListener } from '@naru/grpc-api'
 import type { MetadataImage } from '@naru/metadata'
 import type { Dispatcher } from '@naru/network'
@@ -13,7 +13,7 @@ import type {
 import type { BrokerContext } from '../broker.ts'
 import { type ListenAddress, reachable } from '../config/addresses.ts'
 import type { Endpoint } from '../config/endpoints.ts'
-import { createListener } from './kafka-listeners.ts'
+import { createListener, type ListenerPlace } from './kafka-listeners.ts'
 import { addressesOf } from './listen-addresses.ts'
 import { selfTransport } from './self-transport.ts'
 import { writeHere } from './write-here.ts'
@@ -39,14 +39,20 @@ export async function startGrpcListener(
   const { listen, advertised } = config.grpc
   const { cluster: admin, watches, metadata, dispatcher } = services
   const known = { nodeId: config.nodeId, image: metadata.image, admin, watches }
+  const quota = options.connectionQuotas.addListener('grpc', 'client')
   // Kafka clients that come over gRPC have a listener of their own: brokers tell them their gRPC ports.
-  const acceptKafka = await listenWithin(options, dispatcher, { name: grpcListener, started })
-  const cluster = await reachCluster(options, services, started)
+  const acceptKafka = await listenWithin(options, dispatcher, {
+    name: grpcListener,
+    quota,
+    started,
+  })
+  const cluster = await reachCluster(options, { ...services, quota }, started)
   let { port } = listen
   for (const host of addressesOf(listen.host)) {
     const api = await createGrpcApi({
       address: { host, port },
-      connectionsMax: config.number('max.connections'),
+      quota,
+      maxIdleMs: config.connectionsMaxIdleMs,
       streamsMax: config.number('naru.grpc.max.streams'),
       keepaliveMs: config.number('naru.grpc.keepalive.ms'),
       ...{ admin, known, health: services.health },
@@ -70,13 +76,18 @@ export async function startGrpcListener(
 async function reachCluster(
   options: BrokerContext,
   services: {
+    /** Connections to other brokers are opened on behalf of clients, and count as theirs. */
+    readonly quota: ConnectionQuota
     readonly listeners: readonly Endpoint[]
     readonly dispatcher: Dispatcher
     readonly partitions: Partitions
   },
   started: AsyncDisposableStack,
 ): Promise<GrpcApiOptions['cluster']> {
-  const { config, clock, transport } = options
+  const { config, clock } = options
+  const transport: Pick<ByteTransport, 'connect'> = {
+    connect: (address, timeoutMs) => options.transport.connect(address, timeoutMs, services.quota),
+  }
   const name = config.interBrokerListener
   const accept = await listenWithin(options, services.dispatcher, { name, started })
   const isNamed = ({ listener }: Endpoint) => listener === name
@@ -95,7 +106,11 @@ async function reachCluster(
 async function listenWithin(
   options: BrokerContext,
   dispatcher: Dispatcher,
-  { name, started }: { readonly name: string; readonly started: AsyncDisposableStack },
+  {
+    name,
+    quota,
+    started,
+  }: Pick<ListenerPlace, 'name' | 'quota'> & { readonly started: AsyncDisposableStack },
 ): Promise<(socket: ByteSocket) => void> {
   const address = { host: '', port: 0 }
   const accepting = Promise.withResolvers<(socket: ByteSocket) => void>()
@@ -105,7 +120,7 @@ async function listenWithin(
       return { address, close: async () => {} }
     },
   }
-  const listener = createListener(options, dispatcher, { name, address, transport })
+  const listener = createListener(options, dispatcher, { name, address, quota, transport })
   await listener.start()
   started.defer(() => listener.stop())
   return accepting.promise

@@ -1,4 +1,4 @@
-import type { Address, ByteTransport } from '@naru/base'
+import type { Address, ByteTransport, ConnectionQuota } from '@naru/base'
 import { type Dispatcher, Listener } from '@naru/network'
 import type { BrokerContext } from '../broker.ts'
 import type { Endpoint } from '../config/endpoints.ts'
@@ -7,6 +7,7 @@ import { addressesOf } from './listen-addresses.ts'
 export interface ListenerPlace {
   readonly name: string
   readonly address: Address
+  readonly quota?: ConnectionQuota | undefined
   readonly transport?: Pick<ByteTransport, 'listen'>
 }
 
@@ -19,9 +20,10 @@ export async function startKafkaListeners(
   const { config } = options
   const endpoints: Endpoint[] = []
   for (const { listener: name, host, port } of config.listeners) {
+    const quota = options.connectionQuotas.addListener(name, 'client')
     for (const address of addressesOf(host)) {
       const known = endpoints.find((endpoint) => endpoint.listener === name)
-      const place = { name, address: { host: address, port: known?.port ?? port } }
+      const place = { name, quota, address: { host: address, port: known?.port ?? port } }
       const listener = createListener(options, dispatcher, place)
       const bound = await listener.start()
       started.defer(() => listener.stop())
@@ -35,15 +37,14 @@ export async function startKafkaListeners(
 export function createListener(
   { config, clock, logger, ...options }: BrokerContext,
   dispatcher: Dispatcher,
-  { name, address, transport = options.transport }: ListenerPlace,
+  { name, address, quota, transport = options.transport }: ListenerPlace,
 ): Listener {
   return new Listener({
     ...{ name, address, transport, clock, dispatcher },
     memory: options.memory,
+    quota,
     logger: logger.child('network'),
     limits: {
-      connectionsMax: config.number('max.connections'),
-      connectionsPerIpMax: config.number('max.connections.per.ip'),
       idleMs: config.connectionsMaxIdleMs,
       requestBytesMax: config.number('socket.request.max.bytes'),
       inWorkBytesMax: config.number('naru.connection.max.inflight.bytes'),

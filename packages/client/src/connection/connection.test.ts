@@ -40,7 +40,7 @@ beforeEach(async () => {
     ...{ name: 'L', transport: tcpTransport, clock: systemClock, logger: silentLogger },
     address: { host: '127.0.0.1', port: 0 },
     dispatcher: new Dispatcher({ handlers, logger: silentLogger }),
-    limits: { connectionsMax: 9, connectionsPerIpMax: 9, idleMs: 60_000, ...sizes },
+    limits: { idleMs: 60_000, ...sizes },
   })
   const address: Address = await listener.start()
   clock = new SimulatedClock()

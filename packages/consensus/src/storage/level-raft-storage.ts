@@ -19,6 +19,8 @@ export interface RaftStorageOptions {
   readonly directory: string
   readonly fileSystem: FileSystem
   readonly logger: Logger
+  /** Awaited before LevelDB writes, since it cannot continue after ENOSPC. */
+  readonly ensureSpace?: (() => Promise<void>) | undefined
 }
 
 type Operation =
@@ -36,6 +38,7 @@ export class LevelRaftStorage implements RaftStorage {
   readonly #level: BinaryLevel
   readonly #hardState: HardStateFile
   readonly #snapshots: SnapshotFiles
+  readonly #ensureSpace: RaftStorageOptions['ensureSpace']
   readonly stored: StoredState
   /** Hash of the log up to each stored entry, from `#firstIndex` on. */
   #hashes: number[]
@@ -48,7 +51,9 @@ export class LevelRaftStorage implements RaftStorage {
     hardState: HardStateFile
     snapshots: SnapshotFiles
     found: Found
+    ensureSpace: RaftStorageOptions['ensureSpace']
   }) {
+    this.#ensureSpace = parts.ensureSpace
     this.#level = parts.level
     this.#hardState = parts.hardState
     this.#snapshots = parts.snapshots
@@ -70,13 +75,14 @@ export class LevelRaftStorage implements RaftStorage {
 
   /** Throws METADATA_CORRUPT when term and vote are lost. */
   static async open(options: RaftStorageOptions): Promise<LevelRaftStorage> {
-    const { directory, fileSystem, logger } = options
+    const { directory, fileSystem, logger, ensureSpace } = options
     await fileSystem.makeDirectory(directory)
     const hardState = await HardStateFile.open(fileSystem, `${directory}/hard-state`)
     if (hardState === undefined) throw promisesLost(directory)
     await fileSystem.syncDirectory(directory)
     const snapshots = await SnapshotFiles.open(fileSystem, `${directory}/snapshots`)
     const isLogDamaged = await isLevelLogDamaged(fileSystem, directory)
+    await ensureSpace?.()
     const level = await openLevel(directory)
     const found = await readEntries(level, snapshots.newest)
     const last = found.entries.at(-1)?.entry.index ?? snapshots.newest?.index ?? 0n
@@ -87,7 +93,7 @@ export class LevelRaftStorage implements RaftStorage {
       const { recoveries } = hardState.record
       await hardState.write({ recoveries: recoveries + 1, isRecovering: true, flushedIndex: last })
     }
-    return new LevelRaftStorage({ level, hardState, snapshots, found })
+    return new LevelRaftStorage({ level, hardState, snapshots, found, ensureSpace })
   }
 
   async persist({ hardState, reset, entries }: Persist): Promise<void> {
@@ -105,7 +111,7 @@ export class LevelRaftStorage implements RaftStorage {
       this.#hashes.push(hash)
       operations.push({ type: 'put', key: keyOf(entry.index), value: encoded.value })
     }
-    if (operations.length > 0) await this.#level.batch(operations, { sync: true })
+    if (operations.length > 0) await this.#write(operations, { sync: true })
     const lastIndex = this.#lastIndex
     if (lastIndex - this.#hardState.record.flushedIndex >= flushedIndexStep) {
       await this.#hardState.write({ flushedIndex: lastIndex })
@@ -122,7 +128,15 @@ export class LevelRaftStorage implements RaftStorage {
     const keys = this.#hashes.slice(0, count).map((_, at) => keyOf(this.#firstIndex + BigInt(at)))
     this.#hashes = this.#hashes.slice(count)
     this.#firstIndex = index + 1n
-    await this.#level.batch(keys.map((key) => ({ type: 'del', key })))
+    await this.#write(
+      keys.map((key) => ({ type: 'del', key })),
+      { sync: false },
+    )
+  }
+
+  async #write(operations: Operation[], options: { sync: boolean }): Promise<void> {
+    await this.#ensureSpace?.()
+    await this.#level.batch(operations, options)
   }
 
   saveSnapshot(snapshot: Snapshot, data: Buffer): Promise<void> {

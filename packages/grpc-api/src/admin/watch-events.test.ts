@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import * as grpc from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
-import { type Clock, silentLogger } from '@naru/base'
+import { type Clock, silentLogger, unlimitedConnections } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import type { EventsPage, EventsRequest, EventWatcher } from '@naru/services'
@@ -35,7 +35,8 @@ afterEach(async () => {
 async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<GrpcApi> {
   const api = await createGrpcApi({
     address: { host: '127.0.0.1', port: 0 },
-    connectionsMax: 10,
+    quota: unlimitedConnections,
+    maxIdleMs: 600_000,
     streamsMax: 10,
     keepaliveMs: 20_000,
     clock,

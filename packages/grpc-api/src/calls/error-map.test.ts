@@ -42,7 +42,7 @@ describe('a Kafka error', () => {
     ['REBALANCE_IN_PROGRESS', 'ABORTED'],
     ['CONCURRENT_TRANSACTIONS', 'ABORTED'],
     ['CORRUPT_MESSAGE', 'DATA_LOSS'],
-    ['KAFKA_STORAGE_ERROR', 'INTERNAL'],
+    ['KAFKA_STORAGE_ERROR', 'UNAVAILABLE'],
     ['UNKNOWN_SERVER_ERROR', 'INTERNAL'],
   ]
   it.each(chosen)('%s is %s', (name, code) => {

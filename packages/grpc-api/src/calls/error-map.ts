@@ -66,6 +66,7 @@ const namesByCode = {
     'MEMBER_ID_REQUIRED',
   ],
   UNAVAILABLE: [
+    'KAFKA_STORAGE_ERROR',
     'LEADER_NOT_AVAILABLE',
     'BROKER_NOT_AVAILABLE',
     'REPLICA_NOT_AVAILABLE',
@@ -159,7 +160,7 @@ const namesByCode = {
     'INVALID_SHARE_SESSION_EPOCH',
   ],
   DATA_LOSS: ['CORRUPT_MESSAGE'],
-  INTERNAL: ['KAFKA_STORAGE_ERROR', 'UNKNOWN_SERVER_ERROR'],
+  INTERNAL: ['UNKNOWN_SERVER_ERROR'],
 } as const satisfies Partial<Record<StatusCodeName, readonly Name[]>>
 
 const codeByName = new Map<string, StatusCodeName>(

@@ -26,6 +26,7 @@ type Groups = Ports['groups']
 
 /** One coordinator that answers at once: what it keeps would be durable. */
 class LocalGroups implements Groups {
+  readonly commit = this.ask
   readonly #coordinator: GroupCoordinator
   #ids = 0
 

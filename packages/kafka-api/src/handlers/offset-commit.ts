@@ -16,7 +16,7 @@ export function offsetCommit({ groups, metadata }: Pick<Ports, 'groups' | 'metad
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generationId } = request
     const claim = { groupId, memberId, groupInstanceId, generationId }
     const commit = { ...claim, retentionMs: request.retentionTimeMs, offsets }
-    const outcomes = await groups.ask<Outcomes>(groupId, (coordinator, answer, at) =>
+    const outcomes = await groups.commit<Outcomes>(groupId, (coordinator, answer, at) =>
       coordinator.commitOffsets(commit, answer, at),
     )
     let next = 0

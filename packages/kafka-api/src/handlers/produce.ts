@@ -53,7 +53,7 @@ function appendAll(
     for (const [index, partition] of topic.partitionData.entries()) {
       waiting++
       const done = (result: ProduceResult) => {
-        partitionResponses[index] = partitionResponse(partition.index, result)
+        partitionResponses[index] = partitionResponse(partition.index, result, apiVersion)
         if (result.error !== kafkaErrors.NONE) hasError = true
         finish()
       }
@@ -80,11 +80,14 @@ function appendAll(
 function partitionResponse(
   index: number,
   result: ProduceResult,
+  apiVersion: number,
 ): Topic['partitionResponses'][number] {
   const { error, message, records = [], baseOffset, logAppendTimeMs, logStartOffset } = result
+  // Clients before v4 do not know that KAFKA_STORAGE_ERROR is retriable (KIP-112).
+  const isUnknown = error === kafkaErrors.KAFKA_STORAGE_ERROR && apiVersion < 4
   return {
     index,
-    errorCode: error.code,
+    errorCode: isUnknown ? kafkaErrors.NOT_LEADER_OR_FOLLOWER.code : error.code,
     baseOffset,
     logAppendTimeMs,
     logStartOffset,

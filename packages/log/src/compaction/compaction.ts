@@ -2,6 +2,7 @@
  * Compacts a log: has its closed segments written anew beside the event loop, a few at a time, and puts each new one in their place. The log
  * is used and changed as ever meanwhile; what is written for segments that are there no more is void. The rules are in docs/COMPACTION.md.
  */
+
 import { FileSystemError } from '@naru/base'
 import type { DelayedRemovals } from '../delayed-removals.ts'
 import type { Flusher } from '../flusher.ts'
@@ -21,13 +22,12 @@ import {
 import { type SizedSegment, segmentGroups } from './segment-groups.ts'
 import { cleanedSuffix, swapFileName } from './swap-names.ts'
 
-/** Of the disk, what compaction leaves to those who append. */
-const spareBytes = 64 << 20
-
 export interface CompactionOptions {
   readonly storage: LogStorage
   readonly flusher: Flusher
   readonly removals: DelayedRemovals
+  /** Holds disk space until the returned function is called. Undefined if there is too little. */
+  readonly claimSpace: (bytes: number) => (() => void) | undefined
   /** Makes a checkpoint durable that includes everything up to the call. */
   readonly checkpoint: () => Promise<void>
   /** Runs a change of the log alone, unless the log is gone. */
@@ -98,11 +98,11 @@ export class Compaction {
     group: readonly ClosedSegment[],
     { end, compactor }: { end: bigint; compactor: Compactor },
   ): Promise<CompactionOutcome> {
-    const { storage, guard } = this.#options
+    const { storage, guard, claimSpace } = this.#options
     const { fileSystem } = storage
     const bytes = group.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-    const { usableBytes } = await fileSystem.diskSpace(log.path)
-    if (usableBytes < bytes + spareBytes) return 'full'
+    const releaseSpace = claimSpace(bytes)
+    if (releaseSpace === undefined) return 'full'
     const target = (group[0] as ClosedSegment).segment.path + cleanedSuffix
     let isReplaced = false
     try {
@@ -117,6 +117,7 @@ export class Compaction {
       })
       return isReplaced ? 'done' : 'changed'
     } finally {
+      releaseSpace()
       if (!isReplaced && !storage.isForgotten(log)) await guard(fileSystem.remove(target))
     }
   }
@@ -222,5 +223,5 @@ function isOfDisk(error: unknown): boolean {
 }
 
 function isFull(error: unknown): boolean {
-  return error instanceof FileSystemError && ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(error.code)
+  return error instanceof FileSystemError && (error.isOutOfSpace || error.code === 'EFBIG')
 }

@@ -3,7 +3,7 @@
  * the page cache, and to the journal in one durable write. Rounds complete in order. After a quiet moment an empty round follows, as the
  * witness of the last one. Large appends are written before their round: see in-place-writes.ts.
  */
-import { type Clock, type Timer, TransientSet } from '@naru/base'
+import { type Clock, FileSystemError, type Timer, TransientSet } from '@naru/base'
 import type { Log } from '../log.ts'
 import type { LogStorage } from '../log-storage.ts'
 import type { LogRun } from '../pending-runs.ts'
@@ -213,7 +213,8 @@ export class GroupCommit {
       lease.file.writeSync(run.buffers, run.position)
       return undefined
     } catch (error) {
-      return Promise.reject(error)
+      const wouldBlock = error instanceof FileSystemError && error.code === 'EAGAIN'
+      return wouldBlock ? this.#writeLarge(run, undefined) : Promise.reject(error)
     } finally {
       lease.release()
     }

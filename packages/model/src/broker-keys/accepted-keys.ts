@@ -41,14 +41,6 @@ export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
     },
   },
   {
-    reason: 'This limit is not enforced.',
-    supported: { values: 'the default', test: (value, key) => value === key.default },
-    keys: {
-      'max.connection.creation.rate': ['int', '2147483647'],
-      'max.connections.per.ip.overrides': ['string', ''],
-    },
-  },
-  {
     reason:
       'Transactional requests are rejected, so there is no transaction state to limit or replicate.',
     keys: {

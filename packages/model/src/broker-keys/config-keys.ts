@@ -319,8 +319,15 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...int,
     default: '100000',
     min: 16,
+    documentation: 'Maximum open segment files. The descriptor limit also bounds them.',
+  },
+  {
+    name: 'naru.log.dir.reserved.bytes',
+    ...long,
+    default: '-1',
+    min: -1,
     documentation:
-      'Segment files that are kept open at once, up to half of what the system lets the process open.',
+      'Free disk space below which a log directory rejects records. -1 means 5% of the disk, between 4 and 256 MiB.',
   },
   {
     name: 'naru.journal.file.bytes',
@@ -377,14 +384,28 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...int,
     default: '2147483647',
     min: 0,
-    documentation: 'Most connections of a listener.',
+    documentation:
+      'Maximum client connections over all Kafka and gRPC listeners. The descriptor limit also bounds them.',
   },
   {
     name: 'max.connections.per.ip',
     ...int,
     default: '2147483647',
     min: 0,
-    documentation: 'Most connections from one address.',
+    documentation: 'Maximum client connections from one IP address.',
+  },
+  {
+    name: 'max.connections.per.ip.overrides',
+    ...string,
+    default: '',
+    documentation: 'Overrides of `max.connections.per.ip`, such as `10.0.0.1:200,[::1]:50`.',
+  },
+  {
+    name: 'max.connection.creation.rate',
+    ...int,
+    default: '2147483647',
+    min: 0,
+    documentation: 'Maximum new client connections per second. Further ones are closed.',
   },
   {
     name: 'max.incremental.fetch.session.cache.slots',

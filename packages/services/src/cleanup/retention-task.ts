@@ -13,10 +13,14 @@ interface RetentionTaskOptions {
   readonly producerExpirationMs: () => number
 }
 
+/** Between expedited checks. */
+const minIntervalMs = 3_000
+
 export class RetentionTask {
   readonly #options: RetentionTaskOptions
   #timer: Timer | undefined
   #running: Promise<void> | undefined
+  #lastRunMs = Number.NEGATIVE_INFINITY
 
   constructor(options: RetentionTaskOptions) {
     this.#options = options
@@ -24,10 +28,22 @@ export class RetentionTask {
 
   start(): void {
     const { clock, intervalMs } = this.#options
-    this.#timer = clock.setTimer(intervalMs, () => {
-      this.#running = this.runOnce().finally(() => {
-        if (this.#timer !== undefined) this.start()
-      })
+    this.#timer = clock.setTimer(intervalMs, () => this.#run())
+  }
+
+  /** Runs the next check early, because disk space is needed. */
+  expedite(): void {
+    if (this.#timer === undefined || this.#running !== undefined) return
+    if (this.#options.clock.monotonic() < this.#lastRunMs + minIntervalMs) return
+    this.#timer.cancel()
+    this.#run()
+  }
+
+  #run(): void {
+    this.#running = this.runOnce().finally(() => {
+      this.#running = undefined
+      this.#lastRunMs = this.#options.clock.monotonic()
+      if (this.#timer !== undefined) this.start()
     })
   }
 

@@ -78,6 +78,15 @@ export class GroupCoordinators {
     return coordination?.ask(command) ?? kafkaErrors.NOT_COORDINATOR
   }
 
+  /** Like `ask`, for offset commits: rejected once they have used their share of a full disk. */
+  async commit<T>(groupId: string, command: Command<T>): Promise<T | KafkaError> {
+    const { topic, partitions } = this.#options
+    const partition = partitionOf(groupId, topic.image?.partitions.length ?? 1)
+    const host = partitions.leadingAlone(offsetsTopic, partition)
+    const isExhausted = !('code' in host) && host.directory.reserve?.isExhausted
+    return isExhausted ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : this.ask(groupId, command)
+  }
+
   /** Asks the coordinators of all partitions that this broker leads. */
   async askAll<T>(command: Command<T>): Promise<(T | KafkaError)[]> {
     const { partitions } = this.#options.topic.image ?? { partitions: [] }

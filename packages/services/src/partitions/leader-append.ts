@@ -42,8 +42,14 @@ export function appendFromClient(
   if ('error' in prepared) return prepared
   const verdict = host.state.producers.check(prepared.header)
   if (verdict.kind === 'refuse') return refusal(verdict.error, verdict.message)
-  if (verdict.kind !== 'duplicate')
+  if (verdict.kind !== 'duplicate') {
+    const { directory, log } = host
+    if (!directory.admit(log, prepared.batch.length)) {
+      const message = `Cannot append to ${log.name}: log directory ${directory.path} is full`
+      return refusal(kafkaErrors.KAFKA_STORAGE_ERROR, message)
+    }
     return write(host, leading, prepared.batch, host.around.clock.now())
+  }
   const { baseOffset, lastOffset, timestamp } = verdict.of
   return { baseOffset, endOffset: lastOffset + 1n, logAppendTimeMs: timestamp }
 }
@@ -55,6 +61,8 @@ export function appendFromClient(
 export function appendFromCoordinator(host: PartitionHost, batch: Buffer): Appended | undefined {
   const leading = host.leading
   if (leading === undefined || !host.isOnline) return undefined
+  // Only accounted for: offset commits are rejected before they reach the coordinator.
+  host.directory.admit(host.log, batch.length)
   return write(host, leading, batch, host.around.clock.now())
 }
 

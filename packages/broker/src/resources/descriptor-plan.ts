@@ -1,0 +1,51 @@
+import type { ConnectionPool } from '@naru/network'
+
+/** How the process's file descriptors are divided. See docs/RESOURCES.md. */
+export interface DescriptorPlan {
+  readonly segments: number
+  /** Per log directory. */
+  readonly journalFiles: number
+  /** Indexes, snapshots, checkpoints and directories, each open for one operation. */
+  readonly transientFiles: number
+  readonly connections: Readonly<Record<ConnectionPool, number>>
+  /** Exceeds the limit only if that is too low for the minimum of each share. */
+  readonly total: number
+}
+
+export interface DescriptorDemand {
+  readonly logDirs: number
+  /** `naru.log.max.open.files` */
+  readonly maxSegments: number
+  /** `naru.journal.files.max` */
+  readonly maxJournalFiles: number
+}
+
+/** Node itself, worker threads, listening sockets and the metadata stores. */
+const runtime = 80
+const directoryLock = 4
+const transientFiles = 16
+const minShare = 16
+
+/** `limit`: RLIMIT_NOFILE. */
+export function planDescriptors(limit: number, demand: DescriptorDemand): DescriptorPlan {
+  const { logDirs, maxSegments, maxJournalFiles } = demand
+  const journalFiles = share(limit / 16 / logDirs, 3, maxJournalFiles)
+  const peer = share(limit / 16, minShare, 1_024)
+  const probe = share(limit / 32, 8, 256)
+  // Peers count twice, for inbound and outbound connections.
+  const reserved =
+    runtime + transientFiles + logDirs * (directoryLock + journalFiles) + 2 * peer + probe
+  const segments = share((limit - reserved) / 2, minShare, maxSegments)
+  const client = Math.max(limit - reserved - segments, minShare)
+  return {
+    segments,
+    journalFiles,
+    transientFiles,
+    connections: { client, peer, probe },
+    total: reserved + segments + client,
+  }
+}
+
+function share(wanted: number, min: number, max: number): number {
+  return Math.min(Math.max(Math.floor(wanted), min), max)
+}

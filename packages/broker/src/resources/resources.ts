@@ -1,0 +1,89 @@
+/** Divides descriptors and disk space among the parts of a broker. See docs/RESOURCES.md. */
+import type { Clock, FileSystem, Logger, MessageNetwork, Random } from '@naru/base'
+import { DiskReserve, retryingFileSystem, topicPartitionOfDirectory } from '@naru/log'
+import { offsetsTopic } from '@naru/model'
+import { ConnectionQuotas } from '@naru/network'
+import type { BrokerConfig } from '../config/config.ts'
+import { type DescriptorPlan, planDescriptors } from './descriptor-plan.ts'
+
+interface ResourceOptions {
+  readonly config: BrokerConfig
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  readonly fileSystem: FileSystem
+  readonly network: MessageNetwork | undefined
+  readonly descriptorsMax: number
+}
+
+export interface Resources {
+  readonly descriptors: DescriptorPlan
+  readonly connectionQuotas: ConnectionQuotas
+  /** By path, for the log directories and the metadata directory. */
+  readonly diskReserves: ReadonlyMap<string, DiskReserve>
+  /** Waits for descriptors and disk space instead of failing. */
+  readonly fileSystem: FileSystem
+  /** Listens within the quota of peers. */
+  readonly network: MessageNetwork | undefined
+}
+
+/** Includes dynamic values once the metadata is loaded. */
+type CurrentConfig = () => Pick<BrokerConfig, 'number'>
+
+export function createResources(options: ResourceOptions, current: CurrentConfig): Resources {
+  const { config, clock, logger, network, descriptorsMax: limit } = options
+  const descriptors = planDescriptors(limit, {
+    logDirs: config.logDirs.length,
+    maxSegments: config.number('naru.log.max.open.files'),
+    maxJournalFiles: config.number('naru.journal.files.max'),
+  })
+  if (descriptors.total > limit) {
+    logger.warn('descriptor-limit-too-low', { limit, required: descriptors.total })
+  }
+  const connectionQuotas = createConnectionQuotas(options, descriptors, current)
+  const peerQuota = connectionQuotas.addListener('internal', 'peer')
+  const reserves = createDiskReserves(options)
+  return {
+    descriptors,
+    connectionQuotas,
+    diskReserves: new Map(reserves.map((reserve) => [reserve.path, reserve])),
+    fileSystem: retryingFileSystem(options.fileSystem, {
+      clock,
+      logger,
+      reserves,
+      maxTransientFiles: descriptors.transientFiles,
+    }),
+    network: network && {
+      listen: (address, accept) => network.listen(address, accept, peerQuota),
+      open: (address, service) => network.open(address, service),
+    },
+  }
+}
+
+function createConnectionQuotas(
+  { config, clock, logger }: ResourceOptions,
+  descriptors: DescriptorPlan,
+  current: CurrentConfig,
+): ConnectionQuotas {
+  return new ConnectionQuotas({
+    clock,
+    logger: logger.child('network'),
+    capacity: descriptors.connections,
+    limits: (ip) => ({
+      maxConnections: current().number('max.connections'),
+      maxConnectionsPerIp:
+        config.connectionOverrides.get(ip) ?? current().number('max.connections.per.ip'),
+      maxCreationRate: current().number('max.connection.creation.rate'),
+    }),
+  })
+}
+
+function createDiskReserves(options: ResourceOptions): DiskReserve[] {
+  const { config } = options
+  const reservedBytes = config.number('naru.log.dir.reserved.bytes')
+  const isPrivileged = (name: string) => topicPartitionOfDirectory(name)?.topic === offsetsTopic
+  const paths = new Set([config.metadataDir, ...config.logDirs])
+  return [...paths].map(
+    (path) => new DiskReserve({ ...options, path, reservedBytes, isPrivileged }),
+  )
+}

@@ -1,0 +1,66 @@
+import type { FileSystem, Random } from '@naru/base'
+import { join } from '../paths.ts'
+
+const ballastName = 'naru-ballast'
+const stepBytes = 1 << 20
+
+/**
+ * A file that holds disk space for the broker, since free space can be taken by any process. It is
+ * given up in steps, so that a process that keeps writing does not get all of it at once.
+ */
+export class Ballast {
+  readonly #fileSystem: FileSystem
+  readonly #path: string
+  #shrinking: Promise<boolean> | undefined
+
+  constructor(fileSystem: FileSystem, directory: string) {
+    this.#fileSystem = fileSystem
+    this.#path = join(directory, ballastName)
+  }
+
+  async sizeBytes(): Promise<number> {
+    return (await this.#fileSystem.stat(this.#path))?.sizeBytes ?? 0
+  }
+
+  async growTo(sizeBytes: number, random: Random): Promise<void> {
+    if (await this.#isForeign()) return
+    // Zeros would take no space on a compressing file system.
+    const chunk = random.bytes(stepBytes)
+    const file = await this.#fileSystem.open(this.#path, 'write')
+    try {
+      for (let at = await file.sizeBytes(); at < sizeBytes; at += stepBytes) {
+        await file.write([chunk.subarray(0, sizeBytes - at)], at)
+      }
+    } finally {
+      await file.close()
+    }
+  }
+
+  /** Frees one step, shared by concurrent callers. False if nothing could be freed. */
+  shrink(): Promise<boolean> {
+    this.#shrinking ??= this.#shrink()
+      .catch(() => false)
+      .finally(() => {
+        this.#shrinking = undefined
+      })
+    return this.#shrinking
+  }
+
+  /** A symbolic link in its place points to data that is not ours. */
+  async #isForeign(): Promise<boolean> {
+    const status = await this.#fileSystem.lstat(this.#path)
+    return status !== undefined && status.kind !== 'file'
+  }
+
+  async #shrink(): Promise<boolean> {
+    if (await this.#isForeign()) return false
+    const file = await this.#fileSystem.open(this.#path, 'update')
+    try {
+      const sizeBytes = await file.sizeBytes()
+      await file.truncate(Math.max(0, sizeBytes - stepBytes))
+      return sizeBytes > 0
+    } finally {
+      await file.close()
+    }
+  }
+}

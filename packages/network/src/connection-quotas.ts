@@ -1,0 +1,129 @@
+/**
+ * Broker-wide connection limits. Clients, peers and health probes draw on separate descriptor
+ * pools, so a flood on one listener cannot lock out the others. See docs/RESOURCES.md.
+ */
+import type { Clock, ConnectionQuota, Logger, TrackedConnection } from '@naru/base'
+
+export type ConnectionPool = 'client' | 'peer' | 'probe'
+
+/** Configured limits, over all listeners of the `client` pool. */
+export interface ClientConnectionLimits {
+  /** `max.connections` */
+  readonly maxConnections: number
+  /** `max.connections.per.ip`, or its override for the address. */
+  readonly maxConnectionsPerIp: number
+  /** `max.connection.creation.rate`, per second. */
+  readonly maxCreationRate: number
+}
+
+export interface ConnectionQuotasOptions {
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Descriptors of each pool. */
+  readonly capacity: Readonly<Record<ConnectionPool, number>>
+  /** The current limits for a new connection from an IP address. */
+  readonly limits: (ip: string) => ClientConnectionLimits
+}
+
+interface ListenerState {
+  readonly name: string
+  readonly pool: ConnectionPool
+  /** Each connection with the function that releases it. */
+  readonly connections: Map<TrackedConnection, () => void>
+  /** Connections not known to be established, oldest first. */
+  readonly unused: Set<TrackedConnection>
+}
+
+/** The fraction of a pool that is divided among its listeners as guaranteed minimums. */
+const guaranteedShare = 0.25
+const warningIntervalMs = 1_000
+
+export class ConnectionQuotas {
+  readonly #options: ConnectionQuotasOptions
+  readonly #listeners: Record<ConnectionPool, ListenerState[]> = { client: [], peer: [], probe: [] }
+  readonly #clientsByIp = new Map<string, number>()
+  #clientCount = 0
+  #rateWindow = { endMs: 0, count: 0 }
+  #nextWarningMs = 0
+
+  constructor(options: ConnectionQuotasOptions) {
+    this.#options = options
+  }
+
+  /** Registers a listener. All addresses that it binds share the returned quota. */
+  addListener(name: string, pool: ConnectionPool): ConnectionQuota {
+    const listener: ListenerState = { name, pool, connections: new Map(), unused: new Set() }
+    this.#listeners[pool].push(listener)
+    return { admit: (connection) => this.#admit(listener, connection) }
+  }
+
+  #admit(listener: ListenerState, connection: TrackedConnection): (() => void) | undefined {
+    // A dual-stack socket reports IPv4 clients as IPv4-mapped addresses.
+    const ip = connection.host?.replace(/^::ffff:(?=\d+\.)/, '')
+    const isClient = listener.pool === 'client' && ip !== undefined
+    const exceeded = isClient ? this.#exceededLimit(ip) : undefined
+    if (exceeded !== undefined || !this.#makeRoom(listener)) {
+      this.#warn(listener, ip, exceeded ?? 'file descriptors')
+      return undefined
+    }
+    const release = () => {
+      listener.unused.delete(connection)
+      if (listener.connections.delete(connection) && isClient) this.#countClient(ip, -1)
+    }
+    listener.connections.set(connection, release)
+    listener.unused.add(connection)
+    if (isClient) this.#countClient(ip, 1)
+    return release
+  }
+
+  /** The key of the limit that another client connection from `ip` would exceed. */
+  #exceededLimit(ip: string): string | undefined {
+    const { maxConnections, maxConnectionsPerIp, maxCreationRate } = this.#options.limits(ip)
+    if (this.#clientCount >= maxConnections) return 'max.connections'
+    if ((this.#clientsByIp.get(ip) ?? 0) >= maxConnectionsPerIp) return 'max.connections.per.ip'
+    const nowMs = this.#options.clock.monotonic()
+    if (nowMs >= this.#rateWindow.endMs) this.#rateWindow = { endMs: nowMs + 1_000, count: 0 }
+    return ++this.#rateWindow.count > maxCreationRate ? 'max.connection.creation.rate' : undefined
+  }
+
+  #countClient(ip: string, delta: number): void {
+    this.#clientCount += delta
+    const count = (this.#clientsByIp.get(ip) ?? 0) + delta
+    if (count === 0) this.#clientsByIp.delete(ip)
+    else this.#clientsByIp.set(ip, count)
+  }
+
+  /** Whether `listener` can take another descriptor, after an eviction if necessary. */
+  #makeRoom(listener: ListenerState): boolean {
+    const listeners = this.#listeners[listener.pool]
+    const capacity = this.#options.capacity[listener.pool]
+    const guaranteed = Math.floor((capacity * guaranteedShare) / listeners.length)
+    if (listener.connections.size < guaranteed) return true
+    let taken = 0
+    for (const { connections } of listeners) taken += Math.max(connections.size, guaranteed)
+    if (taken < capacity) return true
+    return listeners
+      .filter((each) => each === listener || each.connections.size > guaranteed)
+      .sort((a, b) => b.unused.size - a.unused.size)
+      .some(evictOldestUnused)
+  }
+
+  /** Rate-limited, since a flood must not fill the disk with log lines. */
+  #warn({ name }: ListenerState, client: string | undefined, limit: string): void {
+    const { clock, logger } = this.#options
+    if (clock.monotonic() < this.#nextWarningMs) return
+    this.#nextWarningMs = clock.monotonic() + warningIntervalMs
+    logger.warn('connection-limit-reached', { listener: name, client, limit })
+  }
+}
+
+function evictOldestUnused({ connections, unused }: ListenerState): boolean {
+  for (const connection of unused) {
+    unused.delete(connection)
+    if (connection.isEstablished()) continue
+    connections.get(connection)?.()
+    connection.close()
+    return true
+  }
+  return false
+}
