@@ -16,7 +16,7 @@ import { BatchExecutor, createHandlers } from '@naru/kafka-api'
 import type { Compactor, LogDirectory } from '@naru/log'
 import type { AskedReplicas, SupportedFeature } from '@naru/metadata'
 import { replicaSelectors } from '@naru/model'
-import { Dispatcher } from '@naru/network'
+import { Dispatcher, RequestGate } from '@naru/network'
 import {
   BrokerConfigs,
   BrokerHealth,
@@ -152,7 +152,8 @@ async function startBroker(options: BrokerContext, parts: Parts): Promise<Broker
     ...{ metadata, cluster, partitionAdmin, topicConfigs, partitions, groups, directories },
     ...{ groupConfigs, ofFile, storage },
   }
-  const dispatcher = createDispatcher(options, services)
+  const gate = new RequestGate()
+  const dispatcher = createDispatcher(options, gate, services)
   const cleanup = cleanupOf(options, hosted, started)
   const listeners = await startKafkaListeners(options, dispatcher, started)
   const events = new EventWatches({ nodeId: config.nodeId, metadata, clock: options.clock })
@@ -169,6 +170,7 @@ async function startBroker(options: BrokerContext, parts: Parts): Promise<Broker
     ...{ listeners, grpc: grpc?.advertised, directories, offlineIds: storage.offlineIds },
     onRegistered: (brokerEpoch) => replication.registered(brokerEpoch),
   })
+  gate.open()
   health.joined({ metadata, cluster })
   await reconcileMinIsr(metadata, topicConfigs, logger)
   cleanup.start()
@@ -234,6 +236,7 @@ function introduce(
 
 function createDispatcher(
   options: BrokerContext,
+  gate: RequestGate,
   parts: {
     metadata: MetadataRuntime
     cluster: Cluster
@@ -274,6 +277,6 @@ function createDispatcher(
       fetchBytesMax: config.number('fetch.max.bytes'),
       describedPartitionsMax: config.number('max.request.partition.size.limit'),
     },
-  })
+  }).map((handler) => gate.guard(handler))
   return new Dispatcher({ handlers, logger: logger.child('network') })
 }

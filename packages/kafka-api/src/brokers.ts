@@ -24,6 +24,22 @@ export function addressesOf(
 }
 
 /**
+ * The broker list of a response: the unfenced brokers or, if there are none, the responding one.
+ * librdkafka drops every broker that a response omits, and may never recover from an empty list.
+ */
+export function listedBrokers(
+  image: MetadataImage,
+  listener: string,
+  localId: number,
+): BrokerAddress[] {
+  const unfenced = addressesOf(image, listener)
+  if (unfenced.length > 0) return unfenced
+  return addressesOf(image, listener, { withFenced: true }).filter(
+    ({ nodeId }) => nodeId === localId,
+  )
+}
+
+/**
  * The broker to which clients send requests for the controller: the controller, or another one if that is unknown or fenced. All brokers
  * forward such requests. It has to be listed, since kafkajs fails for an unlisted one.
  */

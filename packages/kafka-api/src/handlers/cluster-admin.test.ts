@@ -266,12 +266,29 @@ describe('DescribeCluster', () => {
     [false, [1]],
     [true, [1, 2]],
   ])('with fenced brokers %s: lists %j, and the controller', async (includeFencedBrokers, ids) => {
-    const ports = { cluster: new FakeCluster(), metadata: { image: both } as Ports['metadata'] }
+    const ports = {
+      nodeId: 2,
+      cluster: new FakeCluster(),
+      metadata: { image: both } as Ports['metadata'],
+    }
     const request = { includeClusterAuthorizedOperations: false, endpointType: 1 }
     const answer = await ask(describeCluster(ports), { ...request, includeFencedBrokers })
     expect(answer).toMatchObject({
       controllerId: 2,
       brokers: ids.map((brokerId) => ({ brokerId, isFenced: brokerId === 2 })),
     })
+  })
+
+  it('lists the responding broker when all brokers are fenced', async () => {
+    const image = emptyImage()
+    for (const id of [1, 2]) image.brokers.set(id, broker(id, { isFenced: true }))
+    const ports = {
+      nodeId: 2,
+      cluster: new FakeCluster(),
+      metadata: { image } as Ports['metadata'],
+    }
+    const request = { includeClusterAuthorizedOperations: false, endpointType: 1 }
+    const response = await ask(describeCluster(ports), { ...request, includeFencedBrokers: false })
+    expect(response).toMatchObject({ brokers: [{ brokerId: 2 }] })
   })
 })

@@ -2,17 +2,23 @@ import { kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { clusterOperations, operationsNotAsked } from '../authorized-operations.ts'
-import { addressesOf } from '../brokers.ts'
+import { addressesOf, listedBrokers } from '../brokers.ts'
 import type { Ports } from '../ports.ts'
 
 const brokersType = 1
 const controllersType = 2
 
-export function describeCluster({ metadata, cluster }: Pick<Ports, 'metadata' | 'cluster'>) {
+export function describeCluster({
+  nodeId,
+  metadata,
+  cluster,
+}: Pick<Ports, 'nodeId' | 'metadata' | 'cluster'>) {
   return defineHandler(apis.describeCluster, (request, { listener }) => {
     const { image } = metadata
     if (request.endpointType !== brokersType) return refused(request.endpointType)
-    const addresses = addressesOf(image, listener, { withFenced: request.includeFencedBrokers })
+    const addresses = request.includeFencedBrokers
+      ? addressesOf(image, listener, { withFenced: true })
+      : listedBrokers(image, listener, nodeId)
     const brokers = addresses.map(({ nodeId: brokerId, ...address }) => ({ brokerId, ...address }))
     return {
       throttleTimeMs: 0,

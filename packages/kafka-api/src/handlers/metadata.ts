@@ -9,10 +9,10 @@ import {
   type TopicId,
   zeroTopicId,
 } from '@naru/model'
-import { defineHandler } from '@naru/network'
+import { closeConnection, defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { clusterOperations, operationsNotAsked, topicOperations } from '../authorized-operations.ts'
-import { addressesOf, controllerAmong } from '../brokers.ts'
+import { controllerAmong, listedBrokers } from '../brokers.ts'
 import type { Ports } from '../ports.ts'
 import { replicaView } from '../replica-view.ts'
 
@@ -38,7 +38,9 @@ export function metadata(ports: Pick<Ports, 'cluster'> & CreationPorts & Replica
       ports.autoCreates && request.allowAutoTopicCreation ? creatable(ports, wanted) : []
     const creationErrors = missing.length > 0 ? await autoCreate(ports, missing) : undefined
     const topics = wanted.map((topic) => describe(ports, topic, creationErrors))
-    const brokers = addressesOf(image, listener)
+    const brokers = listedBrokers(image, listener, ports.nodeId)
+    // This broker was unregistered. The client keeps the brokers it knows and tries another.
+    if (brokers.length === 0) return closeConnection
     return {
       throttleTimeMs: 0,
       brokers,

@@ -75,8 +75,8 @@ export class Partitions {
     if (known === undefined) return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
     if (known.leader !== nodeId) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
     const host = this.get(topic, partition)
-    // The image is ahead: a deleted topic of the same name may still be here.
-    if (host?.topicId !== known.topicId) return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
+    // The image is ahead: the replica is not open yet, or belongs to a deleted topic of that name.
+    if (host?.topicId !== known.topicId) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
     return host.isLeading ? host : kafkaErrors.NOT_LEADER_OR_FOLLOWER
   }
 

@@ -190,6 +190,15 @@ describe('which partition a request gets', () => {
     expect(partitions.leading('orders', 1)).toBe(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
   })
 
+  it('NOT_LEADER_OR_FOLLOWER for a partition that is in the metadata but not open', async () => {
+    const world = new World()
+    world.isReported = false
+    const partitions = await world.start()
+    for (const lookup of ['leading', 'leadingAlone', 'replica'] as const) {
+      expect(partitions[lookup]('orders', 0)).toBe(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    }
+  })
+
   it('none of a deleted topic while another one of that name is being made', async () => {
     const world = new World()
     const partitions = await world.start()
@@ -202,7 +211,7 @@ describe('which partition a request gets', () => {
     const { topicId: otherId } = other
     world.image.topics.set('orders', { ...other, partitions: [{ ...first, topicId: otherId }] })
     world.image.topicsById.set(otherId, other)
-    expect(partitions.leading('orders', 0)).toBe(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
+    expect(partitions.leading('orders', 0)).toBe(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
     expect(partitions.leadingReplica(otherId, 0)).toBeUndefined()
   })
 
