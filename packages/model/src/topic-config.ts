@@ -6,6 +6,7 @@ import {
   listOf,
   nearestName,
 } from './config-key.ts'
+import { maxBatchBytes } from './limits.ts'
 import { parseThrottledReplicas, type ThrottledReplicas } from './throttled-replicas.ts'
 
 export interface TopicConfigKey extends ConfigKey {
@@ -175,7 +176,8 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'message.max.bytes',
     min: 0,
     effect: 'works',
-    documentation: 'Largest record batch that is taken.',
+    documentation:
+      'Largest record batch that is accepted. Batches above 128 MiB are always rejected.',
   },
   {
     name: 'message.timestamp.after.max.ms',
@@ -405,7 +407,7 @@ export function parseTopicConfig(setting: (name: string) => string): TopicConfig
   const compaction = policies.includes('compact') ? parseCompaction(setting) : undefined
   return {
     compressionType: setting('compression.type'),
-    maxMessageBytes: Number(setting('max.message.bytes')),
+    maxMessageBytes: Math.min(Number(setting('max.message.bytes')), maxBatchBytes),
     hasLogAppendTime: setting('message.timestamp.type') === 'LogAppendTime',
     timestampBeforeMaxMs: BigInt(setting('message.timestamp.before.max.ms')),
     timestampAfterMaxMs: BigInt(setting('message.timestamp.after.max.ms')),

@@ -49,7 +49,12 @@ class World {
     for (const { delayMs, run } of this.#timers.splice(0)) if (delayMs === 500) run()
   }
 
-  hear(ids: readonly number[]): void {
+  /** Lets `count` ping intervals pass. */
+  ping(count: number): void {
+    for (let i = 0; i < count; i++) for (const { run } of this.#timers.splice(0)) run()
+  }
+
+  hear(ids: readonly number[], nextFrameBytes = 0): void {
     const offsets = { logStartOffset: 0n, highWatermark: 0n }
     const batches = ids.map((id) => ({ id, ...offsets, records: Buffer.alloc(1) }))
     const frame: LeaderFrame = {
@@ -58,6 +63,7 @@ class World {
       diverging: [],
       refused: [],
       batches,
+      nextFrameBytes,
     }
     this.#events.message(frame)
   }
@@ -103,4 +109,16 @@ it('a damaged batch ends the subscription that it came on, and no other', async 
   world.later()
   await said()
   expect(world.sent.at(-1)?.subscriptions).toMatchObject([{ partition: 0 }])
+})
+
+it.each([
+  [0, 2],
+  [70 << 20, 72],
+])('with %i bytes announced, a silent stream survives %i pings', (nextFrameBytes, pings) => {
+  const world = new World([follower(0, [], false)])
+  world.hear([], nextFrameBytes)
+  world.ping(pings)
+  expect(world.isReset).toBe(false)
+  world.ping(1)
+  expect(world.isReset).toBe(true)
 })

@@ -21,6 +21,8 @@ const laterMs = 500
 const presenceMs = 2_000
 /** After this many pings without an answer the stream is closed. */
 const silentMax = 2
+/** An announced frame may take one more ping interval for each of these. */
+const bytesPerPing = 1 << 20
 
 export interface LeaderStreamOptions {
   readonly leader: number
@@ -44,8 +46,8 @@ export class LeaderStream implements LeaderLink {
   #backoffMs = backoffMsMin
   #reconnecting: Timer | undefined
   #presence: Timer | undefined
-  /** How often it was asked since it was heard. */
-  #unheard = 0
+  /** Unanswered pings left before the stream is closed. */
+  #pingsLeft = 0
   #later: { readonly timer: Timer; readonly replicas: Set<FollowingReplica> } | undefined
   #subscriptions: Subscription[] = []
   readonly #toAcknowledge = new TransientSet<FollowingReplica>()
@@ -143,13 +145,13 @@ export class LeaderStream implements LeaderLink {
     const hello = { ...self(), expectedNodeId: leader }
     stream.send({ hello, subscriptions: [], acknowledgements: [], cancelled: [] })
     for (const replica of this.#replicas) this.subscribe(replica)
-    this.#unheard = 0
+    this.#pingsLeft = silentMax
     this.#watch(stream)
   }
 
   #watch(stream: MessageStream): void {
     this.#presence = this.#options.clock.setTimer(presenceMs, () => {
-      if (this.#unheard++ >= silentMax) {
+      if (this.#pingsLeft-- <= 0) {
         stream.reset()
         return
       }
@@ -189,7 +191,7 @@ export class LeaderStream implements LeaderLink {
 
   #receive(stream: MessageStream, frame: LeaderFrame): void {
     if (stream !== this.#stream) return
-    this.#unheard = 0
+    this.#pingsLeft = silentMax + Math.ceil((frame.nextFrameBytes ?? 0) / bytesPerPing)
     if (frame.hello !== undefined && !this.#isExpected(frame.hello)) return
     for (const answer of frame.accepted) this.#byId.get(answer.id)?.accepted(answer)
     for (const answer of frame.diverging) this.#byId.get(answer.id)?.diverging(answer)

@@ -11,13 +11,14 @@ const leader = { clusterId: 'c', nodeId: 1, brokerEpoch: 1n, incarnationId: 'i' 
 /** A partition with nine records. */
 class Led {
   feed!: Feed
+  batch = batch
   readonly core = {
     ...{ highWatermark: 0n, logStartOffset: 0n, logEndOffset: 9n },
     isAwaited: () => true,
   }
   readonly leading = {
     core: this.core,
-    recent: { from: () => ({ batches: [batch], nextOffset: this.core.logEndOffset }) },
+    recent: { from: () => ({ batches: [this.batch], nextOffset: this.core.logEndOffset }) },
     subscribe: () => ({ kind: 'accepted', progress: {} }),
     feed: (feed: Feed) => {
       this.feed = feed
@@ -118,4 +119,11 @@ it('sends nothing more in a subscription that is over, when what was being read 
   feed.ended()
   world.partitions[0].append()
   expect(world.sent).toEqual([])
+})
+
+it('a large frame is announced before it is sent', () => {
+  const { partitions, sent } = new World()
+  partitions[0].batch = Buffer.alloc(3 << 20)
+  partitions[0].append()
+  expect(sent).toMatchObject([{ nextFrameBytes: 3 << 20, batches: [] }, { batches: [{ id: 7 }] }])
 })

@@ -240,17 +240,18 @@ export class ServingStream {
 
   #flush(): void {
     if (this.#isClosed || this.#isBlocked) return
-    const batches = this.#takeBatches()
+    const { batches, bytes } = this.#takeBatches()
     const { accepted, diverging, refused } = this.#outbox
     const isEmpty = accepted.length + diverging.length + refused.length + batches.length === 0
     if (isEmpty && !this.#isAsked) return
     this.#isAsked = false
     this.#outbox = emptyOutbox()
+    if (bytes > 2 * frameBytes) this.#options.stream.send({ ...emptyFrame, nextFrameBytes: bytes })
     this.#isBlocked = !this.#options.stream.send({ accepted, diverging, refused, batches })
     if (this.#ready.size > 0) this.#schedule()
   }
 
-  #takeBatches(): OutgoingBatches[] {
+  #takeBatches(): { batches: OutgoingBatches[]; bytes: number } {
     const batches: OutgoingBatches[] = []
     let bytes = 0
     for (const feed of this.#ready) {
@@ -269,7 +270,7 @@ export class ServingStream {
       if (bytes > before && feed.hasMore) this.#ready.add(feed)
     }
     if (batches.length > 0) this.#addMoved(batches)
-    return batches
+    return { batches, bytes }
   }
 
   /** What a message of its own would be sent for in a moment. */

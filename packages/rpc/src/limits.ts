@@ -1,8 +1,9 @@
 import type { SessionOptions } from 'node:http2'
 import type { StreamService } from '@naru/base'
+import { maxBatchBytes } from '@naru/model'
 
-/** The largest message that is taken. */
-export const receivedBytesMax = 64 << 20
+/** The largest message: the largest batch, plus other partitions' records and offsets. */
+export const receivedBytesMax = maxBatchBytes + (32 << 20)
 
 /** How long the other side may take to close the connection of a stream that is over. */
 export const lingerMsMax = 200

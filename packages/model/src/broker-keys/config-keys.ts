@@ -172,7 +172,8 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...int,
     default: '1048588',
     min: 0,
-    documentation: 'Largest record batch that is taken.',
+    documentation:
+      'Largest record batch that is accepted. Batches above 128 MiB are always rejected.',
   },
   {
     name: 'compression.type',

@@ -20,6 +20,8 @@ export interface LeaderFrame {
   readonly diverging: readonly Divergence[]
   readonly refused: readonly Refusal[]
   readonly batches: readonly Batches[]
+  /** Record bytes of the next frame if it is unusually large, else 0. */
+  readonly nextFrameBytes?: number
 }
 
 export type OutgoingFollowerFrame = Partial<FollowerFrame>

@@ -63,6 +63,7 @@ const leaderFrames: fc.Arbitrary<OutgoingLeaderFrame> = fc.record(
     accepted: listOf(fc.record({ id: int32, logStartOffset: int64, highWatermark: int64 })),
     diverging: listOf(fc.record({ id: int32, epoch: int32, endOffset: int64 })),
     refused: listOf(fc.record({ id: int32, errorCode: int32, logStartOffset: int64 })),
+    nextFrameBytes: int32,
     batches: listOf(
       fc.record({ id: int32, logStartOffset: int64, highWatermark: int64, records: listOf(bytes) }),
     ),
@@ -91,7 +92,14 @@ const emptyFollower = {
   cancelled: [],
   credits: [],
 }
-const emptyLeader = { hello: null, accepted: [], diverging: [], refused: [], batches: [] }
+const emptyLeader = {
+  hello: null,
+  accepted: [],
+  diverging: [],
+  refused: [],
+  batches: [],
+  nextFrameBytes: 0,
+}
 const complete = (frame: object, empty: object) => ({ ...empty, ...(asLoaded(frame) as object) })
 /** What was received, but with null for an absent message. */
 const received = (frame: object | undefined) => {

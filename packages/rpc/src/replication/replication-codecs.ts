@@ -97,6 +97,7 @@ const leaderFrame = message<OutgoingLeaderFrame, LeaderFrame>({
   diverging: many(3, divergence),
   refused: many(4, refusal),
   batches: many(5, batches),
+  nextFrameBytes: int32(6),
 })
 
 export const replicationCodecs = {

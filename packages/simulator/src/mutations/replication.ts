@@ -58,7 +58,7 @@ const followerRules: readonly Mutation[] = [
   {
     rule: 'a stream whose leader is not heard is given up',
     file: replication('leader-stream'),
-    from: '      if (this.#unheard++ >= silentMax) {\n',
+    from: '      if (this.#pingsLeft-- <= 0) {\n',
     to: '      if (silentMax < 0) {\n',
   },
   {
