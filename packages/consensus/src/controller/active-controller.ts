@@ -10,6 +10,7 @@ import {
   type Decision,
   decide,
   encodeMetadataRecords,
+  encodeResult,
   isActive,
   type LogEnds,
   leaderRecords,
@@ -23,6 +24,7 @@ import { ConsensusError } from '../errors.ts'
 import type { Proposed, RaftNode } from '../quorum/raft-node.ts'
 import { ControllerSessions, type SessionPorts } from './controller-sessions.ts'
 import { LeaderRebalance } from './leader-rebalance.ts'
+import { rejectOversized } from './payload-limit.ts'
 import { UncleanElections } from './unclean-elections.ts'
 
 export interface ActiveControllerOptions {
@@ -50,6 +52,11 @@ interface Outcome {
   /** Undefined when nothing changes. */
   readonly proposed: Proposed | undefined
   readonly result: object
+}
+
+interface EncodedDecision extends Decision<object> {
+  /** The records as a log entry. */
+  readonly entry?: Buffer
 }
 
 export class ActiveController {
@@ -167,7 +174,7 @@ export class ActiveController {
     this.#inParts = promise
     try {
       while (decision.isPart === true) {
-        this.#propose(image, decision.records)
+        this.#propose(image, decision.records, decision.entry)
         await new Promise<void>((next) => this.#options.clock.afterTurn(next))
         this.#mustLead()
         decision = this.#decision(image, command)
@@ -179,14 +186,21 @@ export class ActiveController {
     }
   }
 
-  #decision(image: MetadataImage, command: Command): Decision<object> {
+  /** Rejects a decision whose log entry or response could not be sent to other nodes. */
+  #decision(image: MetadataImage, command: Command): EncodedDecision {
     const { node, clock, settings, features } = this.#options
     const context = { index: node.nextIndex, nowMs: clock.now(), settings, features }
-    return decide(image, this.#completed(command), context)
+    const decision = decide(image, this.#completed(command), context)
+    const { type } = command
+    const entry = encodeEntry(image, decision.records)
+    const rejection =
+      rejectOversized(`The metadata records of ${type}`, entry) ??
+      rejectOversized(`The response to ${type}`, encodeResult(type, decision.response))
+    return rejection === undefined ? { ...decision, entry } : { records: [], response: rejection }
   }
 
-  #outcome(image: MetadataImage, { records, response }: Decision<object>): Outcome {
-    const proposed = records.length > 0 ? this.#propose(image, records) : undefined
+  #outcome(image: MetadataImage, { records, response, entry }: EncodedDecision): Outcome {
+    const proposed = records.length > 0 ? this.#propose(image, records, entry) : undefined
     return { proposed, result: response }
   }
 
@@ -204,13 +218,20 @@ export class ActiveController {
     return { ...command, isPreviousSilent: isOwn || (this.#sessions?.isSilent(nodeId) ?? true) }
   }
 
-  #propose(image: MetadataImage, records: readonly MetadataRecord[]): Proposed {
-    const level = writtenLevel(image, records)
-    const proposed = this.#options.node.propose(encodeMetadataRecords(records, level))
+  #propose(
+    image: MetadataImage,
+    records: readonly MetadataRecord[],
+    entry = encodeEntry(image, records),
+  ): Proposed {
+    const proposed = this.#options.node.propose(entry)
     for (const record of records) replay(image, record)
     this.#last = proposed
     // Avoids an unhandled rejection if nobody waits.
     proposed.applied.catch(() => {})
     return proposed
   }
+}
+
+function encodeEntry(image: MetadataImage, records: readonly MetadataRecord[]): Buffer {
+  return encodeMetadataRecords(records, writtenLevel(image, records))
 }

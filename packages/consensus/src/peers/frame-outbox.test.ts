@@ -30,3 +30,19 @@ it('keeps the newest heartbeat, and one address for each node', () => {
   outbox.add({ isGoodbye: true, addresses: [address(2)] })
   expect(outbox.take()).toMatchObject({ isGoodbye: true, addresses: [address(2)] })
 })
+
+it('splits a backlog of calls and results into bounded frames, in order', () => {
+  const outbox = new FrameOutbox(limits)
+  const payload = Buffer.alloc(600)
+  for (const id of [1, 2, 3]) {
+    outbox.add({
+      calls: [{ id, operation: 'submit', payload }],
+      results: [{ id, index: 0n, payload }],
+    })
+  }
+  for (const items of [[{ id: 1 }, { id: 2 }], [{ id: 3 }]]) {
+    expect(outbox.take(1_000)).toMatchObject({ calls: items, results: items })
+  }
+  expect(outbox.bytes).toBe(0)
+  expect(outbox.take()).toBeUndefined()
+})

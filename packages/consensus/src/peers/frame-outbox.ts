@@ -26,8 +26,7 @@ export class FrameOutbox {
     this.#latest = { ...this.#latest, ...latest }
     for (const address of addresses) this.#addresses.set(address.nodeId, address)
     // Calls are never dropped, since somebody waits for them. Their number is limited elsewhere.
-    for (const { payload } of calls) this.#bytes += payload.length
-    for (const result of results) this.#bytes += 'payload' in result ? result.payload.length : 0
+    this.#bytes += payloadBytes(calls) + payloadBytes(results)
     this.#calls.push(...calls)
     this.#results.push(...results)
     if (this.#isFull) return
@@ -35,29 +34,43 @@ export class FrameOutbox {
     this.#raft.push(...raft)
   }
 
-  /** All that waits; undefined when nothing does. */
-  take(): Frame | undefined {
+  /**
+   * The queued messages; undefined when there are none. Calls and results are each taken until they
+   * reach `maxBytes`, and the rest stay queued.
+   */
+  take(maxBytes = Number.POSITIVE_INFINITY): Frame | undefined {
     const items = this.#raft.length + this.#calls.length + this.#results.length
     if (items === 0 && Object.keys(this.#latest).length === 0) return undefined
     const frame = {
       ...this.#latest,
       raft: this.#raft,
-      calls: this.#calls,
-      results: this.#results,
+      calls: takeUpTo(this.#calls, maxBytes),
+      results: takeUpTo(this.#results, maxBytes),
       addresses: [...this.#addresses.values()],
     }
     this.#raft = []
-    this.#calls = []
-    this.#results = []
     this.#addresses.clear()
     this.#latest = {}
-    this.#bytes = 0
+    this.#bytes = payloadBytes(this.#calls) + payloadBytes(this.#results)
     return frame
   }
 
   get #isFull(): boolean {
     return this.#raft.length >= this.#itemsMax || this.#bytes >= this.#bytesMax
   }
+}
+
+function payloadBytes(items: readonly (Call | CallOutcome)[]): number {
+  return items.reduce((sum, item) => sum + ('payload' in item ? item.payload.length : 0), 0)
+}
+
+function takeUpTo<T extends Call | CallOutcome>(queue: T[], maxBytes: number): T[] {
+  let bytes = 0
+  const last = queue.findIndex((item) => {
+    bytes += payloadBytes([item])
+    return bytes >= maxBytes
+  })
+  return queue.splice(0, last < 0 ? queue.length : last + 1)
 }
 
 function messageBytes(message: Message): number {

@@ -139,11 +139,12 @@ export class PeerLink {
   }
 
   #flush(): void {
-    if (this.isClosed || this.#isBlocked || this.#peer === undefined) return
-    const frame = this.#outbox.take()
-    if (frame === undefined) return
-    this.#silence.sinceMs ??= this.#options.clock.monotonic()
-    this.#isBlocked = !this.#options.stream.send(frameToWire(frame))
+    while (!this.isClosed && !this.#isBlocked && this.#peer !== undefined) {
+      const frame = this.#outbox.take(frameBytes)
+      if (frame === undefined) return
+      this.#silence.sinceMs ??= this.#options.clock.monotonic()
+      this.#isBlocked = !this.#options.stream.send(frameToWire(frame))
+    }
   }
 
   #receive(message: object): void {

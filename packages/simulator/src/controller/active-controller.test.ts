@@ -224,3 +224,38 @@ it('has elected what its topic allows, whichever controller asked first', async 
   expect(world.partitions.map(({ leader }) => leader)).toEqual([2, 2, 2, 2, 2])
   next.stop()
 })
+
+it('rejects a decision whose log entry or response is too large, and changes nothing', async () => {
+  const world = new World()
+  const controller = world.controller()
+  const registration = {
+    nodeId: 4,
+    incarnationId: idOf(44),
+    metadataDirectory: idOf(45),
+    clusterId: world.cluster.image.clusterId,
+    rack: null,
+    endpoints: Array.from({ length: 300 }, (_, port) => ({
+      listener: `L${port}`,
+      host: 'h'.repeat(30_000),
+      port,
+    })),
+    directories: [],
+    features: [...supportedFeatures],
+    isPreviousSilent: true,
+  }
+  const unknown = { topicId: idOf(9), partition: 0, replicas: null }
+  const commands: Command[] = [
+    { type: 'registerBroker', ...registration },
+    {
+      type: 'reassignPartitions',
+      allowsOtherFactor: true,
+      partitions: Array(150_000).fill(unknown),
+    },
+  ]
+  for (const command of commands) {
+    const { result } = await world.clock.drive(controller.submit(command))
+    expect(result).toMatchObject({ error: { name: 'POLICY_VIOLATION' } })
+  }
+  expect(world.types).toEqual([])
+  controller.stop()
+})
