@@ -136,6 +136,11 @@ export class PartitionLeader {
     return this.#registration.replicas.length > 1
   }
 
+  /** `replica.lag.time.max.ms` */
+  get maxLagMs(): number {
+    return this.#lagMsMax
+  }
+
   get registration(): PartitionRegistration {
     return this.#registration
   }

@@ -15,6 +15,7 @@ import type {
   SubscriptionRequest,
 } from '@naru/partition'
 import type { BatchHeader } from '@naru/records'
+import { AppendWindow } from './append-window.ts'
 import { OffsetWaiters, type WaitOver } from './offset-waiters.ts'
 import { RecentBatches, type RecentBytes } from './recent-batches.ts'
 
@@ -47,6 +48,7 @@ export class LeadingReplica {
   readonly core: PartitionLeader
   readonly log: Log
   readonly recent: RecentBatches
+  readonly window: AppendWindow
   /** Whether followers that catch up are throttled here (`leader.replication.throttled.replicas`). */
   isThrottled = false
   readonly #options: LeadingReplicaOptions
@@ -60,6 +62,7 @@ export class LeadingReplica {
     this.log = options.log
     this.#options = options
     this.recent = new RecentBatches(options.recentBytes)
+    this.window = new AppendWindow(options.clock, options.core.maxLagMs)
     this.#committed = new OffsetWaiters(options.clock)
     this.#written = new OffsetWaiters(options.clock)
     // Rule D1: the epoch begins at the end of the log, even if nothing is written in it.
@@ -71,10 +74,16 @@ export class LeadingReplica {
     return this.#isOver
   }
 
+  /** Whether an acks=all append has to wait in `window` (rule D18). */
+  get isBacklogged(): boolean {
+    return this.window.isFull && this.core.hasEnoughInSync
+  }
+
   /** A batch was given to the log. */
   appended(bytes: Buffer, header: BatchHeader): void {
     const nextOffset = header.lastOffset + 1n
     this.core.appended(nextOffset)
+    if (this.core.isReplicated) this.window.appended(nextOffset, bytes.length)
     if (this.#feeds.size > 0) {
       this.recent.appended({ baseOffset: header.baseOffset, nextOffset, bytes })
       for (const feed of this.#feeds) feed.appended()
@@ -149,6 +158,8 @@ export class LeadingReplica {
     const hasMoved = this.core.adopt(registration, this.#nowMs())
     if (!this.core.hasEnoughInSync) {
       this.#committed.fail(kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+      // Nothing will be committed. Waiting acks=all appends get NOT_ENOUGH_REPLICAS.
+      this.window.wake()
     }
     this.#settle(hasMoved)
   }
@@ -177,6 +188,7 @@ export class LeadingReplica {
     this.#isOver = true
     this.#committed.fail(error)
     this.#written.fail(error)
+    this.window.wake()
     for (const feed of [...this.#feeds]) feed.ended()
     this.#feeds.clear()
     this.recent.clear()
@@ -185,6 +197,7 @@ export class LeadingReplica {
   #settle(hasMoved: boolean): void {
     if (hasMoved) {
       this.#committed.reached(this.core.highWatermark)
+      this.window.committed(this.core.highWatermark)
       for (const feed of this.#feeds) feed.offsetsMoved()
       this.#options.onMoved()
     }

@@ -38,12 +38,16 @@ const lastPending = new WeakMap<PartitionHost, Promise<void>>()
 
 /**
  * Appends one batch and calls `done` when it is acknowledged. Batches of a partition are appended
- * in call order, even if some wait for the log to load, for a later turn or for their validation.
+ * in call order, even if some wait for the log to load, for followers, for a later turn or for
+ * their validation. A waiting request backpressures its connection.
  */
 export function produce(host: PartitionHost, request: ProduceRequest, done: Done): void {
   const previous = lastPending.get(host)
   const mustWait =
-    previous !== undefined || host.leader === undefined || host.around.streamer.slicer.shouldYield()
+    previous !== undefined ||
+    host.leader === undefined ||
+    isPaced(host, request) ||
+    host.around.streamer.slicer.shouldYield()
   const pending = mustWait
     ? appendAfter(previous, host, request, done)
     : validateAndAppend(host, request, done)
@@ -54,21 +58,31 @@ export function produce(host: PartitionHost, request: ProduceRequest, done: Done
   })
 }
 
+/** Rule D18. As in Kafka, only acks=all waits for followers. */
+function isPaced(host: PartitionHost, { acks }: ProduceRequest): boolean {
+  return acks === -1 && host.leading?.isBacklogged === true
+}
+
 async function appendAfter(
   previous: Promise<void> | undefined,
   host: PartitionHost,
   request: ProduceRequest,
   done: Done,
 ): Promise<void> {
+  const { clock } = host.around
+  const deadlineMs = clock.monotonic() + request.timeoutMs
+  const remainingMs = () => Math.max(0, deadlineMs - clock.monotonic())
   await previous
   try {
     if (host.leader === undefined) await host.open()
   } catch (error) {
     return done(failed(storageError(error), 'The log cannot be opened'))
   }
+  // A batch that times out here is still appended, so that later batches leave no gap.
+  if (isPaced(host, request)) await host.leading?.window.wait(remainingMs())
   const { slicer } = host.around.streamer
   if (slicer.shouldYield()) await slicer.yield()
-  await validateAndAppend(host, request, done)
+  await validateAndAppend(host, { ...request, timeoutMs: remainingMs() }, done)
 }
 
 /** Returns a promise if the batch is not appended or rejected yet. */
