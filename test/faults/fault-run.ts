@@ -118,10 +118,12 @@ async function breakAndMend(scene: Scene, file: string, options: RunOptions) {
 
 async function breakAll(
   scene: Scene,
+  { librdkafka }: Clients,
   history: RecordedHistory,
   { seed, faults = possibleFaults(scene), everyMs = 0, isOver, tell }: RunOptions,
 ): Promise<Outcome['tallies']> {
   const tallies = new Map<FaultName, Tally>()
+  if (librdkafka === undefined) tell('running without librdkafka: install python3-venv')
   let steps = 0
   for (const step of faultSchedule(seed, partitions, faults)) {
     const turn = pause(everyMs)
@@ -130,6 +132,7 @@ async function breakAll(
     history.takeSilenceMs()
     history.add({ kind: 'note', atMs: Date.now(), text: JSON.stringify(step) })
     await take(scene, step, history)
+    await librdkafka?.catchUp(history.endOffsets, recoveryMsMax)
     await askCommitted(scene, history)
     const acknowledged = history.acknowledged - before
     const silenceMs = history.takeSilenceMs()
@@ -144,14 +147,14 @@ async function breakAll(
 /** Meanwhile members of groups come and go. In the end all partitions have to be read again soon. */
 async function breakWithMembers(
   scene: Scene,
-  { members }: Clients,
+  clients: Clients,
   history: RecordedHistory,
   options: RunOptions,
 ): Promise<Outcome['tallies']> {
   const isOver = new AbortController()
   const note = (text: string) => history.add({ kind: 'note', atMs: Date.now(), text })
-  const disturbing = disturb(members, isOver.signal, { seed: options.seed, tell: note })
-  const breaking = breakAll(scene, history, options)
+  const disturbing = disturb(clients.members, isOver.signal, { seed: options.seed, tell: note })
+  const breaking = breakAll(scene, clients, history, options)
   const end = () => isOver.abort()
   void breaking.then(end, end)
   await disturbing

@@ -67,6 +67,11 @@ export class RecordedHistory implements AsyncDisposable {
     }
   }
 
+  /** By partition: the end of what has been acknowledged or read so far. */
+  get endOffsets(): number[] {
+    return this.#partitions.map((partition) => this.#ends.get(partition) ?? 0)
+  }
+
   /** Records. */
   get acknowledged(): number {
     return this.#acknowledged

@@ -11,6 +11,7 @@ import { GroupMember } from './group-member.ts'
 import type { Group } from './groups.ts'
 import { plainClient } from './kafkajs-writer.ts'
 import { KcatReader, type Topic } from './kcat-reader.ts'
+import { hasLibrdkafka, LibrdkafkaConsumer } from './librdkafka-consumer.ts'
 
 /** Of a writer that has one answer for many records, and of one that has one for each. */
 const recordsPerSecond = { kafkajs: 750, java: 300 }
@@ -18,6 +19,8 @@ const recordsPerSecond = { kafkajs: 750, java: 300 }
 export interface Clients extends AsyncDisposable {
   /** Of all groups. */
   readonly members: readonly GroupMember[]
+  /** Undefined on a machine without Python. */
+  readonly librdkafka: LibrdkafkaConsumer | undefined
   /** Resolves when it is known what became of everything. */
   finishWriting(): Promise<unknown>
 }
@@ -32,6 +35,7 @@ export async function startClients(
   groups: readonly Group[],
   history: RecordedHistory,
 ): Promise<Clients> {
+  const librdkafka = (await hasLibrdkafka()) ? new LibrdkafkaConsumer(topic) : undefined
   const place = [topic.bootstrap, topic.name]
   /** A program that prints lines of a history. */
   const start = (program: string, ...args: string[]) => {
@@ -51,7 +55,7 @@ export async function startClients(
   const writeWithKafkajs = (client: string) =>
     writer(client, recordsPerSecond.kafkajs, ...kafkajs('kafkajs-writer.ts'))
   const writers = [writeWithKafkajs('kafkajs'), writeWithKafkajs(plainClient)]
-  const readers: { kill(): Promise<void> }[] = []
+  const readers: { kill(): Promise<void> }[] = librdkafka === undefined ? [] : [librdkafka]
   if (isInstalled('kcat')) readers.push(new KcatReader('kcat', topic, history))
   const classes = hasJavaTools() ? await compileJava() : ''
   const java = (name: string): Program => ['java', ...javaOptions([classes]), name]
@@ -71,6 +75,7 @@ export async function startClients(
   })
   return {
     members,
+    librdkafka,
     finishWriting: () => Promise.all(writers.map((each) => each.finish())),
     [Symbol.asyncDispose]: async () => {
       await Promise.all([...writers, ...readers, ...members].map((each) => each.kill()))

@@ -1,0 +1,62 @@
+/**
+ * A librdkafka group consumer that is never restarted, so that a hang fails the run. It uses the
+ * Python binding: kcat's librdkafka is too old to drop brokers that a Metadata response omits.
+ */
+import { join } from 'node:path'
+import { eventually } from '../../support/eventually.ts'
+import { run } from '../../support/run.ts'
+import { root } from '../../support/sources.ts'
+import { ClientProcess } from './client-process.ts'
+import type { Topic } from './kcat-reader.ts'
+
+const version = '2.16.2'
+const environment = join(root, 'node_modules', '.cache', `confluent-kafka-${version}`)
+const python = join(environment, 'bin', 'python')
+
+/** Installs the binding on first use. False without Python's venv module, which CI must have. */
+export async function hasLibrdkafka(): Promise<boolean> {
+  if (await canImport(python, 'confluent_kafka')) return true
+  if (process.env['CI'] !== 'true' && !(await canImport('python3', 'ensurepip'))) return false
+  const options = { timeoutMs: 300_000 }
+  await run('python3', ['-m', 'venv', '--clear', environment], options)
+  await run(python, ['-m', 'pip', 'install', `confluent-kafka==${version}`], options)
+  return true
+}
+
+function canImport(interpreter: string, module: string): Promise<boolean> {
+  return run(interpreter, ['-c', `import ${module}`]).then(
+    () => true,
+    () => false,
+  )
+}
+
+export class LibrdkafkaConsumer {
+  readonly #process: ClientProcess
+  /** The first offset of each partition that it has not consumed. A skipped record stops it. */
+  readonly #positions: number[]
+
+  constructor({ bootstrap, name, partitions }: Topic) {
+    this.#positions = Array(partitions).fill(0)
+    const script = join(import.meta.dirname, 'librdkafka-consumer.py')
+    this.#process = new ClientProcess(python, [script, bootstrap, name], (line) => {
+      const [partition, offset] = line.split(' ').map(Number) as [number, number]
+      if (this.#positions[partition] === offset) this.#positions[partition] = offset + 1
+    })
+  }
+
+  /** Resolves when it has consumed every record below `endOffsets`, which are by partition. */
+  async catchUp(endOffsets: readonly number[], timeoutMs: number): Promise<void> {
+    const isCaughtUp = () =>
+      endOffsets.every((end, partition) => (this.#positions[partition] ?? 0) >= end) || undefined
+    try {
+      await eventually('librdkafka catches up', isCaughtUp, timeoutMs)
+    } catch (cause) {
+      const message = `librdkafka is stuck at offsets ${this.#positions}, expected ${endOffsets}`
+      throw new Error(`${message}\n${this.#process.errors}`, { cause })
+    }
+  }
+
+  kill(): Promise<void> {
+    return this.#process.kill()
+  }
+}
