@@ -34,18 +34,21 @@ export function prepareBatch(
   produceVersion: number,
 ): PreparedBatch | Promise<PreparedBatch> {
   const { topic, config } = host
+  if (isInternalTopic(topic)) {
+    return refusal(kafkaErrors.INVALID_TOPIC_EXCEPTION, `Only brokers write to ${topic}`)
+  }
   const codec = codecOf(config)
   const rules = rulesOf(host, produceVersion)
   const maxBytes = codec === undefined ? maxInlineBytes : maxInlineRecompressedBytes
   const validation = validateBatch(bytes, rules, maxBytes)
   if (validation === undefined) return prepareLargeBatch(host, bytes, rules)
-  const header = accept(topic, bytes, validation)
+  const header = accept(bytes, validation)
   if ('error' in header) return header
   return checkSize(codec === undefined ? bytes : recompressBatch(bytes, codec), header, config)
 }
 
 async function prepareLargeBatch(
-  { topic, config, around: { streamer } }: PartitionHost,
+  { config, around: { streamer } }: PartitionHost,
   bytes: Buffer,
   rules: ValidationRules,
 ): Promise<PreparedBatch> {
@@ -56,7 +59,7 @@ async function prepareLargeBatch(
     if (!(error instanceof DecodeError)) throw error
     return refusal(kafkaErrors.INVALID_RECORD, error.message)
   }
-  const header = accept(topic, bytes, validator.result())
+  const header = accept(bytes, validator.result())
   if ('error' in header) return header
   const codec = codecOf(config)
   const isStoredAsIs = codec === undefined || codec === compressionOf(header.attributes)
@@ -83,12 +86,9 @@ function rulesOf({ config, around }: PartitionHost, produceVersion: number): Val
 }
 
 /** Rejects what clients may not write, and corrects the maximum timestamp in `bytes`. */
-function accept(topic: string, bytes: Buffer, validation: Validation): BatchHeader | BatchRefusal {
+function accept(bytes: Buffer, validation: Validation): BatchHeader | BatchRefusal {
   if (validation.refusal !== undefined) return validation.refusal
   const { header, newestTimestamp } = validation
-  if (isInternalTopic(topic)) {
-    return refusal(kafkaErrors.INVALID_TOPIC_EXCEPTION, `Only brokers write to ${topic}`)
-  }
   if (isTransactional(header.attributes)) {
     return refusal(
       kafkaErrors.UNSUPPORTED_VERSION,
