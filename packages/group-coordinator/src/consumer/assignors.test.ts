@@ -40,6 +40,27 @@ describe('uniform', () => {
     expect(sorted([...shares.values()].map(countOf))).toEqual(sorted(sizes))
   })
 
+  it('rebalances 10,000 topics without a search for each', () => {
+    const topics = new Set(Array.from({ length: 10_000 }, (_, index) => `t${index}`))
+    const counts = new Map([...topics].map((topic) => [topic, 1]))
+    const target = new Map([...topics].map((topic) => [topic, new Set([0])]))
+    const fewer = new Set([...topics].slice(1))
+    let searches = 0
+    fewer[Symbol.iterator] = () => {
+      searches++
+      return fewer.values()
+    }
+    const shares = assignors.uniform(
+      [
+        { memberId: 'a', instanceId: null, topics, target },
+        { memberId: 'b', instanceId: null, topics: fewer, target: noPartitions },
+      ],
+      counts,
+    )
+    expect([...shares.values()].map(countOf)).toEqual([5_000, 5_000])
+    expect(searches).toBeLessThan(50)
+  })
+
   it('moves nothing without need', () => {
     const topics = { t: 8, u: 4 }
     const three = share('uniform', topics, { a: 'tu', b: 'tu', c: 'tu' })

@@ -160,9 +160,10 @@ function isCommon(group: ConsumerGroup, { memberId, protocolType, protocols }: J
   const others = [...group.members.values()].flatMap(({ memberId: id, subscription }) =>
     id === memberId || subscription.classic === null ? [] : [subscription.classic.protocols],
   )
-  const isKnown = (name: string) =>
-    others.every((known) => known.some((protocol) => protocol.name === name))
-  return protocolType === group.protocolType && protocols.some(({ name }) => isKnown(name))
+  let common = new Set(protocols.map(({ name }) => name))
+  for (const known of others)
+    common = new Set(known.map(({ name }) => name).filter((name) => common.has(name)))
+  return protocolType === group.protocolType && common.size > 0
 }
 
 function wantedIn({ protocols }: JoinRequest) {

@@ -85,18 +85,19 @@ function even(shares: readonly Share[]): void {
       (some, other) => (other.count > some.count ? other : some),
       poorest,
     )
-    if (richest.count - poorest.count >= 2) pass(richest, givers)
+    if (richest.count - poorest.count >= 2)
+      pass(richest, givers, stepSize(richest, poorest, givers))
     // None of these can get more.
     else for (const share of [poorest, ...givers.keys()]) open.delete(share)
   }
 }
 
-/** For each share, the topic of a partition that it can give, and to whom. */
-type Givers = ReadonlyMap<Share, { readonly topicId: TopicId; readonly to: Share }>
+/** For each share, to whom it can give a partition. */
+type Givers = ReadonlyMap<Share, Share>
 
 /** All shares that can give a partition to `taker`, also through others, the nearest first. */
 function giversTo(taker: Share, open: ReadonlySet<Share>): Givers {
-  const givers = new Map<Share, { readonly topicId: TopicId; readonly to: Share }>()
+  const givers = new Map<Share, Share>()
   const seen = new Set<TopicId>()
   const takers = [taker]
   for (const to of takers) {
@@ -105,7 +106,7 @@ function giversTo(taker: Share, open: ReadonlySet<Share>): Givers {
       seen.add(topicId)
       for (const share of open) {
         if (share === taker || givers.has(share) || !share.partitions.has(topicId)) continue
-        givers.set(share, { topicId, to })
+        givers.set(share, to)
         takers.push(share)
       }
     }
@@ -113,18 +114,35 @@ function giversTo(taker: Share, open: ReadonlySet<Share>): Givers {
   return givers
 }
 
-function pass(from: Share, givers: Givers): void {
-  const step = givers.get(from)
-  if (step === undefined) return
-  const { topicId, to } = step
-  const partitions = from.partitions.get(topicId)
-  const partition = [...(partitions ?? [])].at(-1)
-  assert(partition !== undefined, `There is no partition of ${topicId} to give`)
-  partitions?.delete(partition)
-  if (partitions?.size === 0) from.partitions.delete(topicId)
-  from.count--
-  give(to, topicId, partition)
-  pass(to, givers)
+/** Half the way to the mean: a search for each single partition would take quadratic time. */
+function stepSize(richest: Share, poorest: Share, givers: Givers): number {
+  const mean =
+    givers.keys().reduce((sum, { count }) => sum + count, poorest.count) / (givers.size + 1)
+  return Math.max(1, Math.floor(Math.min(richest.count - mean, mean - poorest.count) / 2))
+}
+
+/** Moves equally many partitions, at most `limit`, over each link of the chain. Returns how many. */
+function pass(from: Share, givers: Givers, limit: number): number {
+  const to = givers.get(from)
+  if (to === undefined) return limit
+  const movable = from.partitions
+    .entries()
+    .filter(([topicId]) => to.topics.has(topicId))
+    .flatMap(([topicId, partitions]) =>
+      [...partitions].slice(-limit).map((partition) => ({ topicId, partition })),
+    )
+    .take(limit)
+    .toArray()
+  assert(movable.length > 0, 'A giver has a partition that its taker subscribes to')
+  const count = pass(to, givers, movable.length)
+  for (const { topicId, partition } of movable.slice(0, count)) {
+    const partitions = from.partitions.get(topicId)
+    partitions?.delete(partition)
+    if (partitions?.size === 0) from.partitions.delete(topicId)
+    from.count--
+    give(to, topicId, partition)
+  }
+  return count
 }
 
 function give(share: Share, topicId: TopicId, partition: number): void {
