@@ -25,6 +25,7 @@ export type {
 } from './admin/partition-explanation.ts'
 export type { PartitionProgress } from './admin/partition-progress.ts'
 export type { Acks, ProducerIdentity, WriteHere } from './batch-write.ts'
+export { buildBatch } from './build-batch.ts'
 export { Client } from './client.ts'
 export type { ConnectOptions } from './connect.ts'
 export { clientOf, connect } from './connect.ts'

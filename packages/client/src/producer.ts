@@ -3,13 +3,9 @@
  * record is written once and in order whatever happens on the way.
  */
 import { kafkaErrors } from '@naru/model'
-import {
-  type CompressionType,
-  encodeBatch,
-  type Record as KafkaRecord,
-  type RecordHeader,
-} from '@naru/records'
+import type { CompressionType, Record as KafkaRecord, RecordHeader } from '@naru/records'
 import { type Acks, newProducer, type ProducerIdentity, writeBatch } from './batch-write.ts'
+import { buildBatch } from './build-batch.ts'
 import type { Cluster } from './cluster.ts'
 import { NaruError } from './errors.ts'
 import type { NamedPartition } from './partition-views.ts'
@@ -240,7 +236,7 @@ export class Producer implements AsyncDisposable {
     try {
       const identity = await session.identity
       const baseSequence = session.nextSequences.get(lane) ?? 0
-      const bytes = encodeBatch(records, { compression, ...identity, baseSequence })
+      const bytes = await buildBatch(records, { compression, ...identity, baseSequence })
       const offset = await writeBatch(this.#cluster, lane, { records: bytes, acks })
       session.nextSequences.set(lane, (baseSequence + records.length) % 0x80000000)
       return offset

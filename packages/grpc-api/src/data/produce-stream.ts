@@ -2,6 +2,7 @@
 
 import type { Clock } from '@naru/base'
 import {
+  buildBatch,
   type Client,
   type NamedPartition,
   NaruError,
@@ -9,7 +10,6 @@ import {
   partitionText,
 } from '@naru/client'
 import { isKeyed } from '@naru/partition'
-import { encodeBatch } from '@naru/records'
 import { refusalOf } from '../calls/client-error.ts'
 import type { Conversation, DuplexHandler } from '../calls/duplex-call.ts'
 import { invalidField, Refused } from '../calls/refused.ts'
@@ -151,9 +151,9 @@ function numberedWriter(
     const { baseSequence } = batch
     const key = partitionText(batch)
     const records = timed(batch.records, clock.now())
-    const written = (last.get(key) ?? Promise.resolve()).then(() =>
+    const written = (last.get(key) ?? Promise.resolve()).then(async () =>
       client.writeBatch(batch, {
-        records: encodeBatch(records, { compression, ...identity, baseSequence }),
+        records: await buildBatch(records, { compression, ...identity, baseSequence }),
         acks,
       }),
     )

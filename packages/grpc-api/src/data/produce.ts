@@ -2,10 +2,16 @@
 
 import { createHash } from 'node:crypto'
 import type { Clock } from '@naru/base'
-import { type Client, type NamedPartition, NaruError, partitionForKey } from '@naru/client'
+import {
+  buildBatch,
+  type Client,
+  type NamedPartition,
+  NaruError,
+  partitionForKey,
+} from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { identityOfKey } from '@naru/partition'
-import { encodeBatch, type Record } from '@naru/records'
+import type { Record } from '@naru/records'
 import { invalidField, Refused } from '../calls/refused.ts'
 import type { GivenRecord } from './record-kind.ts'
 import { timed, wrongRecords } from './record-message.ts'
@@ -108,7 +114,7 @@ async function writeKeyed(
   const { batch, options, idempotencyKey } = keyed
   const { compression, acks } = options
   const identity = identityOfKey(createHash('sha256').update(idempotencyKey).digest())
-  const records = encodeBatch(batch, { compression, ...identity })
+  const records = await buildBatch(batch, { compression, ...identity })
   try {
     return await client.writeBatch(where, { records, acks })
   } catch (error) {

@@ -1,0 +1,32 @@
+import { promisify } from 'node:util'
+import zlib from 'node:zlib'
+import {
+  type BatchOptions,
+  batchHeaderBytes,
+  encodeBatch,
+  type Record,
+  readBatchHeader,
+  recompressBatch,
+  withCompression,
+} from '@naru/records'
+
+const gzip = promisify(zlib.gzip)
+const maxInlineBytes = 4 << 10
+/** One batch at a time: the thread pool is process-wide, and disk I/O needs it too. */
+let previous: Promise<unknown> = Promise.resolve()
+
+/** Encodes a batch. gzip, by far the slowest codec, runs off the event loop. */
+export async function buildBatch(
+  records: readonly Record[],
+  options: BatchOptions,
+): Promise<Buffer> {
+  if (options.compression !== 'gzip') return encodeBatch(records, options)
+  const plain = encodeBatch(records, { ...options, compression: 'none' })
+  if (plain.length <= maxInlineBytes) return recompressBatch(plain, 'gzip')
+  const payload = previous.then(() => gzip(plain.subarray(batchHeaderBytes)))
+  previous = payload.then(
+    () => {},
+    () => {},
+  )
+  return withCompression(readBatchHeader(plain), 'gzip', [await payload])
+}
