@@ -1,5 +1,5 @@
 // Connections over a byte stream in memory: order, bounds, and bytes that no client would send.
-import { type ByteSocket, ByteWriter, MemoryPool, silentLogger } from '@naru/base'
+import { type ByteSocket, ByteWriter, MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
 import { apis, writeRequestHeader } from '@naru/protocol'
 import { SimulatedClock } from '@naru/simulator'
 import { describe, expect, it } from 'vitest'
@@ -84,6 +84,7 @@ function connect({
   memory = new MemoryPool(256 << 20, new SimulatedClock()),
   requestBytesMax = 10_000,
   responseKiB = 0,
+  requestMs = 0,
 } = {}) {
   const contexts: RequestContext[] = []
   const topics = Array.from({ length: responseKiB }, () => ({
@@ -118,6 +119,7 @@ function connect({
   const socket = new FakeSocket()
   /** Whether the socket is read, each time that something is left for the next turn. */
   const pausedBetweenTurns: boolean[] = []
+  const turn: (() => void)[] = []
   let closed = 0
   const connection = new Connection({
     socket,
@@ -130,6 +132,10 @@ function connect({
       },
     },
     logger: silentLogger,
+    slicer: new TimeSlicer({
+      monotonic: () => started.length * requestMs,
+      afterTurn: (callback) => turn.push(callback),
+    }),
     id: 1,
     listener: 'PLAINTEXT',
     requestBytesMax,
@@ -147,6 +153,9 @@ function connect({
     sent,
     pausedBetweenTurns,
     settle,
+    nextTurn() {
+      for (const callback of turn.splice(0)) callback()
+    },
     send: (bytes: Buffer) => socket.events?.data(bytes),
     closed: () => closed,
     end: () => connection.end(),
@@ -155,6 +164,15 @@ function connect({
 }
 
 describe('Connection', () => {
+  it('spreads slow pipelined requests over turns of the event loop', () => {
+    const { started, send, nextTurn } = connect({ requestMs: 15 })
+    send(Buffer.concat([1, 2, 3, 4, 5].map((id) => request(id, { pipelined: true }))))
+    for (const count of [2, 4, 5]) {
+      expect(started).toHaveLength(count)
+      nextTurn()
+    }
+  })
+
   it('answers in the order of the requests, whichever is done first', async () => {
     const { socket, started, settle, send } = connect()
     send(Buffer.concat([1, 2, 3].map((id) => request(id, { pipelined: true }))))

@@ -6,6 +6,7 @@ import {
   type MemoryHolder,
   type MemoryKind,
   type MemoryPool,
+  type TimeSlicer,
 } from '@naru/base'
 import type { Dispatcher, Outcome } from './dispatcher.ts'
 import { closeConnection } from './handler.ts'
@@ -18,6 +19,8 @@ export interface ConnectionOptions {
   readonly dispatcher: Dispatcher
   readonly memory: MemoryPool
   readonly clock: Pick<Clock, 'afterTurn'>
+  /** Shared by the connections of a listener. */
+  readonly slicer: TimeSlicer
   readonly logger: Logger
   readonly id: number
   readonly listener: string
@@ -44,6 +47,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   #isPaused = false
   #isFlushScheduled = false
   #isReadScheduled = false
+  #isDeferred = false
 
   constructor(options: ConnectionOptions) {
     const { socket, memory, id, listener } = options
@@ -118,9 +122,23 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   #read(): void {
-    while (this.#state === 'open' && !this.#isFull && this.#acceptNext());
+    while (this.#state === 'open' && !this.#isFull && this.#hasTime() && this.#acceptNext());
     this.#startRequests()
     this.#updatePause()
+  }
+
+  /** Once requests have used up this turn's time slice, queues the connection for a later turn. */
+  #hasTime(): boolean {
+    const { slicer } = this.#options
+    if (!this.#isDeferred && slicer.shouldYield()) {
+      this.#isDeferred = true
+      slicer.defer(() => {
+        this.#isDeferred = false
+        this.#startRequests()
+        this.#read()
+      })
+    }
+    return !this.#isDeferred
   }
 
   #acceptNext(): boolean {
@@ -147,7 +165,13 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   #startRequests(): void {
-    while (this.#isResponding && !this.#writer.isBlocked && this.#pipeline.startNext());
+    while (
+      this.#isResponding &&
+      !this.#writer.isBlocked &&
+      !this.#pipeline.isEmpty &&
+      this.#hasTime() &&
+      this.#pipeline.startNext()
+    );
   }
 
   #respond(outcome: Outcome, resources: ResponseResources): void {

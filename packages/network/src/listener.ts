@@ -8,6 +8,7 @@ import {
   type Logger,
   type MemoryPool,
   type Timer,
+  TimeSlicer,
   unlimitedConnections,
 } from '@naru/base'
 import { Connection } from './connection.ts'
@@ -42,6 +43,7 @@ const drainMs = 5_000
 /** One listener of the Kafka protocol: accepts connections within limits, and closes those that do nothing. */
 export class Listener {
   readonly #options: ListenerOptions
+  readonly #slicer: TimeSlicer
   readonly #connections = new Map<Connection, { activity: number; sinceMs: number }>()
   #server: ByteServer | undefined
   #sweep: Timer | undefined
@@ -50,6 +52,7 @@ export class Listener {
 
   constructor(options: ListenerOptions) {
     this.#options = options
+    this.#slicer = new TimeSlicer(options.clock)
   }
 
   get name(): string {
@@ -106,6 +109,7 @@ export class Listener {
       memory: this.#options.memory,
       clock,
       logger,
+      slicer: this.#slicer,
       id: this.#nextId++,
       listener: name,
       requestBytesMax: limits.requestBytesMax,

@@ -53,11 +53,16 @@ function zlibPart(
   }
   return {
     decompress(maxBytes) {
-      let output = attempt(Math.min(maxBytes, maxConcatenatedBytes), zlib.constants.Z_DEFAULT_CHUNK)
+      const small = attempt(
+        Math.min(maxBytes, maxConcatenatedBytes),
+        zlib.constants.Z_DEFAULT_CHUNK,
+      )
+      if (small !== undefined) return small
       // Concatenating chunks needs twice the memory. One chunk costs only the pages it fills.
-      if (maxBytes > maxConcatenatedBytes) output ??= attempt(maxBytes, maxBytes + 2)
-      if (output === undefined) throw new DecompressionLimitError(maxBytes)
-      return output
+      const large = maxBytes > maxConcatenatedBytes ? attempt(maxBytes, maxBytes + 2) : undefined
+      if (large === undefined) throw new DecompressionLimitError(maxBytes)
+      // Memory budgets count the whole backing store of a view.
+      return large.length < maxBytes / 2 ? Buffer.from(large) : large
     },
     stream: () => createStream(streamOptions).end(bytes),
   }

@@ -2,7 +2,7 @@
  * The controller, while this node leads the quorum. It decides on a copy of the metadata that includes uncommitted changes, so that
  * commands need not wait for each other. It answers when the records are applied. A new leader starts with a fresh copy.
  */
-import type { Clock } from '@naru/base'
+import { type Clock, TimeSlicer } from '@naru/base'
 import {
   type Command,
   type ControllerSettings,
@@ -63,6 +63,7 @@ export class ActiveController {
   readonly #options: ActiveControllerOptions
   /** Rejects with NOT_LEADER when the leadership ends first. */
   readonly #ready: Promise<MetadataImage>
+  readonly #slicer: TimeSlicer
   #sessions: ControllerSessions | undefined
   #rebalance: LeaderRebalance | undefined
   #elections: UncleanElections | undefined
@@ -73,6 +74,7 @@ export class ActiveController {
 
   constructor(options: ActiveControllerOptions) {
     this.#options = options
+    this.#slicer = new TimeSlicer(options.clock)
     this.#ready = this.#begin()
     this.#ready.catch(() => {})
   }
@@ -89,6 +91,12 @@ export class ActiveController {
   async submit(command: Command): Promise<{ index: bigint; result: object }> {
     const image = await this.#ready
     const { node } = this.#options
+    // These take time in proportion to the partitions that they add, and clients send many at once.
+    const isCostly = command.type === 'createTopic' || command.type === 'createPartitions'
+    if (isCostly && this.#slicer.shouldYield()) {
+      await this.#slicer.yield()
+      this.#mustLead()
+    }
     const { proposed, result } = await this.#decide(image, command)
     if (proposed !== undefined) {
       const { index, applied } = proposed

@@ -20,6 +20,9 @@ type Request = RequestOf<typeof apis.produce>
 type Response = ResponseOf<typeof apis.produce>
 type Topic = Response['responses'][number]
 
+/** Per response. A batch of a few kilobytes can have a thousand invalid records. */
+const maxRecordErrors = 10_000
+
 export function produce({ partitions }: Pick<Ports, 'partitions'>) {
   return defineHandler(
     apis.produce,
@@ -40,6 +43,7 @@ function appendAll(
 ): void {
   let waiting = 1
   let hasError = false
+  let recordErrorCount = 0
   const responses: Topic[] = []
   const finish = () => {
     if (--waiting > 0) return
@@ -53,7 +57,10 @@ function appendAll(
     for (const [index, partition] of topic.partitionData.entries()) {
       waiting++
       const done = (result: ProduceResult) => {
-        partitionResponses[index] = partitionResponse(partition.index, result, apiVersion)
+        const response = partitionResponse(partition.index, result, apiVersion)
+        recordErrorCount += response.recordErrors.length
+        if (recordErrorCount > maxRecordErrors) response.recordErrors = []
+        partitionResponses[index] = response
         if (result.error !== kafkaErrors.NONE) hasError = true
         finish()
       }

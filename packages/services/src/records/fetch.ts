@@ -83,6 +83,8 @@ export async function fetch(
     let bytes = 0
     let isAnswer = false
     for (const partition of request.partitions) {
+      const slicer = partition.host?.around.streamer.slicer
+      if (slicer?.shouldYield()) await slicer.yield()
       const maxBytes = Math.min(partition.maxBytes, request.maxBytes - bytes)
       const limits = { maxBytes, atLeastOne: bytes === 0 }
       const result = await readPartition(partition, request, limits)
@@ -222,7 +224,7 @@ function advance(
     const stops: (() => void)[] = []
     const wake = () => {
       timer.cancel()
-      for (const stop of stops) stop()
+      for (const stop of stops.splice(0)) stop()
       waiter.wake = undefined
       resolve()
     }
