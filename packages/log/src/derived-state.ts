@@ -9,6 +9,8 @@ export interface DerivedState {
     offset: bigint
   }): boolean
   replay(header: BatchHeader): void
+  /** The leader epoch in which `offset` was appended, if known. */
+  epochOf(offset: bigint): number | undefined
   /** Forgets everything. */
   reset(): void
   /** The log was cut at `endOffset`: drops everything from there on. */

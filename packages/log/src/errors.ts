@@ -32,3 +32,7 @@ export function directoryOffline(directory: string, cause: unknown): LogDirector
   const message = `Log directory ${directory} is offline: ${reason}`
   return new LogDirectoryError('LOG_DIRECTORY_OFFLINE', directory, message, cause)
 }
+
+export function isCorruption(error: unknown): error is LogDirectoryError {
+  return error instanceof LogDirectoryError && error.code === 'LOG_CORRUPT'
+}

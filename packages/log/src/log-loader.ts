@@ -4,7 +4,7 @@
  */
 import { readFileIfPresent } from './atomic-file.ts'
 import type { DerivedState } from './derived-state.ts'
-import { LogDirectoryError } from './errors.ts'
+import { isCorruption, LogDirectoryError } from './errors.ts'
 import { leaderEpochCheckpointName, offsetOfFileName, segmentFileName } from './file-names.ts'
 import { scanHeaders } from './header-scan.ts'
 import type { Log } from './log.ts'
@@ -12,24 +12,49 @@ import { OffsetIndex } from './offset-index.ts'
 import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
 import { TimeIndex } from './time-index.ts'
+import { scanIntactBatches } from './verified-scan.ts'
 
-/** Loads the log for appends and reads. Throws LOG_CORRUPT when a segment does not hold what its length promises. */
+/**
+ * Loads the log for appends and reads. A log with corrupt headers is reported through `onCorrupt`
+ * and loaded from its intact batches, because it may be the last replica.
+ */
 export async function loadLog(log: Log, derived: DerivedState): Promise<void> {
   try {
-    await load(log, derived)
+    await load(log, derived, headerScan(log))
   } catch (error) {
+    if (!isCorruption(error)) throw error
+    await load(log, derived, scanIntactBatches)
+    // Only now: the report may move the files aside.
     log.noteFailure(error)
-    throw error
   }
 }
 
-async function load(log: Log, derived: DerivedState): Promise<void> {
+type Scan = typeof scanIntactBatches
+
+/** Throws LOG_CORRUPT unless the headers fill the range with consecutive offsets. */
+function headerScan(log: Log): Scan {
+  return async (file, range, visit) => {
+    let expected = range.from === 0 ? range.baseOffset : undefined
+    const stop = await scanHeaders(file, range, (header, position) => {
+      const { baseOffset, lastOffset } = header
+      if (baseOffset !== (expected ?? baseOffset) || lastOffset >= range.endOffset) return false
+      expected = lastOffset + 1n
+      return visit(header, position)
+    })
+    if (stop.position === range.to) return
+    const path = join(log.path, segmentFileName(range.baseOffset, '.log'))
+    const message = `Corrupt batch header at position ${stop.position} of ${path}`
+    throw new LogDirectoryError('LOG_CORRUPT', log.path, message)
+  }
+}
+
+async function load(log: Log, derived: DerivedState, scan: Scan): Promise<void> {
   derived.reset()
   const from = await restoreNewest(log, derived)
   const first = log.segmentOf(from)
   for (const segment of log.segments) {
     if (segment.baseOffset < first.baseOffset) continue
-    await replaySegment(log, segment, { derived, from })
+    await replaySegment(log, segment, { derived, from, scan })
   }
   log.derivedOffset = from
   log.attach(derived)
@@ -68,36 +93,26 @@ async function restoreNewest(log: Log, derived: DerivedState): Promise<bigint> {
 async function replaySegment(
   log: Log,
   segment: Segment,
-  { derived, from }: { derived: DerivedState; from: bigint },
+  { derived, from, scan }: { derived: DerivedState; from: bigint; scan: Scan },
 ): Promise<void> {
-  const to = log.readableBytes(segment)
-  if (to === 0) {
+  const range = log.readableRange(segment)
+  if (range.to === 0) {
     segment.indexes = { offset: new OffsetIndex(), time: new TimeIndex() }
     return
   }
-  let expected = segment.baseOffset
-  const end = log.nextSegment(segment)?.baseOffset ?? log.confirmedOffset
   const lease = await log.storage.openSegment(segment, { create: false })
   try {
     await resumeIndexes(log, segment, from)
-    const stop = await scanHeaders(lease.file, { from: segment.sizeBytes, to }, (header) => {
-      if (header.baseOffset < expected || header.lastOffset >= end) return false
-      expected = header.lastOffset + 1n
+    await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position) => {
+      segment.sizeBytes = position
       segment.append(header, log.config.indexIntervalBytes)
       if (header.baseOffset >= from) derived.replay(header)
       return true
     })
-    if (stop.position !== to) {
-      throw new LogDirectoryError(
-        'LOG_CORRUPT',
-        log.path,
-        `Cannot load ${log.name}: ${expected} does not follow at position ${stop.position} of ${segment.path}`,
-      )
-    }
   } finally {
     lease.release()
     // If this has failed, the next try reads as much.
-    segment.sizeBytes = to
+    segment.sizeBytes = range.to
   }
   if (segment === log.activeSegment) return
   segment.seal()

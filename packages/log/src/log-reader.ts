@@ -1,23 +1,28 @@
 /** Reads whole written batches of a log, by offset and by time. */
-import { type File, FileSystemError } from '@naru/base'
+import { type File, FileSystemError, max, min } from '@naru/base'
 import {
   type BatchHeader,
   baseOffsetAt,
+  batchesOf,
   batchHeaderBytes,
   batchSizeAt,
   isCrcValid,
   lastOffsetAt,
+  leaderEpochAt,
   magicAt,
+  maxTimestampAt,
 } from '@naru/records'
-import { LogDirectoryError } from './errors.ts'
+import { isCorruption, LogDirectoryError } from './errors.ts'
 import { scanHeaders } from './header-scan.ts'
 import type { LogEnd } from './journal/checkpoint.ts'
 import type { Log } from './log.ts'
 import type { Segment } from './segment.ts'
+import { maxUnconfirmedBatchBytes, scanIntactBatches } from './verified-scan.ts'
 
 /** Reads up to this size on the calling thread when they are near the end of the log, hence in the page cache. */
 const syncReadBytesMax = 65_536
 const nearEndBytes = 8 << 20
+const timestampScanBytes = 65_536
 const empty = Buffer.alloc(0)
 
 export interface ReadRequest {
@@ -28,15 +33,13 @@ export interface ReadRequest {
   readonly upTo: bigint
   /** The first batch is returned even when it is larger than `maxBytes` (KIP-74). */
   readonly atLeastOne: boolean
-  /** Checks also batches that this process has written. For followers, which would pass damage on. */
-  readonly isChecked?: boolean
   /** Gives the memory to read into; by default it is new. */
   readonly allocate?: (size: number) => Buffer
 }
 
 /** Empty when there is nothing between `offset` and `upTo`. The caller has checked the offset against the log's bounds. */
 export async function readBatches(log: Log, request: ReadRequest): Promise<Buffer> {
-  return (await unlessCut(log, () => readSegments(log, request))) ?? empty
+  return (await unlessCut(log, () => readIntact(log, request))) ?? empty
 }
 
 /**
@@ -58,6 +61,38 @@ export async function unlessCut<T>(log: Log, look: () => Promise<T>): Promise<T 
       throw error instanceof FileSystemError ? log.storage.unreadable(log, error) : error
     }
   }
+}
+
+/** A corrupt header hides the batches after it from the header walk, so a failed read searches. */
+async function readIntact(log: Log, request: ReadRequest): Promise<Buffer> {
+  const { cuts, replacements } = log
+  try {
+    return await readSegments(log, request)
+  } catch (error) {
+    if (!isCorruption(error) || log.cuts !== cuts || log.replacements !== replacements) throw error
+    const segment = log.segmentOf(request.offset)
+    const place = await searchBatch(log, segment, request.offset)
+    if (place === undefined) throw error
+    return readFrom(log, segment, { ...request, ...place, end: log.readableBytes(segment) })
+  }
+}
+
+/** Undefined if no intact batch holds `offset`. */
+async function searchBatch(log: Log, segment: Segment, offset: bigint): Promise<Place | undefined> {
+  const indexes = await log.storage.indexesOf(log, segment)
+  const from = Math.max(0, indexes.offset.floorPosition(Number(offset - segment.baseOffset)))
+  let place: Place | undefined
+  const lease = await log.storage.openSegment(segment, { create: false })
+  try {
+    const range = { ...log.readableRange(segment), from }
+    await scanIntactBatches(lease.file, range, ({ baseOffset, lastOffset }, position) => {
+      if (baseOffset <= offset && offset <= lastOffset) place = { from: position, baseOffset }
+      return lastOffset < offset
+    })
+  } finally {
+    lease.release()
+  }
+  return place
 }
 
 async function readSegments(log: Log, request: ReadRequest): Promise<Buffer> {
@@ -120,6 +155,12 @@ async function readFrom(
     throw corrupt(log, segment, { position: from, offset, what: 'no batch' })
   }
   if (baseOffsetAt(header, 0) >= upTo) return empty
+  if (size > maxUnconfirmedBatchBytes && from + size < end) {
+    const next = await readAt(log, segment, { from: from + size, bytes: 8 })
+    if (next.length < 8 || baseOffsetAt(next, 0) !== lastOffsetAt(header, 0) + 1n) {
+      throw corrupt(log, segment, { position: from, offset, what: 'invalid batch length' })
+    }
+  }
   const whole = await readAt(log, segment, { from, bytes: size, allocate })
   return finishRead(log, segment, { ...request, bytes: whole })
 }
@@ -212,49 +253,56 @@ function wholeBatches(bytes: Buffer, upTo: bigint): number {
 }
 
 /**
- * Remembers where the next read begins, and verifies batches that this process has not written. Those before a damaged one are served, then
- * the damage is reported.
+ * Returns the batches before the first corrupt one, and remembers where the next read begins.
+ * Throws LOG_CORRUPT if there are none. Every read from a segment ends here.
  */
 function finishRead(
   log: Log,
   segment: Segment,
-  request: Place & { bytes: Buffer; offset: bigint; isChecked?: boolean },
+  request: Place & { bytes: Buffer; offset: bigint },
 ): Buffer {
-  const { bytes, offset, isChecked = false, ...place } = request
-  const { from } = place
+  const { bytes, offset, from } = request
+  if (bytes.length === 0) return bytes
   let at = 0
-  let next = offset
-  while (at < bytes.length) {
+  let next = baseOffsetAt(bytes, 0)
+  let epoch: number | undefined
+  const end = beginsAt(bytes, request) ? bytes.length : 0
+  while (at < end) {
     const size = batchSizeAt(bytes, at)
-    const known = at === 0 ? place : { baseOffset: next }
-    const isForeign = isChecked || next < log.trustedFromOffset
-    if (isForeign && !isStoredBatch(bytes, at, { size, next, ...known })) break
+    // The CRC covers neither the magic, nor the base offset, nor the leader epoch.
+    if (magicAt(bytes, at) !== 2 || baseOffsetAt(bytes, at) !== next) break
+    if (!isCrcValid(bytes, at, size)) break
+    const stored = leaderEpochAt(bytes, at)
+    if (stored !== epoch && !isEpochPlausible(log, next, stored)) break
+    epoch = stored
     next = lastOffsetAt(bytes, at) + 1n
     at += size
   }
-  if (at === 0 && bytes.length > 0) {
-    throw corrupt(log, segment, { position: from, offset, what: 'damaged batch' })
-  }
-  if (at > 0) segment.notePositionOfNext(next, from + at)
+  if (at === 0) throw corrupt(log, segment, { position: from, offset, what: 'damaged batch' })
+  segment.notePositionOfNext(next, from + at)
   return at === bytes.length ? bytes : bytes.subarray(0, at)
 }
 
-/** Whether the batch at `at` is undamaged and holds `next`. Its checksum covers neither its base offset nor its magic. */
-function isStoredBatch(
-  bytes: Buffer,
-  at: number,
-  expected: Omit<Place, 'from'> & { size: number; next: bigint },
-): boolean {
-  const baseOffset = baseOffsetAt(bytes, at)
-  const lastOffset = lastOffsetAt(bytes, at)
+/** Whether the first batch holds `offset`, and has the offsets that its position implies. */
+function beginsAt(bytes: Buffer, expected: Place & { offset: bigint }): boolean {
+  const baseOffset = baseOffsetAt(bytes, 0)
+  const lastOffset = lastOffsetAt(bytes, 0)
   return (
-    magicAt(bytes, at) === 2 &&
-    baseOffset <= expected.next &&
-    lastOffset >= expected.next &&
+    baseOffset <= expected.offset &&
+    lastOffset >= expected.offset &&
     baseOffset === (expected.baseOffset ?? baseOffset) &&
-    lastOffset === (expected.lastOffset ?? lastOffset) &&
-    isCrcValid(bytes, at, expected.size)
+    lastOffset === (expected.lastOffset ?? lastOffset)
   )
+}
+
+/**
+ * Compares a stored leader epoch with the epoch cache. A lower one counts as corrupt only until
+ * the log is reported: the cache may have been rebuilt from a corrupt earlier header, and must
+ * not make the rest of the last replica unreadable.
+ */
+function isEpochPlausible(log: Log, offset: bigint, stored: number): boolean {
+  const cached = log.derived?.epochOf(offset) ?? stored
+  return stored === cached || (log.corruption !== undefined && stored >= 0 && stored < cached)
 }
 
 function corrupt(
@@ -280,16 +328,13 @@ async function lookForTimestamp(
 ): Promise<Buffer | undefined> {
   for (const segment of [...log.segments]) {
     if ((await log.storage.maxTimestampOf(log, segment)) < timestamp) continue
-    const { time, offset } = await log.storage.indexesOf(log, segment)
-    const lower = time.lowerEntry(timestamp)
-    const from = lower === undefined ? 0 : offset.floorPosition(lower.relativeOffset)
-    const found = await findBatch(log, segment, {
-      from,
-      matches: (header) => header.maxTimestamp >= timestamp && header.lastOffset >= first,
+    const { time } = await log.storage.indexesOf(log, segment)
+    const older = time.lowerEntry(timestamp)?.relativeOffset ?? -1
+    const found = await findBatch(log, timestamp, {
+      from: max(first, segment.baseOffset + BigInt(older + 1)),
+      upTo: min(upTo, log.readableRange(segment).endOffset),
     })
-    if (found === undefined) continue
-    if (found.baseOffset >= upTo) return undefined
-    return readOne(log, segment, { from: found.position, offset: found.baseOffset })
+    if (found !== undefined) return found
   }
   return undefined
 }
@@ -309,9 +354,12 @@ async function lookForMaxTimestamp(log: Log): Promise<bigint | undefined> {
   return newest?.maxTimestampOffset
 }
 
-/** The batch that holds an offset; undefined when it was deleted. The caller has waited until the offset is confirmed. */
+/** The batch that holds `offset`. Undefined if it is deleted or not written yet. */
 export async function batchAt(log: Log, offset: bigint): Promise<Buffer | undefined> {
-  return unlessCut(log, () => lookForBatch(log, offset))
+  if (offset >= log.confirmedOffset) return undefined
+  const request = { offset, maxBytes: batchHeaderBytes, upTo: offset + 1n, atLeastOne: true }
+  const batch = await readBatches(log, request)
+  return batch.length === 0 ? undefined : batch
 }
 
 /** The last end of a batch at or below `endOffset`. Requires that no append is under way. */
@@ -330,40 +378,22 @@ export async function batchBoundary(log: Log, endOffset: bigint): Promise<LogEnd
   throw error
 }
 
-async function lookForBatch(log: Log, offset: bigint): Promise<Buffer | undefined> {
-  const segment = log.segmentOf(offset)
-  const place = await placeOf(log, segment, offset)
-  const header = await readAt(log, segment, { from: place.from, bytes: batchHeaderBytes })
-  if (header.length < batchHeaderBytes || baseOffsetAt(header, 0) > offset) return undefined
-  return readOne(log, segment, { ...place, offset })
-}
-
-/** The batch that begins at `from` and holds `offset`. */
-function readOne(log: Log, segment: Segment, place: Place & { offset: bigint }): Promise<Buffer> {
-  const end = log.readableBytes(segment)
-  const limits = { maxBytes: batchHeaderBytes, upTo: place.offset + 1n, atLeastOne: true }
-  return readFrom(log, segment, { ...place, end, ...limits })
-}
-
+/** Reads whole batches, since only the CRC shows that a skipped timestamp is the real one. */
 async function findBatch(
   log: Log,
-  segment: Segment,
-  options: {
-    from: number
-    matches: (header: { maxTimestamp: bigint; lastOffset: bigint }) => boolean
-  },
-): Promise<{ position: number; sizeBytes: number; baseOffset: bigint } | undefined> {
-  let found: { position: number; sizeBytes: number; baseOffset: bigint } | undefined
-  const lease = await log.storage.openSegment(segment, { create: false })
-  try {
-    const range = { from: options.from, to: log.readableBytes(segment) }
-    await scanHeaders(lease.file, range, (header, position) => {
-      if (!options.matches(header)) return true
-      found = { position, sizeBytes: header.sizeBytes, baseOffset: header.baseOffset }
-      return false
-    })
-  } finally {
-    lease.release()
+  timestamp: bigint,
+  { from, upTo }: { from: bigint; upTo: bigint },
+): Promise<Buffer | undefined> {
+  let offset = from
+  while (offset < upTo) {
+    const request = { offset, maxBytes: timestampScanBytes, upTo, atLeastOne: true }
+    const bytes = await readIntact(log, request)
+    if (bytes.length === 0 && offset >= log.logStartOffset) break
+    offset = max(offset, log.logStartOffset)
+    for (const batch of batchesOf(bytes)) {
+      if (maxTimestampAt(batch, 0) >= timestamp) return batch
+      offset = lastOffsetAt(batch, 0) + 1n
+    }
   }
-  return found
+  return undefined
 }

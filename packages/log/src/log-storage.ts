@@ -11,7 +11,6 @@ import {
   offsetOfFileName,
   segmentFileName,
 } from './file-names.ts'
-import { scanHeaders } from './header-scan.ts'
 import type { LogEnd } from './journal/checkpoint.ts'
 import type { Log } from './log.ts'
 import { OffsetIndex } from './offset-index.ts'
@@ -19,6 +18,7 @@ import type { Lease, OpenFiles } from './open-files.ts'
 import { join } from './paths.ts'
 import { Segment } from './segment.ts'
 import { TimeIndex } from './time-index.ts'
+import { scanIntactBatches } from './verified-scan.ts'
 
 /** Sealed segments of one log that keep their indexes in memory. */
 const loadedSealedSegmentsMax = 4
@@ -268,10 +268,8 @@ export class LogStorage {
     scanned.indexes = indexes
     const lease = await this.openSegment(segment, { create: false })
     try {
-      await scanHeaders(lease.file, { from: 0, to: log.readableBytes(segment) }, (header) => {
-        const isOfSegment =
-          header.baseOffset >= baseOffset && scanned.canHold(header.lastOffset, header.sizeBytes)
-        if (!isOfSegment) return false
+      await scanIntactBatches(lease.file, log.readableRange(segment), (header, position) => {
+        scanned.sizeBytes = position
         scanned.append(header, log.config.indexIntervalBytes)
         return true
       })

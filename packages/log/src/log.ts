@@ -2,16 +2,17 @@
  * The log of one partition: an ordered list of segments in one log directory. Appends are noted in memory, and written by the next round of
  * the directory. `confirmedOffset` tells what may be acknowledged.
  */
-import { assert } from '@naru/base'
+import { assert, min } from '@naru/base'
 import type { BatchHeader } from '@naru/records'
 import type { DerivedState } from './derived-state.ts'
-import { LogDirectoryError } from './errors.ts'
+import { isCorruption, type LogDirectoryError } from './errors.ts'
 import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
 import { type ReadRequest, readBatches } from './log-reader.ts'
 import type { LogStorage } from './log-storage.ts'
 import { type LogRun, PendingRuns } from './pending-runs.ts'
 import { type RollPolicy, shouldRoll } from './roll-policy.ts'
 import { Segment } from './segment.ts'
+import type { ScanRange } from './verified-scan.ts'
 
 export interface LogConfig extends RollPolicy {
   readonly indexIntervalBytes: number
@@ -55,7 +56,6 @@ export class Log {
   #logEndOffset: bigint
   #written: LogEnd
   #derived: DerivedState | undefined
-  #trustedFromOffset: bigint
   #truncationsUnderWay = 0
   #cuts = 0
   #replacements = 0
@@ -87,7 +87,6 @@ export class Log {
     this.compactedOffset = options.compactedOffset
     this.#logEndOffset = options.end.endOffset
     this.#written = options.end
-    this.#trustedFromOffset = options.end.endOffset
     this.#segments = options.segments.map(
       ({ baseOffset, sizeBytes }) =>
         new Segment({ directory: options.path, baseOffset, sizeBytes, isNew: false }),
@@ -104,11 +103,6 @@ export class Log {
     return this.#logId
   }
 
-  /** Batches below it were written by an earlier process, and are verified before they are served. */
-  get trustedFromOffset(): bigint {
-    return this.#trustedFromOffset
-  }
-
   /** The first damage that this process has found. */
   get corruption(): LogDirectoryError | undefined {
     return this.#corruption
@@ -116,8 +110,7 @@ export class Log {
 
   /** Notes a failed read. Calls `onCorrupt` once if the files are damaged. */
   noteFailure(error: unknown): void {
-    const isCorruption = error instanceof LogDirectoryError && error.code === 'LOG_CORRUPT'
-    if (!isCorruption || this.#corruption !== undefined) return
+    if (!isCorruption(error) || this.#corruption !== undefined) return
     this.#corruption = error
     this.onCorrupt?.()
   }
@@ -253,6 +246,13 @@ export class Log {
     return this.#segments[this.#segments.indexOf(segment) + 1]
   }
 
+  /** The positions and offsets of `segment` that are written and may be read. */
+  readableRange(segment: Segment): ScanRange {
+    const { confirmedOffset } = this
+    const endOffset = min(this.nextSegment(segment)?.baseOffset ?? confirmedOffset, confirmedOffset)
+    return { from: 0, to: this.readableBytes(segment), baseOffset: segment.baseOffset, endOffset }
+  }
+
   get activeSegment(): Segment {
     return this.#segments.at(-1) as Segment
   }
@@ -331,7 +331,6 @@ export class Log {
     this.#segments.push(new Segment({ ...last, isNew: false }))
     this.#written = { endOffset, segmentBaseOffset, position }
     this.#logEndOffset = endOffset
-    if (this.#trustedFromOffset > endOffset) this.#trustedFromOffset = endOffset
     if (this.#logStartOffset > endOffset) this.#logStartOffset = endOffset
     if (this.cleanOffset > endOffset) this.cleanOffset = endOffset
     if (this.compactedOffset > endOffset) this.compactedOffset = endOffset
@@ -345,7 +344,6 @@ export class Log {
     this.#written = { endOffset: offset, segmentBaseOffset: offset, position: 0 }
     this.#logEndOffset = offset
     this.#logStartOffset = offset
-    this.#trustedFromOffset = offset
     this.cleanOffset = offset
     this.compactedOffset = offset
     this.derivedOffset = offset

@@ -173,7 +173,7 @@ export class FollowerFeed implements Feed {
     this.#isReading = true
     const wanted = { offset: this.#nextOffset, maxBytes: Math.min(bytesMax, readBytes), upTo }
     try {
-      const bytes = await log.read({ ...wanted, atLeastOne: true, isChecked: true })
+      const bytes = await log.read({ ...wanted, atLeastOne: true })
       if (bytes.length === 0) this.#events.over(this, this.#whyEmpty)
       else {
         const batches = batchesFrom(bytes, wanted.offset)

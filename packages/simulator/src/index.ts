@@ -1,3 +1,4 @@
 export { SeededRandom } from './machine/seeded-random.ts'
 export { SimulatedClock } from './machine/simulated-clock.ts'
+export { SimulatedDisk } from './machine/simulated-disk.ts'
 export { SimulatedNetwork } from './machine/simulated-network.ts'

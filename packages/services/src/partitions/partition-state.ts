@@ -51,6 +51,10 @@ export class PartitionState implements DerivedState {
     this.epochs.assign(header.leaderEpoch, header.baseOffset)
   }
 
+  epochOf(offset: bigint): number | undefined {
+    return this.epochs.epochOf(offset)
+  }
+
   capture(): { producers: Buffer; epochs: Buffer } {
     return {
       producers: encodeProducerSnapshot(this.producers.entries()),

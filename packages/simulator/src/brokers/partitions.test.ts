@@ -488,8 +488,7 @@ describe('a replica that was found damaged', () => {
     produce(host, { bytes, produceVersion: 9, acks: 1, timeoutMs: 30_000 }, () => {})
     while (host.log.confirmedOffset === 0n) await world.clock.step()
     world.disk.file('/data/orders-0/00000000000000000000.log')?.flip(70)
-    const read = () =>
-      host.log.read({ offset: 0n, maxBytes: 1, upTo: 9n, atLeastOne: true, isChecked: true })
+    const read = () => host.log.read({ offset: 0n, maxBytes: 1, upTo: 9n, atLeastOne: true })
     await expect(world.clock.drive(read())).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
     return { world, partitions, host }
   }

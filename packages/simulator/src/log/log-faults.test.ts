@@ -196,7 +196,7 @@ describe('damage on the disk', () => {
     await expect(reading).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
   })
 
-  it('of what this process has written is found by those who ask for it, and told once', async () => {
+  it('of what this process has written is found by every read, and reported once', async () => {
     const world = await worldWith(30)
     await world.quiet()
     const log = world.log('a-0')
@@ -205,18 +205,15 @@ describe('damage on the disk', () => {
     file.flip((second as number) + batchHeaderBytes + 4)
     let told = 0
     log.onCorrupt = () => told++
-    const read = (offset: bigint, isChecked: boolean) =>
-      world.clock.drive(
-        log.read({ offset, maxBytes: 100_000, upTo: 1_000n, atLeastOne: true, isChecked }),
-      )
+    const read = (offset: bigint) =>
+      world.clock.drive(log.read({ offset, maxBytes: 100_000, upTo: 1_000n, atLeastOne: true }))
     // What comes before it is served.
-    const before = await read(0n, true)
+    const before = await read(0n)
     expect(before.length).toBe(second)
     const next = lastOffsetAt(before, 0) + 1n
-    expect((await read(next, false)).length).toBeGreaterThan(0)
     expect(log.corruption).toBeUndefined()
     for (let i = 0; i < 2; i++) {
-      await expect(read(next, true)).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
+      await expect(read(next)).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
     }
     expect(log.corruption).toMatchObject({ code: 'LOG_CORRUPT' })
     expect(told).toBe(1)

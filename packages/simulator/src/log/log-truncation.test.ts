@@ -431,7 +431,7 @@ describe.each(modes)('a log of mode %s that begins anew', (mode) => {
   })
 })
 
-it('a log that cannot be loaded can begin anew', async () => {
+it('a log that was found corrupt while loading can begin anew', async () => {
   const world = await worldWith('ack')
   await world.close()
   const path = world.log('a-0').segments[0]?.path as string
@@ -441,7 +441,7 @@ it('a log that cannot be loaded can begin anew', async () => {
     if (/\.(snapshot|index|timeindex)$/.test(at)) await world.clock.drive(world.disk.remove(at))
   }
   await world.open()
-  expect(world.isLive('a-0')).toBe(false)
+  expect(world.log('a-0').corruption).toMatchObject({ code: 'LOG_CORRUPT' })
   world.restart('a-0', 500)
   await world.settle()
   world.losePower()

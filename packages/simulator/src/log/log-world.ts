@@ -1,13 +1,6 @@
 /** A log directory on a simulated disk, with a record of everything that was appended and promised. */
 import { silentLogger } from '@naru/base'
-import {
-  type FlushMode,
-  type Log,
-  LogCompactor,
-  LogDirectory,
-  LogDirectoryError,
-  OpenFiles,
-} from '@naru/log'
+import { type FlushMode, type Log, LogCompactor, LogDirectory, OpenFiles } from '@naru/log'
 import { encodeBatch, readBatchHeader } from '@naru/records'
 import { SeededRandom } from '../machine/seeded-random.ts'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
@@ -436,11 +429,7 @@ export class LogWorld {
     if (ledger.restartTo !== undefined && ledger.logId !== logId) ledger.restarted(logId)
     if (ledger.logId !== logId) this.#problems.push(`${name}: is another log of that name`)
     ledger.state = 'live'
-    try {
-      await this.clock.drive(this.#follow(name, log, ledger))
-    } catch (error) {
-      if (!(error instanceof LogDirectoryError && error.code === 'LOG_CORRUPT')) throw error
-    }
+    await this.clock.drive(this.#follow(name, log, ledger))
   }
 
   async #follow(name: string, log: Log, ledger: LogLedger): Promise<void> {

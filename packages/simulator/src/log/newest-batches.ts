@@ -26,6 +26,8 @@ export class NewestBatches implements DerivedState {
 
   truncateEnd(): void {}
 
+  epochOf(): undefined {}
+
   /** Where the newest batch begins. */
   get newest(): number | undefined {
     return [...this.#serials.keys()].at(-1)

@@ -1,0 +1,109 @@
+import type { File } from '@naru/base'
+import {
+  type BatchHeader,
+  baseOffsetAt,
+  batchHeaderBytes,
+  isCrcValid,
+  magicAt,
+  readBatchHeader,
+} from '@naru/records'
+
+const windowBytes = 256 << 10
+/** A larger length field is trusted only if the next batch begins where it points. */
+export const maxUnconfirmedBatchBytes = 16 << 20
+
+export interface ScanRange {
+  /** File positions; `to` is the end of the segment. */
+  readonly from: number
+  readonly to: number
+  /** Offsets of the whole segment; `endOffset` is exclusive. */
+  readonly baseOffset: bigint
+  readonly endOffset: bigint
+}
+
+/**
+ * Visits the intact batches of a segment until `visit` returns false, and skips corrupt bytes.
+ * Unlike `scanHeaders` it reads every byte.
+ *
+ * The CRC does not cover the base offset, and a record may contain what looks like a batch. So a
+ * batch counts only if its offsets also adjoin those of its predecessor or its successor.
+ */
+export async function scanIntactBatches(
+  file: File,
+  range: ScanRange,
+  visit: (header: BatchHeader, position: number) => boolean,
+): Promise<void> {
+  const window = new FileWindow(file)
+  let previous = { position: 0, offset: range.baseOffset }
+  let position = range.from
+  while (position + batchHeaderBytes <= range.to) {
+    const bytes = await window.from(position, batchHeaderBytes)
+    if (bytes.length < batchHeaderBytes) return
+    const skipped = bytesBeforeHeader(bytes, previous.offset, range.endOffset)
+    position += skipped
+    if (skipped > 0) continue
+    const header = readBatchHeader(bytes)
+    const followsPrevious = position === previous.position && header.baseOffset === previous.offset
+    if (!(await isIntact(window, range, { header, position, followsPrevious }))) {
+      position++
+      continue
+    }
+    if (!visit(header, position)) return
+    position += header.sizeBytes
+    previous = { position, offset: header.lastOffset + 1n }
+  }
+}
+
+function bytesBeforeHeader(bytes: Buffer, minOffset: bigint, endOffset: bigint): number {
+  let at = 0
+  for (; at + batchHeaderBytes <= bytes.length; at++) {
+    if (magicAt(bytes, at) !== 2) continue
+    const baseOffset = baseOffsetAt(bytes, at)
+    if (baseOffset >= minOffset && baseOffset < endOffset) break
+  }
+  return at
+}
+
+async function isIntact(
+  window: FileWindow,
+  range: ScanRange,
+  candidate: { header: BatchHeader; position: number; followsPrevious: boolean },
+): Promise<boolean> {
+  const { header, position, followsPrevious } = candidate
+  const { sizeBytes, lastOffset } = header
+  const end = position + sizeBytes
+  if (sizeBytes < batchHeaderBytes || end > range.to) return false
+  if (!followsPrevious || sizeBytes > maxUnconfirmedBatchBytes) {
+    const nextOffset = end === range.to ? range.endOffset : await window.baseOffsetAt(end)
+    if (nextOffset !== lastOffset + 1n) return false
+  }
+  return isCrcValid(await window.from(position, sizeBytes), 0, sizeBytes)
+}
+
+/** Buffers a forward scan. */
+class FileWindow {
+  readonly #file: File
+  #bytes = Buffer.alloc(0)
+  #position = 0
+
+  constructor(file: File) {
+    this.#file = file
+  }
+
+  /** At least `minBytes` from `position` on, unless the file ends earlier. */
+  async from(position: number, minBytes: number): Promise<Buffer> {
+    if (position + minBytes > this.#position + this.#bytes.length) {
+      const target = Buffer.allocUnsafeSlow(Math.max(minBytes, windowBytes))
+      this.#bytes = target.subarray(0, await this.#file.read(target, position))
+      this.#position = position
+    }
+    return this.#bytes.subarray(position - this.#position)
+  }
+
+  /** Looks ahead without moving the window. */
+  async baseOffsetAt(position: number): Promise<bigint> {
+    const field = Buffer.alloc(8)
+    await this.#file.read(field, position)
+    return baseOffsetAt(field, 0)
+  }
+}

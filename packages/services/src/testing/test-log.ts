@@ -1,0 +1,67 @@
+import { silentLogger } from '@naru/base'
+import { type Log, LogDirectory, OpenFiles } from '@naru/log'
+import { type BatchOptions, encodeBatch, readBatchHeader } from '@naru/records'
+import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/simulator'
+import { PartitionState } from '../partitions/partition-state.ts'
+
+const name = 'orders-0'
+const journal = { fileCount: 3, fileBytes: 16 << 10, fileBytesMax: 16 << 10, fileCountMax: 3 }
+const config = {
+  segmentBytes: 4_000,
+  segmentMs: 60_000,
+  segmentIndexBytes: 1 << 20,
+  indexIntervalBytes: 200,
+  retentionMs: -1,
+  retentionBytes: -1,
+  fileDeleteDelayMs: 0,
+}
+
+/** One log with its producer state and epoch cache, on a simulated disk. */
+export class TestLog {
+  readonly clock = new SimulatedClock()
+  readonly random = new SeededRandom(1)
+  readonly disk = new SimulatedDisk(this.clock, this.random)
+  readonly state = new PartitionState()
+  directory!: LogDirectory
+  log!: Log
+
+  static async open(): Promise<TestLog> {
+    const test = new TestLog()
+    await test.clock.drive(test.#open())
+    return test
+  }
+
+  async restart(): Promise<void> {
+    await this.clock.drive(this.directory.close())
+    await this.clock.drive(this.#open())
+  }
+
+  /** Appends one record, and waits until it is written. */
+  async append(key: string, timestamp: bigint, options: BatchOptions = {}): Promise<Buffer> {
+    const { log } = this
+    const record = { key: Buffer.from(key), value: Buffer.from('v'), headers: [], timestamp }
+    const batch = encodeBatch([record], { baseOffset: log.logEndOffset, leaderEpoch: 0, ...options })
+    const header = readBatchHeader(batch)
+    log.append(batch, header)
+    this.state.replay(header)
+    while (log.confirmedOffset < log.logEndOffset) await this.advance(1)
+    return batch
+  }
+
+  advance(ms: number): Promise<void> {
+    return this.clock.drive(this.clock.pause(ms))
+  }
+
+  async #open(): Promise<void> {
+    const { clock, random, disk } = this
+    await disk.makeDirectory('/data')
+    this.directory = await LogDirectory.open({
+      path: '/data', fileSystem: disk, clock, random, logger: silentLogger, openFiles: new OpenFiles(disk, 100), journal,
+      configOf: () => config,
+      onOffline: (error) => { throw error },
+    })
+    const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
+    this.log = this.directory.logs.get(name) ?? (await this.directory.createLog({ name, topicId, firstOffset: 0n, flushMode: 'ack', config }))
+    await this.directory.load(this.log, this.state)
+  }
+}
