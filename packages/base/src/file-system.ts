@@ -37,6 +37,8 @@ export interface FileSystem {
   realPath(path: string): Promise<string>
   /** Whether a process holds a lock on the file. Read-only; false where that cannot be seen. */
   isLocked(path: string): Promise<boolean>
+  /** Sets what `stat` reports as `modifiedMs`. A power loss may undo it. */
+  setModifiedTime(path: string, modifiedMs: number): Promise<void>
   /** Whole file; small files only. */
   readFile(path: string): Promise<Buffer>
   /** Free and total bytes of the disk that holds `path`. */

@@ -2,6 +2,7 @@
  * Restores the derived state of a log from its newest valid snapshot, and replays the batch headers after it. A clean stop leaves a
  * snapshot at the end.
  */
+import type { File } from '@naru/base'
 import { readFileIfPresent } from './atomic-file.ts'
 import type { DerivedState } from './derived-state.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
@@ -102,6 +103,7 @@ async function replaySegment(
   }
   const lease = await log.storage.openSegment(segment, { create: false })
   try {
+    if (segment === log.activeSegment) await restoreAge(log, segment, lease.file)
     await resumeIndexes(log, segment, from)
     await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position) => {
       segment.sizeBytes = position
@@ -118,6 +120,16 @@ async function replaySegment(
   segment.seal()
   // The stored indexes may include a tail that was lost in a crash. Nothing else would replace them.
   log.storage.persistIndexes(log, segment)
+}
+
+/** Restores what `segment.ms` and `max.compaction.lag.ms` count from, which the replay may skip. */
+async function restoreAge(log: Log, segment: Segment, file: File): Promise<void> {
+  await scanHeaders(file, log.readableRange(segment), ({ recordCount, maxTimestamp }) => {
+    if (recordCount > 0) segment.firstTimestamp = maxTimestamp
+    return recordCount === 0
+  })
+  if ((segment.firstTimestamp ?? -1n) >= 0n) return
+  segment.firstAppendMs = (await log.storage.fileSystem.stat(segment.path))?.modifiedMs
 }
 
 /** Keeps the stored indexes below `from`, and sets the segment to where the replay begins. */

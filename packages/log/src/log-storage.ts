@@ -2,7 +2,7 @@
  * The files of logs: segments, indexes, producer snapshots and leader epochs. A snapshot is written after the indexes up to its offset.
  * Everything after the last valid snapshot is rebuilt from the segments.
  */
-import type { FileSystem, FileSystemError, Logger } from '@naru/base'
+import type { Clock, FileSystem, FileSystemError, Logger } from '@naru/base'
 import { readFileIfPresent, replaceFile } from './atomic-file.ts'
 import { LogDirectoryError } from './errors.ts'
 import {
@@ -24,6 +24,7 @@ import { scanIntactBatches } from './verified-scan.ts'
 const loadedSealedSegmentsMax = 4
 
 export class LogStorage {
+  readonly clock: Clock
   readonly fileSystem: FileSystem
   readonly openFiles: OpenFiles
   readonly #logger: Logger
@@ -36,11 +37,13 @@ export class LogStorage {
   #isStopped = false
 
   constructor(options: {
+    clock: Clock
     fileSystem: FileSystem
     openFiles: OpenFiles
     logger: Logger
     onError: (error: unknown) => void
   }) {
+    this.clock = options.clock
     this.fileSystem = options.fileSystem
     this.openFiles = options.openFiles
     this.#logger = options.logger
@@ -253,9 +256,9 @@ export class LogStorage {
     return indexes
   }
 
-  /** The largest timestamp in a segment. Its indexes are only read while none is known. */
+  /** The largest timestamp in a segment. Its indexes are read at most once for this. */
   async maxTimestampOf(log: Log, segment: Segment): Promise<bigint> {
-    if (segment.maxTimestamp < 0n) await this.indexesOf(log, segment)
+    if (segment.maxTimestamp < 0n && !segment.wasLoaded) await this.indexesOf(log, segment)
     return segment.maxTimestamp
   }
 

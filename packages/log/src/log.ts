@@ -187,6 +187,7 @@ export class Log {
       `Batch at ${header.baseOffset} does not continue ${this.name} at ${this.#logEndOffset}`,
     )
     const segment = this.#segmentFor(header)
+    segment.firstAppendMs ??= this.storage.clock.now()
     this.pending.addBatch(this.#logId, segment, batch, header)
     segment.append(header, this.config.indexIntervalBytes)
     this.#logEndOffset = header.lastOffset + 1n
@@ -354,7 +355,7 @@ export class Log {
   #segmentFor(header: BatchHeader): Segment {
     const active = this.activeSegment
     if (active.sizeBytes === 0 && active.baseOffset === header.baseOffset) return active
-    if (!shouldRoll(active, header, this.config)) return active
+    if (!shouldRoll(active, header, this.config, this.storage.clock)) return active
     this.roll()
     return this.activeSegment
   }

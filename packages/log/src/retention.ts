@@ -3,7 +3,7 @@
 export interface RetainedSegment {
   readonly baseOffset: bigint
   readonly sizeBytes: number
-  /** Largest record timestamp. Undefined without one. */
+  /** Largest record timestamp, else the file's modification time. Undefined while empty. */
   readonly newestMs: number | undefined
 }
 

@@ -1,3 +1,4 @@
+import type { Clock } from '@naru/base'
 import type { BatchHeader } from '@naru/records'
 import type { Segment } from './segment.ts'
 
@@ -7,18 +8,28 @@ export interface RollPolicy {
   readonly segmentIndexBytes: number
 }
 
-/**
- * `segment.ms` is measured in record timestamps, like in Kafka. By the clock, each old record of a mirror or an import would get a
- * segment of its own. Records without a timestamp (-1) do not count.
- */
-export function shouldRoll(active: Segment, header: BatchHeader, policy: RollPolicy): boolean {
+/** Whether the batch has to start a new segment. */
+export function shouldRoll(
+  active: Segment,
+  header: BatchHeader,
+  policy: RollPolicy,
+  clock: Clock,
+): boolean {
   const { segmentBytes, segmentMs, segmentIndexBytes } = policy
-  const { firstTimestamp = -1n } = active
-  const hasLasted = firstTimestamp >= 0n && Number(header.maxTimestamp - firstTimestamp) > segmentMs
   return (
     active.sizeBytes + header.sizeBytes > segmentBytes ||
     !active.canHold(header.lastOffset, header.sizeBytes) ||
     (active.indexes?.offset.entries ?? 0) * 8 >= segmentIndexBytes ||
-    hasLasted
+    ageMs(active, header, clock) > segmentMs
   )
+}
+
+/**
+ * As in Kafka, `segment.ms` is measured in record timestamps, or each old record of a mirror would
+ * get its own segment. The wall clock is the fallback for records without a timestamp (-1).
+ */
+function ageMs(active: Segment, { maxTimestamp }: BatchHeader, clock: Clock): number {
+  const { firstTimestamp = -1n, firstAppendMs } = active
+  if (firstTimestamp >= 0n && maxTimestamp >= 0n) return Number(maxTimestamp - firstTimestamp)
+  return firstAppendMs === undefined ? 0 : clock.now() - firstAppendMs
 }

@@ -23,6 +23,13 @@ export class Segment {
   maxTimestampOffset: bigint
   /** Timestamp of the first batch: what `segment.ms` counts from. */
   firstTimestamp: bigint | undefined
+  /**
+   * Wall-clock time of the first append, which dates records without timestamps. After a restart
+   * it is the file's modification time.
+   */
+  firstAppendMs: number | undefined
+  /** Its stored indexes were read at least once, so `maxTimestamp` is known. */
+  wasLoaded = false
   #bytesSinceIndexEntry = 0
   /** Where recent reads ended, so that the next fetch of a consumer needs no look-up. */
   readonly #readEnds: { readonly nextOffset: bigint; readonly position: number }[] = []
@@ -71,6 +78,7 @@ export class Segment {
   /** Takes over stored indexes. The last entry of the time index has the largest timestamp. */
   load(indexes: { offset: OffsetIndex; time: TimeIndex }): void {
     this.indexes = indexes
+    this.wasLoaded = true
     const { last } = indexes.time
     if (last === undefined || last.timestamp <= this.maxTimestamp) return
     this.maxTimestamp = last.timestamp

@@ -34,7 +34,7 @@ export class WritePipeline {
     const { lacksLogs, isOffline, checkpoint, onError } = owner
     this.#logs = owner.logs
     this.journal = journal
-    this.storage = new LogStorage({ fileSystem, openFiles, logger, onError })
+    this.storage = new LogStorage({ clock, fileSystem, openFiles, logger, onError })
     this.rounds = new GroupCommit({
       clock,
       journal,

@@ -129,6 +129,11 @@ export const nodeFileSystem: FileSystem = {
 
   isLocked: isFileLocked,
 
+  setModifiedTime: (path, modifiedMs) =>
+    operate<void>('set the time of', path, (done) =>
+      fs.utimes(path, modifiedMs / 1000, modifiedMs / 1000, done as fs.NoParamCallback),
+    ),
+
   readFile: async (path) => {
     const fd = await operate<number>('open', path, (done) => fs.open(path, O_RDONLY, done))
     try {

@@ -82,6 +82,7 @@ export class LogCompactor implements Compactor {
       for (const source of sources) await this.#read(source, visit, () => writer.sync())
       if (writer.isFull) throw new FileSystemError('EFBIG', 'write', target)
       await writer.finish()
+      await this.#inheritModifiedTime(sources, target)
       return contentOf(writer)
     } finally {
       await file.close()
@@ -97,6 +98,12 @@ export class LogCompactor implements Compactor {
     if (this.#isClosed) throw new CompactorClosed()
     assert(this.#log !== undefined, 'No log is being compacted')
     return this.#log
+  }
+
+  /** Retention dates records without timestamps by their file, so a rewrite must not renew it. */
+  async #inheritModifiedTime(sources: readonly SegmentFile[], target: string): Promise<void> {
+    const newest = await this.#fileSystem.stat((sources.at(-1) as SegmentFile).path)
+    if (newest !== undefined) await this.#fileSystem.setModifiedTime(target, newest.modifiedMs)
   }
 
   /** False when `visit` ended it. */

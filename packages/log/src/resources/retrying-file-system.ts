@@ -54,6 +54,7 @@ export function retryingFileSystem(inner: FileSystem, options: RetryOptions): Fi
     remove: (path) => retryWrite(path, () => inner.remove(path)),
     removeDirectoryIfEmpty: (path) => retryWrite(path, () => inner.removeDirectoryIfEmpty(path)),
     syncDirectory: (path) => transient(path, () => inner.syncDirectory(path)),
+    setModifiedTime: (path, modifiedMs) => inner.setModifiedTime(path, modifiedMs),
     readFile: (path) => transient(path, () => inner.readFile(path)),
     stat: (path) => inner.stat(path),
     lstat: (path) => inner.lstat(path),

@@ -8,6 +8,7 @@ import {
   dirtyRange,
   type Log,
   LogDirectoryError,
+  type RetainedSegment,
   segmentFacts,
 } from '@naru/log'
 import type { CompactionConfig } from '@naru/model'
@@ -136,10 +137,11 @@ export class CompactionTask {
     const nowMs = this.#options.clock.now()
     rollOld(log, config, nowMs)
     if (log.segments.length === 1) return undefined
-    const range = dirtyRange(await segmentFacts(log), config, {
+    const segments = await segmentFacts(log)
+    const range = dirtyRange(segments, config, {
       cleanOffset: log.cleanOffset,
       committedOffset: replica.lastStableOffset,
-      oldestDirtyMs: await oldestDirtyMs(log, config),
+      oldestDirtyMs: await oldestDirtyMs(log, segments, config),
       nowMs,
     })
     return range === undefined ? undefined : { host, range, config }
@@ -163,20 +165,25 @@ export class CompactionTask {
 
 /** Closes an old active segment, since only closed ones are compacted. */
 function rollOld(log: Log, { maxLagMs }: CompactionConfig, nowMs: number): void {
-  const oldest = log.activeSegment.firstTimestamp ?? -1n
-  if (oldest >= 0n && nowMs - Number(oldest) > maxLagMs) log.roll()
+  const { firstTimestamp = noTimestamp, firstAppendMs = nowMs } = log.activeSegment
+  const oldestMs = firstTimestamp >= 0n ? Number(firstTimestamp) : firstAppendMs
+  if (nowMs - oldestMs > maxLagMs) log.roll()
 }
 
-/** Timestamp of the first record that was not compacted. Undefined without `max.compaction.lag.ms`, and without a timestamp. */
+/** Time of the first uncompacted record. Undefined without one, or without a maximum lag. */
 async function oldestDirtyMs(
   log: Log,
+  segments: readonly RetainedSegment[],
   { maxLagMs }: CompactionConfig,
 ): Promise<number | undefined> {
   if (maxLagMs > Number.MAX_SAFE_INTEGER) return undefined
-  const { cleanOffset, logStartOffset } = log
-  const batch = await batchAt(log, max(cleanOffset, logStartOffset))
-  const newest = batch === undefined ? noTimestamp : maxTimestampAt(batch, 0)
-  return newest === noTimestamp ? undefined : Number(newest)
+  const offset = max(log.cleanOffset, log.logStartOffset)
+  const batch = await batchAt(log, offset)
+  if (batch === undefined) return undefined
+  const timestamp = maxTimestampAt(batch, 0)
+  if (timestamp >= 0n) return Number(timestamp)
+  const { baseOffset, firstAppendMs } = log.segmentOf(offset)
+  return firstAppendMs ?? segments.find((segment) => segment.baseOffset === baseOffset)?.newestMs
 }
 
 /** The first offset of each producer's newest batch. These batches stay, since a start may restore the producers from them. */

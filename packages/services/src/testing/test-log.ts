@@ -1,7 +1,10 @@
 import { silentLogger } from '@naru/base'
-import { type Log, LogDirectory, OpenFiles } from '@naru/log'
+import { type Log, LogCompactor, LogDirectory, OpenFiles } from '@naru/log'
+import type { CompactionConfig } from '@naru/model'
 import { type BatchOptions, encodeBatch, readBatchHeader } from '@naru/records'
 import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/simulator'
+import { CompactionTask } from '../cleanup/compaction-task.ts'
+import type { PartitionHost } from '../partitions/partition-host.ts'
 import { PartitionState } from '../partitions/partition-state.ts'
 
 const name = 'orders-0'
@@ -40,12 +43,56 @@ export class TestLog {
   async append(key: string, timestamp: bigint, options: BatchOptions = {}): Promise<Buffer> {
     const { log } = this
     const record = { key: Buffer.from(key), value: Buffer.from('v'), headers: [], timestamp }
-    const batch = encodeBatch([record], { baseOffset: log.logEndOffset, leaderEpoch: 0, ...options })
+    const batch = encodeBatch([record], {
+      baseOffset: log.logEndOffset,
+      leaderEpoch: 0,
+      ...options,
+    })
     const header = readBatchHeader(batch)
     log.append(batch, header)
     this.state.replay(header)
     while (log.confirmedOffset < log.logEndOffset) await this.advance(1)
     return batch
+  }
+
+  /** Runs one round of the cleaner, and rejects if that logs an error. */
+  clean(policy: Partial<CompactionConfig> = {}): Promise<void> {
+    const { clock, random, disk, log, directory } = this
+    const defaults = { minLagMs: 0, maxLagMs: Infinity, minDirtyRatio: 0, deleteRetentionMs: 0 }
+    const host = {
+      log,
+      directory,
+      isOnline: true,
+      config: { compaction: { ...defaults, ...policy } },
+      open: async () => {},
+      readable: () => ({ isLeader: true, lastStableOffset: log.confirmedOffset }),
+      producers: async () => this.state.producers,
+    } as unknown as PartitionHost
+    const error = (event: string, cause: unknown) => {
+      throw new Error(event, { cause })
+    }
+    const task = new CompactionTask({
+      partitions: {
+        *all() {
+          yield host
+        },
+      },
+      clock,
+      random,
+      logger: { ...silentLogger, error },
+      cleanerConfig: () => ({
+        intervalMs: 0,
+        threads: 1,
+        limits: {
+          keyBytesMax: 1 << 20,
+          loadFactor: 0.9,
+          bufferBytes: 4_000,
+          bytesPerSecondMax: 1e9,
+        },
+      }),
+      openCompactor: () => new LogCompactor(disk, clock),
+    })
+    return clock.drive(task.runOnce())
   }
 
   advance(ms: number): Promise<void> {
@@ -56,12 +103,22 @@ export class TestLog {
     const { clock, random, disk } = this
     await disk.makeDirectory('/data')
     this.directory = await LogDirectory.open({
-      path: '/data', fileSystem: disk, clock, random, logger: silentLogger, openFiles: new OpenFiles(disk, 100), journal,
+      path: '/data',
+      fileSystem: disk,
+      clock,
+      random,
+      logger: silentLogger,
+      openFiles: new OpenFiles(disk, 100),
+      journal,
       configOf: () => config,
-      onOffline: (error) => { throw error },
+      onOffline: (error) => {
+        throw error
+      },
     })
     const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
-    this.log = this.directory.logs.get(name) ?? (await this.directory.createLog({ name, topicId, firstOffset: 0n, flushMode: 'ack', config }))
+    this.log =
+      this.directory.logs.get(name) ??
+      (await this.directory.createLog({ name, topicId, firstOffset: 0n, flushMode: 'ack', config }))
     await this.directory.load(this.log, this.state)
   }
 }

@@ -14,7 +14,7 @@ export type Fault = (operation: string, path: string) => string | undefined
 export type Delay = (operation: string, path: string) => number
 
 /** The clock of the process that uses the disk. Cleared when the process dies. */
-export type DiskClock = Pick<SimulatedClock, 'setTimer' | 'clear'>
+export type DiskClock = Pick<SimulatedClock, 'now' | 'setTimer' | 'clear'>
 
 const rememberedWrites = 4
 
@@ -162,7 +162,13 @@ export class SimulatedDisk implements FileSystem {
       if (node === undefined) return undefined
       const isDirectory = node.kind === 'directory'
       const sizeBytes = node.kind === 'file' ? node.sizeBytes : 0
-      return { sizeBytes, isDirectory, modifiedMs: 0 }
+      return { sizeBytes, isDirectory, modifiedMs: isDirectory ? 0 : node.modifiedMs }
+    })
+  }
+
+  setModifiedTime(path: string, modifiedMs: number): Promise<void> {
+    return this.#operate('write', path, () => {
+      this.#existing(path).modifiedMs = modifiedMs
     })
   }
 
@@ -204,16 +210,20 @@ export class SimulatedDisk implements FileSystem {
       this.#check('read', path)
       return file.read(target, position)
     }
+    const write = (buffers: readonly Uint8Array[], position: number) => {
+      file.write(position, Buffer.concat(buffers))
+      file.modifiedMs = this.#clock.now()
+    }
     const writeSync = (buffers: readonly Uint8Array[], position: number) => {
       this.#check('write', path)
-      file.write(position, Buffer.concat(buffers))
+      write(buffers, position)
     }
     return {
       readSync,
       writeSync,
       read: (target, position) => this.#operate('read', path, () => file.read(target, position)),
       write: (buffers, position) => {
-        return this.#operate('write', path, () => file.write(position, Buffer.concat(buffers)))
+        return this.#operate('write', path, () => write(buffers, position))
       },
       truncate: (size) => this.#operate('truncate', path, () => file.truncate(size)),
       datasync: () =>

@@ -10,6 +10,7 @@ type Change =
 
 export class SimulatedFile {
   readonly kind = 'file'
+  modifiedMs = 0
   #cached = new FileContent()
   readonly #durable = new FileContent()
   /** Since the last sync, in order. */

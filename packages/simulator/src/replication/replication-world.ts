@@ -204,6 +204,7 @@ export class ReplicationWorld extends ClusterWorld implements BrokerWorld {
 
   #makeMachine(node: ClusterNode): Machine {
     const clock = {
+      now: () => this.clock.now(),
       setTimer: (delayMs: number, callback: () => void) =>
         node.life?.process.setTimer(delayMs, callback) ?? { cancel() {} },
       clear() {},
