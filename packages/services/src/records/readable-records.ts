@@ -3,28 +3,37 @@ import type { Log, ReadRequest } from '@naru/log'
 import { batchSizeAt, endOffsetOf, recordCountAt } from '@naru/records'
 
 /**
- * Batches from `offset` on. Skips empty ones at the start, since some clients never get past an answer without records. Returns them only
- * when there is nothing else, so that other clients can move on.
+ * Batches from `offset` on, without the empty ones. The log needs those for contiguous offsets,
+ * leader epochs and producer state, but some clients stall on a response without records, and
+ * kafka-go panics on two in a row. Only a final one is returned, so that the consumer's position
+ * reaches the end of the log.
  */
 export async function readRecords(log: Log, request: ReadRequest): Promise<Buffer> {
   let { offset } = request
   for (;;) {
-    const bytes = await log.read({ ...request, offset })
-    const from = emptyBytes(bytes)
-    if (from < bytes.length) return from === 0 ? bytes : bytes.subarray(from)
+    const bytes = dropEmptyBatches(await log.read({ ...request, offset }))
+    if (hasRecords(bytes)) return bytes
     const next = endOffsetOf(bytes) ?? request.upTo
     if (next >= request.upTo) return bytes
     offset = next
   }
 }
 
+/** For a result of {@link readRecords}. */
 export function hasRecords(bytes: Buffer): boolean {
-  return emptyBytes(bytes) < bytes.length
+  return bytes.length > 0 && recordCountAt(bytes, 0) > 0
 }
 
-/** Size of the empty batches at the start. */
-function emptyBytes(bytes: Buffer): number {
-  let at = 0
-  while (at < bytes.length && recordCountAt(bytes, at) === 0) at += batchSizeAt(bytes, at)
-  return at
+/** Works in place, and keeps the last batch even if it is empty. */
+function dropEmptyBatches(bytes: Buffer): Buffer {
+  let kept = 0
+  for (let at = 0; at < bytes.length; ) {
+    const end = at + batchSizeAt(bytes, at)
+    if (recordCountAt(bytes, at) > 0 || end === bytes.length) {
+      if (kept < at) bytes.copyWithin(kept, at, end)
+      kept += end - at
+    }
+    at = end
+  }
+  return kept === bytes.length ? bytes : bytes.subarray(0, kept)
 }
