@@ -108,3 +108,31 @@ it('keeps the order of the first records when somebody else learns of their topi
   const sent = await clock.drive(Promise.all([first, second]))
   expect(sent).toMatchObject([{ offset: 0n }, { offset: 1n }])
 })
+
+const record = { topic: 't', partition: 1, value }
+
+it.each(['flush', 'close'] as const)('%s waits for sends that await metadata', async (method) => {
+  const topic = () => clock.pause(10).then(() => cluster.topic('t'))
+  const producer = new Producer({ ...cluster, topic } as unknown as Cluster)
+  let acknowledged = 0
+  for (let i = 0; i < 100; i++) void producer.send(record).then(() => acknowledged++)
+  expect(await clock.drive(producer[method]().then(() => acknowledged))).toBe(100)
+})
+
+it.each([
+  ['flush', (producer: Producer) => producer.flush()],
+  ['a full batch', (producer: Producer) => producer.send(record)],
+])('%s ends the linger', async (_, trigger) => {
+  const producer = new Producer(cluster, { lingerMs: 60_000, batchBytes: 15_000 })
+  const lingering = producer.send(record)
+  await clock.drive(clock.pause(1))
+  const startMs = clock.monotonic()
+  await clock.drive(Promise.all([lingering, trigger(producer)]))
+  expect(clock.monotonic()).toBe(startMs)
+})
+
+it('rejects sends after close', async () => {
+  const producer = new Producer(cluster)
+  await producer.close()
+  await expect(producer.send(record)).rejects.toMatchObject({ code: 'NARU_CLOSED' })
+})

@@ -2,6 +2,7 @@
  * An idempotent producer: batches by partition, one batch in flight for each partition, sequences kept over retries, so that a
  * record is written once and in order whatever happens on the way.
  */
+import type { Timer } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import type { CompressionType, Record as KafkaRecord, RecordHeader } from '@naru/records'
 import { type Acks, newProducer, type ProducerIdentity, writeBatch } from './batch-write.ts'
@@ -60,7 +61,9 @@ interface Lane {
   queued: Queued[]
   bytes: number
   isSending: boolean
-  isScheduled: boolean
+  linger?: Timer | undefined
+  /** The latest send. A lane settles its sends in order. */
+  last?: Promise<bigint>
 }
 
 /** A producer id, and what it has numbered in each partition: with another id all begin anew. */
@@ -85,7 +88,8 @@ export class Producer implements AsyncDisposable {
   #session: Session | undefined
   #bytes = 0
   #turn = 0
-  #flushed: (() => void)[] = []
+  #flushesInProgress = 0
+  #isClosed = false
 
   constructor(cluster: Cluster, options: ProducerOptions = {}) {
     this.#cluster = cluster
@@ -115,18 +119,32 @@ export class Producer implements AsyncDisposable {
     )
   }
 
-  /** Resolves when everything that was handed to `send` is acknowledged or has failed. */
-  flush(): Promise<void> {
-    if (this.#bytes === 0) return Promise.resolve()
-    return new Promise((resolve) => this.#flushed.push(resolve))
+  /**
+   * Sends buffered records without lingering. Resolves when every earlier `send` has been
+   * acknowledged or has failed; failures reject that `send`, not the flush.
+   */
+  async flush(): Promise<void> {
+    this.#flushesInProgress++
+    for (const lane of this.#lanes.values()) this.#schedule(lane)
+    // Earlier sends await the same lookups, so they are in their lanes when this continues.
+    await Promise.allSettled(this.#lookups.values())
+    await Promise.allSettled([...this.#lanes.values()].map(({ last }) => last))
+    this.#flushesInProgress--
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.flush()
+  /** Flushes. Later sends reject with NARU_CLOSED. */
+  close(): Promise<void> {
+    this.#isClosed = true
+    return this.flush()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 
   /** The first records of a topic wait for it together, so that none overtakes another when somebody else has looked the topic up meanwhile. */
   #topic(name: string): Promise<TopicView> {
+    if (this.#isClosed) throw new NaruError('NARU_CLOSED', 'The producer is closed')
     const underWay = this.#lookups.get(name)
     if (underWay !== undefined) return underWay
     const lookup = this.#cluster.topic(name, { create: true })
@@ -151,40 +169,42 @@ export class Producer implements AsyncDisposable {
       throw new NaruError('NARU_OVERLOADED', message, { reason: 'OVERLOADED' })
     }
     this.#bytes += bytes
-    return new Promise((resolve, reject) => {
+    lane.last = new Promise((resolve, reject) => {
       lane.queued.push({ records, bytes, resolve, reject })
       lane.bytes += bytes
       this.#schedule(lane)
     })
+    return lane.last
   }
 
   #lane({ topic, partition }: NamedPartition): Lane {
     const key = `${topic}-${partition}`
     let lane = this.#lanes.get(key)
     if (lane === undefined) {
-      const empty = { queued: [], bytes: 0, isSending: false, isScheduled: false }
-      lane = { topic, partition, ...empty }
+      lane = { topic, partition, queued: [], bytes: 0, isSending: false }
       this.#lanes.set(key, lane)
     }
     return lane
   }
 
   #schedule(lane: Lane): void {
-    if (lane.isSending || lane.isScheduled) return
-    lane.isScheduled = true
-    const start = () => {
-      lane.isScheduled = false
-      void this.#drain(lane)
-    }
+    if (lane.isSending || lane.queued.length === 0) return
     const { lingerMs = defaults.lingerMs, batchBytes = defaults.batchBytes } = this.#options
-    if (lingerMs > 0 && lane.bytes < batchBytes) this.#cluster.clock.setTimer(lingerMs, start)
-    else queueMicrotask(start)
+    const mayLinger = lingerMs > 0 && lane.bytes < batchBytes && this.#flushesInProgress === 0
+    if (mayLinger) lane.linger ??= this.#cluster.clock.setTimer(lingerMs, () => this.#start(lane))
+    else this.#start(lane)
+  }
+
+  #start(lane: Lane): void {
+    lane.linger?.cancel()
+    lane.linger = undefined
+    lane.isSending = true
+    // Sends of the same tick join the batch.
+    queueMicrotask(() => void this.#drain(lane))
   }
 
   /** Sends one batch after the other until nothing waits. Failures reach the senders, never this promise. */
   async #drain(lane: Lane): Promise<void> {
-    if (lane.isSending) return
-    lane.isSending = true
     while (lane.queued.length > 0) {
       const batch = this.#take(lane)
       this.#turn++
@@ -192,8 +212,6 @@ export class Producer implements AsyncDisposable {
       for (const { bytes } of batch) this.#bytes -= bytes
     }
     lane.isSending = false
-    if (this.#bytes > 0) return
-    for (const resolve of this.#flushed.splice(0)) resolve()
   }
 
   /** A batch that the topic finds too large is halved until it fits, or one record is left that does not. */
