@@ -12,6 +12,8 @@ const startTimestamp = -2n
 export interface TopicPartitions {
   readonly topic: string
   readonly partitions: readonly number[]
+  /** The log ends at the last stable offset instead of the high watermark. */
+  readonly isReadCommitted?: boolean | undefined
 }
 
 /** Where to begin: an offset, a time, or an end of the log. Negative numbers count back from the end. */
@@ -73,8 +75,8 @@ export async function knownOffsetBounds(
   const bounds = new Map<number, OffsetBounds>()
   const ask = async (leader: number, partitions: readonly number[]) => {
     const asked = [{ connection: await cluster.broker(leader), partitions }]
-    const starts = await askOffsets(topic, asked, startTimestamp)
-    const ends = await askOffsets(topic, asked, endTimestamp)
+    const starts = await askOffsets({ topic }, asked, startTimestamp)
+    const ends = await askOffsets({ topic }, asked, endTimestamp)
     for (const [partition, found] of bounded(starts, ends)) bounds.set(partition, found)
   }
   try {
@@ -121,13 +123,13 @@ async function listOffsets(
 ): Promise<Map<number, bigint>> {
   return cluster.retry(async (tries) => {
     const leaders = await cluster.leaders(where, { isStale: tries > 0 })
-    return askOffsets(where.topic, leaders, timestamp)
+    return askOffsets(where, leaders, timestamp)
   })
 }
 
 /** Asks each leader for those that it leads. */
 async function askOffsets(
-  topic: string,
+  { topic, isReadCommitted }: Omit<TopicPartitions, 'partitions'>,
   leaders: readonly { readonly connection: Connection; readonly partitions: readonly number[] }[],
   timestamp: bigint,
 ): Promise<Map<number, bigint>> {
@@ -138,7 +140,7 @@ async function askOffsets(
       })
       const answer = await connection.request(apis.listOffsets, {
         replicaId: -1,
-        isolationLevel: 0,
+        isolationLevel: isReadCommitted ? 1 : 0,
         topics: [{ name: topic, partitions: asked }],
         timeoutMs: 30_000,
       })

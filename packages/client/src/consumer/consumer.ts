@@ -1,9 +1,12 @@
 /** Reads partitions as an async iterator, which fetches only when the loop asks for more. */
 import { clamp } from '@naru/base'
-import { batchesOf, isControl, readBatchHeader, recordsOf, type StoredRecord } from '@naru/records'
+import { kafkaErrors } from '@naru/model'
+import { batchesOf, isCrcValid, readBatchHeader, recordsOf, type StoredRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
+import { refusedBy } from '../errors.ts'
 import { offsetBounds, type Position, resolvePosition } from '../offsets.ts'
-import type { NamedPartition } from '../partition-views.ts'
+import { type NamedPartition, partitionText } from '../partition-views.ts'
+import { type AbortedTransaction, AbortedTransactions } from './aborted-transactions.ts'
 import { Fetcher } from './fetcher.ts'
 import type { Cursor } from './fetches.ts'
 import { ReadReplicas } from './read-replicas.ts'
@@ -83,9 +86,9 @@ async function* readAll(
     if (open.length === 0) return
     const fetched = await unlessAborted(fetcher.next(open), signal)
     if (fetched === undefined) return
-    for (const [cursor, bytes] of fetched) {
+    for (const [cursor, bytes, aborted] of fetched) {
       const { topic, partition } = cursor
-      for (const records of batchesFrom(cursor, bytes)) yield { topic, partition, records }
+      for (const records of batchesFrom(cursor, bytes, aborted)) yield { topic, partition, records }
     }
   }
 }
@@ -110,7 +113,8 @@ async function cursorsOf(
   options: ConsumeOptions,
 ): Promise<Cursor[]> {
   const all = (await cluster.topic(topic)).partitions.map(({ partition }) => partition)
-  const where = { topic, partitions: options.partitions ?? all }
+  const { partitions = all, isReadCommitted } = options
+  const where = { topic, partitions, isReadCommitted }
   const from =
     options.from instanceof Map ? options.from : await resolvePosition(cluster, where, options.from)
   if (options.untilEnd !== true && options.until === undefined) {
@@ -130,12 +134,23 @@ async function cursorsOf(
   })
 }
 
-/** Decodes fetched records from the cursor on, batch by batch, and moves the cursor past each. */
-export function* batchesFrom(cursor: Cursor, bytes: Buffer): Generator<StoredRecord[]> {
+/**
+ * Decodes fetched records from the cursor on, batch by batch, and moves the cursor past each.
+ * Throws CORRUPT_MESSAGE at a batch with an invalid CRC, leaving the cursor before it.
+ */
+export function* batchesFrom(
+  cursor: Cursor,
+  bytes: Buffer,
+  aborted: readonly AbortedTransaction[],
+): Generator<StoredRecord[]> {
+  const transactions = new AbortedTransactions(aborted)
   for (const batch of batchesOf(bytes)) {
+    if (!isCrcValid(batch, 0, batch.length)) {
+      const what = `read ${partitionText(cursor)} at offset ${cursor.offset}`
+      throw refusedBy(kafkaErrors.CORRUPT_MESSAGE, what, { message: 'invalid record batch CRC' })
+    }
     const header = readBatchHeader(batch)
-    // Control batches, which end transactions, hold no records.
-    const wanted = isControl(header.attributes) ? [] : wantedOf(cursor, recordsOf(batch, header))
+    const wanted = transactions.accept(header) ? wantedOf(cursor, recordsOf(batch, header)) : []
     if (wanted.length > 0) yield wanted
     cursor.offset = header.lastOffset + 1n
   }

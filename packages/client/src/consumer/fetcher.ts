@@ -14,7 +14,7 @@ interface Asked {
 
 interface Answered {
   readonly broker: number
-  readonly found: readonly (readonly [Place, Buffer])[]
+  readonly found: readonly (readonly [Place, Fetched])[]
 }
 
 /** After an answer of this size there are probably more records. */
@@ -65,8 +65,8 @@ export class Fetcher {
     const { broker, found } = await Promise.race(answers)
     this.#asked.delete(broker)
     // Records that were fetched ahead are dropped when the cursor has gone elsewhere.
-    const fetched = found.flatMap(([[cursor, offset], records]): Fetched[] =>
-      cursor.offset === offset ? [[cursor, records]] : [],
+    const fetched = found.flatMap(([[cursor, offset], [, records, aborted]]): Fetched[] =>
+      cursor.offset === offset ? [[cursor, records, aborted]] : [],
     )
     this.#noteWait(broker, fetched)
     this.#askAhead(broker, fetched)
@@ -107,7 +107,7 @@ export class Fetcher {
     const answered = fetchAll(this.#cluster, [...asked.keys()], options).then(
       (answers): Answered => ({
         broker,
-        found: answers.map(([cursor, records]) => [placeOf(cursor), records]),
+        found: answers.map((fetched) => [placeOf(fetched[0]), fetched]),
       }),
       (error: unknown) => {
         this.#asked.delete(broker)

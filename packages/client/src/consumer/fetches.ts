@@ -7,6 +7,7 @@ import type { Connections } from '../connection/connections.ts'
 import { checkAnswer, NaruError } from '../errors.ts'
 import { byTopic, type NamedPartition, partitionText } from '../partition-views.ts'
 import type { TopicView } from '../topic-view.ts'
+import type { AbortedTransaction } from './aborted-transactions.ts'
 import type { ReadReplicas } from './read-replicas.ts'
 
 export interface Cursor extends NamedPartition {
@@ -30,7 +31,11 @@ export interface FetchOptions {
   readonly onOutOfRange?: (cursor: Cursor) => void
 }
 
-export type Fetched = readonly [Cursor, Buffer]
+export type Fetched = readonly [
+  cursor: Cursor,
+  records: Buffer,
+  aborted: readonly AbortedTransaction[],
+]
 type FetchedPartition = ResponseOf<typeof apis.fetch>['responses'][number]['partitions'][number]
 
 const fetchBytesDefault = 16 << 20
@@ -114,7 +119,7 @@ class FetchRound {
       const { errorCode } = found
       if (errorCode === kafkaErrors.OFFSET_OUT_OF_RANGE.code && onOutOfRange !== undefined) {
         onOutOfRange(cursor)
-        return [cursor, noBytes]
+        return [cursor, noBytes, []]
       }
       const what = `read ${partitionText(cursor)} at offset ${cursor.offset}`
       checkAnswer(errorCode, what, { at: connection.address })
@@ -141,10 +146,11 @@ class FetchRound {
     }
   }
 
-  #taken(cursor: Cursor, { errorCode, preferredReadReplica, records }: FetchedPartition): Fetched {
+  #taken(cursor: Cursor, found: FetchedPartition): Fetched {
+    const { errorCode, preferredReadReplica, records, abortedTransactions } = found
     const isSentOn = errorCode === 0 && preferredReadReplica >= 0
     if (isSentOn) this.#options.replicas.prefer(partitionText(cursor), preferredReadReplica)
-    return [cursor, records ?? noBytes]
+    return [cursor, records ?? noBytes, abortedTransactions ?? []]
   }
 
   async #ask(

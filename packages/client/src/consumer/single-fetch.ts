@@ -50,7 +50,8 @@ export async function fetchOnce(
       const found = answer.responses[0]?.partitions[0]
       const what = `read ${partitionText(from)} at offset ${from.offset}`
       checkAnswer(answer.errorCode || (found?.errorCode ?? -1), what, { at: connection.address })
-      const records = [...batchesFrom(cursor, found?.records ?? Buffer.alloc(0))].flat()
+      const aborted = found?.abortedTransactions ?? []
+      const records = [...batchesFrom(cursor, found?.records ?? Buffer.alloc(0), aborted)].flat()
       return {
         ...{ records, nextOffset: cursor.offset },
         highWatermark: found?.highWatermark ?? -1n,

@@ -19,6 +19,7 @@ import type { Share } from './membership.ts'
 export interface OwnedPartitionsOptions {
   readonly group: string
   readonly orElse: Position
+  readonly isReadCommitted?: boolean
   /** Whether processed records are committed automatically. */
   readonly isAutomatic: boolean
   readonly commitIntervalMs: number
@@ -272,7 +273,11 @@ export class OwnedPartitions implements Share {
   ): Promise<Map<string, bigint>> {
     const found = await Promise.all(
       byTopic(partitions).map(async ([topic, named]) => {
-        const where = { topic, partitions: named.map(({ partition }) => partition) }
+        const where = {
+          topic,
+          partitions: named.map(({ partition }) => partition),
+          isReadCommitted: this.#options.isReadCommitted,
+        }
         const offsets = await resolvePosition(this.#cluster, where, position)
         return [...offsets].map(
           ([partition, offset]) => [partitionText({ topic, partition }), offset] as const,

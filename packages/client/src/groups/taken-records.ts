@@ -39,9 +39,9 @@ export function takeBatches(
 }
 
 /** Stops when the partition is revoked. */
-function* recordsOf([cursor, bytes]: Fetched, owned: OwnedPartitions): Generator<Taken> {
+function* recordsOf([cursor, bytes, aborted]: Fetched, owned: OwnedPartitions): Generator<Taken> {
   const { topic, partition } = cursor
-  for (const records of batchesFrom(cursor, bytes)) {
+  for (const records of batchesFrom(cursor, bytes, aborted)) {
     for (const record of records) {
       const begun = owned.begin(cursor, record.offset)
       if (begun === undefined) return
@@ -51,9 +51,12 @@ function* recordsOf([cursor, bytes]: Fetched, owned: OwnedPartitions): Generator
   }
 }
 
-function* batchesOf([cursor, bytes]: Fetched, owned: OwnedPartitions): Generator<GroupBatch> {
+function* batchesOf(
+  [cursor, bytes, aborted]: Fetched,
+  owned: OwnedPartitions,
+): Generator<GroupBatch> {
   const { topic, partition } = cursor
-  for (const records of batchesFrom(cursor, bytes)) {
+  for (const records of batchesFrom(cursor, bytes, aborted)) {
     const next = (records.at(-1) as StoredRecord).offset + 1n
     const begun = owned.begin(cursor, (records[0] as StoredRecord).offset, next)
     if (begun === undefined) return
