@@ -141,3 +141,13 @@ it('stops all when it is interrupted while they start', async () => {
   child.kill('SIGINT')
   expect(await ended).toMatchObject({ code: 0, stderr: '' })
 })
+
+it('lists dead brokers as unreachable when no controller is left to fence them', async () => {
+  const { readies } = await startCluster('--port', String(port))
+  const victims = readies.filter(({ nodeId }) => nodeId !== 1)
+  // Frozen first, so that neither outlives the other long enough to fence it.
+  for (const signal of ['SIGSTOP', 'SIGKILL'])
+    for (const { pid } of victims) process.kill(pid, signal)
+  const { stdout } = await naru(['broker', 'list', '-b', `localhost:${port}`])
+  expect(stdout.match(/alive|fenced|unreachable/g)).toEqual(['alive', 'unreachable', 'unreachable'])
+})

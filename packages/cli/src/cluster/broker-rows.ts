@@ -2,6 +2,7 @@ import { addressText, type BrokerView, type ClusterView, type TopicView } from '
 import type { View } from '../output/output.ts'
 
 export interface BrokerRow extends BrokerView {
+  readonly state: 'alive' | 'fenced' | 'unreachable'
   readonly isController: boolean
   /** Partitions of which it is the leader. */
   readonly leads: number
@@ -16,7 +17,7 @@ export const brokerView: View<BrokerRow> = {
   fields: [
     { name: 'id', type: 'int32', value: ({ nodeId }) => nodeId },
     { name: 'address', type: 'string', value: addressText },
-    { name: 'state', type: 'string', value: ({ isFenced }) => (isFenced ? 'fenced' : 'alive') },
+    { name: 'state', type: 'string', value: ({ state }) => state },
     {
       name: 'controller',
       type: 'string',
@@ -32,13 +33,16 @@ export const brokerView: View<BrokerRow> = {
 export function brokerRows(
   { brokers, controller }: ClusterView,
   topics: readonly TopicView[],
+  unreachable: readonly number[],
 ): BrokerRow[] {
   const partitions = topics.flatMap((topic) => topic.partitions)
   return brokers.map((broker) => {
     const { nodeId } = broker
     const held = partitions.filter(({ replicas }) => replicas.includes(nodeId))
+    const liveness = unreachable.includes(nodeId) ? 'unreachable' : 'alive'
     return {
       ...broker,
+      state: broker.isFenced ? 'fenced' : liveness,
       isController: nodeId === controller,
       leads: held.filter(({ leader }) => leader === nodeId).length,
       replicas: held.length,

@@ -47,7 +47,7 @@ export function run(id: number, options: ConnectionOptions): Promise<void> {
   return withClient(options, `describe broker ${id}`, async ({ admin }) => {
     const cluster = await admin.cluster.describe()
     const topics = await admin.listTopics()
-    const rows = brokerRows(cluster, topics)
+    const rows = brokerRows(cluster, topics, await admin.cluster.unreachableBrokers(cluster))
     const broker = rows.find(({ nodeId }) => nodeId === id) ?? unknown(id, rows)
     const described = { broker, partitions: replicasOf(id, topics) }
     await printRows(view, [described], { format, text: () => textOf(described, format) })
@@ -72,10 +72,10 @@ function replicasOf(id: number, topics: readonly TopicView[]): Replica[] {
 }
 
 function textOf({ broker, partitions }: Described, format: Format): string {
-  const { nodeId, isFenced, isController, rack } = broker
+  const { nodeId, state, isController, rack } = broker
   const facts = [
     addressText(broker),
-    isFenced ? 'fenced' : 'alive',
+    state,
     ...(isController ? ['controller'] : []),
     ...(rack === null ? [] : [`rack ${rack}`]),
     `leads ${broker.leads} of ${counted(broker.replicas, 'partition')}`,

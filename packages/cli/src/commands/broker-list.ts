@@ -6,7 +6,9 @@ export const view = brokerView
 
 export function run(options: ConnectionOptions): Promise<void> {
   return withClient(options, 'list brokers', async ({ admin }) => {
-    const rows = brokerRows(await admin.cluster.describe(), await admin.listTopics())
+    const cluster = await admin.cluster.describe()
+    const topics = await admin.listTopics()
+    const rows = brokerRows(cluster, topics, await admin.cluster.unreachableBrokers(cluster))
     await printRows(view, rows, options)
   })
 }

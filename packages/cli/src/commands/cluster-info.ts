@@ -33,7 +33,7 @@ export function run(options: ConnectionOptions): Promise<void> {
       ...cluster,
       topics: topics.length,
       partitions: topics.reduce((sum, { partitions }) => sum + partitions.length, 0),
-      brokers: brokerRows(cluster, topics),
+      brokers: brokerRows(cluster, topics, await admin.cluster.unreachableBrokers(cluster)),
     }
     await printRows(view, [info], { format, text: () => textOf(info, format) })
   })

@@ -81,7 +81,8 @@ export async function sampleOf(client: Client): Promise<ClusterSample> {
     askState(client),
     client.admin.partitions.progress().catch(unlessAnswered),
   ])
-  return { ...state, progress }
+  const unreachable = await client.admin.cluster.unreachableBrokers(state.cluster)
+  return { ...state, progress, unreachable }
 }
 
 async function watchState(client: Client, board: Board, signal: AbortSignal): Promise<void> {

@@ -22,6 +22,7 @@ function sample(
   return {
     nowMs,
     progress,
+    unreachable: [],
     cluster: { clusterId: 'c', controller: 1, brokers },
     quorum: { why: 'no leader', isFailure: true },
     topics: Object.entries(topics).map(([name, partitions]) => ({

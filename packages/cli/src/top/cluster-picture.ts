@@ -5,6 +5,8 @@ import type { ClusterState } from '../cluster/health-checks.ts'
 
 export interface ClusterSample extends ClusterState {
   readonly progress: readonly PartitionProgress[]
+  /** Node ids. */
+  readonly unreachable: readonly number[]
 }
 
 /** What is written, per second. */
@@ -47,7 +49,7 @@ export function clusterPicture(before: ClusterSample, now: ClusterSample): Clust
   )
   const ledBy = Map.groupBy(now.progress, (progress) => leaders.get(partitionText(progress)))
   const byTopic = Map.groupBy(now.progress, ({ topic }) => topic)
-  const brokers = brokerRows(now.cluster, now.topics).map((broker) => {
+  const brokers = brokerRows(now.cluster, now.topics, now.unreachable).map((broker) => {
     const { nodeId } = broker
     const lags = now.progress.map((progress) => lagOf(progress, nodeId))
     const lag = lags.reduce((sum, each) => sum + each, 0)

@@ -14,7 +14,7 @@ const brokerView: View<BrokerPicture> = {
   name: ({ nodeId }) => String(nodeId),
   fields: [
     { name: 'broker', type: 'int32', value: ({ nodeId }) => nodeId },
-    { name: 'state', type: 'string', value: ({ isFenced }) => (isFenced ? 'fenced' : 'alive') },
+    { name: 'state', type: 'string', value: ({ state }) => state },
     { name: 'quorum', type: 'string', value: ({ quorum }) => quorum },
     { name: 'leads', type: 'int32', value: ({ leads }) => leads },
     { name: 'inSync', type: 'int32', value: ({ inSync }) => inSync },

@@ -2,7 +2,7 @@ import { upgradeTypes } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { clientSoftware } from '../connection/connection.ts'
-import { checkAnswer } from '../errors.ts'
+import { checkAnswer, NaruError } from '../errors.ts'
 import type { ClusterEvent } from '../events/cluster-events.ts'
 import { type EventsRequest, watchEvents } from '../events/event-watch.ts'
 import { callAnyBroker } from '../grpc/grpc-broker.ts'
@@ -53,6 +53,27 @@ export class ClusterAdmin {
     })
     brokers.sort((a, b) => a.nodeId - b.nodeId)
     return { clusterId: answer.clusterId, controller: answer.controllerId, brokers }
+  }
+
+  /**
+   * Node ids of the unfenced brokers that do not respond to this client. Metadata alone cannot
+   * tell, because dead brokers stay unfenced while there is no controller.
+   */
+  async unreachableBrokers({ brokers }: ClusterView): Promise<number[]> {
+    await this.#cluster.metadata([])
+    const probes = brokers
+      .filter(({ isFenced }) => !isFenced)
+      .map(async ({ nodeId }) => {
+        try {
+          const connection = await this.#cluster.broker(nodeId)
+          await connection.request(apis.apiVersions, clientSoftware)
+          return []
+        } catch (error) {
+          if (!NaruError.is(error)) throw error
+          return [nodeId]
+        }
+      })
+    return (await Promise.all(probes)).flat()
   }
 
   /** Tries again while there is no leader. */
