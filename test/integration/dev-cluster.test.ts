@@ -1,11 +1,14 @@
 // `naru dev` with several brokers: one cluster, through starts, deaths and growth.
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
-import { freeFirstPort } from '../../packages/cli/src/dev/free-port.ts'
+import { createInterface } from 'node:readline'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
+import { freeFirstPort, isServed } from '../../packages/cli/src/dev/free-port.ts'
+import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 
 let directory: string
@@ -21,7 +24,7 @@ beforeEach(async () => {
 afterEach(async () => {
   for (const { child } of launchers) child.kill('SIGKILL')
   await Promise.all(launchers.map(({ ended }) => ended))
-  rmSync(directory, { recursive: true, force: true })
+  rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
 })
 
 interface Event {
@@ -150,4 +153,30 @@ it('lists dead brokers as unreachable when no controller is left to fence them',
     for (const { pid } of victims) process.kill(pid, signal)
   const { stdout } = await naru(['broker', 'list', '-b', `localhost:${port}`])
   expect(stdout.match(/alive|fenced|unreachable/g)).toEqual(['alive', 'unreachable', 'unreachable'])
+})
+
+/** Without the installation, which must not run beside other tests. */
+const startScript: string = JSON.parse(readFileSync('package.json', 'utf8')).scripts.start.replace(
+  'dev/install && ',
+  '',
+)
+
+it.each([
+  ['the launcher', process.execPath, ['packages/cli/bin/naru.js', 'dev']],
+  ['the parent of the start script', 'sh', ['-c', 'sh -c "$0 $*"; exit', startScript]],
+])('SIGKILL of %s stops the broker and keeps its log', async (_, program, words) => {
+  const flags = ['-n', '1', '--directory', directory, '--port', String(port)]
+  const child = spawn(program, [...words, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
+  onTestFinished(() => void child.kill())
+  const lines = createInterface(child.stdout)
+  const logFile = await new Promise<string>((resolve) => {
+    lines.on('line', (line) => line.includes('logFile') && resolve(JSON.parse(line).logFile))
+  })
+  await eventually(
+    'the log is written',
+    () => readFileSync(logFile).includes('broker-ready') || undefined,
+  )
+  child.kill('SIGKILL')
+  await once(lines, 'close')
+  await eventually('the broker has stopped', async () => !(await isServed(port)) || undefined)
 })

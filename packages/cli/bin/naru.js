@@ -20,6 +20,7 @@ if (Number(process.versions.node.split('.')[0]) >= 24 && existsSync(join(root, '
   }
   const child = spawn(node24, [fileURLToPath(import.meta.url), ...process.argv.slice(2)], {
     stdio: 'inherit',
+    env: { ...process.env, _NARU_WRAPPER_PID: String(process.pid) },
   })
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal))
   child.on('exit', (code, signal) => {

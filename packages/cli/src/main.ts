@@ -6,6 +6,7 @@ import { views } from './program/command-views.ts'
 import { formatHelp } from './program/format-help.ts'
 import { program } from './program/program.ts'
 import { commandAt, commandNamed, usageFailure } from './program/usage-failure.ts'
+import { terminateWithWrapper } from './wrapper-watch.ts'
 
 /** Everything that a command throws ends here. */
 async function main(words: readonly string[]): Promise<void> {
@@ -49,4 +50,5 @@ for (const stream of [process.stdout, process.stderr]) {
   })
 }
 
+terminateWithWrapper()
 await main(process.argv.slice(2))

@@ -9,6 +9,9 @@ import { startFailure } from '../broker/start-failure.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { keptAlive } from '../kept-alive.ts'
 
+/** Ends a shutdown that hangs with no launcher left to kill it. Above the launcher's timeout. */
+const orphanTimeoutMs = 35_000
+
 /** Runs one broker until SIGTERM or SIGINT, or until the launcher that forked it is gone. */
 export async function start(
   options: StartOptions,
@@ -69,7 +72,10 @@ async function run(version: Pick<BrokerOptions, 'config' | 'logger' | 'features'
  */
 function stopRequested(): Disposable & { readonly reason: Promise<string> } {
   const { promise: reason, resolve } = Promise.withResolvers<string>()
-  const launcherGone = () => resolve('launcher gone')
+  const launcherGone = () => {
+    resolve('launcher gone')
+    setTimeout(() => process.kill(process.pid, 'SIGKILL'), orphanTimeoutMs).unref()
+  }
   process.on('SIGTERM', () => resolve('SIGTERM'))
   process.on('SIGHUP', () => resolve('SIGHUP'))
   if (process.send === undefined) process.on('SIGINT', () => resolve('SIGINT'))

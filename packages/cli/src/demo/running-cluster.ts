@@ -4,6 +4,7 @@ import { connect } from '@naru/client'
 import type { BrokerControl } from '../dev/broker-control.ts'
 import { Failure } from '../failure.ts'
 import { counted } from '../output/style.ts'
+import { forgetWrapper } from '../wrapper-watch.ts'
 import { BorrowedBrokers } from './borrowed-brokers.ts'
 import { type FoundProcess, listenerOn, processOf } from './broker-process.ts'
 import type { DemoCluster } from './demo-cluster.ts'
@@ -84,6 +85,7 @@ class ProcessControl implements BrokerControl {
 function startAgain({ command, directory, environment }: FoundProcess): void {
   const [program, ...args] = command as [string, ...string[]]
   const { NODE_CHANNEL_FD: _, ...env } = environment
+  forgetWrapper(env)
   spawn(program, args, { cwd: directory, env, detached: true, stdio: 'ignore' }).unref()
 }
 

@@ -1,9 +1,11 @@
 /** The output of `naru dev`: text, or a line of JSON for each event. */
+
+import { join } from 'node:path'
 import { done, styled, warn } from '../output/style.ts'
 import { hasKeys } from '../terminal/terminal-keys.ts'
 import { version } from '../version.ts'
 import { type BrokerEnd, howItEnded, lastWords } from './broker-end.ts'
-import type { Ready } from './local-broker.ts'
+import { logFileName, type Ready } from './local-broker.ts'
 import { defaultPort } from './port-rule.ts'
 
 export interface DevReport {
@@ -28,7 +30,8 @@ export function textReport(directory: string): DevReport {
   return {
     takesKeys,
     begins() {
-      console.log(`naru ${version} · Node ${process.versions.node} · data in ${directory}\n`)
+      console.log(`naru ${version} · Node ${process.versions.node} · data in ${directory}`)
+      console.log(`logs in ${logFile(directory, '*')}\n`)
     },
     brokerReady({ nodeId }) {
       if (areReady) process.stdout.write(done(`broker ${nodeId} serves again`))
@@ -66,7 +69,13 @@ export function jsonReport(directory: string): DevReport {
     takesKeys: false,
     begins() {},
     brokerReady(ready, readyMs) {
-      print({ ...ready, bootstrap: bootstrapOf(ready), directory, readyMs: Math.round(readyMs) })
+      print({
+        ...ready,
+        bootstrap: bootstrapOf(ready),
+        directory,
+        logFile: logFile(directory, ready.nodeId),
+        readyMs: Math.round(readyMs),
+      })
     },
     allReady(brokers, readyMs) {
       print({
@@ -127,6 +136,10 @@ function newestQuorum(brokers: readonly Ready[]): Ready['quorum'] {
     .map(({ quorum }) => quorum)
     .filter((quorum) => quorum !== undefined)
     .sort((a, b) => b.leaderEpoch - a.leaderEpoch)[0]
+}
+
+function logFile(directory: string, nodeId: number | '*'): string {
+  return join(directory, `broker-${nodeId}`, logFileName)
 }
 
 function indented(text: string): string {

@@ -1,6 +1,8 @@
 import { type ChildProcess, fork } from 'node:child_process'
+import { dirname, join } from 'node:path'
 import type { BrokerEnd } from './broker-end.ts'
 import type { BrokerPlace } from './broker-places.ts'
+import { RotatingLog } from './rotating-log.ts'
 
 /** The message of a forked broker to its launcher when it is ready. */
 interface Told {
@@ -21,6 +23,8 @@ export interface Ready extends Told {
   readonly pid: number
 }
 
+/** Beside each broker's configuration file. */
+export const logFileName = 'broker.log'
 const keptLines = 20
 const keptCharacters = 65_536
 
@@ -31,10 +35,12 @@ export class LocalBroker {
   isReady = false
   isRunning = true
   readonly #process: ChildProcess
+  readonly #log: RotatingLog
   #tail = ''
 
   constructor({ nodeId, file, settings }: BrokerPlace, entrance: string) {
     this.nodeId = nodeId
+    this.#log = new RotatingLog(join(dirname(file), logFileName))
     const flags = settings.flatMap((setting) => ['--set', setting])
     const child = fork(entrance, ['start', '-c', file, ...flags], { execArgv: [], silent: true })
     this.#process = child
@@ -79,6 +85,7 @@ export class LocalBroker {
   }
 
   #keep(text: string): void {
+    this.#log.write(text)
     this.#tail = `${this.#tail}${text}`.slice(-keptCharacters)
   }
 }
