@@ -1,4 +1,3 @@
 export { SeededRandom } from './machine/seeded-random.ts'
 export { SimulatedClock } from './machine/simulated-clock.ts'
-export { SimulatedDisk } from './machine/simulated-disk.ts'
 export { SimulatedNetwork } from './machine/simulated-network.ts'

@@ -1,6 +1,6 @@
 import { batchAt, batchForTimestamp, type LogDirectoryError } from '@naru/log'
 import { describe, expect, it } from 'vitest'
-import { TestLog } from '../testing/test-log.ts'
+import { TestLog } from './test-log.ts'
 
 const batchBytes = 70
 

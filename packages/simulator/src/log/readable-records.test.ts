@@ -1,7 +1,7 @@
 import { batchesOf, readBatchHeader } from '@naru/records'
+import { readRecords } from '@naru/services'
 import { expect, it } from 'vitest'
-import { TestLog } from '../testing/test-log.ts'
-import { readRecords } from './readable-records.ts'
+import { TestLog } from './test-log.ts'
 
 it.each([
   ['leader epochs', (index: number) => ({ leaderEpoch: index })],

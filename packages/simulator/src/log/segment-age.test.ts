@@ -1,7 +1,7 @@
 import { segmentFacts } from '@naru/log'
 import { noTimestamp } from '@naru/records'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { TestLog } from '../testing/test-log.ts'
+import { TestLog } from './test-log.ts'
 
 let test: TestLog
 
