@@ -48,3 +48,13 @@ it('a listener on 0.0.0.0 accepts IPv6 connections', async () => {
   await expect(once(socket, 'connect')).resolves.toEqual([])
   socket.destroy()
 })
+
+it('a dynamic connection override applies to new connections', async () => {
+  await using broker = await BrokerProcess.start()
+  await using client = new Asked(broker.bootstrap)
+  const change = ['max.connections.per.ip.overrides', operations.set, '127.0.0.1:1'] as const
+  await client.exact(apis.incrementalAlterConfigs, 1, alter('', [change], { type: 4 }))
+  const socket = connect(broker.port, '127.0.0.1').on('error', () => {})
+  await expect.poll(() => broker.log, { timeout: 30_000 }).toContain('connection-limit-reached')
+  socket.destroy()
+})

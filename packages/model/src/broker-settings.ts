@@ -44,6 +44,7 @@ const dynamicNames = new Set([
   'log.cleaner.io.buffer.size',
   'log.cleaner.io.max.bytes.per.second',
   'log.cleaner.threads',
+  'max.connections.per.ip.overrides',
   'producer.id.expiration.ms',
   // No effect, but dynamic in Kafka and commonly set by provisioning tools.
   'background.threads',

@@ -1,5 +1,6 @@
 export { acceptedKeyGroups, acceptedKeys } from './broker-keys/accepted-keys.ts'
 export { brokerConfigKeys, replicaSelectors } from './broker-keys/config-keys.ts'
+export { parseConnectionOverrides } from './broker-keys/connection-overrides.ts'
 export {
   brokerKeyFallbacks,
   brokerSettingKey,

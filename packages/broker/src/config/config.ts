@@ -24,7 +24,6 @@ import {
   reachable,
 } from './addresses.ts'
 import { type BoundAddresses, boundValue } from './bound-addresses.ts'
-import { parseConnectionOverrides } from './connection-overrides.ts'
 import {
   type Endpoint,
   resolveControllerListener,
@@ -56,8 +55,6 @@ export interface BrokerConfig {
   readonly http: ListenAddress | undefined
   /** Addresses of other brokers, by node id, in place of the advertised ones. */
   readonly peerAddresses: ReadonlyMap<number, Address>
-  /** `max.connections.per.ip.overrides`, by IP address. */
-  readonly connectionOverrides: ReadonlyMap<string, number>
   readonly logDirs: readonly string[]
   readonly metadataDir: string
   /** Infinite if `connections.max.idle.ms` is negative. */
@@ -131,7 +128,6 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     nodeId: Number(text('node.id')),
     rack: text('broker.rack') || null,
     ...network,
-    connectionOverrides: parseConnectionOverrides(placed('max.connections.per.ip.overrides')),
     logDirs: [...new Set(logDirs)],
     metadataDir: text('metadata.log.dir') || (logDirs[0] as string),
     connectionsMaxIdleMs: idleMs < 0 ? Number.POSITIVE_INFINITY : idleMs,

@@ -1,7 +1,7 @@
 /** Divides descriptors and disk space among the parts of a broker. See docs/RESOURCES.md. */
 import type { Clock, FileSystem, Logger, MessageNetwork, Random } from '@naru/base'
 import { DiskReserve, retryingFileSystem, topicPartitionOfDirectory } from '@naru/log'
-import { offsetsTopic } from '@naru/model'
+import { offsetsTopic, parseConnectionOverrides } from '@naru/model'
 import { ConnectionQuotas } from '@naru/network'
 import type { BrokerConfig } from '../config/config.ts'
 import { type DescriptorPlan, planDescriptors } from './descriptor-plan.ts'
@@ -28,7 +28,7 @@ export interface Resources {
 }
 
 /** Includes dynamic values once the metadata is loaded. */
-type CurrentConfig = () => Pick<BrokerConfig, 'number'>
+type CurrentConfig = () => Pick<BrokerConfig, 'number' | 'text'>
 
 export function createResources(options: ResourceOptions, current: CurrentConfig): Resources {
   const { config, clock, logger, network, descriptorsMax: limit } = options
@@ -61,18 +61,23 @@ export function createResources(options: ResourceOptions, current: CurrentConfig
 }
 
 function createConnectionQuotas(
-  { config, clock, logger }: ResourceOptions,
+  { clock, logger }: ResourceOptions,
   descriptors: DescriptorPlan,
   current: CurrentConfig,
 ): ConnectionQuotas {
+  let parsed = { text: '', overrides: parseConnectionOverrides('') }
+  const overrideOf = (ip: string) => {
+    const text = current().text('max.connections.per.ip.overrides')
+    if (text !== parsed.text) parsed = { text, overrides: parseConnectionOverrides(text) }
+    return parsed.overrides?.get(ip)
+  }
   return new ConnectionQuotas({
     clock,
     logger: logger.child('network'),
     capacity: descriptors.connections,
     limits: (ip) => ({
       maxConnections: current().number('max.connections'),
-      maxConnectionsPerIp:
-        config.connectionOverrides.get(ip) ?? current().number('max.connections.per.ip'),
+      maxConnectionsPerIp: overrideOf(ip) ?? current().number('max.connections.per.ip'),
       maxCreationRate: current().number('max.connection.creation.rate'),
     }),
   })

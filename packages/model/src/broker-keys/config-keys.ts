@@ -1,6 +1,7 @@
 /** The broker keys that take effect. The others are in accepted-keys.ts. */
 import type { ConfigKey } from '../config-key.ts'
 import { cleanerKeys } from './cleaner-keys.ts'
+import { parseConnectionOverrides } from './connection-overrides.ts'
 import { groupKeys } from './group-keys.ts'
 import { quorumKeys } from './quorum-keys.ts'
 
@@ -399,7 +400,12 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     name: 'max.connections.per.ip.overrides',
     ...string,
     default: '',
-    documentation: 'Overrides of `max.connections.per.ip`, such as `10.0.0.1:200,[::1]:50`.',
+    supported: {
+      values: 'IP:count entries',
+      test: (value) => parseConnectionOverrides(value) !== undefined,
+    },
+    documentation:
+      'Overrides of `max.connections.per.ip`, such as `10.0.0.1:200,[::1]:50`. Host names other than localhost are not resolved.',
   },
   {
     name: 'max.connection.creation.rate',
