@@ -82,17 +82,14 @@ it.each([
 })
 
 it.each([
-  ['brokers', 4, 'reads its file', 'with IncrementalAlterConfigs'],
-  ['loggers', 8, 'Only topics', 'Only topics'],
-  ['client metrics', 16, 'Only topics', 'Only topics'],
-])('such settings of %s are not changed', async (_, type, ofChange, ofReplacement) => {
-  const request = alter('1', [['log.cleaner.threads', operations.set, '2']], { type })
+  ['brokers', 4, 'Cannot update these configs dynamically'],
+  ['loggers', 8, 'no alterable configs'],
+  ['client metrics', 16, 'no alterable configs'],
+])('such settings of %s are not changed', async (_, type, reason) => {
+  const request = alter('1', [['num.partitions', operations.set, '2']], { type })
   const changed = await asked.exact(apis.incrementalAlterConfigs, 1, request)
   const replaced = await asked.exact(apis.alterConfigs, 2, request)
-  for (const [{ responses }, reason] of [
-    [changed, ofChange],
-    [replaced, ofReplacement],
-  ] as const) {
+  for (const { responses } of [changed, replaced]) {
     expect(responses[0]).toMatchObject({ errorCode: invalidRequest })
     expect(responses[0]?.errorMessage).toContain(reason)
   }
