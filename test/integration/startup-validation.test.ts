@@ -127,6 +127,12 @@ it('rejects nested and reordered directories without writing', async () => {
   await expectRejection(logDirs('b', 'a'), 'DIRECTORY_MISSING', 'The metadata log is in')
 })
 
+it('rejects a voter that has lost its metadata log without writing', async () => {
+  remove('a/__cluster_metadata')
+  const quorum = { 'controller.quorum.voters': '1@127.0.0.1:1,2@127.0.0.1:2' }
+  await expectRejection(quorum, 'DIRECTORY_MISSING', 'The metadata log is missing')
+})
+
 it('rejects a port in use without writing', async () => {
   const server = await tcpTransport.listen({ host: '127.0.0.1', port: 0 }, () => {})
   const address = `127.0.0.1:${server.address.port}`

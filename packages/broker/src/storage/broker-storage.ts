@@ -75,10 +75,13 @@ export class BrokerStorage implements AsyncDisposable {
     }
     // Again, because another process may have used the directories before they were locked.
     const directories = await inspectDirectories(fileSystem, config)
-    const { metadataDir, clusterId } = validateDirectories(directories, expectationsOf(config))
-    const { path, meta } = metadataDir
-    const directoryId = meta?.directoryId ?? randomId(random)
-    if (meta === undefined)
+    const {
+      metadataDir: { path },
+      metadataDirId,
+      clusterId,
+    } = validateDirectories(directories, expectationsOf(config))
+    const directoryId = metadataDirId ?? randomId(random)
+    if (metadataDirId === undefined)
       await this.#write(path, metaPropertiesName, formatMetaProperties(config.nodeId, directoryId))
     return { directoryId, clusterId }
   }
@@ -101,7 +104,7 @@ export class BrokerStorage implements AsyncDisposable {
     const expected = { ...expectationsOf(config), clusterId, registeredIds }
     this.#missing = validateDirectories(directories, expected).missing
     const entries: (ManifestEntry & { path: string })[] = []
-    for (const { path, meta, isLogDir, error } of directories) {
+    for (const { path, meta, isLogDir, isMetadataDir, error } of directories) {
       const id = meta?.directoryId ?? randomId(random)
       await this.attempt(path, async () => {
         if (error) throw error
@@ -111,7 +114,7 @@ export class BrokerStorage implements AsyncDisposable {
           formatMetaProperties(config.nodeId, id, clusterId),
         )
       })
-      if (meta || !this.#failedPaths.has(path)) entries.push({ id, path, isLogDir })
+      if (meta || !this.#failedPaths.has(path)) entries.push({ id, path, isLogDir, isMetadataDir })
     }
     this.#entries = entries
     const manifest = formatManifest(clusterId, [...entries, ...this.#missing])

@@ -29,6 +29,7 @@ export interface ManifestEntry {
   readonly path: string | null
   /** False for a directory that holds only the metadata log. */
   readonly isLogDir: boolean
+  readonly isMetadataDir?: boolean
 }
 
 export function parseMetaProperties(text: string): MetaProperties {

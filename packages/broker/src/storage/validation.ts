@@ -33,6 +33,8 @@ export interface Expectations {
 
 export interface StoragePlan {
   readonly metadataDir: InspectedDirectory
+  /** Undefined when the metadata directory needs a new id. */
+  readonly metadataDirId: string | undefined
   /** Undefined for a node that has not joined a cluster yet. */
   readonly clusterId: string | undefined
   /** Directories of the node that were not found. Their replicas stay offline. */
@@ -60,7 +62,8 @@ export function validateDirectories(directories: Directories, expected: Expectat
       !(isLogDir ? logDirs : directories).some(({ meta }) => meta?.directoryId === id),
   )
   validateMounted(directories, missing, expected.lostIds)
-  return { metadataDir, clusterId, missing }
+  const metadataDirId = reusableId(metadataDir, expected.lostIds)
+  return { metadataDir, metadataDirId, clusterId, missing }
 }
 
 function validateFormat(directory: InspectedDirectory): void {
@@ -152,6 +155,25 @@ export function metadataLogMissing(path: string, clusterId: string): DirectoryVa
     'DIRECTORY_MISSING',
     `The metadata log of cluster ${clusterId} is missing from ${path}, and no other node has a copy`,
     `Mount its disk, correct metadata.log.dir, or restore ${metadataLogName} from a backup. For a new cluster, use empty directories`,
+  )
+}
+
+/**
+ * A voter is identified by its directory id (KIP-853). Without its metadata log it has forgotten
+ * its votes and acknowledgements, and must not rejoin the quorum under the same id.
+ */
+function reusableId(
+  { path, meta, manifest, hasMetadataLog }: InspectedDirectory,
+  lostIds: readonly string[],
+): string | undefined {
+  const id = meta?.directoryId
+  if (id === undefined || hasMetadataLog || meta?.clusterId === undefined) return id
+  if (manifest?.directories.find((entry) => entry.id === id)?.isMetadataDir === false) return id
+  if (lostIds.includes(id)) return undefined
+  throw new DirectoryValidationError(
+    'DIRECTORY_MISSING',
+    `The metadata log is missing from ${path}`,
+    `Put ${metadataLogName} back. To fetch it from the quorum instead, start with naru.lost.directory.ids=${[...lostIds, id].join(',')}; the partition logs are kept`,
   )
 }
 

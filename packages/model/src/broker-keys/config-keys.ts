@@ -92,7 +92,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...list,
     default: '',
     documentation:
-      'Ids of directories whose data is permanently lost. Their replicas are recreated in the remaining directories. Has no effect on a directory that is present.',
+      'Ids of directories whose data is permanently lost. Their replicas are recreated in the remaining directories. Has no effect on an intact directory.',
   },
   {
     name: 'num.partitions',
