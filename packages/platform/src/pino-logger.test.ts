@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { expect, it } from 'vitest'
@@ -15,4 +15,15 @@ it.skipIf(!existsSync('/dev/full'))('logging to a full disk does not end the pro
     stdio: ['ignore', full.fd, 'inherit'],
   })
   expect(status).toBe(0)
+})
+
+it('logs the message and stack of an exception under any field name', () => {
+  const script = `
+    import { createPinoLogger } from '${new URL('./pino-logger.ts', import.meta.url)}'
+    const logger = await createPinoLogger({ level: 'info', isPretty: false })
+    const error = new TypeError('boom')
+    logger.child('test').error('failed', { err: error, error, reason: error, count: 1 })`
+  const line = execFileSync(process.execPath, ['--input-type=module', '-e', script])
+  const error = { type: 'TypeError', message: 'boom', stack: expect.stringContaining('boom') }
+  expect(JSON.parse(String(line))).toMatchObject({ err: error, error, reason: error, count: 1 })
 })

@@ -16,7 +16,15 @@ const maxBufferedBytes = 1 << 20
  */
 export async function createPinoLogger(options: PinoOptions): Promise<Logger> {
   const { pino } = await import('pino')
-  const base = { level: options.level, base: null, messageKey: 'event' }
+  // Pino serializes an Error only under `err`; under any other name it would print `{}`.
+  const log = (fields: LogFields) =>
+    Object.fromEntries(
+      Object.entries(fields).map(([name, value]) => [
+        name,
+        value instanceof Error && name !== 'err' ? pino.stdSerializers.err(value) : value,
+      ]),
+    )
+  const base = { level: options.level, base: null, messageKey: 'event', formatters: { log } }
   const output = pino.destination({ sync: true, maxLength: maxBufferedBytes })
   // Standard output may be a file on a full disk, which must not end the process.
   output.on('error', () => {})
