@@ -8,6 +8,7 @@ import { type MemoryHolder, SlowClientMonitor } from './slow-client-monitor.ts'
 const kinds = [
   'grpc-request',
   'grpc-write',
+  'grpc-fetch',
   'grpc-response',
   'large-request',
   'request',
@@ -148,7 +149,8 @@ export class MemoryPool {
     this.#sharedFreeBytes -= Math.max(account.usedBytes, this.#reserveBytes) - before
     if (this.#sharedFreeBytes < this.#reserveBytes) this.#monitor.start()
     if (deltaBytes >= 0 || this.#waiterCount === 0) return
-    for (const kind of kinds) this.#grant(this.#accounts[kind])
+    // Later kinds first: their waiters hold memory of earlier kinds.
+    for (const kind of kinds.toReversed()) this.#grant(this.#accounts[kind])
   }
 
   #grant(account: Account): void {

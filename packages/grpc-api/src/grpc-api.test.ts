@@ -10,6 +10,7 @@ import {
   type Clock,
   type ConnectionQuota,
   type Logger,
+  MemoryPool,
   silentLogger,
   unlimitedConnections,
 } from '@naru/base'
@@ -83,6 +84,7 @@ async function serve(
   } = {},
 ) {
   const api = await createGrpcApi({
+    memory: new MemoryPool(256 << 20, systemClock),
     address: { host: '127.0.0.1', port: 0 },
     quota: unlimitedConnections,
     maxIdleMs: 600_000,
@@ -358,7 +360,7 @@ describe('a call', () => {
         {
           method: '/naru.admin.v1.ClusterService/GetHealth',
           requestId: headers['naru-request-id'],
-          error: boom,
+          err: boom,
         },
       ],
     ])
@@ -573,6 +575,7 @@ describe('the server', () => {
   it('says why it cannot listen', async () => {
     const { address } = await serve({})
     const taken = createGrpcApi({
+      memory: new MemoryPool(256 << 20, systemClock),
       address,
       quota: unlimitedConnections,
       maxIdleMs: 600_000,

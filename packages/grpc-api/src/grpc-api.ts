@@ -33,7 +33,7 @@ export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
         if (!socket.destroyed) inject(socket)
       },
       (error: unknown) => {
-        options.logger.error('grpc-failed', { error })
+        options.logger.error('grpc-failed', { err: error })
         socket.destroy()
       },
     )

@@ -1,14 +1,13 @@
 /** The server of the library, with limits for what clients may have it hold. */
 import type { Socket } from 'node:net'
 import { Server, ServerCredentials } from '@grpc/grpc-js'
-import type { Random } from '@naru/base'
-import { bounded, ReceivedBytes } from './calls/received-bytes.ts'
+import type { Logger, MemoryPool, Random } from '@naru/base'
+import { chargeRequests } from './calls/received-bytes.ts'
+import { chargeResponses } from './calls/response-memory.ts'
 import { withWindow } from './server-window.ts'
 
 /** Of what a client sends. */
 export const messageBytesMax = 16 << 20
-/** Of all requests that are on their way or in work. */
-const receivedBytesMax = 128 << 20
 /** Of a stream: how much a client may send before the broker has read it. */
 const windowBytes = 1 << 20
 
@@ -18,6 +17,8 @@ export interface LimitedServerOptions {
   /** `connections.max.idle.ms`: a connection without calls is closed after this time. */
   readonly maxIdleMs: number
   readonly random: Random
+  readonly memory: MemoryPool
+  readonly logger: Logger
 }
 
 export interface LimitedServer {
@@ -30,6 +31,8 @@ export function limitedServer({
   keepaliveMs,
   maxIdleMs,
   random,
+  memory,
+  logger,
 }: LimitedServerOptions): LimitedServer {
   const server = new Server({
     'grpc.enable_channelz': 0,
@@ -37,7 +40,11 @@ export function limitedServer({
     'grpc.max_connection_idle_ms': Math.min(maxIdleMs, 2 ** 31 - 1),
     'grpc.keepalive_time_ms': keepaliveMs,
     'grpc.keepalive_timeout_ms': keepaliveMs,
-    interceptors: [withWindow(windowBytes), bounded(new ReceivedBytes(receivedBytesMax), random)],
+    interceptors: [
+      withWindow(windowBytes),
+      chargeRequests({ memory, random, maxMessageBytes: messageBytesMax }),
+      chargeResponses(memory, logger),
+    ],
   })
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure())
   return { server, inject: (socket) => injector.injectConnection(socket) }

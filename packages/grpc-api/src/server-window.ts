@@ -1,5 +1,5 @@
-import type { ServerHttp2Stream } from 'node:http2'
 import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js'
+import { internalsOf } from './calls/call-stream.ts'
 
 /**
  * Lets clients send so many bytes on a stream before the server has read them. The library has an option for it that only its clients heed:
@@ -9,7 +9,7 @@ export function withWindow(windowBytes: number): ServerInterceptor {
   const widened = new WeakSet<object>()
   return (_, call) => {
     // The library does not show its connections, only the streams of calls.
-    const { session } = (call as unknown as { readonly stream: ServerHttp2Stream }).stream
+    const { session } = internalsOf(call).stream
     if (session !== undefined && !session.destroyed && !widened.has(session)) {
       widened.add(session)
       session.settings({ initialWindowSize: windowBytes })

@@ -61,6 +61,7 @@ export async function startGrpcListener(
       ...{ cluster, acceptKafka },
       clock,
       random,
+      memory: options.memory,
       logger: logger.child('grpc'),
     })
     started.use(api)

@@ -1,7 +1,7 @@
 import type { MemoryPool } from '@naru/base'
 import type { GrpcApiOptions } from '@naru/grpc-api'
 import { apis } from '@naru/protocol'
-import { PartitionHost, type Partitions, produce } from '@naru/services'
+import { PartitionHost, type Partitions, type ProduceResult, produce } from '@naru/services'
 
 /**
  * For a client inside of this broker: what it writes to partitions that are led here goes straight to them. Not while a log is being loaded,
@@ -25,10 +25,14 @@ export function writeHere(
       return () => lease.release()
     }
     const request = { bytes, produceVersion, acks: isForAll ? -1 : 1, timeoutMs, retain } as const
-    return new Promise((resolve) => {
-      produce(host, request, ({ error, message, baseOffset }) =>
-        resolve({ errorCode: error.code, errorMessage: message, baseOffset }),
-      )
-    })
+    // The copy stays in the log's queue even if the call is cancelled.
+    const release = retain()
+    return new Promise<ProduceResult>((resolve) => produce(host, request, resolve))
+      .finally(release)
+      .then(({ error, message, baseOffset }) => ({
+        errorCode: error.code,
+        errorMessage: message,
+        baseOffset,
+      }))
   }
 }

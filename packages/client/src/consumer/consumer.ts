@@ -9,6 +9,7 @@ import { type NamedPartition, partitionText } from '../partition-views.ts'
 import { type AbortedTransaction, AbortedTransactions } from './aborted-transactions.ts'
 import { Fetcher } from './fetcher.ts'
 import type { Cursor } from './fetches.ts'
+import { decodeWithin, type ReadBudget, unlimitedBudget } from './read-budget.ts'
 import { ReadReplicas } from './read-replicas.ts'
 
 /** How long a broker may wait for records of a quiet topic. A broker that hangs is noticed this much later. */
@@ -33,6 +34,8 @@ export interface ConsumeOptions {
   readonly isReadCommitted?: boolean
   /** Limit for one answer. Up to two answers of each broker are kept in memory. Default: 16 MiB. */
   readonly fetchBytes?: number
+  /** Bounds memory across readers. Default: unlimited. */
+  readonly budget?: ReadBudget
   /** The reader's rack, in terms of `broker.rack`: a cluster may then let it read from the nearest replica (KIP-392). */
   readonly rack?: string
   /** How long a follower is read from before the leader is asked again, in milliseconds. Default: five minutes. */
@@ -63,14 +66,21 @@ export async function* consumeBatches(
   topic: string,
   options: ConsumeOptions,
 ): AsyncGenerator<ConsumedBatch> {
-  const { signal, rack = '', isReadCommitted = false } = options
+  const { signal, rack = '', isReadCommitted = false, budget = unlimitedBudget } = options
   const replicas = new ReadReplicas(cluster.clock, options.replicaMaxAgeMs)
   const cursors = await unlessAborted(cursorsOf(cluster, topic, options), signal)
   if (cursors === undefined) return
   const limits = options.fetchBytes === undefined ? {} : { fetchBytes: options.fetchBytes }
-  const fetcher = new Fetcher(cluster, { replicas, rack, isReadCommitted, waitMsMax, ...limits })
+  const fetcher = new Fetcher(cluster, {
+    replicas,
+    rack,
+    isReadCommitted,
+    waitMsMax,
+    budget,
+    ...limits,
+  })
   try {
-    yield* readAll(fetcher, cursors, signal)
+    yield* readAll(fetcher, cursors, budget, signal)
   } finally {
     await fetcher.close()
   }
@@ -79,6 +89,7 @@ export async function* consumeBatches(
 async function* readAll(
   fetcher: Fetcher,
   cursors: readonly Cursor[],
+  budget: ReadBudget,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<ConsumedBatch> {
   for (;;) {
@@ -88,7 +99,12 @@ async function* readAll(
     if (fetched === undefined) return
     for (const [cursor, bytes, aborted] of fetched) {
       const { topic, partition } = cursor
-      for (const records of batchesFrom(cursor, bytes, aborted)) yield { topic, partition, records }
+      const batches = batchesFrom(cursor, bytes, aborted).map((records) => ({
+        topic,
+        partition,
+        records,
+      }))
+      yield* decodeWithin(budget, bytes, batches)
     }
   }
 }

@@ -2,6 +2,7 @@ import { endOffsetOf } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
 import { partitionText } from '../partition-views.ts'
 import { type Cursor, type Fetched, type FetchOptions, fetchAll } from './fetches.ts'
+import { type ReadBudget, unlimitedBudget } from './read-budget.ts'
 
 /** A cursor, and its offset when the answer will be read. */
 type Place = readonly [cursor: Cursor, offset: bigint]
@@ -15,6 +16,7 @@ interface Asked {
 interface Answered {
   readonly broker: number
   readonly found: readonly (readonly [Place, Fetched])[]
+  readonly memory: Disposable
 }
 
 /** After an answer of this size there are probably more records. */
@@ -25,6 +27,7 @@ const waitMsMin = 500
 export interface FetcherOptions extends Omit<FetchOptions, 'connections' | 'waitMs'> {
   /** A broker without records waits twice as long each time, up to this. */
   readonly waitMsMax?: number
+  readonly budget?: ReadBudget | undefined
 }
 
 /**
@@ -37,9 +40,13 @@ export class Fetcher {
   /** How long to wait at each broker that had no records the last time. */
   readonly #waits = new Map<number, number>()
   readonly #asked = new Map<number, Asked>()
+  readonly #budget: ReadBudget
+  /** Of the response that the caller is reading. */
+  #memory: Disposable | undefined
 
   constructor(cluster: Cluster, options: FetcherOptions) {
     this.#cluster = cluster
+    this.#budget = options.budget ?? unlimitedBudget
     this.#options = { ...options, connections: cluster.dedicatedConnections() }
   }
 
@@ -48,6 +55,7 @@ export class Fetcher {
    * cursors.
    */
   async next(cursors: readonly Cursor[]): Promise<readonly Fetched[]> {
+    this.#memory?.[Symbol.dispose]()
     const waiting = new Set(
       [...this.#asked.values()].flatMap(({ places }) => places.map(([cursor]) => cursor)),
     )
@@ -62,7 +70,8 @@ export class Fetcher {
       )
     }
     const answers = [...this.#asked.values()].map(({ answered }) => answered)
-    const { broker, found } = await Promise.race(answers)
+    const { broker, found, memory } = await Promise.race(answers)
+    this.#memory = memory
     this.#asked.delete(broker)
     // Records that were fetched ahead are dropped when the cursor has gone elsewhere.
     const fetched = found.flatMap(([[cursor, offset], [, records, aborted]]): Fetched[] =>
@@ -74,6 +83,13 @@ export class Fetcher {
   }
 
   close(): Promise<void> {
+    this.#memory?.[Symbol.dispose]()
+    for (const { answered } of this.#asked.values()) {
+      answered.then(
+        ({ memory }) => memory[Symbol.dispose](),
+        () => {},
+      )
+    }
     return this.#options.connections.close()
   }
 
@@ -86,8 +102,7 @@ export class Fetcher {
   }
 
   #askAhead(broker: number, fetched: readonly Fetched[]): void {
-    const bytes = fetched.reduce((sum, [, { length }]) => sum + length, 0)
-    if (bytes < aheadBytesMin) return
+    if (sizeOf(fetched) < aheadBytesMin || !this.#budget.allowsPrefetch) return
     const places = fetched.flatMap(([cursor, records]): Place[] => {
       const next = endOffsetOf(records) ?? cursor.offset
       return cursor.end === undefined || next < cursor.end ? [[cursor, next]] : []
@@ -104,10 +119,12 @@ export class Fetcher {
       waitMs: this.#waits.get(broker) ?? waitMsMin,
       ...(onOutOfRange && { onOutOfRange: (cursor: Cursor) => onOutOfRange(placeOf(cursor)[0]) }),
     }
-    const answered = fetchAll(this.#cluster, [...asked.keys()], options).then(
-      (answers): Answered => ({
+    const fetch = () => fetchAll(this.#cluster, [...asked.keys()], options)
+    const answered = this.#budget.fetch(fetch, sizeOf).then(
+      (response): Answered => ({
         broker,
-        found: answers.map((fetched) => [placeOf(fetched[0]), fetched]),
+        memory: response,
+        found: response.value.map((fetched) => [placeOf(fetched[0]), fetched]),
       }),
       (error: unknown) => {
         this.#asked.delete(broker)
@@ -125,4 +142,8 @@ export class Fetcher {
     const found = partitions.find(({ partition }) => partition === cursor.partition)
     return this.#options.replicas.of(partitionText(cursor)) ?? found?.leader ?? -1
   }
+}
+
+function sizeOf(fetched: readonly Fetched[]): number {
+  return fetched.reduce((sum, [, { length }]) => sum + length, 0)
 }

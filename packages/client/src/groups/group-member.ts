@@ -1,5 +1,6 @@
 import { randomId } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
+import type { ReadBudget } from '../consumer/read-budget.ts'
 import type { NamedPartition } from '../partition-views.ts'
 import type { AssignorName } from './assignors.ts'
 import { ClassicMember } from './classic-member.ts'
@@ -41,6 +42,8 @@ export interface GroupConsumerOptions {
   readonly isReadCommitted?: boolean
   /** Limit for one answer. Up to two answers of each broker are kept in memory. Default: 16 MiB. */
   readonly fetchBytes?: number
+  /** Bounds memory across readers; decoding counts only in `batches`. Default: unlimited. */
+  readonly budget?: ReadBudget
   readonly rack?: string
   readonly onAssigned?: (partitions: readonly AssignedPartition[]) => void | Promise<void>
   /** These partitions go to other members. No more records come; those in processing may still finish. */

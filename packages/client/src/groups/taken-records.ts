@@ -3,6 +3,7 @@ import type { Cluster } from '../cluster.ts'
 import { batchesFrom, unlessAborted } from '../consumer/consumer.ts'
 import { Fetcher } from '../consumer/fetcher.ts'
 import type { Fetched } from '../consumer/fetches.ts'
+import { decodeWithin, type ReadBudget, unlimitedBudget } from '../consumer/read-budget.ts'
 import { ReadReplicas } from '../consumer/read-replicas.ts'
 import { NaruError } from '../errors.ts'
 import type { GroupBatch, GroupRecord } from './group-record.ts'
@@ -18,24 +19,36 @@ export interface TakeOptions {
   readonly rack?: string
   readonly isReadCommitted?: boolean
   readonly fetchBytes?: number
+  readonly budget?: ReadBudget
   readonly signal: AbortSignal | undefined
 }
 
-export function takeRecords(
+export async function* takeRecords(
   cluster: Cluster,
   owned: OwnedPartitions,
   options: TakeOptions,
 ): AsyncGenerator<Taken> {
-  return takeEach(cluster, owned, options, recordsOf)
+  for await (const fetched of takeFetched(cluster, owned, options)) {
+    for (const taken of recordsOf(fetched, owned)) {
+      yield taken
+      if (options.signal?.aborted === true) return
+    }
+  }
 }
 
 /** The same by batches, as they were written. */
-export function takeBatches(
+export async function* takeBatches(
   cluster: Cluster,
   owned: OwnedPartitions,
   options: TakeOptions,
 ): AsyncGenerator<GroupBatch> {
-  return takeEach(cluster, owned, options, batchesOf)
+  const { budget = unlimitedBudget } = options
+  for await (const fetched of takeFetched(cluster, owned, options)) {
+    for await (const batch of decodeWithin(budget, fetched[1], batchesOf(fetched, owned))) {
+      yield batch
+      if (options.signal?.aborted === true) return
+    }
+  }
 }
 
 /** Stops when the partition is revoked. */
@@ -68,28 +81,15 @@ function* batchesOf(
   }
 }
 
-async function* takeEach<T>(
-  cluster: Cluster,
-  owned: OwnedPartitions,
-  options: TakeOptions,
-  read: (fetched: Fetched, owned: OwnedPartitions) => Generator<T>,
-): AsyncGenerator<T> {
-  for await (const fetched of takeFetched(cluster, owned, options)) {
-    for (const taken of read(fetched, owned)) {
-      yield taken
-      if (options.signal?.aborted === true) return
-    }
-  }
-}
-
 async function* takeFetched(
   cluster: Cluster,
   owned: OwnedPartitions,
-  { rack = '', isReadCommitted = false, fetchBytes, signal }: TakeOptions,
+  { rack = '', isReadCommitted = false, fetchBytes, budget, signal }: TakeOptions,
 ): AsyncGenerator<Fetched> {
   const fetcher = new Fetcher(cluster, {
     replicas: new ReadReplicas(cluster.clock),
     ...{ rack, isReadCommitted, ...(fetchBytes && { fetchBytes }) },
+    budget,
     onOutOfRange: (cursor) => owned.missed(cursor),
   })
   try {

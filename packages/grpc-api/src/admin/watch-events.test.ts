@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import * as grpc from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
-import { type Clock, silentLogger, unlimitedConnections } from '@naru/base'
+import { type Clock, MemoryPool, silentLogger, unlimitedConnections } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import type { EventsPage, EventsRequest, EventWatcher } from '@naru/services'
@@ -34,6 +34,7 @@ afterEach(async () => {
 
 async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<GrpcApi> {
   const api = await createGrpcApi({
+    memory: new MemoryPool(256 << 20, systemClock),
     address: { host: '127.0.0.1', port: 0 },
     quota: unlimitedConnections,
     maxIdleMs: 600_000,

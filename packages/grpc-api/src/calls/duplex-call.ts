@@ -4,6 +4,7 @@ import type { CallError } from './error-map.ts'
 import { Frames } from './frames.ts'
 import { Outlet } from './outlet.ts'
 import { Refused } from './refused.ts'
+import { readBudgetOf } from './response-memory.ts'
 import { type StreamPorts, stopped } from './stream-call.ts'
 import { type CallContext, failureOf } from './unary-call.ts'
 
@@ -50,7 +51,9 @@ export function duplexCall<Request extends object, Message extends object>(
     const { signal } = abort
     const outlet = new Outlet<Message>(call, { limit: untakenMax, signal })
     const conversation: Conversation<Request, Message> = {
-      ...{ signal, requestId },
+      signal,
+      requestId,
+      budget: readBudgetOf(call),
       frames: new Frames<Request>(call, abort),
       send: (message) => outlet.send(message),
     }

@@ -1,16 +1,21 @@
+import { once } from 'node:events'
 import http2 from 'node:http2'
+import { gzipSync } from 'node:zlib'
 import {
   Server,
   ServerCredentials,
   type ServerDuplexStream,
   type sendUnaryData,
 } from '@grpc/grpc-js'
+import { MemoryPool } from '@naru/base'
 import { systemRandom } from '@naru/platform'
+import { SimulatedClock } from '@naru/simulator'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { eventually } from '../../../../test/support/eventually.ts'
-import { bounded, ReceivedBytes } from './received-bytes.ts'
+import { chargeRequests } from './received-bytes.ts'
 
-const limit = 1_000_000
+/** Requests overdraw it above 1,000,000 bytes. */
+const capacityBytes = 1_600_000
 const exhausted = '8'
 const asItIs = (bytes: Buffer) => bytes
 const codecs = {
@@ -18,6 +23,8 @@ const codecs = {
   ...{ responseSerialize: asItIs, responseDeserialize: asItIs },
 }
 
+let clock: SimulatedClock
+let memory: MemoryPool
 let server: Server
 let session: http2.ClientHttp2Session
 /** Calls of `Hold` that are in work. */
@@ -25,7 +32,11 @@ let held: sendUnaryData<Buffer>[]
 
 beforeEach(async () => {
   held = []
-  server = new Server({ interceptors: [bounded(new ReceivedBytes(limit), systemRandom)] })
+  clock = new SimulatedClock()
+  memory = new MemoryPool(capacityBytes, clock)
+  server = new Server({
+    interceptors: [chargeRequests({ memory, random: systemRandom, maxMessageBytes: 4 << 20 })],
+  })
   server.addService(
     {
       Hold: { ...codecs, path: '/s/Hold', requestStream: false, responseStream: false },
@@ -101,6 +112,22 @@ it('leaves alone what is in work, and lets small calls in beside it', async () =
     next.call.end()
     return (await Promise.race([next.ended, inWork(3)])) === true || undefined
   })
+})
+
+it('evicts a stalled partial message under pressure', async () => {
+  const stalled = begin('Hold', messageOf(2_000_000, 900_000))
+  await eventually('the bytes arrive', () => memory.usedBytes > 900_000 || undefined)
+  await clock.drive(clock.pause(2_000))
+  expect(await stalled.ended).toMatchObject({ 'grpc-status': exhausted })
+  expect(memory.usedBytes).toBe(0)
+})
+
+it('charges a compressed message for what it may inflate to', async () => {
+  const body = gzipSync(Buffer.alloc(2_000_000))
+  const headers = { ':method': 'POST', ':path': '/s/Hold', 'grpc-encoding': 'gzip' }
+  const call = session.request({ ...headers, 'content-type': 'application/grpc' })
+  call.end(Buffer.concat([messageOf(body.length, 0).fill(1, 0, 1), body]))
+  expect((await once(call, 'response'))[0]).toMatchObject({ 'grpc-status': exhausted })
 })
 
 it('counts the messages of a stream one by one', async () => {

@@ -1,93 +1,125 @@
 /**
- * What clients have sent and no handler is done with, in bytes of all calls together. The library collects a message until it is whole, so
- * many clients with a large one each would fill the memory before any of them has asked for something.
+ * Charges request messages to the memory pool as they arrive. grpc-js buffers a message until it is
+ * complete and cannot be paused meanwhile, so excess calls are rejected instead of delayed.
  */
-import type { Readable } from 'node:stream'
+import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js'
-import type { Random } from '@naru/base'
+import type { MemoryHolder, MemoryKind, MemoryLease, MemoryPool, Random } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { statusWithDetails } from './call-status.ts'
+import { internalsOf, resetStream } from './call-stream.ts'
 import type { CallError } from './error-map.ts'
 
-/** A call that has sent no more costs more by itself. */
-const freeBytes = 16 << 10
+/** Smaller messages are not charged, so they always get through. */
+const allowanceBytes = 16 << 10
+/** The highest compression ratio of DEFLATE. */
+const maxInflation = 1_032
+/** Services whose complete requests wait for the broker's disks, not for the client. */
+const writeServices = /^\/naru\.v1\.(Producer|Kafka)Service\//
 
-const tooMuch: CallError = {
+const exhausted: CallError = {
   error: kafkaErrors.THROTTLING_QUOTA_EXCEEDED,
-  message: 'This broker has as many bytes of requests as it can hold: send this one again later',
+  message: 'The broker has no memory for this request (queued.max.request.bytes); retry later',
   retryAfterMs: 1_000,
 }
 
-interface Sender {
-  readonly stream: Readable
-  readonly refuse: () => void
-  bytes: number
+export interface ReceiveOptions {
+  readonly memory: MemoryPool
+  readonly random: Random
+  readonly maxMessageBytes: number
 }
 
-export class ReceivedBytes {
-  readonly #limit: number
-  #total = 0
-  /** Those that count. */
-  readonly #senders = new Set<Sender>()
-
-  constructor(limit: number) {
-    this.#limit = limit
-  }
-
-  /** What comes on the stream of a call counts until that is over; where `isEach`, until the handler asks for another message. */
-  watch(stream: Readable, { isEach, refuse }: { isEach: boolean; refuse: () => void }): void {
-    const add = (chunk: Buffer) => this.#add(sender, chunk.length)
-    const sender: Sender = {
-      stream,
-      bytes: 0,
-      refuse: () => {
-        stream.off('data', add)
-        refuse()
-      },
+/** Rejects the largest incomplete messages first, so that small ones get through. */
+export function chargeRequests({
+  memory,
+  random,
+  maxMessageBytes,
+}: ReceiveOptions): ServerInterceptor {
+  const charged = new Set<ReceivedMessage>()
+  return ({ requestStream, path }, call) => {
+    const { stream, incomingEncoding } = internalsOf(call)
+    const isCompressed = incomingEncoding !== 'identity'
+    let bytes = 0
+    let message: ReceivedMessage | undefined
+    const release = () => {
+      bytes = 0
+      if (message === undefined) return
+      charged.delete(message)
+      message.release()
+      message = undefined
     }
-    stream.on('data', add)
-    stream.on('close', () => this.#forget(sender))
-    if (isEach) stream.on('resume', () => this.#forget(sender))
-  }
-
-  #add(sender: Sender, bytes: number): void {
-    sender.bytes += bytes
-    if (sender.bytes <= freeBytes) return
-    this.#total += this.#senders.has(sender) ? bytes : sender.bytes
-    this.#senders.add(sender)
-    while (this.#total > this.#limit) {
-      const largest = this.#largestUnfinished()
-      if (largest === undefined) return
-      this.#forget(largest)
-      largest.refuse()
+    const reject = () => {
+      // A complete request may have taken effect, so it must not look retriable.
+      if (!message?.isIncomplete) resetStream(stream, constants.NGHTTP2_CANCEL)
+      // After a response has begun, grpc-js keeps buffering until it has sent the status.
+      else if (stream.headersSent) resetStream(stream, constants.NGHTTP2_ENHANCE_YOUR_CALM)
+      else call.sendStatus(statusWithDetails(exhausted, random.bytes(8).toString('hex')))
+      stream.off('data', receive)
+      release()
     }
-  }
-
-  /** What is whole is in work, and may have happened. The library pauses the stream then. */
-  #largestUnfinished(): Sender | undefined {
-    let largest: Sender | undefined
-    for (const sender of this.#senders) {
-      const { stream, bytes } = sender
-      const isUnfinished = !stream.isPaused() && !stream.readableEnded
-      if (isUnfinished && bytes > (largest?.bytes ?? 0)) largest = sender
+    const receive = ({ length }: Buffer) => {
+      bytes += isCompressed ? length * maxInflation : length
+      if (bytes <= allowanceBytes) return
+      message ??= new ReceivedMessage(memory, { stream, isWrite: writeServices.test(path), reject })
+      charged.add(message)
+      message.transferredBytes += length
+      message.lease.resize(Math.min(bytes, maxMessageBytes))
+      while (memory.isOverdrawn('grpc-request') && evictLargest(charged));
     }
-    return largest
-  }
-
-  #forget(sender: Sender): void {
-    if (this.#senders.delete(sender)) this.#total -= sender.bytes
-    sender.bytes = 0
-  }
-}
-
-/** Counts what comes for all calls of a server. Those that hold the most are refused first, so that small ones get through. */
-export function bounded(received: ReceivedBytes, random: Random): ServerInterceptor {
-  return ({ requestStream: isEach }, call) => {
-    // The library has no other place where bytes are seen before the message is whole.
-    const { stream } = call as unknown as { readonly stream: Readable }
-    const refuse = () =>
-      call.sendStatus(statusWithDetails(tooMuch, random.bytes(8).toString('hex')))
-    received.watch(stream, { isEach, refuse })
+    // Ahead of grpc-js, which inflates a message as soon as it is complete.
+    stream.prependListener('data', receive)
+    stream.on('close', release)
+    // The handler has asked for the next message.
+    if (requestStream) stream.on('resume', release)
     return call as ServerInterceptingCall
+  }
+}
+
+function evictLargest(messages: Iterable<ReceivedMessage>): boolean {
+  let largest: ReceivedMessage | undefined
+  for (const message of messages) {
+    if (message.isIncomplete && message.lease.bytes > (largest?.lease.bytes ?? 0)) largest = message
+  }
+  largest?.evict()
+  return largest !== undefined
+}
+
+interface Sender {
+  readonly stream: ServerHttp2Stream
+  readonly isWrite: boolean
+  readonly reject: () => void
+}
+
+class ReceivedMessage implements MemoryHolder<MemoryKind> {
+  readonly lease: MemoryLease
+  readonly #sender: Sender
+  readonly #unwatch: () => void
+  transferredBytes = 0
+
+  constructor(memory: MemoryPool, sender: Sender) {
+    this.#sender = sender
+    this.lease = memory.charge('grpc-request', 0)
+    this.#unwatch = memory.watch(this)
+  }
+
+  /** grpc-js pauses the stream when a message is complete. */
+  get isIncomplete(): boolean {
+    const { stream } = this.#sender
+    return !stream.isPaused() && !stream.readableEnded
+  }
+
+  heldBytes(kind: MemoryKind): number {
+    const { isWrite, stream } = this.#sender
+    const waitsForBroker = isWrite && !this.isIncomplete && stream.writableLength === 0
+    return kind === 'grpc-request' && !waitsForBroker ? this.lease.bytes : 0
+  }
+
+  evict(): void {
+    this.#sender.reject()
+  }
+
+  release(): void {
+    this.lease.release()
+    this.#unwatch()
   }
 }

@@ -5,6 +5,7 @@ import { callMetadata, statusWithDetails } from './call-status.ts'
 import type { CallError } from './error-map.ts'
 import { Outlet } from './outlet.ts'
 import { Refused } from './refused.ts'
+import { readBudgetOf } from './response-memory.ts'
 import { type CallContext, type CallPorts, failureOf } from './unary-call.ts'
 
 /** Ends with the first refusal. */
@@ -58,7 +59,9 @@ export function streamCall<Request, Message extends object>(
     }
     const { request } = call
     const messages =
-      request instanceof Refused ? [request] : handle(request, { signal: abort.signal, requestId })
+      request instanceof Refused
+        ? [request]
+        : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
     send(call, messages, { clock, signal: abort.signal, takesItsTime }).then(
       finish,
       (error: unknown) => finish(failureOf(error, { logger, method: call.getPath(), requestId })),

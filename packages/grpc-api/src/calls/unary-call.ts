@@ -1,12 +1,13 @@
 import type { handleUnaryCall } from '@grpc/grpc-js'
 import type { Clock, Logger, Random } from '@naru/base'
-import { NaruError } from '@naru/client'
+import { NaruError, type ReadBudget } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { callMetadata, statusWithDetails } from './call-status.ts'
 import type { CallsInWork } from './calls-in-work.ts'
 import { refusalOf } from './client-error.ts'
 import type { CallError } from './error-map.ts'
 import { Refused } from './refused.ts'
+import { readBudgetOf } from './response-memory.ts'
 
 /** How long the server works for a call that came without a deadline. */
 export const timeoutMsDefault = 30_000
@@ -15,6 +16,8 @@ export interface CallContext {
   /** Aborted when nobody waits for the answer any more. */
   readonly signal: AbortSignal
   readonly requestId: string
+  /** For the records that the call reads. */
+  readonly budget: ReadBudget
 }
 
 export type UnaryHandler<Request, Response> = (
@@ -70,7 +73,7 @@ export function unaryCall<Request, Response extends object>(
     const answering =
       request instanceof Refused
         ? Promise.resolve(request)
-        : handle(request, { signal: abort.signal, requestId })
+        : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
     answering.then(
       (answer) => (answer instanceof Refused ? refuse(answer.reason) : accept(answer)),
       (error: unknown) => refuse(failureOf(error, { logger, method: call.getPath(), requestId })),

@@ -66,7 +66,12 @@ export function consume(
     if (orElse instanceof Refused) return orElse
     if (isReadCommitted instanceof Refused) return isReadCommitted
     const creditBytes = Number(start.creditBytes) || creditDefault
-    const options = { ...optionsFrom(start), isReadCommitted, fetchBytes }
+    const options = {
+      ...optionsFrom(start),
+      isReadCommitted,
+      fetchBytes,
+      budget: conversation.budget,
+    }
     const member = new StreamMember(client, clock, { conversation, options, creditBytes })
     return member.run(start.topics, orElse)
   }

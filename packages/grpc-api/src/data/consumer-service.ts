@@ -25,15 +25,15 @@ export function consumerService(
     name: 'naru.v1.ConsumerService',
     file: 'naru/v1/consumer.proto',
     unary: {
-      Fetch: (request: FetchRequest, { signal }: CallContext) =>
-        fetch(client.until(signal), image, request),
+      Fetch: (request: FetchRequest, { signal, budget }: CallContext) =>
+        fetch(client.until(signal), image, request, budget),
       CommitOffsets: (request: CommitOffsetsRequest, { signal }: CallContext) =>
         commitOffsets(client.until(signal), request),
     },
     streams: {
-      Tail: (request: TailRequest, { signal }: CallContext) =>
+      Tail: (request: TailRequest, { signal, budget }: CallContext) =>
         readers.each((fetchBytes) =>
-          tail({ client: client.until(signal), image }, request, { signal, fetchBytes }),
+          tail({ client: client.until(signal), image }, request, { signal, fetchBytes, budget }),
         ),
     },
     duplex: {

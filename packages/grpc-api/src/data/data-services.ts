@@ -1,5 +1,5 @@
 /** The services of `naru.v1`: for programs that work with records. */
-import type { ByteSocket, Clock } from '@naru/base'
+import type { ByteSocket, Clock, MemoryPool } from '@naru/base'
 import type { Client } from '@naru/client'
 import type { KnownCluster } from '../calls/known-cluster.ts'
 import type { Service } from '../calls/service.ts'
@@ -15,6 +15,7 @@ export interface DataPorts {
   readonly writer: Client
   readonly known: KnownCluster
   readonly clock: Clock
+  readonly memory: MemoryPool
   /** Of one message. */
   readonly messageBytesMax: number
   /** Streams that read records at a time, those that write some, and those that watch groups. */
@@ -26,7 +27,7 @@ export interface DataPorts {
 export function dataServices(ports: DataPorts): Service[] {
   const { client, writer, known, clock, messageBytesMax, streamsMax } = ports
   return [
-    producerService(writer, clock, streamsMax),
+    producerService(writer, clock, ports.memory, streamsMax),
     consumerService(client, known.image, clock, streamsMax),
     metadataService(known, client, messageBytesMax),
     groupService(known.image, client, clock, streamsMax),

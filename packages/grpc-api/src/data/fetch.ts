@@ -1,5 +1,5 @@
 /** `Fetch`: what there is from an offset on. */
-import type { Client } from '@naru/client'
+import type { Client, ReadBudget } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { knownTopic, wrongPartitions } from '../calls/known-cluster.ts'
 import { millisecondsOf, type ProtoTime } from '../calls/proto-time.ts'
@@ -18,7 +18,12 @@ export interface FetchRequest {
 const fetchBytesMax = 16 << 20
 const waitMsMax = 30_000
 
-export async function fetch(client: Client, image: MetadataImage, request: FetchRequest) {
+export async function fetch(
+  client: Client,
+  image: MetadataImage,
+  request: FetchRequest,
+  budget: ReadBudget,
+) {
   const { topic, partition, maxBytes, maxWait } = request
   const offset = BigInt(request.offset)
   const known = knownTopic(image, topic, 'topic')
@@ -37,7 +42,9 @@ export async function fetch(client: Client, image: MetadataImage, request: Fetch
   return client.fetch(
     { topic, partition, offset },
     {
-      ...{ waitMs, isReadCommitted },
+      waitMs,
+      isReadCommitted,
+      budget,
       ...(maxBytes > 0 && { maxBytes }),
     },
   )

@@ -1,6 +1,6 @@
 /** `ProduceStream`: batches as they come, each answered when it is written. */
 
-import type { Clock } from '@naru/base'
+import type { Clock, MemoryPool } from '@naru/base'
 import {
   buildBatch,
   type Client,
@@ -15,7 +15,8 @@ import type { Conversation, DuplexHandler } from '../calls/duplex-call.ts'
 import { invalidField, Refused } from '../calls/refused.ts'
 import { ByteWindow } from './byte-window.ts'
 import type { GivenRecord } from './record-kind.ts'
-import { sizeOf, timed, wrongRecords } from './record-message.ts'
+import { timed, wrongRecords } from './record-message.ts'
+import { reserveWrite, writeBytesOf } from './write-memory.ts'
 import { type WriteMessage, type WriteOptions, writeOptionsFrom } from './write-options.ts'
 
 export interface StartMessage extends WriteMessage {
@@ -39,8 +40,6 @@ type Write = (batch: BatchMessage) => Promise<bigint>
 
 /** Of what goes to a partition together: as much as topics take as a rule. */
 const batchBytes = 1_000_000
-/** What a record takes beside its content, more or less. */
-const recordBytes = 64
 /** In a batch it has two bytes. */
 const epochMax = 32_767
 const starting: StartMessage = {
@@ -52,11 +51,12 @@ const starting: StartMessage = {
 export function produceStream(
   client: Client,
   clock: Clock,
+  memory: MemoryPool,
   windowBytes: number,
 ): DuplexHandler<ProduceFrame, object> {
   return (conversation) => {
     const broken = Promise.withResolvers<never>()
-    const ports = { client, clock, windowBytes, fail: broken.reject }
+    const ports = { client, clock, memory, windowBytes, fail: broken.reject }
     return Promise.race([writeAll(conversation, ports), broken.promise])
   }
 }
@@ -67,6 +67,7 @@ interface WriterPorts {
 }
 
 interface WritePorts extends WriterPorts {
+  readonly memory: MemoryPool
   readonly windowBytes: number
   /** Ends the stream with what nobody has expected. */
   readonly fail: (bug: unknown) => void
@@ -74,7 +75,7 @@ interface WritePorts extends WriterPorts {
 
 async function writeAll(
   { frames, send, signal }: Conversation<ProduceFrame, object>,
-  { client, clock, windowBytes, fail }: WritePorts,
+  { client, clock, memory, windowBytes, fail }: WritePorts,
 ): Promise<Refused | undefined> {
   const window = new ByteWindow(windowBytes, signal)
   const answer = async (writing: Promise<bigint>, { id }: BatchMessage, bytes: number) => {
@@ -96,9 +97,11 @@ async function writeAll(
     }
     write = chosen as Write
     if (batch === undefined) continue
-    const bytes = bytesOf(batch.records)
+    const bytes = writeBytesOf(batch.records)
     await window.take(bytes)
-    answer(write(batch), batch, bytes).catch(fail)
+    const lease = await reserveWrite(memory, bytes, signal)
+    const writing = Promise.try(write, batch).finally(() => lease.release())
+    answer(writing, batch, bytes).catch(fail)
   }
   await window.whole()
   return undefined
@@ -114,11 +117,6 @@ function wrongBatch({ topic, records, baseSequence }: BatchMessage): Refused | u
   if (baseSequence < 0) return invalidField('batch.base_sequence', 'A sequence is 0 or more')
   const wrong = wrongRecords(records)
   return wrong === undefined ? undefined : invalidField('batch.records', wrong)
-}
-
-/** Every record counts, however little it holds. */
-function bytesOf(records: readonly GivenRecord[]): number {
-  return records.reduce((sum, record) => sum + recordBytes + sizeOf(record), recordBytes)
 }
 
 function writerOf(ports: WriterPorts, start = starting): Write | Refused {

@@ -1,6 +1,6 @@
 /** `Tail`: the records of a topic as they come. */
 
-import type { Client } from '@naru/client'
+import type { Client, ReadBudget } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import type { StoredRecord } from '@naru/records'
 import { knownTopic, wrongPartitions } from '../calls/known-cluster.ts'
@@ -21,7 +21,11 @@ export interface TailRequest {
 export async function* tail(
   { client, image }: { readonly client: Client; readonly image: MetadataImage },
   request: TailRequest,
-  { signal, fetchBytes }: { readonly signal: AbortSignal; readonly fetchBytes: number },
+  {
+    signal,
+    fetchBytes,
+    budget,
+  }: { readonly signal: AbortSignal; readonly fetchBytes: number; readonly budget: ReadBudget },
 ): AsyncGenerator<object> {
   const { topic, untilEnd, isolation, nextOffsets } = request
   const from = positionFrom(request.position, 'position')
@@ -46,7 +50,9 @@ export async function* tail(
   yield { nextOffsets: [...begin].map(([key, value]) => ({ key, value })) }
   const batches = client.consumeBatches(topic, {
     ...{ from: begin, partitions: [...begin.keys()], untilEnd, signal },
-    ...{ fetchBytes, isReadCommitted },
+    fetchBytes,
+    isReadCommitted,
+    budget,
   })
   for await (const { partition, records } of batches) {
     for (const portion of portionsOf(records)) {

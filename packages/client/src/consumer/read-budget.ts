@@ -1,0 +1,60 @@
+import type { StoredRecord } from '@naru/records'
+
+/** A value, and the memory that it holds until it is disposed of. */
+export interface Budgeted<T> extends Disposable {
+  readonly value: T
+}
+
+/** Lets a process with many readers bound their memory together. Methods may wait, or reject. */
+export interface ReadBudget {
+  readonly allowsPrefetch: boolean
+  /** May discard the result of `run` and repeat it once there is room. */
+  fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>>
+  /** Calls `run` once, when there is room. Its result holds memory until the next `decode`. */
+  decode<T>(run: () => T, sizeOf: (value: T) => number): Promise<T>
+}
+
+export const unlimitedBudget: ReadBudget = {
+  allowsPrefetch: true,
+  fetch: async (run) => ({ value: await run(), [Symbol.dispose]() {} }),
+  decode: async (run) => run(),
+}
+
+/** Estimated heap size of a decoded record or header, without its content. */
+const objectBytes = 256
+
+/** Decodes one batch of `fetched` at a time, and holds its memory until the next is requested. */
+export async function* decodeWithin<T extends { readonly records: readonly StoredRecord[] }>(
+  budget: ReadBudget,
+  fetched: Buffer,
+  batches: Iterator<T, unknown>,
+): AsyncGenerator<T> {
+  while (fetched.length > 0) {
+    const next = await budget.decode(
+      () => batches.next(),
+      (step) => (step.done ? 0 : retainedBytes(step.value.records, fetched)),
+    )
+    if (next.done) return
+    yield next.value
+  }
+}
+
+/** Memory that records keep alive besides `fetched`: each is a view of a decompressed batch. */
+export function retainedBytes(records: readonly StoredRecord[], fetched: Buffer): number {
+  let bytes = 0
+  let counted = fetched.buffer
+  const count = (view: Buffer | null) => {
+    if (view === null || view.buffer === counted || view.buffer === fetched.buffer) return
+    counted = view.buffer
+    bytes += counted.byteLength
+  }
+  for (const { key, value, headers } of records) {
+    bytes += objectBytes
+    count(value ?? key)
+    for (const header of headers) {
+      bytes += objectBytes + header.key.length
+      count(header.value)
+    }
+  }
+  return bytes
+}

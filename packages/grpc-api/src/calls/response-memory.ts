@@ -1,0 +1,180 @@
+import { constants, type ServerHttp2Stream } from 'node:http2'
+import {
+  type Metadata,
+  ServerInterceptingCall,
+  type ServerInterceptingCallInterface,
+  type ServerInterceptor,
+} from '@grpc/grpc-js'
+import type { Logger, MemoryHolder, MemoryKind, MemoryLease, MemoryPool } from '@naru/base'
+import { type Budgeted, NaruError, type ReadBudget, unlimitedBudget } from '@naru/client'
+import { internalsOf, resetStream } from './call-stream.ts'
+
+/** Reserved before decoding a batch, whose size is known only afterwards. */
+const estimatedBatchBytes = 1 << 20
+/** Queued messages keep their batch alive, so those of a larger one are sent before the next. */
+const smallBatchBytes = 256 << 10
+/** Responses up to this size are sent even while the pool is overdrawn. */
+const smallResponseBytes = 64 << 10
+
+/** The request metadata is the only object that both an interceptor and a handler see. */
+const budgets = new WeakMap<Metadata, ReadBudget>()
+
+export function readBudgetOf(call: { readonly metadata: Metadata }): ReadBudget {
+  return budgets.get(call.metadata) ?? unlimitedBudget
+}
+
+/** Charges what calls hold for their responses. Wraps the call, so it must be the last interceptor. */
+export function chargeResponses(pool: MemoryPool, logger: Logger): ServerInterceptor {
+  return ({ path: method }, call) => {
+    const memory = new ResponseMemory(pool, internalsOf(call).stream, () =>
+      logger.warn('call-evicted', { client: call.getPeer(), method }),
+    )
+    return new ChargedCall(call, memory)
+  }
+}
+
+class ChargedCall extends ServerInterceptingCall {
+  readonly #memory: ResponseMemory
+
+  constructor(call: ServerInterceptingCallInterface, memory: ResponseMemory) {
+    super(call, {
+      start: (next) =>
+        next({
+          onReceiveMetadata(metadata, forward) {
+            budgets.set(metadata, memory)
+            forward(metadata)
+          },
+        }),
+    })
+    this.#memory = memory
+  }
+
+  override sendMessage(message: unknown, callback: () => void): void {
+    super.sendMessage(message, () => {
+      this.#memory.sent()
+      callback()
+    })
+    this.#memory.queued()
+  }
+}
+
+/** The fetched batches, decoded records and unsent message of a call. Released with its stream. */
+class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
+  readonly #pool: MemoryPool
+  readonly #stream: ServerHttp2Stream
+  readonly #onEvicted: () => void
+  readonly #unsent: MemoryLease
+  readonly #fetched = new Set<MemoryLease>()
+  #decoded: MemoryLease | undefined
+  #isWaitingToDecode = false
+  #onDrained: (() => void) | undefined
+  #waits: AbortController | undefined
+  #isClosed = false
+  transferredBytes = 0
+
+  constructor(pool: MemoryPool, stream: ServerHttp2Stream, onEvicted: () => void) {
+    this.#pool = pool
+    this.#stream = stream
+    this.#onEvicted = onEvicted
+    this.#unsent = pool.charge('grpc-response', 0)
+    stream.once('close', pool.watch(this))
+    stream.once('close', () => this.#close())
+  }
+
+  get allowsPrefetch(): boolean {
+    return this.#pool.available('grpc-fetch') > this.#pool.capacityBytes / 2
+  }
+
+  /** Reserves after the fetch, so that an idle long poll holds nothing. */
+  async fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>> {
+    const keptOrBytes = await run().then((value) => {
+      const bytes = sizeOf(value)
+      if (bytes === 0) return { value, [Symbol.dispose]() {} }
+      const lease = this.#pool.tryAcquire('grpc-fetch', bytes)
+      return lease === undefined ? bytes : this.#keep(value, lease)
+    })
+    if (typeof keptOrBytes !== 'number') return keptOrBytes
+    const lease = await this.#acquire('grpc-fetch', keptOrBytes)
+    try {
+      const value = await run()
+      lease.resize(sizeOf(value))
+      return this.#keep(value, lease)
+    } catch (error) {
+      lease.release()
+      throw error
+    }
+  }
+
+  async decode<T>(run: () => T, sizeOf: (value: T) => number): Promise<T> {
+    if ((this.#decoded?.bytes ?? 0) > smallBatchBytes && this.#unsent.bytes > 0) {
+      await new Promise<void>((resolve) => {
+        this.#onDrained = resolve
+      })
+    }
+    this.#isWaitingToDecode = true
+    // Calls that were granted at the same time may have decoded far more than they reserved.
+    do {
+      this.#decoded?.release()
+      this.#decoded = await this.#acquire('grpc-response', estimatedBatchBytes)
+    } while (this.#pool.isOverdrawn('grpc-response'))
+    this.#isWaitingToDecode = false
+    const value = run()
+    this.#decoded.resize(sizeOf(value))
+    return value
+  }
+
+  /** A message was serialized. Only a call's first one may be shed for lack of memory. */
+  queued(): void {
+    const bytes = this.#stream.writableLength
+    const isUnreserved = this.transferredBytes === 0 && this.#decoded === undefined
+    const isExcess = isUnreserved && bytes > smallResponseBytes
+    if (isExcess && this.#pool.isOverdrawn('grpc-response')) this.evict()
+    else this.#unsent.resize(bytes)
+  }
+
+  sent(): void {
+    this.transferredBytes += this.#unsent.bytes
+    this.#unsent.resize(0)
+    if (this.#onDrained === undefined) return
+    // By then grpc-js has queued the next message, if there is one.
+    queueMicrotask(() => this.#unsent.bytes === 0 && this.#onDrained?.())
+  }
+
+  heldBytes(kind: MemoryKind): number {
+    if (kind === 'grpc-response') return this.#unsent.bytes + (this.#decoded?.bytes ?? 0)
+    if (kind !== 'grpc-fetch' || this.#isWaitingToDecode) return 0
+    return [...this.#fetched].reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  /** gRPC clients report this code as RESOURCE_EXHAUSTED. */
+  evict(): void {
+    this.#onEvicted()
+    resetStream(this.#stream, constants.NGHTTP2_ENHANCE_YOUR_CALM)
+  }
+
+  async #acquire(kind: MemoryKind, bytes: number): Promise<MemoryLease> {
+    this.#waits ??= new AbortController()
+    const { signal } = this.#waits
+    const lease = this.#isClosed ? undefined : await this.#pool.acquire(kind, bytes, signal)
+    if (lease !== undefined && !this.#isClosed) return lease
+    lease?.release()
+    throw new NaruError('NARU_CLOSED', 'The call ended while waiting for memory')
+  }
+
+  #keep<T>(value: T, lease: MemoryLease): Budgeted<T> {
+    if (this.#isClosed) lease.release()
+    else this.#fetched.add(lease)
+    const release = () => {
+      this.#fetched.delete(lease)
+      lease.release()
+    }
+    return { value, [Symbol.dispose]: release }
+  }
+
+  #close(): void {
+    this.#isClosed = true
+    this.#waits?.abort()
+    this.#onDrained?.()
+    for (const lease of [this.#unsent, this.#decoded, ...this.#fetched]) lease?.release()
+  }
+}

@@ -1,0 +1,25 @@
+import type { MemoryLease, MemoryPool } from '@naru/base'
+import { NaruError } from '@naru/client'
+import type { GivenRecord } from './record-kind.ts'
+import { sizeOf } from './record-message.ts'
+
+/** Counted for each record besides its content. */
+const recordOverheadBytes = 64
+
+export function writeBytesOf(records: readonly GivenRecord[]): number {
+  return records.reduce(
+    (sum, record) => sum + recordOverheadBytes + sizeOf(record),
+    recordOverheadBytes,
+  )
+}
+
+/** Waits for the memory of a write, which may outlive its call. Rejects if the call ends first. */
+export async function reserveWrite(
+  memory: MemoryPool,
+  bytes: number,
+  signal: AbortSignal,
+): Promise<MemoryLease> {
+  const lease = await memory.acquire('grpc-write', bytes, signal)
+  if (lease !== undefined) return lease
+  throw new NaruError('NARU_CLOSED', 'The call ended while waiting for memory')
+}

@@ -1,0 +1,47 @@
+// gRPC readers of highly compressed records, against a broker with the smallest memory budget.
+import { connect } from '@naru/client'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { BrokerProcess } from '../support/broker-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { GrpcStub } from '../support/grpc-stub.ts'
+
+const topic = 'compressed'
+const position = { earliest: {} }
+let broker: BrokerProcess
+
+beforeAll(async () => {
+  broker = await BrokerProcess.start([
+    'naru.grpc.listeners=127.0.0.1:0',
+    `queued.max.request.bytes=${16 << 20}`,
+  ])
+  await using client = await connect(broker.bootstrap)
+  await client.admin.createTopic(topic, { partitions: 1 })
+  const producer = client.producer({ compression: 'zstd' })
+  for (let count = 0; count < 40; count++)
+    await producer.send({ topic, value: Buffer.alloc(900_000) })
+})
+
+afterAll(() => broker?.[Symbol.asyncDispose]())
+
+it('Fetch applies max_bytes to decompressed records', async () => {
+  using stub = new GrpcStub(broker.grpcAddress, 'ConsumerService')
+  const response = await stub.call('Fetch', { topic, maxBytes: 2_000_000 })
+  expect(response['records']).toHaveLength(2)
+  expect(response['nextOffset']).toBe('2')
+})
+
+it.each(['Tail', 'Consume'])('unread %s streams are evicted and others proceed', async (method) => {
+  using stalled = new GrpcStub(broker.grpcAddress, 'ConsumerService')
+  const calls = Array.from({ length: 15 }, (_, index) => {
+    if (method === 'Tail') return stalled.begin(method, { topic, position })
+    const call = stalled.begin(method)
+    call.write({ start: { group: `stalled-${index}`, topics: [topic], orElse: position } })
+    return call
+  })
+  for (const call of calls) call.on('error', () => {})
+  const evicted = new RegExp(`${method}.*call-evicted`)
+  await eventually('a stream is evicted', () => evicted.test(broker.log) || undefined)
+  using stub = new GrpcStub(broker.grpcAddress, 'ConsumerService')
+  expect((await stub.call('Fetch', { topic }, 30_000))['records']).toHaveLength(1)
+  for (const call of calls) call.cancel()
+})
