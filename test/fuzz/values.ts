@@ -95,12 +95,26 @@ export class Values {
 
   array<T>(role: string, element: () => T): T[] {
     const { random } = this
+    if (this.isExtreme() && random.chance(0.000_3)) return this.#repeated(element)
     let length = random.chance(0.8) ? 1 : 2
     if (this.isExtreme()) length = random.chance(0.01) ? 1_000 : random.pick([0, 0, 3, 5, 30])
     else if (this.session.plausible(role) === null) length = 0
     length = Math.min(length, this.#remainingElements)
     this.#remainingElements -= length
     return Array.from({ length }, element)
+  }
+
+  /** Up to more copies of one element than a spread call can take. */
+  #repeated<T>(element: () => T): T[] {
+    const [bytes, elements] = [this.#remainingBytes, this.#remainingElements]
+    const value = element()
+    if (this.#remainingElements === 0) return [value]
+    const copies = Math.min(
+      this.random.pick([10_000, 90_000, 150_000]) / (1 + elements - this.#remainingElements),
+      bytes / (1 + bytes - this.#remainingBytes),
+    )
+    this.#remainingElements = 0
+    return Array(Math.ceil(copies)).fill(value)
   }
 
   #extremeString(role: string): string {
