@@ -1,4 +1,5 @@
 import { type Clock, TimeSlicer } from '@naru/base'
+import { RequestLimitError } from '@naru/network'
 
 /** Enough for the controller and the coordinators to commit many changes with one flush. */
 const maxConcurrentMutations = 128
@@ -39,7 +40,9 @@ export class BatchExecutor {
           const result = await task(item)
           bytes += estimateBytes(result)
           if (bytes > maxResponseBytes) {
-            throw new RangeError(`Response must take at most ${maxResponseBytes} bytes of memory`)
+            throw new RequestLimitError(
+              `Response must take at most ${maxResponseBytes} bytes of memory`,
+            )
           }
           if (turn === undefined && bytes > largeResponseBytes) {
             turn = this.#largeResponses

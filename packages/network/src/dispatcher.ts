@@ -15,6 +15,7 @@ import {
   type Handler,
   noResponse,
   type RequestContext,
+  RequestLimitError,
 } from './handler.ts'
 
 /** The chunks of a framed answer; undefined when the request has none; `close` ends the connection. */
@@ -88,7 +89,8 @@ export class Dispatcher {
 
   /** The one place where a stray error becomes what the client sees: its connection ends, and it tries again. */
   #failed(handler: Handler, header: RequestHeader, error: unknown): Outcome {
-    this.#logger.error('request-failed', {
+    const level = error instanceof RequestLimitError ? 'warn' : 'error'
+    this.#logger[level]('request-failed', {
       api: handler.api.name,
       version: header.apiVersion,
       clientId: header.clientId,

@@ -42,3 +42,8 @@ export function defineHandler<Q, R>(
 ): Handler<Q, R> {
   return { api, handle, isPipelined }
 }
+
+/** Thrown by a handler for a request that exceeds a limit. Closes the connection; not a bug. */
+export class RequestLimitError extends RangeError {
+  override readonly name = 'RequestLimitError'
+}
