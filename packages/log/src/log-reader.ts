@@ -44,12 +44,13 @@ export async function readBatches(log: Log, request: ReadRequest): Promise<Buffe
 
 /**
  * The result of `look`. Undefined when the log was cut meanwhile, as the result may be wrong then, or when it was deleted under the reader.
- * Looks again when compaction has replaced segments.
+ * Looks again when compaction has replaced segments, or retention has deleted some.
  */
 export async function unlessCut<T>(log: Log, look: () => Promise<T>): Promise<T | undefined> {
   for (;;) {
     if (log.isTruncating) return undefined
     const { cuts, replacements } = log
+    const oldest = log.segments[0]
     try {
       const found = await look()
       if (log.cuts !== cuts) return undefined
@@ -57,6 +58,7 @@ export async function unlessCut<T>(log: Log, look: () => Promise<T>): Promise<T 
     } catch (error) {
       if (log.cuts !== cuts || log.storage.isForgotten(log)) return undefined
       if (log.replacements !== replacements) continue
+      if (log.segments[0] !== oldest) continue
       log.noteFailure(error)
       throw error instanceof FileSystemError ? log.storage.unreadable(log, error) : error
     }
@@ -327,6 +329,8 @@ async function lookForTimestamp(
   { timestamp, from: first, upTo }: { timestamp: bigint; from: bigint; upTo: bigint },
 ): Promise<Buffer | undefined> {
   for (const segment of [...log.segments]) {
+    // A segment has no file until its first append is written.
+    if (log.readableBytes(segment) === 0) continue
     if ((await log.storage.maxTimestampOf(log, segment)) < timestamp) continue
     const { time } = await log.storage.indexesOf(log, segment)
     const older = time.lowerEntry(timestamp)?.relativeOffset ?? -1

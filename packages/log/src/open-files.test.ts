@@ -61,3 +61,13 @@ it('returns the descriptor of a failed open', async () => {
   files = new OpenFiles({ open } as Pick<FileSystem, 'open'> as FileSystem, 1)
   await Promise.all(['/a/0', '/a/1'].map((path) => expect(use(path)).rejects.toThrow('ENOENT')))
 })
+
+it('creates a file that a reader is failing to open', async () => {
+  const open = async (_: string, mode: string) => {
+    if (mode !== 'write') throw new Error('ENOENT')
+    return {} as File
+  }
+  files = new OpenFiles({ open } as Pick<FileSystem, 'open'> as FileSystem, limit)
+  const results = await Promise.allSettled([files.open('/a/0', { create: false }), use('/a/0')])
+  expect(results.map(({ status }) => status)).toEqual(['rejected', 'fulfilled'])
+})

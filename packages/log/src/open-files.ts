@@ -56,6 +56,10 @@ export class OpenFiles {
     if (present !== undefined) return present
     const entry = this.#entries.get(path) ?? this.#add(path)
     entry.pins++
+    if (create && entry.opening !== undefined) {
+      // The open in flight may be a reader's, which fails if the file does not exist yet.
+      return entry.opening.catch(() => this.open(path, { create }))
+    }
     entry.opening ??= this.#open(entry, create)
     return entry.opening
   }
