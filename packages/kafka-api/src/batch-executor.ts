@@ -27,7 +27,7 @@ export class BatchExecutor {
 
   /**
    * For tasks whose results can be far larger than the request, which may name one item many times.
-   * Large responses are built one at a time. Rejects with RangeError if a response is too large.
+   * Large responses are built one at a time. Rejects with RequestLimitError if one is too large.
    */
   readonly query: MapItems = async (items, task) => {
     const finished = Promise.withResolvers<void>()
