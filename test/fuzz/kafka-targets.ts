@@ -1,13 +1,16 @@
 import { kafkaErrorByCode } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
+import type { WireClient } from '../support/wire-client.ts'
 import { type AnyApi, requestGenerator } from './kafka-requests.ts'
 import type { Target } from './target.ts'
 
+const apiVersionsRequest = { clientSoftwareName: '', clientSoftwareVersion: '' }
+const maxHandshakeTimeouts = 30
+
 /** Every API that the broker advertises, in every version that it implements. */
 export async function kafkaTargets(broker: ClusterBroker): Promise<Target[]> {
-  const request = { clientSoftwareName: '', clientSoftwareVersion: '' }
-  const response = await broker.ask(apis.apiVersions, 0, request)
+  const response = await broker.ask(apis.apiVersions, 0, apiVersionsRequest)
   if (response === undefined) throw new Error(`Broker ${broker.id} did not respond to ApiVersions`)
   return response.apiKeys.map(({ apiKey, maxVersion }) => {
     const api = Object.values(apis).find(({ key }) => key === apiKey)
@@ -30,7 +33,7 @@ function target(api: AnyApi, maxVersion: number): Target {
       const hasResponse = request['acks'] !== 0
       const response = hasResponse ? await kafka.answer(api, version) : 'closed'
       if (response === 'closed' || response === 'silent') {
-        await kafka[Symbol.asyncDispose]()
+        await reconnect(kafka)
         return response === 'silent' ? 'timeout' : 'closed'
       }
       values.session.learn(api.name, response)
@@ -38,6 +41,16 @@ function target(api: AnyApi, maxVersion: number): Target {
       return code === 0 ? 'ok' : kafkaErrorByCode(code).name
     },
   }
+}
+
+/** Waits until a busy broker has accepted the connection, or one timeout would cause the next. */
+async function reconnect(kafka: WireClient): Promise<void> {
+  await kafka[Symbol.asyncDispose]()
+  await kafka.send(apis.apiVersions, 0, apiVersionsRequest)
+  for (let timeouts = 0; timeouts < maxHandshakeTimeouts; timeouts++) {
+    if ((await kafka.nextFrame()) !== 'silent') return
+  }
+  throw new Error('The broker did not respond to ApiVersions on a new connection')
 }
 
 function firstErrorCode(value: unknown): number {
