@@ -1,5 +1,5 @@
 // What random walks have found, made to happen at will.
-import { segmentFacts } from '@naru/log'
+import { batchForTimestamp, segmentFacts } from '@naru/log'
 import { describe, expect, it } from 'vitest'
 import { LogWorld } from './log-world.ts'
 import { NewestBatches } from './newest-batches.ts'
@@ -433,4 +433,12 @@ describe('a start', () => {
     await world.settle()
     expect(await world.audit()).toEqual([])
   })
+})
+
+it('a timestamp lookup skips a segment whose first append is still pending', async () => {
+  const world = await worldWith({ 'a-0': 'ack' })
+  world.append('a-0')
+  const lookup = batchForTimestamp(world.log('a-0'), { timestamp: 0n, from: 0n, upTo: 0n })
+  expect(await world.clock.drive(lookup)).toBeUndefined()
+  await world.confirmed()
 })
