@@ -40,6 +40,7 @@ export {
   encodeBatch,
   endOffsetOf,
   recompressBatch,
+  recordChunksOf,
   recordsOf,
   withCompression,
 } from './record-batch.ts'

@@ -3,7 +3,13 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { readBatchHeader } from './batch-header.ts'
 import { compressionTypes, decompress } from './compression.ts'
-import { batchesOf, encodeBatch, recompressBatch, recordsOf } from './record-batch.ts'
+import {
+  batchesOf,
+  encodeBatch,
+  recompressBatch,
+  recordChunksOf,
+  recordsOf,
+} from './record-batch.ts'
 import { TimestampSearch, type TimestampTarget } from './timestamp-search.ts'
 
 const bytes = fc.uint8Array({ maxLength: 200 }).map((array) => Buffer.from(array))
@@ -68,4 +74,14 @@ it('decompress() refuses a bomb instead of unpacking it', () => {
     compression: 'snappy',
   })
   expect(() => decompress('snappy', snappy.subarray(61), 1 << 20)).toThrow('exceeds the limit')
+})
+
+it('recordChunksOf() skips to an offset and decodes in chunks', () => {
+  const record = { key: null, value: null, headers: [], timestamp: 0n }
+  const batch = encodeBatch(Array(4).fill(record), { baseOffset: 10n })
+  const offsets = (fromOffset: bigint) =>
+    [...recordChunksOf(batch, readBatchHeader(batch), { fromOffset, maxRecords: 2 })].map((chunk) =>
+      chunk.map(({ offset }) => offset).join(),
+    )
+  expect([0n, 11n, 14n].map(offsets)).toEqual([['10,11', '12,13'], ['11,12', '13'], []])
 })

@@ -13,7 +13,7 @@ import {
   readBatchHeader,
 } from './batch-header.ts'
 import { type CompressionType, compress, compressionTypes } from './compression.ts'
-import { contentOf } from './record-places.ts'
+import { contentOf, RecordReader } from './record-places.ts'
 import { sizeRecords, writeRecords } from './record-writer.ts'
 
 export interface RecordHeader {
@@ -76,6 +76,28 @@ export function recordsOf(batch: Buffer, header = readBatchHeader(batch)): Store
   const records: StoredRecord[] = []
   for (let i = 0; i < header.recordCount; i++) records.push(readRecord(reader, header))
   return records
+}
+
+/** Decodes the records from `fromOffset` on lazily, at most `maxRecords` at a time. */
+export function* recordChunksOf(
+  batch: Buffer,
+  header: BatchHeader,
+  { fromOffset, maxRecords }: { fromOffset: bigint; maxRecords: number },
+): Generator<StoredRecord[]> {
+  const reader = new ByteReader(contentOf(batch, header))
+  const skipped = new RecordReader(reader.buffer)
+  const fromDelta = Number(fromOffset - header.baseOffset)
+  let left = header.recordCount
+  for (; left > 0; left--) {
+    skipped.next()
+    if (skipped.offsetDelta >= fromDelta) break
+    reader.position = skipped.to
+  }
+  while (left > 0) {
+    const records: StoredRecord[] = []
+    for (; left > 0 && records.length < maxRecords; left--) records.push(readRecord(reader, header))
+    yield records
+  }
 }
 
 function readRecord(reader: ByteReader, header: BatchHeader): StoredRecord {

@@ -1,7 +1,13 @@
 /** Reads partitions as an async iterator, which fetches only when the loop asks for more. */
 import { clamp } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
-import { batchesOf, isCrcValid, readBatchHeader, recordsOf, type StoredRecord } from '@naru/records'
+import {
+  batchesOf,
+  isCrcValid,
+  readBatchHeader,
+  recordChunksOf,
+  type StoredRecord,
+} from '@naru/records'
 import type { Cluster } from '../cluster.ts'
 import { refusedBy } from '../errors.ts'
 import { offsetBounds, type Position, resolvePosition } from '../offsets.ts'
@@ -12,6 +18,8 @@ import type { Cursor } from './fetches.ts'
 import { decodeWithin, type ReadBudget, unlimitedBudget } from './read-budget.ts'
 import { ReadReplicas } from './read-replicas.ts'
 
+/** A batch with more records is delivered in parts, which bounds the time to decode each. */
+const maxDecodedRecords = 16_384
 /** How long a broker may wait for records of a quiet topic. A broker that hangs is noticed this much later. */
 const waitMsMax = 4_000
 
@@ -166,8 +174,11 @@ export function* batchesFrom(
       throw refusedBy(kafkaErrors.CORRUPT_MESSAGE, what, { message: 'invalid record batch CRC' })
     }
     const header = readBatchHeader(batch)
-    const wanted = transactions.accept(header) ? wantedOf(cursor, recordsOf(batch, header)) : []
-    if (wanted.length > 0) yield wanted
+    const range = { fromOffset: cursor.offset, maxRecords: maxDecodedRecords }
+    for (const records of transactions.accept(header) ? recordChunksOf(batch, header, range) : []) {
+      const wanted = wantedOf(cursor, records)
+      if (wanted.length > 0) yield wanted
+    }
     cursor.offset = header.lastOffset + 1n
   }
 }
