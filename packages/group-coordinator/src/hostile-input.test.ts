@@ -60,6 +60,9 @@ it('rejects a small commit that would write huge records', () => {
   }
   const request = { groupId: 'g'.repeat(32_000), offsets: Array(1_000).fill(offset) }
   expect(world.commit(1, request)).toBe('INVALID_COMMIT_OFFSET_SIZE')
+  expect(world.commit(1, { offsets: Array(25_001).fill(offset) })).toBe(
+    'INVALID_COMMIT_OFFSET_SIZE',
+  )
   expect(world.records).toHaveLength(0)
 })
 

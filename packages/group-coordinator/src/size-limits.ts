@@ -32,11 +32,14 @@ export function isSubscriptionTooLarge({ topicNames }: ConsumerHeartbeat): boole
   return sum(topicNames ?? [], stringSize) > maxBytes
 }
 
+/** A commit is applied in one step. Kafka's limit of 1 MiB per write allows fewer. */
+const maxCommitOffsets = 25_000
+
 /** Every offset record repeats the group id, so the records can be far larger than the request. */
 export function isCommitTooLarge({ groupId, offsets }: CommitRequest): boolean {
   const repeated = offsets.length * (overheadBytes + stringSize(groupId))
   const own = sum(offsets, ({ topic, metadata }) => stringSize(topic) + stringSize(metadata))
-  return repeated + own > maxBytes
+  return offsets.length > maxCommitOffsets || repeated + own > maxBytes
 }
 
 /** Includes those of a consumer group, which a downgrade puts into one record. */
