@@ -188,6 +188,7 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
         { ...head, records: Buffer.from([0, 255, 120]) },
         { ...head, records: Buffer.alloc(0) },
       ],
+      nextFrameBytes: 0,
     })
   })
 

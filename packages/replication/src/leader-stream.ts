@@ -191,7 +191,7 @@ export class LeaderStream implements LeaderLink {
 
   #receive(stream: MessageStream, frame: LeaderFrame): void {
     if (stream !== this.#stream) return
-    this.#pingsLeft = silentMax + Math.ceil((frame.nextFrameBytes ?? 0) / bytesPerPing)
+    this.#pingsLeft = silentMax + Math.ceil(frame.nextFrameBytes / bytesPerPing)
     if (frame.hello !== undefined && !this.#isExpected(frame.hello)) return
     for (const answer of frame.accepted) this.#byId.get(answer.id)?.accepted(answer)
     for (const answer of frame.diverging) this.#byId.get(answer.id)?.diverging(answer)

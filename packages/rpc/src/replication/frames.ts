@@ -21,7 +21,7 @@ export interface LeaderFrame {
   readonly refused: readonly Refusal[]
   readonly batches: readonly Batches[]
   /** Record bytes of the next frame if it is unusually large, else 0. */
-  readonly nextFrameBytes?: number
+  readonly nextFrameBytes: number
 }
 
 export type OutgoingFollowerFrame = Partial<FollowerFrame>
