@@ -1,7 +1,7 @@
 /** The server of the library, with limits for what clients may have it hold. */
 import type { Socket } from 'node:net'
 import { Server, ServerCredentials } from '@grpc/grpc-js'
-import type { Logger, MemoryPool, Random } from '@naru/base'
+import { type Clock, type Logger, type MemoryPool, type Random, TimeSlicer } from '@naru/base'
 import { chargeRequests } from './calls/received-bytes.ts'
 import { chargeResponses } from './calls/response-memory.ts'
 import { withWindow } from './server-window.ts'
@@ -16,6 +16,7 @@ export interface LimitedServerOptions {
   readonly keepaliveMs: number
   /** `connections.max.idle.ms`: a connection without calls is closed after this time. */
   readonly maxIdleMs: number
+  readonly clock: Clock
   readonly random: Random
   readonly memory: MemoryPool
   readonly logger: Logger
@@ -31,6 +32,7 @@ export function limitedServer({
   keepaliveMs,
   maxIdleMs,
   random,
+  clock,
   memory,
   logger,
 }: LimitedServerOptions): LimitedServer {
@@ -43,7 +45,7 @@ export function limitedServer({
     interceptors: [
       withWindow(windowBytes),
       chargeRequests({ memory, random, maxMessageBytes: messageBytesMax }),
-      chargeResponses(memory, logger),
+      chargeResponses(memory, new TimeSlicer(clock), logger),
     ],
   })
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure())

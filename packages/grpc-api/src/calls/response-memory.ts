@@ -5,7 +5,14 @@ import {
   type ServerInterceptingCallInterface,
   type ServerInterceptor,
 } from '@grpc/grpc-js'
-import type { Logger, MemoryHolder, MemoryKind, MemoryLease, MemoryPool } from '@naru/base'
+import type {
+  Logger,
+  MemoryHolder,
+  MemoryKind,
+  MemoryLease,
+  MemoryPool,
+  TimeSlicer,
+} from '@naru/base'
 import { type Budgeted, NaruError, type ReadBudget, unlimitedBudget } from '@naru/client'
 import { internalsOf, resetStream } from './call-stream.ts'
 
@@ -24,9 +31,13 @@ export function readBudgetOf(call: { readonly metadata: Metadata }): ReadBudget 
 }
 
 /** Charges what calls hold for their responses. Wraps the call, so it must be the last interceptor. */
-export function chargeResponses(pool: MemoryPool, logger: Logger): ServerInterceptor {
+export function chargeResponses(
+  pool: MemoryPool,
+  slicer: TimeSlicer,
+  logger: Logger,
+): ServerInterceptor {
   return ({ path: method }, call) => {
-    const memory = new ResponseMemory(pool, internalsOf(call).stream, () =>
+    const memory = new ResponseMemory(pool, slicer, internalsOf(call).stream, () =>
       logger.warn('call-evicted', { client: call.getPeer(), method }),
     )
     return new ChargedCall(call, memory)
@@ -61,6 +72,7 @@ class ChargedCall extends ServerInterceptingCall {
 /** The fetched batches, decoded records and unsent message of a call. Released with its stream. */
 class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
   readonly #pool: MemoryPool
+  readonly #slicer: TimeSlicer
   readonly #stream: ServerHttp2Stream
   readonly #onEvicted: () => void
   readonly #unsent: MemoryLease
@@ -72,8 +84,14 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
   #isClosed = false
   transferredBytes = 0
 
-  constructor(pool: MemoryPool, stream: ServerHttp2Stream, onEvicted: () => void) {
+  constructor(
+    pool: MemoryPool,
+    slicer: TimeSlicer,
+    stream: ServerHttp2Stream,
+    onEvicted: () => void,
+  ) {
     this.#pool = pool
+    this.#slicer = slicer
     this.#stream = stream
     this.#onEvicted = onEvicted
     this.#unsent = pool.charge('grpc-response', 0)
@@ -116,6 +134,7 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     do {
       this.#decoded?.release()
       this.#decoded = await this.#acquire('grpc-response', estimatedBatchBytes)
+      if (this.#slicer.shouldYield()) await this.#slicer.yield()
     } while (this.#pool.isOverdrawn('grpc-response'))
     this.#isWaitingToDecode = false
     const value = run()
