@@ -1,4 +1,4 @@
-import type { Log } from '@naru/log'
+import type { Log, LogDirectory } from '@naru/log'
 import { LeaderEpochs, PartitionFollower } from '@naru/partition'
 import { encodeBatch } from '@naru/records'
 import { expect, it } from 'vitest'
@@ -13,6 +13,7 @@ it('names the epoch of the last batch in its log, however often its leader has s
   const replica = new FollowingReplica({
     ...{ topicId: 't', partition: 0, core, onMoved() {} },
     log: log as unknown as Log,
+    directory: {} as LogDirectory,
     derived: { epochs, replay: ({ leaderEpoch }) => epochs.assign(leaderEpoch, 0n) },
   } as Partial<FollowingReplicaOptions> as FollowingReplicaOptions)
   const heard = { highWatermark: 0n, logStartOffset: 0n }

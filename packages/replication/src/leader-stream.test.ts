@@ -77,6 +77,7 @@ function follower(partition: number, taken: number[], isDamaged: boolean): Follo
   const replica = {
     ...{ id: undefined as number | undefined, partition, topicId: 't', core: { leader: 2 } },
     attach() {},
+    admit: () => true,
     subscribe(id: number) {
       replica.id = id
       return { id, topicId: 't', partition }
