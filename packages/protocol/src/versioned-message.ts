@@ -45,6 +45,16 @@ export class VersionedMessage<T> {
     return value
   }
 
+  /** Undefined for empty or malformed bytes, which another client is free to have written. */
+  tryDecode(bytes: Buffer): T | undefined {
+    try {
+      return this.decode(bytes)
+    } catch (error) {
+      if (error instanceof DecodeError) return undefined
+      throw error
+    }
+  }
+
   #codec(version: number): Codec<T> | undefined {
     const { name, versions, flexibleSince = Number.POSITIVE_INFINITY, type } = this.definition
     if (version < versions[0] || version > versions[1]) return undefined

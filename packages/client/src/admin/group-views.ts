@@ -51,15 +51,12 @@ export function classicGroupView(group: ClassicGroup, coordinator: number): Grou
   const members = group.members.map((member): GroupMemberView => {
     const { memberId, groupInstanceId: instanceId, clientId, clientHost } = member
     const { memberMetadata, memberAssignment } = member
-    // Between two assignments there are no bytes.
-    const assignment = isConsumer && memberAssignment.length > 0 ? memberAssignment : undefined
-    const metadata = isConsumer && memberMetadata.length > 0 ? memberMetadata : undefined
+    const assignment = isConsumer ? consumerAssignment.tryDecode(memberAssignment) : undefined
+    const subscription = isConsumer ? consumerSubscription.tryDecode(memberMetadata) : undefined
     return {
       ...{ memberId, instanceId, clientId, host: clientHost },
-      assigned: namedPartitions(
-        assignment === undefined ? [] : consumerAssignment.decode(assignment).assignedPartitions,
-      ),
-      subscribed: metadata === undefined ? [] : consumerSubscription.decode(metadata).topics,
+      assigned: namedPartitions(assignment?.assignedPartitions ?? []),
+      subscribed: subscription?.topics ?? [],
     }
   })
   const known = { groupId, protocolType, state, assignor, coordinator }

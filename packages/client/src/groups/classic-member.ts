@@ -170,7 +170,12 @@ export class ClassicMember implements Membership {
 
   async #shareOut({ members, protocolName, skipAssignment }: Joined) {
     const subscribers = members.map(({ memberId, groupInstanceId, metadata }): Subscriber => {
-      const { topics, ownedPartitions, generationId } = consumerSubscription.decode(metadata)
+      // A member with a malformed subscription gets nothing, and the others carry on.
+      const {
+        topics = [],
+        ownedPartitions = [],
+        generationId = -1,
+      } = consumerSubscription.tryDecode(metadata) ?? {}
       const owned = namedPartitions(ownedPartitions)
       return { memberId, instanceId: groupInstanceId, topics, owned, generationId }
     })

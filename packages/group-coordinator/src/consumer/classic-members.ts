@@ -2,7 +2,6 @@
  * Members with the classic protocol in a consumer group (KIP-848, online upgrade). To them another member seems to lead the group. Each
  * step to a new target is a generation, which they join when a heartbeat says so.
  */
-import { DecodeError } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { consumerAssignment, consumerSubscription } from '@naru/protocol'
 import type {
@@ -167,13 +166,7 @@ function isCommon(group: ConsumerGroup, { memberId, protocolType, protocols }: J
 }
 
 function wantedIn({ protocols }: JoinRequest) {
-  try {
-    return consumerSubscription.decode(protocols[0]?.metadata ?? Buffer.alloc(0))
-  } catch (error) {
-    // Members say to each other what they like.
-    if (error instanceof DecodeError) return undefined
-    throw error
-  }
+  return consumerSubscription.tryDecode(protocols[0]?.metadata ?? Buffer.alloc(0))
 }
 
 type NamedPartitions = readonly { readonly topic: string; readonly partitions: readonly number[] }[]
