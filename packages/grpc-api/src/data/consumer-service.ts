@@ -8,7 +8,6 @@ import { type CommitOffsetsRequest, commitOffsets } from './commit-offsets.ts'
 import { consume, type MemberFrame } from './consume.ts'
 import { type FetchRequest, fetch } from './fetch.ts'
 import { consumerCodecs } from './record-codecs.ts'
-import { releasingRecords } from './sent-records.ts'
 import { StreamShares } from './stream-shares.ts'
 import { type TailRequest, tail } from './tail.ts'
 
@@ -41,11 +40,7 @@ export function consumerService(
       Consume: (conversation: Conversation<MemberFrame, object>) =>
         readers.during((fetchBytes) => consume(client, clock, fetchBytes)(conversation)),
     },
-    codecs: {
-      ...consumerCodecs,
-      Tail: releasingRecords(consumerCodecs['Tail']),
-      Consume: releasingRecords(consumerCodecs['Consume']),
-    },
+    codecs: consumerCodecs,
     // Who reads slowly is a reader like any other.
     takesItsTime: true,
   }

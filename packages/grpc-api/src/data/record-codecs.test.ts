@@ -32,6 +32,7 @@ it('writes messages that share their memory, and come whole all the same', async
     const record = { offset: 7n, timestamp: 1n, key: null, value, headers: [] }
     return { batch: { topic: 't', partition, records: [record], creditBytes: 1n } }
   })
+  const expected = batches.map(({ batch }) => String(batch.records[0]?.value))
   const server = new Server()
   closing.defer(() => server.forceShutdown())
   const send = (call: { write(message: object): unknown; end(): void }) => {
@@ -55,5 +56,5 @@ it('writes messages that share their memory, and come whole all the same', async
   )
   const values: string[] = []
   for await (const { batch } of call) values.push(String(batch.records[0].value))
-  expect(values).toEqual(batches.map(({ batch }) => String(batch.records[0]?.value)))
+  expect(values).toEqual(expected)
 })

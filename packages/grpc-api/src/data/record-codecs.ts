@@ -17,6 +17,7 @@ import {
 import type { Service } from '../calls/service.ts'
 import type { MemberFrame } from './consume.ts'
 import { recordKind } from './record-kind.ts'
+import { releasingRecords } from './sent-records.ts'
 
 const produceRequest = message({
   topic: text(1),
@@ -98,14 +99,14 @@ export const producerCodecs: Codecs = {
 
 export const consumerCodecs: Codecs = {
   Fetch: { response: (answer) => encoded(fetchResponse, answer) },
-  Tail: { response: (answer) => encoded(tailResponse, answer) },
-  Consume: {
+  Tail: releasingRecords({ response: (answer) => encoded(tailResponse, answer) }),
+  Consume: releasingRecords({
     request: (bytes) => {
       const frame: MemberFrame = processedFrame.decode(bytes)
       return frame.processed && frame
     },
     response: (frame) => ('batch' in frame ? encoded(consumedFrame, frame) : undefined),
-  },
+  }),
 }
 
 const memory = new SpareBuffers(2 << 20)
