@@ -2,9 +2,9 @@
 import type { Socket } from 'node:net'
 import { Server, ServerCredentials } from '@grpc/grpc-js'
 import { type Clock, type Logger, type MemoryPool, type Random, TimeSlicer } from '@naru/base'
+import { withWindow } from '@naru/rpc'
 import { chargeRequests } from './calls/received-bytes.ts'
 import { chargeResponses } from './calls/response-memory.ts'
-import { withWindow } from './server-window.ts'
 
 /** Of what a client sends. */
 export const messageBytesMax = 16 << 20

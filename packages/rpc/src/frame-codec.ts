@@ -3,7 +3,7 @@ import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/p
 
 /** A message of the port to and from the bytes of the wrapper in which it travels; undefined is the end of the stream. */
 export interface Codec {
-  /** Into memory of `allocate`, which is asked once. */
+  /** Into memory of `allocate`, if the codec takes it from outside. */
   encode(frame: object | undefined, allocate?: (size: number) => Buffer): Buffer
   /** Throws on bytes that are not such a message. */
   decode(bytes: Buffer): object | undefined
@@ -47,12 +47,7 @@ function codecOf(
   deserialize: (bytes: Buffer) => object,
 ): Codec {
   return {
-    encode: (frame, allocate = Buffer.allocUnsafe) => {
-      const bytes = serialize({ frame })
-      const target = allocate(bytes.length)
-      bytes.copy(target)
-      return target
-    },
+    encode: (frame) => serialize({ frame }),
     decode: (bytes) => {
       const { frame } = deserialize(bytes) as { frame: object | null }
       if (frame === null) return undefined

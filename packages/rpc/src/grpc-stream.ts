@@ -1,41 +1,42 @@
-import { constants, type Http2Stream } from 'node:http2'
 import {
   type Clock,
-  FrameSplitter,
   type MessageStream,
   SpareBuffers,
   type StreamClose,
   type Timer,
 } from '@naru/base'
 import type { Codec } from './frame-codec.ts'
-import { queuedMessagesMax, receivedBytesMax, type StreamLimits } from './limits.ts'
+import { queuedMessagesMax, type StreamLimits } from './limits.ts'
 
 /** How long the other side may take to take what is queued, after `end`. */
 const endMsMax = 5_000
 
-/** Before each message: a byte that is 0 where it is not compressed, and its length. */
-const headBytes = 5
+/** What is used of a call, by either side. */
+interface Call {
+  on(event: 'data', listener: (bytes: Buffer) => void): unknown
+  write(bytes: Buffer, callback: () => void): boolean
+  end(): unknown
+}
 
 export interface GrpcStreamOptions {
-  readonly call: Http2Stream
+  readonly call: Call
   readonly encoder: Codec
   readonly decoder: Codec
   readonly limits: StreamLimits
   readonly clock: Clock
+  /** Breaks the call off. */
+  abort(): void
   /** The stream is over; its connection may not be yet. */
   onClose(): void
 }
 
-/**
- * What both sides of a call have in common: the messages of gRPC on a stream of HTTP/2 (its PROTOCOL-HTTP2), a bounded queue in front of
- * them, and one close.
- */
+/** What both sides of a call have in common: a bounded queue in front of gRPC's, and one close. */
 export class GrpcStream implements MessageStream {
   readonly #options: GrpcStreamOptions
   #events: Parameters<MessageStream['handle']>[0] | undefined
   #queue: Buffer[] = []
   readonly #memory: SpareBuffers
-  readonly #splitter = new FrameSplitter(receivedBytesMax, headBytes)
+  readonly #allocate = (size: number) => this.#memory.allocate(size)
   #queuedBytes = 0
   #isWriting = false
   #needsDrain = false
@@ -51,27 +52,20 @@ export class GrpcStream implements MessageStream {
 
   handle(events: Parameters<MessageStream['handle']>[0]): void {
     this.#events = events
-    this.#options.call.on('data', (chunk: Buffer) => this.#receive(chunk))
+    this.#options.call.on('data', (bytes: Buffer) => this.#receive(bytes))
   }
 
-  /** Bytes that are no message end the stream, after the messages before them. */
-  #receive(chunk: Buffer): void {
+  #receive(bytes: Buffer): void {
     if (this.#isClosed) return
-    const messages: (object | undefined)[] = []
-    let isBroken = false
+    let message: object | undefined
     try {
-      for (const frame of this.#splitter.push(chunk)) {
-        messages.push(this.#options.decoder.decode(frame))
-      }
+      message = this.#options.decoder.decode(bytes)
     } catch {
-      isBroken = true
+      this.reset()
+      return
     }
-    for (const message of messages) {
-      if (this.#isClosed) return
-      if (message === undefined) this.#endedByOther()
-      else this.#events?.message(message)
-    }
-    if (isBroken) this.reset()
+    if (message === undefined) this.#endedByOther()
+    else this.#events?.message(message)
   }
 
   #endedByOther(): void {
@@ -81,7 +75,7 @@ export class GrpcStream implements MessageStream {
 
   send(message: object): boolean {
     if (this.#isClosed || this.#isLeaving) return false
-    this.#enqueue(message)
+    this.#enqueue(this.#options.encoder.encode(message, this.#allocate))
     const { queuedBytesMax } = this.#options.limits
     if (this.#queuedBytes > queuedBytesMax || this.#queue.length > queuedMessagesMax) {
       this.#needsDrain = true
@@ -89,15 +83,7 @@ export class GrpcStream implements MessageStream {
     return !this.#needsDrain
   }
 
-  /** Undefined says that nothing follows. It is encoded behind its head, so that nothing is copied to be sent. */
-  #enqueue(message: object | undefined): void {
-    let bytes: Buffer = Buffer.alloc(0)
-    this.#options.encoder.encode(message, (size) => {
-      bytes = this.#memory.allocate(headBytes + size)
-      bytes[0] = 0
-      bytes.writeInt32BE(size, 1)
-      return bytes.subarray(headBytes)
-    })
+  #enqueue(bytes: Buffer): void {
     this.#queue.push(bytes)
     this.#queuedBytes += bytes.length
     this.#writeNext()
@@ -129,14 +115,14 @@ export class GrpcStream implements MessageStream {
   end(): void {
     if (this.#isClosed || this.#isLeaving) return
     this.#isLeaving = true
-    this.#enqueue(undefined)
+    this.#enqueue(this.#options.encoder.encode(undefined))
     this.#endTimer = this.#options.clock.setTimer(endMsMax, () => this.reset())
   }
 
   reset(): void {
     if (this.#isClosed) return
     this.#isLeaving = true
-    this.#options.call.close(constants.NGHTTP2_CANCEL)
+    this.#options.abort()
     this.close('lost')
   }
 

@@ -1,4 +1,6 @@
+export { internalsOf, resetStream } from './grpc-internals.ts'
 export { createGrpcNetwork } from './grpc-network.ts'
+export { withWindow } from './server-window.ts'
 export type { Message } from './wire/message-codec.ts'
 export { message } from './wire/message-codec.ts'
 export { int32, int64, many, one, text } from './wire/wire-fields.ts'

@@ -1,4 +1,3 @@
-import type { SessionOptions } from 'node:http2'
 import type { StreamService } from '@naru/base'
 import { maxBatchBytes } from '@naru/model'
 
@@ -23,12 +22,4 @@ export interface StreamLimits {
 export const streamLimits: Readonly<Record<StreamService, StreamLimits>> = {
   peer: { queuedBytesMax: 1 << 20, spareBytesMax: 0, windowBytes: 1 << 20 },
   replication: { queuedBytesMax: 4 << 20, spareBytesMax: 4 << 20, windowBytes: 16 << 20 },
-}
-
-/** In megabytes. The windows and queues of its streams bound what a connection holds. */
-const maxSessionMemory = 1 << 20
-
-/** For connections on which the other side may send so many bytes ahead. */
-export function sessionOptions(windowBytes: number): SessionOptions {
-  return { settings: { initialWindowSize: windowBytes }, maxSessionMemory }
 }

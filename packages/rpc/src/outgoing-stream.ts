@@ -1,38 +1,44 @@
-import http2 from 'node:http2'
-import net from 'node:net'
+import {
+  type ChannelOptions,
+  Client,
+  type ClientDuplexStream,
+  credentials,
+  Metadata,
+  type StatusObject,
+  status as statusCodes,
+} from '@grpc/grpc-js'
 import type { Address, Clock, MessageStream, StreamService } from '@naru/base'
 import type { FrameCodecs } from './frame-codec.ts'
 import { GrpcStream } from './grpc-stream.ts'
-import { lingerMsMax, sessionOptions, streamLimits } from './limits.ts'
-import { SocketFate } from './socket-fate.ts'
+import { lingerMsMax, receivedBytesMax, streamLimits } from './limits.ts'
+import { SocketMonitor } from './socket-monitor.ts'
 
 /** How long the other side may take to accept a stream. */
 const connectMsMax = 1_000
 
+const options: ChannelOptions = {
+  'grpc.use_local_subchannel_pool': 1,
+  'grpc.enable_retries': 0,
+  // Else a message counts as sent before there is a connection.
+  'grpc.per_rpc_retry_buffer_size': 0,
+  'grpc.initial_reconnect_backoff_ms': 50,
+  'grpc.max_reconnect_backoff_ms': 500,
+  'grpc.max_receive_message_length': receivedBytesMax,
+  'grpc.enable_http_proxy': 0,
+  'grpc.enable_channelz': 0,
+  'grpc.service_config_disable_resolution': 1,
+}
+
 /** Opens a stream over a connection of its own. */
 export function openStream(
-  { host, port }: Address,
+  address: Address,
   service: StreamService,
   codecs: FrameCodecs,
   clock: Clock,
 ): MessageStream {
+  const monitor = new SocketMonitor()
   const limits = streamLimits[service]
-  const { windowBytes } = limits
-  const socket = net.connect({ host, port, noDelay: true })
-  const fate = new SocketFate(socket)
-  // The socket knows where to go. Not every name of a host may stand in a URL.
-  const session = http2.connect('http://broker', {
-    ...sessionOptions(windowBytes),
-    createConnection: () => socket,
-  })
-  session.on('connect', () => session.setLocalWindowSize(windowBytes))
-  session.on('error', fate.failed)
-  const call = session.request({
-    ':method': 'POST',
-    ':path': codecs.path,
-    'content-type': 'application/grpc',
-    te: 'trailers',
-  })
+  const { client, call } = monitor.capture(() => connect(address, codecs.path, limits.windowBytes))
   const deadline = clock.setTimer(connectMsMax, () => stream.reset())
   const stream = new GrpcStream({
     call,
@@ -40,21 +46,44 @@ export function openStream(
     decoder: codecs.response,
     limits,
     clock,
+    abort: () => call.cancel(),
     onClose: () => {
       deadline.cancel()
-      session.close()
-      const linger = clock.setTimer(lingerMsMax, () => fate.destroy())
-      fate.whenClosed(() => linger.cancel())
+      monitor.stopCapturing()
+      const linger = clock.setTimer(lingerMsMax, () => {
+        call.cancel()
+        client.close()
+        monitor.destroy()
+      })
+      monitor.onClose(() => linger.cancel())
     },
   })
-  call.on('response', () => deadline.cancel())
-  const over = () => stream.close(fate.isGone ? 'refused' : 'lost')
-  call.on('error', fate.failed)
-  call.on('close', over)
-  // With a status, and without the message that says so: the other side has reset it.
-  call.on('end', () => {
-    call.end()
-    over()
+  call.on('metadata', () => deadline.cancel())
+  // The status that follows says the same.
+  call.on('error', () => {})
+  call.on('status', ({ code }: StatusObject) => {
+    stream.close(code === statusCodes.UNAVAILABLE && monitor.isClosedByPeer ? 'refused' : 'lost')
+    client.close()
   })
   return stream
+}
+
+function connect(address: Address, path: string, windowBytes: number) {
+  const client = new Client(targetOf(address), credentials.createInsecure(), {
+    ...options,
+    'grpc-node.flow_control_window': windowBytes,
+  })
+  const raw = (bytes: Buffer) => bytes
+  const call: ClientDuplexStream<Buffer, Buffer> = client.makeBidiStreamRequest(
+    path,
+    raw,
+    raw,
+    new Metadata(),
+    {},
+  )
+  return { client, call }
+}
+
+function targetOf({ host, port }: Address): string {
+  return host.includes(':') ? `ipv6:[${host}]:${port}` : `dns:${host}:${port}`
 }

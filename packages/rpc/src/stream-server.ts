@@ -1,5 +1,12 @@
-import http2, { type ServerHttp2Stream } from 'node:http2'
 import net from 'node:net'
+import {
+  type ConnectionInjector,
+  Metadata,
+  Server,
+  ServerCredentials,
+  type ServerDuplexStream,
+  status,
+} from '@grpc/grpc-js'
 import {
   type AcceptStream,
   type Address,
@@ -11,44 +18,59 @@ import {
   TransportError,
 } from '@naru/base'
 import { GrpcStream } from './grpc-stream.ts'
-import { lingerMsMax, sessionOptions, streamLimits } from './limits.ts'
-import { SocketFate } from './socket-fate.ts'
+import { lingerMsMax, receivedBytesMax, streamLimits } from './limits.ts'
+import { withWindow } from './server-window.ts'
+import { SocketMonitor } from './socket-monitor.ts'
 import type { StreamCodecs } from './stream-codecs.ts'
 
-/** https://grpc.io/docs/guides/status-codes */
-const statusCodes = { ok: '0', unimplemented: '12', unavailable: '14' } as const
-const headers = { ':status': 200, 'content-type': 'application/grpc' } as const
+type Call = ServerDuplexStream<Buffer, Buffer>
+
 /** A peer opens its stream as soon as it has connected. */
 const handshakeTimeoutMs = 10_000
 
-/** Serves streams. */
+interface Connection {
+  readonly monitor: SocketMonitor
+  hasStream: boolean
+}
+
+/** Serves streams. It owns the sockets, since gRPC does not tell why a connection ended. */
 export class StreamServer implements MessageServer {
   readonly #codecs: StreamCodecs
   readonly #clock: Clock
   readonly #accept: AcceptStream
   readonly #quota: ConnectionQuota
-  readonly #services: ReadonlyMap<string | undefined, StreamService>
   readonly #listener = net.createServer({ noDelay: true }, (socket) => this.#connected(socket))
-  readonly #fates = new Set<SocketFate>()
+  readonly #grpc = new Server({
+    'grpc.max_receive_message_length': receivedBytesMax,
+    'grpc.max_concurrent_streams': 1,
+    'grpc.enable_channelz': 0,
+    interceptors: [withWindow(streamLimits.peer.windowBytes)],
+  })
+  readonly #injector: ConnectionInjector
+  /** By the other side's address and port. */
+  readonly #connections = new Map<string, Connection>()
   readonly #streams = new Set<GrpcStream>()
   #address: Address = { host: '', port: 0 }
   #isClosing = false
 
   constructor(codecs: StreamCodecs, clock: Clock, accept: AcceptStream, quota: ConnectionQuota) {
-    this.#quota = quota
     this.#codecs = codecs
     this.#clock = clock
     this.#accept = accept
-    this.#services = new Map([
-      [codecs.peer.path, 'peer'],
-      [codecs.replication.path, 'replication'],
-    ])
+    this.#quota = quota
+    this.#injector = this.#grpc.createConnectionInjector(ServerCredentials.createInsecure())
+    const raw = (bytes: Buffer) => bytes
+    for (const service of ['peer', 'replication'] as const) {
+      const called = (call: Call) => this.#called(call, service)
+      this.#grpc.register(codecs[service].path, called, raw, raw, 'bidi')
+    }
   }
 
   listen({ host, port }: Address): Promise<this> {
     return new Promise((resolve, reject) => {
       this.#listener.once('error', (error: NodeJS.ErrnoException) => {
         const code = error.code ?? 'EIO'
+        this.#grpc.forceShutdown()
         reject(new TransportError(code, `Cannot use ${host}:${port}: ${code}`, error))
       })
       this.#listener.listen(port, host, () => {
@@ -66,52 +88,48 @@ export class StreamServer implements MessageServer {
   }
 
   #connected(socket: net.Socket): void {
-    let hasStream = false
-    if (!admitSocket(this.#quota, socket, () => hasStream)) return
-    const fate = new SocketFate(socket)
+    const peer = `${socket.remoteAddress}:${socket.remotePort}`
+    const monitor = new SocketMonitor()
+    const connection = { monitor, hasStream: false }
+    if (!admitSocket(this.#quota, socket, () => connection.hasStream)) return
+    monitor.watch(socket)
+    this.#connections.set(peer, connection)
     const handshake = this.#clock.setTimer(handshakeTimeoutMs, () => {
-      if (!hasStream) fate.destroy()
+      if (!connection.hasStream) monitor.destroy()
     })
-    fate.whenClosed(() => handshake.cancel())
-    this.#fates.add(fate)
-    fate.whenClosed(() => this.#fates.delete(fate))
-    const { windowBytes } = streamLimits.peer
-    const session = http2.performServerHandshake(socket, sessionOptions(windowBytes))
-    session.setLocalWindowSize(windowBytes)
-    session.on('error', fate.failed)
-    session.on('stream', (call, { ':path': path }) => {
-      hasStream ||= this.#services.has(path)
-      this.#called(call, path, fate)
+    monitor.onClose(() => {
+      handshake.cancel()
+      this.#connections.delete(peer)
     })
+    this.#injector.injectConnection(socket)
   }
 
-  #called(call: ServerHttp2Stream, path: string | undefined, fate: SocketFate): void {
-    call.on('error', fate.failed)
-    const service = this.#services.get(path)
-    if (service === undefined || this.#isClosing) {
-      const code = this.#isClosing ? statusCodes.unavailable : statusCodes.unimplemented
-      call.respond({ ...headers, 'grpc-status': code }, { endStream: true })
-      // Or it would stay open until its connection closes.
-      call.resume()
+  #called(call: Call, service: StreamService): void {
+    const connection = this.#connections.get(call.getPeer())
+    if (connection === undefined || this.#isClosing) {
+      call.emit('error', { code: status.UNAVAILABLE, details: 'stopping' })
       return
     }
-    call.respond(headers, { waitForTrailers: true })
-    call.on('wantTrailers', () => call.sendTrailers({ 'grpc-status': statusCodes.ok }))
+    connection.hasStream = true
+    const { monitor } = connection
+    call.sendMetadata(new Metadata())
     const stream = new GrpcStream({
       call,
       encoder: this.#codecs[service].response,
       decoder: this.#codecs[service].request,
       limits: streamLimits[service],
       clock: this.#clock,
+      // The way of gRPC to end a call with a status. It follows what is being written.
+      abort: () => call.emit('error', { code: status.CANCELLED, details: 'reset' }),
       // It is the opener who closes the connection.
       onClose: () => {
         this.#streams.delete(stream)
-        const linger = this.#clock.setTimer(lingerMsMax, () => fate.destroy())
-        fate.whenClosed(() => linger.cancel())
+        const linger = this.#clock.setTimer(lingerMsMax, () => monitor.destroy())
+        monitor.onClose(() => linger.cancel())
       },
     })
     this.#streams.add(stream)
-    call.on('close', () => stream.close(fate.isGone ? 'refused' : 'lost'))
+    call.on('cancelled', () => stream.close(monitor.isClosedByPeer ? 'refused' : 'lost'))
     this.#accept(stream, service)
   }
 
@@ -124,9 +142,10 @@ export class StreamServer implements MessageServer {
     for (const stream of this.#streams) stream.reset()
     await closed
     timer.cancel()
+    this.#grpc.forceShutdown()
   }
 
   #destroyAll(): void {
-    for (const fate of this.#fates) fate.destroy()
+    for (const { monitor } of this.#connections.values()) monitor.destroy()
   }
 }

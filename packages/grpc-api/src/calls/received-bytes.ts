@@ -6,8 +6,8 @@ import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js'
 import type { MemoryHolder, MemoryKind, MemoryLease, MemoryPool, Random } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
+import { internalsOf, resetStream } from '@naru/rpc'
 import { statusWithDetails } from './call-status.ts'
-import { internalsOf, resetStream } from './call-stream.ts'
 import type { CallError } from './error-map.ts'
 
 /** Smaller messages are not charged, so they always get through. */

@@ -14,7 +14,7 @@ import type {
   TimeSlicer,
 } from '@naru/base'
 import { type Budgeted, NaruError, type ReadBudget, unlimitedBudget } from '@naru/client'
-import { internalsOf, resetStream } from './call-stream.ts'
+import { internalsOf, resetStream } from '@naru/rpc'
 
 /** Reserved before decoding a batch, whose size is known only afterwards. */
 const estimatedBatchBytes = 1 << 20

@@ -1,5 +1,5 @@
 import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js'
-import { internalsOf } from './calls/call-stream.ts'
+import { internalsOf } from './grpc-internals.ts'
 
 /**
  * Lets clients send so many bytes on a stream before the server has read them. The library has an option for it that only its clients heed:

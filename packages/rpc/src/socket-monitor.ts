@@ -1,0 +1,70 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { subscribe } from 'node:diagnostics_channel'
+import type { Socket } from 'node:net'
+
+const capturing = new AsyncLocalStorage<SocketMonitor>()
+
+subscribe('net.client.socket', (message) => {
+  capturing.getStore()?.watch((message as { socket: Socket }).socket)
+})
+
+/**
+ * Observes the TCP connection under a gRPC call. gRPC reports UNAVAILABLE for both a dead process
+ * and a broken network; fast failover depends on distinguishing them.
+ */
+export class SocketMonitor {
+  /** More than one only while gRPC races the addresses of a host (RFC 8305). */
+  readonly #sockets = new Set<Socket>()
+  readonly #closeCallbacks: (() => void)[] = []
+  #isCapturing = true
+  #isClosedByPeer = false
+
+  /** Whether the remote kernel closed (FIN), reset or refused (RST) the connection. */
+  get isClosedByPeer(): boolean {
+    return this.#isClosedByPeer
+  }
+
+  /** Watches the sockets that `connect` creates, even asynchronously. grpc-js exposes none. */
+  capture<T>(connect: () => T): T {
+    return capturing.run(this, connect)
+  }
+
+  /** Callbacks of the call inherit its async context, but their sockets are unrelated. */
+  stopCapturing(): void {
+    this.#isCapturing = false
+  }
+
+  watch(socket: Socket): void {
+    if (!this.#isCapturing) return
+    this.#sockets.add(socket)
+    socket.once('connect', () => this.#handleConnect(socket))
+    socket.on('end', () => {
+      this.#isClosedByPeer = true
+    })
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => {
+      this.#isClosedByPeer ||= code === 'ECONNREFUSED' || code === 'ECONNRESET' || code === 'EPIPE'
+    })
+    socket.on('close', () => {
+      this.#sockets.delete(socket)
+      if (this.#sockets.size > 0) return
+      for (const callback of this.#closeCallbacks.splice(0)) callback()
+    })
+  }
+
+  /** Invokes `callback` once no socket is open, synchronously if none is. */
+  onClose(callback: () => void): void {
+    if (this.#sockets.size === 0) callback()
+    else this.#closeCallbacks.push(callback)
+  }
+
+  /** Also aborts a pending connect, which grpc-js would leave to the kernel for minutes. */
+  destroy(): void {
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
+  #handleConnect(socket: Socket): void {
+    this.stopCapturing()
+    this.#isClosedByPeer = false
+    for (const other of this.#sockets) if (other !== socket) other.destroy()
+  }
+}
