@@ -8,6 +8,6 @@ lint:
 breaking:
   use:
     - FILE
-  # What brokers say to each other has versions of its own.
+  # The inter-broker protocol is versioned separately.
   ignore:
     - proto/naru/internal

@@ -1,22 +1,24 @@
 # Three brokers: docker compose up --wait
-# From this machine they are localhost:9092, 9093 and 9094, from containers of the network broker-1:9092, broker-2:9092 and broker-3:9092.
+# Bootstrap servers: localhost:9092, :9093 and :9094 from the host; broker-1:9092, broker-2:9092
+# and broker-3:9092 from the compose network.
 name: naru
 
 x-broker: &broker
   image: naru
-  # Broker 1 builds it.
+  # The image is built by broker-1.
   pull_policy: never
   init: true
   read_only: true
   cap_drop: [ALL]
   security_opt: [no-new-privileges:true]
   restart: unless-stopped
-  # A broker that is asked to stop hands its partitions to the others first.
+  # Allow time for controlled shutdown to transfer partition leadership.
   stop_grace_period: 1m
 
 x-cluster: &cluster
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@broker-1:9292,2@broker-2:9292,3@broker-3:9292
-  # One for the network, one for this machine: a client is sent on to addresses of the listener that it came to.
+  # One listener for the compose network and one for the host: clients receive the advertised
+  # addresses of the listener they connect to.
   KAFKA_LISTENERS: PLAINTEXT://:9092,HOST://:19092
 
 services:

@@ -3,9 +3,9 @@ import { defineConfig } from 'vitest/config'
 import { mutate } from './packages/simulator/src/mutations/mutate.ts'
 import { mutationNamed } from './packages/simulator/src/mutations/mutations.ts'
 
-const rule = process.env['NARU_MUTATION']
+const mutationName = process.env['NARU_MUTATION']
 
-/** The mutation board runs tests with a rule taken away. */
+/** Applies one source mutation, for mutation testing. */
 function mutationPlugin(name: string) {
   const mutation = mutationNamed(name)
   return {
@@ -18,23 +18,23 @@ function mutationPlugin(name: string) {
 
 const globalSetup = 'test/support/java-tools-ready.ts'
 
-/** A change of the code may leave a mutation without its place. */
+/** Checks that every mutation still matches the source text. */
 const mutationTests = 'packages/simulator/src/mutations/*.test.ts'
 
-const plugins = rule === undefined ? [] : [mutationPlugin(rule)]
+const plugins = mutationName === undefined ? [] : [mutationPlugin(mutationName)]
 
 export default defineConfig({
   test: {
-    // Most tests wait for other processes: two at a time, on two cores too.
+    // Most tests wait on other processes, so run at least two workers even on two cores.
     maxWorkers: Math.max(2, availableParallelism() - 1),
-    // A kept module would be one without its rule, or without another.
-    fsModuleCache: rule === undefined,
+    // A cached module could contain the wrong mutation.
+    fsModuleCache: mutationName === undefined,
     projects: [
       {
         plugins,
         test: { name: 'unit', include: ['packages/*/src/**/*.test.ts'], exclude: [mutationTests] },
       },
-      // What `npm run check` runs.
+      // Run by `npm run check`.
       { test: { name: 'tidy', include: ['test/*.test.ts', mutationTests] } },
       {
         test: {

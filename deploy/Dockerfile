@@ -1,11 +1,12 @@
-# A broker, or any other command: docker run --rm naru topic list --bootstrap broker-1:9092
+# Runs a broker by default, or any CLI command:
+#   docker run --rm naru topic list --bootstrap broker-1:9092
 FROM node:24-bookworm-slim AS manifests
 WORKDIR /opt/naru
 COPY package.json package-lock.json ./
 COPY packages packages
 RUN find packages -type f ! -name package.json -delete
 
-# A change of the source leaves this as it is.
+# This stage stays cached when only source files change.
 FROM node:24-bookworm-slim AS dependencies
 WORKDIR /opt/naru
 COPY --from=manifests /opt/naru ./
@@ -13,7 +14,7 @@ RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund
 
 FROM dependencies AS build
 COPY . .
-# The image has no system but what Node and its addons load: no shell, no package manager.
+# The final image has only Node and the shared libraries it needs: no shell, no package manager.
 RUN mkdir -p /system/tmp node_modules/.cache \
  && ldd /usr/local/bin/node $(find node_modules -name '*.node') 2>/dev/null \
       | awk '/\/.*\(0x/ { print $(NF - 1) }' | sort -u \
@@ -23,7 +24,7 @@ RUN mkdir -p /system/tmp node_modules/.cache \
  && cp --parents --no-dereference /usr/local/bin/naru /system \
  && chmod 1777 /system/tmp && chown 10001:0 node_modules/.cache \
  && cd /system && install -d -o 10001 -g 0 -m 770 data var/lib/kafka/data bitnami/kafka/data
-# A broker that has run once leaves its compiled code behind, which is kept for each user apart.
+# Run a broker once to warm the compile cache. The cache is per user, so use the runtime user.
 USER 10001:0
 RUN naru start -c deploy/server.properties --set log.dirs=/tmp/data \
       --set controller.quorum.voters=1@localhost:9292 & \

@@ -1,7 +1,8 @@
-// Whether the broker of this container is ready, as an exit code; nobody there is an error, and 1. The command line takes longer to start.
+// Readiness probe: exits with 0 if this container's broker is ready, and with 1 otherwise,
+// including on connection errors. Starts faster than the CLI.
 import { get } from 'node:http'
 
-get('http://localhost:9392/healthz/ready', (answer) => {
-  answer.pipe(process.stdout)
-  process.exitCode = answer.statusCode === 200 ? 0 : 1
+get('http://localhost:9392/healthz/ready', (response) => {
+  response.pipe(process.stdout)
+  process.exitCode = response.statusCode === 200 ? 0 : 1
 })

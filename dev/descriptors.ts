@@ -3,17 +3,20 @@ import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 
-/** What reflection tells about the public services: the compiler's own descriptors, since those of proto-loader lose imports and maps. */
+/**
+ * Descriptors of the public services, for server reflection. Built by the compiler because
+ * proto-loader's descriptors lose imports and maps.
+ */
 export function descriptors(): Buffer {
-  const build = (...parameters: string[]) =>
+  const build = (...args: string[]) =>
     execFileSync(
       'node_modules/.bin/buf',
-      ['build', ...parameters, '--as-file-descriptor-set', '-o', '-'],
+      ['build', ...args, '--as-file-descriptor-set', '-o', '-'],
       {
         cwd: root,
       },
     )
-  // Several sets after each other are one.
+  // Concatenated FileDescriptorSets decode as a single set.
   return Buffer.concat([
     build('--path', 'proto/naru/admin', '--path', 'proto/naru/v1'),
     build('node_modules/grpc-health-check/proto', '--exclude-source-info'),

@@ -1,4 +1,5 @@
-// Writes the pages that derive from tables in the code, and the descriptors that derive from proto/. A test fails when they are stale.
+// Generates the reference pages from tables in the code, and the descriptors from proto/. A test
+// fails when they are stale.
 import { writeFileSync } from 'node:fs'
 import { descriptors } from './descriptors.ts'
 import { generatedPages } from './generated-pages.ts'

@@ -1,4 +1,4 @@
-// The source text under test: what the linter cannot see.
+// Source-level checks that the linter cannot express.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { describe, expect, it } from 'vitest'
@@ -6,7 +6,7 @@ import { descriptors } from '../dev/descriptors.ts'
 import { generatedPages } from '../dev/generated-pages.ts'
 import { importsOf, packageNames, root, sourceFiles } from './support/sources.ts'
 
-/** Imports go downwards only: never up, never sideways. */
+/** A package may import only from lower layers. */
 const layers: readonly (readonly string[])[] = [
   ['base'],
   ['model'],
@@ -18,7 +18,10 @@ const layers: readonly (readonly string[])[] = [
   ['kafka-api', 'grpc-api', 'http-api'],
   ['broker'],
 ]
-/** Those for which that does not say enough: programs beside the broker, and a library that others install without it. */
+/**
+ * Packages with explicit import lists: the executables, and the client, which is installed without
+ * the broker.
+ */
 const exceptions: Readonly<Record<string, readonly string[]>> = {
   client: ['base', 'model', 'records', 'protocol', 'platform'],
   cli: layers.flat(),
@@ -33,7 +36,7 @@ function allowedImports(name: string): readonly string[] {
   return exceptions[name] ?? layers.slice(0, level).flat()
 }
 
-/** A line without its comment and without what stands between quotes. */
+/** Strips comments and string literals from a line. */
 function codeOf(line: string): string {
   return line
     .replace(/'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|`[^`]*`/g, "''")
@@ -54,12 +57,12 @@ function offenders(pattern: RegExp, isExempt: (packageName: string) => boolean):
 }
 
 describe('layers', () => {
-  it.each(packageNames())('%s imports only what lies below it, by name', (name) => {
+  it.each(packageNames())('%s imports only declared packages of lower layers', (name) => {
     const allowed = allowedImports(name)
     const manifest = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
     const declared = Object.keys(manifest.dependencies ?? {})
-    for (const file of production.filter((each) => each.packageName === name)) {
-      for (const target of importsOf(file.text).filter((each) => each.startsWith('@naru/'))) {
+    for (const file of production.filter((entry) => entry.packageName === name)) {
+      for (const target of importsOf(file.text).filter((entry) => entry.startsWith('@naru/'))) {
         const imported = target.split('/')[1]
         expect(allowed, `${file.path} imports ${target}`).toContain(imported)
         expect(declared, `${file.path} imports ${target}`).toContain(`@naru/${imported}`)
@@ -72,7 +75,7 @@ describe('layers', () => {
     expect(packageNames().filter((name) => !known.includes(name))).toEqual([])
   })
 
-  it('declares no dependency that is not used', () => {
+  it('declares no unused dependencies', () => {
     const unused = packageNames().flatMap((name) => {
       const manifest = JSON.parse(
         readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'),
@@ -92,43 +95,43 @@ describe('layers', () => {
 })
 
 describe('purity', () => {
-  const worldly = (name: string) => ['platform', 'cli', 'simulator'].includes(name)
+  const isImpure = (name: string) => ['platform', 'cli', 'simulator'].includes(name)
 
-  it('takes time, randomness and timers from outside', () => {
+  it('injects time, randomness and timers', () => {
     const calls =
-      /Math\.random|Date\.now|new Date\(|randomUUID|randomBytes|\bsetTimeout\(|\bsetInterval\(|\bsetImmediate\(|performance\.now/
-    expect(offenders(calls, worldly)).toEqual([])
+      /Math\.random|Date\.now|new Date\(|randomUUID|randomBytes|\bsetTimeout\(|\bsetInterval\(|(?<![.\w])setImmediate\((?!callback:)|performance\.now/
+    expect(offenders(calls, isImpure)).toEqual([])
   })
 
-  it('names process in the command line only', () => {
-    expect(offenders(/\bprocess\./, worldly)).toEqual([])
+  it('uses process only in platform, cli and simulator', () => {
+    expect(offenders(/\bprocess\./, isImpure)).toEqual([])
   })
 
-  it('keeps promises out of the cores', () => {
+  it('keeps the core packages synchronous', () => {
     const cores = [...layers.slice(0, 4).flat()]
     const inCores = offenders(/\basync\b|\bawait\b/, (name) => !cores.includes(name))
     expect(inCores).toEqual([])
   })
 })
 
-describe('left-overs', () => {
-  it('has no marks of unfinished or silenced code', () => {
-    const marks =
+describe('hygiene', () => {
+  it('has no to-do markers or suppressions', () => {
+    const markers =
       /\b(TODO|FIXME|XXX)\b|biome-ignore|@ts-(ignore|expect-error)|\bas any\b|\.only\(|\.todo\(/
-    const found = files
+    const matches = files
       .filter((file) => file.path !== 'test/tidy.test.ts')
-      .filter((file) => marks.test(file.text))
-    expect(found.map((file) => file.path)).toEqual([])
+      .filter((file) => markers.test(file.text))
+    expect(matches.map((file) => file.path)).toEqual([])
   })
 
-  it('has no names that say nothing', () => {
+  it('has no generic names such as Manager or Helper', () => {
     const names = /\b(class|interface|function) \w*(Manager|Helper|Utils?|Impl)\b/
     expect(offenders(names, () => false)).toEqual([])
   })
 
-  it('has no file that nobody imports', () => {
-    const entrances =
-      /\/(index|main|mutation-board|mutations\/apply)\.ts$|\.(test|contract)\.ts$|^(dev\/generate-docs|packages\/cli\/src\/broker\/compaction-worker|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
+  it('has no unimported files', () => {
+    const entryPoints =
+      /\/(index|main|mutation-runner|mutations\/apply)\.ts$|\.(test|contract)\.ts$|^(dev\/generate-docs|packages\/cli\/src\/broker\/compaction-worker|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
     const imported = new Set(
       files.flatMap((file) =>
         importsOf(file.text)
@@ -136,41 +139,41 @@ describe('left-overs', () => {
           .map((target) => normalize(join(dirname(file.path), target))),
       ),
     )
-    const dead = files.filter((file) => !imported.has(file.path) && !entrances.test(file.path))
+    const dead = files.filter((file) => !imported.has(file.path) && !entryPoints.test(file.path))
     expect(dead.map((file) => file.path)).toEqual([])
   })
 })
 
 describe('size', () => {
-  it('has at most 12 import statements a file, lists of parts apart', () => {
-    const lists = /\/index\.ts$|\/broker\.ts$|\/program\.ts$|\/log-directory\.ts$/
-    const crowded = production.filter(
-      (file) => !lists.test(file.path) && importsOf(file.text).length > 12,
+  it('has at most 12 imports per file, except in indexes and composition roots', () => {
+    const exempt = /\/index\.ts$|\/broker\.ts$|\/program\.ts$|\/log-directory\.ts$/
+    const violations = production.filter(
+      (file) => !exempt.test(file.path) && importsOf(file.text).length > 12,
     )
-    expect(crowded.map((file) => file.path)).toEqual([])
+    expect(violations.map((file) => file.path)).toEqual([])
   })
 })
 
 describe('documents', () => {
   it.each(packageNames())('%s has an index and a short README', (name) => {
-    const folder = join(root, 'packages', name)
-    const entrance = name === 'cli' ? 'src/main.ts' : 'src/index.ts'
-    expect(existsSync(join(folder, entrance))).toBe(true)
-    const lines = readFileSync(join(folder, 'README.md'), 'utf8').trimEnd().split('\n').length
+    const directory = join(root, 'packages', name)
+    const entryPoint = name === 'cli' ? 'src/main.ts' : 'src/index.ts'
+    expect(existsSync(join(directory, entryPoint))).toBe(true)
+    const lines = readFileSync(join(directory, 'README.md'), 'utf8').trimEnd().split('\n').length
     expect(lines).toBeGreaterThanOrEqual(5)
     expect(lines).toBeLessThanOrEqual(60)
   })
 
-  it.each(Object.entries(generatedPages()))('%s is what the code says', (name, content) => {
+  it.each(Object.entries(generatedPages()))('%s is up to date', (name, content) => {
     expect(readFileSync(join(root, 'docs', name), 'utf8'), 'run npm run docs').toBe(content)
   })
 
-  it('proto/descriptors.binpb is what proto/ says', () => {
+  it('proto/descriptors.binpb is up to date', () => {
     const stored = readFileSync(join(root, 'proto/descriptors.binpb'))
     expect(stored.equals(descriptors()), 'run npm run docs').toBe(true)
   })
 
-  it('names files that are there', () => {
+  it('references only existing files', () => {
     const documents = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md'))
     const pages = [
       'README.md',

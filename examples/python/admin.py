@@ -1,4 +1,4 @@
-"""Creates a topic, lists all, or shows a group: python admin.py create TOPIC PARTITIONS | topics | group GROUP"""
+"""Creates a topic, lists topics or describes a group: python admin.py create TOPIC PARTITIONS | topics | group GROUP"""
 
 import sys
 
@@ -21,9 +21,9 @@ with connect() as channel:
                 print(f"{topic.name}: {len(topic.partitions)} partitions")
         case ["group", group]:
             groups = GroupServiceStub(channel)
-            found = groups.GetGroup(GetGroupRequest(group=group))
-            print(f"{group}: {found.state}, {len(found.members)} members")
-            for each in groups.GetGroupOffsets(GetGroupOffsetsRequest(group=group)).offsets:
-                print(f"{each.topic}/{each.partition}@{each.offset}  {each.lag} behind")
+            response = groups.GetGroup(GetGroupRequest(group=group))
+            print(f"{group}: {response.state}, {len(response.members)} members")
+            for entry in groups.GetGroupOffsets(GetGroupOffsetsRequest(group=group)).offsets:
+                print(f"{entry.topic}/{entry.partition}@{entry.offset}  {entry.lag} behind")
         case _:
             sys.exit(__doc__)

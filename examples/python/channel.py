@@ -1,4 +1,4 @@
-"""A channel to all brokers: calls go to them in turn, past those that are down."""
+"""A channel that balances calls round-robin across the available brokers."""
 
 import json
 import os
@@ -19,12 +19,12 @@ def connect() -> grpc.Channel:
     target = "ipv4:" + ",".join(f"{socket.gethostbyname(host)}:{port}" for host, port in brokers)
     options = {
         "grpc.service_config": json.dumps(SERVICE_CONFIG),
-        # A broker that is back has calls again after a second, not after two minutes.
+        # Reconnect quickly; the default backoff reaches two minutes.
         "grpc.max_reconnect_backoff_ms": 1000,
     }
     return grpc.insecure_channel(target, list(options.items()))
 
 
-def may_pass(error: grpc.RpcError) -> bool:
-    """Whether the call is to be repeated: a broker has died, or is slow, and the next one takes it."""
+def is_retriable(error: grpc.RpcError) -> bool:
+    """Whether the broker is down or slow, so that the call should be retried on another one."""
     return error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)

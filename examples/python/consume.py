@@ -1,4 +1,4 @@
-"""Reads a topic together with the other members of a group: python consume.py TOPIC GROUP"""
+"""Consumes a topic as a member of a consumer group: python consume.py TOPIC GROUP"""
 
 import queue
 import sys
@@ -6,7 +6,7 @@ import uuid
 
 import grpc
 
-from channel import connect, may_pass
+from channel import connect, is_retriable
 from naru.v1.consumer_pb2 import ConsumeRequest, ConsumeStart, Processed
 from naru.v1.consumer_pb2_grpc import ConsumerServiceStub
 from naru.v1.record_pb2 import Earliest, PartitionOffset, Position
@@ -16,8 +16,8 @@ topic, group = sys.argv[1:]
 start = ConsumeStart(
     group=group,
     topics=[topic],
-    or_else=Position(earliest=Earliest()),
-    # The same for every stream: a member that comes back has its partitions at once.
+    auto_offset_reset=Position(earliest=Earliest()),
+    # Reusing the member id on reconnect restores the assignment immediately.
     member_id=str(uuid.uuid4()),
 )
 
@@ -32,7 +32,7 @@ def consume(consumer: ConsumerServiceStub) -> None:
             batch = response.batch
             for record in batch.records:
                 print(f"{topic}/{batch.partition}@{record.offset}  {record.value.decode()}", flush=True)
-            # Only now: what is not processed comes again, to this member or to another.
+            # Acknowledge after processing: unacknowledged records are redelivered.
             done = PartitionOffset(topic=topic, partition=batch.partition, offset=record.offset + 1)
             requests.put(ConsumeRequest(processed=Processed(offsets=[done])))
     finally:
@@ -44,5 +44,5 @@ with connect() as channel:
         try:
             consume(ConsumerServiceStub(channel))
         except grpc.RpcError as error:
-            if not may_pass(error):
+            if not is_retriable(error):
                 raise

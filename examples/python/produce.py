@@ -1,11 +1,11 @@
-"""Writes each line of its input as a record: python produce.py TOPIC"""
+"""Produces each line of stdin as a record: python produce.py TOPIC"""
 
 import sys
 import uuid
 
 import grpc
 
-from channel import connect, may_pass
+from channel import connect, is_retriable
 from naru.v1.producer_pb2 import ProduceRequest, ProduceResponse
 from naru.v1.producer_pb2_grpc import ProducerServiceStub
 from naru.v1.record_pb2 import Record
@@ -14,14 +14,14 @@ topic = sys.argv[1]
 
 
 def produce(producer: ProducerServiceStub, value: bytes) -> ProduceResponse:
-    # With the key a record is written once, however often the call is repeated.
+    # The idempotency key prevents duplicates on retry.
     key = str(uuid.uuid4())
     request = ProduceRequest(topic=topic, records=[Record(value=value)], idempotency_key=key)
     while True:
         try:
             return producer.Produce(request, timeout=10)
         except grpc.RpcError as error:
-            if not may_pass(error):
+            if not is_retriable(error):
                 raise
 
 

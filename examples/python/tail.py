@@ -1,10 +1,10 @@
-"""Prints the records of a topic as they come, from the oldest on: python tail.py TOPIC"""
+"""Follows a topic from the earliest offset: python tail.py TOPIC"""
 
 import sys
 
 import grpc
 
-from channel import connect, may_pass
+from channel import connect, is_retriable
 from naru.v1.consumer_pb2 import TailRequest
 from naru.v1.consumer_pb2_grpc import ConsumerServiceStub
 from naru.v1.record_pb2 import Earliest, Position
@@ -18,8 +18,8 @@ with connect() as channel:
             for response in ConsumerServiceStub(channel).Tail(request):
                 for record in response.batch.records:
                     print(f"{topic}/{response.batch.partition}@{record.offset}  {record.value.decode()}", flush=True)
-                # Where the next stream goes on when this one breaks.
+                # Offsets at which to resume after a stream failure.
                 request.next_offsets.update(response.next_offsets)
         except grpc.RpcError as error:
-            if not may_pass(error):
+            if not is_retriable(error):
                 raise

@@ -1,4 +1,4 @@
-/** Clients that know all brokers: calls go to them in turn, past those that are down. */
+/** gRPC clients that balance calls round-robin across the available brokers. */
 import { lookup } from 'node:dns/promises'
 import { fileURLToPath } from 'node:url'
 import {
@@ -19,22 +19,22 @@ const files = ['v1/producer', 'v1/consumer', 'v1/metadata', 'v1/group', 'admin/v
 const includeDirs = [fileURLToPath(new URL('../../proto', import.meta.url))]
 const services = loadSync(
   files.map((file) => `naru/${file}.proto`),
-  // A partition of 0 is not sent: it would be missing without the defaults.
+  // proto3 omits zero values, so partition 0 would be undefined without `defaults`.
   { includeDirs, longs: String, defaults: true },
 )
 
-/** For calls that wait while no broker can be reached, instead of failing. */
-export const patient = new Metadata({ waitForReady: true })
+/** Makes a call wait for a reachable broker instead of failing fast. */
+export const waitForReady = new Metadata({ waitForReady: true })
 
-/** A method that has one answer. */
-export type Unary<Answer> = (
+/** A unary RPC method. */
+export type Unary<Response> = (
   request: object,
   metadata: Metadata,
   options: CallOptions,
-  callback: (error: ServiceError | null, answer: Answer) => void,
+  callback: (error: ServiceError | null, response: Response) => void,
 ) => void
 
-/** A client of `naru.v1.ProducerService`, say, with its methods. */
+/** Creates a client for a service such as `naru.v1.ProducerService`. */
 export async function connect<Methods>(service: string): Promise<Client & Methods> {
   const brokers = NARU_GRPC.split(',').map(async (broker) => {
     const { hostname, port } = new URL(`grpc://${broker}`)
@@ -44,14 +44,14 @@ export async function connect<Methods>(service: string): Promise<Client & Method
   const target = `ipv4:${(await Promise.all(brokers)).join()}`
   const client = new Service(target, credentials.createInsecure(), {
     'grpc.service_config': JSON.stringify({ loadBalancingConfig: [{ round_robin: {} }] }),
-    // A broker that is back has calls again after a second, not after two minutes.
+    // Reconnect to a restarted broker within a second; the default backoff reaches two minutes.
     'grpc.max_reconnect_backoff_ms': 1000,
   })
   return client as unknown as Client & Methods
 }
 
-/** Whether a call is to be repeated: a broker has died, or is slow, and the next one takes it. */
-export function mayPass(error: unknown): boolean {
+/** Whether the broker is down or slow, so that the call should be retried on another one. */
+export function isRetriable(error: unknown): boolean {
   const { code } = error as ServiceError
   return code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED
 }

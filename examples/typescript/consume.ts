@@ -1,7 +1,7 @@
-/** Reads a topic together with the other members of a group: node consume.ts TOPIC GROUP */
+/** Consumes a topic as a member of a consumer group: node consume.ts TOPIC GROUP */
 import { randomUUID } from 'node:crypto'
 import type { ClientDuplexStream, Metadata } from '@grpc/grpc-js'
-import { connect, mayPass, patient } from './cluster.ts'
+import { connect, isRetriable, waitForReady } from './cluster.ts'
 
 interface Consumer {
   Consume(metadata: Metadata): ClientDuplexStream<object, Response>
@@ -15,21 +15,21 @@ interface Response {
 
 const [topic, group] = process.argv.slice(2)
 const consumer = await connect<Consumer>('naru.v1.ConsumerService')
-// The same for every stream: a member that comes back has its partitions at once.
+// Reusing the member id on reconnect restores the assignment immediately.
 const memberId = randomUUID()
 
 for (;;) {
   try {
     await consume()
   } catch (error) {
-    if (!mayPass(error)) throw error
+    if (!isRetriable(error)) throw error
   }
 }
 
-/** Until the stream breaks. */
+/** Consumes until the stream fails. */
 async function consume(): Promise<void> {
-  const stream = consumer.Consume(patient)
-  stream.write({ start: { group, topics: [topic], orElse: { earliest: {} }, memberId } })
+  const stream = consumer.Consume(waitForReady)
+  stream.write({ start: { group, topics: [topic], autoOffsetReset: { earliest: {} }, memberId } })
   for await (const { batch } of stream as AsyncIterable<Response>) {
     if (!batch) continue
     let next = 0n
@@ -37,7 +37,7 @@ async function consume(): Promise<void> {
       console.log(`${topic}/${batch.partition}@${offset}  ${value}`)
       next = BigInt(offset) + 1n
     }
-    // Only now: what is not processed comes again, to this member or to another.
+    // Acknowledge after processing: unacknowledged records are redelivered (at-least-once).
     const done = { topic, partition: batch.partition, offset: String(next) }
     stream.write({ processed: { offsets: [done] } })
   }

@@ -1,15 +1,15 @@
-/** Writes each line of its input as a record: node produce.ts TOPIC */
+/** Produces each line of stdin as a record: node produce.ts TOPIC */
 import { randomUUID } from 'node:crypto'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
-import { connect, mayPass, patient, type Unary } from './cluster.ts'
+import { connect, isRetriable, type Unary, waitForReady } from './cluster.ts'
 
-interface Written {
+interface ProduceResponse {
   readonly records: readonly { readonly partition: number; readonly offset: string }[]
 }
 
 const [topic] = process.argv.slice(2)
-const producer = await connect<{ Produce: Unary<Written> }>('naru.v1.ProducerService')
+const producer = await connect<{ Produce: Unary<ProduceResponse> }>('naru.v1.ProducerService')
 const send = promisify(producer.Produce.bind(producer))
 
 for await (const line of createInterface(process.stdin)) {
@@ -19,14 +19,14 @@ for await (const line of createInterface(process.stdin)) {
 }
 producer.close()
 
-async function produce(text: string): Promise<Written> {
-  // With the key a record is written once, however often the call is repeated.
+async function produce(text: string): Promise<ProduceResponse> {
+  // The idempotency key prevents duplicates on retry.
   const request = { topic, records: [{ value: Buffer.from(text) }], idempotencyKey: randomUUID() }
   for (;;) {
     try {
-      return await send(request, patient, { deadline: Date.now() + 10_000 })
+      return await send(request, waitForReady, { deadline: Date.now() + 10_000 })
     } catch (error) {
-      if (!mayPass(error)) throw error
+      if (!isRetriable(error)) throw error
     }
   }
 }

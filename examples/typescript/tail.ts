@@ -1,6 +1,6 @@
-/** Prints the records of a topic as they come, from the oldest on: node tail.ts TOPIC */
+/** Follows a topic from the earliest offset: node tail.ts TOPIC */
 import type { ClientReadableStream, Metadata } from '@grpc/grpc-js'
-import { connect, mayPass, patient } from './cluster.ts'
+import { connect, isRetriable, waitForReady } from './cluster.ts'
 
 interface Consumer {
   Tail(request: object, metadata: Metadata): ClientReadableStream<Response>
@@ -15,12 +15,12 @@ interface Response {
 
 const [topic] = process.argv.slice(2)
 const consumer = await connect<Consumer>('naru.v1.ConsumerService')
-// Where the next stream goes on when one breaks.
+// Offsets at which to resume after a stream failure.
 const nextOffsets = {}
 
 for (;;) {
   try {
-    const stream = consumer.Tail({ topic, position: { earliest: {} }, nextOffsets }, patient)
+    const stream = consumer.Tail({ topic, position: { earliest: {} }, nextOffsets }, waitForReady)
     for await (const response of stream as AsyncIterable<Response>) {
       for (const { offset, value } of response.batch?.records ?? []) {
         console.log(`${topic}/${response.batch?.partition}@${offset}  ${value}`)
@@ -28,6 +28,6 @@ for (;;) {
       Object.assign(nextOffsets, response.nextOffsets)
     }
   } catch (error) {
-    if (!mayPass(error)) throw error
+    if (!isRetriable(error)) throw error
   }
 }

@@ -1,4 +1,5 @@
-// Our own client, against Apache Kafka and against our broker: the same suite, so that it is a Kafka client and not only ours.
+// Runs one client suite against Apache Kafka and Naru, to show that the Naru client is a general
+// Kafka client.
 
 import { type Client, type ConsumeOptions, connect, NaruError } from '@naru/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -28,15 +29,15 @@ function suite<Cluster extends AsyncDisposable>(
     from: 'earliest' | bigint = 'earliest',
     options: Partial<ConsumeOptions> = { untilEnd: true },
   ): Promise<string[]> {
-    const found: string[] = []
+    const consumed: string[] = []
     for await (const record of client.consume(topic, { from, ...options })) {
-      found.push(String(record.value))
+      consumed.push(String(record.value))
     }
-    return found
+    return consumed
   }
 
   it.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)(
-    'writes and reads with %s',
+    'produces and consumes with %s',
     async (compression) => {
       const topic = `client-${compression}`
       await client.admin.createTopic(topic, { partitions: 1 })
@@ -63,7 +64,7 @@ function suite<Cluster extends AsyncDisposable>(
     }
   })
 
-  it('reads ranges of offsets and times, clamped to what there is', async () => {
+  it('consumes offset and timestamp ranges, clamped to the log bounds', async () => {
     const topic = 'client-ranges'
     await client.admin.createTopic(topic, { partitions: 2 })
     await using producer = client.producer()
@@ -71,9 +72,9 @@ function suite<Cluster extends AsyncDisposable>(
       await producer.send({ topic, partition: 0, value: `v${n}`, timestamp: BigInt(1_000 + n) })
     }
     const read = async (options: Omit<ConsumeOptions, 'partitions'>) => {
-      const found: string[] = []
-      for await (const record of client.consume(topic, options)) found.push(String(record.value))
-      return found.join(' ')
+      const consumed: string[] = []
+      for await (const record of client.consume(topic, options)) consumed.push(String(record.value))
+      return consumed.join(' ')
     }
     expect(await read({ from: 3n, until: 6n })).toBe('v3 v4 v5')
     expect(await read({ from: 8n, until: 600n })).toBe('v8 v9')
@@ -84,7 +85,7 @@ function suite<Cluster extends AsyncDisposable>(
     expect(await read({ from: { timestamp: 9_000n }, untilEnd: true })).toBe('')
   })
 
-  it('ends a loop at once when its signal is given', async () => {
+  it('stops consuming immediately when the signal aborts', async () => {
     await client.admin.createTopic('client-abort', { partitions: 1 })
     const controller = new AbortController()
     const reading = values('client-abort', 'earliest', { signal: controller.signal })
@@ -92,38 +93,42 @@ function suite<Cluster extends AsyncDisposable>(
     expect(await reading).toEqual([])
   })
 
-  it('halves a batch that the topic finds too large, until one record is left that is', async () => {
+  it('splits an oversized batch and fails only the oversized record', async () => {
     const topic = 'client-halves'
     await client.admin.createTopic(topic, {
       partitions: 1,
       configs: { 'max.message.bytes': '1000' },
     })
     await using producer = client.producer()
-    const wanted = Array.from({ length: 100 }, (_, n) => (n === 60 ? 'x'.repeat(2_000) : `v${n}`))
-    const results = await Promise.allSettled(wanted.map((value) => producer.send({ topic, value })))
-    const refused = results.flatMap(({ status }, n) => (status === 'rejected' ? [n] : []))
-    expect(refused).toEqual([60])
-    expect(await values(topic)).toEqual(wanted.toSpliced(60, 1))
+    const expected = Array.from({ length: 100 }, (_, n) => (n === 60 ? 'x'.repeat(2_000) : `v${n}`))
+    const results = await Promise.allSettled(
+      expected.map((value) => producer.send({ topic, value })),
+    )
+    const rejected = results.flatMap(({ status }, n) => (status === 'rejected' ? [n] : []))
+    expect(rejected).toEqual([60])
+    expect(await values(topic)).toEqual(expected.toSpliced(60, 1))
   })
 
-  it('keeps the order of records that wait for their topic to be created', async () => {
+  it('preserves record order during topic auto-creation', async () => {
     await using producer = client.producer()
-    const wanted = Array.from({ length: 500 }, (_, n) => `v${n}`)
-    await Promise.all(wanted.map((value) => producer.send({ topic: 'client-created', value })))
-    expect(await values('client-created')).toEqual(wanted)
+    const expected = Array.from({ length: 500 }, (_, n) => `v${n}`)
+    await Promise.all(expected.map((value) => producer.send({ topic: 'client-created', value })))
+    expect(await values('client-created')).toEqual(expected)
   })
 
-  it('administers topics and says why it cannot', async () => {
+  it('administers topics and surfaces broker errors', async () => {
     const { admin } = client
     await admin.createTopic('client-admin', { partitions: 2, configs: { 'retention.ms': '7000' } })
     expect((await admin.describeTopic('client-admin')).partitions).toHaveLength(2)
-    const own = (await admin.describeSettings('client-admin')).filter(
+    const overrides = (await admin.describeTopicConfigs('client-admin')).filter(
       ({ source }) => source === 'topic',
     )
-    expect(own).toContainEqual({ name: 'retention.ms', value: '7000', source: 'topic' })
-    await admin.alterSettings('client-admin', { 'retention.ms': undefined })
-    const again = await admin.createTopic('client-admin').catch((error: unknown) => error)
-    expect(NaruError.is(again, 'NARU_BROKER') && again.kafka?.name).toBe('TOPIC_ALREADY_EXISTS')
+    expect(overrides).toContainEqual({ name: 'retention.ms', value: '7000', source: 'topic' })
+    await admin.alterTopicConfigs('client-admin', { 'retention.ms': undefined })
+    const duplicate = await admin.createTopic('client-admin').catch((error: unknown) => error)
+    expect(NaruError.is(duplicate, 'NARU_BROKER') && duplicate.kafka?.name).toBe(
+      'TOPIC_ALREADY_EXISTS',
+    )
     await admin.deleteTopic('client-admin')
   })
 }

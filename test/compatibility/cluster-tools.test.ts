@@ -1,4 +1,4 @@
-// Kafka's own tools on three real brokers: each of them answers for the cluster.
+// Kafka's CLI tools against three broker processes. Any broker can serve cluster-wide requests.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { apis } from '@naru/protocol'
@@ -12,7 +12,7 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
   let cluster: TestCluster
   let controller: ClusterBroker
   let other: ClusterBroker
-  const at = ({ bootstrap }: ClusterBroker) => ['--bootstrap-server', bootstrap]
+  const bootstrapArgs = ({ bootstrap }: ClusterBroker) => ['--bootstrap-server', bootstrap]
 
   beforeAll(async () => {
     cluster = await TestCluster.start()
@@ -29,9 +29,12 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
     other = cluster.others(controller)[0] as ClusterBroker
   }
 
-  /** Again where a busy machine has had another leader elected meanwhile; what fails under one leader has failed. */
-  async function underOneLeader(check: () => Promise<void>): Promise<void> {
-    for (let tries = 0; ; tries++) {
+  /**
+   * Retries `check` if the quorum leader changed during it, as can happen on a loaded machine. A
+   * failure under a stable leader is final.
+   */
+  async function withStableLeader(check: () => Promise<void>): Promise<void> {
+    for (let attempts = 0; ; attempts++) {
       await findLeader()
       const before = await cluster.quorumSeenBy(controller)
       try {
@@ -39,17 +42,21 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
         return
       } catch (error) {
         const after = await cluster.quorumSeenBy(await cluster.controller())
-        if (after?.leaderEpoch === before?.leaderEpoch || tries === 3) throw error
+        if (after?.leaderEpoch === before?.leaderEpoch || attempts === 3) throw error
       }
     }
   }
 
-  it('metadata-quorum: three voters, the same leader and term at each broker', () =>
-    underOneLeader(async () => {
+  it('metadata-quorum: every broker reports the same three voters, leader and epoch', () =>
+    withStableLeader(async () => {
       const quorum = await cluster.quorumSeenBy(controller)
       for (const broker of cluster.brokers) {
-        const text = await javaTool('metadata-quorum', [...at(broker), 'describe', '--status'])
-        const lines = Object.fromEntries(text.trim().split('\n').map(labelled))
+        const text = await javaTool('metadata-quorum', [
+          ...bootstrapArgs(broker),
+          'describe',
+          '--status',
+        ])
+        const lines = Object.fromEntries(text.trim().split('\n').map(splitLabel))
         expect(lines).toMatchObject({
           ClusterId: expect.stringMatching(/^[\w-]{22}$/),
           LeaderId: String(controller.id),
@@ -61,17 +68,21 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
         const voters: { id: number; directoryId: string; endpoints: string[] }[] = JSON.parse(
           lines['CurrentVoters'] ?? '',
         )
-        const places = cluster.brokers.map(({ id, internalPort }) => {
+        const expectedEndpoints = cluster.brokers.map(({ id, internalPort }) => {
           return [id, [`NARU.INTERNAL://127.0.0.1:${internalPort}`]]
         })
-        expect(voters.map(({ id, endpoints }) => [id, endpoints]).sort()).toEqual(places)
+        expect(voters.map(({ id, endpoints }) => [id, endpoints]).sort()).toEqual(expectedEndpoints)
         expect(new Set(voters.map(({ directoryId }) => directoryId)).size).toBe(3)
       }
     }))
 
-  it('metadata-quorum: how far each replica has come', () =>
-    underOneLeader(async () => {
-      const text = await javaTool('metadata-quorum', [...at(other), 'describe', '--replication'])
+  it('metadata-quorum: reports the role and lag of each replica', () =>
+    withStableLeader(async () => {
+      const text = await javaTool('metadata-quorum', [
+        ...bootstrapArgs(other),
+        'describe',
+        '--replication',
+      ])
       const rows = text.trim().split('\n').slice(1)
       const cells = rows.map((row) => row.split(/\s+/).filter((cell) => cell !== ''))
       const roles = cells.map(([id, , , lag, , , role]) => `${id} ${role} ${lag}`)
@@ -80,119 +91,139 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
       )
     }))
 
-  it('metadata-quorum: takes a vote, and gives it back', async () => {
+  it('metadata-quorum: removes and re-adds a voter', async () => {
     const quorum = await cluster.quorumSeenBy(controller)
     const voter = quorum?.currentVoters.find(({ replicaId }) => replicaId === other.id)
     const remove = (directoryId: string) => {
-      const which = ['--controller-id', String(other.id), '--controller-directory-id', directoryId]
-      return javaTool('metadata-quorum', [...at(other), 'remove-controller', ...which])
+      const voterArgs = [
+        '--controller-id',
+        String(other.id),
+        '--controller-directory-id',
+        directoryId,
+      ]
+      return javaTool('metadata-quorum', [
+        ...bootstrapArgs(other),
+        'remove-controller',
+        ...voterArgs,
+      ])
     }
     await expect(remove('AAAAAAAAAAAAAAAAAAAAEA')).rejects.toThrow('VoterNotFoundException')
     await remove(voter?.replicaDirectoryId ?? '')
-    await eventually('it is an observer', async () => {
-      const seen = await cluster.quorumSeenBy(controller)
-      return seen?.observers.some(({ replicaId }) => replicaId === other.id) || undefined
+    await eventually('the removed voter is an observer', async () => {
+      const status = await cluster.quorumSeenBy(controller)
+      return status?.observers.some(({ replicaId }) => replicaId === other.id) || undefined
     })
     const add = ['--command-config', controllerFile(other), 'add-controller']
-    await javaTool('metadata-quorum', [...at(controller), ...add])
+    await javaTool('metadata-quorum', [...bootstrapArgs(controller), ...add])
     const after = await cluster.quorumSeenBy(controller)
     expect(after?.currentVoters.map(({ replicaId }) => replicaId).sort()).toEqual([1, 2, 3])
-    const again = javaTool('metadata-quorum', [...at(controller), ...add])
-    await expect(again).rejects.toThrow('DuplicateVoterException')
+    const duplicate = javaTool('metadata-quorum', [...bootstrapArgs(controller), ...add])
+    await expect(duplicate).rejects.toThrow('DuplicateVoterException')
   })
 
-  it('topics and configs, by way of a broker that does not lead', async () => {
-    const topic = ['--topic', 'made']
-    const topics = (...args: string[]) => javaTool('topics', [...at(other), ...args, ...topic])
+  it('topics and configs work through a non-controller broker', async () => {
+    const topic = ['--topic', 'created']
+    const topics = (...args: string[]) =>
+      javaTool('topics', [...bootstrapArgs(other), ...args, ...topic])
     await topics('--create', '--partitions', '3', '--replication-factor', '1')
-    const shown = await javaTool('topics', [...at(controller), '--describe', ...topic])
-    expect(shown).toContain('PartitionCount: 3')
+    const output = await javaTool('topics', [...bootstrapArgs(controller), '--describe', ...topic])
+    expect(output).toContain('PartitionCount: 3')
     await expect(topics('--create')).rejects.toThrow('TopicExistsException')
-    const entity = ['--entity-type', 'topics', '--entity-name', 'made']
+    const entity = ['--entity-type', 'topics', '--entity-name', 'created']
     const change = ['--alter', '--add-config', 'retention.ms=99000']
-    await javaTool('configs', [...at(other), ...entity, ...change])
-    const described = await javaTool('configs', [...at(controller), ...entity, '--describe'])
+    await javaTool('configs', [...bootstrapArgs(other), ...entity, ...change])
+    const described = await javaTool('configs', [
+      ...bootstrapArgs(controller),
+      ...entity,
+      '--describe',
+    ])
     expect(described).toContain('retention.ms=99000')
     const brokers = ['--entity-type', 'brokers', '--entity-name', String(controller.id), '--all']
-    // A broker is asked for its configuration by itself: the tool finds it.
-    expect(await javaTool('configs', [...at(other), ...brokers, '--describe'])).toContain(
-      `node.id=${controller.id}`,
-    )
+    // The tool sends DescribeConfigs to the broker that is being described.
+    expect(
+      await javaTool('configs', [...bootstrapArgs(other), ...brokers, '--describe']),
+    ).toContain(`node.id=${controller.id}`)
   })
 
-  it('broker-api-versions and cluster know all brokers', async () => {
-    const versions = await javaTool('broker-api-versions', at(other))
+  it('broker-api-versions and cluster work against all brokers', async () => {
+    const versions = await javaTool('broker-api-versions', bootstrapArgs(other))
     for (const { kafkaPort } of cluster.brokers) {
       expect(versions).toContain(`127.0.0.1:${kafkaPort} (id: `)
     }
     expect(versions).not.toContain('ERROR')
     const ids = await Promise.all(
-      cluster.brokers.map((broker) => javaTool('cluster', ['cluster-id', ...at(broker)])),
+      cluster.brokers.map((broker) =>
+        javaTool('cluster', ['cluster-id', ...bootstrapArgs(broker)]),
+      ),
     )
     expect(new Set(ids).size).toBe(1)
-    const unregister = ['unregister', ...at(other), '--id', '9']
+    const unregister = ['unregister', ...bootstrapArgs(other), '--id', '9']
     await expect(javaTool('cluster', unregister)).rejects.toThrow('Broker 9 is not registered')
   })
 
-  it('leader-election and reassign: begin, list, take back, and leave no limits behind', async () => {
+  it('leader-election and reassign: execute, list, cancel and clear throttles', async () => {
     const election = (...args: string[]) =>
-      javaTool('leader-election', [...at(other), '--election-type', ...args])
+      javaTool('leader-election', [...bootstrapArgs(other), '--election-type', ...args])
     const assignment = (name: string, replicas: number[]) => {
       const file = join(cluster.directory, `${name}-${replicas}.json`)
       const partitions = [{ topic: name, partition: 0, replicas }]
       writeFileSync(file, JSON.stringify({ version: 1, partitions }))
       return ['--reassignment-json-file', file]
     }
-    const reassign = (...args: string[]) => javaTool('reassign', [...at(other), ...args])
-    const topics = (...args: string[]) => javaTool('topics', [...at(other), ...args])
+    const reassign = (...args: string[]) => javaTool('reassign', [...bootstrapArgs(other), ...args])
+    const topics = (...args: string[]) => javaTool('topics', [...bootstrapArgs(other), ...args])
     await topics('--create', '--topic', 'spread', '--replica-assignment', '1:2:3')
     const swap = assignment('spread', [2, 1, 3])
-    const one = ['--topic', 'spread', '--partition', '0'] as const
-    expect(await election('preferred', ...one)).toContain('Valid replica already elected')
+    const partitionArgs = ['--topic', 'spread', '--partition', '0'] as const
+    expect(await election('preferred', ...partitionArgs)).toContain('Valid replica already elected')
     expect(await reassign('--execute', ...swap)).toContain('Successfully started')
     const verified = await reassign('--verify', ...swap)
     expect(verified).toContain('Reassignment of partition spread-0 is completed')
     expect(verified).toContain('Clearing topic-level throttles on topic spread')
     const elected = await election('preferred', '--all-topic-partitions')
     expect(elected).toMatch(/Successfully completed leader election .* spread-0$/m)
-    expect(await election('unclean', ...one)).toContain('Valid replica already elected')
+    expect(await election('unclean', ...partitionArgs)).toContain('Valid replica already elected')
 
-    // Nothing comes to a broker that is down.
+    // A reassignment to a dead broker stays in progress.
     await topics('--create', '--topic', 'pair', '--replica-assignment', '1:2')
     const [third] = cluster.brokers.filter((broker) => broker.id === 3) as [ClusterBroker]
     await third.kill()
     other = cluster.broker(2)
-    const away = assignment('pair', [3, 2])
-    // The tool would not begin it.
-    const moving = { name: 'pair', partitions: [{ partitionIndex: 0, replicas: [3, 2] }] }
+    const toDeadBroker = assignment('pair', [3, 2])
+    // The tool would reject this reassignment, so send the request directly.
+    const reassignment = { name: 'pair', partitions: [{ partitionIndex: 0, replicas: [3, 2] }] }
     const limits = { timeoutMs: 10_000, allowReplicationFactorChange: true }
-    await other.ask(apis.alterPartitionReassignments, 1, { ...limits, topics: [moving] })
-    const underWay = 'pair-0: replicas: 3,2,1. adding: 3. removing: 1.'
-    expect(await reassign('--list')).toContain(underWay)
-    expect(await reassign('--verify', ...away)).toContain('is still in progress')
-    // Else it would wait for the broker that is down, to take back limits there.
-    const cancelled = await reassign('--cancel', '--preserve-throttles', ...away)
+    await other.request(apis.alterPartitionReassignments, 1, { ...limits, topics: [reassignment] })
+    const inProgress = 'pair-0: replicas: 3,2,1. adding: 3. removing: 1.'
+    expect(await reassign('--list')).toContain(inProgress)
+    expect(await reassign('--verify', ...toDeadBroker)).toContain('is still in progress')
+    // Without --preserve-throttles the tool would wait to clear the dead broker's throttles.
+    const cancelled = await reassign('--cancel', '--preserve-throttles', ...toDeadBroker)
     expect(cancelled).toContain('Successfully cancelled')
     expect(await reassign('--list')).toContain('No partition reassignments found')
-    const strange = assignment('pair', [9])
-    await expect(reassign('--execute', ...strange)).rejects.toThrow('Unknown broker id 9')
+    const toUnknownBroker = assignment('pair', [9])
+    await expect(reassign('--execute', ...toUnknownBroker)).rejects.toThrow('Unknown broker id 9')
     await third.start()
   })
 
-  it('features: our own beside the one that tools look for', async () => {
-    const features = (...args: string[]) => javaTool('features', [...at(other), ...args])
-    const shown = await features('describe')
-    expect(shown).toMatch(/^Feature: metadata\.version .*FinalizedVersionLevel: 4\.2-IV1 /m)
-    expect(shown).toMatch(/^Feature: naru\.version .*FinalizedVersionLevel: 2\s/m)
-    // A release has levels for features that are not there: all or none, as with any unknown name in Kafka.
+  it('features: lists naru.version alongside metadata.version', async () => {
+    const features = (...args: string[]) => javaTool('features', [...bootstrapArgs(other), ...args])
+    const output = await features('describe')
+    expect(output).toMatch(/^Feature: metadata\.version .*FinalizedVersionLevel: 4\.2-IV1 /m)
+    expect(output).toMatch(/^Feature: naru\.version .*FinalizedVersionLevel: 2\s/m)
+    // A release version includes unsupported features. As in Kafka, one unknown feature fails the
+    // whole update.
     const release = features('upgrade', '--release-version', '4.3')
-    await expect(release).rejects.toThrow('the controller does not know this feature')
+    await expect(release).rejects.toThrow('the controller does not support this feature')
     await features('upgrade', '--feature', 'metadata.version=30')
     expect(await features('describe')).toMatch(/metadata\.version.*FinalizedVersionLevel: 4\.3-IV0/)
   })
 })
 
-/** What the tool reads of a controller: a configuration in Kafka's words, and the `meta.properties` of our own directory. */
+/**
+ * Writes the Kafka-style controller config that add-controller reads. Its `log.dirs` points to the
+ * broker's `meta.properties`.
+ */
 function controllerFile({ id, directory, dataDirectory, internalPort }: ClusterBroker): string {
   const listener = `INTERNAL://127.0.0.1:${internalPort}`
   const settings = [
@@ -208,8 +239,8 @@ function controllerFile({ id, directory, dataDirectory, internalPort }: ClusterB
   return file
 }
 
-/** `LeaderId:   2` as its two parts. */
-function labelled(line: string): [string, string] {
+/** Splits a line like `LeaderId: 2` into label and value. */
+function splitLabel(line: string): [string, string] {
   const [label = '', ...rest] = line.split(':')
   return [label, rest.join(':').trim()]
 }

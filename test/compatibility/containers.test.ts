@@ -1,37 +1,39 @@
-// The three brokers of docker-compose.yml: used from this machine and from their network, killed, restarted, taken down and put up again.
+// The three brokers of docker-compose.yml: access from the host and the container network,
+// failover, and persistence across `down` and `up`.
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { isInstalled } from '../support/installed.ts'
-import { isFree } from '../support/lasting-ports.ts'
+import { isFree } from '../support/reserved-ports.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
 import { SteadySender } from '../support/steady-sender.ts'
 
 const project = 'naru-test'
 const bootstrap = 'localhost:9092,localhost:9093,localhost:9094'
-/** An image that is built anew installs its packages. */
-const buildMsMax = 600_000
+/** An uncached image build installs all dependencies. */
+const buildTimeoutMs = 600_000
 
-const docker = (args: string[], input = '') => run('docker', args, { input, timeoutMs: buildMsMax })
+const docker = (args: string[], input = '') =>
+  run('docker', args, { input, timeoutMs: buildTimeoutMs })
 const compose = (...args: string[]) =>
   docker(['compose', '-p', project, '-f', join(root, 'docker-compose.yml'), ...args])
 const kcat = (args: string[], input = '') => run('kcat', ['-b', bootstrap, ...args], { input })
 
-/** A program in another container of the network. */
+/** Runs the CLI in another container on the compose network. */
 const inNetwork = (args: string[], input = '') =>
   docker(['run', '--rm', '-i', '--network', `${project}_default`, 'naru', ...args], input)
 
-const seen = 'from the host\nfrom the network\n'
+const expectedOutput = 'from the host\nfrom the network\n'
 const read = (topic: string) => kcat(['-C', '-q', '-e', '-o', 'beginning', '-t', topic])
 
 async function untilHealthy(): Promise<void> {
   await compose('up', '--wait')
-  const patience = ['--until', 'healthy', '--timeout', '60s']
-  await inNetwork(['cluster', 'health', '-b', 'broker-1:9092', ...patience])
+  const waitArgs = ['--until', 'healthy', '--timeout', '60s']
+  await inNetwork(['cluster', 'health', '-b', 'broker-1:9092', ...waitArgs])
 }
 
-function works(...args: string[]): boolean {
+function dockerSucceeds(...args: string[]): boolean {
   try {
     execFileSync('docker', args, { stdio: 'ignore' })
     return true
@@ -40,48 +42,48 @@ function works(...args: string[]): boolean {
   }
 }
 
-async function obstacle(): Promise<string | undefined> {
-  if (!works('info')) return 'no Docker engine runs here'
-  if (!works('compose', 'version')) return 'docker has no compose here'
+async function skipReason(): Promise<string | undefined> {
+  if (!dockerSucceeds('info')) return 'the Docker engine is not running'
+  if (!dockerSucceeds('compose', 'version')) return 'docker compose is not installed'
   if (!isInstalled('kcat')) return 'kcat is not installed'
   return (await isFree(9092)) ? undefined : 'port 9092 is in use'
 }
 
-const reason = await obstacle()
+const reason = await skipReason()
 if (reason !== undefined) process.stderr.write(`Skipped: ${reason}\n`)
 
 describe.skipIf(reason !== undefined)('three containers', () => {
   beforeAll(async () => {
     await compose('up', '--build', '--wait')
-  }, buildMsMax)
+  }, buildTimeoutMs)
 
   afterAll(() => compose('down', '--volumes'))
 
-  it('serve this machine and their network at addresses that work', async () => {
+  it('advertise reachable addresses to the host and the container network', async () => {
     await inNetwork(['topic', 'create', 'orders', '-p', '1', '-b', 'broker-2:9092'])
     await kcat(['-P', '-t', 'orders'], 'from the host\n')
     await inNetwork(['produce', 'orders', '-b', 'broker-3:9092'], 'from the network\n')
     const consume = ['consume', 'orders', '-o', 'start', '-n', '2', '-f', '%v\\n']
-    expect(await read('orders')).toBe(seen)
-    expect(await inNetwork([...consume, '-b', 'broker-1:9092'])).toBe(seen)
+    expect(await read('orders')).toBe(expectedOutput)
+    expect(await inNetwork([...consume, '-b', 'broker-1:9092'])).toBe(expectedOutput)
   })
 
-  it('go on without the leader, and take it back', async () => {
+  it('lose no acknowledged records when the leader is killed and restarted', async () => {
     await inNetwork(['topic', 'create', 'load', '-p', '1', '-b', 'broker-1:9092'])
     await using sender = await SteadySender.start(bootstrap, 'load')
-    await sender.acknowledged.more(100)
+    await sender.acknowledged.waitForMore(100)
     const { topics } = JSON.parse(await kcat(['-L', '-J', '-t', 'load']))
     const leader: number = topics[0].partitions[0].leader
     await compose('kill', `broker-${leader}`)
-    await sender.acknowledged.more(300)
+    await sender.acknowledged.waitForMore(300)
     await untilHealthy()
     await sender.stop()
-    expect(await sender.acknowledged.lost(bootstrap)).toEqual([])
+    expect(await sender.acknowledged.findLost(bootstrap)).toEqual([])
   })
 
-  it('keep their data when they are taken down', async () => {
+  it('keep their data across compose down and up', async () => {
     await compose('down')
     await untilHealthy()
-    expect(await read('orders')).toBe(seen)
+    expect(await read('orders')).toBe(expectedOutput)
   })
 })

@@ -1,4 +1,5 @@
-// The programs of examples/, as people run them: they write and read numbers while each broker is killed and comes back.
+// Runs the programs in examples/ as a user would. They produce and consume sequence numbers while
+// each broker is killed and restarted.
 import { execFileSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,26 +14,26 @@ import {
   languages,
   startExample,
 } from '../support/example-programs.ts'
-import { NumberedRun } from '../support/numbered-run.ts'
-import { createReplicated, untilWhole } from '../support/replicated-topic.ts'
+import { ExampleWorkload } from '../support/example-workload.ts'
+import { createReplicated, waitForFullIsr } from '../support/replicated-topic.ts'
 import { root } from '../support/sources.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const partitions = 3
-/** Before, during and after the absence of a broker. */
-const numbersAtLeast = 10
+/** Required progress before, during and after each broker outage. */
+const minProgress = 10
 
-const present = languages.filter(isPrepared)
-const absent = languages.filter((language) => !present.includes(language))
-if (absent.length > 0) process.stderr.write(`Skipped: ${absent.join(', ')}: not installed\n`)
+const installed = languages.filter(isPrepared)
+const missing = languages.filter((language) => !installed.includes(language))
+if (missing.length > 0) process.stderr.write(`Skipped: ${missing.join(', ')}: not installed\n`)
 
 let cluster: TestCluster
 let brokers: string
-const runs: NumberedRun[] = []
+const runs: ExampleWorkload[] = []
 
 beforeAll(async () => {
   cluster = await TestCluster.prepare()
-  brokers = (await cluster.openGrpc()).join()
+  brokers = (await cluster.enableGrpc()).join()
   await cluster.startAll()
 })
 
@@ -41,67 +42,66 @@ afterAll(async () => {
   await cluster[Symbol.asyncDispose]()
 })
 
-/** Resolves when each language has written and read some more. */
-async function progress(): Promise<void> {
-  const goals = runs.map(({ written, read }) => [written.length, read.size] as const)
-  await eventually('everybody writes and reads', () => {
+/** Resolves when the example of every language has produced and consumed more records. */
+async function waitForProgress(): Promise<void> {
+  const baselines = runs.map(({ written, read }) => [written.length, read.size] as const)
+  await eventually('all examples make progress', () => {
     const failure = runs.find((run) => run.failure !== '')?.failure
     if (failure !== undefined) throw new Error(failure)
     const isMet = runs.every(({ written, read }, index) => {
-      const [writtenBefore, readBefore] = goals[index] as (typeof goals)[number]
-      return (
-        written.length >= writtenBefore + numbersAtLeast && read.size >= readBefore + numbersAtLeast
-      )
+      const [writtenBefore, readBefore] = baselines[index] as (typeof baselines)[number]
+      return written.length >= writtenBefore + minProgress && read.size >= readBefore + minProgress
     })
     return isMet || undefined
   })
 }
 
-describe('while each broker is killed and comes back', () => {
+describe('while each broker is killed and restarted', () => {
   beforeAll(async () => {
     await Promise.all(
-      present.map((language) => createReplicated(cluster, `from-${language}`, partitions)),
+      installed.map((language) => createReplicated(cluster, `from-${language}`, partitions)),
     )
-    runs.push(...present.map((language) => new NumberedRun(language, brokers)))
-    await progress()
-    // Each leads a partition of every topic; one coordinates the group, and one has the stream of its member.
+    runs.push(...installed.map((language) => new ExampleWorkload(language, brokers)))
+    await waitForProgress()
+    // Every broker leads a partition of each topic; one is the group coordinator, and one serves
+    // the member's stream.
     for (const broker of cluster.brokers) {
       await broker.kill()
-      await progress()
+      await waitForProgress()
       await broker.start()
-      for (const { topic } of runs) await untilWhole(cluster, topic)
-      await untilWhole(cluster, '__consumer_offsets')
+      for (const { topic } of runs) await waitForFullIsr(cluster, topic)
+      await waitForFullIsr(cluster, '__consumer_offsets')
     }
-    await progress()
+    await waitForProgress()
   })
 
-  it.each(present)('%s writes each number once, and in order', async (language) => {
-    const run = runs[present.indexOf(language)] as NumberedRun
+  it.each(installed)('%s produces each number exactly once and in order', async (language) => {
+    const run = runs[installed.indexOf(language)] as ExampleWorkload
     expect(await run.stopWriting()).toBe(0)
     const stored = await numbersIn(run.topic)
-    expect(run.written.map((place) => stored.get(place))).toEqual([...run.written.keys()])
+    expect(run.written.map((position) => stored.get(position))).toEqual([...run.written.keys()])
     expect(stored.size).toBe(run.written.length)
     expect(outOfOrder(stored)).toEqual([])
   })
 
-  it.each(present)('%s reads each number, and in order', async (language) => {
-    const { topic, read, written } = runs[present.indexOf(language)] as NumberedRun
-    await eventually('everything is read', () => read.size >= written.length || undefined)
+  it.each(installed)('%s consumes every number in order', async (language) => {
+    const { topic, read, written } = runs[installed.indexOf(language)] as ExampleWorkload
+    await eventually('all records are consumed', () => read.size >= written.length || undefined)
     expect(new Map([...read].sort())).toEqual(new Map([...(await numbersIn(topic))].sort()))
     expect(outOfOrder(read)).toEqual([])
   })
 })
 
-it.skipIf(!isPrepared('go'))('the one that measures writes each record once', async () => {
+it.skipIf(!isPrepared('go'))('the latency example produces each record once', async () => {
   await createReplicated(cluster, 'timed', partitions)
   const { stdout } = startExample('go', ['latency', 'timed', '100', '1'], brokers)
   expect(await text(stdout)).toMatch(/^100 writes: p50 \d+\.\d\d ms, /)
-  // One for each partition comes before.
+  // Plus one warm-up record per partition.
   expect((await numbersIn('timed')).size).toBe(100 + partitions)
 })
 
-describe('as printed', () => {
-  /** The code of a page, in its order, with the brokers of the test in it. */
+describe('documentation snippets', () => {
+  /** Concatenates the code blocks of a page and substitutes the test cluster's addresses. */
   const codeOf = (page: string, language: string) => {
     const content = readFileSync(join(root, page), 'utf8')
     const blocks = [...content.matchAll(new RegExp(`\`\`\`${language}\n([\\s\\S]*?)\`\`\``, 'g'))]
@@ -122,18 +122,18 @@ describe('as printed', () => {
   it.skipIf(!isPrepared('grpcurl'))('the commands of examples/grpcurl', () => {
     const output = bash(codeOf('examples/grpcurl/README.md', 'sh'))
     expect(output).toContain('naru.v1.ProducerService')
-    // Read twice, written once.
+    // Produced once, consumed twice.
     expect(output.split('"value": "aGVsbG8="')).toHaveLength(3)
   })
 
-  it.skipIf(!isPrepared('go'))('examples/go has the stubs of proto/', () => {
+  it.skipIf(!isPrepared('go'))('the stubs in examples/go are up to date', () => {
     const out = mkdtempSync(join(tmpdir(), 'naru-stubs-'))
-    const folder = join(root, 'examples', 'go')
+    const directory = join(root, 'examples', 'go')
     try {
-      execFileSync(join(root, 'node_modules/.bin/buf'), ['generate', '-o', out], { cwd: folder })
+      execFileSync(join(root, 'node_modules/.bin/buf'), ['generate', '-o', out], { cwd: directory })
       const differing = globSync('**/*.go', { cwd: out }).filter(
         (file) =>
-          readFileSync(join(out, file), 'utf8') !== readFileSync(join(folder, file), 'utf8'),
+          readFileSync(join(out, file), 'utf8') !== readFileSync(join(directory, file), 'utf8'),
       )
       expect(differing, 'run npx buf generate in examples/go').toEqual([])
     } finally {
@@ -142,7 +142,7 @@ describe('as printed', () => {
   })
 })
 
-/** What the topic holds, by place. */
+/** The topic's values, keyed by `topic/partition@offset`. */
 async function numbersIn(topic: string): Promise<Map<string, number>> {
   await using client = await connect(cluster.bootstrap)
   const numbers = new Map<string, number>()
@@ -152,13 +152,13 @@ async function numbersIn(topic: string): Promise<Map<string, number>> {
   return numbers
 }
 
-/** Places that have a smaller number than one before them in their partition. */
+/** Returns the positions whose number is lower than its predecessor in the partition. */
 function outOfOrder(numbers: ReadonlyMap<string, number>): string[] {
   const last = new Map<string, number>()
-  return [...numbers].flatMap(([place, number]) => {
-    const [partition = ''] = place.split('@')
-    const isBehind = number < (last.get(partition) ?? -1)
+  return [...numbers].flatMap(([position, number]) => {
+    const [partition = ''] = position.split('@')
+    const isOutOfOrder = number < (last.get(partition) ?? -1)
     last.set(partition, number)
-    return isBehind ? [place] : []
+    return isOutOfOrder ? [position] : []
   })
 }

@@ -1,11 +1,12 @@
-// Clients that are told their rack read from the follower there (KIP-392): every broker is reached through a proxy that counts.
+// Clients with `client.rack` fetch from the follower in their rack (KIP-392). A proxy in front of
+// each broker counts the bytes served.
 import { connect } from '@naru/client'
 import { expect, it, onTestFinished } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { isInstalled } from '../support/installed.ts'
 import { hasJavaTools, javaTool } from '../support/java-tools.ts'
-import { createReplicated, leaderOf, untilWhole } from '../support/replicated-topic.ts'
+import { createReplicated, leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { run } from '../support/run.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
@@ -18,18 +19,18 @@ const rackAware = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
 interface Client {
   readonly name: string
-  readonly isThere: boolean
-  /** Whether it soon goes back to the leader by itself. */
-  readonly leavesDeadFollower: boolean
-  /** Reads so many values from the start of the partition. */
+  readonly isAvailable: boolean
+  /** Whether the client promptly falls back to the leader when the follower dies. */
+  readonly fallsBackToLeader: boolean
+  /** Consumes `count` values from the start of the partition. */
   read(bootstrap: string, rack: string, count: number): Promise<string>
 }
 
 const clients: readonly Client[] = [
   {
     name: 'console-consumer',
-    isThere: hasJavaTools(),
-    leavesDeadFollower: true,
+    isAvailable: hasJavaTools(),
+    fallsBackToLeader: true,
     read: (bootstrap, rack, count) => {
       const from = ['--topic', topic, '--partition', '0', '--offset', 'earliest']
       const options = ['--max-messages', String(count), '--command-property', `client.rack=${rack}`]
@@ -38,9 +39,9 @@ const clients: readonly Client[] = [
   },
   {
     name: 'kcat',
-    isThere: isInstalled('kcat'),
-    // librdkafka 2.0.2 waited for more than a minute: it does not go by metadata in which the leader is the same.
-    leavesDeadFollower: false,
+    isAvailable: isInstalled('kcat'),
+    // librdkafka 2.0.2 took over a minute: it ignores metadata in which the leader is unchanged.
+    fallsBackToLeader: false,
     read: (bootstrap, rack, count) => {
       const from = ['-b', bootstrap, '-t', topic, '-p', '0', '-o', 'beginning']
       return run('kcat', ['-C', '-q', ...from, '-c', String(count), '-X', `client.rack=${rack}`])
@@ -48,7 +49,7 @@ const clients: readonly Client[] = [
   },
 ]
 
-/** Three brokers in racks of their own, which clients find behind the proxies. */
+/** Starts three brokers in separate racks, each advertising its proxy. */
 async function startBehindProxies(): Promise<{
   cluster: TestCluster
   proxies: Map<ClusterBroker, TcpProxy>
@@ -67,19 +68,21 @@ async function startBehindProxies(): Promise<{
   }
   await cluster.startAll()
   await createReplicated(cluster, topic, 1)
-  await untilWhole(cluster, topic)
+  await waitForFullIsr(cluster, topic)
   return { cluster, proxies }
 }
 
 it.each(clients)(
   '$name reads from the follower in its rack',
   async (client) => {
-    if (!client.isThere) return
+    if (!client.isAvailable) return
     const { cluster, proxies } = await startBehindProxies()
     const leader = await leaderOf(cluster, topic)
-    const [near, far] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
-    const given = (broker: ClusterBroker) => proxies.get(broker)?.back.bytes ?? 0
-    const values = Array.from({ length: 2 * half }, (_, at) => `${at} `.padEnd(valueBytes, '.'))
+    const [sameRack, otherRack] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
+    const bytesServed = (broker: ClusterBroker) => proxies.get(broker)?.downstream.bytes ?? 0
+    const values = Array.from({ length: 2 * half }, (_, index) =>
+      `${index} `.padEnd(valueBytes, '.'),
+    )
     const write = async (from: number) => {
       await using naru = await connect(leader.bootstrap)
       await using producer = naru.producer()
@@ -87,20 +90,20 @@ it.each(clients)(
       await Promise.all(sent)
     }
     await write(0)
-    const count = client.leavesDeadFollower ? values.length : half
-    const reading = client.read(leader.bootstrap, `rack-${near.id}`, count)
-    await eventually('the follower has given half of it', () =>
-      given(near) > half * valueBytes ? true : undefined,
+    const count = client.fallsBackToLeader ? values.length : half
+    const reading = client.read(leader.bootstrap, `rack-${sameRack.id}`, count)
+    await eventually('the follower has served half of the records', () =>
+      bytesServed(sameRack) > half * valueBytes ? true : undefined,
     )
-    expect(given(leader)).toBeLessThan((half * valueBytes) / 2)
-    if (client.leavesDeadFollower) {
-      await near.kill()
+    expect(bytesServed(leader)).toBeLessThan((half * valueBytes) / 2)
+    if (client.fallsBackToLeader) {
+      await sameRack.kill()
       await write(half)
     }
     const numbers = (lines: readonly string[]) => lines.map((line) => Number(line.split(' ')[0]))
     expect(numbers((await reading).trimEnd().split('\n'))).toEqual(numbers(values.slice(0, count)))
-    if (client.leavesDeadFollower) expect(given(leader)).toBeGreaterThan(half * valueBytes)
-    expect(given(far)).toBeLessThan((half * valueBytes) / 2)
+    if (client.fallsBackToLeader) expect(bytesServed(leader)).toBeGreaterThan(half * valueBytes)
+    expect(bytesServed(otherRack)).toBeLessThan((half * valueBytes) / 2)
   },
   120_000,
 )

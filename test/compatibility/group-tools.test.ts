@@ -1,4 +1,4 @@
-// Kafka's consumer-groups tool: what an operator does with groups.
+// Group administration with Kafka's consumer-groups tool.
 import { connect } from '@naru/client'
 import { Kafka } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -12,7 +12,7 @@ const topic = 'orders'
 const group = 'billing'
 const records = 10
 let cluster: TestCluster
-/** Between the halves of the records. */
+/** A time between the first and the second half of the records. */
 let middle: Date
 
 const groups = (...args: string[]) =>
@@ -21,16 +21,17 @@ const groups = (...args: string[]) =>
 async function produceHalf(): Promise<void> {
   await using client = await connect(cluster.bootstrap)
   await using producer = client.producer()
-  for (let at = 0; at < records / 2; at++) await producer.send({ topic, partition: 0, value: 'x' })
+  for (let index = 0; index < records / 2; index++)
+    await producer.send({ topic, partition: 0, value: 'x' })
 }
 
-/** How far the group has read the one partition. */
+/** The group's committed offset for the only partition. */
 async function committed(): Promise<string | undefined> {
   const admin = new Kafka({ brokers: cluster.bootstrap.split(',') }).admin()
   await admin.connect()
-  const [shown] = await admin.fetchOffsets({ groupId: group, topics: [topic] })
+  const [offsets] = await admin.fetchOffsets({ groupId: group, topics: [topic] })
   await admin.disconnect()
-  return shown?.partitions[0]?.offset
+  return offsets?.partitions[0]?.offset
 }
 
 describe.skipIf(!hasJavaTools())('consumer-groups', () => {
@@ -51,7 +52,10 @@ describe.skipIf(!hasJavaTools())('consumer-groups', () => {
   it('shows a group with its members', async () => {
     const member = await kafkajs.join({ bootstrap: cluster.bootstrap, group, topic })
     try {
-      await eventually('all is read', () => member.read.length === records || undefined)
+      await eventually(
+        'all records are consumed',
+        () => member.read.length === records || undefined,
+      )
       expect(await groups('--list', '--state')).toMatch(/^billing\s+Stable/m)
       expect(await groups('--describe', '--group', group, '--state')).toMatch(/Stable\s+1/)
       expect(await groups('--describe', '--group', group, '--members', '--verbose')).toMatch(
@@ -75,13 +79,13 @@ describe.skipIf(!hasJavaTools())('consumer-groups', () => {
     { mode: ['--by-duration', 'PT1H'], offset: 0 },
     { mode: ['--to-datetime'], offset: records / 2 },
   ])('resets offsets: $mode', async ({ mode, offset }) => {
-    const at = mode[0] === '--to-datetime' ? [middle.toISOString()] : []
-    const reset = ['--reset-offsets', '--group', group, '--topic', topic, ...mode, ...at]
+    const datetime = mode[0] === '--to-datetime' ? [middle.toISOString()] : []
+    const reset = ['--reset-offsets', '--group', group, '--topic', topic, ...mode, ...datetime]
     await groups(...reset, '--execute')
     expect(await committed()).toBe(String(offset))
   })
 
-  it('deletes offsets, and groups', async () => {
+  it('deletes offsets and groups', async () => {
     const deletion = await groups('--delete-offsets', '--group', group, '--topic', topic)
     expect(deletion).toMatch(/orders\s+0\s+Successful/)
     expect(await groups('--delete', '--group', group)).toMatch(/successful|not exist/i)

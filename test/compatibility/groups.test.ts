@@ -1,4 +1,5 @@
-// Groups of the clients that people have, on three brokers: members share the partitions, hand them over, and go on from what was committed.
+// Consumer groups of third-party clients on three brokers: members share partitions, rebalance, and
+// resume from committed offsets.
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -35,61 +36,67 @@ afterAll(async () => {
   await cluster[Symbol.asyncDispose]()
 })
 
-/** One record for each partition; gives their offset, which is the same in all. */
+/** Produces one record per partition and returns their common offset. */
 async function produceRound(topic: string): Promise<number> {
   await using producer = client.producer()
   const records = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }))
-  const sent = await Promise.all(records.map((each) => producer.send({ ...each, value: 'x' })))
+  const sent = await Promise.all(records.map((entry) => producer.send({ ...entry, value: 'x' })))
   return Number(sent[0]?.offset)
 }
 
-/** Who of them has read the records at an offset, by partition; waits until all are read. */
-function readersOf(offset: number, members: readonly GroupMember[]): Promise<number[][]> {
-  return eventually(`the records at ${offset} are read`, () => {
-    const readers = Array.from({ length: partitions }, (_, partition) =>
+/**
+ * Waits until `offset` is consumed in all partitions. Returns the indexes of the consuming members,
+ * by partition.
+ */
+function consumersOf(offset: number, members: readonly GroupMember[]): Promise<number[][]> {
+  return eventually(`the records at offset ${offset} are consumed`, () => {
+    const consumers = Array.from({ length: partitions }, (_, partition) =>
       members.flatMap(({ read }, index) =>
         read
-          .filter((each) => each.partition === partition && each.offset === offset)
+          .filter((entry) => entry.partition === partition && entry.offset === offset)
           .map(() => index),
       ),
     )
-    return readers.every((each) => each.length > 0) ? readers : undefined
+    return consumers.every((entry) => entry.length > 0) ? consumers : undefined
   })
 }
 
-it.each(families.filter(({ isThere }) => isThere))('$name', async (family: ClientFamily) => {
-  onTestFailed(() => console.error(cluster.report))
-  const topic = `shared-${families.indexOf(family)}`
-  await createReplicated(cluster, topic, partitions)
-  const join = async () => {
-    const member = await family.join({ bootstrap: cluster.bootstrap, group: topic, topic })
-    onTestFinished(() => member.leave())
-    return member
-  }
+it.each(families.filter(({ isAvailable }) => isAvailable))(
+  '$name',
+  async (family: ClientFamily) => {
+    onTestFailed(() => console.error(cluster.report))
+    const topic = `shared-${families.indexOf(family)}`
+    await createReplicated(cluster, topic, partitions)
+    const join = async () => {
+      const member = await family.join({ bootstrap: cluster.bootstrap, group: topic, topic })
+      onTestFinished(() => member.leave())
+      return member
+    }
 
-  const first = await join()
-  expect(await readersOf(await produceRound(topic), [first])).toEqual([[0], [0], [0], [0]])
+    const first = await join()
+    expect(await consumersOf(await produceRound(topic), [first])).toEqual([[0], [0], [0], [0]])
 
-  const second = await join()
-  await eventually('both have partitions', async () => {
-    const readers = await readersOf(await produceRound(topic), [first, second])
-    return new Set(readers.flat()).size === 2 || undefined
-  })
-  // What was read and not committed when the partitions changed hands is read again; nothing is from then on.
-  const shared = await readersOf(await produceRound(topic), [first, second])
-  expect(shared.map((readers) => readers.length)).toEqual([1, 1, 1, 1])
+    const second = await join()
+    await eventually('both members have partitions', async () => {
+      const consumers = await consumersOf(await produceRound(topic), [first, second])
+      return new Set(consumers.flat()).size === 2 || undefined
+    })
+    // Uncommitted records are redelivered during the rebalance, but nothing is duplicated after it.
+    const shared = await consumersOf(await produceRound(topic), [first, second])
+    expect(shared.map((consumers) => consumers.length)).toEqual([1, 1, 1, 1])
 
-  await first.leave()
-  expect(await readersOf(await produceRound(topic), [second])).toEqual([[0], [0], [0], [0]])
+    await first.leave()
+    expect(await consumersOf(await produceRound(topic), [second])).toEqual([[0], [0], [0], [0]])
 
-  await second.leave()
-  const missed = await produceRound(topic)
-  const third = await join()
-  await readersOf(missed, [third])
-  expect(third.read.map(({ offset }) => offset)).toEqual([missed, missed, missed, missed])
-})
+    await second.leave()
+    const missed = await produceRound(topic)
+    const third = await join()
+    await consumersOf(missed, [third])
+    expect(third.read.map(({ offset }) => offset)).toEqual([missed, missed, missed, missed])
+  },
+)
 
-it('a group changes its protocol while its members do, and nobody reads twice', async () => {
+it('a group migrates online between the classic and consumer protocols without duplicates', async () => {
   onTestFailed(() => console.error(cluster.report))
   const topic = 'changing'
   await createReplicated(cluster, topic, partitions)
@@ -99,24 +106,24 @@ it('a group changes its protocol while its members do, and nobody reads twice', 
     onTestFinished(() => member.leave())
     members.push(member)
   }
-  /** Waits until so many members have partitions, and each partition one reader. */
-  const areShared = (count: number) =>
+  /** Waits until `count` members have partitions and each partition has exactly one consumer. */
+  const waitForBalance = (count: number) =>
     eventually(`${count} members share the partitions`, async () => {
-      const readers = await readersOf(await produceRound(topic), members)
-      const isShared = readers.every((each) => each.length === 1)
-      return (isShared && new Set(readers.flat()).size === count) || undefined
+      const consumers = await consumersOf(await produceRound(topic), members)
+      const isShared = consumers.every((entry) => entry.length === 1)
+      return (isShared && new Set(consumers.flat()).size === count) || undefined
     })
 
   await join(kafkajs)
   await join(kafkajs)
-  await areShared(2)
+  await waitForBalance(2)
   await join(platformatic('consumer'))
-  await areShared(3)
+  await waitForBalance(3)
   await members[0]?.leave()
   await members[1]?.leave()
-  await areShared(1)
+  await waitForBalance(1)
   await join(kafkajs)
-  await areShared(2)
+  await waitForBalance(2)
   await members[2]?.leave()
-  await areShared(1)
+  await waitForBalance(1)
 })

@@ -1,4 +1,4 @@
-// kafkajs 2.2.4: never looks at the lowest version that a broker offers, and speaks no flexible version.
+// kafkajs 2.2.4 ignores the broker's minimum API versions and supports no flexible versions.
 
 import { connect } from '@naru/client'
 import { CompressionTypes, ConfigResourceTypes, Kafka, logLevel } from 'kafkajs'
@@ -19,11 +19,11 @@ afterAll(async () => {
 
 async function values(topic: string): Promise<string[]> {
   await using client = await connect(broker.bootstrap)
-  const found: string[] = []
+  const consumed: string[] = []
   for await (const record of client.consume(topic, { from: 'earliest', untilEnd: true })) {
-    found.push(`${record.key}=${record.value}`)
+    consumed.push(`${record.key}=${record.value}`)
   }
-  return found
+  return consumed
 }
 
 it.each([

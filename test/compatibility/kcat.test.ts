@@ -1,4 +1,4 @@
-// kcat with librdkafka 2.0.2, as Debian has it: old versions of every API, none of them flexible but ApiVersions.
+// kcat with Debian's librdkafka 2.0.2: old API versions, of which only ApiVersions is flexible.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { isInstalled } from '../support/installed.ts'
@@ -22,7 +22,7 @@ describe.skipIf(!isInstalled('kcat'))('kcat', () => {
   })
 
   it.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'])(
-    'writes and reads %s, stored as it came',
+    'produces and consumes %s, stored with the producer codec',
     async (codec) => {
       const topic = `codec-${codec}`
       const lines = Array.from({ length: 50 }, (_, index) => `value ${index} ${'x'.repeat(50)}`)
@@ -52,22 +52,22 @@ describe.skipIf(!isInstalled('kcat'))('kcat', () => {
 
   it('lists the cluster and its topics (-L)', async () => {
     await kcat(['-P', '-t', 'listed'], 'x\n')
-    const answer = JSON.parse(await kcat(['-L', '-J']))
-    expect(answer.brokers).toEqual([{ id: 1, name: broker.bootstrap }])
-    const topic = answer.topics.find((each: { topic: string }) => each.topic === 'listed')
+    const metadata = JSON.parse(await kcat(['-L', '-J']))
+    expect(metadata.brokers).toEqual([{ id: 1, name: broker.bootstrap }])
+    const topic = metadata.topics.find((entry: { topic: string }) => entry.topic === 'listed')
     expect(topic.partitions).toHaveLength(1)
     expect(topic.partitions[0].leader).toBe(1)
   })
 
   it('finds offsets by time (-Q)', async () => {
     await kcat(['-P', '-t', 'times'], 'one\n')
-    const stamp = Number((await consume('times')).trim().split('|')[5])
+    const timestamp = Number((await consume('times')).trim().split('|')[5])
     await kcat(['-P', '-t', 'times'], 'two\n')
-    const at = async (time: number) =>
+    const offsetForTime = async (time: number) =>
       (await kcat(['-Q', '-t', `times:0:${time}`])).trim().split(' ').at(-1)
-    expect(await at(stamp)).toBe('0')
-    expect(await at(stamp + 1)).toBe('1')
-    expect(await at(-2)).toBe('0')
-    expect(await at(-1)).toBe('2')
+    expect(await offsetForTime(timestamp)).toBe('0')
+    expect(await offsetForTime(timestamp + 1)).toBe('1')
+    expect(await offsetForTime(-2)).toBe('0')
+    expect(await offsetForTime(-1)).toBe('2')
   })
 })

@@ -1,4 +1,4 @@
-// @platformatic/kafka: flexible versions only, the newest that both sides have.
+// @platformatic/kafka uses only flexible versions, and picks the highest that both sides support.
 import { Admin, fetchV17, Producer, stringSerializers } from '@platformatic/kafka'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'

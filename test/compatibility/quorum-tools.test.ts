@@ -1,10 +1,10 @@
-// What Kafka's own tools make of what our handlers say about a quorum, its brokers and the features.
+// Kafka's CLI tools against the quorum, broker and feature handlers, backed by a cluster model.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ReplicaStatus } from '@naru/services'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterModel } from '../support/cluster-model.ts'
+import { FakeCluster } from '../support/fake-cluster.ts'
 import { hasJavaTools, javaTool } from '../support/java-tools.ts'
 
 const clusterId = 'X_hdXF_XQKmjkjpNGM9bCA'
@@ -20,7 +20,7 @@ function replica(nodeId: number, logEndOffset: bigint): ReplicaStatus {
 }
 
 describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
-  const model = new ClusterModel(clusterId, {
+  const model = new FakeCluster(clusterId, {
     leaderId: 2,
     leaderEpoch: 5,
     highWatermark: 98n,
@@ -28,24 +28,24 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
     observers: [{ ...replica(4, -1n), lastFetchMs: -1, lastCaughtUpMs: -1 }],
     nodes: [{ nodeId: 1, endpoints: [{ listener: 'INTERNAL', host: 'localhost', port: 9291 }] }],
   })
-  let at: string[]
-  let folder: string
+  let bootstrapArgs: string[]
+  let tempDirectory: string
 
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), 'naru-tools-'))
+    tempDirectory = mkdtempSync(join(tmpdir(), 'naru-tools-'))
     model.image.features.set('metadata.version', 30)
     const brokers = [1, 2, 3].map((nodeId) => ({ nodeId, isFenced: nodeId === 3 }))
-    at = ['--bootstrap-server', await model.start(brokers)]
+    bootstrapArgs = ['--bootstrap-server', await model.start(brokers)]
   })
 
   afterAll(async () => {
     await model[Symbol.asyncDispose]()
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(tempDirectory, { recursive: true, force: true })
   })
 
   it('metadata-quorum shows the status', async () => {
-    const text = await javaTool('metadata-quorum', [...at, 'describe', '--status'])
-    const lines = new Map(text.trim().split('\n').map(labelled))
+    const text = await javaTool('metadata-quorum', [...bootstrapArgs, 'describe', '--status'])
+    const lines = new Map(text.trim().split('\n').map(splitLabel))
     expect(Object.fromEntries(lines)).toMatchObject({
       ClusterId: clusterId,
       LeaderId: '2',
@@ -63,8 +63,8 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
     expect(lines.get('CurrentObservers')).toContain(`"directoryId": "${directoryOf(4)}"`)
   })
 
-  it('metadata-quorum shows how far each replica has come', async () => {
-    const text = await javaTool('metadata-quorum', [...at, 'describe', '--replication'])
+  it('metadata-quorum shows the log end offset and lag of each replica', async () => {
+    const text = await javaTool('metadata-quorum', [...bootstrapArgs, 'describe', '--replication'])
     const rows = text.trim().split('\n').slice(1)
     const cells = rows.map((row) => row.split(/\s+/).filter((cell) => cell !== ''))
     expect(cells.map(([id, , end, lag, , , role]) => [id, end, lag, role])).toEqual([
@@ -77,21 +77,26 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
 
   it('metadata-quorum removes a controller and adds one', async () => {
     const remove = (nodeId: number, directoryId: string) => {
-      const which = ['--controller-id', String(nodeId), '--controller-directory-id', directoryId]
-      return javaTool('metadata-quorum', [...at, 'remove-controller', ...which])
+      const voterArgs = [
+        '--controller-id',
+        String(nodeId),
+        '--controller-directory-id',
+        directoryId,
+      ]
+      return javaTool('metadata-quorum', [...bootstrapArgs, 'remove-controller', ...voterArgs])
     }
     await expect(remove(3, directoryOf(9))).rejects.toThrow('VoterNotFoundException')
     await remove(3, directoryOf(3))
     expect(model.status.voters.map(({ nodeId }) => nodeId)).toEqual([2, 1])
-    const add = [...at, '--command-config', controllerFile(4), 'add-controller']
+    const add = [...bootstrapArgs, '--command-config', controllerFile(4), 'add-controller']
     await javaTool('metadata-quorum', add)
     expect(model.status.voters.map(({ nodeId }) => nodeId)).toEqual([2, 1, 4])
     await expect(javaTool('metadata-quorum', add)).rejects.toThrow('DuplicateVoterException')
   })
 
-  /** The tool reads who the controller is from its configuration and its `meta.properties`. */
+  /** The tool reads the controller's identity from its config and `meta.properties`. */
   function controllerFile(nodeId: number): string {
-    const directory = join(folder, String(nodeId))
+    const directory = join(tempDirectory, String(nodeId))
     mkdirSync(directory, { recursive: true })
     const identity = [`node.id=${nodeId}`, `cluster.id=${clusterId}`, 'version=1']
     const lines = [...identity, `directory.id=${directoryOf(nodeId)}`]
@@ -105,23 +110,24 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
       `advertised.listeners=${listener}`,
       `log.dirs=${directory}`,
     ]
-    const file = join(folder, `${nodeId}.properties`)
+    const file = join(tempDirectory, `${nodeId}.properties`)
     writeFileSync(file, settings.join('\n'))
     return file
   }
 
   it('cluster lists fenced brokers and unregisters one', async () => {
-    const list = (...args: string[]) => javaTool('cluster', ['list-endpoints', ...at, ...args])
+    const list = (...args: string[]) =>
+      javaTool('cluster', ['list-endpoints', ...bootstrapArgs, ...args])
     expect(await list()).not.toContain(' fenced')
     expect(await list('--include-fenced-brokers')).toMatch(/^3 .* fenced +broker/m)
-    const unregister = () => javaTool('cluster', ['unregister', ...at, '--id', '3'])
+    const unregister = () => javaTool('cluster', ['unregister', ...bootstrapArgs, '--id', '3'])
     expect(await unregister()).toContain('Broker 3 is no longer registered')
     expect(model.image.brokers.has(3)).toBe(false)
-    await expect(unregister()).rejects.toThrow('there is no broker 3')
+    await expect(unregister()).rejects.toThrow('broker 3 is not registered')
   })
 
   it('features shows levels, upgrades and downgrades', async () => {
-    const features = (...args: string[]) => javaTool('features', [...at, ...args])
+    const features = (...args: string[]) => javaTool('features', [...bootstrapArgs, ...args])
     expect(await features('describe')).toMatch(/metadata\.version.*FinalizedVersionLevel: 4\.3-IV0/)
     await features('upgrade', '--feature', 'metadata.version=31', '--dry-run')
     expect(model.updated).toEqual([])
@@ -135,12 +141,12 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
       { feature, level: 29, kind: 'unsafe-downgrade' },
     ])
     const unknown = features('upgrade', '--feature', 'group.version=1')
-    await expect(unknown).rejects.toThrow('group.version is not known here')
+    await expect(unknown).rejects.toThrow('group.version is not a supported feature')
   })
 })
 
-/** `LeaderId:   2` as its two parts. */
-function labelled(line: string): [string, string] {
+/** Splits a line like `LeaderId: 2` into label and value. */
+function splitLabel(line: string): [string, string] {
   const [label = '', ...rest] = line.split(':')
   return [label, rest.join(':').trim()]
 }

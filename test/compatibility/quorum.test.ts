@@ -1,11 +1,12 @@
-// Our client and our command line on Apache Kafka's quorum: one voter, and a broker beside it that becomes one and is lost again.
+// The Naru client and CLI against an Apache Kafka quorum: one voter, plus an observer that is
+// promoted, demoted and killed.
 import { type Client, connect, NaruError } from '@naru/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ApacheKafka } from '../support/apache-kafka.ts'
 import { hasJavaTools } from '../support/java-tools.ts'
 import { naru } from '../support/naru.ts'
 
-const strangeDirectory = 'AAAAAAAAAAAAAAAAAAAAEA'
+const unknownDirectoryId = 'AAAAAAAAAAAAAAAAAAAAEA'
 
 describe.skipIf(!hasJavaTools())('the quorum of Apache Kafka', () => {
   let first: ApacheKafka
@@ -28,15 +29,15 @@ describe.skipIf(!hasJavaTools())('the quorum of Apache Kafka', () => {
     await first?.[Symbol.asyncDispose]()
   })
 
-  async function until(isSo: () => Promise<boolean>): Promise<void> {
+  async function until(condition: () => Promise<boolean>): Promise<void> {
     const deadline = performance.now() + 30_000
-    while (!(await isSo())) {
-      if (performance.now() > deadline) throw new Error('Waited in vain')
+    while (!(await condition())) {
+      if (performance.now() > deadline) throw new Error('Condition not met within 30 s')
     }
   }
 
-  /** The name of Kafka's error. */
-  async function refused(attempt: Promise<unknown>): Promise<string | undefined> {
+  /** Resolves with the name of the Kafka error that `attempt` rejects with. */
+  async function errorNameOf(attempt: Promise<unknown>): Promise<string | undefined> {
     const error = await attempt.then(
       () => undefined,
       (reason: unknown) => reason,
@@ -45,8 +46,8 @@ describe.skipIf(!hasJavaTools())('the quorum of Apache Kafka', () => {
   }
 
   async function command(...args: readonly string[]) {
-    const ended = await naru(args, { env: { NARU_BOOTSTRAP: first.bootstrap } })
-    return { ...ended, json: () => JSON.parse(ended.stdout) }
+    const result = await naru(args, { env: { NARU_BOOTSTRAP: first.bootstrap } })
+    return { ...result, json: () => JSON.parse(result.stdout) }
   }
 
   const endpointOf = ({ controllerPort }: ApacheKafka) => {
@@ -75,39 +76,41 @@ describe.skipIf(!hasJavaTools())('the quorum of Apache Kafka', () => {
     }
   })
 
-  it('lists features and updates them, all or none', async () => {
+  it('lists features and updates them atomically', async () => {
     const { cluster } = client.admin
     const level = async (name: string) =>
       (await cluster.features()).find(({ feature }) => feature === name)?.level
     const groups = await level('group.version')
     expect(groups).toBe(1)
     expect(await level('metadata.version')).toBeGreaterThanOrEqual(30)
-    const away = { feature: 'group.version', level: 0 }
-    expect(await refused(cluster.updateFeatures([away]))).toBe('INVALID_UPDATE_VERSION')
+    const disable = { feature: 'group.version', level: 0 }
+    expect(await errorNameOf(cluster.updateFeatures([disable]))).toBe('INVALID_UPDATE_VERSION')
     const unknown = { feature: 'no.such', level: 1 }
-    const lowered = { ...away, kind: 'safe-downgrade' } as const
-    expect(await refused(cluster.updateFeatures([lowered, unknown]))).toBe('INVALID_UPDATE_VERSION')
-    await cluster.updateFeatures([lowered], { validateOnly: true })
+    const downgrade = { ...disable, kind: 'safe-downgrade' } as const
+    expect(await errorNameOf(cluster.updateFeatures([downgrade, unknown]))).toBe(
+      'INVALID_UPDATE_VERSION',
+    )
+    await cluster.updateFeatures([downgrade], { validateOnly: true })
     expect(await level('group.version')).toBe(1)
-    await cluster.updateFeatures([lowered])
+    await cluster.updateFeatures([downgrade])
     await until(async () => (await level('group.version')) === undefined)
     await cluster.updateFeatures([{ feature: 'group.version', level: 1 }])
     await until(async () => (await level('group.version')) === 1)
   })
 
-  it('says why a voter cannot be added or removed', async () => {
+  it('reports why a voter cannot be added or removed', async () => {
     const { cluster } = client.admin
     const [leader] = (await cluster.quorum()).voters
     const known = { nodeId: 1, directoryId: leader?.directoryId as string }
-    const strange = { nodeId: 1, directoryId: strangeDirectory }
+    const unknownVoter = { nodeId: 1, directoryId: unknownDirectoryId }
     const endpoints = [endpointOf(first)]
-    expect(await refused(cluster.addVoter(known, endpoints))).toBe('DUPLICATE_VOTER')
-    expect(await refused(cluster.removeVoter(strange))).toBe('VOTER_NOT_FOUND')
-    expect(await refused(cluster.removeVoter({ ...known, nodeId: 9 }))).toBe('VOTER_NOT_FOUND')
-    expect(await refused(cluster.unregisterBroker(9))).toBe('BROKER_ID_NOT_REGISTERED')
+    expect(await errorNameOf(cluster.addVoter(known, endpoints))).toBe('DUPLICATE_VOTER')
+    expect(await errorNameOf(cluster.removeVoter(unknownVoter))).toBe('VOTER_NOT_FOUND')
+    expect(await errorNameOf(cluster.removeVoter({ ...known, nodeId: 9 }))).toBe('VOTER_NOT_FOUND')
+    expect(await errorNameOf(cluster.unregisterBroker(9))).toBe('BROKER_ID_NOT_REGISTERED')
   })
 
-  it('naru quorum: adds the broker that follows, shows it, takes its vote away', async () => {
+  it('naru quorum: adds an observer as a voter, shows it and removes it', async () => {
     const endpoint = ['--endpoint', `CONTROLLER://127.0.0.1:${second.controllerPort}`]
     const dry = await command('quorum', 'add', '2', '--dry-run', '--format', 'json')
     expect(dry.json()).toMatchObject({ applied: false, items: [{ id: 2, voters: [1, 2] }] })
@@ -122,12 +125,12 @@ describe.skipIf(!hasJavaTools())('the quorum of Apache Kafka', () => {
       'leader',
       'voter',
     ])
-    const twice = await command('quorum', 'add', '2', '--dry-run')
-    expect(twice.code).toBe(1)
-    expect(twice.stderr).toContain('it is one (DUPLICATE_VOTER, 126)')
+    const duplicate = await command('quorum', 'add', '2', '--dry-run')
+    expect(duplicate.code).toBe(1)
+    expect(duplicate.stderr).toContain('is already a voter (DUPLICATE_VOTER, 126)')
     const unknown = await command('quorum', 'add', '9')
     expect(unknown.code).toBe(2)
-    expect(unknown.stderr).toContain('Start node 9 first')
+    expect(unknown.stderr).toContain('Start node 9 as an observer first')
     const unconfirmed = await command('quorum', 'remove', '2')
     expect(unconfirmed.code).toBe(5)
     expect(unconfirmed.stderr).toContain('leaves 1 voter, of which none may fail')
@@ -139,16 +142,18 @@ describe.skipIf(!hasJavaTools())('the quorum of Apache Kafka', () => {
     expect(again.stderr).toContain('(VOTER_NOT_FOUND, 127)')
   })
 
-  it('naru cluster health: 0, and 10 with the reason when a broker is lost', async () => {
+  it('naru cluster health: exits with 0, or with 10 and a reason when a broker is down', async () => {
     await client.admin.createTopic('both', { partitions: 2, replicas: 2 })
-    const well = await command('cluster', 'health', '--until', 'healthy', '--timeout', '20s')
-    expect(well).toMatchObject({ code: 0, stderr: '' })
-    expect(well.stdout).toMatch(/^Healthy: leader 1, 1\/1 voters caught up; 2 of 2 brokers alive;/)
+    const healthy = await command('cluster', 'health', '--until', 'healthy', '--timeout', '20s')
+    expect(healthy).toMatchObject({ code: 0, stderr: '' })
+    expect(healthy.stdout).toMatch(
+      /^Healthy: leader 1, 1\/1 voters caught up; 2 of 2 brokers alive;/,
+    )
     await second.kill()
     await until(async () => (await client.admin.cluster.describe()).brokers[1]?.isFenced ?? false)
-    const ill = await command('cluster', 'health', '--format', 'json')
-    expect(ill.code).toBe(10)
-    expect(ill.json()).toMatchObject({
+    const unhealthy = await command('cluster', 'health', '--format', 'json')
+    expect(unhealthy.code).toBe(10)
+    expect(unhealthy.json()).toMatchObject({
       healthy: false,
       items: [
         { check: 'quorum', status: 'ok' },
@@ -166,7 +171,7 @@ describe.skipIf(!hasJavaTools())('the quorum of Apache Kafka', () => {
     expect(described.stdout).toBe('both\t0\tout-of-sync\nboth\t1\tout-of-sync\n')
   })
 
-  it('unregisters a broker that is lost', async () => {
+  it('unregisters a dead broker', async () => {
     await client.admin.deleteTopic('both')
     await client.admin.cluster.unregisterBroker(2)
     await until(async () => (await client.admin.cluster.describe()).brokers.length === 1)

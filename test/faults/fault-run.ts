@@ -1,82 +1,88 @@
-/** A cluster that is broken again and again while other people's clients write and read; what they saw is checked in the end. */
+/** Injects faults into a cluster under third-party client load, then checks the history. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { committedOffsets } from '../support/coordinator.ts'
 import { eventually } from '../support/eventually.ts'
-import { createReplicated, differingReplicas, untilWhole } from '../support/replicated-topic.ts'
+import { createReplicated, divergentReplicas, waitForFullIsr } from '../support/replicated-topic.ts'
 import { SmallDisk } from '../support/small-disk.ts'
 import { root } from '../support/sources.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { type Clients, startClients } from './clients/clients.ts'
-import { groupSettings, possibleGroups } from './clients/groups.ts'
+import { availableGroups, groupSettings } from './clients/groups.ts'
 import { type FaultName, faultSchedule, type Step } from './fault-schedule.ts'
-import { inflict, possibleFaults, type Scene } from './faults.ts'
-import { disturb } from './member-faults.ts'
+import { type FaultContext, inject, supportedFaults } from './faults.ts'
+import { injectMemberFaults } from './member-faults.ts'
 import { RecordedHistory } from './recorded-history.ts'
 
 const topic = 'load'
 const partitions = 4
 const diskMb = 256
-/** A dozen programs share a machine with the tests beside them: a broker may be late without being gone. */
+/** A long election timeout, because a dozen processes share the machine with other tests. */
 const settings = { 'controller.quorum.election.timeout.ms': '1500', ...groupSettings }
-/** Each process and each disk waits for the exit of this one. */
-const listenersMax = 100
-/** For whoever waits for answers, at the start or after a fault is over: a busy machine takes long to start a JVM. */
-const recoveryMsMax = 180_000
+/** Every subprocess and mounted disk registers an exit listener. */
+const maxListeners = 100
+/** Applies at startup and after each fault. A JVM starts slowly on a busy machine. */
+const recoveryTimeoutMs = 180_000
 
 export interface RunOptions {
   readonly seed: number
-  /** Takes the history and what the brokers log. */
+  /** The output directory for the history and the broker logs. */
   readonly directory: string
-  /** What is done to the cluster; without them everything that this machine allows. */
+  /** The faults to inject. Defaults to all that this machine supports. */
   readonly faults?: readonly FaultName[] | undefined
-  /** From the begin of one to that of the next, where they do not take longer. */
-  readonly everyMs?: number | undefined
-  /** What brokers run in the place of this version. */
-  readonly otherVersion?: readonly string[] | undefined
-  /** Asked after each fault. */
-  readonly isOver: (steps: number) => boolean
-  readonly tell: (line: string) => void
+  /** The minimum time between the starts of two steps. */
+  readonly intervalMs?: number | undefined
+  /** An alternative broker entry point and its arguments. */
+  readonly entryPoint?: readonly string[] | undefined
+  /** Called after each fault. */
+  readonly isDone: (steps: number) => boolean
+  readonly log: (line: string) => void
 }
 
-/** What clients noticed of one kind of fault, from its begin until all have answers again. */
-export interface Tally {
-  times: number
+/** The client impact of one fault type, from injection until all producers have recovered. */
+export interface FaultStats {
+  injections: number
   acknowledged: number
-  /** The longest time in which nothing was acknowledged to anybody. */
-  silenceMs: number
+  /** The longest period in which no producer received an acknowledgement. */
+  maxAckGapMs: number
 }
 
-export interface Outcome {
-  readonly tallies: ReadonlyMap<FaultName, Tally>
+export interface RunResult {
+  readonly stats: ReadonlyMap<FaultName, FaultStats>
   readonly acknowledged: number
-  /** The longest time in which a group was given nothing of a partition. */
-  readonly pauseMs: number
-  /** Everything that is wrong, in words; empty when nothing is. */
+  /** The longest period in which a group received no records from a partition. */
+  readonly maxConsumeGapMs: number
+  /** The anomalies as text; empty if there are none. */
   readonly findings: string
 }
 
-export async function runFaults(options: RunOptions): Promise<Outcome> {
+export async function runFaults(options: RunOptions): Promise<RunResult> {
   const file = join(options.directory, 'history.jsonl')
-  process.setMaxListeners(listenersMax)
+  process.setMaxListeners(maxListeners)
   using disks = new DisposableStack()
   await using cluster = await TestCluster.prepare({ hasProxies: true, settings })
-  for (const broker of cluster.brokers) broker.otherVersion = options.otherVersion
-  const groups = possibleGroups()
-  const scene: Scene = { cluster, topic, partitions, disks: addDisks(cluster, disks), groups }
+  for (const broker of cluster.brokers) broker.entryPoint = options.entryPoint
+  const groups = availableGroups()
+  const context: FaultContext = {
+    cluster,
+    topic,
+    partitions,
+    disks: addDisks(cluster, disks),
+    groups,
+  }
   try {
     await cluster.startAll()
     await createReplicated(cluster, topic, partitions)
-    const running = breakAndMend(scene, file, options)
+    const running = runWorkload(context, file, options)
     const outcome = await running.catch(async (error: Error) => {
-      // What clients saw until then may say why.
-      throw new Error(`${error.message}\n${await check(file)}`, { cause: error })
+      // The history so far may explain the failure.
+      throw new Error(`${error.message}\n${await runChecker(file)}`, { cause: error })
     })
-    const differing = await differingReplicas(cluster, topic)
-    const replicas = differing.map((name) => `the replicas of ${name} differ\n`).join('')
-    return { ...outcome, findings: `${replicas}${await check(file)}` }
+    const divergent = await divergentReplicas(cluster, topic)
+    const replicas = divergent.map((name) => `the replicas of ${name} differ\n`).join('')
+    return { ...outcome, findings: `${replicas}${await runChecker(file)}` }
   } finally {
     for (const { id, log } of cluster.brokers) {
       writeFileSync(join(options.directory, `broker-${id}.log`), log)
@@ -85,8 +91,8 @@ export async function runFaults(options: RunOptions): Promise<Outcome> {
 }
 
 /** Gives each broker a second log directory, which can be filled up. */
-function addDisks(cluster: TestCluster, mounted: DisposableStack): Scene['disks'] {
-  const disks: [Scene['cluster']['brokers'][number], SmallDisk][] = []
+function addDisks(cluster: TestCluster, mounted: DisposableStack): FaultContext['disks'] {
+  const disks: [FaultContext['cluster']['brokers'][number], SmallDisk][] = []
   for (const broker of cluster.brokers) {
     const disk = SmallDisk.mount(diskMb)
     if (disk === undefined) break
@@ -97,132 +103,142 @@ function addDisks(cluster: TestCluster, mounted: DisposableStack): Scene['disks'
   return new Map(disks)
 }
 
-async function breakAndMend(scene: Scene, file: string, options: RunOptions) {
-  const { cluster, groups } = scene
+async function runWorkload(context: FaultContext, file: string, options: RunOptions) {
+  const { cluster, groups } = context
   await using history = new RecordedHistory(file, partitions)
   const { bootstrap } = cluster
-  const place = { bootstrap, name: topic, partitions }
-  await using clients = await startClients(place, groups, history)
-  await answered(history)
-  await read(history)
-  const tallies = await breakWithMembers(scene, clients, history, options)
-  await untilWhole(cluster, topic)
-  await clients.finishWriting()
-  const hasReadAll = () => nobody(history.behind())
-  // Who has not is found by the checker, which knows what is missing.
-  await eventually('everybody has read everything', hasReadAll, recoveryMsMax).catch(() => {})
-  await askCommitted(scene, history)
+  const target = { bootstrap, name: topic, partitions }
+  await using clients = await startClients(target, groups, history)
+  await waitForProducers(history)
+  await waitForGroups(history)
+  const stats = await injectFaults(context, clients, history, options)
+  await waitForFullIsr(cluster, topic)
+  await clients.stopProducers()
+  const hasReadAll = () => isEmpty(history.lagging())
+  // Ignore a timeout: the checker reports lagging consumers in more detail.
+  await eventually('all consumers catch up', hasReadAll, recoveryTimeoutMs).catch(() => {})
+  await recordCommittedOffsets(context, history)
   history.add({ kind: 'healed', atMs: Date.now() })
-  return { tallies, acknowledged: history.acknowledged, pauseMs: history.pauseMs }
+  return { stats, acknowledged: history.acknowledged, maxConsumeGapMs: history.maxConsumeGapMs }
 }
 
-async function breakAll(
-  scene: Scene,
+async function injectBrokerFaults(
+  context: FaultContext,
   { librdkafka }: Clients,
   history: RecordedHistory,
-  { seed, faults = possibleFaults(scene), everyMs = 0, isOver, tell }: RunOptions,
-): Promise<Outcome['tallies']> {
-  const tallies = new Map<FaultName, Tally>()
-  if (librdkafka === undefined) tell('running without librdkafka: install python3-venv')
+  { seed, faults = supportedFaults(context), intervalMs = 0, isDone, log }: RunOptions,
+): Promise<RunResult['stats']> {
+  const stats = new Map<FaultName, FaultStats>()
+  if (librdkafka === undefined) log('running without librdkafka: install python3-venv')
   let steps = 0
   for (const step of faultSchedule(seed, partitions, faults)) {
-    const turn = pause(everyMs)
-    await pause(step.calmMs)
+    const interval = sleep(intervalMs)
+    await sleep(step.delayMs)
     const before = history.acknowledged
-    history.takeSilenceMs()
+    history.takeMaxAckGapMs()
     history.add({ kind: 'note', atMs: Date.now(), text: JSON.stringify(step) })
-    await take(scene, step, history)
-    await librdkafka?.catchUp(history.endOffsets, recoveryMsMax)
-    await askCommitted(scene, history)
+    await runStep(context, step, history)
+    await librdkafka?.catchUp(history.endOffsets, recoveryTimeoutMs)
+    await recordCommittedOffsets(context, history)
     const acknowledged = history.acknowledged - before
-    const silenceMs = history.takeSilenceMs()
-    tell(`${step.fault}, ${step.holdMs} ms: ${acknowledged} records, silence ${silenceMs} ms`)
-    count(tallies, step.fault, { times: 1, acknowledged, silenceMs })
-    if (isOver(++steps)) break
-    await turn
+    const maxAckGapMs = history.takeMaxAckGapMs()
+    log(
+      `${step.fault}, ${step.durationMs} ms: ${acknowledged} records, max ack gap ${maxAckGapMs} ms`,
+    )
+    addStats(stats, step.fault, { injections: 1, acknowledged, maxAckGapMs })
+    if (isDone(++steps)) break
+    await interval
   }
-  return tallies
+  return stats
 }
 
-/** Meanwhile members of groups come and go. In the end all partitions have to be read again soon. */
-async function breakWithMembers(
-  scene: Scene,
+/** Injects broker and group member faults concurrently, then waits for the groups to resume. */
+async function injectFaults(
+  context: FaultContext,
   clients: Clients,
   history: RecordedHistory,
   options: RunOptions,
-): Promise<Outcome['tallies']> {
-  const isOver = new AbortController()
-  const note = (text: string) => history.add({ kind: 'note', atMs: Date.now(), text })
-  const disturbing = disturb(clients.members, isOver.signal, { seed: options.seed, tell: note })
-  const breaking = breakAll(scene, clients, history, options)
-  const end = () => isOver.abort()
-  void breaking.then(end, end)
-  await disturbing
-  const tallies = await breaking
-  // Where nobody reads is found by the checker, too.
-  await read(history).catch(() => {})
-  return tallies
+): Promise<RunResult['stats']> {
+  const shutdown = new AbortController()
+  const annotate = (text: string) => history.add({ kind: 'note', atMs: Date.now(), text })
+  const memberFaults = injectMemberFaults(clients.members, shutdown.signal, {
+    seed: options.seed,
+    log: annotate,
+  })
+  const brokerFaults = injectBrokerFaults(context, clients, history, options)
+  const end = () => shutdown.abort()
+  void brokerFaults.then(end, end)
+  await memberFaults
+  const stats = await brokerFaults
+  // Ignore a timeout: the checker reports abandoned partitions.
+  await waitForGroups(history).catch(() => {})
+  return stats
 }
 
-/** What the cluster itself says of the offsets of its groups. */
-async function askCommitted({ cluster, groups }: Scene, history: RecordedHistory): Promise<void> {
+/** Adds the committed offsets that the coordinators report to the history. */
+async function recordCommittedOffsets(
+  { cluster, groups }: FaultContext,
+  history: RecordedHistory,
+): Promise<void> {
   for (const { name: group } of groups) {
     const beginMs = Date.now()
     for (const [partition, offset] of await committedOffsets(cluster, group, topic)) {
-      const what = { client: 'cluster', group, partition, offset }
-      history.add({ kind: 'committed', ...what, beginMs, endMs: Date.now() })
+      const fields = { client: 'cluster', group, partition, offset }
+      history.add({ kind: 'committed', ...fields, beginMs, endMs: Date.now() })
     }
   }
 }
 
-async function take(scene: Scene, step: Step, history: RecordedHistory): Promise<void> {
-  const mend = await inflict(scene, step)
-  await pause(step.holdMs)
-  await mend()
-  await answered(history)
+async function runStep(context: FaultContext, step: Step, history: RecordedHistory): Promise<void> {
+  const heal = await inject(context, step)
+  await sleep(step.durationMs)
+  await heal()
+  await waitForProducers(history)
 }
 
-/** Resolves when every writer has had something acknowledged, in every partition, that it has sent from now on. */
-async function answered(history: RecordedHistory): Promise<void> {
+/** Waits until a new send of every producer has been acknowledged on every partition. */
+async function waitForProducers(history: RecordedHistory): Promise<void> {
   const nowMs = Date.now()
-  const look = () => nobody(history.unansweredSince(nowMs))
+  const hasProgressed = () => isEmpty(history.unacknowledgedSince(nowMs))
   try {
-    await eventually('every writer has answers', look, recoveryMsMax)
+    await eventually('every producer receives acknowledgements', hasProgressed, recoveryTimeoutMs)
   } catch (error) {
-    throw new Error(`Without: ${history.unansweredSince(nowMs)}`, { cause: error })
+    throw new Error(`No acknowledgements for ${history.unacknowledgedSince(nowMs)}`, {
+      cause: error,
+    })
   }
 }
 
-/** Resolves when every group has been given something of every partition from now on. */
-async function read(history: RecordedHistory): Promise<void> {
+/** Waits until every group has received new records from every partition. */
+async function waitForGroups(history: RecordedHistory): Promise<void> {
   const nowMs = Date.now()
-  const look = () => nobody(history.unreadSince(nowMs))
-  await eventually('every group reads every partition', look, recoveryMsMax)
+  const hasProgressed = () => isEmpty(history.unreadSince(nowMs))
+  await eventually('every group reads every partition', hasProgressed, recoveryTimeoutMs)
 }
 
-function nobody(names: readonly string[]): true | undefined {
+function isEmpty(names: readonly string[]): true | undefined {
   return names.length === 0 || undefined
 }
 
-function count(tallies: Map<FaultName, Tally>, fault: FaultName, more: Tally): void {
-  const tally = tallies.get(fault) ?? { times: 0, acknowledged: 0, silenceMs: 0 }
-  tallies.set(fault, {
-    times: tally.times + more.times,
-    acknowledged: tally.acknowledged + more.acknowledged,
-    silenceMs: Math.max(tally.silenceMs, more.silenceMs),
+function addStats(stats: Map<FaultName, FaultStats>, fault: FaultName, delta: FaultStats): void {
+  const previous = stats.get(fault) ?? { injections: 0, acknowledged: 0, maxAckGapMs: 0 }
+  stats.set(fault, {
+    injections: previous.injections + delta.injections,
+    acknowledged: previous.acknowledged + delta.acknowledged,
+    maxAckGapMs: Math.max(previous.maxAckGapMs, delta.maxAckGapMs),
   })
 }
 
-/** By another program, which shares nothing with this one but the file. */
-async function check(file: string): Promise<string> {
+/** Runs the checker in a separate process that sees only the history file. */
+async function runChecker(file: string): Promise<string> {
   const program = join(root, 'test/faults/checker/main.ts')
   const checker = spawn(process.execPath, [program, file], { stdio: ['ignore', 'pipe', 'inherit'] })
-  const printed = checker.stdout.setEncoding('utf8').toArray()
+  const stdout = checker.stdout.setEncoding('utf8').toArray()
   const [code] = await once(checker, 'close')
-  const found = (await printed).join('')
-  return code === 0 || found !== '' ? found : `the checker ended with ${code}`
+  const findings = (await stdout).join('')
+  return code === 0 || findings !== '' ? findings : `the checker exited with code ${code}`
 }
 
-function pause(ms: number): Promise<void> {
+function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }

@@ -3,13 +3,14 @@ import { faultNames, faultSchedule } from './fault-schedule.ts'
 
 const partitions = 4
 
-it('is the same for a seed, and another for another', () => {
-  const begin = (seed: number) => faultSchedule(seed, partitions, faultNames).take(50).toArray()
-  expect(begin(1)).toEqual(begin(1))
-  expect(begin(1)).not.toEqual(begin(2))
+it('schedule is determined by the seed', () => {
+  const firstSteps = (seed: number) =>
+    faultSchedule(seed, partitions, faultNames).take(50).toArray()
+  expect(firstSteps(1)).toEqual(firstSteps(1))
+  expect(firstSteps(1)).not.toEqual(firstSteps(2))
 })
 
-it('has every fault once in each round', () => {
+it('schedule includes every fault once per round', () => {
   const steps = faultSchedule(7, partitions, faultNames)
   for (let round = 0; round < 20; round++) {
     const faults = faultNames.map(() => steps.next().value.fault)

@@ -1,4 +1,4 @@
-/** What is done to a cluster, and when: a function of a seed and of nothing else. */
+/** A deterministic fault schedule derived from a seed. */
 import { SeededRandom } from '@naru/simulator'
 
 export const faultNames = [
@@ -9,8 +9,8 @@ export const faultNames = [
   'kill coordinator',
   'freeze leader',
   'freeze controller',
-  'cut off leader',
-  'cut one way',
+  'isolate leader',
+  'one-way partition',
   'slow links',
   'throttle links',
   'half-open links',
@@ -22,21 +22,21 @@ export type FaultName = (typeof faultNames)[number]
 
 export interface Step<Name extends string = FaultName> {
   readonly fault: Name
-  /** How long all is well before it. */
-  readonly calmMs: number
-  /** How long it stays. */
-  readonly holdMs: number
-  /** Whose leader is meant. */
+  /** The fault-free period before the injection. */
+  readonly delayMs: number
+  /** How long the fault lasts. */
+  readonly durationMs: number
+  /** The partition whose leader is targeted. */
   readonly partition: number
-  /** Settles what else is to be chosen. */
+  /** A random value for any other parameter of the fault. */
   readonly choice: number
 }
 
-const calmMsMax = 1_000
-/** The shortest is over before anybody gives up, the longest is longer than any time-out in the cluster. */
-const holdMs = { min: 250, doublings: 5 }
+const maxDelayMs = 1_000
+/** Durations range from shorter than any cluster timeout to longer than all of them. */
+const durationMs = { min: 250, doublings: 5 }
 
-/** Every fault comes once in each round of them, in an order of its own. */
+/** Yields every fault once per round, in random order. */
 export function* faultSchedule<Name extends string>(
   seed: number,
   partitions: number,
@@ -44,13 +44,15 @@ export function* faultSchedule<Name extends string>(
 ): Generator<Step<Name>, never> {
   const random = new SeededRandom(seed)
   for (;;) {
-    const left = [...names]
-    while (left.length > 0) {
-      const [fault] = left.splice(random.below(left.length), 1) as [Name]
+    const remaining = [...names]
+    while (remaining.length > 0) {
+      const [fault] = remaining.splice(random.below(remaining.length), 1) as [Name]
       yield {
         fault,
-        calmMs: random.below(calmMsMax),
-        holdMs: Math.round(holdMs.min * 2 ** (random.below(100 * holdMs.doublings) / 100)),
+        delayMs: random.below(maxDelayMs),
+        durationMs: Math.round(
+          durationMs.min * 2 ** (random.below(100 * durationMs.doublings) / 100),
+        ),
         partition: random.below(partitions),
         choice: random.uint32(),
       }

@@ -1,17 +1,17 @@
-// Everything that can be done to a cluster of real processes is done to one, once. `npm run faults` goes on for longer.
+// Injects every fault once into a cluster of real processes. `npm run faults` runs for longer.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFailed } from 'vitest'
-import { hasReader } from './clients/clients.ts'
+import { hasStandaloneConsumer } from './clients/clients.ts'
 import { runFaults } from './fault-run.ts'
 import { faultNames } from './fault-schedule.ts'
 
-/** One whose faults are short, but for a leader that stands still for longer than its session lasts. */
+/** This seed yields short faults, except for a leader freeze that outlasts the broker session. */
 const seed = 14577
 
-it.skipIf(!hasReader())(
-  'shows clients nothing wrong, whatever is broken',
+it.skipIf(!hasStandaloneConsumer())(
+  'clients observe no anomalies under any fault',
   async () => {
     const directory = mkdtempSync(join(tmpdir(), 'naru-faults-'))
     const lines: string[] = []
@@ -19,8 +19,8 @@ it.skipIf(!hasReader())(
     const { findings, acknowledged } = await runFaults({
       seed,
       directory,
-      isOver: (steps) => steps === faultNames.length,
-      tell: (line) => lines.push(line),
+      isDone: (steps) => steps === faultNames.length,
+      log: (line) => lines.push(line),
     })
     expect(findings).toBe('')
     expect(acknowledged).toBeGreaterThan(1_000)

@@ -1,110 +1,112 @@
-/** What can be done to a cluster, and taken back. */
+/** The faults that can be injected into a cluster, and how to heal them. */
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { coordinatorOf } from '../support/coordinator.ts'
 import { replaceDisk } from '../support/quorum-steps.ts'
-import { leaderOf, untilWhole } from '../support/replicated-topic.ts'
+import { leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import type { SmallDisk } from '../support/small-disk.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 import type { Group } from './clients/groups.ts'
 import { type FaultName, faultNames, type Step } from './fault-schedule.ts'
 
-export interface Scene {
+export interface FaultContext {
   readonly cluster: TestCluster
   readonly topic: string
   readonly partitions: number
-  /** One of the log directories of each broker lies on such a disk; none where nothing may be mounted. */
+  /** The disk under one log directory of each broker. Empty if mounting is not permitted. */
   readonly disks: ReadonlyMap<ClusterBroker, SmallDisk>
-  /** Whose members read the topic; at least one. */
+  /** The consumer groups of the topic; at least one. */
   readonly groups: readonly Group[]
 }
 
-/** Takes it back, as somebody would who looks after the cluster. */
-type Mend = () => Promise<unknown>
+/** Heals a fault as an operator would. */
+type Heal = () => Promise<unknown>
 
-/** What this machine allows. */
-export function possibleFaults({ disks }: Scene): readonly FaultName[] {
+/** The faults that this machine supports. */
+export function supportedFaults({ disks }: FaultContext): readonly FaultName[] {
   return faultNames.filter((name) => name !== 'fill disk' || disks.size > 0)
 }
 
-export function inflict(scene: Scene, step: Step): Promise<Mend> {
-  return faults[step.fault](scene, step)
+export function inject(context: FaultContext, step: Step): Promise<Heal> {
+  return faults[step.fault](context, step)
 }
 
-const faults: Readonly<Record<FaultName, (scene: Scene, step: Step) => Promise<Mend>>> = {
-  'kill leader': async (scene, step) => kill([await leader(scene, step)]),
+const faults: Readonly<Record<FaultName, (context: FaultContext, step: Step) => Promise<Heal>>> = {
+  'kill leader': async (context, step) => kill([await leader(context, step)]),
   'kill controller': async ({ cluster }) => kill([await cluster.controller()]),
-  'kill both': async (scene, step) => kill(await leaderAndController(scene, step)),
+  'kill both': async (context, step) => kill(await leaderAndController(context, step)),
   'kill all': ({ cluster }) => kill(cluster.brokers),
   'kill coordinator': async ({ cluster, groups }, { choice }) => {
     const { name } = groups[choice % groups.length] as Group
     return kill([await coordinatorOf(cluster, name)])
   },
-  'freeze leader': async (scene, step) => freeze(await leader(scene, step)),
+  'freeze leader': async (context, step) => freeze(await leader(context, step)),
   'freeze controller': async ({ cluster }) => freeze(await cluster.controller()),
-  'cut off leader': async (scene, step) => cut(scene, (await leader(scene, step)).id, 'both'),
-  'cut one way': async (scene, step) => {
-    const what = step.choice % 2 === 0 ? 'speaks' : 'hears'
-    return cut(scene, (await leader(scene, step)).id, what)
+  'isolate leader': async (context, step) =>
+    isolate(context, (await leader(context, step)).id, 'both'),
+  'one-way partition': async (context, step) => {
+    const direction = step.choice % 2 === 0 ? 'outbound' : 'inbound'
+    return isolate(context, (await leader(context, step)).id, direction)
   },
   'slow links': async ({ cluster }, { choice }) => {
-    eachLink(cluster, (from, to) => cluster.network.delay(from, to, 5 + (choice % 200)))
+    forEachLink(cluster, (from, to) => cluster.network.delay(from, to, 5 + (choice % 200)))
     return async () => cluster.network.heal()
   },
   'throttle links': async ({ cluster }, { choice }) => {
     const bytesPerSecond = 10_000 + (choice % 100_000)
-    eachLink(cluster, (from, to) => cluster.network.throttle(from, to, bytesPerSecond))
+    forEachLink(cluster, (from, to) => cluster.network.throttle(from, to, bytesPerSecond))
     return async () => cluster.network.heal()
   },
-  'half-open links': async (scene, step) => {
-    const by = await leader(scene, step)
-    for (const { id } of scene.cluster.others(by)) scene.cluster.network.forget(by.id, id)
+  'half-open links': async (context, step) => {
+    const broker = await leader(context, step)
+    for (const { id } of context.cluster.others(broker))
+      context.cluster.network.makeHalfOpen(broker.id, id)
     return async () => {}
   },
-  'fill disk': async (scene, step) => {
-    const broker = anyBroker(scene, step)
-    const disk = scene.disks.get(broker)
+  'fill disk': async (context, step) => {
+    const broker = anyBroker(context, step)
+    const disk = context.disks.get(broker)
     disk?.fill()
     return async () => disk?.free()
   },
-  'wipe disk': async (scene, step) => {
-    // One disk may be lost, and no second one before its replicas are filled again.
-    await untilWhole(scene.cluster, scene.topic)
-    const broker = anyBroker(scene, step)
+  'wipe disk': async (context, step) => {
+    // Only one lost disk is tolerated at a time, so wait until the ISR is full.
+    await waitForFullIsr(context.cluster, context.topic)
+    const broker = anyBroker(context, step)
     await broker.kill()
     broker.wipe()
     return async () => {
       await broker.start()
-      await replaceDisk(scene.cluster, broker.id)
+      await replaceDisk(context.cluster, broker.id)
     }
   },
 }
 
-async function kill(brokers: readonly ClusterBroker[]): Promise<Mend> {
+async function kill(brokers: readonly ClusterBroker[]): Promise<Heal> {
   await Promise.all(brokers.map((broker) => broker.kill()))
   return () => Promise.all(brokers.map((broker) => broker.start()))
 }
 
-async function freeze(broker: ClusterBroker): Promise<Mend> {
+async function freeze(broker: ClusterBroker): Promise<Heal> {
   await broker.pause()
   return () => broker.resume()
 }
 
-async function cut(
-  { cluster }: Scene,
+async function isolate(
+  { cluster }: FaultContext,
   id: number,
-  what: 'both' | 'speaks' | 'hears',
-): Promise<Mend> {
-  cluster.network.isolate(id, what)
+  direction: 'both' | 'outbound' | 'inbound',
+): Promise<Heal> {
+  cluster.network.isolate(id, direction)
   return async () => cluster.network.heal()
 }
 
-function leader({ cluster, topic }: Scene, { partition }: Step): Promise<ClusterBroker> {
+function leader({ cluster, topic }: FaultContext, { partition }: Step): Promise<ClusterBroker> {
   return leaderOf(cluster, topic, partition)
 }
 
 /** Two brokers, unless the controller leads all partitions. */
-async function leaderAndController(scene: Scene, step: Step): Promise<ClusterBroker[]> {
-  const { cluster, topic, partitions } = scene
+async function leaderAndController(context: FaultContext, step: Step): Promise<ClusterBroker[]> {
+  const { cluster, topic, partitions } = context
   const controller = await cluster.controller()
   for (let next = 0; next < partitions; next++) {
     const other = await leaderOf(cluster, topic, (step.partition + next) % partitions)
@@ -113,12 +115,12 @@ async function leaderAndController(scene: Scene, step: Step): Promise<ClusterBro
   return [controller]
 }
 
-function anyBroker({ cluster }: Scene, { choice }: Step): ClusterBroker {
+function anyBroker({ cluster }: FaultContext, { choice }: Step): ClusterBroker {
   return cluster.brokers[choice % cluster.brokers.length] as ClusterBroker
 }
 
-function eachLink({ brokers }: TestCluster, slow: (from: number, to: number) => void): void {
+function forEachLink({ brokers }: TestCluster, apply: (from: number, to: number) => void): void {
   for (const from of brokers) {
-    for (const to of brokers) if (to !== from) slow(from.id, to.id)
+    for (const to of brokers) if (to !== from) apply(from.id, to.id)
   }
 }

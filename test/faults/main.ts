@@ -1,26 +1,26 @@
-/** `npm run faults`: breaks a cluster of real processes for some minutes, and ends with 1 when a client saw anything that it must not. */
+/** `npm run faults`: injects faults into a real cluster and exits with 1 on any anomaly. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { versionWithout } from '../support/version-without.ts'
-import { hasReader } from './clients/clients.ts'
+import { mutatedBroker } from '../support/mutated-broker.ts'
+import { hasStandaloneConsumer } from './clients/clients.ts'
 import { runFaults } from './fault-run.ts'
 
 const usage =
   "npm run faults -- [--minutes 5] [--seed 1] [--groups] [--without 'RULE of docs/TESTING.md']"
 
-/** With `--groups` nothing else happens to the brokers. */
-const coordinatorKillMs = 10_000
+/** With `--groups`, killing the coordinator is the only broker fault. */
+const coordinatorKillIntervalMs = 10_000
 
 interface Options {
   readonly minutes: number
   readonly seed: number
-  readonly isOfGroups: boolean
-  readonly otherVersion: readonly string[] | undefined
+  readonly isGroupMode: boolean
+  readonly entryPoint: readonly string[] | undefined
 }
 
-/** Undefined where only the usage is wanted. */
+/** Returns undefined for `--help`. */
 function readOptions(): Options | undefined {
   const { values } = parseArgs({
     options: {
@@ -33,33 +33,34 @@ function readOptions(): Options | undefined {
   })
   if (values.help) return undefined
   const [minutes, seed] = [Number(values.minutes), Number(values.seed)]
-  if (!(minutes > 0)) throw new Error(`bad number of minutes ${values.minutes}`)
-  if (!Number.isSafeInteger(seed) || seed < 0) throw new Error(`bad seed ${values.seed}`)
-  const { without, groups: isOfGroups } = values
-  const otherVersion = without === undefined ? undefined : versionWithout(without)
-  return { minutes, seed, isOfGroups, otherVersion }
+  if (!(minutes > 0)) throw new Error(`--minutes must be a number > 0, got ${values.minutes}`)
+  if (!Number.isSafeInteger(seed) || seed < 0)
+    throw new Error(`--seed must be an integer >= 0, got ${values.seed}`)
+  const { without, groups: isGroupMode } = values
+  const entryPoint = without === undefined ? undefined : mutatedBroker(without)
+  return { minutes, seed, isGroupMode, entryPoint }
 }
 
-async function main({ minutes, seed, isOfGroups, otherVersion }: Options): Promise<boolean> {
+async function main({ minutes, seed, isGroupMode, entryPoint }: Options): Promise<boolean> {
   const directory = mkdtempSync(join(tmpdir(), 'naru-faults-'))
   console.log(`seed ${seed}, ${minutes} minutes, history and logs in ${directory}`)
   const startMs = performance.now()
   const seconds = () => (performance.now() - startMs) / 1_000
-  const { tallies, acknowledged, pauseMs, findings } = await runFaults({
+  const { stats, acknowledged, maxConsumeGapMs, findings } = await runFaults({
     seed,
     directory,
-    // Everything else leaves a group alone more often than that.
-    ...(isOfGroups ? { faults: ['kill coordinator'], everyMs: coordinatorKillMs } : {}),
-    otherVersion,
-    isOver: () => seconds() >= 60 * minutes,
-    tell: (line) => console.log(`${seconds().toFixed(1).padStart(7)} s  ${line}`),
+    // The full schedule would disrupt a group's coordinator much less often.
+    ...(isGroupMode ? { faults: ['kill coordinator'], intervalMs: coordinatorKillIntervalMs } : {}),
+    entryPoint,
+    isDone: () => seconds() >= 60 * minutes,
+    log: (line) => console.log(`${seconds().toFixed(1).padStart(7)} s  ${line}`),
   })
-  console.log('\nfault, times, acknowledged records, longest silence in ms')
-  for (const [fault, { times, acknowledged, silenceMs }] of tallies) {
-    console.log(`${fault}, ${times}, ${acknowledged}, ${silenceMs}`)
+  console.log('\nfault, injections, acknowledged records, max ack gap in ms')
+  for (const [fault, { injections, acknowledged, maxAckGapMs }] of stats) {
+    console.log(`${fault}, ${injections}, ${acknowledged}, ${maxAckGapMs}`)
   }
-  console.log(`no group was without a partition for longer than ${pauseMs} ms`)
-  console.log(`${acknowledged} acknowledged records, ${findings === '' ? 'no error' : 'errors:'}`)
+  console.log(`longest consumption gap of any group on any partition: ${maxConsumeGapMs} ms`)
+  console.log(`${acknowledged} acknowledged records, ${findings === '' ? 'no errors' : 'errors:'}`)
   if (findings === '') rmSync(directory, { recursive: true })
   else console.log(findings)
   return findings === ''
@@ -68,8 +69,8 @@ async function main({ minutes, seed, isOfGroups, otherVersion }: Options): Promi
 let options: Options | undefined
 try {
   options = readOptions()
-  if (options !== undefined && !hasReader()) {
-    throw new Error('Nobody here could read: install kcat, or Java and Maven')
+  if (options !== undefined && !hasStandaloneConsumer()) {
+    throw new Error('No standalone consumer is available: install kcat, or Java and Maven')
   }
 } catch (error) {
   console.error(`${error instanceof Error ? error.message : error}\n${usage}`)
@@ -79,6 +80,6 @@ if (options === undefined) {
   console.log(`usage: ${usage}`)
   process.exit()
 }
-// What is to be ended or unmounted is at the exit, which a signal alone would leave out.
+// Exit handlers kill subprocesses and unmount disks; an unhandled signal would skip them.
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
 process.exitCode = (await main(options)) ? 0 : 1

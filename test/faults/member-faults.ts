@@ -1,35 +1,39 @@
-/** Members of groups that leave, die and stand still, one after the other, while other things happen to the cluster. */
+/** Stops, kills and freezes group members one at a time, concurrently with broker faults. */
 import { setTimeout } from 'node:timers/promises'
 import type { GroupMember } from './clients/group-member.ts'
 import { faultSchedule } from './fault-schedule.ts'
 
 const names = ['leave', 'kill', 'freeze'] as const
 
-export interface MemberFaults {
+export interface MemberFaultOptions {
   readonly seed: number
-  readonly tell: (text: string) => void
+  readonly log: (text: string) => void
 }
 
-/** Until the signal is aborted; then all members are there, and run. */
-export async function disturb(
+/** Runs until the signal is aborted, and leaves all members running. */
+export async function injectMemberFaults(
   members: readonly GroupMember[],
   signal: AbortSignal,
-  { seed, tell }: MemberFaults,
+  { seed, log }: MemberFaultOptions,
 ): Promise<void> {
-  const pause = (ms: number) => setTimeout(ms, undefined, { signal }).catch(() => {})
-  // A partition of a step is a member here.
-  for (const { fault, partition, calmMs, holdMs } of faultSchedule(seed, members.length, names)) {
-    await pause(calmMs)
+  const sleep = (ms: number) => setTimeout(ms, undefined, { signal }).catch(() => {})
+  // The step's `partition` serves as the member index.
+  for (const { fault, partition, delayMs, durationMs } of faultSchedule(
+    seed,
+    members.length,
+    names,
+  )) {
+    await sleep(delayMs)
     if (signal.aborted) return
     const member = members[partition] as GroupMember
-    tell(`${fault} member ${partition}, ${holdMs} ms`)
+    log(`${fault} member ${partition}, ${durationMs} ms`)
     if (fault === 'freeze') {
       member.freeze()
-      await pause(member.sessionMs + holdMs)
+      await sleep(member.sessionTimeoutMs + durationMs)
       member.thaw()
     } else {
       await member[fault]()
-      await pause(holdMs)
+      await sleep(durationMs)
       await member.join()
     }
   }

@@ -1,4 +1,4 @@
-/** The history of a run while it is written: what has become of the records so far. */
+/** Writes the history of a run to a file and tracks the progress of its clients. */
 import { once } from 'node:events'
 import { createWriteStream, type WriteStream } from 'node:fs'
 import type { HistoryLine, Poll, Send } from './checker/history.ts'
@@ -6,56 +6,56 @@ import type { HistoryLine, Poll, Send } from './checker/history.ts'
 export class RecordedHistory implements AsyncDisposable {
   readonly #file: WriteStream
   readonly #partitions: readonly number[]
-  /** By writer and partition: when the newest record that is acknowledged was sent. */
+  /** By producer and partition: the send time of the latest acknowledged record. */
   readonly #sentMs = new Map<string, number>()
-  /** By reader, or by group, and partition: the offset that it wants next. */
+  /** By consumer (or group) and partition: the next offset to consume. */
   readonly #positions = new Map<string, number>()
-  /** By group and partition: when a member was given something the last time. */
+  /** By group and partition: when a member last received records. */
   readonly #readMs = new Map<string, number>()
-  /** By partition: the offset behind all that is acknowledged or read. */
-  readonly #ends = new Map<number, number>()
+  /** By partition: the offset after the last acknowledged or consumed record. */
+  readonly #endOffsets = new Map<number, number>()
   #acknowledged = 0
-  #acknowledgedMs = Date.now()
-  #silenceMs = 0
-  #pauseMs = 0
-  #isOver = false
+  #lastAckMs = Date.now()
+  #maxAckGapMs = 0
+  #maxConsumeGapMs = 0
+  #isClosed = false
 
   constructor(path: string, partitions: number) {
     this.#file = createWriteStream(path)
     this.#partitions = Array.from({ length: partitions }, (_, partition) => partition)
   }
 
-  /** From now on it is missed where nothing of it is acknowledged. */
-  expectWriter(client: string): void {
+  /** Registers a producer that must make progress on every partition. */
+  expectProducer(client: string): void {
     for (const partition of this.#partitions) this.#sentMs.set(`${client}/${partition}`, 0)
   }
 
-  /** From now on it is missed where it reads nothing. */
-  expectReader(client: string): void {
+  /** Registers a consumer that must make progress on every partition. */
+  expectConsumer(client: string): void {
     for (const partition of this.#partitions) this.#positions.set(`${client}/${partition}`, 0)
   }
 
-  /** A group goes on where its members were before. */
+  /** Registers a group, whose positions persist across its members. */
   expectGroup(name: string): void {
-    this.expectReader(name)
+    this.expectConsumer(name)
     for (const partition of this.#partitions) this.#readMs.set(`${name}/${partition}`, 0)
   }
 
   add(line: HistoryLine): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     this.#file.write(`${JSON.stringify(line)}\n`)
     switch (line.kind) {
       case 'send':
-        this.#sent(line)
+        this.#onSend(line)
         break
       case 'poll':
-        this.#polled(line)
+        this.#onPoll(line)
         break
       case 'assign':
-        if (line.group === undefined) this.expectReader(line.client)
+        if (line.group === undefined) this.expectConsumer(line.client)
         break
       case 'healed':
-        this.#isOver = true
+        this.#isClosed = true
         break
       case 'leave':
         this.#sentMs.delete(`${line.client}/${line.partition}`)
@@ -67,79 +67,79 @@ export class RecordedHistory implements AsyncDisposable {
     }
   }
 
-  /** By partition: the end of what has been acknowledged or read so far. */
+  /** By partition: the offset after the last acknowledged or consumed record. */
   get endOffsets(): number[] {
-    return this.#partitions.map((partition) => this.#ends.get(partition) ?? 0)
+    return this.#partitions.map((partition) => this.#endOffsets.get(partition) ?? 0)
   }
 
-  /** Records. */
+  /** The number of acknowledged records. */
   get acknowledged(): number {
     return this.#acknowledged
   }
 
-  /** The longest time without an acknowledgement since this was asked last. */
-  takeSilenceMs(): number {
-    const longest = Math.max(this.#silenceMs, Date.now() - this.#acknowledgedMs)
-    this.#silenceMs = 0
+  /** Returns the longest period without an acknowledgement since the previous call. */
+  takeMaxAckGapMs(): number {
+    const longest = Math.max(this.#maxAckGapMs, Date.now() - this.#lastAckMs)
+    this.#maxAckGapMs = 0
     return longest
   }
 
-  /** The longest time in which a group was given nothing of a partition. */
-  get pauseMs(): number {
-    return this.#pauseMs
+  /** The longest period in which a group received no records from a partition. */
+  get maxConsumeGapMs(): number {
+    return this.#maxConsumeGapMs
   }
 
-  /** The groups that were given nothing since, and of which partition. */
+  /** The `group/partition` keys that have received no records since `ms`. */
   unreadSince(ms: number): string[] {
-    return [...this.#readMs].filter(([, readMs]) => readMs <= ms).map(([place]) => place)
+    return [...this.#readMs].filter(([, readMs]) => readMs <= ms).map(([key]) => key)
   }
 
-  /** Who has no acknowledgement, and in which partition, of anything that was sent after `ms`. */
-  unansweredSince(ms: number): string[] {
-    return [...this.#sentMs].filter(([, sentMs]) => sentMs <= ms).map(([place]) => place)
+  /** The `producer/partition` keys with no acknowledged record sent after `ms`. */
+  unacknowledgedSince(ms: number): string[] {
+    return [...this.#sentMs].filter(([, sentMs]) => sentMs <= ms).map(([key]) => key)
   }
 
-  /** Who has not read all that is acknowledged, or that others have read, and where. */
-  behind(): string[] {
-    const isBehind = ([place, position]: [string, number]) =>
-      position < (this.#ends.get(Number(place.split('/')[1])) ?? 0)
-    return [...this.#positions].filter(isBehind).map(([place]) => place)
+  /** The `consumer/partition` keys whose position is below the end offset. */
+  lagging(): string[] {
+    const isLagging = ([key, position]: [string, number]) =>
+      position < (this.#endOffsets.get(Number(key.split('/')[1])) ?? 0)
+    return [...this.#positions].filter(isLagging).map(([key]) => key)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isOver = true
+    this.#isClosed = true
     const finished = once(this.#file, 'finish')
     this.#file.end()
     await finished
   }
 
-  #sent({ client, partition, beginMs, count, result, offset = -1 }: Send): void {
-    const place = `${client}/${partition}`
+  #onSend({ client, partition, beginMs, count, result, offset = -1 }: Send): void {
+    const key = `${client}/${partition}`
     const isAcknowledged = result === 'acknowledged'
-    this.#sentMs.set(place, Math.max(this.#sentMs.get(place) ?? 0, isAcknowledged ? beginMs : 0))
+    this.#sentMs.set(key, Math.max(this.#sentMs.get(key) ?? 0, isAcknowledged ? beginMs : 0))
     if (!isAcknowledged) return
     const nowMs = Date.now()
-    this.#silenceMs = Math.max(this.#silenceMs, nowMs - this.#acknowledgedMs)
-    this.#acknowledgedMs = nowMs
+    this.#maxAckGapMs = Math.max(this.#maxAckGapMs, nowMs - this.#lastAckMs)
+    this.#lastAckMs = nowMs
     this.#acknowledged += count
-    if (offset >= 0) this.#reached(partition, offset + count)
+    if (offset >= 0) this.#advanceEndOffset(partition, offset + count)
   }
 
-  #polled({ client, group, partition, records }: Poll): void {
+  #onPoll({ client, group, partition, records }: Poll): void {
     const last = records.at(-1)
     if (last === undefined) return
-    const place = `${group ?? client}/${partition}`
-    this.#positions.set(place, Math.max(this.#positions.get(place) ?? 0, last[0] + 1))
+    const key = `${group ?? client}/${partition}`
+    this.#positions.set(key, Math.max(this.#positions.get(key) ?? 0, last[0] + 1))
     if (group !== undefined) {
       const nowMs = Date.now()
-      const beforeMs = this.#readMs.get(place) || nowMs
-      this.#pauseMs = Math.max(this.#pauseMs, nowMs - beforeMs)
-      this.#readMs.set(place, nowMs)
+      const previousMs = this.#readMs.get(key) || nowMs
+      this.#maxConsumeGapMs = Math.max(this.#maxConsumeGapMs, nowMs - previousMs)
+      this.#readMs.set(key, nowMs)
     }
-    this.#reached(partition, last[0] + 1)
+    this.#advanceEndOffset(partition, last[0] + 1)
   }
 
-  #reached(partition: number, end: number): void {
-    this.#ends.set(partition, Math.max(this.#ends.get(partition) ?? 0, end))
+  #advanceEndOffset(partition: number, end: number): void {
+    this.#endOffsets.set(partition, Math.max(this.#endOffsets.get(partition) ?? 0, end))
   }
 }

@@ -70,10 +70,10 @@ function weightOf({ name }: Target): number {
   return /^Create|Alter|Voter|Features/.test(name) ? 16 : 48
 }
 
-/** Resolves with the report; the run has passed if that has no failures. */
+/** The run has passed if the returned report has no failures. */
 export async function fuzz(options: FuzzOptions): Promise<Report> {
   await using cluster = await TestCluster.prepare({ size: options.brokers, settings })
-  await cluster.openGrpc()
+  await cluster.enableGrpc()
   const run = new FuzzRun(cluster, options)
   await run.execute().catch((error: unknown) => run.report.fail('Probe', error))
   // Waits for the exit code and the last log lines of a crashing broker.
@@ -135,7 +135,7 @@ class FuzzRun {
 
   async #supervise(): Promise<void> {
     for (const probe of this.#probes) {
-      await probe.tidy(this.#topicIds)
+      await probe.cleanUp(this.#topicIds)
       await probe.check()
       await probe.checkNeverFenced()
     }
@@ -168,7 +168,7 @@ class FuzzRun {
   ): Promise<void> {
     const { random } = session
     const weighted = targets.flatMap((target) => Array<Target>(weightOf(target)).fill(target))
-    await using kafka = new WireClient(broker.bootstrap, { silenceMs: requestTimeoutMs })
+    await using kafka = new WireClient(broker.bootstrap, { requestTimeoutMs })
     let http2: ClientHttp2Session | undefined
     const grpc = () => {
       if (http2 === undefined || http2.closed || http2.destroyed) {

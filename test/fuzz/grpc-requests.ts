@@ -13,8 +13,8 @@ const lengthDelimited = 2
 const tunneled = Object.values(apis).map((api) => requestGenerator(api as AnyApi, api.maxVersion))
 
 /**
- * `position`: of a message in a client stream. By convention the first alternative of its oneof
- * starts the stream, and the others follow.
+ * `position` is the index of the message in a client stream. By convention the first message uses
+ * the first oneof alternative, and later messages use the others.
  */
 export function generateMessage(
   type: protobuf.Type,

@@ -23,8 +23,8 @@ const decodedByLibrary = /^\.grpc\.|\.KafkaService\./
 export function grpcTargets(): Target[] {
   const bytes = readFileSync(join(root, 'proto/descriptors.binpb'))
   const set = descriptor.FileDescriptorSet.decode(bytes) as unknown as { file: { name: string }[] }
-  // Well-known types are in it more than once.
-  const file = [...new Map(set.file.map((each) => [each.name, each])).values()]
+  // The descriptor set contains duplicates of the well-known types.
+  const file = [...new Map(set.file.map((entry) => [entry.name, entry])).values()]
   return methodsIn(protobuf.Root.fromDescriptor({ file }).resolveAll()).map((method) => ({
     name: `${method.parent?.name}.${method.name}`,
     send: (connections, values) => call(method, connections, values),

@@ -9,7 +9,7 @@ import {
   writeRequestHeader,
 } from '@naru/protocol'
 import { batchHeaderBytes, compressionTypes, encodeBatch } from '@naru/records'
-import { changed } from '../support/requests.ts'
+import { tamper } from '../support/requests.ts'
 import { roleOf } from './roles.ts'
 import { RawStringWriter, type Values } from './values.ts'
 
@@ -19,7 +19,7 @@ type MessageWriter = (writer: RawStringWriter, values: Values) => unknown
 
 const integerBits = { int8: 8, int16: 16, int32: 32, uint16: 16, uint32: 32 }
 
-/** By role: bytes that have a format of their own. */
+/** Generators for bytes fields that embed another format, by role. */
 const embedded: Record<string, Generator<Buffer>> = { records: recordBatch }
 embedded['metadata'] = versionedMessage(consumerSubscription.definition)
 embedded['assignment'] = versionedMessage(consumerAssignment.definition)
@@ -163,8 +163,8 @@ function recordBatch(values: Values): Buffer {
   const compression = random.chance(0.7) ? 'none' : random.pick(compressionTypes)
   const batch = encodeBatch(records, { compression, ...producer })
   if (!values.isExtreme()) return batch
-  return changed(batch, (bytes) => {
-    const at = random.below(Math.min(bytes.length, 2 * batchHeaderBytes))
-    bytes[at] = random.pick([0, 1, 0x7f, 0x80, 0xff, random.below(256)])
+  return tamper(batch, (bytes) => {
+    const position = random.below(Math.min(bytes.length, 2 * batchHeaderBytes))
+    bytes[position] = random.pick([0, 1, 0x7f, 0x80, 0xff, random.below(256)])
   })
 }

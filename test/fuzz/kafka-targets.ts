@@ -10,7 +10,7 @@ const maxHandshakeTimeouts = 30
 
 /** Every API that the broker advertises, in every version that it implements. */
 export async function kafkaTargets(broker: ClusterBroker): Promise<Target[]> {
-  const response = await broker.ask(apis.apiVersions, 0, apiVersionsRequest)
+  const response = await broker.request(apis.apiVersions, 0, apiVersionsRequest)
   if (response === undefined) throw new Error(`Broker ${broker.id} did not respond to ApiVersions`)
   return response.apiKeys.map(({ apiKey, maxVersion }) => {
     const api = Object.values(apis).find(({ key }) => key === apiKey)
@@ -31,7 +31,7 @@ function target(api: AnyApi, maxVersion: number): Target {
       const { request, frame } = generate(values)
       await kafka.sendFrame(frame)
       const hasResponse = request['acks'] !== 0
-      const response = hasResponse ? await kafka.answer(api, version) : 'closed'
+      const response = hasResponse ? await kafka.receive(api, version) : 'closed'
       if (response === 'closed' || response === 'silent') {
         await reconnect(kafka)
         return response === 'silent' ? 'timeout' : 'closed'

@@ -1,6 +1,6 @@
 /**
- * A well-behaved client beside the fuzzer. Its own topic and group must keep working and keep their
- * data, and nothing that the fuzzer has stored may break the responses that list everything.
+ * A well-behaved client that runs alongside the fuzzer. Its topic and group must stay available and
+ * keep their data, and no state stored by the fuzzer may break list responses.
  */
 import assert from 'node:assert/strict'
 import { offsetsTopic, resourceTypes, zeroTopicId } from '@naru/model'
@@ -27,7 +27,7 @@ const configs = Object.entries({
 export class Probe {
   readonly #broker: ClusterBroker
   readonly #brokers: readonly ClusterBroker[]
-  /** Of its topic and of its group. */
+  /** The name of the probe's topic and group. */
   readonly #name: string
   #endOffset = 0n
   #committedOffset = -1n
@@ -50,21 +50,21 @@ export class Probe {
     await this.#send(apis.createTopics, 5, create([topic]))
   }
 
-  /** Rejects if the broker does not serve it. */
+  /** Rejects if the broker fails to serve the probe. */
   async check(): Promise<void> {
     await this.#checkRecords()
     await this.#checkOffsets()
     await this.#checkListings()
   }
 
-  /** Its partition has one replica, so only fencing or a restart begins a new leader epoch. */
+  /** The partition has one replica, so only fencing or a restart bumps its leader epoch. */
   async checkNeverFenced(): Promise<void> {
     const { topics } = await this.#send(apis.metadata, 9, metadata([this.#name]))
     assert.equal(topics[0]?.partitions[0]?.leaderEpoch, 0, `Broker ${this.#broker.id} was fenced`)
   }
 
-  /** Bounds the state that the fuzzer accumulates, and restores what it needs to get deep. */
-  async tidy(topicIds: Map<string, string>): Promise<void> {
+  /** Bounds the state that the fuzzer accumulates, and restores the topics and configs it needs. */
+  async cleanUp(topicIds: Map<string, string>): Promise<void> {
     const resources = ['', String(this.#broker.id)].map((resourceName) => {
       return { resourceType: resourceTypes.broker, resourceName, configs: [] }
     })
@@ -101,8 +101,8 @@ export class Probe {
       const request = { groupId: name, topics: null, groups: [], requireStable: false }
       return this.#send(apis.offsetFetch, 5, request, await this.#coordinator())
     })
-    const found = topics[0]?.partitions[0]?.committedOffset ?? -1n
-    assert.equal(found, this.#committedOffset, `Group ${name} lost its offset`)
+    const fetchedOffset = topics[0]?.partitions[0]?.committedOffset ?? -1n
+    assert.equal(fetchedOffset, this.#committedOffset, `Group ${name} lost its offset`)
     const committedOffset = ++this.#committedOffset
     const partitions = [
       { partitionIndex: 0, committedOffset, committedLeaderEpoch: -1, committedMetadata: '' },
@@ -121,7 +121,10 @@ export class Probe {
     })
   }
 
-  /** In old versions, whose strings are the most limited. ListGroups needs every coordinator. */
+  /**
+   * Uses old API versions, which have the tightest string limits. ListGroups needs every
+   * coordinator.
+   */
   async #checkListings(): Promise<void> {
     const listed = await this.#retry('ListGroups', () =>
       this.#send(apis.listGroups, 0, { statesFilter: [], typesFilter: [] }),
@@ -164,8 +167,8 @@ export class Probe {
     request: Q,
     broker = this.#broker,
   ): Promise<R> {
-    await using client = new WireClient(broker.bootstrap, { silenceMs: timeoutMs })
-    const response = await client.ask(api, version, request)
+    await using client = new WireClient(broker.bootstrap, { requestTimeoutMs: timeoutMs })
+    const response = await client.request(api, version, request)
     if (typeof response !== 'string') return response
     throw new Error(`Broker ${broker.id} did not respond to ${api.name}: ${response}`)
   }

@@ -1,4 +1,4 @@
-/** What a fuzzing run has sent and found. */
+/** The request counts and failures of a fuzzing run. */
 export class Report {
   /** Request counts by target and outcome. */
   readonly outcomes = new Map<string, Map<string, number>>()

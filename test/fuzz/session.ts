@@ -1,7 +1,7 @@
 /** The state of one fuzzing client, and the values that a well-behaved client would send in it. */
 import {
-  brokerSettingKeys,
   type ConfigKey,
+  dynamicBrokerConfigKeys,
   groupConfigKeys,
   resourceTypes,
   topicConfigKeys,
@@ -18,7 +18,9 @@ const configKeys: Record<number, readonly ConfigKey[]> = {
   [resourceTypes.topic]: topicConfigKeys,
   [resourceTypes.group]: groupConfigKeys,
   // Connection limits would rightly lock the fuzzer out.
-  [resourceTypes.broker]: brokerSettingKeys.filter(({ name }) => !name.includes('connection')),
+  [resourceTypes.broker]: dynamicBrokerConfigKeys.filter(
+    ({ name }) => !name.includes('connection'),
+  ),
 }
 
 const constants: Record<string, readonly unknown[]> = {
@@ -72,7 +74,7 @@ export class Session {
     this.reset()
   }
 
-  /** Becomes a new client, of another topic and group. */
+  /** Starts over as a new client with another topic and group. */
   reset(): void {
     const { random } = this
     this.#topic = random.pick(topicNames)
@@ -88,7 +90,7 @@ export class Session {
     this.#learned.set('offset', 0).set('sessionId', 0)
   }
 
-  /** Keeps using an extreme group id, so that whatever the broker accepted has consequences. */
+  /** Reuses an extreme group id, so that later requests exercise any state stored under it. */
   adopt(role: string, value: string): void {
     if (role === 'group') this.#group = value
   }
@@ -103,9 +105,9 @@ export class Session {
     const { random } = this
     switch (role) {
       case 'topic':
-        return this.#someTopic()
+        return this.#pickTopic()
       case 'topicId':
-        return this.#topicIds.get(this.#someTopic())
+        return this.#topicIds.get(this.#pickTopic())
       case 'group':
         return this.#group
       case 'instanceId':
@@ -116,15 +118,15 @@ export class Session {
         return this.#resourceType
       case 'resourceName':
         if (this.#resourceType === resourceTypes.broker) return random.pick(['', '1'])
-        return this.#resourceType === resourceTypes.group ? this.#group : this.#someTopic()
+        return this.#resourceType === resourceTypes.group ? this.#group : this.#pickTopic()
       case 'configName':
         this.#configKey = random.pick(configKeys[this.#resourceType] ?? [])
         return this.#configKey.name
       case 'lastConfigName':
         return this.#configKey.name
       case 'configValue': {
-        const { default: usual, oneOf, min = 0, max = 2n ** 63n - 1n } = this.#configKey
-        return String(random.pick(oneOf ?? [usual, usual, min, max, 2 ** 31 - 1]))
+        const { default: defaultValue, oneOf, min = 0, max = 2n ** 63n - 1n } = this.#configKey
+        return String(random.pick(oneOf ?? [defaultValue, defaultValue, min, max, 2 ** 31 - 1]))
       }
       case 'offset':
         return random.chance(0.5) ? 0 : this.#learned.get(role)
@@ -154,7 +156,7 @@ export class Session {
     } else if (value !== -1 && value !== -1n) this.#learned.set(roleOf(path), value)
   }
 
-  #someTopic(): string {
+  #pickTopic(): string {
     return this.random.chance(0.8) ? this.#topic : this.random.pick(topicNames)
   }
 }

@@ -2,7 +2,7 @@ import type { ClientHttp2Session } from 'node:http2'
 import type { WireClient } from '../support/wire-client.ts'
 import type { Values } from './values.ts'
 
-/** After this long a request is abandoned: a broker may rightly hold it for as long as it asks. */
+/** Timing out is not a failure: a request may legitimately specify a long wait. */
 export const requestTimeoutMs = 1_000
 
 export interface Connections {

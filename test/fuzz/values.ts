@@ -1,4 +1,7 @@
-/** Draws the field values of one request: mostly plausible, so that the extreme ones get deep. */
+/**
+ * Generates the field values of one request. Most are plausible, so that the extreme ones reach
+ * code beyond the initial validation.
+ */
 import { ByteWriter } from '@naru/base'
 import { maxStringBytes, offsetsTopic } from '@naru/model'
 import type { SeededRandom } from '@naru/simulator'
@@ -87,8 +90,8 @@ export class Values {
   bytes(): Buffer {
     const { random } = this
     if (!this.isExtreme()) return random.bytes(random.below(12))
-    const wanted = random.chance(0.01) ? 1 << 20 : random.pick([0, 1, 1_023, 1_024, 33_000])
-    const size = Math.min(wanted, this.#remainingBytes)
+    const targetSize = random.chance(0.01) ? 1 << 20 : random.pick([0, 1, 1_023, 1_024, 33_000])
+    const size = Math.min(targetSize, this.#remainingBytes)
     this.#remainingBytes -= size
     return Buffer.alloc(size, random.pick([0, 0x61, 0xff]))
   }
@@ -104,7 +107,7 @@ export class Values {
     return Array.from({ length }, element)
   }
 
-  /** Up to more copies of one element than a spread call can take. */
+  /** Repeats one element, sometimes beyond the argument limit of a spread call. */
   #repeated<T>(element: () => T): T[] {
     const [bytes, elements] = [this.#remainingBytes, this.#remainingElements]
     const value = element()

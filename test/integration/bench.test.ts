@@ -1,14 +1,14 @@
-// `naru bench`: every benchmark for a moment, by the real program against real brokers. What it measures is never asserted.
+// Runs each `naru bench` command briefly against real brokers. Performance is never asserted.
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
-import { type Ended, naru, startNaru } from '../support/naru.ts'
+import { type CommandResult, naru, startNaru } from '../support/naru.ts'
 import { freePort } from '../support/ports.ts'
 
-/** On a machine that is busy with other tests a moment may take long. */
-const runMsMax = 200_000
-const moment = ['--warm-up', '1ms', '--duration', '300ms', '--megabytes', '1', '--format', 'json']
+/** Generous, because other tests may be loading the machine. */
+const maxRunMs = 200_000
+const shortRun = ['--warm-up', '1ms', '--duration', '300ms', '--megabytes', '1', '--format', 'json']
 
 let broker: BrokerProcess
 
@@ -20,11 +20,14 @@ afterAll(async () => {
   await broker[Symbol.asyncDispose]()
 })
 
-function bench(...args: readonly string[]): Promise<Ended> {
-  return naru(['bench', ...args], { env: { NARU_BOOTSTRAP: broker.bootstrap }, runMsMax })
+function bench(...args: readonly string[]): Promise<CommandResult> {
+  return naru(['bench', ...args], {
+    env: { NARU_BOOTSTRAP: broker.bootstrap },
+    timeoutMs: maxRunMs,
+  })
 }
 
-async function measured(...args: readonly string[]) {
+async function runBenchmark(...args: readonly string[]) {
   const { code, stdout, stderr } = await bench(...args)
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
   const { kind, items, errors } = JSON.parse(stdout)
@@ -47,62 +50,62 @@ function row(partitions: number) {
 }
 
 it.each([
-  ['flat out', ['produce']],
-  ['at a fixed rate', ['produce', '--rate', '500', '--batch', '5', '--acks', 'leader']],
-  ['from its own topic', ['consume']],
+  ['unthrottled produce', ['produce']],
+  ['fixed-rate produce', ['produce', '--rate', '500', '--batch', '5', '--acks', 'leader']],
+  ['consume from a temporary topic', ['consume']],
 ])(
-  'measures %s, and finds the process of the broker',
+  'measures %s and detects the broker process',
   async (_, args) => {
-    const items = await measured(...args, ...moment)
+    const items = await runBenchmark(...args, ...shortRun)
     expect(items).toMatchObject([{ ...row(6), throughputRatio: null }])
     expect(items[0].recordsPerS).toBeGreaterThan(0)
   },
-  runMsMax,
+  maxRunMs,
 )
 
 it(
-  'measures how long a record takes from one end to the other',
+  'measures end-to-end latency',
   async () => {
-    const items = await measured('e2e', '-p', '2', '--pid', String(broker.pid), ...moment)
+    const items = await runBenchmark('e2e', '-p', '2', '--pid', String(broker.pid), ...shortRun)
     expect(items).toMatchObject([row(2)])
   },
-  runMsMax,
+  maxRunMs,
 )
 
 it(
-  'measures few partitions and many, and says how these compare',
+  'compares partition counts',
   async () => {
-    const items = await measured('partitions', '-p', '2,30', ...moment)
+    const items = await runBenchmark('partitions', '-p', '2,30', ...shortRun)
     expect(items).toMatchObject([
       row(2),
       { ...row(30), throughputRatio: aNumber, p99Ratio: aNumber },
     ])
   },
-  runMsMax,
+  maxRunMs,
 )
 
 it(
-  'takes two clusters in turns, each with its own settings',
+  'compares two clusters with separate topic configs',
   async () => {
     const against = ['--against', broker.bootstrap, '--against-config', 'naru.flush=never']
-    // Enough for a ratio: CPU is counted in ticks of 10 ms.
-    const load = ['--rounds', '2', ...moment, '--megabytes', '50']
-    const items = await measured('produce', ...against, ...load)
+    // Write enough data for a CPU ratio: CPU time is counted in 10 ms ticks.
+    const load = ['--rounds', '2', ...shortRun, '--megabytes', '50']
+    const items = await runBenchmark('produce', ...against, ...load)
     expect(items).toMatchObject([
       { cluster: `${broker.bootstrap} naru.flush=never`, throughputRatio: null },
       { cluster: broker.bootstrap, throughputRatio: aNumber, cpuRatio: aNumber },
     ])
   },
-  runMsMax,
+  maxRunMs,
 )
 
 it(
-  'reads a topic that exists, and leaves nothing behind but that',
+  'consumes an existing topic and leaves no temporary topics',
   async () => {
     const env = { NARU_BOOTSTRAP: broker.bootstrap }
     expect(await naru(['produce', 'orders'], { env, input: 'a\nb\n' })).toMatchObject({ code: 0 })
     const time = ['--warm-up', '1ms', '--duration', '100ms', '--format', 'json']
-    expect(await measured('consume', '--topic', 'orders', ...time)).toHaveLength(1)
+    expect(await runBenchmark('consume', '--topic', 'orders', ...time)).toHaveLength(1)
     const { stdout } = await naru(['topic', 'list', '--format', 'name'], { env })
     expect(stdout).toBe('orders\n')
     const misspelt = await bench('consume', '--topic', 'ordres', ...time)
@@ -111,14 +114,14 @@ it(
       stderr: expect.stringContaining('Did you mean orders?'),
     })
   },
-  runMsMax,
+  maxRunMs,
 )
 
 it(
-  'watches a cluster that somebody else breaks, and sees how long writes stand still',
+  'measures write stalls of an externally restarted broker',
   async () => {
     await using other = await BrokerProcess.start()
-    await using client = await connect(other.bootstrap, { retryMs: runMsMax })
+    await using client = await connect(other.bootstrap, { retryTimeoutMs: maxRunMs })
     const args = [
       'bench',
       'failover',
@@ -129,73 +132,73 @@ it(
       '--format',
       'json',
     ]
-    const { child, ended } = startNaru(args, { runMsMax })
-    const written = await writesBeyond(client, 0n)
+    const { child, ended } = startNaru(args, { timeoutMs: maxRunMs })
+    const written = await waitForEndOffsetAbove(client, 0n)
     await other.kill()
     await other.restart()
-    // Both loads write again by the time that one has written a second's worth.
-    const again = await writesBeyond(client, written)
-    await writesBeyond(client, again + 100n)
+    // After one second's worth of records, both producers have resumed.
+    const resumed = await waitForEndOffsetAbove(client, written)
+    await waitForEndOffsetAbove(client, resumed + 100n)
     child.kill('SIGINT')
     const { code, stdout } = await ended
     expect(code).toBe(0)
     const { items } = JSON.parse(stdout)
     expect(items.map(({ load }: { load: string }) => load)).toEqual(['steady', 'awaited'])
-    for (const { silences, maxMs } of items) {
-      expect(silences).toBeGreaterThan(0)
+    for (const { stalls, maxMs } of items) {
+      expect(stalls).toBeGreaterThan(0)
       expect(maxMs).toBeGreaterThan(100)
     }
   },
-  runMsMax,
+  maxRunMs,
 )
 
 it(
-  'kills brokers of its own cluster',
+  'measures failover in a temporary cluster',
   async () => {
     const { code, stdout, stderr } = await bench('failover', '--rounds', '1', '--format', 'json')
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     expect(JSON.parse(stdout).items).toMatchObject([
-      { load: 'steady', silences: 1, lengthsMs: [aNumber], failed: 0 },
-      { load: 'awaited', silences: 1, lengthsMs: [aNumber], failed: 0 },
+      { load: 'steady', stalls: 1, durationsMs: [aNumber], failed: 0 },
+      { load: 'awaited', stalls: 1, durationsMs: [aNumber], failed: 0 },
     ])
   },
-  runMsMax,
+  maxRunMs,
 )
 
 it.each([
-  [['produce', '--size', '10000000', '--batch', '1000'], 'are more than a request holds'],
-  [['produce', '--rate', '0'], '--rate takes a whole number from 1'],
-  [['partitions', '-p', '10,many'], '--partitions takes a whole number from 1'],
-  [['produce', '--pid', '1,2'], '2 named as the processes of 1 broker'],
-  [['produce', '--against-config', 'a=b'], 'are for the cluster of --against'],
+  [['produce', '--size', '10000000', '--batch', '1000'], 'exceed the maximum request size'],
+  [['produce', '--rate', '0'], '--rate must be an integer from 1'],
+  [['partitions', '-p', '10,many'], '--partitions must be an integer from 1'],
+  [['produce', '--pid', '1,2'], 'Expected 1 broker PID, got 2'],
+  [['produce', '--against-config', 'a=b'], 'require --against'],
   [['consume', '--topic', 'orders', '--size', '5'], 'cannot be used with'],
-  [['failover', '--duration', '5s'], 'are for a cluster at --bootstrap'],
+  [['failover', '--duration', '5s'], 'require --bootstrap'],
 ])(
-  'refuses %j',
+  'rejects %j',
   async (args, text) => {
     const { code, stdout, stderr } = await bench(...args)
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
     expect(stderr).toContain(text)
   },
-  runMsMax,
+  maxRunMs,
 )
 
 it(
-  'says what a broker refuses, and where there is none',
+  'reports broker errors and unreachable brokers',
   async () => {
-    const large = await bench('produce', '--batch', '3', '--size', '1000000', ...moment)
+    const large = await bench('produce', '--batch', '3', '--size', '1000000', ...shortRun)
     expect(large).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('(MESSAGE_TOO_LARGE, 10)'),
     })
-    const nowhere = await bench('e2e', '-b', `127.0.0.1:${await freePort()}`)
-    expect(nowhere).toMatchObject({ code: 3, stderr: expect.stringContaining('refused') })
+    const unreachable = await bench('e2e', '-b', `127.0.0.1:${await freePort()}`)
+    expect(unreachable).toMatchObject({ code: 3, stderr: expect.stringContaining('refused') })
   },
-  runMsMax,
+  maxRunMs,
 )
 
-/** Waits until the benchmark's topic ends beyond `offset`, and gives its end. */
-function writesBeyond({ admin }: Client, offset: bigint): Promise<bigint> {
+/** Waits until the benchmark topic's end offset exceeds `offset`, and returns it. */
+function waitForEndOffsetAbove({ admin }: Client, offset: bigint): Promise<bigint> {
   return eventually('writes to the topic of the benchmark', async () => {
     const topic = (await admin.listTopics()).find(({ name }) => name.startsWith('naru-bench-'))
     const end = topic && (await admin.offsets(topic)).get(0)?.end

@@ -1,4 +1,4 @@
-// Our client in a group whose coordinator is killed: nothing is skipped, and the group knows in the end that it has read everything.
+// The Naru consumer skips no records and commits all offsets across a coordinator failover.
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -6,7 +6,7 @@ import { GroupReader } from '../support/group-reader.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const partitions = 4
-const atOnce = 200
+const recordsPerRound = 200
 
 let cluster: TestCluster
 let client: Client
@@ -22,7 +22,7 @@ afterAll(async () => {
 })
 
 it.each(['classic', 'consumer'] as const)(
-  'a %s group survives its coordinator',
+  'a %s group survives coordinator failover',
   async (protocol) => {
     const topic = `orders-${protocol}`
     const group = `billing-${protocol}`
@@ -30,40 +30,48 @@ it.each(['classic', 'consumer'] as const)(
     await using producer = client.producer()
     let written = 0
     const write = async () => {
-      const numbers = Array.from({ length: atOnce }, (_, index) => written + index)
-      written += atOnce
+      const numbers = Array.from({ length: recordsPerRound }, (_, index) => written + index)
+      written += recordsPerRound
       await Promise.all(
         numbers.map((n) => producer.send({ topic, partition: n % partitions, value: `${n}` })),
       )
     }
 
-    const options = { group, protocol, heartbeatMs: 200, commitIntervalMs: 100 }
+    const options = {
+      groupId: group,
+      protocol,
+      heartbeatIntervalMs: 200,
+      autoCommitIntervalMs: 100,
+    }
     const readers = [1, 2].map(() => new GroupReader(client, options, topic))
-    const read = () => new Set(readers.flatMap(({ values }) => values))
-    const all = (what: string) =>
+    const consumed = () => new Set(readers.flatMap(({ values }) => values))
+    const waitForAllRecords = (phase: string) =>
       eventually(
-        `${what}: ${read().size} of ${written}`,
-        () => read().size === written || undefined,
+        `${phase}: ${consumed().size} of ${written}`,
+        () => consumed().size === written || undefined,
       )
     for (const reader of readers) {
-      await reader.until('half', () => reader.partitions.length === partitions / 2)
+      await reader.until(
+        'half of the partitions',
+        () => reader.partitions.length === partitions / 2,
+      )
     }
     await write()
-    await all('before')
+    await waitForAllRecords('before failover')
 
     const { coordinator } = await client.admin.groups.describe(group)
     await cluster.broker(coordinator).kill()
     await write()
-    await all('without the coordinator')
+    await waitForAllRecords('after failover')
     await cluster.startAll()
     await write()
-    await all('with all brokers')
+    await waitForAllRecords('after restart')
 
     for (const reader of readers) await reader[Symbol.asyncDispose]()
     const lags = await client.admin.groups.lag(group)
     expect(lags.map(({ lag }) => lag)).toEqual(Array(partitions).fill(0n))
-    // Nothing is read again but what was not committed when partitions changed hands.
-    const twice = readers.flatMap(({ values }) => values).length - written
-    expect(twice).toBeLessThanOrEqual(2 * atOnce)
+    // Only records that were uncommitted at a rebalance may be redelivered.
+    const duplicates = readers.flatMap(({ values }) => values).length - written
+    expect(duplicates).toBeLessThanOrEqual(2 * recordsPerRound)
   },
 )

@@ -1,11 +1,11 @@
-// `naru events`: what happened in a cluster, from the file of any voter, over deaths of the controller and of the broker that
-// is asked.
+// `naru events` reads the cluster's event history from any voter, and survives the failure of the
+// controller or of the serving broker.
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
-import { lastingPorts } from '../support/lasting-ports.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
+import { reservePorts } from '../support/reserved-ports.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
 interface EventItem {
@@ -18,9 +18,9 @@ interface EventItem {
   readonly details: Readonly<Record<string, unknown>>
 }
 
-async function grpcCluster(): Promise<TestCluster> {
+async function startGrpcCluster(): Promise<TestCluster> {
   const cluster = await prepareCluster()
-  await cluster.openGrpc()
+  await cluster.enableGrpc()
   await cluster.startAll()
   return cluster
 }
@@ -36,42 +36,42 @@ async function eventsAt(bootstrap: string, ...args: readonly string[]): Promise<
   return document.items
 }
 
-/** A topic with a replica of three partitions on each broker, of which each leads one. */
+/** Creates three fully replicated partitions, one led by each broker. */
 async function createTopic(cluster: TestCluster, name: string): Promise<void> {
   const [{ bootstrap }] = cluster.brokers as [ClusterBroker]
   const created = await naru(['topic', 'create', name, '-p', '3', '-b', bootstrap])
   expect(created.code).toBe(0)
 }
 
-function about(events: readonly EventItem[], name: string, nodeId: number): EventItem[] {
+function eventsForNode(events: readonly EventItem[], name: string, nodeId: number): EventItem[] {
   return events.filter(({ event, details }) => event === name && details['nodeId'] === nodeId)
 }
 
-/** A busy machine may have the quorum elect another leader at any time. */
-const isOfBrokers = ({ event }: EventItem) => event !== 'quorumLeaderElected'
+/** Excludes quorum elections, which can happen at any time on a busy machine. */
+const isBrokerEvent = ({ event }: EventItem) => event !== 'quorumLeaderElected'
 
-it('shows in order who was fenced and who leads, after the controller was killed', async () => {
-  await using cluster = await grpcCluster()
+it('lists fencing and leader elections in order after the controller is killed', async () => {
+  await using cluster = await startGrpcCluster()
   await createTopic(cluster, 'orders')
   const controller = await cluster.controller()
   const survivors = cluster.others(controller)
   const killedMs = Date.now()
   await controller.kill()
-  const [asked] = survivors as [ClusterBroker]
-  const fenced = await eventually('the fence of the controller', async () => {
-    const events = await eventsAt(asked.bootstrap, '--since', '10m')
-    const ends = about(events, 'brokerFenced', controller.id)
-    return ends.length > 0 ? events : undefined
+  const [survivor] = survivors as [ClusterBroker]
+  const fenced = await eventually('the old controller is fenced', async () => {
+    const events = await eventsAt(survivor.bootstrap, '--since', '10m')
+    const fencings = eventsForNode(events, 'brokerFenced', controller.id)
+    return fencings.length > 0 ? events : undefined
   })
-  const [successor, ...decided] = fenced.filter(({ time }) => Date.parse(time) >= killedMs)
+  const [successor, ...subsequent] = fenced.filter(({ time }) => Date.parse(time) >= killedMs)
   expect(successor).toMatchObject({ event: 'quorumLeaderElected', cause: 'election' })
   expect(survivors.map(({ id }) => id)).toContain(successor?.details['nodeId'])
-  const after = decided.filter(isOfBrokers)
+  const after = subsequent.filter(isBrokerEvent)
   const elected = after.filter(({ event }) => event === 'leaderElected')
-  // It led one of the partitions, and was in sync in all of them.
+  // The old controller led one partition and was in the ISR of all three.
   expect(elected).toHaveLength(1)
   const [election] = elected as [EventItem]
-  expect(after.map(({ event, about: what }) => `${event} ${what}`)).toEqual([
+  expect(after.map(({ event, about: subject }) => `${event} ${subject}`)).toEqual([
     `brokerFenced broker ${controller.id}`,
     ...['orders:0', 'orders:1', 'orders:2'].flatMap((name) => [
       ...(name === election.about ? [`leaderElected ${name}`] : []),
@@ -81,16 +81,16 @@ it('shows in order who was fenced and who leads, after the controller was killed
   const { leaderId } = election.details
   expect(survivors.map(({ id }) => id)).toContain(leaderId)
   expect(election.details).toMatchObject({ previousLeaderId: controller.id, leaderEpoch: 1 })
-  expect(election.text).toBe(`leader ${leaderId}, before ${controller.id}, epoch 1`)
+  expect(election.text).toBe(`leader ${leaderId}, previously ${controller.id}, epoch 1`)
 
   await controller.start()
-  const whole = await eventually('its return', async () => {
-    const events = await eventsAt(asked.bootstrap)
-    const grown = events.slice(fenced.length).filter(({ event }) => event === 'isrGrown')
-    return grown.length === 3 ? events : undefined
+  const history = await eventually('the old controller rejoins every ISR', async () => {
+    const events = await eventsAt(survivor.bootstrap)
+    const expansions = events.slice(fenced.length).filter(({ event }) => event === 'isrGrown')
+    return expansions.length === 3 ? events : undefined
   })
-  expect(whole.slice(0, fenced.length)).toEqual(fenced)
-  const later = whole.slice(fenced.length).filter(isOfBrokers)
+  expect(history.slice(0, fenced.length)).toEqual(fenced)
+  const later = history.slice(fenced.length).filter(isBrokerEvent)
   expect(later.map(({ event }) => event)).toEqual([
     'brokerRegistered',
     'brokerUnfenced',
@@ -98,25 +98,25 @@ it('shows in order who was fenced and who leads, after the controller was killed
     'isrGrown',
     'isrGrown',
   ])
-  const indexes = whole.map(({ index }) => BigInt(index))
+  const indexes = history.map(({ index }) => BigInt(index))
   expect(indexes).toEqual(indexes.toSorted((a, b) => (a < b ? -1 : 1)))
-  expect(whole[0]).toMatchObject({ event: 'featureChanged', cause: 'new cluster' })
-  const times = whole.map(({ time }) => Date.parse(time))
+  expect(history[0]).toMatchObject({ event: 'featureChanged', cause: 'new cluster' })
+  const times = history.map(({ time }) => Date.parse(time))
   expect(times.every((time) => time > killedMs - 600_000 && time <= Date.now())).toBe(true)
 
-  // Every voter has kept the same, those that were killed and started again included.
+  // Every voter has the same history, including the restarted one.
   for (const { bootstrap } of cluster.brokers) {
     await eventually('the same events', async () => {
-      // On a busy machine others may follow.
-      const events = (await eventsAt(bootstrap)).slice(0, whole.length)
-      return JSON.stringify(events) === JSON.stringify(whole) ? true : undefined
+      // A busy machine may add further events.
+      const events = (await eventsAt(bootstrap)).slice(0, history.length)
+      return JSON.stringify(events) === JSON.stringify(history) ? true : undefined
     })
   }
   await cluster.killAll()
   await cluster.startAll()
-  const kept = await eventsAt(asked.bootstrap)
-  expect(kept.slice(0, whole.length)).toEqual(whole)
-  const lines = (await naru(['events', '-b', asked.bootstrap])).stdout.split('\n')
+  const stored = await eventsAt(survivor.bootstrap)
+  expect(stored.slice(0, history.length)).toEqual(history)
+  const lines = (await naru(['events', '-b', survivor.bootstrap])).stdout.split('\n')
   expect(lines).toContainEqual(
     expect.stringMatching(
       new RegExp(`^\\d{4}-\\S+Z  broker ${controller.id} {6}fenced \\([^)]+\\)$`),
@@ -124,55 +124,55 @@ it('shows in order who was fenced and who leads, after the controller was killed
   )
 }, 120_000)
 
-it('follows on at another voter when the one that is asked goes away', async () => {
-  await using cluster = await grpcCluster()
+it('--follow fails over to another voter', async () => {
+  await using cluster = await startGrpcCluster()
   const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
   const args = ['-b', third.bootstrap, '--follow', '--format', 'ndjson']
-  const following = startNaru(['events', ...args])
-  await following.until('"broker 3","text":"serves"')
+  const follower = startNaru(['events', ...args])
+  await follower.until('"broker 3","text":"unfenced"')
   await createTopic(cluster, 'before')
-  await following.until('"about":"before"')
-  // It is asked first, as its number is the lowest.
+  await follower.until('"about":"before"')
+  // The CLI connects to the voter with the lowest id first.
   await first.kill()
-  await following.until('"broker 1","text":"fenced"')
+  await follower.until('"broker 1","text":"fenced"')
   expect((await naru(['topic', 'create', 'after', '-b', second.bootstrap])).code).toBe(0)
-  await following.until('"about":"after"')
-  following.child.kill('SIGINT')
-  const { code, stdout, stderr } = await following.ended
+  await follower.until('"about":"after"')
+  follower.child.kill('SIGINT')
+  const { code, stdout, stderr } = await follower.ended
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
-  const told = stdout
+  const streamed = stdout
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line) as EventItem)
-  const whole = await eventsAt(second.bootstrap)
-  expect(told).toEqual(whole.slice(0, told.length))
+  const history = await eventsAt(second.bootstrap)
+  expect(streamed).toEqual(history.slice(0, streamed.length))
 }, 120_000)
 
-it('is read at a voter when the broker has no vote, and refused where there is none', async () => {
-  await using cluster = await grpcCluster()
+it('reads from a voter when bootstrapped at an observer, and fails if no voter serves gRPC', async () => {
+  await using cluster = await startGrpcCluster()
   const observer = await cluster.add(4)
-  const [port] = (await lastingPorts(1)) as [number]
+  const [port] = (await reservePorts(1)) as [number]
   observer.settings.set('naru.grpc.listeners', `127.0.0.1:${port}`)
   await observer.start()
   const events = await eventsAt(observer.bootstrap)
-  expect(about(events, 'brokerUnfenced', 4)).toHaveLength(1)
+  expect(eventsForNode(events, 'brokerUnfenced', 4)).toHaveLength(1)
   for (const { settings } of cluster.brokers.slice(0, 3)) settings.delete('naru.grpc.listeners')
   await cluster.killAll()
   await cluster.startAll()
-  const refused = await naru(['events', '-b', observer.bootstrap])
-  expect(refused.code).toBe(1)
-  expect(refused.stderr).toContain(
-    'Broker 4 has no vote in the quorum and keeps no events: ask one of 1, 2, 3 (NOT_CONTROLLER, 41)',
+  const failure = await naru(['events', '-b', observer.bootstrap])
+  expect(failure.code).toBe(1)
+  expect(failure.stderr).toContain(
+    'Broker 4 is not a quorum voter and stores no events; use one of brokers 1, 2, 3 (NOT_CONTROLLER, 41)',
   )
-  // With a vote it keeps what comes, and tells from where on.
+  // Once promoted to voter, the broker stores new events and reports the gap before them.
   expect((await naru(['quorum', 'add', '4', '-b', observer.bootstrap])).code).toBe(0)
   await createTopic(cluster, 'later')
-  const kept = await eventually('the topic in its file', async () => {
-    const found = await eventsAt(observer.bootstrap)
-    return found.some(({ about: name }) => name === 'later') ? found : undefined
+  const stored = await eventually('the new voter has stored the topic event', async () => {
+    const current = await eventsAt(observer.bootstrap)
+    return current.some(({ about: name }) => name === 'later') ? current : undefined
   })
-  expect(kept[0]).toMatchObject({
+  expect(stored[0]).toMatchObject({
     event: 'eventsMissing',
-    text: expect.stringMatching(/^entries \d+ to \d+ are missing: the broker did not vote$/),
+    text: expect.stringMatching(/^entries \d+ to \d+ are missing: the broker was an observer$/),
   })
 }, 120_000)

@@ -1,7 +1,7 @@
-// The commands about the cluster itself, by the real program against a real broker.
+// End-to-end tests of the cluster and broker commands.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { type Ended, naru } from '../support/naru.ts'
+import { type CommandResult, naru } from '../support/naru.ts'
 
 let broker: BrokerProcess
 
@@ -14,11 +14,11 @@ afterAll(async () => {
   await broker[Symbol.asyncDispose]()
 })
 
-function run(...args: readonly string[]): Promise<Ended> {
+function run(...args: readonly string[]): Promise<CommandResult> {
   return naru(args, { env: { NARU_BOOTSTRAP: broker.bootstrap } })
 }
 
-/** What a command that succeeds prints. */
+/** Runs a command, asserts success and returns its stdout. */
 async function ok(...args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await run(...args)
   expect({ args, code, stderr }).toEqual({ args, code: 0, stderr: '' })
@@ -30,11 +30,11 @@ async function itemOf(...args: readonly string[]): Promise<unknown> {
 }
 
 describe('naru cluster', () => {
-  it('id: the id and nothing else', async () => {
+  it('id prints only the cluster id', async () => {
     expect(await ok('cluster', 'id')).toMatch(/^[\w-]{22}\n$/)
   })
 
-  it('info: controller, brokers, how much there is', async () => {
+  it('info shows the controller, brokers and counts', async () => {
     const id = (await ok('cluster', 'id')).trim()
     expect(await ok('cluster', 'info')).toBe(
       [
@@ -54,17 +54,17 @@ describe('naru cluster', () => {
     })
   })
 
-  it('features: the level in use and what the broker can do', async () => {
+  it('features shows finalized and supported levels', async () => {
     const features = JSON.parse(await ok('cluster', 'features', '--format', 'json')).items
     expect(features).toContainEqual({
       feature: 'metadata.version',
       level: expect.any(Number),
-      supportedMin: 7,
-      supportedMax: 31,
+      minSupported: 7,
+      maxSupported: 31,
     })
   })
 
-  it('health: a sentence, each check, 0', async () => {
+  it('health prints a summary and each check, and exits with 0', async () => {
     expect(await ok('cluster', 'health')).toMatch(/^Healthy: .*1 of 1 broker alive; 0 of 3 part/)
     const document = JSON.parse(await ok('cluster', 'health', '--format', 'json'))
     expect(document).toMatchObject({
@@ -79,13 +79,13 @@ describe('naru cluster', () => {
     })
   })
 
-  it('health --until healthy waits for a cluster that cannot be reached, and not for ever', async () => {
+  it('health --until healthy retries an unreachable cluster until the timeout', async () => {
     const { port } = broker
     await broker.kill()
-    const waited = await run('cluster', 'health', '--until', 'healthy', '--timeout', '1s')
-    expect(waited.code).toBe(4)
-    expect(waited.stderr).toContain('did not become healthy in 1000 ms')
-    expect(waited.stderr).toContain(`127.0.0.1:${port} refused the connection`)
+    const timedOut = await run('cluster', 'health', '--until', 'healthy', '--timeout', '1s')
+    expect(timedOut.code).toBe(4)
+    expect(timedOut.stderr).toContain('did not become healthy in 1000 ms')
+    expect(timedOut.stderr).toContain(`127.0.0.1:${port} refused the connection`)
     const waiting = ok('cluster', 'health', '--until', 'healthy', '--timeout', '30s')
     await broker.restart()
     expect(await waiting).toMatch(/^Healthy:/)
@@ -94,7 +94,7 @@ describe('naru cluster', () => {
 })
 
 describe('naru broker', () => {
-  it('list: what each one is and has', async () => {
+  it('list shows the state and replica counts of each broker', async () => {
     expect(await itemOf('broker', 'list')).toEqual({
       id: 1,
       address: broker.bootstrap,
@@ -108,7 +108,7 @@ describe('naru broker', () => {
     expect(await ok('broker', 'list', '--format', 'name')).toBe('1\n')
   })
 
-  it('describe: its replicas', async () => {
+  it('describe lists the replicas of a broker', async () => {
     expect(await ok('broker', 'describe', '1')).toBe(
       [
         `broker 1 · ${broker.bootstrap} · alive · controller · leads 3 of 3 partitions`,
@@ -123,22 +123,22 @@ describe('naru broker', () => {
     const unknown = await run('broker', 'describe', '7')
     expect(unknown.code).toBe(1)
     expect(unknown.stderr).toContain('(BROKER_ID_NOT_REGISTERED, 102)')
-    expect(unknown.stderr).toContain('hint: Brokers are 1')
+    expect(unknown.stderr).toContain('hint: Registered brokers: 1')
   })
 })
 
-describe('command lines', () => {
+describe('usage', () => {
   it.each([
-    [['quorum', 'add', 'x'], 'id takes a whole number from 0'],
-    [['quorum', 'transfer', '-1'], 'id takes a whole number from 0'],
+    [['quorum', 'add', 'x'], 'id must be an integer from 0'],
+    [['quorum', 'transfer', '-1'], 'id must be an integer from 0'],
     [['quorum', 'add'], "Missing required argument 'id'"],
-    [['quorum', 'add', '2', '--endpoint', 'here:1'], '--endpoint takes NAME://host:port'],
-    [['quorum', 'add', '2', '--endpoint', 'A://h:0'], '--endpoint takes NAME://host:port'],
+    [['quorum', 'add', '2', '--endpoint', 'here:1'], '--endpoint must be NAME://host:port'],
+    [['quorum', 'add', '2', '--endpoint', 'A://h:0'], '--endpoint must be NAME://host:port'],
     [['quorum', 'stauts'], "Unknown command 'stauts'"],
     [['cluster', 'health', '--until', 'green'], 'Allowed choices are healthy'],
-    [['events', '--since', 'yesterday'], '--since takes a time like'],
-    [['broker', 'describe', '-1'], 'id takes a whole number from 0'],
-  ])('%j is refused', async (args, message) => {
+    [['events', '--since', 'yesterday'], '--since must be a duration such as'],
+    [['broker', 'describe', '-1'], 'id must be an integer from 0'],
+  ])('rejects %j', async (args, message) => {
     const { code, stdout, stderr } = await run(...args)
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
     expect(stderr).toContain(message)
@@ -154,14 +154,14 @@ describe('command lines', () => {
     [['cluster', 'info'], 'brokers[].state'],
     [['cluster', 'health'], 'detail'],
     [['cluster', 'id'], 'clusterId'],
-    [['cluster', 'features'], 'supportedMax'],
+    [['cluster', 'features'], 'maxSupported'],
     [['events'], 'details'],
-  ])('help of the formats of %j', async (command, field) => {
+  ])('--format help lists the fields of %j', async (command, field) => {
     const text = await ok(...command, '--format', 'help')
     expect(text).toMatch(new RegExp(`^${RegExp.escape(field)} `, 'm'))
   })
 
-  it('the examples in the help of cluster and broker work', async () => {
+  it('the cluster and broker help examples run successfully', async () => {
     const commands = ['info', 'health', 'id', 'features'].map((name) => ['cluster', name])
     for (const command of [...commands, ['broker', 'list'], ['broker', 'describe']]) {
       const help = await ok(...command, '--help')

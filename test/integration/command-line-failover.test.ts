@@ -1,4 +1,4 @@
-// Commands about topics while the leader of some partitions is dead or silent, and the cluster has not noticed yet.
+// Topic commands while a partition leader is dead or stalled but not yet fenced.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { naru } from '../support/naru.ts'
@@ -27,12 +27,12 @@ function run(...args: readonly string[]) {
 
 describe.each([
   ['is killed', () => victim.kill()],
-  ['stands still', () => victim.pause()],
+  ['stalls', () => victim.pause()],
 ])(
   'when the leader of some partitions %s',
-  (_, strike) => {
-    it('topics are described and deleted all the same', async () => {
-      await strike()
+  (_, injectFault) => {
+    it('topics can still be described and deleted', async () => {
+      await injectFault()
       const [described, deleted] = await Promise.all([
         run('topic', 'describe', 'kept', '--format', 'json'),
         run('topic', 'delete', 'gone', '--yes'),

@@ -1,4 +1,4 @@
-// What a person is told when the address is wrong: each mistake by name, with what to do and the exit code of the conventions.
+// Diagnostics for connection errors: each cause has its own message, hint and exit code.
 import { once } from 'node:events'
 import http from 'node:http'
 import net from 'node:net'
@@ -43,7 +43,7 @@ async function expectFailure(
   expect(stderr).toContain(`✗ ${error.message}\n  where: ${error.where}\n  hint: ${error.hint}\n`)
 }
 
-it('nothing listens', async () => {
+it('reports a refused connection', async () => {
   const server = net.createServer()
   const address = await listen(server)
   server.close()
@@ -56,7 +56,7 @@ it('nothing listens', async () => {
   })
 })
 
-it('the name is not known', async () => {
+it('reports an unresolvable host name', async () => {
   const { code, stderr } = await naru(['topic', 'list', '-b', 'nohost.invalid:9092'])
   expect(code).toBe(3)
   expect(stderr).toMatch(
@@ -65,8 +65,8 @@ it('the name is not known', async () => {
   expect(stderr).toContain('code: NARU-NET-003')
 })
 
-it('the port speaks TLS, and says nothing to plaintext', async () => {
-  // Without a certificate it answers a ClientHello with an alert, which is enough to know it by.
+it('detects a TLS listener that does not respond to plaintext', async () => {
+  // Without a certificate the server responds to a ClientHello with an alert, which identifies TLS.
   const address = await listen(tls.createServer())
   await expectFailure(address, {
     exit: 3,
@@ -76,7 +76,7 @@ it('the port speaks TLS, and says nothing to plaintext', async () => {
   })
 })
 
-it('the port speaks TLS, and answers plaintext with an alert', async () => {
+it('detects a TLS listener that responds to plaintext with an alert', async () => {
   const alert = Buffer.from([0x15, 3, 3, 0, 2, 2, 70])
   const address = await listen(
     net.createServer((socket) => socket.once('data', () => socket.end(alert))),
@@ -89,7 +89,7 @@ it('the port speaks TLS, and answers plaintext with an alert', async () => {
   })
 })
 
-it('the port belongs to an HTTP server', async () => {
+it('detects an HTTP server', async () => {
   const address = await listen(http.createServer((_, response) => response.end('hello')))
   await expectFailure(address, {
     exit: 3,
@@ -99,7 +99,7 @@ it('the port belongs to an HTTP server', async () => {
   })
 })
 
-it('the port belongs to an HTTP server that waits for a line', async () => {
+it('detects an HTTP server that waits for a complete request line', async () => {
   const address = await listen(
     net.createServer((socket) => {
       socket.on('data', (chunk) => {
@@ -115,82 +115,82 @@ it('the port belongs to an HTTP server that waits for a line', async () => {
   })
 })
 
-it('the port belongs to something else', async () => {
+it('detects an unknown protocol', async () => {
   const address = await listen(
     net.createServer((socket) => socket.write('SSH-2.0-OpenSSH_9.2\r\n')),
   )
   await expectFailure(address, {
     exit: 3,
     code: 'NARU-NET-006',
-    message: `${address} does not speak the Kafka protocol: it answered "SSH-2.0-OpenSSH_9.2"`,
+    message: `${address} does not speak the Kafka protocol: it responded with "SSH-2.0-OpenSSH_9.2"`,
     hint: '9092 by default',
   })
 })
 
-it('the connection is closed without an answer', async () => {
+it('reports a connection closed without a response', async () => {
   const address = await listen(net.createServer((socket) => socket.end()))
   await expectFailure(address, {
     exit: 3,
     code: 'NARU-NET-008',
-    message: `${address} closed the connection without an answer`,
-    hint: 'Is this the plaintext port of a Kafka broker?',
+    message: `${address} closed the connection without a response`,
+    hint: 'Verify that the port is a plaintext Kafka listener',
   })
 })
 
-it('nobody answers in time', async () => {
+it('reports a request timeout', async () => {
   const address = await listen(net.createServer((socket) => socket.resume()))
   await expectFailure(address, {
     exit: 4,
     code: 'NARU-NET-010',
-    message: `${address} did not answer ApiVersions in 500 ms`,
+    message: `${address} did not respond to ApiVersions in 500 ms`,
     hint: '--timeout',
   })
 })
 
-it('several addresses, and what each of them says', async () => {
+it('reports the error of each bootstrap address', async () => {
   const address = await listen(net.createServer((socket) => socket.end()))
   const both = `127.0.0.1:1,${address}`
   const { code, stderr } = await naru(['topic', 'list', '-b', both])
   expect(code).toBe(3)
   expect(stderr).toContain('127.0.0.1:1 refused the connection (ECONNREFUSED); ')
-  expect(stderr).toContain(`${address} closed the connection without an answer`)
+  expect(stderr).toContain(`${address} closed the connection without a response`)
 })
 
-it('the broker advertises an address that does not work', async () => {
+it('diagnoses an unreachable advertised listener', async () => {
   await using broker = await BrokerProcess.start([
     'advertised.listeners=PLAINTEXT://kafka-1.invalid:9092',
   ])
   const flags = ['-b', broker.bootstrap, '--timeout', '500ms']
-  // What any broker can answer works all the same.
+  // Requests that the bootstrap broker can handle still succeed.
   expect((await naru(['topic', 'create', 'orders', ...flags])).code).toBe(0)
   expect((await naru(['topic', 'list', ...flags])).stdout).toContain('orders')
-  const ends = await Promise.all([
+  const results = await Promise.all([
     naru(['consume', 'orders', '-e', ...flags]),
     naru(['topic', 'describe', 'orders', ...flags]),
     naru(['produce', 'orders', ...flags], { input: 'hello\n' }),
   ])
-  for (const { code, stdout, stderr } of ends) {
+  for (const { code, stdout, stderr } of results) {
     expect({ code, stdout }).toEqual({ code: 3, stdout: '' })
     expect(stderr).toContain('broker 1 advertises kafka-1.invalid:9092, and the host name')
-    expect(stderr).toContain(`by way of ${broker.bootstrap} (from the command line)`)
+    expect(stderr).toContain(`discovered via ${broker.bootstrap} (from the command line)`)
     expect(stderr).toContain('if it runs, set its advertised.listeners')
     expect(stderr).toContain('code: NARU-NET-009')
   }
-  expect(ends[2]?.stderr).toContain('1 line read, 0 written; not written: line 1')
+  expect(results[2]?.stderr).toContain('1 line read, 0 written; not written: line 1')
 })
 
-it('a broker cannot listen, or its directory is in use', async () => {
+it('start reports unusable listeners and log directories', async () => {
   await using broker = await BrokerProcess.start()
   const start = (listener: string, directory: string) =>
     naru(['start', '--set', `listeners=PLAINTEXT://${listener}`, '--set', `log.dirs=${directory}`])
-  const elsewhere = join(broker.directory, 'elsewhere')
-  const ends = await Promise.all([
-    start(broker.bootstrap, elsewhere),
+  const otherDirectory = join(broker.directory, 'elsewhere')
+  const results = await Promise.all([
+    start(broker.bootstrap, otherDirectory),
     start('127.0.0.1:0', broker.dataDirectory),
     start('127.0.0.1:0', '/dev/null/data'),
-    start('192.0.2.1:9092', `${elsewhere}-too`),
+    start('192.0.2.1:9092', `${otherDirectory}-too`),
   ])
-  expect(ends.map(({ code }) => code)).toEqual([1, 1, 1, 1])
-  const codes = ends.map(({ stderr }) => /code: (\S+)/.exec(stderr)?.[1])
+  expect(results.map(({ code }) => code)).toEqual([1, 1, 1, 1])
+  const codes = results.map(({ stderr }) => /code: (\S+)/.exec(stderr)?.[1])
   expect(codes).toEqual(['NARU-NET-001', 'NARU-DIR-001', 'NARU-DIR-005', 'NARU-NET-014'])
 })

@@ -1,11 +1,11 @@
-// Writing and reading by the command line, by the real program against a real broker: nothing is altered, nothing is lost in silence.
+// End-to-end tests of `naru produce` and `naru consume`: no record is altered or silently lost.
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { isInstalled } from '../support/installed.ts'
-import { type Ended, naru, startNaru, startNaruOnTerminal } from '../support/naru.ts'
+import { type CommandResult, naru, startNaru, startNaruOnTerminal } from '../support/naru.ts'
 import { root } from '../support/sources.ts'
 
 let broker: BrokerProcess
@@ -20,7 +20,7 @@ afterAll(async () => {
   await broker[Symbol.asyncDispose]()
 })
 
-function run(args: readonly string[], input: string | Buffer = ''): Promise<Ended> {
+function run(args: readonly string[], input: string | Buffer = ''): Promise<CommandResult> {
   return naru(args, { env, input })
 }
 
@@ -30,37 +30,42 @@ async function ok(args: readonly string[], input: string | Buffer = ''): Promise
   return stdout
 }
 
-/** A topic of one partition, with these lines in it. */
-async function filled(topic: string, lines: readonly string[], ...flags: string[]): Promise<void> {
+/** Creates a topic and produces `lines` to it. */
+async function createTopicWith(
+  topic: string,
+  lines: readonly string[],
+  ...flags: string[]
+): Promise<void> {
   await ok(['topic', 'create', topic, ...flags])
   if (lines.length > 0) await ok(['produce', topic], lines.map((line) => `${line}\n`).join(''))
 }
 
 describe('produce', () => {
-  it('says where the records are, in each format', async () => {
-    await filled('told', [], '-p', '2')
-    const produce = (...flags: string[]) => ok(['produce', 'told', '-p', '1', ...flags], 'a\nb\n')
+  it('reports the written offsets in every format', async () => {
+    await createTopicWith('reported', [], '-p', '2')
+    const produce = (...flags: string[]) =>
+      ok(['produce', 'reported', '-p', '1', ...flags], 'a\nb\n')
     const text = await produce()
-    expect(text.replace(/\d+ ms/, 'N ms')).toBe('2 records · told:1 @0–1 · acks=all · N ms\n')
+    expect(text.replace(/\d+ ms/, 'N ms')).toBe('2 records · reported:1 @0–1 · acks=all · N ms\n')
     expect(JSON.parse(await produce('--format', 'json'))).toEqual({
       apiVersion: 'naru/v1',
       kind: 'ProduceResult',
-      items: [{ topic: 'told', partition: 1, records: '2', first: '2', last: '3' }],
+      items: [{ topic: 'reported', partition: 1, records: '2', first: '2', last: '3' }],
       errors: [],
     })
     const acknowledged = (await produce('--format', 'ndjson')).trimEnd().split('\n')
     expect(acknowledged.map((line) => JSON.parse(line))).toEqual([
-      { line: '1', topic: 'told', partition: 1, offset: '4' },
-      { line: '2', topic: 'told', partition: 1, offset: '5' },
+      { line: '1', topic: 'reported', partition: 1, offset: '4' },
+      { line: '2', topic: 'reported', partition: 1, offset: '5' },
     ])
-    expect(await produce('--format', 'tsv')).toBe('told\t1\t2\t6\t7\n')
-    expect(await produce('--format', 'name')).toBe('told:1\n')
+    expect(await produce('--format', 'tsv')).toBe('reported\t1\t2\t6\t7\n')
+    expect(await produce('--format', 'name')).toBe('reported:1\n')
   })
 
-  it('keeps bytes as they are: only line ends are taken, and the last one may be missing', async () => {
-    await filled('bytes', [])
-    const lines = ['a\u2028b\rc', '', '\xff\x00\x1b[31m', 'last'].map((each) =>
-      Buffer.from(each, 'latin1'),
+  it('strips only line terminators and accepts an unterminated last line', async () => {
+    await createTopicWith('bytes', [])
+    const lines = ['a\u2028b\rc', '', '\xff\x00\x1b[31m', 'last'].map((entry) =>
+      Buffer.from(entry, 'latin1'),
     )
     const input = Buffer.concat(
       lines.map((line, n) => Buffer.concat([line, Buffer.from(n === 3 ? '' : '\r\n')])),
@@ -76,8 +81,8 @@ describe('produce', () => {
     expect(printed).toEqual(Buffer.concat([input, Buffer.from('\r\n')]))
   })
 
-  it('writes keys, headers, tombstones, compressed or not', async () => {
-    await filled('fields', [])
+  it('writes keys, headers, tombstones and compressed batches', async () => {
+    await createTopicWith('fields', [])
     await ok(['produce', 'fields', '-k', 'k', '-H', 'a=1', '-H', 'b=x=y'], 'v\n')
     await ok(['produce', 'fields', '--key-separator', '::', '-z', 'zstd'], 'k2::v:2\n::\n')
     await ok(['produce', 'fields', '--tombstone', '-k', 'k'])
@@ -88,8 +93,8 @@ describe('produce', () => {
     expect(values.map((line) => JSON.parse(line).value)).toEqual(['v', 'v:2', '', null])
   })
 
-  it('takes more than is held at once', async () => {
-    await filled('many', [], '-p', '4')
+  it('handles input larger than the send window', async () => {
+    await createTopicWith('many', [], '-p', '4')
     const lines = Array.from(
       { length: 30_000 },
       (_, n) => `${n}-${'x'.repeat(n % 10 === 0 ? 9_000 : 9)}`,
@@ -99,46 +104,49 @@ describe('produce', () => {
     expect(read.split('\n').slice(0, -1).sort()).toEqual(lines.toSorted())
   })
 
-  it('says that a topic was created, and which one was perhaps meant', async () => {
-    await filled('invoices', [])
+  it('warns about an auto-created topic and suggests a similar name', async () => {
+    await createTopicWith('invoices', [])
     const { code, stdout, stderr } = await run(['produce', 'invoice'], 'x\n')
     expect(code).toBe(0)
     expect(stdout).toContain('1 record · invoice:0 @0')
     expect(stderr).toBe('! topic invoice did not exist and was created; did you mean invoices?\n')
   })
 
-  it.each(['table', 'json', 'ndjson'])('names the line that is too large (%s)', async (format) => {
-    const topic = `large-${format}`
-    await filled(topic, [], '-c', 'max.message.bytes=1000')
-    const input = `1\n2\n${'x'.repeat(2_000)}\n4\n`
-    const { code, stdout, stderr } = await run(['produce', topic, '--format', format], input)
-    expect(code).toBe(1)
-    expect(stderr).toMatch(
-      new RegExp(`^✗ Cannot write line 3 to ${topic}:0: .* \\(MESSAGE_TOO_LARGE, 10\\)\n`),
-    )
-    expect(stderr).toContain('where: line 3 of standard input; ')
-    expect(stderr).toContain('done: 4 lines read, 3 written; not written: line 3;')
-    expect(stderr).toContain('hint: Raise max.message.bytes')
-    if (format === 'table') expect(stdout).toMatch(/^3 records · large-table:0 @0–2 · /)
-    if (format === 'json') {
-      const { items, errors } = JSON.parse(stdout)
-      expect(items).toEqual([{ topic, partition: 0, records: '3', first: '0', last: '2' }])
-      expect(errors).toHaveLength(1)
-      expect(errors[0]).toMatchObject({ line: '3', code: 'KAFKA-10', outcome: 'not written' })
-    }
-    if (format === 'ndjson') {
-      const lines = stdout
-        .trimEnd()
-        .split('\n')
-        .map((line) => JSON.parse(line))
-      expect(lines.map(({ line }) => line).sort()).toEqual(['1', '2', '3', '4'])
-      expect(lines.find(({ line }) => line === '3').error.code).toBe('KAFKA-10')
-    }
-    expect(await ok(['consume', topic, '-e', '-f', '%v '])).toBe('1 2 4 ')
-  })
+  it.each(['table', 'json', 'ndjson'])(
+    'reports the line number of an oversized record (%s)',
+    async (format) => {
+      const topic = `large-${format}`
+      await createTopicWith(topic, [], '-c', 'max.message.bytes=1000')
+      const input = `1\n2\n${'x'.repeat(2_000)}\n4\n`
+      const { code, stdout, stderr } = await run(['produce', topic, '--format', format], input)
+      expect(code).toBe(1)
+      expect(stderr).toMatch(
+        new RegExp(`^✗ Cannot write line 3 to ${topic}:0: .* \\(MESSAGE_TOO_LARGE, 10\\)\n`),
+      )
+      expect(stderr).toContain('where: line 3 of standard input; ')
+      expect(stderr).toContain('done: 4 lines read, 3 written; not written: line 3;')
+      expect(stderr).toContain('hint: Raise max.message.bytes')
+      if (format === 'table') expect(stdout).toMatch(/^3 records · large-table:0 @0–2 · /)
+      if (format === 'json') {
+        const { items, errors } = JSON.parse(stdout)
+        expect(items).toEqual([{ topic, partition: 0, records: '3', first: '0', last: '2' }])
+        expect(errors).toHaveLength(1)
+        expect(errors[0]).toMatchObject({ line: '3', code: 'KAFKA-10', outcome: 'not written' })
+      }
+      if (format === 'ndjson') {
+        const lines = stdout
+          .trimEnd()
+          .split('\n')
+          .map((line) => JSON.parse(line))
+        expect(lines.map(({ line }) => line).sort()).toEqual(['1', '2', '3', '4'])
+        expect(lines.find(({ line }) => line === '3').error.code).toBe('KAFKA-10')
+      }
+      expect(await ok(['consume', topic, '-e', '-f', '%v '])).toBe('1 2 4 ')
+    },
+  )
 
-  it('stops at a line that is no record', async () => {
-    await filled('separated', [])
+  it('stops at an invalid line', async () => {
+    await createTopicWith('separated', [])
     const { code, stderr } = await run(
       ['produce', 'separated', '--key-separator', ':'],
       'a:1\nb2\nc:3\n',
@@ -151,26 +159,26 @@ describe('produce', () => {
     expect(await ok(['consume', 'separated', '-e', '-f', '%k=%v '])).toBe('a=1 ')
   })
 
-  it('says which lines a broker that fell silent has perhaps written: 4', async () => {
+  it('reports lines with an unknown outcome and exits with 4 when the broker stalls', async () => {
     await using other = await BrokerProcess.start()
     const flags = ['-b', other.bootstrap, '--timeout', '600ms']
-    expect((await naru(['topic', 'create', 'cut', ...flags])).code).toBe(0)
-    const { child, ended, until } = startNaru(['produce', 'cut', '--format', 'ndjson', ...flags])
+    expect((await naru(['topic', 'create', 'outage', ...flags])).code).toBe(0)
+    const { child, ended, until } = startNaru(['produce', 'outage', '--format', 'ndjson', ...flags])
     child.stdin.write('1\n2\n')
     await until('"line":"2"')
     process.kill(other.pid, 'SIGSTOP')
     child.stdin.write('3\n')
     const { code, stderr } = await ended
     process.kill(other.pid, 'SIGCONT')
-    expect(stderr).toContain('✗ Cannot write line 3 to cut: ')
+    expect(stderr).toContain('✗ Cannot write line 3 to outage: ')
     expect(stderr).toContain(
-      'done: 3 lines read, 2 written; perhaps written: line 3; nothing after',
+      'done: 3 lines read, 2 written; possibly written: line 3; nothing after',
     )
     expect(stderr).toContain('code: NARU-NET-010')
     expect(code).toBe(4)
   })
 
-  it('lasts through a restart of the broker', async () => {
+  it('survives a broker restart', async () => {
     await using other = await BrokerProcess.start()
     const flags = ['-b', other.bootstrap]
     expect((await naru(['topic', 'create', 'again', ...flags])).code).toBe(0)
@@ -185,9 +193,11 @@ describe('produce', () => {
     expect(stdout).toBe('1 2 ')
   })
 
-  it('is no success when its reader goes away before all is written', async () => {
-    await filled('unheard', [])
-    const { child, ended, until } = startNaru(['produce', 'unheard', '--format', 'ndjson'], { env })
+  it('fails if stdout is closed before all records are written', async () => {
+    await createTopicWith('closed-pipe', [])
+    const { child, ended, until } = startNaru(['produce', 'closed-pipe', '--format', 'ndjson'], {
+      env,
+    })
     child.stdin.write('1\n')
     await until('"line":"1"')
     child.stdout.destroy()
@@ -195,8 +205,8 @@ describe('produce', () => {
     expect((await ended).code).toBe(1)
   })
 
-  it('interrupted, it says how far it came: 130', async () => {
-    await filled('interrupted', [])
+  it('reports progress and exits with 130 when interrupted', async () => {
+    await createTopicWith('interrupted', [])
     const { child, ended, until } = startNaru(['produce', 'interrupted', '--format', 'ndjson'], {
       env,
     })
@@ -208,27 +218,24 @@ describe('produce', () => {
     expect(stderr).toContain('✗ Interrupted after line 2: 2 records written')
   })
 
-  it.skipIf(!isInstalled('script'))(
-    'typed on a terminal, it ends well by Ctrl-C and Ctrl-D',
-    async () => {
-      await filled('typed', [])
-      for (const end of ['\x03', '\x04']) {
-        const args = ['produce', 'typed', '--format', 'ndjson']
-        const { child, ended, until } = startNaruOnTerminal(args, { env })
-        await until('Type records, one a line')
-        child.stdin.write('hello\n')
-        await until('"line":"1"')
-        child.stdin.write(end)
-        expect((await ended).code).toBe(0)
-      }
-      expect(await ok(['consume', 'typed', '-e', '-f', '%v '])).toBe('hello hello ')
-    },
-  )
+  it.skipIf(!isInstalled('script'))('exits with 0 on Ctrl-C or Ctrl-D in a terminal', async () => {
+    await createTopicWith('typed', [])
+    for (const end of ['\x03', '\x04']) {
+      const args = ['produce', 'typed', '--format', 'ndjson']
+      const { child, ended, until } = startNaruOnTerminal(args, { env })
+      await until('Type records, one per line')
+      child.stdin.write('hello\n')
+      await until('"line":"1"')
+      child.stdin.write(end)
+      expect((await ended).code).toBe(0)
+    }
+    expect(await ok(['consume', 'typed', '-e', '-f', '%v '])).toBe('hello hello ')
+  })
 })
 
 describe('consume', () => {
   beforeAll(async () => {
-    await filled('ten', ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9'])
+    await createTopicWith('ten', ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9'])
   })
 
   it.each([
@@ -253,8 +260,8 @@ describe('consume', () => {
     expect(await ok(['consume', 'ten', '-f', '%v ', ...flags])).toBe(expected)
   })
 
-  it('has a line for a record whatever is in it, and nothing that a terminal would obey', async () => {
-    await filled('odd', ['\x1b[31mred\tx\\', 'a—b'])
+  it('prints one line per record and escapes control characters', async () => {
+    await createTopicWith('odd', ['\x1b[31mred\tx\\', 'a—b'])
     await ok(['produce', 'odd', '--tombstone', '-k', 'k'])
     await ok(['produce', 'odd'], Buffer.from([0xff, 0xfe, 0x0a]))
     const table =
@@ -269,7 +276,7 @@ describe('consume', () => {
     expect(wide).toMatch(/^odd:0@1 {2}- {2}a—b {2}\d{4}-\d\d-\d\dT[\d:.]+Z\n$/)
   })
 
-  it('json is one document, ndjson a line for each', async () => {
+  it('prints one document for json and one line per record for ndjson', async () => {
     const document = JSON.parse(await ok(['consume', 'ten', '-e', '-n', '2', '--format', 'json']))
     const item = {
       topic: 'ten',
@@ -283,17 +290,17 @@ describe('consume', () => {
     }
     expect(document).toMatchObject({ apiVersion: 'naru/v1', kind: 'RecordList', errors: [] })
     expect(document.items[1]).toEqual(item)
-    const nothing = await ok(['consume', 'ten', '-o', 'end', '-e', '--format', 'json'])
-    expect(JSON.parse(nothing)).toEqual({ ...document, items: [] })
+    const empty = await ok(['consume', 'ten', '-o', 'end', '-e', '--format', 'json'])
+    expect(JSON.parse(empty)).toEqual({ ...document, items: [] })
     const lines = (await ok(['consume', 'ten', '-o', '1:2', '--format', 'ndjson'])).trimEnd()
     expect(JSON.parse(lines)).toEqual(item)
   })
 
-  it('says what a partition holds when it does not hold the offset', async () => {
+  it('reports the valid range for an out-of-range offset', async () => {
     const { code, stderr } = await run(['consume', 'ten', '-o', '100'])
     expect(code).toBe(1)
     expect(stderr).toContain(
-      'ten:0 has no offset 100, it holds offsets 0 to 9 (OFFSET_OUT_OF_RANGE, 1)',
+      'offset 100 is out of range for ten:0, which has offsets 0 to 9 (OFFSET_OUT_OF_RANGE, 1)',
     )
     expect(stderr).toContain('hint: -o 100:end reads')
     const absent = await run(['consume', 'ten', '-p', '4'])
@@ -302,10 +309,10 @@ describe('consume', () => {
   })
 
   it.each(['SIGINT', 'SIGTERM'] as const)(
-    'follows, and ends well by %s, its document whole',
+    'follows the topic and completes the JSON document on %s',
     async (signal) => {
       const topic = `followed-${signal}`
-      await filled(topic, ['before'])
+      await createTopicWith(topic, ['before'])
       const args = ['consume', topic, '-o', 'start', '--format', 'json']
       const { child, ended, until } = startNaru(args, { env })
       await until('"before"')
@@ -319,12 +326,12 @@ describe('consume', () => {
     },
   )
 
-  it('ends its document with the failure when the broker goes away', async () => {
+  it('embeds the error in the JSON document when the broker dies', async () => {
     await using other = await BrokerProcess.start()
     const flags = ['-b', other.bootstrap, '--timeout', '600ms']
-    expect((await naru(['topic', 'create', 'cut', ...flags])).code).toBe(0)
-    expect((await naru(['produce', 'cut', ...flags], { input: 'x\n' })).code).toBe(0)
-    const args = ['consume', 'cut', '-o', 'start', '--format', 'json', ...flags]
+    expect((await naru(['topic', 'create', 'outage', ...flags])).code).toBe(0)
+    expect((await naru(['produce', 'outage', ...flags], { input: 'x\n' })).code).toBe(0)
+    const args = ['consume', 'outage', '-o', 'start', '--format', 'json', ...flags]
     const { ended, until } = startNaru(args)
     await until('"x"')
     await other.kill()
@@ -336,10 +343,10 @@ describe('consume', () => {
       count: 1,
       code: 'NARU-NET-002',
     })
-    expect(stderr).toContain('✗ Cannot read topic cut: ')
+    expect(stderr).toContain('✗ Cannot read topic outage: ')
   })
 
-  it('keeps no more than its reader takes', async () => {
+  it('respects stdout backpressure', async () => {
     const line = 'x'.repeat(100_000)
     await ok(['topic', 'create', 'slow'])
     await ok(['produce', 'slow', '-z', 'zstd'], `${line}\n`.repeat(200))
@@ -348,9 +355,9 @@ describe('consume', () => {
       const { write } = stdout
       let peak = 0
       stdout.write = (...args) => {
-        const hasRoom = write.apply(stdout, args)
+        const hasCapacity = write.apply(stdout, args)
         peak = Math.max(peak, stdout.writableLength)
-        return hasRoom
+        return hasCapacity
       }
       process.on('exit', () => process.stderr.write(String(peak)))`
     const node = ['--import', `data:text/javascript,${encodeURIComponent(measure)}`]
@@ -360,8 +367,8 @@ describe('consume', () => {
     expect(Number(stderr)).toBeLessThan(1_000_000)
   })
 
-  it('is quiet when nobody reads any more', async () => {
-    await filled(
+  it('exits silently when stdout is closed', async () => {
+    await createTopicWith(
       'long',
       Array.from({ length: 2_000 }, (_, n) => `${n}-${'x'.repeat(1_000)}`),
     )

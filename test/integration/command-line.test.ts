@@ -1,14 +1,14 @@
-// The conventions of the command line, by the real program against a real broker: formats, exit codes, confirmations, colour, help.
+// End-to-end tests of CLI conventions: formats, exit codes, confirmations, color and help.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { isInstalled } from '../support/installed.ts'
-import { type Ended, naru, startNaru, startNaruOnTerminal } from '../support/naru.ts'
+import { type CommandResult, naru, startNaru, startNaruOnTerminal } from '../support/naru.ts'
 import { freePort } from '../support/ports.ts'
 
-/** How a sequence begins that colours a terminal. */
-const control = '\x1b['
+/** Prefix of ANSI color sequences. */
+const ansiPrefix = '\x1b['
 
 let broker: BrokerProcess
 let env: Record<string, string>
@@ -24,11 +24,11 @@ afterAll(async () => {
   await broker[Symbol.asyncDispose]()
 })
 
-function run(args: readonly string[], input = ''): Promise<Ended> {
+function run(args: readonly string[], input = ''): Promise<CommandResult> {
   return naru(args, { env, input })
 }
 
-/** What a command that succeeds prints. */
+/** Runs a command, asserts success and returns its stdout. */
 async function ok(args: readonly string[], input = ''): Promise<string> {
   const { code, stdout, stderr } = await run(args, input)
   expect({ args, code, stderr }).toEqual({ args, code: 0, stderr: '' })
@@ -36,7 +36,7 @@ async function ok(args: readonly string[], input = ''): Promise<string> {
 }
 
 describe('formats', () => {
-  it('table: no bsales, two spaces, numbers to the right, and none of them elsewhere', async () => {
+  it('table: no borders, two spaces between columns, right-aligned numbers', async () => {
     await ok(['topic', 'create', 'a-longer-name', '-p', '12'])
     expect(await ok(['topic', 'list'])).toBe(
       [
@@ -82,7 +82,7 @@ describe('formats', () => {
     })
   })
 
-  it('tsv: no header, a stable order, - for empty; name: names; ndjson: a line for each', async () => {
+  it('tsv, name and ndjson print one line per item without a header', async () => {
     expect(await ok(['topic', 'list', '--format', 'name'])).toBe('sales\n')
     const tsv = await ok(['topic', 'list', '--format', 'tsv'])
     expect(tsv).toMatch(/^sales\t3\t1\t0\t0\t[\w-]{22}\n$/)
@@ -103,18 +103,18 @@ describe('formats', () => {
     [['errors'], 'remedy'],
     [['version'], 'platform'],
   ])('help of %j is printed without a cluster', async (command, field) => {
-    const nowhere = { env: { NARU_BOOTSTRAP: 'nohost.invalid:1' } }
-    const { code, stdout } = await naru([...command, '--format', 'help'], nowhere)
+    const unreachable = { env: { NARU_BOOTSTRAP: 'nohost.invalid:1' } }
+    const { code, stdout } = await naru([...command, '--format', 'help'], unreachable)
     expect(code).toBe(0)
     expect(stdout).toContain('"apiVersion":"naru/v1"')
     expect(stdout).toMatch(new RegExp(`^${RegExp.escape(field)} `, 'm'))
   })
 
-  it('refuses an unknown one with the list', async () => {
+  it('rejects an unknown format and lists the valid ones', async () => {
     const { code, stdout, stderr } = await run(['topic', 'list', '--format', 'yaml'])
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
-    expect(stderr).toContain('There is no format "yaml" here')
-    expect(stderr).toContain('Formats are table, wide, json, ndjson, tsv, name')
+    expect(stderr).toContain('Unsupported format "yaml"')
+    expect(stderr).toContain('Valid formats: table, wide, json, ndjson, tsv, name')
   })
 
   it('--json is --format json', async () => {
@@ -127,16 +127,19 @@ describe('formats', () => {
   })
 
   it.each([
-    [['topic', 'list', '--json', '--format', 'tsv'], '--json and --format tsv contradict each'],
+    [
+      ['topic', 'list', '--json', '--format', 'tsv'],
+      '--json and --format tsv are mutually exclusive',
+    ],
     [['consume', 'sales', '--json', '-f', '%v'], "cannot be used with option '--json'"],
-  ])('refuses %j', async (command, reason) => {
+  ])('rejects %j', async (command, reason) => {
     const { code, stdout, stderr } = await run(command)
     expect(code).toBe(2)
     expect(JSON.parse(stdout)).toMatchObject({ kind: 'Error', error: { reason: 'USAGE' } })
     expect(stderr).toContain(reason)
   })
 
-  it('json: a failure is a document too, beside the lines for people', async () => {
+  it('json: prints an error document in addition to the stderr message', async () => {
     const { code, stdout, stderr } = await run(['topic', 'describe', 'salse', '--format', 'json'])
     expect(code).toBe(1)
     expect(JSON.parse(stdout)).toEqual({
@@ -146,7 +149,7 @@ describe('formats', () => {
         code: 'KAFKA-3',
         reason: 'UNKNOWN_TOPIC_OR_PARTITION',
         message:
-          'Cannot describe topic salse: there is no topic salse (UNKNOWN_TOPIC_OR_PARTITION, 3)',
+          'Cannot describe topic salse: topic salse does not exist (UNKNOWN_TOPIC_OR_PARTITION, 3)',
         where: `${broker.bootstrap} (from NARU_BOOTSTRAP)`,
         hint: 'Did you mean sales?',
         docs: 'naru errors KAFKA-3',
@@ -154,7 +157,7 @@ describe('formats', () => {
     })
     expect(stderr).toBe(
       [
-        '✗ Cannot describe topic salse: there is no topic salse (UNKNOWN_TOPIC_OR_PARTITION, 3)',
+        '✗ Cannot describe topic salse: topic salse does not exist (UNKNOWN_TOPIC_OR_PARTITION, 3)',
         `  where: ${broker.bootstrap} (from NARU_BOOTSTRAP)`,
         '  hint: Did you mean sales?',
         '  code: KAFKA-3   docs: naru errors KAFKA-3',
@@ -163,14 +166,14 @@ describe('formats', () => {
     )
   })
 
-  it('json: also for a command line that cannot be understood', async () => {
+  it('json: prints an error document for usage errors', async () => {
     const { code, stdout } = await run(['topic', 'list', '--format=json', '--colour'])
     expect(code).toBe(2)
     expect(JSON.parse(stdout).error).toMatchObject({ code: 'NARU-CLI-001', reason: 'USAGE' })
   })
 })
 
-describe('command lines', () => {
+describe('usage', () => {
   it.each([
     [['topic', 'lst'], "Unknown command 'lst'", 'Did you mean list?'],
     [['consme', 'sales'], "Unknown command 'consme'", 'Did you mean consume?'],
@@ -178,30 +181,26 @@ describe('command lines', () => {
     [['topic', 'list', '--fromat', 'json'], "Unknown option '--fromat'", 'Did you mean --format?'],
     [['topic', 'list', 'sales'], "Too many arguments for 'list'", '`naru topic list --help`'],
     [['topic', 'create'], "Missing required argument 'name'", '`naru topic create --help`'],
-    [['topic', 'create', 'x', '-p', '0'], '--partitions takes a whole number from 1', ''],
-    [['topic', 'create', 'x', '-p', '1e3'], '--partitions takes a whole number from 1', ''],
-    [['topic', 'create', 'x', '-c', 'a'], '--config takes key=value, not "a"', ''],
-    [['topic', 'create', 'x', '-c', 'a=1', '-c', 'a=2'], '--config names a twice', ''],
-    [['topic', 'list', '--timeout', '5'], '--timeout takes a time like 500ms, 10s', ''],
+    [['topic', 'create', 'x', '-p', '0'], '--partitions must be an integer from 1', ''],
+    [['topic', 'create', 'x', '-p', '1e3'], '--partitions must be an integer from 1', ''],
+    [['topic', 'create', 'x', '-c', 'a'], '--config must be key=value, got "a"', ''],
+    [['topic', 'create', 'x', '-c', 'a=1', '-c', 'a=2'], '--config has duplicate key a', ''],
+    [['topic', 'list', '--timeout', '5'], '--timeout must be a duration such as 500ms, 10s', ''],
     [['topic', 'list', '--color', 'red'], 'Allowed choices are auto, always, never', ''],
-    [
-      ['topic', 'list', '-b', 'localhost:99999'],
-      'cannot read the address "localhost:99999"',
-      'host:port',
-    ],
+    [['topic', 'list', '-b', 'localhost:99999'], 'invalid address "localhost:99999"', 'host:port'],
     [['topic', 'list', '-b', 'PLAINTEXT://localhost:9092'], 'cannot read the address', 'host:port'],
-    [['consume', 'sales', '-o', 'soon'], 'Cannot read the offset "soon"', '@TIME'],
-    [['consume', 'sales', '-n', 'x'], '--number takes a whole number', ''],
-    [['consume', 'sales', '-f', '%q'], 'Cannot read "%q" in the template', '%k key'],
+    [['consume', 'sales', '-o', 'soon'], 'Invalid offset "soon"', '@TIME'],
+    [['consume', 'sales', '-n', 'x'], '--number must be an integer', ''],
+    [['consume', 'sales', '-f', '%q'], 'Invalid sequence "%q" in the template', '%k key'],
     [['consume', 'sales', '-f', '%v', '--format', 'tsv'], 'cannot be used with option', ''],
     [['produce', 'sales', '-z', 'brotli'], 'Allowed choices are none, gzip, snappy, lz4, zstd', ''],
-    [['produce', 'sales', '--tombstone'], '--tombstone needs the --key', ''],
+    [['produce', 'sales', '--tombstone'], '--tombstone requires --key', ''],
     [['produce', 'sales', '-k', 'a', '--key-separator', ':'], 'cannot be used with option', ''],
-    [['produce', 'sales', 'no-such-file'], 'Cannot read no-such-file: there is no such file', ''],
-    [['produce', 'sales', '/'], 'Cannot read /: it is a directory', ''],
+    [['produce', 'sales', 'no-such-file'], 'Cannot read no-such-file: no such file', ''],
+    [['produce', 'sales', '/'], 'Cannot read /: is a directory', ''],
     [['start', '-c', 'no-such-file'], 'Cannot read the configuration', 'server.properties'],
-    [['errors', 'NARU-NET-0004'], 'There is no error NARU-NET-0004', 'Did you mean NARU-NET-004?'],
-  ])('%j is refused', async (args, message, hint) => {
+    [['errors', 'NARU-NET-0004'], 'Unknown error code NARU-NET-0004', 'Did you mean NARU-NET-004?'],
+  ])('rejects %j', async (args, message, hint) => {
     const { code, stdout, stderr } = await run(args)
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
     expect(stderr).toContain(message)
@@ -209,18 +208,18 @@ describe('command lines', () => {
     expect(stderr).toMatch(/^✗ [A-Z-].*\n( {2}.*\n)+$/)
   })
 
-  it('finds the address in the order flag, NARU_BOOTSTRAP, KAFKA_BOOTSTRAP_SERVERS', async () => {
-    const there = broker.bootstrap
-    const tries: [string[], Record<string, string>][] = [
-      [['-b', there], { NARU_BOOTSTRAP: 'localhost:1' }],
-      [['--bootstrap-server', `localhost:1,${there}`], {}],
-      [[], { NARU_BOOTSTRAP: there, KAFKA_BOOTSTRAP_SERVERS: 'localhost:1' }],
-      [[], { NARU_BOOTSTRAP: '', KAFKA_BOOTSTRAP_SERVERS: there }],
+  it('prefers the flag, then NARU_BOOTSTRAP, then KAFKA_BOOTSTRAP_SERVERS', async () => {
+    const address = broker.bootstrap
+    const cases: [string[], Record<string, string>][] = [
+      [['-b', address], { NARU_BOOTSTRAP: 'localhost:1' }],
+      [['--bootstrap-server', `localhost:1,${address}`], {}],
+      [[], { NARU_BOOTSTRAP: address, KAFKA_BOOTSTRAP_SERVERS: 'localhost:1' }],
+      [[], { NARU_BOOTSTRAP: '', KAFKA_BOOTSTRAP_SERVERS: address }],
     ]
-    const ends = await Promise.all(
-      tries.map(([flags, vars]) => naru(['topic', 'list', ...flags], { env: vars })),
+    const results = await Promise.all(
+      cases.map(([flags, vars]) => naru(['topic', 'list', ...flags], { env: vars })),
     )
-    expect(ends.map(({ code }) => code)).toEqual([0, 0, 0, 0])
+    expect(results.map(({ code }) => code)).toEqual([0, 0, 0, 0])
   })
 })
 
@@ -239,14 +238,14 @@ describe('help', () => {
     ['version'],
   ]
 
-  /** The lines after `$` in the help of a command. */
+  /** Extracts the example command lines from a command's help. */
   async function examplesOf(command: readonly string[]): Promise<string[]> {
     const help = await ok([...command, '--help'])
     expect(await ok(['help', ...command])).toBe(help)
     return [...help.matchAll(/^ {2}\$ (.*)$/gm)].map((match) => match[1] as string)
   }
 
-  it('lists the commands and exit codes, and does so for an empty command line', async () => {
+  it('lists commands and exit codes when run without arguments', async () => {
     const help = await ok([])
     expect(help).toContain('Usage: naru [options] [command]')
     expect(help).toContain('3    the cluster could not be reached')
@@ -256,10 +255,13 @@ describe('help', () => {
   it('shows examples that work', async () => {
     const examples = (await Promise.all(commands.map(examplesOf))).flat()
     expect(examples.length).toBeGreaterThan(15)
-    // What runs a broker does not end by itself, and the deletion comes last.
-    const ending = examples.filter((line) => !/naru (dev|start)/.test(line))
+    // Skip commands that start a broker, which never exit, and run deletions last.
+    const terminating = examples.filter((line) => !/naru (dev|start)/.test(line))
     const isDeletion = (line: string) => line.includes('topic delete')
-    const ordered = [...ending.filter((l) => !isDeletion(l)), ...ending.filter(isDeletion)]
+    const ordered = [
+      ...terminating.filter((l) => !isDeletion(l)),
+      ...terminating.filter(isDeletion),
+    ]
     for (const line of ordered) {
       const input = line.startsWith('echo hello | ') ? 'hello\n' : 'key:value\n'
       const words = line.replace(/^echo hello \| /, '').replace('lines.txt', '-')
@@ -276,7 +278,7 @@ describe('help', () => {
   it('explains codes by number and by name', async () => {
     expect(await ok(['errors', '3'])).toContain('UNKNOWN_TOPIC_OR_PARTITION')
     expect(await ok(['errors', 'unknown_topic_or_partition'])).toContain('KAFKA-3')
-    expect(await ok(['errors', 'naru-net-004'])).toContain('What to do: Use the plaintext listener')
+    expect(await ok(['errors', 'naru-net-004'])).toContain('Remedy: Use the plaintext listener')
   })
 })
 
@@ -286,10 +288,10 @@ describe('topics', () => {
   beforeEach(() => ok(args))
   afterEach(() => ok(['topic', 'delete', 'made', '--yes']))
 
-  it('says what a creation would do, and does it', async () => {
+  it('create previews with --dry-run and then creates the topic', async () => {
     await ok(['topic', 'delete', 'made', '--yes'])
-    const would = await ok([...args, '--dry-run'])
-    expect(would).toBe('would create made · 2 partitions · 1 replica\n  retention.ms=7000\n')
+    const preview = await ok([...args, '--dry-run'])
+    expect(preview).toBe('would create made · 2 partitions · 1 replica\n  retention.ms=7000\n')
     const dry = JSON.parse(await ok([...args, '--dry-run', '--format', 'json']))
     expect(dry).toMatchObject({ kind: 'TopicCreation', applied: false })
     const done = JSON.parse(await ok([...args, '--format', 'json']))
@@ -299,7 +301,7 @@ describe('topics', () => {
     expect(again.stderr).toContain('(TOPIC_ALREADY_EXISTS, 36)')
   })
 
-  it('describes leader, replicas, offsets and the settings that are not the default', async () => {
+  it('describe shows leaders, replicas, offsets and non-default configs', async () => {
     const text = await ok(['topic', 'describe', 'made'])
     expect(text.replace(/id \S+/, 'id ID')).toBe(
       [
@@ -316,7 +318,7 @@ describe('topics', () => {
     )
   })
 
-  it('says what a change of settings would do, and does it', async () => {
+  it('set previews with --dry-run and then alters the config', async () => {
     const set = (...words: string[]) => ok(['topic', 'set', 'made', ...words])
     expect(await set('retention.ms=9000', '--dry-run')).toBe(
       'would configure made\n  retention.ms  7000 → 9000\n',
@@ -326,7 +328,7 @@ describe('topics', () => {
     expect(await ok(['topic', 'describe', 'made'])).not.toContain('retention.ms')
   })
 
-  it('names the nearest setting, and the reason for a bad value', async () => {
+  it('set suggests a similar config name and explains an invalid value', async () => {
     const unknown = await run(['topic', 'set', 'made', 'retention.sm=1'])
     expect(unknown.code).toBe(2)
     expect(unknown.stderr).toContain('hint: Did you mean retention.ms?')
@@ -336,7 +338,7 @@ describe('topics', () => {
     expect(bad.stderr).toContain('(INVALID_CONFIG, 40)')
   })
 
-  it('deletes only what is confirmed: 5 and the flag without a terminal', async () => {
+  it('delete exits with 5 without a terminal unless --yes is set', async () => {
     const dry = await ok(['topic', 'delete', 'sales', '--dry-run', '--format', 'json'])
     const plan = JSON.parse(dry)
     expect(plan).toEqual({
@@ -349,10 +351,10 @@ describe('topics', () => {
     expect(await ok(['topic', 'delete', 'sales', '--dry-run'])).toBe(
       'would delete sales · 3 partitions · 5 records\n',
     )
-    const refused = await run(['topic', 'delete', 'sales'])
-    expect(refused.code).toBe(5)
-    expect(refused.stderr).toContain('3 partitions and 5 records')
-    expect(refused.stderr).toContain('Add --yes')
+    const rejected = await run(['topic', 'delete', 'sales'])
+    expect(rejected.code).toBe(5)
+    expect(rejected.stderr).toContain('3 partitions and 5 records')
+    expect(rejected.stderr).toContain('Add --yes')
     expect(await ok(['topic', 'list', '--format', 'name'])).toContain('sales\n')
     await ok(['topic', 'create', 'lost'])
     const real = await ok(['topic', 'delete', 'lost', '--yes', '--format', 'json'])
@@ -362,36 +364,36 @@ describe('topics', () => {
 
 describe.skipIf(!isInstalled('script'))('on a terminal', () => {
   it.each([
-    ['another\n', 5, 'Not confirmed: nothing was done'],
-    ['\x04', 5, 'Not confirmed: nothing was done'],
-    ['\x03', 130, 'Interrupted: nothing was done'],
-  ])('a deletion answered with %j is not done', async (answer, code, message) => {
+    ['another\n', 5, 'Not confirmed: no changes were made'],
+    ['\x04', 5, 'Not confirmed: no changes were made'],
+    ['\x03', 130, 'Interrupted: no changes were made'],
+  ])('input %j at the prompt aborts a deletion', async (input, code, message) => {
     const { child, ended, until } = startNaruOnTerminal(['topic', 'delete', 'sales'], { env })
     await until('Type the name of the topic')
-    child.stdin.write(answer)
-    const { code: found, stdout } = await ended
+    child.stdin.write(input)
+    const { code: exitCode, stdout } = await ended
     expect(stdout).toContain('This would delete topic sales, which has 3 partitions and 5 records')
     expect(stdout).toContain(message)
-    expect(found).toBe(code)
+    expect(exitCode).toBe(code)
   })
 
-  it('a deletion is done when the name is typed, or y where there is nothing to lose', async () => {
+  it('deletion requires the topic name, or y for an empty topic', async () => {
     await ok(['topic', 'create', 'empty'])
     await ok(['topic', 'create', 'full'])
     await ok(['produce', 'full'], 'x\n')
-    for (const [topic, answer] of [
+    for (const [topic, input] of [
       ['empty', 'y\n'],
       ['full', 'full\n'],
     ] as const) {
       const { child, ended, until } = startNaruOnTerminal(['topic', 'delete', topic], { env })
       await until(topic === 'empty' ? 'Delete it? (y/n)' : 'Type the name')
-      child.stdin.write(answer)
+      child.stdin.write(input)
       expect((await ended).code).toBe(0)
     }
     expect(await ok(['topic', 'list', '--format', 'name'])).toBe('sales\n')
   })
 
-  it('has colour, unless somebody wants none', async () => {
+  it('uses color unless disabled', async () => {
     const onTerminal = async (args: string[], vars: Record<string, string> = {}) =>
       (await startNaruOnTerminal(['topic', 'list', ...args], { env: { ...env, ...vars } }).ended)
         .stdout
@@ -401,16 +403,16 @@ describe.skipIf(!isInstalled('script'))('on a terminal', () => {
       onTerminal([], { NO_COLOR: '1' }),
       onTerminal(['--color', 'always'], { NO_COLOR: '1' }),
     ])
-    expect(plain).toContain(control)
-    expect(never).not.toContain(control)
-    expect(noColor).not.toContain(control)
-    expect(always).toContain(control)
+    expect(plain).toContain(ansiPrefix)
+    expect(never).not.toContain(ansiPrefix)
+    expect(noColor).not.toContain(ansiPrefix)
+    expect(always).toContain(ansiPrefix)
     expect(always).not.toContain('Warning')
   })
 })
 
-describe('elsewhere', () => {
-  it('has no colour in a pipe, unless somebody wants it', async () => {
+describe('without a terminal', () => {
+  it('uses no color unless forced', async () => {
     const forced = { env: { ...env, FORCE_COLOR: '1' } }
     const [piped, always, env1, never] = await Promise.all([
       naru(['topic', 'list'], { env }),
@@ -418,15 +420,15 @@ describe('elsewhere', () => {
       naru(['topic', 'list'], forced),
       naru(['topic', 'list', '--color', 'never'], forced),
     ])
-    expect(piped.stdout).not.toContain(control)
-    expect(always.stdout).toContain(control)
-    expect(env1.stdout).toContain(control)
-    expect(never.stdout).not.toContain(control)
+    expect(piped.stdout).not.toContain(ansiPrefix)
+    expect(always.stdout).toContain(ansiPrefix)
+    expect(env1.stdout).toContain(ansiPrefix)
+    expect(never.stdout).not.toContain(ansiPrefix)
     const failed = await naru(['topic', 'list', '-b', 'localhost:1', '--color', 'always'])
-    expect(failed.stderr).toContain(`${control}31m✗`)
+    expect(failed.stderr).toContain(`${ansiPrefix}31m✗`)
   })
 
-  it('loads neither broker nor logger to ask a cluster', async () => {
+  it('client commands load neither the broker nor the logger', async () => {
     const hook =
       "import{registerHooks}from'node:module';registerHooks({load(u,c,n){process.stderr.write(u+'\\n');return n(u,c)}})"
     const node = ['--import', `data:text/javascript,${encodeURIComponent(hook)}`]
@@ -439,7 +441,7 @@ describe('elsewhere', () => {
 })
 
 describe('start', () => {
-  it('takes no offence at the variables of clients, and ends well by SIGTERM', async () => {
+  it('tolerates client environment variables and exits with 0 on SIGTERM', async () => {
     const settings = ['listeners=PLAINTEXT://127.0.0.1:0', `log.dirs=${broker.directory}/started`]
     const flags = settings.flatMap((setting) => ['--set', setting])
     const { child, ended, until } = startNaru(['start', ...flags], {
@@ -452,7 +454,7 @@ describe('start', () => {
     expect(stdout).toContain('"NARU_NONSENSE":')
     expect(stdout).toContain('broker-stopped')
   })
-  it("takes a file of Kafka's for one node that is broker and controller", async () => {
+  it('accepts a Kafka combined-mode server.properties', async () => {
     const file = join(broker.directory, 'kafka.properties')
     const controller = `127.0.0.1:${await freePort()}`
     const lines = [

@@ -1,4 +1,4 @@
-// `naru dev` with several brokers: one cluster, through starts, deaths and growth.
+// Multi-broker `naru dev`: restarts, broker failures and cluster expansion.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
-import { freeFirstPort, isServed } from '../../packages/cli/src/dev/free-port.ts'
+import { findFreeBasePort, isListening } from '../../packages/cli/src/dev/free-port.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 
@@ -18,7 +18,7 @@ let launchers: ReturnType<typeof startNaru>[]
 beforeEach(async () => {
   launchers = []
   directory = mkdtempSync(join(tmpdir(), 'naru-dev-cluster-'))
-  port = await freeFirstPort(3)
+  port = await findFreeBasePort(3)
 })
 
 afterEach(async () => {
@@ -42,16 +42,16 @@ function start(...flags: string[]) {
   return launcher
 }
 
-/** A launcher that all brokers have answered. */
+/** Starts a launcher and waits until all brokers are ready. */
 async function startCluster(...flags: string[]) {
-  const { child, ended, until, printed } = start(...flags)
+  const { child, ended, until, output } = start(...flags)
   await until('cluster-ready')
   const events = () =>
-    printed.stdout
+    output.stdout
       .split('\n')
       .filter((line) => line.endsWith('}'))
       .map((line): Event => JSON.parse(line))
-  const readies = events().filter(({ event }) => event === 'ready')
+  const readyEvents = events().filter(({ event }) => event === 'ready')
   const stop = async () => {
     child.kill('SIGINT')
     const { code, stderr } = await ended
@@ -59,25 +59,25 @@ async function startCluster(...flags: string[]) {
     expect(events().at(-1)).toEqual({ event: 'stopped' })
   }
   const cluster = events().find(({ event }) => event === 'cluster-ready')
-  const clusterIds = new Set(readies.map(({ clusterId }) => clusterId))
-  return { cluster, clusterIds, readies, events, until, stop }
+  const clusterIds = new Set(readyEvents.map(({ clusterId }) => clusterId))
+  return { cluster, clusterIds, readies: readyEvents, events, until, stop }
 }
 
-it('runs three brokers as one cluster, and the same one again', async () => {
+it('starts a three-broker cluster and preserves it across restarts', async () => {
   const first = await startCluster('--port', String(port))
   expect(first.cluster).toMatchObject({ brokers: [1, 2, 3], quorum: { voters: [1, 2, 3] } })
   expect(first.clusterIds.size).toBe(1)
   await naru(['topic', 'create', 'kept', '-b', `localhost:${port + 2}`])
   await first.stop()
-  const again = await startCluster()
-  expect(again.cluster).toMatchObject({ brokers: [1, 2, 3], quorum: { voters: [1, 2, 3] } })
-  expect(again.clusterIds).toEqual(first.clusterIds)
+  const restarted = await startCluster()
+  expect(restarted.cluster).toMatchObject({ brokers: [1, 2, 3], quorum: { voters: [1, 2, 3] } })
+  expect(restarted.clusterIds).toEqual(first.clusterIds)
   const list = ['topic', 'list', '-b', `localhost:${port}`, '--format', 'name']
   expect((await naru(list)).stdout).toBe('kept\n')
-  await again.stop()
+  await restarted.stop()
 })
 
-it('shows people the brokers and their quorum', async () => {
+it('prints the brokers and the quorum in text mode', async () => {
   const { child, ended, until } = start('-n', '3', '--port', String(port), '--no-json')
   await until('Press Ctrl-C to stop')
   child.kill('SIGINT')
@@ -89,14 +89,18 @@ it('shows people the brokers and their quorum', async () => {
   expect(stdout).toMatch(
     /✓ quorum {5}leader [123] · epoch \d+ · 3\/3 voters {8}ready in \d+\.\d s\n/,
   )
-  expect(stdout).toContain('stopped; the data stays')
+  expect(stdout).toContain('stopped; data is preserved')
 })
 
-it('goes on without a broker that is killed, and says so', async () => {
-  const { cluster, readies, until, events, stop } = await startCluster(
-    ...['-n', '3', '--port', String(port)],
-  )
-  const victim = readies.find(({ nodeId }) => nodeId === cluster?.quorum?.leaderId) as Event
+it('reports a killed broker and keeps running', async () => {
+  const {
+    cluster,
+    readies: readyEvents,
+    until,
+    events,
+    stop,
+  } = await startCluster(...['-n', '3', '--port', String(port)])
+  const victim = readyEvents.find(({ nodeId }) => nodeId === cluster?.quorum?.leaderId) as Event
   process.kill(victim.pid, 'SIGKILL')
   await until('"event":"ended"')
   expect(events().at(-1)).toMatchObject({
@@ -111,34 +115,34 @@ it('goes on without a broker that is killed, and says so', async () => {
   await stop()
 })
 
-it('adds brokers to a cluster that began with one', async () => {
-  const alone = await startCluster('-n', '1', '--port', String(port))
+it('expands a single-broker cluster', async () => {
+  const single = await startCluster('-n', '1', '--port', String(port))
   await naru(['topic', 'create', 'kept', '-b', `localhost:${port}`])
-  await alone.stop()
-  const grown = await startCluster('-n', '3')
-  // Any one of three may be lost, as in a cluster that began with three.
-  expect(grown.cluster).toMatchObject({ brokers: [1, 2, 3], quorum: { voters: [1, 2, 3] } })
-  expect(grown.clusterIds).toEqual(alone.clusterIds)
+  await single.stop()
+  const expanded = await startCluster('-n', '3')
+  // All three are voters, so the quorum tolerates one failure.
+  expect(expanded.cluster).toMatchObject({ brokers: [1, 2, 3], quorum: { voters: [1, 2, 3] } })
+  expect(expanded.clusterIds).toEqual(single.clusterIds)
   const list = ['topic', 'list', '-b', `localhost:${port + 2}`, '--format', 'name']
   expect((await naru(list)).stdout).toBe('kept\n')
-  await grown.stop()
+  await expanded.stop()
   const fewer = await start('-n', '1').ended
   expect(fewer.code).toBe(2)
   expect(fewer.stderr).toContain('has 3')
 })
 
-it('ends all when one cannot start, with the reason', async () => {
+it('stops all brokers and reports the cause when one fails to start', async () => {
   const other = net.createServer().listen(port + 1, '127.0.0.1')
   await once(other, 'listening')
   const { code, stdout, stderr } = await start('-n', '3', '--port', String(port)).ended
   other.close()
   expect(code).toBe(1)
   expect(stdout).not.toContain('cluster-ready')
-  expect(stderr).toContain('✗ Broker 2 ended with code 1')
-  expect(stderr).toContain(`Cannot use 127.0.0.1:${port + 1}: EADDRINUSE`)
+  expect(stderr).toContain('✗ Broker 2 exited with code 1')
+  expect(stderr).toContain(`Socket error on 127.0.0.1:${port + 1}: EADDRINUSE`)
 })
 
-it('stops all when it is interrupted while they start', async () => {
+it('stops all brokers when interrupted during startup', async () => {
   const { child, ended, until } = start('-n', '3', '--port', String(port), '--no-json')
   await until('data in')
   child.kill('SIGINT')
@@ -146,8 +150,8 @@ it('stops all when it is interrupted while they start', async () => {
 })
 
 it('lists dead brokers as unreachable when no controller is left to fence them', async () => {
-  const { readies } = await startCluster('--port', String(port))
-  const victims = readies.filter(({ nodeId }) => nodeId !== 1)
+  const { readies: readyEvents } = await startCluster('--port', String(port))
+  const victims = readyEvents.filter(({ nodeId }) => nodeId !== 1)
   // Frozen first, so that neither outlives the other long enough to fence it.
   for (const signal of ['SIGSTOP', 'SIGKILL'])
     for (const { pid } of victims) process.kill(pid, signal)
@@ -155,7 +159,7 @@ it('lists dead brokers as unreachable when no controller is left to fence them',
   expect(stdout.match(/alive|fenced|unreachable/g)).toEqual(['alive', 'unreachable', 'unreachable'])
 })
 
-/** Without the installation, which must not run beside other tests. */
+/** Omits the install step, which must not run concurrently with other tests. */
 const startScript: string = JSON.parse(readFileSync('package.json', 'utf8')).scripts.start.replace(
   'dev/install && ',
   '',
@@ -164,9 +168,9 @@ const startScript: string = JSON.parse(readFileSync('package.json', 'utf8')).scr
 it.each([
   ['the launcher', process.execPath, ['packages/cli/bin/naru.js', 'dev']],
   ['the parent of the start script', 'sh', ['-c', 'sh -c "$0 $*"; exit', startScript]],
-])('SIGKILL of %s stops the broker and keeps its log', async (_, program, words) => {
+])('SIGKILL of %s stops the broker and keeps its log', async (_, program, args) => {
   const flags = ['-n', '1', '--directory', directory, '--port', String(port)]
-  const child = spawn(program, [...words, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(program, [...args, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
   onTestFinished(() => void child.kill())
   const lines = createInterface(child.stdout)
   const logFile = await new Promise<string>((resolve) => {
@@ -178,5 +182,5 @@ it.each([
   )
   child.kill('SIGKILL')
   await once(lines, 'close')
-  await eventually('the broker has stopped', async () => !(await isServed(port)) || undefined)
+  await eventually('the broker has stopped', async () => !(await isListening(port)) || undefined)
 })

@@ -1,4 +1,4 @@
-// `naru dev` as people run it: what it writes, prints and refuses, and how it ends.
+// Single-broker `naru dev`: config files, output, validation and shutdown.
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import net from 'node:net'
@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { naru, startNaru } from '../support/naru.ts'
-import { freePort, occupied } from '../support/ports.ts'
+import { freePort, occupyPort } from '../support/ports.ts'
 
 let directory: string
 
@@ -18,7 +18,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-/** One broker: several are in dev-cluster.test.ts. */
+/** Starts one broker. See dev-cluster.test.ts for multi-broker tests. */
 const start = (...flags: string[]) =>
   startNaru(['dev', '-n', '1', '--directory', directory, ...flags])
 
@@ -26,15 +26,15 @@ function fileOf(nodeId: number): string {
   return join(directory, `broker-${nodeId}`, 'server.properties')
 }
 
-it('prints what can be done with the broker, and keeps its port and data', async () => {
+it('prints example commands and preserves the port and data across restarts', async () => {
   const port = await freePort()
   const dev = async (...flags: string[]) => {
     const { child, ended, until } = start('--no-json', ...flags)
     await until('Press Ctrl-C to stop')
-    const found = await naru(['topic', 'list', '-b', `localhost:${port}`, '--format', 'name'])
+    const result = await naru(['topic', 'list', '-b', `localhost:${port}`, '--format', 'name'])
     await naru(['topic', 'create', 'kept', '-b', `localhost:${port}`])
     child.kill('SIGINT')
-    return { topics: found.stdout, ...(await ended) }
+    return { topics: result.stdout, ...(await ended) }
   }
   const first = await dev('--port', String(port))
   expect(first).toMatchObject({ code: 0, topics: '', stderr: '' })
@@ -44,11 +44,11 @@ it('prints what can be done with the broker, and keeps its port and data', async
     ),
   )
   expect(first.stdout).toContain(`npx naru consume orders -o start -n 1 -b localhost:${port}\n`)
-  expect(first.stdout).toContain('stopped; the data stays')
+  expect(first.stdout).toContain('stopped; data is preserved')
   expect(await dev()).toMatchObject({ code: 0, topics: 'kept\n' })
 })
 
-it('writes the file of its broker once', async () => {
+it('does not overwrite an existing config file', async () => {
   const port = await freePort()
   const dev = async () => {
     const { child, ended, until } = start('--port', String(port))
@@ -65,7 +65,7 @@ it('writes the file of its broker once', async () => {
   expect(readFileSync(fileOf(1), 'utf8')).toBe(`# mine\n${written}`)
 })
 
-it('tells whoever is no terminal a line for each event', async () => {
+it('prints one JSON line per event without a terminal', async () => {
   const port = await freePort()
   const { child, ended, until } = start('--port', String(port))
   await until('cluster-ready')
@@ -86,29 +86,29 @@ it('tells whoever is no terminal a line for each event', async () => {
   ])
 })
 
-it('ends well when it is interrupted while its broker starts', async () => {
+it('exits with 0 when interrupted during startup', async () => {
   const { child, ended, until } = start('--port', String(await freePort()), '--no-json')
   await until('data in')
   child.kill('SIGINT')
   const { code, stdout, stderr } = await ended
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
-  expect(stdout).toContain('stopped; the data stays')
+  expect(stdout).toContain('stopped; data is preserved')
 })
 
-it('says why its broker does not start', async () => {
-  const other = await occupied()
-  // Its port for probes: see port-rule.ts.
+it('reports why the broker failed to start', async () => {
+  const other = await occupyPort()
+  // Make the HTTP port collide: see port-layout.ts.
   const port = String(other.port - 300)
   const { code, stdout, stderr } = await start('--port', port).ended
   other.close()
   expect(code).toBe(1)
-  expect(stderr).toContain('✗ The broker ended with code 1')
-  expect(stderr).toContain(`Cannot use 127.0.0.1:${other.port}: EADDRINUSE`)
+  expect(stderr).toContain('✗ The broker exited with code 1')
+  expect(stderr).toContain(`Socket error on 127.0.0.1:${other.port}: EADDRINUSE`)
   expect(JSON.parse(stdout)).toMatchObject({ event: 'ended', nodeId: 1, code: 1, signal: null })
 })
 
-it('starts no second cluster on a port where one runs', async () => {
-  const other = await occupied()
+it('fails early if the port is in use', async () => {
+  const other = await occupyPort()
   const { code, stderr } = await start('--port', String(other.port)).ended
   other.close()
   expect(code).toBe(1)
@@ -116,17 +116,17 @@ it('starts no second cluster on a port where one runs', async () => {
   expect(existsSync(fileOf(1))).toBe(false)
 })
 
-it('says that its broker has ended, and ends', async () => {
-  const { ended, until, printed } = start('--port', String(await freePort()))
+it('reports the exit of its only broker and exits', async () => {
+  const { ended, until, output } = start('--port', String(await freePort()))
   await until('cluster-ready')
-  process.kill(JSON.parse(printed.stdout.split('\n')[0] as string).pid, 'SIGKILL')
+  process.kill(JSON.parse(output.stdout.split('\n')[0] as string).pid, 'SIGKILL')
   const { code, stdout, stderr } = await ended
   expect(code).toBe(1)
-  expect(stderr).toContain('✗ The broker ended by SIGKILL')
+  expect(stderr).toContain('✗ The broker exited on SIGKILL')
   expect(stdout).toContain('"event":"ended","nodeId":1,"code":null,"signal":"SIGKILL"')
 })
 
-it('takes its broker with it, however it ends', async () => {
+it('stops the broker when the launcher is killed', async () => {
   const port = await freePort()
   const { child, ended, until } = start('--port', String(port))
   await until('cluster-ready')
@@ -147,7 +147,7 @@ it('takes its broker with it, however it ends', async () => {
     .toBe('ECONNREFUSED')
 })
 
-it('refuses fewer brokers than there are, and files that it cannot read', async () => {
+it('rejects a lower broker count and malformed config files', async () => {
   for (const nodeId of [1, 2]) {
     mkdirSync(join(directory, `broker-${nodeId}`))
     writeFileSync(fileOf(nodeId), `node.id=${nodeId}\n`)
@@ -159,15 +159,17 @@ it('refuses fewer brokers than there are, and files that it cannot read', async 
   writeFileSync(fileOf(1), '\nnonsense\n')
   const unreadable = await start().ended
   expect(unreadable).toMatchObject({ code: 2, stdout: '' })
-  expect(unreadable.stderr).toContain(`✗ Cannot read "nonsense": no value (${fileOf(1)}, line 2)`)
+  expect(unreadable.stderr).toContain(
+    `✗ Cannot parse "nonsense": expected key=value (${fileOf(1)}, line 2)`,
+  )
 })
 
-it('refuses what leaves no room for ports, and more brokers than it knows', async () => {
+it('rejects an out-of-range port or broker count', async () => {
   const [port, brokers] = await Promise.all([
     naru(['dev', '--port', '65137']),
     naru(['dev', '-n', '101']),
   ])
   expect(port).toMatchObject({ code: 2, stdout: '' })
-  expect(port.stderr).toContain('--port takes a whole number from 1 to 65136')
-  expect(brokers.stderr).toContain('--brokers takes a whole number from 1 to 100')
+  expect(port.stderr).toContain('--port must be an integer from 1 to 65136')
+  expect(brokers.stderr).toContain('--brokers must be an integer from 1 to 100')
 })

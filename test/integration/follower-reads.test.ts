@@ -1,28 +1,28 @@
-// Consumers that read from a follower in their rack (KIP-392), over raw sockets: which broker answers is the question.
+// Follower fetching (KIP-392), tested over raw sockets to observe which broker serves each fetch.
 import { kafkaErrors } from '@naru/model'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { batchesOf, readBatchHeader } from '@naru/records'
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
-import { rackOf, startRacks } from '../support/racks.ts'
-import { leaderOf, partitionsOf, untilWhole } from '../support/replicated-topic.ts'
+import { rackOf, startRackAwareCluster } from '../support/racks.ts'
+import { leaderOf, partitionsOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { batch, fetch, produce } from '../support/requests.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 import { WireClient } from '../support/wire-client.ts'
 
 const topic = 'near'
-/** The last one with topics by name. */
+/** The last version that identifies topics by name. */
 const fetchVersion = 12
 const produceVersion = 9
-/** Longer than anything that is waited for here. */
-const longMs = 60_000
+/** Longer than any expected wait in these tests. */
+const longWaitMs = 60_000
 const { NONE, NOT_LEADER_OR_FOLLOWER, OFFSET_NOT_AVAILABLE } = kafkaErrors
 const { FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH } = kafkaErrors
 
-type Fetched = ResponseOf<typeof apis.fetch>['responses'][number]['partitions'][number]
+type PartitionData = ResponseOf<typeof apis.fetch>['responses'][number]['partitions'][number]
 
-interface Wanted {
+interface FetchOptions {
   readonly fetchOffset?: bigint
   readonly rackId?: string
   readonly maxWaitMs?: number
@@ -30,37 +30,41 @@ interface Wanted {
   readonly isolationLevel?: number
 }
 
-/** What one broker says of the partition; undefined where it does not answer. */
+/** Fetches the partition from one broker. Returns undefined if there is no response. */
 async function read(
   broker: ClusterBroker,
-  { fetchOffset = 0n, currentLeaderEpoch = -1, ...fields }: Wanted,
+  { fetchOffset = 0n, currentLeaderEpoch = -1, ...fields }: FetchOptions,
   version = fetchVersion,
-): Promise<Fetched | undefined> {
+): Promise<PartitionData | undefined> {
   const request = fetch([{ topic, fetchOffset, currentLeaderEpoch }], fields)
-  await using client = new WireClient(broker.bootstrap, { silenceMs: longMs / 2 })
-  const answer = await client.ask(apis.fetch, version, request).catch(() => undefined)
-  return typeof answer === 'object' ? answer.responses[0]?.partitions[0] : undefined
+  await using client = new WireClient(broker.bootstrap, { requestTimeoutMs: longWaitMs / 2 })
+  const response = await client.request(apis.fetch, version, request).catch(() => undefined)
+  return typeof response === 'object' ? response.responses[0]?.partitions[0] : undefined
 }
 
-const countOf = (fetched: Fetched | undefined) => [...batchesOf(fetched?.records ?? empty)].length
+const batchCount = (fetched: PartitionData | undefined) =>
+  [...batchesOf(fetched?.records ?? empty)].length
 const empty = Buffer.alloc(0)
 
 async function write(broker: ClusterBroker, count: number): Promise<void> {
   for (let index = 0; index < count; index++) {
     const request = produce([{ topic, records: batch([`value ${index}`]) }])
-    const answer = await broker.ask(apis.produce, produceVersion, request)
-    expect(answer?.responses[0]?.partitionResponses[0]?.errorCode).toBe(NONE.code)
+    const response = await broker.request(apis.produce, produceVersion, request)
+    expect(response?.responses[0]?.partitionResponses[0]?.errorCode).toBe(NONE.code)
   }
 }
 
-/** A consumer as Kafka's are: it goes where it is sent, and back to the leader when it is refused there or hears nothing. */
+/**
+ * Like Kafka's consumer, follows the preferred read replica and falls back to the leader after an
+ * error or a timeout.
+ */
 class RackConsumer {
   readonly #cluster: TestCluster
   readonly #rackId: string
   #preferred: ClusterBroker | undefined
   position = 0n
-  /** Batches by the id of the broker that gave them. */
-  readonly given = new Map<number, number>()
+  /** The number of batches received, by broker id. */
+  readonly batchCounts = new Map<number, number>()
 
   constructor(cluster: TestCluster, rackId: string) {
     this.#cluster = cluster
@@ -83,11 +87,11 @@ class RackConsumer {
       const { baseOffset, lastOffset } = readBatchHeader(bytes)
       expect(baseOffset).toBe(this.position)
       this.position = lastOffset + 1n
-      this.given.set(broker.id, (this.given.get(broker.id) ?? 0) + 1)
+      this.batchCounts.set(broker.id, (this.batchCounts.get(broker.id) ?? 0) + 1)
     }
   }
 
-  /** Polls until it has everything below `offset`. */
+  /** Polls until the position reaches `offset`. */
   async until(offset: bigint): Promise<void> {
     await eventually(`a consumer in ${this.#rackId} is at ${offset}`, async () => {
       await this.poll()
@@ -96,110 +100,117 @@ class RackConsumer {
   }
 }
 
-it('a consumer reads from the follower in its rack, and goes on when that dies and when it comes back', async () => {
-  await using cluster = await startRacks(topic)
+it('a consumer fetches from its rack-local follower and uses the leader while that is down', async () => {
+  await using cluster = await startRackAwareCluster(topic)
   const leader = await leaderOf(cluster, topic)
-  const [near] = cluster.others(leader) as [ClusterBroker]
+  const [local] = cluster.others(leader) as [ClusterBroker]
   await write(leader, 20)
-  const consumer = new RackConsumer(cluster, rackOf(near))
+  const consumer = new RackConsumer(cluster, rackOf(local))
   await consumer.until(20n)
-  expect([...consumer.given.keys()]).toEqual([near.id])
-  await near.kill()
+  expect([...consumer.batchCounts.keys()]).toEqual([local.id])
+  await local.kill()
   await write(leader, 20)
   await consumer.until(40n)
-  expect([...consumer.given.keys()]).not.toContain(
-    cluster.others(leader).find((each) => each !== near)?.id,
+  expect([...consumer.batchCounts.keys()]).not.toContain(
+    cluster.others(leader).find((broker) => broker !== local)?.id,
   )
-  expect(consumer.given.get(leader.id)).toBe(20)
-  await near.start()
-  await untilWhole(cluster, topic)
-  const before = consumer.given.get(near.id) ?? 0
+  expect(consumer.batchCounts.get(leader.id)).toBe(20)
+  await local.start()
+  await waitForFullIsr(cluster, topic)
+  const before = consumer.batchCounts.get(local.id) ?? 0
   await eventually('the follower is chosen again', async () => {
-    const leading = await leaderOf(cluster, topic)
-    await write(leading, 1)
+    const currentLeader = await leaderOf(cluster, topic)
+    await write(currentLeader, 1)
     await consumer.poll()
-    return (consumer.given.get(near.id) ?? 0) > before || undefined
+    return (consumer.batchCounts.get(local.id) ?? 0) > before || undefined
   })
 }, 120_000)
 
-it('a leader sends nobody away who is as near to it, or too old to go', async () => {
-  await using cluster = await startRacks(topic)
+it('the leader does not redirect consumers without a closer replica or below Fetch v11', async () => {
+  await using cluster = await startRackAwareCluster(topic)
   const leader = await leaderOf(cluster, topic)
-  const [near] = cluster.others(leader) as [ClusterBroker]
+  const [local] = cluster.others(leader) as [ClusterBroker]
   await write(leader, 1)
-  const sentTo = async (rackId: string, version = fetchVersion) =>
+  const preferredReplicaFor = async (rackId: string, version = fetchVersion) =>
     (await read(leader, { rackId }, version))?.preferredReadReplica
-  expect(await read(leader, { rackId: rackOf(near), isolationLevel: 1 })).toMatchObject({
+  expect(await read(leader, { rackId: rackOf(local), isolationLevel: 1 })).toMatchObject({
     errorCode: NONE.code,
-    preferredReadReplica: near.id,
+    preferredReadReplica: local.id,
     records: empty,
-    // Nobody looked for them.
+    // A redirect does not read the log.
     abortedTransactions: null,
   })
-  for (const rackId of ['', 'elsewhere', rackOf(leader)]) expect(await sentTo(rackId)).toBe(-1)
-  expect(countOf(await read(leader, { rackId: rackOf(near) }, 10))).toBe(1)
-  expect((await read(near, {}, 10))?.errorCode).toBe(NOT_LEADER_OR_FOLLOWER.code)
-  expect(countOf(await read(near, {}, 11))).toBe(1)
+  for (const rackId of ['', 'elsewhere', rackOf(leader)])
+    expect(await preferredReplicaFor(rackId)).toBe(-1)
+  expect(batchCount(await read(leader, { rackId: rackOf(local) }, 10))).toBe(1)
+  expect((await read(local, {}, 10))?.errorCode).toBe(NOT_LEADER_OR_FOLLOWER.code)
+  expect(batchCount(await read(local, {}, 11))).toBe(1)
 }, 120_000)
 
-it('a follower gives what is committed, and nothing above it', async () => {
-  await using cluster = await startRacks(topic)
+it('a follower serves records only up to the high watermark', async () => {
+  await using cluster = await startRackAwareCluster(topic)
   const leader = await leaderOf(cluster, topic)
-  const [near, far] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
+  const [local, remote] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
   await write(leader, 5)
-  const start = await eventually('the follower has heard', async () => {
-    const fetched = await read(near, { isolationLevel: 1 })
+  const start = await eventually('the high watermark reaches the follower', async () => {
+    const fetched = await read(local, { isolationLevel: 1 })
     return fetched?.highWatermark === 5n ? fetched : undefined
   })
   expect(start).toMatchObject({ lastStableOffset: 5n, logStartOffset: 0n })
-  expect(countOf(start)).toBe(5)
-  expect((await read(near, { fetchOffset: 6n }))?.errorCode).toBe(OFFSET_NOT_AVAILABLE.code)
-  // A member of the in-sync set stands still: what is written now is in this follower's log, and not committed.
-  await far.pause()
-  await using producer = new WireClient(leader.bootstrap, { silenceMs: longMs / 2 })
-  const request = produce([{ topic, records: batch(['not yet']) }], { timeoutMs: longMs })
-  const written = producer.ask(apis.produce, produceVersion, request)
-  const waiting = read(near, { fetchOffset: 5n, maxWaitMs: longMs })
-  const { highWatermark, records } = (await read(near, {})) as Fetched
-  expect([highWatermark, countOf({ records } as Fetched)]).toEqual([5n, 5])
-  await eventually('the follower has it in its log', async () =>
-    (await read(near, { fetchOffset: 6n }))?.errorCode === OFFSET_NOT_AVAILABLE.code
+  expect(batchCount(start)).toBe(5)
+  expect((await read(local, { fetchOffset: 6n }))?.errorCode).toBe(OFFSET_NOT_AVAILABLE.code)
+  // With an ISR member paused, the next record reaches the other follower but is not committed.
+  await remote.pause()
+  await using producer = new WireClient(leader.bootstrap, { requestTimeoutMs: longWaitMs / 2 })
+  const request = produce([{ topic, records: batch(['not yet']) }], { timeoutMs: longWaitMs })
+  const written = producer.request(apis.produce, produceVersion, request)
+  const longPoll = read(local, { fetchOffset: 5n, maxWaitMs: longWaitMs })
+  const { highWatermark, records } = (await read(local, {})) as PartitionData
+  expect([highWatermark, batchCount({ records } as PartitionData)]).toEqual([5n, 5])
+  await eventually('the follower has replicated the record', async () =>
+    (await read(local, { fetchOffset: 6n }))?.errorCode === OFFSET_NOT_AVAILABLE.code
       ? true
       : undefined,
   )
-  expect(countOf(await read(near, {}))).toBe(5)
-  // The one that stands still is out of sync before long.
+  expect(batchCount(await read(local, {}))).toBe(5)
+  // The write commits once the paused replica drops out of the ISR.
   await written
-  const woken = await waiting
-  expect([woken?.errorCode, woken?.highWatermark, countOf(woken)]).toEqual([NONE.code, 6n, 1])
-  await far.resume()
+  const completed = await longPoll
+  expect([completed?.errorCode, completed?.highWatermark, batchCount(completed)]).toEqual([
+    NONE.code,
+    6n,
+    1,
+  ])
+  await remote.resume()
 }, 120_000)
 
-it('who waits at a follower is told at once when its leader is another, or it follows no more', async () => {
-  await using cluster = await startRacks(topic)
+it('a pending fetch on a follower completes on a leader change or replica removal', async () => {
+  await using cluster = await startRackAwareCluster(topic)
   const leader = await leaderOf(cluster, topic)
-  const [near, far] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
+  const [local, remote] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
   await write(leader, 1)
-  const shown = (await partitionsOf(cluster, topic))?.[0]
-  const currentLeaderEpoch = shown?.leaderEpoch ?? -1
-  const later = await read(near, { currentLeaderEpoch: currentLeaderEpoch + 1 })
-  expect(later?.errorCode).toBe(UNKNOWN_LEADER_EPOCH.code)
-  const waiting = { fetchOffset: 1n, maxWaitMs: longMs }
-  const ofThisEpoch = read(near, { ...waiting, currentLeaderEpoch })
-  const moved = read(near, waiting)
+  const partition = (await partitionsOf(cluster, topic))?.[0]
+  const currentLeaderEpoch = partition?.leaderEpoch ?? -1
+  const futureEpochFetch = await read(local, { currentLeaderEpoch: currentLeaderEpoch + 1 })
+  expect(futureEpochFetch?.errorCode).toBe(UNKNOWN_LEADER_EPOCH.code)
+  const longPoll = { fetchOffset: 1n, maxWaitMs: longWaitMs }
+  const fetchWithEpoch = read(local, { ...longPoll, currentLeaderEpoch })
+  const fetchWithoutEpoch = read(local, longPoll)
   await leader.kill()
-  expect((await ofThisEpoch)?.errorCode).toBe(FENCED_LEADER_EPOCH.code)
+  expect((await fetchWithEpoch)?.errorCode).toBe(FENCED_LEADER_EPOCH.code)
   const successor = await leaderOf(cluster, topic)
   await write(successor, 1)
-  expect(countOf(await moved)).toBe(1)
+  expect(batchCount(await fetchWithoutEpoch)).toBe(1)
 
   await leader.start()
-  await untilWhole(cluster, topic)
-  const left = cluster.others(successor).find((each) => each !== far) as ClusterBroker
-  const removed = read(left, { ...waiting, fetchOffset: 2n })
-  const replicas = cluster.brokers.filter((each) => each !== left).map(({ id }) => id)
+  await waitForFullIsr(cluster, topic)
+  const removedReplica = cluster
+    .others(successor)
+    .find((broker) => broker !== remote) as ClusterBroker
+  const pendingFetch = read(removedReplica, { ...longPoll, fetchOffset: 2n })
+  const replicas = cluster.brokers.filter((broker) => broker !== removedReplica).map(({ id }) => id)
   const topics = [{ name: topic, partitions: [{ partitionIndex: 0, replicas }] }]
   const limits = { timeoutMs: 10_000, allowReplicationFactorChange: true }
-  await successor.ask(apis.alterPartitionReassignments, 1, { ...limits, topics })
-  expect((await removed)?.errorCode).toBe(NOT_LEADER_OR_FOLLOWER.code)
+  await successor.request(apis.alterPartitionReassignments, 1, { ...limits, topics })
+  expect((await pendingFetch)?.errorCode).toBe(NOT_LEADER_OR_FOLLOWER.code)
 }, 120_000)

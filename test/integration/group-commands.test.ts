@@ -1,8 +1,8 @@
-// `naru group` and `naru consume -g`, by the real program against three brokers.
+// End-to-end tests of `naru group` and `naru consume -g` against three brokers.
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { type Ended, naru, startNaru } from '../support/naru.ts'
+import { type CommandResult, naru, startNaru } from '../support/naru.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 let cluster: TestCluster
@@ -24,7 +24,7 @@ afterAll(async () => {
 
 const env = () => ({ NARU_BOOTSTRAP: cluster.bootstrap })
 
-function run(...args: readonly string[]): Promise<Ended> {
+function run(...args: readonly string[]): Promise<CommandResult> {
   return naru(args, { env: env() })
 }
 
@@ -38,7 +38,7 @@ async function documentOf(...args: readonly string[]) {
   return JSON.parse(await ok(...args, '--format', 'json'))
 }
 
-/** What a group would read next, by partition. */
+/** Returns a group's committed offsets by partition. */
 async function committed(group: string): Promise<Record<string, number>> {
   const offsets = await client.admin.groups.offsets(group)
   return Object.fromEntries(offsets.map(({ partition, offset }) => [partition, Number(offset)]))
@@ -46,7 +46,7 @@ async function committed(group: string): Promise<Record<string, number>> {
 
 const values = (stdout: string) => stdout.split('\n').slice(0, -1).sort().join(' ')
 
-it('consume -g reads on where the group was, whoever reads', async () => {
+it('consume -g resumes from the committed offsets', async () => {
   const first = await ok(
     'consume',
     'orders',
@@ -64,49 +64,54 @@ it('consume -g reads on where the group was, whoever reads', async () => {
   expect(await committed('readers')).toEqual({ 0: 3, 1: 2 })
 })
 
-it('consume -g commits what it has printed when it is interrupted', async () => {
+it('consume -g commits the printed records when interrupted', async () => {
   const args = ['consume', 'orders', '-g', 'stopped', '-o', 'start', '-f', '%v\\n']
   const reader = startNaru(args, { env: env() })
-  await eventually('all records', () => reader.printed.stdout.length === 10 || undefined)
+  await eventually('all records', () => reader.output.stdout.length === 10 || undefined)
   reader.child.kill('SIGINT')
   expect(await reader.ended).toEqual({ code: 0, stdout: expect.any(String), stderr: '' })
   expect(await committed('stopped')).toEqual({ 0: 3, 1: 2 })
 })
 
-it('consume -g shares the partitions of a topic, and members tells who reads them', async () => {
+it('consume -g balances partitions across members, and members lists them', async () => {
   const start = () => startNaru(['consume', 'orders', '-g', 'shared'], { env: env() })
   const readers = [start(), start()]
-  const members = await eventually('two members that share', async () => {
-    const found = await client.admin.groups.describe('shared').catch(() => undefined)
-    const isShared = found?.members.filter(({ assigned }) => assigned.length === 1).length === 2
-    return isShared ? found?.members : undefined
+  const members = await eventually('two members with one partition each', async () => {
+    const result = await client.admin.groups.describe('shared').catch(() => undefined)
+    const isBalanced = result?.members.filter(({ assigned }) => assigned.length === 1).length === 2
+    return isBalanced ? result?.members : undefined
   })
   const name = members[0]?.memberId ?? ''
-  const [listed, groups, refused, planned] = await Promise.all([
+  const [listed, groups, rejected, planned] = await Promise.all([
     documentOf('group', 'members', 'shared'),
     ok('group', 'list', '--format', 'tsv'),
     run('group', 'delete', 'shared', '--yes'),
     documentOf('group', 'kick', 'shared', name, '--dry-run'),
   ])
-  const told = { client: 'naru-cli', instance: null, partitions: 1, subscribed: ['orders'] }
-  expect(listed.items).toMatchObject([told, told])
+  const expectedMember = {
+    client: 'naru-cli',
+    instance: null,
+    partitions: 1,
+    subscribed: ['orders'],
+  }
+  expect(listed.items).toMatchObject([expectedMember, expectedMember])
   expect(groups).toContain('shared\tclassic\tStable\tconsumer')
-  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('NON_EMPTY_GROUP') })
-  expect(refused.stderr).toContain('it has members: naru-cli at')
+  expect(rejected).toMatchObject({ code: 1, stderr: expect.stringContaining('NON_EMPTY_GROUP') })
+  expect(rejected.stderr).toContain('the group has active members: naru-cli at')
   expect(planned).toMatchObject({ applied: false, items: [{ member: name }] })
   for (const reader of readers) reader.child.kill('SIGINT')
   for (const reader of readers) expect((await reader.ended).code).toBe(0)
 })
 
-it('kick removes static members that nobody waits for any more', async () => {
-  const consumer = client.consumer({ group: 'static', instanceId: 'gone' })
-  for await (const _ of consumer.subscribe('orders', { orElse: 'earliest' })) break
+it('kick removes a stopped static member', async () => {
+  const consumer = client.consumer({ groupId: 'static', instanceId: 'gone' })
+  for await (const _ of consumer.subscribe('orders', { autoOffsetReset: 'earliest' })) break
   expect((await client.admin.groups.describe('static')).members).toHaveLength(1)
   expect(await ok('group', 'kick', 'static', 'gone')).toBe('✓ removed 1 member of static\n')
   expect((await client.admin.groups.describe('static')).members).toEqual([])
 })
 
-it('describe, lag: how far a group is behind', async () => {
+it('describe and lag report consumer lag', async () => {
   await ok('group', 'seek', 'behind', '--to', 'earliest', '--topic', 'orders')
   const stdout = await ok('group', 'describe', 'behind')
   const [head = '', ...table] = stdout.split('\n')
@@ -123,18 +128,18 @@ it('describe, lag: how far a group is behind', async () => {
   )
   const unknown = await run('group', 'describe', 'behidn')
   expect(unknown.code).toBe(1)
-  expect(unknown.stderr).toContain('there is no group behidn (GROUP_ID_NOT_FOUND, 69)')
+  expect(unknown.stderr).toContain('group behidn does not exist (GROUP_ID_NOT_FOUND, 69)')
   expect(unknown.stderr).toContain('hint: Did you mean behind?')
 })
 
-it('seek: the plan, then the same plan done', async () => {
-  const seek = (...args: readonly string[]) => ok('group', 'seek', 'moved', ...args)
+it('seek previews with --dry-run and then resets the offsets', async () => {
+  const seek = (...args: readonly string[]) => ok('group', 'seek', 'billing', ...args)
   expect(await seek('--to', 'latest', '--topic', 'orders', '--dry-run')).toBe(
-    'would move moved\n  orders:0  - → 3\n  orders:1  - → 2\n',
+    'would reset offsets of billing\n  orders:0  - → 3\n  orders:1  - → 2\n',
   )
-  expect((await run('group', 'describe', 'moved')).code).toBe(1)
+  expect((await run('group', 'describe', 'billing')).code).toBe(1)
   expect(await seek('--to', 'latest', '--topic', 'orders')).toBe(
-    '✓ moved moved\n  orders:0  - → 3\n  orders:1  - → 2\n',
+    '✓ reset offsets of billing\n  orders:0  - → 3\n  orders:1  - → 2\n',
   )
   for (const [to, expected] of [
     ['-1', { 0: 2, 1: 1 }],
@@ -143,17 +148,17 @@ it('seek: the plan, then the same plan done', async () => {
     ['2100-01-31T12:00:00Z', { 0: 3, 1: 2 }],
   ] as const) {
     await seek('--to', to)
-    expect(await committed('moved'), to).toEqual(expected)
+    expect(await committed('billing'), to).toEqual(expected)
   }
   await seek('--to', 'earliest', '--topic', 'orders:1')
-  expect(await committed('moved')).toEqual({ 0: 3, 1: 0 })
-  const vague = await run('group', 'seek', 'moved', '--to', 'soon')
-  expect(vague).toMatchObject({ code: 2, stderr: expect.stringContaining('not "soon"') })
-  const empty = await run('group', 'seek', 'nobody', '--to', 'latest')
+  expect(await committed('billing')).toEqual({ 0: 3, 1: 0 })
+  const invalid = await run('group', 'seek', 'billing', '--to', 'soon')
+  expect(invalid).toMatchObject({ code: 2, stderr: expect.stringContaining('got "soon"') })
+  const empty = await run('group', 'seek', 'unknown', '--to', 'latest')
   expect(empty).toMatchObject({ code: 2, stderr: expect.stringContaining('--topic') })
 })
 
-it('delete-offsets, delete: ask before they do', async () => {
+it('delete-offsets and delete require confirmation', async () => {
   await ok('group', 'seek', 'old', '--to', 'latest', '--topic', 'orders')
   for (const args of [
     ['delete-offsets', 'old', 'orders:0'],

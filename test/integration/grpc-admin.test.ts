@@ -1,4 +1,4 @@
-// Each method of the services for metadata, groups and administration, and the mistakes that people make, against three brokers.
+// Tests every metadata, group and admin RPC against three brokers, with valid and invalid requests.
 import { status } from '@grpc/grpc-js'
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -10,11 +10,11 @@ import { TestCluster } from '../support/test-cluster.ts'
 let cluster: TestCluster
 let addresses: readonly string[]
 let kafka: Client
-const open: GrpcStub[] = []
+const stubs: GrpcStub[] = []
 
 beforeAll(async () => {
   cluster = await TestCluster.prepare()
-  addresses = await cluster.openGrpc()
+  addresses = await cluster.enableGrpc()
   for (const { id, settings } of cluster.brokers) settings.set('broker.rack', `rack-${id}`)
   await cluster.startAll()
   kafka = await connect(cluster.bootstrap)
@@ -26,21 +26,21 @@ beforeAll(async () => {
 })
 
 afterAll(async () => {
-  for (const client of open) client[Symbol.dispose]()
+  for (const client of stubs) client[Symbol.dispose]()
   await kafka?.[Symbol.asyncDispose]()
   await cluster?.[Symbol.asyncDispose]()
 })
 
 function clientOf(service: ServiceName, broker = 0): GrpcStub {
   const client = new GrpcStub(addresses[broker] as string, service)
-  open.push(client)
+  stubs.push(client)
   return client
 }
 
 const invalid = (field: string) => ({ code: status.INVALID_ARGUMENT, field })
 const notFound = { code: status.NOT_FOUND }
-/** By those who decide. */
-const refused = { code: status.INVALID_ARGUMENT }
+/** Rejected by the controller rather than by field validation. */
+const rejected = { code: status.INVALID_ARGUMENT }
 
 describe('MetadataService', () => {
   let metadata: GrpcStub
@@ -48,7 +48,7 @@ describe('MetadataService', () => {
     metadata = clientOf('MetadataService')
   })
 
-  it('tells of the cluster and where its brokers are', async () => {
+  it('describes the cluster and its broker addresses', async () => {
     const brokers = cluster.brokers.map(({ id, bootstrap }, index) => ({
       nodeId: id,
       rack: `rack-${id}`,
@@ -56,12 +56,12 @@ describe('MetadataService', () => {
       grpcAddress: addresses[index],
       kafkaListeners: [{ name: 'PLAINTEXT', address: bootstrap }],
     }))
-    const told = await eventually('all brokers', async () => {
-      const answer = await metadata.call('GetCluster')
-      const isWhole = !JSON.stringify(answer).includes('"isFenced":true')
-      return isWhole && 'controllerId' in answer ? answer : undefined
+    const received = await eventually('all brokers are unfenced', async () => {
+      const response = await metadata.call('GetCluster')
+      const allUnfenced = !JSON.stringify(response).includes('"isFenced":true')
+      return allUnfenced && 'controllerId' in response ? response : undefined
     })
-    expect(told).toEqual({
+    expect(received).toEqual({
       clusterId: expect.stringMatching(/^.{22}$/),
       nodeId: 1,
       controllerId: expect.any(Number),
@@ -70,7 +70,7 @@ describe('MetadataService', () => {
     })
   })
 
-  it('lists topics by pages, whatever is deleted meanwhile', async () => {
+  it('paginates topics across concurrent deletions', async () => {
     for (const name of ['page-a', 'page-b', 'page-c']) await kafka.admin.createTopic(name)
     const list = async (request: object) => {
       const { topics, nextPageToken } = await metadata.call('ListTopics', request)
@@ -87,11 +87,11 @@ describe('MetadataService', () => {
     for (const request of [{ pageSize: -1 }, { pageSize: 1_001 }]) {
       await expect(metadata.call('ListTopics', request)).rejects.toMatchObject(invalid('page_size'))
     }
-    const strange = metadata.call('ListTopics', { pageToken: 'page 2' })
-    await expect(strange).rejects.toMatchObject(invalid('page_token'))
+    const invalidTokenCall = metadata.call('ListTopics', { pageToken: 'page 2' })
+    await expect(invalidTokenCall).rejects.toMatchObject(invalid('page_token'))
   })
 
-  it('shows a topic, its leaders and its offsets', async () => {
+  it('describes a topic, its leaders and its offsets', async () => {
     const { topic } = await metadata.call('GetTopic', { name: 'orders' })
     const replicas = expect.arrayContaining([1, 2, 3])
     const { partitions } = topic as { partitions: { leaderId: number }[] }
@@ -104,15 +104,15 @@ describe('MetadataService', () => {
     expect(first?.['grpcAddress']).toBe(addresses[(first?.['leaderId'] as number) - 1])
 
     const offsets = async (request: object) => {
-      const answer = await metadata.call('ListOffsets', { topic: 'orders', ...request })
-      return (answer['offsets'] as { offset: string }[]).map(({ offset }) => offset)
+      const response = await metadata.call('ListOffsets', { topic: 'orders', ...request })
+      return (response['offsets'] as { offset: string }[]).map(({ offset }) => offset)
     }
     expect(await offsets({})).toEqual(['3', '0', '0'])
     expect(await offsets({ partitions: [0], position: { last: 2 } })).toEqual(['1'])
   })
 
-  it('refuses at once what is not there', async () => {
-    const wrong = [
+  it('rejects invalid requests and unknown topics', async () => {
+    const cases = [
       ['GetTopic', { name: 'order' }, notFound],
       ['GetTopic', {}, invalid('name')],
       ['LocatePartitions', {}, invalid('topics')],
@@ -122,12 +122,12 @@ describe('MetadataService', () => {
       ['ListOffsets', { topic: 'orders', partitions: [1, 1] }, invalid('partitions')],
       ['ListOffsets', { topic: 'orders', position: { offset: -1 } }, invalid('position.offset')],
     ] as const
-    for (const [method, request, refusal] of wrong) {
-      await expect(metadata.call(method, request), method).rejects.toMatchObject(refusal)
+    for (const [method, request, expected] of cases) {
+      await expect(metadata.call(method, request), method).rejects.toMatchObject(expected)
     }
   })
 
-  it('tells watchers of what there is, and then of what changes', async () => {
+  it('WatchMetadata streams a snapshot followed by changes', async () => {
     const watch = metadata.watch('WatchMetadata', { topics: ['orders', 'seen-later'] })
     const next = async () => (await watch.next()).value
     const first = await next()
@@ -136,13 +136,13 @@ describe('MetadataService', () => {
     expect(first?.['topics']).toMatchObject([{ name: 'orders' }])
     expect(first?.['isComplete']).toBe(true)
     await kafka.admin.createTopic('seen-later')
-    const isAbout = (message: unknown, text: string) => JSON.stringify(message).includes(text)
+    const mentions = (message: unknown, text: string) => JSON.stringify(message).includes(text)
     await eventually('the new topic', async () =>
-      isAbout((await next())?.['topics'], 'seen-later') ? true : undefined,
+      mentions((await next())?.['topics'], 'seen-later') ? true : undefined,
     )
     await kafka.admin.deleteTopic('seen-later')
-    await eventually('its end', async () =>
-      isAbout((await next())?.['deletedTopics'], 'seen-later') ? true : undefined,
+    await eventually('the topic deletion', async () =>
+      mentions((await next())?.['deletedTopics'], 'seen-later') ? true : undefined,
     )
     await watch.return(undefined)
   })
@@ -158,21 +158,21 @@ describe('GroupService', () => {
     }
   })
 
-  it('lists groups by pages and shows one', async () => {
+  it('paginates and describes groups', async () => {
     const first = await groups.call('ListGroups', { pageSize: 1 })
     const listed = { type: 'GROUP_TYPE_CLASSIC', state: 'Empty' }
     expect(first['groups']).toEqual([{ group: 'audit', ...listed }])
     const second = await groups.call('ListGroups', { pageToken: first['nextPageToken'] })
     expect(second).toEqual({ groups: [{ group: 'billing', ...listed }], nextPageToken: '' })
-    const shown = await groups.call('GetGroup', { group: 'billing' })
-    expect(shown).toMatchObject({ group: 'billing', ...listed, members: [] })
-    const place = { topic: 'orders', partition: 0 }
+    const description = await groups.call('GetGroup', { group: 'billing' })
+    expect(description).toMatchObject({ group: 'billing', ...listed, members: [] })
+    const topicPartition = { topic: 'orders', partition: 0 }
     expect(await groups.call('GetGroupOffsets', { group: 'billing' })).toEqual({
-      offsets: [{ ...place, offset: '1', endOffset: '3', lag: '2' }],
+      offsets: [{ ...topicPartition, offset: '1', endOffset: '3', lag: '2' }],
     })
   })
 
-  it('tells watchers of a group how far it is, and of its end', async () => {
+  it('WatchGroup streams lag until the group is deleted', async () => {
     const offset = { topic: 'orders', partition: 0, offset: 1n, leaderEpoch: -1, metadata: '' }
     await kafka.admin.groups.commit('watched', [offset])
     const watch = groups.watch('WatchGroup', { group: 'watched' })
@@ -184,33 +184,36 @@ describe('GroupService', () => {
     await expect(watch.next()).rejects.toMatchObject(notFound)
   })
 
-  it('moves a group, and first says where to', async () => {
+  it('resets group offsets, with a dry run', async () => {
     const request = { group: 'billing', to: { latest: {} } }
-    const moved = { topic: 'orders', partition: 0, offsetBefore: '1', offsetAfter: '3' }
+    const reset = { topic: 'orders', partition: 0, offsetBefore: '1', offsetAfter: '3' }
     const plan = await groups.call('SeekGroup', { ...request, validateOnly: true })
-    expect(plan).toEqual({ offsets: [moved] })
+    expect(plan).toEqual({ offsets: [reset] })
     expect(await groups.call('SeekGroup', request)).toEqual(plan)
     const { offsets } = await groups.call('GetGroupOffsets', { group: 'billing' })
     expect(offsets).toMatchObject([{ offset: '3', lag: '0' }])
   })
 
-  it('shows members, and lets nobody move or delete their group', async () => {
-    const reader = kafka.consumer({ group: 'shipping', protocol: 'consumer' })
-    const reading = reader.subscribe(['orders'], { orElse: 'earliest' })
-    await reading.next()
+  it('lists members and rejects resetting or deleting a non-empty group', async () => {
+    const consumer = kafka.consumer({ groupId: 'shipping', protocol: 'consumer' })
+    const records = consumer.subscribe(['orders'], { autoOffsetReset: 'earliest' })
+    await records.next()
     const { members, type } = await groups.call('GetGroup', { group: 'shipping' })
     expect(type).toBe('GROUP_TYPE_CONSUMER')
     expect(members).toMatchObject([{ clientId: 'naru', topics: ['orders'] }])
-    const occupied = { code: status.FAILED_PRECONDITION, details: expect.stringContaining('naru') }
+    const nonEmptyGroup = {
+      code: status.FAILED_PRECONDITION,
+      details: expect.stringContaining('naru'),
+    }
     for (const validateOnly of [true, false]) {
       const request = { group: 'shipping', to: { earliest: {} }, topics: ['orders'], validateOnly }
-      await expect(groups.call('SeekGroup', request)).rejects.toMatchObject(occupied)
-      await expect(groups.call('DeleteGroup', request)).rejects.toMatchObject(occupied)
+      await expect(groups.call('SeekGroup', request)).rejects.toMatchObject(nonEmptyGroup)
+      await expect(groups.call('DeleteGroup', request)).rejects.toMatchObject(nonEmptyGroup)
     }
-    await reading.return(undefined)
+    await records.return(undefined)
   })
 
-  it('forgets offsets and groups', async () => {
+  it('deletes offsets and groups', async () => {
     const partitions = [{ topic: 'orders', partition: 0 }]
     await groups.call('DeleteGroupOffsets', { group: 'audit', partitions })
     await groups.call('DeleteGroup', { group: 'billing', validateOnly: true })
@@ -218,64 +221,64 @@ describe('GroupService', () => {
     await expect(groups.call('GetGroup', { group: 'billing' })).rejects.toMatchObject(notFound)
   })
 
-  it('refuses at once what makes no sense', async () => {
-    const wrong = [
+  it('rejects invalid requests', async () => {
+    const cases = [
       ['GetGroup', {}, invalid('group')],
-      ['GetGroup', { group: 'nobody' }, notFound],
-      ['GetGroupOffsets', { group: 'nobody' }, notFound],
-      ['DeleteGroup', { group: 'nobody', validateOnly: true }, notFound],
-      ['DeleteGroup', { group: 'nobody' }, notFound],
+      ['GetGroup', { group: 'missing' }, notFound],
+      ['GetGroupOffsets', { group: 'missing' }, notFound],
+      ['DeleteGroup', { group: 'missing', validateOnly: true }, notFound],
+      ['DeleteGroup', { group: 'missing' }, notFound],
       ['SeekGroup', { group: 'audit' }, invalid('to')],
-      ['SeekGroup', { group: 'nobody', to: { earliest: {} } }, invalid('topics')],
+      ['SeekGroup', { group: 'missing', to: { earliest: {} } }, invalid('topics')],
       ['SeekGroup', { group: 'audit', to: { earliest: {} }, topics: ['order'] }, notFound],
       ['DeleteGroupOffsets', { group: 'audit' }, invalid('partitions')],
       ['ListGroups', { pageSize: -5 }, invalid('page_size')],
     ] as const
-    for (const [method, request, refusal] of wrong) {
-      await expect(groups.call(method, request), method).rejects.toMatchObject(refusal)
+    for (const [method, request, expected] of cases) {
+      await expect(groups.call(method, request), method).rejects.toMatchObject(expected)
     }
   })
 })
 
 describe('TopicService', () => {
   let topics: GrpcStub
-  const ownSettings = async (name: string) => {
-    const settings = await kafka.admin.describeSettings(name)
-    const own = settings.filter(({ source }) => source === 'topic')
-    return Object.fromEntries(own.map(({ name: key, value }) => [key, value]))
+  const topicOverrides = async (name: string) => {
+    const settings = await kafka.admin.describeTopicConfigs(name)
+    const overrides = settings.filter(({ source }) => source === 'topic')
+    return Object.fromEntries(overrides.map(({ name: key, value }) => [key, value]))
   }
   beforeAll(() => {
     topics = clientOf('TopicService', 2)
   })
 
-  it('creates a topic, and first says whether it could', async () => {
-    const request = { name: 'made', partitions: 2, configs: { 'retention.ms': '1000' } }
+  it('creates a topic, with a dry run', async () => {
+    const request = { name: 'created', partitions: 2, configs: { 'retention.ms': '1000' } }
     const size = { partitions: 2, replicationFactor: 3 }
     expect(await topics.call('CreateTopic', { ...request, validateOnly: true })).toEqual(size)
     expect(await topics.call('CreateTopic', request)).toEqual(size)
-    expect(await ownSettings('made')).toEqual({ 'retention.ms': '1000' })
-    const again = topics.call('CreateTopic', { ...request, validateOnly: true })
-    await expect(again).rejects.toMatchObject({ code: status.ALREADY_EXISTS })
+    expect(await topicOverrides('created')).toEqual({ 'retention.ms': '1000' })
+    const duplicate = topics.call('CreateTopic', { ...request, validateOnly: true })
+    await expect(duplicate).rejects.toMatchObject({ code: status.ALREADY_EXISTS })
   })
 
-  it('changes what the mask says, and nothing in part', async () => {
-    const update = (request: object) => topics.call('UpdateTopic', { name: 'made', ...request })
+  it('applies the update mask atomically', async () => {
+    const update = (request: object) => topics.call('UpdateTopic', { name: 'created', ...request })
     const configs = { 'cleanup.policy': 'compact', 'segment.bytes': '1048576' }
     await update({ partitions: 3, configs, validateOnly: true })
-    expect(await ownSettings('made')).toEqual({ 'retention.ms': '1000' })
+    expect(await topicOverrides('created')).toEqual({ 'retention.ms': '1000' })
     await expect(update({ partitions: 1, configs })).rejects.toMatchObject({
       code: status.INVALID_ARGUMENT,
-      details: expect.stringContaining('only grow'),
+      details: expect.stringContaining('the new count must be greater'),
     })
-    expect(await ownSettings('made')).toEqual({ 'retention.ms': '1000' })
+    expect(await topicOverrides('created')).toEqual({ 'retention.ms': '1000' })
     await update({ partitions: 3, configs })
-    expect(await ownSettings('made')).toEqual({ 'retention.ms': '1000', ...configs })
-    expect((await kafka.admin.describeTopic('made')).partitions).toHaveLength(3)
+    expect(await topicOverrides('created')).toEqual({ 'retention.ms': '1000', ...configs })
+    expect((await kafka.admin.describeTopic('created')).partitions).toHaveLength(3)
     await update({ updateMask: { paths: ['configs.retention.ms'] } })
-    expect(await ownSettings('made')).toEqual(configs)
-    const only = { 'retention.ms': '2000' }
-    await update({ configs: only, updateMask: { paths: ['configs'] } })
-    expect(await ownSettings('made')).toEqual(only)
+    expect(await topicOverrides('created')).toEqual(configs)
+    const replacement = { 'retention.ms': '2000' }
+    await update({ configs: replacement, updateMask: { paths: ['configs'] } })
+    expect(await topicOverrides('created')).toEqual(replacement)
   })
 
   it('deletes the oldest records, then the topic', async () => {
@@ -284,21 +287,21 @@ describe('TopicService', () => {
     expect(await topics.call('TrimTopic', { ...request, validateOnly: true })).toEqual(trimmed)
     expect((await kafka.offsets('orders', 'earliest')).get(0)).toBe(0n)
     expect(await topics.call('TrimTopic', request)).toEqual(trimmed)
-    await topics.call('DeleteTopic', { name: 'made', validateOnly: true })
-    await topics.call('DeleteTopic', { name: 'made' })
-    expect(await kafka.admin.findTopic('made')).toBeUndefined()
+    await topics.call('DeleteTopic', { name: 'created', validateOnly: true })
+    await topics.call('DeleteTopic', { name: 'created' })
+    expect(await kafka.admin.findTopic('created')).toBeUndefined()
   })
 
-  it('refuses at once what makes no sense', async () => {
+  it('rejects invalid requests', async () => {
     const masked = (path: string) => ({ name: 'orders', updateMask: { paths: [path] } })
     const trimmed = (partition: number, beforeOffset: number) => {
       return { name: 'orders', partitions: [{ partition, beforeOffset }] }
     }
-    const wrong = [
+    const cases = [
       ['CreateTopic', {}, invalid('name')],
       ['CreateTopic', { name: 'new', partitions: -1 }, invalid('partitions')],
       ['CreateTopic', { name: 'new', replicationFactor: 65_536 }, invalid('replication_factor')],
-      ['CreateTopic', { name: 'new', replicationFactor: 4 }, refused],
+      ['CreateTopic', { name: 'new', replicationFactor: 4 }, rejected],
       ['UpdateTopic', { name: 'orders' }, invalid('update_mask')],
       ['UpdateTopic', masked('replicas'), invalid('update_mask')],
       ['UpdateTopic', masked('configs.retention'), invalid('update_mask')],
@@ -311,8 +314,8 @@ describe('TopicService', () => {
       ['TrimTopic', { ...trimmed(0, 99), validateOnly: true }, { code: status.OUT_OF_RANGE }],
       ['TrimTopic', trimmed(9, 0), notFound],
     ] as const
-    for (const [method, request, refusal] of wrong) {
-      await expect(topics.call(method, request), method).rejects.toMatchObject(refusal)
+    for (const [method, request, expected] of cases) {
+      await expect(topics.call(method, request), method).rejects.toMatchObject(expected)
     }
   })
 })
@@ -327,7 +330,7 @@ describe('ConfigService', () => {
     configs = clientOf('ConfigService')
   })
 
-  it('changes settings of a topic and takes them back', async () => {
+  it('sets and resets topic configs', async () => {
     const topic = { scope: 'CONFIG_SCOPE_TOPIC', name: 'orders' }
     const key = 'retention.ms'
     const before = await describeOne(topic, key)
@@ -343,7 +346,7 @@ describe('ConfigService', () => {
     expect(await describeOne(topic, key)).toEqual(before)
   })
 
-  it('asks each broker for its own', async () => {
+  it('routes broker config requests to the target broker', async () => {
     const broker = { scope: 'CONFIG_SCOPE_BROKER', name: '3' }
     const read = { key: 'node.id', value: '3', source: 'CONFIG_SOURCE_BROKER_FILE' }
     expect(await describeOne(broker, 'node.id')).toMatchObject({ ...read, isReadOnly: true })
@@ -355,10 +358,10 @@ describe('ConfigService', () => {
     expect(await describeOne(all, key)).toBeUndefined()
   })
 
-  it('refuses at once what makes no sense', async () => {
+  it('rejects invalid requests', async () => {
     const topic = { scope: 'CONFIG_SCOPE_TOPIC', name: 'orders' }
     const broker = { scope: 'CONFIG_SCOPE_BROKER' }
-    const wrong = [
+    const cases = [
       ['DescribeConfigs', { name: 'orders' }, invalid('scope')],
       ['DescribeConfigs', { name: 'orders', scope: 9 }, invalid('scope')],
       ['DescribeConfigs', { ...broker, name: 'first' }, invalid('name')],
@@ -366,16 +369,16 @@ describe('ConfigService', () => {
       ['DescribeConfigs', { ...topic, name: 'order' }, notFound],
       ['UpdateConfigs', topic, invalid('update_mask')],
       ['UpdateConfigs', { ...topic, updateMask: { paths: ['retention'] } }, invalid('update_mask')],
-      ['UpdateConfigs', { ...topic, configs: { 'retention.ms': 'long' } }, refused],
-      ['UpdateConfigs', { ...broker, configs: { 'node.id': '4' } }, refused],
+      ['UpdateConfigs', { ...topic, configs: { 'retention.ms': 'long' } }, rejected],
+      ['UpdateConfigs', { ...broker, configs: { 'node.id': '4' } }, rejected],
     ] as const
-    for (const [method, request, refusal] of wrong) {
-      await expect(configs.call(method, request), method).rejects.toMatchObject(refusal)
+    for (const [method, request, expected] of cases) {
+      await expect(configs.call(method, request), method).rejects.toMatchObject(expected)
     }
   })
 })
 
-describe('moves and elections', () => {
+describe('reassignments and elections', () => {
   let operations: GrpcStub
   let partitions: GrpcStub
   beforeAll(async () => {
@@ -385,76 +388,76 @@ describe('moves and elections', () => {
   })
   afterAll(() => kafka.admin.deleteTopic('moving'))
 
-  it('moves a partition, which others can follow to its end', async () => {
+  it('reassigns a partition and streams the operation to completion', async () => {
     const { topic } = await clientOf('MetadataService').call('GetTopic', { name: 'moving' })
     const [{ replicaIds }] = Object(topic).partitions
     const from = replicaIds[0] as number
     const to = (from % 3) + 1
     const request = { topic: 'moving', partition: 0, replicaIds: [to] }
-    const asked = await partitions.call('MovePartition', { ...request, validateOnly: true })
-    expect(asked).toEqual({ operation: null })
+    const dryRun = await partitions.call('MovePartition', { ...request, validateOnly: true })
+    expect(dryRun).toEqual({ operation: null })
     expect((await operations.call('ListOperations'))['operations']).toEqual([])
     const { operation } = await partitions.call('MovePartition', request)
     const name = 'moves/moving/0'
     expect(operation).toMatchObject({ name })
-    const told = []
-    for await (const message of operations.watch('WatchOperation', { name })) told.push(message)
+    const received = []
+    for await (const message of operations.watch('WatchOperation', { name })) received.push(message)
     const done = { name, isDone: true, replicaIds: [to], addingIds: [], removingIds: [] }
-    expect(told.at(-1)).toEqual({ operation: done })
+    expect(received.at(-1)).toEqual({ operation: done })
     expect(await operations.call('GetOperation', { name })).toEqual({ operation: done })
     const cancelled = operations.call('CancelOperation', { name })
     await expect(cancelled).rejects.toMatchObject({ code: status.FAILED_PRECONDITION })
   })
 
-  it('lists what is under way, and takes it back', async () => {
-    const { partitions: held } = await kafka.admin.describeTopic('moving')
-    const at = held[0]?.replicas[0] as number
+  it('lists and cancels an ongoing reassignment', async () => {
+    const { partitions: current } = await kafka.admin.describeTopic('moving')
+    const sourceId = current[0]?.replicas[0] as number
     const controller = await cluster.controller()
-    const away = cluster.brokers.find(
-      ({ id }) => id !== at && id !== controller.id,
+    const target = cluster.brokers.find(
+      ({ id }) => id !== sourceId && id !== controller.id,
     ) as ClusterBroker
-    await away.pause()
+    await target.pause()
     try {
-      const to = { topic: 'moving', partition: 0, replicaIds: [away.id] }
-      const asked = clientOf('PartitionService', at - 1)
-      await asked.call('MovePartition', to)
-      const here = clientOf('OperationService', at - 1)
-      const moving = { name: 'moves/moving/0', isDone: false, replicaIds: [at] }
-      const listed = await here.call('ListOperations')
-      expect(listed['operations']).toMatchObject([{ ...moving, addingIds: [away.id] }])
-      await here.call('CancelOperation', { name: 'moves/moving/0' })
-      expect((await here.call('ListOperations'))['operations']).toEqual([])
+      const to = { topic: 'moving', partition: 0, replicaIds: [target.id] }
+      const sourcePartitions = clientOf('PartitionService', sourceId - 1)
+      await sourcePartitions.call('MovePartition', to)
+      const sourceOperations = clientOf('OperationService', sourceId - 1)
+      const ongoing = { name: 'moves/moving/0', isDone: false, replicaIds: [sourceId] }
+      const listed = await sourceOperations.call('ListOperations')
+      expect(listed['operations']).toMatchObject([{ ...ongoing, addingIds: [target.id] }])
+      await sourceOperations.call('CancelOperation', { name: 'moves/moving/0' })
+      expect((await sourceOperations.call('ListOperations'))['operations']).toEqual([])
     } finally {
-      await away.resume()
+      await target.resume()
     }
   })
 
-  it('has the preferred replicas lead, and says where that was needed', async () => {
+  it('returns no outcomes when no election is needed', async () => {
     const elected = await partitions.call('ElectLeaders', { topic: 'moving' })
     expect(elected).toEqual({ outcomes: [] })
     const unclean = { kind: 'ELECTION_KIND_UNCLEAN', topic: 'moving', partitions: [0] }
     expect(await partitions.call('ElectLeaders', unclean)).toEqual({ outcomes: [] })
   })
 
-  it('refuses at once what makes no sense', async () => {
-    const wrong = [
+  it('rejects invalid requests', async () => {
+    const cases = [
       [partitions, 'ElectLeaders', { kind: 7, topic: 'moving' }, invalid('kind')],
       [partitions, 'ElectLeaders', { partitions: [1] }, invalid('topic')],
       [partitions, 'ElectLeaders', { topic: 'moving', partitions: [1] }, notFound],
       [partitions, 'MovePartition', { topic: 'moving' }, invalid('replica_ids')],
-      [partitions, 'MovePartition', { topic: 'moving', replicaIds: [9] }, refused],
+      [partitions, 'MovePartition', { topic: 'moving', replicaIds: [9] }, rejected],
       [
         partitions,
         'MovePartition',
         { topic: 'moving', replicaIds: [9], validateOnly: true },
-        refused,
+        rejected,
       ],
       [operations, 'GetOperation', { name: 'moving' }, invalid('name')],
       [operations, 'GetOperation', { name: 'moves/moving/1' }, notFound],
       [operations, 'CancelOperation', { name: 'moves/none/0' }, notFound],
     ] as const
-    for (const [client, method, request, refusal] of wrong) {
-      await expect(client.call(method, request), method).rejects.toMatchObject(refusal)
+    for (const [client, method, request, expected] of cases) {
+      await expect(client.call(method, request), method).rejects.toMatchObject(expected)
     }
     const watching = operations.watch('WatchOperation', { name: 'moves/none/0' }).next()
     await expect(watching).rejects.toMatchObject(notFound)
@@ -467,7 +470,7 @@ describe('BrokerService', () => {
     brokers = clientOf('BrokerService')
   })
 
-  it('shows brokers with what they hold', async () => {
+  it('describes brokers and their log directories', async () => {
     const { brokers: listed } = await brokers.call('ListBrokers')
     expect(listed).toMatchObject([{ nodeId: 1 }, { nodeId: 2 }, { nodeId: 3, rack: 'rack-3' }])
     const { broker, logDirectories } = await brokers.call('GetBroker', { nodeId: 3 })
@@ -476,18 +479,18 @@ describe('BrokerService', () => {
     expect(logDirectories).toMatchObject([{ path, failure: '', totalBytes: expect.any(String) }])
   })
 
-  it('says whether one can stop, and forgets one that is gone', async () => {
-    const gone = cluster.broker(3)
-    const safe = async (nodeId: number) => brokers.call('CheckSafeToStop', { nodeId })
-    await eventually('a cluster that can do without one', async () =>
-      (await safe(3))['isSafe'] === true ? true : undefined,
+  it('checks whether a broker is safe to stop and unregisters a dead broker', async () => {
+    const victim = cluster.broker(3)
+    const checkSafeToStop = async (nodeId: number) => brokers.call('CheckSafeToStop', { nodeId })
+    await eventually('broker 3 is safe to stop', async () =>
+      (await checkSafeToStop(3))['isSafe'] === true ? true : undefined,
     )
-    await gone.kill()
-    await eventually('a cluster that cannot do without another', async () => {
-      const { isSafe, reasons } = await safe(2)
+    await victim.kill()
+    await eventually('broker 2 is not safe to stop', async () => {
+      const { isSafe, reasons } = await checkSafeToStop(2)
       return isSafe === false && (reasons as string[])[0]?.includes('quorum') ? true : undefined
     })
-    await eventually('its fence', async () => {
+    await eventually('broker 3 is fenced', async () => {
       const { brokers: listed } = await brokers.call('ListBrokers')
       return Object(listed)[2].isFenced || undefined
     })
@@ -497,8 +500,8 @@ describe('BrokerService', () => {
     await brokers.call('UnregisterBroker', { nodeId: 3 })
     for (const method of ['GetBroker', 'CheckSafeToStop', 'UnregisterBroker']) {
       await expect(brokers.call(method, { nodeId: 3 }), method).rejects.toMatchObject(notFound)
-      const wrong = brokers.call(method, { nodeId: -1 })
-      await expect(wrong, method).rejects.toMatchObject(invalid('node_id'))
+      const invalidCall = brokers.call(method, { nodeId: -1 })
+      await expect(invalidCall, method).rejects.toMatchObject(invalid('node_id'))
     }
   })
 })

@@ -1,4 +1,4 @@
-// Whatever comes over gRPC: clear answers, bounded memory, and others do not notice.
+// Hostile gRPC traffic gets clear errors, uses bounded memory and does not affect other clients.
 import * as grpc from '@grpc/grpc-js'
 import { type Client, connect, type Producer } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -8,15 +8,17 @@ import { eventually } from '../support/eventually.ts'
 import { GrpcMember } from '../support/grpc-member.ts'
 import { GrpcStub, methodsOf, type ServiceName } from '../support/grpc-stub.ts'
 
-/** 1 GB in all, for which the broker would take 2 GB. */
+/** 1 GB in total, which would cost the broker 2 GB without a limit. */
 const largeMessages = 60
-const floodMegabytesMax = 1_200
+const maxFloodMegabytes = 1_200
 const streams = 10_000
-const streamsMax = 100
+const maxStreams = 100
 const connections = 5
-/** Of the broker, while all of them come at once; it would be 7 GB if it served them. */
-const growthMegabytesMax = 500
-/** Of 100 MB in all. */
+/**
+ * The allowed broker memory growth during the stream flood. Serving every stream would need 7 GB.
+ */
+const maxGrowthMegabytes = 500
+/** 100 MB in total. */
 const batches = 100
 
 let broker: BrokerProcess
@@ -26,7 +28,7 @@ let reader: GrpcStub
 const stubs = new DisposableStack()
 
 beforeAll(async () => {
-  const settings = ['naru.grpc.listeners=127.0.0.1:0', `naru.grpc.max.streams=${streamsMax}`]
+  const settings = ['naru.grpc.listeners=127.0.0.1:0', `naru.grpc.max.streams=${maxStreams}`]
   broker = await BrokerProcess.start([...settings, 'auto.create.topics.enable=false'])
   client = await connect(broker.bootstrap)
   for (const topic of ['others', 'known', 'backlog']) {
@@ -36,7 +38,7 @@ beforeAll(async () => {
   reader = stubOf('ConsumerService')
   const records = Array.from({ length: 1_000 }, () => ({ value: Buffer.alloc(1_000, 'x') }))
   for (let written = 0; written < batches; written++) {
-    await producer.sendTogether({ topic: 'backlog', partition: 0 }, records)
+    await producer.sendBatch({ topic: 'backlog', partition: 0 }, records)
   }
 })
 
@@ -48,8 +50,8 @@ afterAll(async () => {
 
 const stubOf = (service: ServiceName) => stubs.use(new GrpcStub(broker.grpcAddress, service))
 
-/** One writes over Kafka, another one reads that over gRPC, and the broker has found no fault of its own. */
-async function othersAreWell(): Promise<void> {
+/** Checks that a Kafka produce and a gRPC fetch succeed and that the broker logged no errors. */
+async function expectHealthy(): Promise<void> {
   const { offset } = await producer.send({ topic: 'others', value: 'fine' })
   const { records } = await reader.call(
     'Fetch',
@@ -57,56 +59,74 @@ async function othersAreWell(): Promise<void> {
     60_000,
   )
   expect(records).toMatchObject([{ value: Buffer.from('fine') }])
-  const loud = broker.log.split('\n').filter((line) => /"level":[56]0/.test(line))
-  expect(loud).toEqual([])
+  const errors = broker.log.split('\n').filter((line) => /"level":[56]0/.test(line))
+  expect(errors).toEqual([])
 }
 
 type Method = grpc.MethodDefinition<object, object> & {
   readonly requestType?: { readonly type: { readonly name: string } }
 }
 
-const asItIs = (bytes: Buffer) => bytes
+const identity = (bytes: Buffer) => bytes
 
-/** Sends bytes as messages and ends its side. */
+/** Sends raw messages and half-closes the call. */
 function send(stub: GrpcStub, method: Method, messages: readonly Buffer[], deadlineMs = 1_000) {
   const { path, requestStream, responseStream } = method
   const { client: raw } = stub
   const [first] = messages as [Buffer]
   const metadata = new grpc.Metadata()
   const options = { deadline: Date.now() + deadlineMs }
-  const begin = () => {
+  const startCall = () => {
     if (requestStream) {
-      const call = raw.makeBidiStreamRequest(path, asItIs, asItIs, metadata, options)
+      const call = raw.makeBidiStreamRequest(path, identity, identity, metadata, options)
       for (const message of messages) call.write(message)
       call.end()
       return call.resume()
     }
     return responseStream
-      ? raw.makeServerStreamRequest(path, asItIs, asItIs, first, metadata, options).resume()
-      : raw.makeUnaryRequest(path, asItIs, asItIs, first, metadata, options, () => {})
+      ? raw.makeServerStreamRequest(path, identity, identity, first, metadata, options).resume()
+      : raw.makeUnaryRequest(path, identity, identity, first, metadata, options, () => {})
   }
   return new Promise<grpc.StatusObject>((resolve) => {
-    const call = begin() as grpc.ClientUnaryCall
+    const call = startCall() as grpc.ClientUnaryCall
     call.on('status', resolve).on('error', () => {})
   })
 }
 
 const start = { group: 'g', topics: ['known'] }
-const numbered = { producerId: '5', producerEpoch: 32_768 }
+const invalidProducer = { producerId: '5', producerEpoch: 32_768 }
 
 it.each<[string, ServiceName, string, readonly object[], number]>([
-  ['a second start', 'ProducerService', 'ProduceStream', [{ start: {} }, { start: {} }], 3],
-  ['a large epoch', 'ProducerService', 'ProduceStream', [{ start: numbered }], 3],
-  ['no start', 'ConsumerService', 'Consume', [{ commit: {} }], 3],
-  ['another start', 'ConsumerService', 'Consume', [{ start }, { start }], 3],
-  ['16 MB', 'ConsumerService', 'Consume', [{ start: { group: 'x'.repeat(16 << 20) } }], 8],
-])('%s is refused', async (_, service, method, frames, code) => {
-  const stream = stubOf(service).talk(method)
-  stream.say(...frames)
+  [
+    'a second ProduceStream start frame',
+    'ProducerService',
+    'ProduceStream',
+    [{ start: {} }, { start: {} }],
+    3,
+  ],
+  [
+    'an out-of-range producer epoch',
+    'ProducerService',
+    'ProduceStream',
+    [{ start: invalidProducer }],
+    3,
+  ],
+  ['a missing start frame', 'ConsumerService', 'Consume', [{ commit: {} }], 3],
+  ['a second Consume start frame', 'ConsumerService', 'Consume', [{ start }, { start }], 3],
+  [
+    'a 16 MB group id',
+    'ConsumerService',
+    'Consume',
+    [{ start: { group: 'x'.repeat(16 << 20) } }],
+    8,
+  ],
+])('rejects %s', async (_, service, method, frames, code) => {
+  const stream = stubOf(service).bidiStream(method)
+  stream.send(...frames)
   expect(await stream.ended).toMatchObject({ code })
 })
 
-it('a message of millions of records is refused before it fills the memory', async () => {
+it('rejects a message with millions of records before it exhausts memory', async () => {
   const { ProduceStream } = methodsOf('ProducerService')
   const records = Buffer.alloc(8 << 20).fill(Buffer.from([0x22, 0]))
   const head = Buffer.from([0x12, 0x80, 0x80, 0x80, 0x04])
@@ -117,49 +137,49 @@ it('a message of millions of records is refused before it fills the memory', asy
   expect(memory(broker.pid).peakMb - before).toBeLessThan(200)
 })
 
-it('messages of 16 MB that all come at once do not fill the memory', async () => {
+it('concurrent 16 MB messages do not exhaust memory', async () => {
   const { Produce } = methodsOf('ProducerService')
   const before = memory(broker.pid).residentMb
   const value = Buffer.alloc((16 << 20) - 100)
   const message = (Produce as Method).requestSerialize({ topic: 'known', records: [{ value }] })
   const senders = Array.from({ length: largeMessages }, () => stubOf('ProducerService'))
   const sending = senders.map((stub) => send(stub, Produce as Method, [message], 100_000))
-  await othersAreWell()
+  await expectHealthy()
   const codes = new Set((await Promise.all(sending)).map(({ code }) => code))
-  // Those that it has taken are too large for the topic.
+  // The admitted messages exceed the topic's size limit.
   expect(codes).toEqual(new Set([grpc.status.RESOURCE_EXHAUSTED, grpc.status.INVALID_ARGUMENT]))
-  expect(memory(broker.pid).peakMb - before).toBeLessThan(floodMegabytesMax)
+  expect(memory(broker.pid).peakMb - before).toBeLessThan(maxFloodMegabytes)
 }, 120_000)
 
-it(`of ${streams} streams that nobody reads the broker serves ${streamsMax}`, async () => {
+it(`admits only ${maxStreams} of ${streams} unread streams`, async () => {
   const before = memory(broker.pid).residentMb
   const readers = Array.from({ length: connections }, () => stubOf('ConsumerService'))
   const position = { earliest: {} }
-  let refused = 0
-  const open = Array.from({ length: streams }, (_, index) => {
+  let rejected = 0
+  const calls = Array.from({ length: streams }, (_, index) => {
     const reader = readers[index % connections] as GrpcStub
     const isTail = index % 2 === 0
     const call = isTail
-      ? reader.begin('Tail', { topic: 'backlog', position })
-      : reader.begin('Consume')
+      ? reader.openStream('Tail', { topic: 'backlog', position })
+      : reader.openStream('Consume')
     call.on('error', () => {})
     call.on('status', ({ code }) => {
-      if (code === grpc.status.RESOURCE_EXHAUSTED) refused++
+      if (code === grpc.status.RESOURCE_EXHAUSTED) rejected++
     })
     const group = `unread ${index}`
-    if (!isTail) call.write({ start: { group, topics: ['backlog'], orElse: position } })
+    if (!isTail) call.write({ start: { group, topics: ['backlog'], autoOffsetReset: position } })
     return call
   })
-  await eventually('the others are refused', async () => {
-    await othersAreWell()
-    return refused === streams - streamsMax || undefined
+  await eventually('the excess streams are rejected', async () => {
+    await expectHealthy()
+    return rejected === streams - maxStreams || undefined
   })
-  for (let round = 0; round < 5; round++) await othersAreWell()
-  expect(memory(broker.pid).residentMb - before).toBeLessThan(growthMegabytesMax)
+  for (let round = 0; round < 5; round++) await expectHealthy()
+  expect(memory(broker.pid).residentMb - before).toBeLessThan(maxGrowthMegabytes)
 
-  for (const call of open) call.cancel()
-  await eventually('there is room again', async () => {
-    const { code } = await stubOf('ConsumerService').read('Tail', {
+  for (const call of calls) call.cancel()
+  await eventually('new streams are admitted again', async () => {
+    const { code } = await stubOf('ConsumerService').serverStream('Tail', {
       topic: 'known',
       untilEnd: true,
     }).ended
@@ -167,19 +187,19 @@ it(`of ${streams} streams that nobody reads the broker serves ${streamsMax}`, as
   })
 }, 120_000)
 
-it('a slow consumer of a long backlog costs the broker a small buffer', async () => {
+it('a slow consumer with a large backlog uses bounded broker memory', async () => {
   const before = memory(broker.pid).residentMb
   const slow = { group: 'slow', topics: ['backlog'], creditBytes: 10_000 }
-  using member = new GrpcMember(broker.grpcAddress, slow, { isAtWork: false })
-  let done = 0
+  using member = new GrpcMember(broker.grpcAddress, slow, { autoProcess: false })
+  let processed = 0
   const timer = setInterval(() => {
-    const batch = member.batches[done]
+    const batch = member.batches[processed]
     if (batch === undefined) return
     member.process(batch)
-    done++
+    processed++
   }, 50)
-  await member.until('some records', () => done >= 20)
+  await member.until('some records', () => processed >= 20)
   clearInterval(timer)
-  expect(member.batches.length).toBeLessThanOrEqual(done + 1)
+  expect(member.batches.length).toBeLessThanOrEqual(processed + 1)
   expect(memory(broker.pid).residentMb - before).toBeLessThan(50)
 })

@@ -33,9 +33,9 @@ it('Fetch applies max_bytes to decompressed records', async () => {
 it.each(['Tail', 'Consume'])('unread %s streams are evicted and others proceed', async (method) => {
   using stalled = new GrpcStub(broker.grpcAddress, 'ConsumerService')
   const calls = Array.from({ length: 15 }, (_, index) => {
-    if (method === 'Tail') return stalled.begin(method, { topic, position })
-    const call = stalled.begin(method)
-    call.write({ start: { group: `stalled-${index}`, topics: [topic], orElse: position } })
+    if (method === 'Tail') return stalled.openStream(method, { topic, position })
+    const call = stalled.openStream(method)
+    call.write({ start: { group: `stalled-${index}`, topics: [topic], autoOffsetReset: position } })
     return call
   })
   for (const call of calls) call.on('error', () => {})

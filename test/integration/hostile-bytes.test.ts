@@ -1,12 +1,12 @@
-// Whatever arrives on the port: memory stays bounded and other clients do not notice.
+// Hostile bytes on the Kafka port use bounded memory and do not affect other clients.
 import { readFileSync } from 'node:fs'
 import net from 'node:net'
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 
-/** What a broker of this size may grow by while it is attacked. */
-const growthMegabytesMax = 200
+/** The allowed broker memory growth during an attack. */
+const maxGrowthMegabytes = 200
 
 let broker: BrokerProcess
 let client: Client
@@ -26,7 +26,7 @@ function residentMegabytes(): number {
   return Number(/VmRSS:\s+(\d+)/.exec(status)?.[1]) / 1024
 }
 
-/** Sends bytes and waits until the broker has closed the connection or all is sent. */
+/** Sends the bytes and waits until the connection closes. */
 function attack(chunks: readonly Buffer[]): Promise<void> {
   return new Promise((resolve) => {
     const socket = net.connect({ host: '127.0.0.1', port: broker.port })
@@ -40,7 +40,7 @@ function attack(chunks: readonly Buffer[]): Promise<void> {
   })
 }
 
-async function othersAreWell(): Promise<void> {
+async function expectHealthy(): Promise<void> {
   await using producer = client.producer()
   const sent = await producer.send({ topic: 'others', value: 'fine' })
   expect(sent.offset).toBeGreaterThanOrEqual(0n)
@@ -66,16 +66,16 @@ it.each<[string, () => Buffer[]]>([
     () => [Buffer.concat(Array.from({ length: 200_000 }, () => metadataRequest))],
   ],
 ])('%s', { timeout: 60_000 }, async (_, chunks) => {
-  await othersAreWell()
+  await expectHealthy()
   const before = residentMegabytes()
   const attacks = Array.from({ length: 5 }, () => attack(chunks()))
-  await othersAreWell()
+  await expectHealthy()
   await Promise.all(attacks)
-  await othersAreWell()
-  expect(residentMegabytes() - before).toBeLessThan(growthMegabytesMax)
+  await expectHealthy()
+  expect(residentMegabytes() - before).toBeLessThan(maxGrowthMegabytes)
 })
 
-it('a client that asks and never reads costs a bounded buffer', async () => {
+it('a client that never reads its responses uses bounded memory', async () => {
   await using producer = client.producer()
   await Promise.all(
     Array.from({ length: 300 }, () => producer.send({ topic: 'big', value: Buffer.alloc(50_000) })),
@@ -86,30 +86,30 @@ it('a client that asks and never reads costs a bounded buffer', async () => {
   socket.pause()
   await new Promise((resolve) => socket.once('connect', resolve))
   for (let i = 0; i < 2_000; i++) socket.write(fetchBig(i))
-  for (let i = 0; i < 20; i++) await othersAreWell()
-  expect(residentMegabytes() - before).toBeLessThan(growthMegabytesMax)
+  for (let i = 0; i < 20; i++) await expectHealthy()
+  expect(residentMegabytes() - before).toBeLessThan(maxGrowthMegabytes)
   socket.destroy()
 })
 
-/** Fetch version 4 of everything in topic `big`. */
+/** A Fetch v4 request for all records of topic `big`. */
 function fetchBig(correlationId: number): Buffer {
   const body = Buffer.alloc(8 + 2 + 4 + 4 + 4 + 4 + 1 + 4 + 2 + 3 + 4 + 4 + 8 + 4)
-  let at = body.writeInt16BE(1, 0)
-  at = body.writeInt16BE(4, at)
-  at = body.writeInt32BE(correlationId, at)
-  at = body.writeInt16BE(-1, at)
-  at = body.writeInt32BE(-1, at)
-  at = body.writeInt32BE(100, at)
-  at = body.writeInt32BE(1, at)
-  at = body.writeInt32BE(50_000_000, at)
-  at = body.writeInt8(0, at)
-  at = body.writeInt32BE(1, at)
-  at = body.writeInt16BE(3, at)
-  at += body.write('big', at)
-  at = body.writeInt32BE(1, at)
-  at = body.writeInt32BE(0, at)
-  at = body.writeBigInt64BE(0n, at)
-  body.writeInt32BE(50_000_000, at)
+  let position = body.writeInt16BE(1, 0)
+  position = body.writeInt16BE(4, position)
+  position = body.writeInt32BE(correlationId, position)
+  position = body.writeInt16BE(-1, position)
+  position = body.writeInt32BE(-1, position)
+  position = body.writeInt32BE(100, position)
+  position = body.writeInt32BE(1, position)
+  position = body.writeInt32BE(50_000_000, position)
+  position = body.writeInt8(0, position)
+  position = body.writeInt32BE(1, position)
+  position = body.writeInt16BE(3, position)
+  position += body.write('big', position)
+  position = body.writeInt32BE(1, position)
+  position = body.writeInt32BE(0, position)
+  position = body.writeBigInt64BE(0n, position)
+  body.writeInt32BE(50_000_000, position)
   const length = Buffer.alloc(4)
   length.writeInt32BE(body.length)
   return Buffer.concat([length, body])

@@ -1,4 +1,5 @@
-// The promise that matters most: what was acknowledged survives kill -9, once, in order. NARU_KILL_ROUNDS=50 for the long run.
+// Acknowledged records survive SIGKILL, exactly once and in order. Set NARU_KILL_ROUNDS=50 for a
+// long run.
 import { connect } from '@naru/client'
 import { expect, it } from 'vitest'
 import { AckRecorder } from '../support/ack-recorder.ts'
@@ -9,7 +10,7 @@ const partitions = 3
 
 it(`keeps every acknowledged record over ${rounds} kills under load`, async () => {
   await using broker = await BrokerProcess.start([`num.partitions=${partitions}`])
-  await using client = await connect(broker.bootstrap, { retryMs: 20_000 })
+  await using client = await connect(broker.bootstrap, { retryTimeoutMs: 20_000 })
   await client.admin.createTopic('load', { partitions })
   const recorder = new AckRecorder(client, { topic: 'load', partitions })
   recorder.start()
@@ -30,7 +31,7 @@ it(`keeps every acknowledged record over ${rounds} kills under load`, async () =
       expect(record.offset).toBe(BigInt(stored.length))
       stored.push(Number(record.value))
     }
-    // Sequence numbers were given out in order, so anything missing, doubled or moved shows.
+    // Values are consecutive, so this detects lost, duplicated and reordered records.
     const acknowledged = sent.byPartition[partition] ?? []
     expect(stored).toEqual(stored.map((_, index) => index))
     expect(stored.length).toBeGreaterThanOrEqual(acknowledged.length)
@@ -38,16 +39,16 @@ it(`keeps every acknowledged record over ${rounds} kills under load`, async () =
   }
 }, 600_000)
 
-it('stops cleanly with exit code 0 and starts again with nothing to recover', async () => {
+it('shuts down with exit code 0 and keeps its records across a restart', async () => {
   await using broker = await BrokerProcess.start()
   await using client = await connect(broker.bootstrap)
   await using producer = client.producer()
-  await producer.send({ topic: 'calm', value: 'one' })
+  await producer.send({ topic: 'orders', value: 'one' })
   expect(await broker.stop()).toBe(0)
   await broker.restart()
-  await producer.send({ topic: 'calm', value: 'two' })
+  await producer.send({ topic: 'orders', value: 'two' })
   const values: string[] = []
-  for await (const record of client.consume('calm', { from: 'earliest', untilEnd: true })) {
+  for await (const record of client.consume('orders', { from: 'earliest', untilEnd: true })) {
     values.push(String(record.value))
   }
   expect(values).toEqual(['one', 'two'])

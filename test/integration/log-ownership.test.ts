@@ -24,8 +24,8 @@ const config = {
 const segment = '00000000000000000000.log'
 const opened: LogDirectory[] = []
 let root: string
-const at = (...names: string[]) => join(root, ...names)
-const copy = (from: string, to: string) => fs.cpSync(at(from), at(to), { recursive: true })
+const pathOf = (...names: string[]) => join(root, ...names)
+const copy = (from: string, to: string) => fs.cpSync(pathOf(from), pathOf(to), { recursive: true })
 
 beforeEach(() => {
   root = fs.mkdtempSync(join(tmpdir(), 'naru-ownership-'))
@@ -38,13 +38,13 @@ afterEach(async () => {
 
 async function open(name = 'data', assigned = ['orders-0']) {
   const directory = await LogDirectory.open({
-    path: at(name),
+    path: pathOf(name),
     fileSystem: nodeFileSystem,
     clock: systemClock,
     random: systemRandom,
     logger: silentLogger,
     openFiles: new OpenFiles(nodeFileSystem, 100),
-    journal: { fileCount: 3, fileBytes: 1 << 16, fileBytesMax: 1 << 16, fileCountMax: 3 },
+    journal: { fileCount: 3, fileBytes: 1 << 16, maxFileBytes: 1 << 16, maxFileCount: 3 },
     configOf: () => config,
     isAssigned: (log) => assigned.includes(log),
     onOffline: (error) => {
@@ -66,7 +66,7 @@ function create(directory: LogDirectory, name: string) {
 }
 
 /** Leaves a directory with a log of two records, and the checkpoint of a running process. */
-async function crashed(name = 'data', logName = 'orders-0') {
+async function createCrashedDirectory(name = 'data', logName = 'orders-0') {
   const directory = await open(name)
   const log = await create(directory, logName)
   await directory.load(log, new PartitionState())
@@ -79,7 +79,7 @@ async function crashed(name = 'data', logName = 'orders-0') {
 }
 
 it('recovery leaves foreign entries untouched', async () => {
-  await crashed()
+  await createCrashedDirectory()
   const files = [
     'backup-2026/orders-0/a',
     'do-not-delete/a',
@@ -95,80 +95,83 @@ it('recovery leaves foreign entries untouched', async () => {
     '.journal/a',
     '.journal/journal-01',
   ]
-  for (const file of files) plantFile(at('data', file))
-  fs.mkdirSync(at('data/empty-1'))
-  fs.symlinkSync('nowhere', at('data/dangling-1'))
-  fs.symlinkSync('loop-1', at('data/loop-1'))
-  fs.symlinkSync('orders-0', at('data/alias-0'))
-  const names = fs.readdirSync(at('data'))
+  for (const file of files) plantFile(pathOf('data', file))
+  fs.mkdirSync(pathOf('data/empty-1'))
+  fs.symlinkSync('nowhere', pathOf('data/dangling-1'))
+  fs.symlinkSync('loop-1', pathOf('data/loop-1'))
+  fs.symlinkSync('orders-0', pathOf('data/alias-0'))
+  const names = fs.readdirSync(pathOf('data'))
   const directory = await open()
   await directory.checkpoint()
   expect([...directory.logs.keys()]).toEqual(['orders-0'])
-  expect(fs.readdirSync(at('data'))).toEqual(names)
-  for (const file of files) expect(fs.readFileSync(at('data', file), 'utf8')).toBe('precious')
+  expect(fs.readdirSync(pathOf('data'))).toEqual(names)
+  for (const file of files) expect(fs.readFileSync(pathOf('data', file), 'utf8')).toBe('precious')
 })
 
 it.each(['current', 'nameless'])(
   'copies do not replace a log with a %s identity',
   async (format) => {
-    await crashed()
-    const identity = at('data/orders-0/partition.metadata')
+    await createCrashedDirectory()
+    const identity = pathOf('data/orders-0/partition.metadata')
     if (format === 'nameless')
       plantFile(identity, fs.readFileSync(identity, 'utf8').replace(/naru_name.*/s, ''))
     const copies = ['orders-0-backup-1', 'orders-7', 'a-0', 'orders-0-do-not-delete']
     for (const name of copies) copy('data/orders-0', `data/${name}`)
-    const before = snapshotTree(at('data/orders-0'))
+    const before = snapshotTree(pathOf('data/orders-0'))
     const directory = await open()
     await directory.checkpoint()
     expect([...directory.logs.values()].map((log) => [log.name, log.logEndOffset])).toEqual([
       ['orders-0', 2n],
     ])
-    for (const name of copies) expect(snapshotTree(at('data', name))).toEqual(before)
+    for (const name of copies) expect(snapshotTree(pathOf('data', name))).toEqual(before)
   },
 )
 
 it('ignores a log of another cluster, and renames it when its name is needed', async () => {
-  await crashed()
-  await crashed('other', 'events-0')
+  await createCrashedDirectory()
+  await createCrashedDirectory('other', 'events-0')
   copy('other/events-0', 'data/events-0')
-  const before = snapshotTree(at('data/events-0'))
+  const before = snapshotTree(pathOf('data/events-0'))
   const directory = await open()
-  expect(snapshotTree(at('data/events-0'))).toEqual(before)
+  expect(snapshotTree(pathOf('data/events-0'))).toEqual(before)
   expect((await create(directory, 'events-0')).logEndOffset).toBe(0n)
-  const stray = fs.readdirSync(at('data')).find((name) => name.endsWith('-stray'))!
-  expect(snapshotTree(at('data', stray))).toEqual(before)
+  const stray = fs.readdirSync(pathOf('data')).find((name) => name.endsWith('-stray'))!
+  expect(snapshotTree(pathOf('data', stray))).toEqual(before)
 })
 
 it('keeps the records of an assigned log that was copied from another broker', async () => {
-  await crashed()
-  await crashed('other', 'events-0')
+  await createCrashedDirectory()
+  await createCrashedDirectory('other', 'events-0')
   copy('other/events-0', 'data/events-0')
   const log = (await open('data', ['events-0'])).logs.get('events-0')
-  expect([log?.logEndOffset, log?.isDamaged]).toEqual([2n, true])
+  expect([log?.logEndOffset, log?.isCorrupt]).toEqual([2n, true])
 })
 
 it.each(['postgres-16/base', 'postgres-16'])('does not create a log over %s', async (file) => {
   const directory = await open()
-  plantFile(at('data', file))
+  plantFile(pathOf('data', file))
   const before = snapshotTree(root)
   await expect(create(directory, 'postgres-16')).rejects.toMatchObject({ code: 'LOG_UNIDENTIFIED' })
   expect(snapshotTree(root)).toEqual(before)
 })
 
-it('deleting a log spares foreign files and the targets of links', async () => {
+it('deleting a log preserves foreign files and link targets', async () => {
   const directory = await open()
   const log = await create(directory, 'orders-0')
-  for (const name of ['hard', 'soft']) plantFile(at('backup', name), Buffer.alloc(3 << 20))
-  fs.linkSync(at('backup/hard'), join(log.path, segment))
-  fs.symlinkSync(at('backup/soft'), join(log.path, '00000000000000000009.log'))
+  for (const name of ['hard', 'soft']) plantFile(pathOf('backup', name), Buffer.alloc(3 << 20))
+  fs.linkSync(pathOf('backup/hard'), join(log.path, segment))
+  fs.symlinkSync(pathOf('backup/soft'), join(log.path, '00000000000000000009.log'))
   plantFile(join(log.path, 'notes/a'))
-  const before = snapshotTree(at('backup'))
+  const before = snapshotTree(pathOf('backup'))
   await directory.deleteLog(log)
-  const deleted = at('data', fs.readdirSync(at('data')).find((name) => name.endsWith('-delete'))!)
+  const deleted = pathOf(
+    'data',
+    fs.readdirSync(pathOf('data')).find((name) => name.endsWith('-delete'))!,
+  )
   await eventually(
     'the log is removed',
     () => !fs.existsSync(join(deleted, 'partition.metadata')) || undefined,
   )
   expect(Object.keys(snapshotTree(deleted))).toEqual(['notes', 'notes/a'])
-  expect(snapshotTree(at('backup'))).toEqual(before)
+  expect(snapshotTree(pathOf('backup'))).toEqual(before)
 })

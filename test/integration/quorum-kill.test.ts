@@ -1,29 +1,30 @@
-// The controller is killed again and again while topics are created: each acknowledged creation is there in the
-// end, once, and none that was refused. NARU_QUORUM_ROUNDS=100 for the long run; the times are printed, never asserted.
+// Kills the controller repeatedly during topic creation. Every acknowledged topic must exist
+// exactly once, and no rejected topic may exist. Set NARU_QUORUM_ROUNDS=100 for a long run. Timings
+// are printed, never asserted.
 import { expect, it } from 'vitest'
+import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { auditCreations, histogram } from '../support/creation-audit.ts'
 import { startCluster } from '../support/reported-cluster.ts'
-import { TopicCreators } from '../support/topic-creators.ts'
 
 const rounds = Number(process.env['NARU_QUORUM_ROUNDS'] ?? 3)
 
-it(`keeps every acknowledged creation over ${rounds} kills of the controller`, async () => {
+it(`keeps every acknowledged topic across ${rounds} controller kills`, async () => {
   await using cluster = await startCluster()
-  await using creators = new TopicCreators(cluster.brokers)
+  await using workload = new CreateTopicsWorkload(cluster.brokers)
   const gaps: number[] = []
   for (let round = 0; round < rounds; round++) {
-    await creators.more(20 + 7 * (round % 5))
+    await workload.waitForMore(20 + 7 * (round % 5))
     const controller = await cluster.controller()
     const killedMs = performance.now()
     await controller.kill()
-    gaps.push(await creators.acknowledgedAfter(killedMs))
-    await creators.more(10)
+    gaps.push(await workload.acknowledgedAfter(killedMs))
+    await workload.waitForMore(10)
     await controller.start()
   }
-  await creators.more(20)
-  const creations = await creators.stop()
+  await workload.waitForMore(20)
+  const creations = await workload.stop()
   const kinds = Map.groupBy(creations, ({ outcome }) => outcome.kind)
-  const counts = [...kinds].map(([kind, own]) => `${own.length} ${kind}`)
-  console.log(`${histogram('kill of the controller to next creation', gaps)}\n${counts.join(', ')}`)
+  const counts = [...kinds].map(([kind, entries]) => `${entries.length} ${kind}`)
+  console.log(`${histogram('controller kill to next topic creation', gaps)}\n${counts.join(', ')}`)
   expect(await auditCreations(cluster, creations)).toEqual([])
 }, 3_600_000)

@@ -1,111 +1,115 @@
-// Who votes is changed while everybody works, with the commands that the documentation names.
+// Voter set changes under load, using the documented commands.
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
+import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
-import { followed, quorum } from '../support/quorum-steps.ts'
+import { runQuorumCommand, waitForObserver } from '../support/quorum-steps.ts'
 import { startCluster } from '../support/reported-cluster.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
-import { TopicCreators } from '../support/topic-creators.ts'
 
-it('replaces a voter by a fresh one under load', async () => {
+it('replaces a voter under load', async () => {
   await using cluster = await startCluster()
   const controller = await cluster.controller()
-  const [leaver] = cluster.others(controller) as [ClusterBroker]
-  await using creators = new TopicCreators([...cluster.brokers])
-  await creators.more(20)
+  const [oldVoter] = cluster.others(controller) as [ClusterBroker]
+  await using workload = new CreateTopicsWorkload([...cluster.brokers])
+  await workload.waitForMore(20)
 
-  const fresh = await cluster.add(4)
-  await fresh.start()
-  await followed(cluster, controller, 4)
-  await quorum(controller, 'add', '4')
-  await voters(cluster, controller, [1, 2, 3, 4])
-  await creators.more(20)
-  await quorum(controller, 'remove', String(leaver.id), '--yes')
-  await voters(
+  const newVoter = await cluster.add(4)
+  await newVoter.start()
+  await waitForObserver(cluster, controller, 4)
+  await runQuorumCommand(controller, 'add', '4')
+  await waitForVoters(cluster, controller, [1, 2, 3, 4])
+  await workload.waitForMore(20)
+  await runQuorumCommand(controller, 'remove', String(oldVoter.id), '--yes')
+  await waitForVoters(
     cluster,
     controller,
-    [1, 2, 3, 4].filter((id) => id !== leaver.id),
+    [1, 2, 3, 4].filter((id) => id !== oldVoter.id),
   )
-  await creators.more(20)
+  await workload.waitForMore(20)
 
-  // Two of the three that vote now are a majority, and the fresh one is among them.
-  await leaver.stop()
+  // The remaining majority includes the new voter.
+  await oldVoter.stop()
   await controller.kill()
-  const next = await cluster.controller()
-  await creators.more(20)
+  const newController = await cluster.controller()
+  await workload.waitForMore(20)
   await controller.start()
-  await leaver.start()
-  await voters(
+  await oldVoter.start()
+  await waitForVoters(
     cluster,
-    next,
-    [1, 2, 3, 4].filter((id) => id !== leaver.id),
+    newController,
+    [1, 2, 3, 4].filter((id) => id !== oldVoter.id),
   )
-  expect(await auditCreations(cluster, await creators.stop())).toEqual([])
+  expect(await auditCreations(cluster, await workload.stop())).toEqual([])
 }, 180_000)
 
 it('removes the controller from the voters under load', async () => {
   await using cluster = await startCluster()
   const controller = await cluster.controller()
-  await using creators = new TopicCreators(cluster.brokers)
-  await creators.more(20)
-  await quorum(controller, 'remove', String(controller.id), '--yes')
+  await using workload = new CreateTopicsWorkload(cluster.brokers)
+  await workload.waitForMore(20)
+  await runQuorumCommand(controller, 'remove', String(controller.id), '--yes')
   const others = cluster.others(controller)
-  const next = await cluster.controller({ among: others })
-  await voters(
+  const newController = await cluster.controller({ among: others })
+  await waitForVoters(
     cluster,
-    next,
+    newController,
     others.map(({ id }) => id),
   )
-  await creators.more(20)
-  await quorum(next, 'add', String(controller.id))
-  await voters(cluster, next, [1, 2, 3])
-  await creators.more(20)
-  expect(await auditCreations(cluster, await creators.stop())).toEqual([])
+  await workload.waitForMore(20)
+  await runQuorumCommand(newController, 'add', String(controller.id))
+  await waitForVoters(cluster, newController, [1, 2, 3])
+  await workload.waitForMore(20)
+  expect(await auditCreations(cluster, await workload.stop())).toEqual([])
 }, 180_000)
 
 it.each([1, 3])(
-  'takes node %i with an empty disk back only when it is told to',
+  'node %i with a wiped disk stays an observer until it is re-added',
   async (id) => {
     await using cluster = await startCluster()
-    const lost = cluster.broker(id)
-    const others = cluster.others(lost)
-    await using creators = new TopicCreators(others)
-    await creators.more(20)
-    const before = await directoryOf(cluster, await cluster.controller(), id)
-    await lost.kill()
-    lost.wipe()
-    await creators.more(20)
-    await lost.start()
+    const wiped = cluster.broker(id)
+    const others = cluster.others(wiped)
+    await using workload = new CreateTopicsWorkload(others)
+    await workload.waitForMore(20)
+    const before = await directoryIdOf(cluster, await cluster.controller(), id)
+    await wiped.kill()
+    wiped.wipe()
+    await workload.waitForMore(20)
+    await wiped.start()
     const controller = await cluster.controller()
-    await followed(cluster, controller, id)
-    // It copies the log, and its vote still belongs to the disk that is gone.
-    expect(await directoryOf(cluster, controller, id)).toBe(before)
-    await creators.more(20)
+    await waitForObserver(cluster, controller, id)
+    // The node replicates the log, but the voter set still has its old directory id.
+    expect(await directoryIdOf(cluster, controller, id)).toBe(before)
+    await workload.waitForMore(20)
 
-    await quorum(controller, 'remove', String(id), '--yes')
-    await quorum(controller, 'add', String(id))
-    await voters(cluster, controller, [1, 2, 3])
-    expect(await directoryOf(cluster, controller, id)).not.toBe(before)
-    // Now it makes up a majority with one of the others.
+    await runQuorumCommand(controller, 'remove', String(id), '--yes')
+    await runQuorumCommand(controller, 'add', String(id))
+    await waitForVoters(cluster, controller, [1, 2, 3])
+    expect(await directoryIdOf(cluster, controller, id)).not.toBe(before)
+    // The re-added voter now counts toward the majority.
     const [other] = others as [ClusterBroker]
     await other.kill()
-    await creators.more(20)
+    await workload.waitForMore(20)
     await other.start()
-    expect(await auditCreations(cluster, await creators.stop())).toEqual([])
+    expect(await auditCreations(cluster, await workload.stop())).toEqual([])
   },
   180_000,
 )
 
-async function voters(cluster: TestCluster, at: ClusterBroker, ids: number[]): Promise<void> {
+async function waitForVoters(
+  cluster: TestCluster,
+  broker: ClusterBroker,
+  ids: number[],
+): Promise<void> {
   await eventually(`the voters are ${ids.join(', ')}`, async () => {
-    const found = await cluster.quorumSeenBy(at)
-    const now = found?.currentVoters.map(({ replicaId }) => replicaId).sort()
-    return now?.join() === ids.join() || undefined
+    const status = await cluster.quorumSeenBy(broker)
+    const voterIds = status?.currentVoters.map(({ replicaId }) => replicaId).sort()
+    return voterIds?.join() === ids.join() || undefined
   })
 }
 
-async function directoryOf(cluster: TestCluster, at: ClusterBroker, id: number) {
-  const found = await cluster.quorumSeenBy(at)
-  return found?.currentVoters.find(({ replicaId }) => replicaId === id)?.replicaDirectoryId
+async function directoryIdOf(cluster: TestCluster, broker: ClusterBroker, id: number) {
+  const status = await cluster.quorumSeenBy(broker)
+  return status?.currentVoters.find(({ replicaId }) => replicaId === id)?.replicaDirectoryId
 }

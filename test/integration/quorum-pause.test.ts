@@ -1,65 +1,73 @@
-// A controller that stands still and comes back does not know that it was replaced: whatever it says then
-// changes nothing. NARU_QUORUM_ROUNDS lets it stand still for ten seconds.
+// A controller that resumes after a pause does not know that it was replaced, and must not commit
+// anything. Setting NARU_QUORUM_ROUNDS extends the pause to ten seconds.
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
+import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
 import { startCluster } from '../support/reported-cluster.ts'
 import { create, newTopic } from '../support/requests.ts'
-import { TopicCreators } from '../support/topic-creators.ts'
 import { WireClient } from '../support/wire-client.ts'
 
-const isLong = process.env['NARU_QUORUM_ROUNDS'] !== undefined
-const pausedMs = isLong ? 10_000 : 3_000
+const isLongRun = process.env['NARU_QUORUM_ROUNDS'] !== undefined
+const pausedMs = isLongRun ? 10_000 : 3_000
 const version = 7
 
-it('replaces a controller that stands still, and takes no late word of it', async () => {
+it('replaces a paused controller and fences its stale writes', async () => {
   await using cluster = await startCluster()
-  const old = await cluster.controller()
-  const others = cluster.others(old)
-  // Whoever has forwarded something to the old one is answered long before it gives up by itself.
-  await using creators = new TopicCreators(others, { silenceMs: 20_000 })
-  await creators.more(20)
-  await using late = new WireClient(old.bootstrap)
+  const oldController = await cluster.controller()
+  const others = cluster.others(oldController)
+  // Requests forwarded to the old controller must complete long before this timeout.
+  await using workload = new CreateTopicsWorkload(others, { requestTimeoutMs: 20_000 })
+  await workload.waitForMore(20)
+  await using staleClient = new WireClient(oldController.bootstrap)
   const topics = [newTopic('contested'), newTopic('late')]
-  await late.ask(apis.metadata, 12, { ...asksNothing, topics: [] })
+  await staleClient.request(apis.metadata, 12, { ...metadataDefaults, topics: [] })
 
   const pausedAtMs = performance.now()
-  await old.pause()
-  const next = await cluster.controller({ among: others, withinMs: 10_000 })
+  await oldController.pause()
+  const newController = await cluster.controller({ among: others, timeoutMs: 10_000 })
   const electedMs = performance.now() - pausedAtMs
-  const acknowledgedMs = await creators.acknowledgedAfter(pausedAtMs, 10_000)
-  // Waits in the socket of the old one, which leads as far as it knows.
-  await late.send(apis.createTopics, version, create(topics))
-  const made = await next.ask(apis.createTopics, version, create([newTopic('contested')]))
-  expect(made?.topics[0]?.errorCode).toBe(0)
-  await eventually('the time is over', () => performance.now() > pausedAtMs + pausedMs || undefined)
-  await old.resume()
+  const acknowledgedMs = await workload.acknowledgedAfter(pausedAtMs, 10_000)
+  // This request waits in the socket buffer of the stale controller.
+  await staleClient.send(apis.createTopics, version, create(topics))
+  const created = await newController.request(
+    apis.createTopics,
+    version,
+    create([newTopic('contested')]),
+  )
+  expect(created?.topics[0]?.errorCode).toBe(0)
+  await eventually(
+    'the pause has elapsed',
+    () => performance.now() > pausedAtMs + pausedMs || undefined,
+  )
+  await oldController.resume()
   console.log(
-    `controller stopped: another after ${Math.round(electedMs)} ms, next creation after ${Math.round(acknowledgedMs)} ms`,
+    `controller paused: election after ${Math.round(electedMs)} ms, next creation after ${Math.round(acknowledgedMs)} ms`,
   )
 
-  const answer = await late.answer(apis.createTopics, version)
-  if (typeof answer === 'string') throw new Error(`The old controller is ${answer}`)
-  const [contested, own] = answer.topics
+  const response = await staleClient.receive(apis.createTopics, version)
+  if (typeof response === 'string')
+    throw new Error(`The connection to the old controller was ${response}`)
+  const [contested, uncontested] = response.topics
   expect(contested?.errorCode).not.toBe(0)
-  await eventually('the old one follows', async () => {
-    return (await cluster.controllerSeenBy(old)) === next.id || undefined
+  await eventually('the old controller becomes a follower', async () => {
+    return (await cluster.controllerSeenBy(oldController)) === newController.id || undefined
   })
-  await creators.more(20)
-  const creations = [...(await creators.stop())]
+  await workload.waitForMore(20)
+  const creations = [...(await workload.stop())]
   const atMs = performance.now()
-  const isMade = own?.errorCode === 0
+  const isCreated = uncontested?.errorCode === 0
   creations.push(
-    acknowledged('contested', made?.topics[0]?.topicId, atMs),
-    isMade
-      ? acknowledged('late', own.topicId, atMs)
-      : { name: 'late', askedMs: atMs, outcome: { kind: 'unknown' } },
+    acknowledged('contested', created?.topics[0]?.topicId, atMs),
+    isCreated
+      ? acknowledged('late', uncontested.topicId, atMs)
+      : { name: 'late', requestedMs: atMs, outcome: { kind: 'unknown' } },
   )
   expect(await auditCreations(cluster, creations)).toEqual([])
 }, 120_000)
 
-const asksNothing = {
+const metadataDefaults = {
   allowAutoTopicCreation: false,
   includeClusterAuthorizedOperations: false,
   includeTopicAuthorizedOperations: false,
@@ -67,5 +75,5 @@ const asksNothing = {
 
 function acknowledged(name: string, topicId: string | undefined, atMs: number) {
   const outcome = { kind: 'acknowledged', topicId: topicId ?? '', atMs } as const
-  return { name, askedMs: atMs, outcome }
+  return { name, requestedMs: atMs, outcome }
 }

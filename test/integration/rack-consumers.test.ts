@@ -1,19 +1,20 @@
-// Our own consumer among followers (KIP-392) and leader epochs (KIP-320): whom it asks, and that it reads everything once and in order.
+// The Naru consumer with follower fetching (KIP-392) and leader epochs (KIP-320): it selects the
+// right replica and delivers every record once and in order.
 import { type Client, type ConsumedRecord, connect } from '@naru/client'
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru } from '../support/naru.ts'
-import { rackOf, startRacks } from '../support/racks.ts'
+import { rackOf, startRackAwareCluster } from '../support/racks.ts'
 import { RecordedFetches } from '../support/recorded-fetches.ts'
-import { leaderOf, partitionsOf, untilWhole } from '../support/replicated-topic.ts'
+import { leaderOf, partitionsOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
 const topic = 'near'
 
-/** Writes records that say where they are. */
-class Numbers {
+/** Produces records whose value equals their offset. */
+class SequenceProducer {
   readonly #client: Client
   #next = 0
 
@@ -21,7 +22,7 @@ class Numbers {
     this.#client = client
   }
 
-  async more(count: number): Promise<void> {
+  async produce(count: number): Promise<void> {
     const producer = this.#client.producer()
     const sent = Array.from({ length: count }, () =>
       producer.send({ topic, value: String(this.#next++) }),
@@ -30,21 +31,21 @@ class Numbers {
   }
 }
 
-/** Reads on and on, and notes whom it asks. */
-class Reader implements AsyncDisposable {
+/** Consumes continuously and records its Fetch requests. */
+class RecordingConsumer implements AsyncDisposable {
   readonly fetches = new RecordedFetches()
   readonly values: number[] = []
-  readonly #stopping = new AbortController()
-  readonly #reading: Promise<void>
+  readonly #shutdown = new AbortController()
+  readonly #loop: Promise<void>
   #failure: unknown
 
   constructor(bootstrap: string, rack: string | undefined) {
-    this.#reading = this.#read(bootstrap, rack).catch((error: unknown) => {
+    this.#loop = this.#read(bootstrap, rack).catch((error: unknown) => {
       this.#failure = error
     })
   }
 
-  /** Resolves when it has read so many records, all in order. */
+  /** Waits for `count` records and asserts their order. */
   async until(count: number): Promise<void> {
     await eventually(`a consumer has ${count} records`, async () => {
       if (this.#failure !== undefined) throw this.#failure
@@ -53,20 +54,20 @@ class Reader implements AsyncDisposable {
     expect(this.values).toEqual(Array.from({ length: count }, (_, index) => index))
   }
 
-  /** What it asked a broker from an offset on. */
-  asked({ kafkaPort }: ClusterBroker, from = 0n) {
+  /** The fetches sent to a broker at or after an offset. */
+  fetchesTo({ kafkaPort }: ClusterBroker, from = 0n) {
     return this.fetches.all.filter(({ port, offset }) => port === kafkaPort && offset >= from)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#stopping.abort()
-    await this.#reading
+    this.#shutdown.abort()
+    await this.#loop
   }
 
   async #read(bootstrap: string, rack: string | undefined): Promise<void> {
     const { transport } = this.fetches
     await using client = await connect(bootstrap, { transport })
-    const { signal } = this.#stopping
+    const { signal } = this.#shutdown
     const options = { from: 'earliest', signal, ...(rack !== undefined && { rack }) } as const
     for await (const { value, offset } of client.consume(topic, options)) {
       this.values.push(numberOf(value, offset))
@@ -83,88 +84,88 @@ function numberOf(value: ConsumedRecord['value'], offset: bigint): number {
 const epochOf = async (cluster: TestCluster) =>
   (await partitionsOf(cluster, topic))?.[0]?.leaderEpoch ?? -1
 
-it('reads from the follower in its rack, from the leader while that is away, and there again', async () => {
-  await using cluster = await startRacks(topic)
+it('fetches from the rack-local follower, and from the leader only while that is down', async () => {
+  await using cluster = await startRackAwareCluster(topic)
   await using client = await connect(cluster.bootstrap)
-  const numbers = new Numbers(client)
+  const producer = new SequenceProducer(client)
   const leader = await leaderOf(cluster, topic)
-  const [near, far] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
-  await numbers.more(20)
-  await using reader = new Reader(cluster.bootstrap, rackOf(near))
-  await reader.until(20)
+  const [local, remote] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
+  await producer.produce(20)
+  await using consumer = new RecordingConsumer(cluster.bootstrap, rackOf(local))
+  await consumer.until(20)
   const epoch = await epochOf(cluster)
-  const asking = { rackId: rackOf(near), currentLeaderEpoch: epoch }
-  // The leader gave nothing: it was asked once, and the follower gave all.
-  expect(reader.asked(leader)).toEqual([{ ...asking, port: leader.kafkaPort, offset: 0n }])
-  expect(reader.asked(near)[0]).toEqual({ ...asking, port: near.kafkaPort, offset: 0n })
+  const expected = { rackId: rackOf(local), currentLeaderEpoch: epoch }
+  // The leader received one fetch and redirected it; the follower served all records.
+  expect(consumer.fetchesTo(leader)).toEqual([{ ...expected, port: leader.kafkaPort, offset: 0n }])
+  expect(consumer.fetchesTo(local)[0]).toEqual({ ...expected, port: local.kafkaPort, offset: 0n })
 
-  await near.kill()
-  await numbers.more(20)
-  await reader.until(40)
-  expect(reader.asked(leader).at(-1)).toMatchObject({ rackId: '' })
-  await near.start()
-  await untilWhole(cluster, topic)
-  await eventually('the follower is asked again', async () =>
-    reader.asked(near, 40n).length > 0 ? true : undefined,
+  await local.kill()
+  await producer.produce(20)
+  await consumer.until(40)
+  expect(consumer.fetchesTo(leader).at(-1)).toMatchObject({ rackId: '' })
+  await local.start()
+  await waitForFullIsr(cluster, topic)
+  await eventually('the consumer returns to the follower', async () =>
+    consumer.fetchesTo(local, 40n).length > 0 ? true : undefined,
   )
-  await numbers.more(20)
-  await reader.until(60)
-  expect(reader.asked(near, 59n)).not.toEqual([])
-  expect(reader.asked(far)).toEqual([])
+  await producer.produce(20)
+  await consumer.until(60)
+  expect(consumer.fetchesTo(local, 59n)).not.toEqual([])
+  expect(consumer.fetchesTo(remote)).toEqual([])
 }, 120_000)
 
-it.each(['in the rack of a follower', 'anywhere'] as const)(
-  'a consumer %s goes on in the next leader epoch',
-  async (where) => {
-    await using cluster = await startRacks(topic)
+it.each(['in the rack of a follower', 'without a rack'] as const)(
+  'a consumer %s resumes in the next leader epoch',
+  async (placement) => {
+    await using cluster = await startRackAwareCluster(topic)
     await using client = await connect(cluster.bootstrap)
-    const numbers = new Numbers(client)
+    const producer = new SequenceProducer(client)
     const leader = await leaderOf(cluster, topic)
-    const [near] = cluster.others(leader) as [ClusterBroker]
-    await numbers.more(20)
-    const rack = where === 'anywhere' ? undefined : rackOf(near)
-    await using reader = new Reader(cluster.bootstrap, rack)
-    await reader.until(20)
+    const [local] = cluster.others(leader) as [ClusterBroker]
+    await producer.produce(20)
+    const rack = placement === 'without a rack' ? undefined : rackOf(local)
+    await using consumer = new RecordingConsumer(cluster.bootstrap, rack)
+    await consumer.until(20)
     const before = await epochOf(cluster)
-    expect(reader.fetches.all.map(({ currentLeaderEpoch }) => currentLeaderEpoch)).toEqual(
-      reader.fetches.all.map(() => before),
+    expect(consumer.fetches.all.map(({ currentLeaderEpoch }) => currentLeaderEpoch)).toEqual(
+      consumer.fetches.all.map(() => before),
     )
     await leader.kill()
     await leaderOf(cluster, topic)
-    await numbers.more(20)
-    await reader.until(40)
-    await numbers.more(20)
-    await reader.until(60)
-    const epochs = reader.fetches.all.map(({ currentLeaderEpoch }) => currentLeaderEpoch)
+    await producer.produce(20)
+    await consumer.until(40)
+    await producer.produce(20)
+    await consumer.until(60)
+    const epochs = consumer.fetches.all.map(({ currentLeaderEpoch }) => currentLeaderEpoch)
     expect(epochs.at(-1)).toBeGreaterThan(before)
     expect(epochs).toEqual(epochs.toSorted((a, b) => a - b))
   },
   120_000,
 )
 
-it('naru consume --rack reads the same, from there', async () => {
+it('naru consume --rack fetches from the rack-local replica', async () => {
   await using proxies = new AsyncDisposableStack()
-  const ways = new Map<ClusterBroker, TcpProxy>()
-  await using cluster = await startRacks(topic, async (broker) => {
+  const proxyByBroker = new Map<ClusterBroker, TcpProxy>()
+  await using cluster = await startRackAwareCluster(topic, async (broker) => {
     const proxy = proxies.use(await TcpProxy.start({ host: '127.0.0.1', port: broker.kafkaPort }))
     broker.settings.set('advertised.listeners', `PLAINTEXT://127.0.0.1:${proxy.port}`)
-    ways.set(broker, proxy)
+    proxyByBroker.set(broker, proxy)
   })
   await using client = await connect(cluster.bootstrap)
-  await new Numbers(client).more(20)
+  await new SequenceProducer(client).produce(20)
   const leader = await leaderOf(cluster, topic)
-  const [near, far] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
+  const [local, remote] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
   const args = ['consume', topic, '-e', '-f', '%v ', '-b', cluster.bootstrap, '--rack']
   const expected = Array.from({ length: 20 }, (_, index) => `${index} `).join('')
-  const heardOf = (broker: ClusterBroker) => ways.get(broker)?.back.bytes ?? 0
-  for (const [rack, isNear] of [
-    [rackOf(near), true],
+  const bytesFrom = (broker: ClusterBroker) => proxyByBroker.get(broker)?.downstream.bytes ?? 0
+  for (const [rack, usesFollower] of [
+    [rackOf(local), true],
     [rackOf(leader), false],
     ['elsewhere', false],
   ] as const) {
-    const before = { near: heardOf(near), far: heardOf(far) }
+    const before = { local: bytesFrom(local), remote: bytesFrom(remote) }
     expect(await naru([...args, rack])).toMatchObject({ code: 0, stdout: expected })
-    expect(heardOf(near) > before.near).toBe(isNear)
-    expect(heardOf(far)).toBe(before.far)
+    expect(bytesFrom(local) > before.local).toBe(usesFollower)
+    expect(bytesFrom(remote)).toBe(before.remote)
   }
 }, 120_000)

@@ -1,11 +1,11 @@
-// The README's examples, as they are printed there.
+// Runs the README examples verbatim.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { freeFirstPort } from '../../packages/cli/src/dev/free-port.ts'
+import { findFreeBasePort } from '../../packages/cli/src/dev/free-port.ts'
 import { eventually } from '../support/eventually.ts'
 import { isInstalled } from '../support/installed.ts'
 import { startNaru } from '../support/naru.ts'
@@ -18,7 +18,7 @@ let launcher: ReturnType<typeof startNaru>
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'naru-readme-'))
-  port = await freeFirstPort(3)
+  port = await findFreeBasePort(3)
   launcher = startNaru(['dev', '--port', String(port), '--directory', directory, '--json'])
   await launcher.until('cluster-ready')
 })
@@ -29,7 +29,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-/** The code block after a heading, with the addresses of the test's brokers in it. */
+/** Returns the first code block after the given text, with the test cluster's ports substituted. */
 function snippet(after: string): string {
   const from = readme.indexOf(after)
   const block = /```\w*\n([\s\S]*?)```/.exec(readme.slice(from))?.[1]
@@ -37,7 +37,7 @@ function snippet(after: string): string {
   return block.replace(/localhost:909(\d)/g, (_, last) => `localhost:${port + Number(last) - 2}`)
 }
 
-async function stored(): Promise<string[]> {
+async function readValues(): Promise<string[]> {
   await using client = await connect(bootstrap())
   const values: string[] = []
   for await (const record of client.consume('greetings', { from: 'earliest', untilEnd: true })) {
@@ -48,51 +48,51 @@ async function stored(): Promise<string[]> {
 
 /** Runs a program from a file inside the repository, where its imports resolve. */
 function run(code: string, suffix: string): string {
-  const folder = mkdtempSync(join(root, 'test', '.readme-'))
-  const file = join(folder, `snippet${suffix}`)
+  const snippetDirectory = mkdtempSync(join(root, 'test', '.readme-'))
+  const file = join(snippetDirectory, `snippet${suffix}`)
   try {
     writeFileSync(file, code)
     return execFileSync(process.execPath, [file], { encoding: 'utf8', timeout: 30_000 })
   } finally {
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(snippetDirectory, { recursive: true, force: true })
   }
 }
 
-it('the commands after the start, with their output', () =>
-  runs('the Node version that runs the brokers.'))
+it('the quick start commands print the documented output', () =>
+  runTranscript('the Node version that runs the brokers.'))
 
-/** The commands of a transcript, in their order. */
-async function runs(after: string): Promise<void> {
+/** Runs the commands of a transcript in order. */
+async function runTranscript(after: string): Promise<void> {
   for (const step of snippet(after).trim().split(/^\$ /m)) {
     const [command = '', ...expected] = step.trim().split('\n')
-    if (command.startsWith('pkill')) process.kill(pidOf(launcher.printed.stdout, 1), 'SIGKILL')
-    else if (command !== '') await prints(command, expected.join('\n'))
+    if (command.startsWith('pkill')) process.kill(pidOf(launcher.output.stdout, 1), 'SIGKILL')
+    else if (command !== '') await expectOutput(command, expected.join('\n'))
   }
 }
 
-/** Leaders may still be on their way when a command asks who they are: those that change nothing are asked again. */
-async function prints(command: string, expected: string): Promise<void> {
+/** Retries `describe` commands, because a leader election may still be in progress. */
+async function expectOutput(command: string, expected: string): Promise<void> {
   const line = command.replace('npx naru', `"${process.execPath}" packages/cli/bin/naru.js`)
   const env = { ...process.env, NARU_BOOTSTRAP: bootstrap() }
   const printed = () => execFileSync('bash', ['-c', line], { cwd: root, env, encoding: 'utf8' })
-  if (!command.includes('describe')) expect(shapeOf(printed())).toBe(shapeOf(expected))
+  if (!command.includes('describe')) expect(normalize(printed())).toBe(normalize(expected))
   else {
-    await eventually(`${command} prints what README says`, () =>
-      shapeOf(printed()) === shapeOf(expected) ? true : undefined,
+    await eventually(`${command} prints the documented output`, () =>
+      normalize(printed()) === normalize(expected) ? true : undefined,
     )
   }
 }
 
-/** The process of a broker, as its launcher has reported it. */
+/** Returns a broker's PID from the launcher's output. */
 function pidOf(events: string, nodeId: number): number {
   const line = events
     .split('\n')
-    .find((each) => each.startsWith(`{"event":"ready","nodeId":${nodeId},`))
+    .find((entry) => entry.startsWith(`{"event":"ready","nodeId":${nodeId},`))
   return JSON.parse(line ?? '{}').pid
 }
 
-/** Without what each run has of its own: ids and times. */
-function shapeOf(text: string): string {
+/** Masks ids and durations, which differ between runs. */
+function normalize(text: string): string {
   return text
     .trim()
     .replace(/\b[\w-]{22}\b/g, 'ID')
@@ -103,32 +103,32 @@ function bootstrap(): string {
   return `localhost:${port},localhost:${port + 1}`
 }
 
-it.skipIf(!isInstalled('kcat'))('kcat', async () => {
+it.skipIf(!isInstalled('kcat'))('the kcat example works', async () => {
   const output = execFileSync('bash', ['-c', snippet('With **kcat**')], { encoding: 'utf8' })
   expect(output).toContain('from kcat')
-  expect(await stored()).toContain('from kcat')
+  expect(await readValues()).toContain('from kcat')
 })
 
-it('kafkajs', async () => {
+it('the kafkajs example works', async () => {
   run(snippet('With **kafkajs**'), '.mjs')
-  expect(await stored()).toContain('from kafkajs')
+  expect(await readValues()).toContain('from kafkajs')
 })
 
-it('our own client', () => {
+it('the Naru client example works', () => {
   const output = run(snippet("With **Naru's own client**"), '.mts')
   expect(output).toContain('from naru')
 })
 
-it('a member of a group', () => {
-  const around = `import { connect } from '@naru/client'
+it('the consumer group example works', () => {
+  const prelude = `import { connect } from '@naru/client'
 const client = await connect('${bootstrap()}')
 const greet = (value: Buffer | null) => {
   console.log(String(value))
   process.exit()
 }
 `
-  const output = run(`${around}${snippet('Members of a group')}`, '.mts')
+  const output = run(`${prelude}${snippet('Members of a group')}`, '.mts')
   expect(output).toContain('from')
 })
 
-it('a broker is killed, and nothing is lost', () => runs('nothing is lost:'))
+it('the failover example loses no records', () => runTranscript('nothing is lost:'))

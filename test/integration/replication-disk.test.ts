@@ -1,9 +1,9 @@
-// A log directory of a broker fails or fills up. Needs the right to mount a disk.
+// A log directory fails or fills up. Requires permission to mount.
 
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { createReplicated, partitionsOf, untilWhole } from '../support/replicated-topic.ts'
+import { createReplicated, partitionsOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { batch, produce } from '../support/requests.ts'
 import { SmallDisk } from '../support/small-disk.ts'
@@ -12,42 +12,47 @@ import { SteadySender } from '../support/steady-sender.ts'
 const diskMb = 64
 const partitions = 6
 
-it('goes on without a log directory that has failed', async (context) => {
+it('a broker keeps running after one log directory fails', async (context) => {
   using disk = SmallDisk.mount(diskMb)
-  if (disk === undefined) return context.skip('nothing may be mounted here')
+  if (disk === undefined) return context.skip('mounting is not permitted')
   await using cluster = await prepareCluster()
   const broker = cluster.broker(1)
   broker.settings.set('log.dirs', `${broker.dataDirectory},${disk.path}`)
   await cluster.startAll()
   await createReplicated(cluster, 'steady', partitions)
   await using sender = await SteadySender.start(cluster.bootstrap, 'steady')
-  await sender.acknowledged.more(100)
+  await sender.acknowledged.waitForMore(100)
 
   disk.fail()
   // Open files still work: the broker notices when it creates a log.
   await createReplicated(cluster, 'trigger', partitions)
-  const left = await eventually('broker 1 has left some partitions, and only those', async () => {
-    const shown = await partitionsOf(cluster, 'steady')
-    const offline = shown?.filter(({ offlineReplicas }) => offlineReplicas.includes(1)) ?? []
-    const isOut = offline.every(({ leaderId, isrNodes }) => leaderId > 1 && !isrNodes.includes(1))
-    return offline.length > 0 && isOut ? offline : undefined
-  })
-  expect(left.length).toBeLessThan(partitions)
-  await sender.acknowledged.more(200)
+  const affected = await eventually(
+    'broker 1 has left the ISR of its offline replicas',
+    async () => {
+      const states = await partitionsOf(cluster, 'steady')
+      const offline = states?.filter(({ offlineReplicas }) => offlineReplicas.includes(1)) ?? []
+      const isOutOfIsr = offline.every(
+        ({ leaderId, isrNodes }) => leaderId > 1 && !isrNodes.includes(1),
+      )
+      return offline.length > 0 && isOutOfIsr ? offline : undefined
+    },
+  )
+  expect(affected.length).toBeLessThan(partitions)
+  await sender.acknowledged.waitForMore(200)
   await sender.stop()
 
   expect(broker.isRunning).toBe(true)
-  const shown = (await partitionsOf(cluster, 'steady')) ?? []
-  expect(shown.filter(({ isrNodes }) => isrNodes.includes(1))).toHaveLength(
-    partitions - left.length,
+  const states = (await partitionsOf(cluster, 'steady')) ?? []
+  expect(states.filter(({ isrNodes }) => isrNodes.includes(1))).toHaveLength(
+    partitions - affected.length,
   )
   expect(sender.failed).toBe(0)
-  expect(await sender.acknowledged.lost(cluster.bootstrap)).toEqual([])
+  expect(await sender.acknowledged.findLost(cluster.bootstrap)).toEqual([])
 }, 120_000)
 
 it('a follower with a full disk leaves the ISR and catches up when there is space', async (context) => {
   using disk = SmallDisk.mount(2 * diskMb)
-  if (disk === undefined) return context.skip('nothing may be mounted here')
+  if (disk === undefined) return context.skip('mounting is not permitted')
   await using cluster = await prepareCluster()
   for (const { settings } of cluster.brokers) settings.set('replica.lag.time.max.ms', '2000')
   cluster.broker(1).settings.set('log.dirs', disk.path)
@@ -60,10 +65,10 @@ it('a follower with a full disk leaves the ISR and catches up when there is spac
 
   disk.fill()
   await eventually('broker 1 has left the ISR', async () => {
-    await cluster.broker(2).ask(apis.produce, 9, request)
+    await cluster.broker(2).request(apis.produce, 9, request)
     return (await ledByTwo())?.isrNodes.includes(1) === false || undefined
   })
   expect((await ledByTwo())?.offlineReplicas).toEqual([])
   disk.free()
-  await untilWhole(cluster, 'orders')
+  await waitForFullIsr(cluster, 'orders')
 }, 120_000)

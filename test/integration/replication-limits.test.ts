@@ -2,12 +2,12 @@ import { kafkaErrors, maxBatchBytes } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
 import { expect, it } from 'vitest'
-import { answered } from '../support/asked.ts'
+import { requireResponse } from '../support/broker-driver.ts'
 import {
   createReplicated,
-  differingReplicas,
+  divergentReplicas,
   leaderOf,
-  untilWhole,
+  waitForFullIsr,
 } from '../support/replicated-topic.ts'
 import { startCluster } from '../support/reported-cluster.ts'
 import { produce, record } from '../support/requests.ts'
@@ -28,16 +28,17 @@ it('the largest accepted batch is replicated and survives a crash of all brokers
   await createReplicated(cluster, 'large', 1)
   const send = async (valueBytes: number) => {
     const leader = await leaderOf(cluster, 'large')
-    await using client = new WireClient(leader.bootstrap, { silenceMs: timeoutMs })
+    await using client = new WireClient(leader.bootstrap, { requestTimeoutMs: timeoutMs })
     const records = encodeBatch([record(null, { value: Buffer.alloc(valueBytes) })])
     const request = produce([{ topic: 'large', records }], { acks: -1, timeoutMs })
-    return answered(await client.ask(apis.produce, 9, request)).responses[0]?.partitionResponses[0]
+    return requireResponse(await client.request(apis.produce, 9, request)).responses[0]
+      ?.partitionResponses[0]
   }
   expect(await send(maxBatchBytes)).toMatchObject({ errorCode: kafkaErrors.MESSAGE_TOO_LARGE.code })
   expect(await send(maxBatchBytes - 100)).toMatchObject({ errorCode: 0, baseOffset: 0n })
   await Promise.all(cluster.brokers.map((broker) => broker.kill()))
   await cluster.startAll()
-  await untilWhole(cluster, 'large')
+  await waitForFullIsr(cluster, 'large')
   expect(await send(1)).toMatchObject({ errorCode: 0, baseOffset: 1n })
-  expect(await differingReplicas(cluster, 'large')).toEqual([])
+  expect(await divergentReplicas(cluster, 'large')).toEqual([])
 }, 180_000)

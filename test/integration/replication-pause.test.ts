@@ -1,5 +1,5 @@
-// A leader that stands still and comes back does not know that it was replaced: writes go on without it, and what
-// it takes by then is not acknowledged. The times are printed, never asserted.
+// A leader that resumes after a pause does not know that it was replaced. Writes continue on the
+// new leader, and the stale leader must not acknowledge any. Timings are printed, never asserted.
 import { connect } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
@@ -18,74 +18,79 @@ const pausedMs = 5_000
 const partitions = 3
 const version = 9
 
-function write(partition: number, value: string) {
+function produceRequest(partition: number, value: string) {
   return produce([{ topic: 'contested', partition, records: batch([value]) }])
 }
 
-/** A partition that the controller leads, or one that another broker leads. */
-async function ledPartition(cluster: TestCluster, byController: boolean) {
+/** Finds a partition led by the controller, or one led by another broker. */
+async function findPartition(cluster: TestCluster, byController: boolean) {
   const controller = await cluster.controller()
   for (let partition = 0; partition < partitions; partition++) {
     const leader = await topics.leaderOf(cluster, 'contested', partition)
     if ((leader === controller) === byController) return { leader, partition }
   }
-  throw new Error('One broker leads everything')
+  throw new Error('Expected several leaders, but one broker leads all partitions')
 }
 
-/** Milliseconds until somebody else has acknowledged a write to the partition. */
-async function writtenWithout(cluster: TestCluster, partition: number): Promise<number> {
-  const fromMs = performance.now()
+/** The time in milliseconds until a new leader acknowledges a write to the partition. */
+async function measureFailover(cluster: TestCluster, partition: number): Promise<number> {
+  const startMs = performance.now()
   await eventually('a write is acknowledged', async () => {
-    const next: ClusterBroker = await topics.leaderOf(cluster, 'contested', partition)
-    const answer = await next.ask(apis.produce, version, write(partition, 'next'))
-    return answer?.responses[0]?.partitionResponses[0]?.errorCode === 0 || undefined
+    const newLeader: ClusterBroker = await topics.leaderOf(cluster, 'contested', partition)
+    const response = await newLeader.request(
+      apis.produce,
+      version,
+      produceRequest(partition, 'next'),
+    )
+    return response?.responses[0]?.partitionResponses[0]?.errorCode === 0 || undefined
   })
-  return performance.now() - fromMs
+  return performance.now() - startMs
 }
 
 it.each([
   ['a leader', false],
   ['a leader that is the controller', true],
 ])(
-  'goes on without %s that stands still, and takes nothing from it',
-  async (who, byController) => {
+  'fails over when %s is paused, and rejects its stale writes',
+  async (role, byController) => {
     await using cluster = await startCluster()
     for (const topic of ['contested', 'load']) {
       await topics.createReplicated(cluster, topic, partitions)
-      await topics.untilWhole(cluster, topic)
+      await topics.waitForFullIsr(cluster, topic)
     }
-    await using client = await connect(cluster.bootstrap, { retryMs: 20_000 })
+    await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 20_000 })
     const recorder = new AckRecorder(client, { topic: 'load', partitions })
     recorder.start()
     await recorder.until(300)
-    const { leader, partition } = await ledPartition(cluster, byController)
-    await using late = new WireClient(leader.bootstrap)
+    const { leader, partition } = await findPartition(cluster, byController)
+    await using staleClient = new WireClient(leader.bootstrap)
 
     const pausedAtMs = performance.now()
     await leader.pause()
-    // Waits in the socket of the old one, which leads as far as it knows.
-    await late.send(apis.produce, version, write(partition, 'late'))
-    const ms = await writtenWithout(cluster, partition)
-    console.log(`${who} stood still: next write after ${Math.round(ms)} ms`)
+    // This request waits in the socket buffer of the stale leader.
+    await staleClient.send(apis.produce, version, produceRequest(partition, 'late'))
+    const ms = await measureFailover(cluster, partition)
+    console.log(`${role} was paused: next write after ${Math.round(ms)} ms`)
     await eventually(
-      'the time is over',
+      'the pause has elapsed',
       () => performance.now() > pausedAtMs + pausedMs || undefined,
     )
     await leader.resume()
 
-    const answer = await late.answer(apis.produce, version)
-    if (typeof answer === 'string') throw new Error(`The old leader is ${answer}`)
-    const code = answer.responses[0]?.partitionResponses[0]?.errorCode
+    const response = await staleClient.receive(apis.produce, version)
+    if (typeof response === 'string')
+      throw new Error(`The connection to the old leader was ${response}`)
+    const code = response.responses[0]?.partitionResponses[0]?.errorCode
     expect(code).toBe(kafkaErrors.NOT_LEADER_OR_FOLLOWER.code)
     await recorder.until(recorder.acknowledged + 300)
     const sent = await recorder.stop()
-    for (const topic of ['contested', 'load']) await topics.untilWhole(cluster, topic)
+    for (const topic of ['contested', 'load']) await topics.waitForFullIsr(cluster, topic)
     const stored: string[] = []
     const options = { from: 'earliest', partitions: [partition], untilEnd: true } as const
     for await (const { value } of client.consume('contested', options)) stored.push(String(value))
     expect(new Set(stored)).toEqual(new Set(['next']))
     expect(await auditRecords(cluster.bootstrap, 'load', sent)).toEqual([])
-    expect(await topics.differingReplicas(cluster, 'load')).toEqual([])
+    expect(await topics.divergentReplicas(cluster, 'load')).toEqual([])
   },
   120_000,
 )

@@ -20,7 +20,7 @@ const storageError = kafkaErrors.KAFKA_STORAGE_ERROR.code
 
 async function send<Q, R>(broker: BrokerProcess, api: Api<Q, R>, version: number, request: Q) {
   await using client = new WireClient(broker.bootstrap)
-  const response = await client.ask(api, version, request)
+  const response = await client.request(api, version, request)
   if (typeof response === 'string') throw new Error(`The connection is ${response}:\n${broker.log}`)
   return response
 }
@@ -100,7 +100,7 @@ it('serves clients, peers and probes while idle sockets flood every listener', a
     broker,
     apis.produce,
     9,
-    requests.produce(partitions.map((each) => ({ ...each, records: small }))),
+    requests.produce(partitions.map((partition) => ({ ...partition, records: small }))),
   )
   expect(broker.log).not.toContain('EMFILE')
   await broker.kill()
@@ -160,7 +160,7 @@ it('max.connections can be lowered at runtime, but not to 0', async () => {
   await using broker = await BrokerProcess.start()
   await using admin = new WireClient(broker.bootstrap)
   const setLimit = (value: string) =>
-    admin.ask(
+    admin.request(
       apis.incrementalAlterConfigs,
       1,
       requests.alter('1', [['max.connections', requests.operations.set, value]], { type: 4 }),

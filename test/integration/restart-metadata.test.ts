@@ -1,6 +1,6 @@
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
-import { Asked } from '../support/asked.ts'
+import { BrokerDriver } from '../support/broker-driver.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { metadata } from '../support/requests.ts'
@@ -9,9 +9,9 @@ it.each(['SIGTERM', 'SIGKILL'] as const)(
   'every Metadata response lists the broker and its topic across %s and a restart',
   async (signal) => {
     await using broker = await BrokerProcess.start()
-    await using asked = new Asked(broker.bootstrap)
-    await asked.make('orders')
-    await using client = asked.connect()
+    await using driver = new BrokerDriver(broker.bootstrap)
+    await driver.createTopic('orders')
+    await using client = driver.connect()
     const seen = new Set<string>()
     let isRestarted = false
     const restart = async () => {
@@ -19,10 +19,10 @@ it.each(['SIGTERM', 'SIGKILL'] as const)(
       await broker.restart()
       isRestarted = true
     }
-    // Polls without a pause while connected: the transitional states last milliseconds.
+    // Polls without backoff while connected: the transitional states last milliseconds.
     const poll = async () => {
       do {
-        const response = await client.ask(apis.metadata, 12, metadata(['orders'])).catch(String)
+        const response = await client.request(apis.metadata, 12, metadata(['orders'])).catch(String)
         if (typeof response === 'string') return undefined
         seen.add(`${response.brokers.length} broker, error ${response.topics[0]?.errorCode}`)
       } while (!isRestarted)

@@ -1,11 +1,11 @@
-// Memory of answers is used again once they are sent: who reads slowly must get what was read for it, and nothing of others.
+// Response buffers are pooled. A buffer must not be reused while a slow client is still reading it.
 import { once } from 'node:events'
 import net from 'node:net'
 import { ByteReader, ByteWriter, FrameSplitter } from '@naru/base'
 import { apis, writeRequestHeader } from '@naru/protocol'
 import { batchesOf, isCrcValid, readBatchHeader } from '@naru/records'
 import { expect, it } from 'vitest'
-import { answered } from '../support/asked.ts'
+import { requireResponse } from '../support/broker-driver.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { batch, create, fetch, newTopic, produce } from '../support/requests.ts'
 import { WireClient } from '../support/wire-client.ts'
@@ -14,15 +14,15 @@ const topic = 'memory'
 const fetchVersion = 11
 const batchCount = 200
 const batchBytes = 100_000
-/** Together more than sockets hold for one who does not read. */
+/** Enough responses to overflow the socket buffers of a client that does not read. */
 const slowFetches = 40
 
-/** Each batch holds one record, and answers hold about ten. */
+/** Each batch has one record, and each response about ten batches. */
 function fetchFrom(offset: number): ReturnType<typeof fetch> {
   return fetch([{ topic, fetchOffset: BigInt(offset) }], { sessionEpoch: -1 })
 }
 
-function framed(correlationId: number, offset: number): Buffer {
+function fetchFrame(correlationId: number, offset: number): Buffer {
   const writer = new ByteWriter(256)
   writer.int32(0)
   const header = { apiVersion: fetchVersion, correlationId, clientId: 'slow' }
@@ -33,39 +33,45 @@ function framed(correlationId: number, offset: number): Buffer {
   return bytes
 }
 
-/** Throws unless the answer has whole batches from `offset` on. */
-function check(answer: ReturnType<typeof apis.fetch.decodeResponse>, offset: number): void {
-  const records = answer.responses[0]?.partitions[0]?.records ?? Buffer.alloc(0)
+/** Asserts that the response has consecutive, valid batches starting at `offset`. */
+function expectValidBatches(
+  response: ReturnType<typeof apis.fetch.decodeResponse>,
+  offset: number,
+): void {
+  const records = response.responses[0]?.partitions[0]?.records ?? Buffer.alloc(0)
   expect(records.length).toBeGreaterThan(batchBytes)
   let next = BigInt(offset)
-  for (const each of batchesOf(records)) {
-    expect(readBatchHeader(each).baseOffset).toBe(next++)
-    expect(isCrcValid(each, 0, each.length)).toBe(true)
+  for (const bytes of batchesOf(records)) {
+    expect(readBatchHeader(bytes).baseOffset).toBe(next++)
+    expect(isCrcValid(bytes, 0, bytes.length)).toBe(true)
   }
 }
 
-it('gives who reads slowly its own records, whatever others read meanwhile', async () => {
+it('a slow reader receives intact responses while other clients fetch', async () => {
   await using broker = await BrokerProcess.start()
   await using client = new WireClient(broker.bootstrap)
-  answered(await client.ask(apis.createTopics, 5, create([newTopic(topic)])))
+  requireResponse(await client.request(apis.createTopics, 5, create([newTopic(topic)])))
   for (let id = 0; id < batchCount; id++) {
     const records = batch([`${id} `.padEnd(batchBytes, `${id}`)])
-    answered(await client.ask(apis.produce, 7, produce([{ topic, records }])))
+    requireResponse(await client.request(apis.produce, 7, produce([{ topic, records }])))
   }
-  const offsetOf = (at: number) => (at * 37) % (batchCount - 20)
+  const offsetOf = (index: number) => (index * 37) % (batchCount - 20)
   const slow = net.connect({ host: '127.0.0.1', port: broker.port }).pause()
   await once(slow, 'connect')
-  for (let at = 0; at < slowFetches; at++) slow.write(framed(at, offsetOf(at)))
-  for (let at = 0; at < 100; at++) {
-    const offset = offsetOf(at + 1)
-    check(answered(await client.ask(apis.fetch, fetchVersion, fetchFrom(offset))), offset)
+  for (let index = 0; index < slowFetches; index++) slow.write(fetchFrame(index, offsetOf(index)))
+  for (let index = 0; index < 100; index++) {
+    const offset = offsetOf(index + 1)
+    expectValidBatches(
+      requireResponse(await client.request(apis.fetch, fetchVersion, fetchFrom(offset))),
+      offset,
+    )
   }
   const splitter = new FrameSplitter(64 << 20)
   let received = 0
   for await (const chunk of slow) {
     for (const frame of splitter.push(chunk)) {
       const reader = new ByteReader(frame, 4)
-      check(apis.fetch.decodeResponse(reader, fetchVersion), offsetOf(received++))
+      expectValidBatches(apis.fetch.decodeResponse(reader, fetchVersion), offsetOf(received++))
     }
     if (received === slowFetches) break
   }

@@ -9,32 +9,32 @@ import { kafkaErrors } from '@naru/model'
 import { tcpTransport } from '@naru/platform'
 import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
-import { surroundingsOf } from '../../packages/cli/src/broker/broker-surroundings.ts'
-import { Asked } from '../support/asked.ts'
+import { createBrokerDependencies } from '../../packages/cli/src/broker/broker-dependencies.ts'
+import { BrokerDriver } from '../support/broker-driver.ts'
 import { plantFile, snapshotTree } from '../support/file-tree.ts'
 import { batch, listOffsets, metadata } from '../support/requests.ts'
 
 type Settings = Record<string, string>
 
 const root = fs.mkdtempSync(join(tmpdir(), 'naru-startup-'))
-const at = (name: string) => join(root, 'node', name)
-const logDirs = (...names: string[]) => ({ 'log.dirs': names.map(at).join() })
-const remove = (name: string) => fs.rmSync(at(name), { recursive: true })
-const read = (name: string) => fs.readFileSync(at(name), 'utf8')
+const pathOf = (name: string) => join(root, 'node', name)
+const logDirs = (...names: string[]) => ({ 'log.dirs': names.map(pathOf).join() })
+const remove = (name: string) => fs.rmSync(pathOf(name), { recursive: true })
+const read = (name: string) => fs.readFileSync(pathOf(name), 'utf8')
 const setProperty = (directory: string, key: string, value: string) => {
   const file = `${directory}/meta.properties`
-  plantFile(at(file), read(file).replace(new RegExp(`${key}=.*`), `${key}=${value}`))
+  plantFile(pathOf(file), read(file).replace(new RegExp(`${key}=.*`), `${key}=${value}`))
 }
-const partitionIn = (directory: string) => (fs.existsSync(at(`${directory}/orders-0`)) ? 0 : 1)
+const partitionIn = (directory: string) => (fs.existsSync(pathOf(`${directory}/orders-0`)) ? 0 : 1)
 
 /** Starts a broker in this process, runs `use`, and stops it. */
-async function withBroker(settings: Settings, use?: (client: Asked) => Promise<void>) {
+async function withBroker(settings: Settings, use?: (client: BrokerDriver) => Promise<void>) {
   const all = { listeners: 'PLAINTEXT://127.0.0.1:0', ...logDirs('a', 'b'), ...settings }
   const config = resolveConfig(
     Object.entries(all).map(([name, value]) => ({ name, value, where: 'test' })),
   )
   await using broker = await createBroker({
-    ...(await surroundingsOf(config)),
+    ...(await createBrokerDependencies(config)),
     config,
     features: supportedFeatures,
     logger: silentLogger,
@@ -42,52 +42,52 @@ async function withBroker(settings: Settings, use?: (client: Asked) => Promise<v
       throw error
     },
   })
-  await using client = new Asked(`127.0.0.1:${broker.listeners[0]?.port}`)
+  await using client = new BrokerDriver(`127.0.0.1:${broker.listeners[0]?.port}`)
   await use?.(client)
 }
 
 async function expectRejection(settings: Settings, code: string, message: string) {
-  const before = snapshotTree(at(''))
+  const before = snapshotTree(pathOf(''))
   await expect(withBroker(settings)).rejects.toMatchObject({
     code,
     message: expect.stringContaining(message),
   })
-  expect(snapshotTree(at(''))).toEqual(before)
+  expect(snapshotTree(pathOf(''))).toEqual(before)
 }
 
-async function expectAllRecords(client: Asked) {
-  await client.usable('orders', 2)
+async function expectAllRecords(client: BrokerDriver) {
+  await client.waitForTopic('orders', 2)
   const request = listOffsets(
     'orders',
     [0, 1].map((partitionIndex) => ({ partitionIndex, timestamp: -1n })),
   )
-  const { topics } = await client.exact(apis.listOffsets, 7, request)
+  const { topics } = await client.requestRaw(apis.listOffsets, 7, request)
   expect(topics[0]?.partitions.map(({ offset }) => offset)).toEqual([1n, 1n])
 }
 
 function unmount(name: string) {
-  fs.renameSync(at(name), at('unmounted'))
-  fs.mkdirSync(at(`${name}/lost+found`), { recursive: true })
+  fs.renameSync(pathOf(name), pathOf('unmounted'))
+  fs.mkdirSync(pathOf(`${name}/lost+found`), { recursive: true })
 }
 
 function mount(name: string) {
   remove(name)
-  fs.renameSync(at('unmounted'), at(name))
+  fs.renameSync(pathOf('unmounted'), pathOf(name))
 }
 
 function writeNewerCheckpoint() {
   const bytes = Buffer.from('NCK9....')
   bytes.writeUInt32BE(crc32c(bytes.subarray(0, 4)), 4)
-  plantFile(at('b/naru-checkpoint'), bytes)
+  plantFile(pathOf('b/naru-checkpoint'), bytes)
 }
 
 beforeAll(async () => {
   await withBroker({}, async (client) => {
-    await client.make('orders', { numPartitions: 2 })
+    await client.createTopic('orders', { numPartitions: 2 })
     for (const partition of [0, 1]) await client.write('orders', batch(['x']), partition)
   })
   // A clean shutdown needs no journal, which is most of the bytes to copy.
-  fs.cpSync(at(''), join(root, 'template'), {
+  fs.cpSync(pathOf(''), join(root, 'template'), {
     recursive: true,
     filter: (path) => !path.endsWith('.journal'),
   })
@@ -95,7 +95,7 @@ beforeAll(async () => {
 
 beforeEach(() => {
   remove('')
-  fs.cpSync(join(root, 'template'), at(''), { recursive: true })
+  fs.cpSync(join(root, 'template'), pathOf(''), { recursive: true })
 })
 
 afterAll(() => fs.rmSync(root, { recursive: true }))
@@ -106,11 +106,21 @@ it.each<[string, () => void, string, string]>([
   ['no identity', () => remove('b/meta.properties'), 'IDENTITY_MISMATCH', 'holds data'],
   ['a newer version', () => setProperty('b', 'version', '2'), 'UNSUPPORTED_DIRECTORY', 'newer'],
   ['a newer checkpoint', writeNewerCheckpoint, 'UNSUPPORTED_DIRECTORY', 'newer'],
-  ['Kafka', () => plantFile(at('c/bootstrap.checkpoint')), 'UNSUPPORTED_DIRECTORY', 'Apache Kafka'],
-  ['a symlink', () => fs.symlinkSync('b', at('c')), 'OVERLAPPING_DIRECTORIES', 'same directory as'],
+  [
+    'Kafka',
+    () => plantFile(pathOf('c/bootstrap.checkpoint')),
+    'UNSUPPORTED_DIRECTORY',
+    'Apache Kafka',
+  ],
+  [
+    'a symlink',
+    () => fs.symlinkSync('b', pathOf('c')),
+    'OVERLAPPING_DIRECTORIES',
+    'same directory as',
+  ],
   [
     'a clone',
-    () => fs.cpSync(at('b'), at('c'), { recursive: true }),
+    () => fs.cpSync(pathOf('b'), pathOf('c'), { recursive: true }),
     'OVERLAPPING_DIRECTORIES',
     'same directory.id',
   ],
@@ -146,14 +156,14 @@ it('rejects a directory that another broker has locked', async () => {
     await expect(withBroker(logDirs('a', 'b', 'c'))).rejects.toMatchObject({
       code: 'DIRECTORY_LOCKED',
     })
-    expect(fs.existsSync(at('c'))).toBe(false)
+    expect(fs.existsSync(pathOf('c'))).toBe(false)
   })
 })
 
 it('does not bootstrap a new cluster over an emptied metadata log', async () => {
   remove('a/__cluster_metadata')
   const foreign = ['snapshots', 'timeline'].map((name) => `a/__cluster_metadata/${name}/notes`)
-  for (const name of foreign) plantFile(at(name))
+  for (const name of foreign) plantFile(pathOf(name))
   await expect(withBroker({})).rejects.toMatchObject({ code: 'DIRECTORY_MISSING' })
   expect(foreign.map(read)).toEqual(['precious', 'precious'])
 })
@@ -168,18 +178,18 @@ it('detects an unmounted disk from the registration when there is no manifest', 
 
 it('keeps the replicas of a failed disk offline across restarts until it returns', async () => {
   const offline = partitionIn('b')
-  fs.renameSync(at('b'), at('unmounted'))
-  plantFile(at('b'))
+  fs.renameSync(pathOf('b'), pathOf('unmounted'))
+  plantFile(pathOf('b'))
   await withBroker({}, async (client) => {
-    const { results } = await client.exact(apis.describeLogDirs, 4, { topics: null })
+    const { results } = await client.requestRaw(apis.describeLogDirs, 4, { topics: null })
     expect(results).toMatchObject([
-      { logDir: at('b'), errorCode: kafkaErrors.KAFKA_STORAGE_ERROR.code },
+      { logDir: pathOf('b'), errorCode: kafkaErrors.KAFKA_STORAGE_ERROR.code },
       { errorCode: 0 },
     ])
-    await client.make('created', { numPartitions: 2 })
+    await client.createTopic('created', { numPartitions: 2 })
   })
   await withBroker(logDirs('a'), async (client) => {
-    const { topics } = await client.exact(apis.metadata, 12, metadata(['orders']))
+    const { topics } = await client.requestRaw(apis.metadata, 12, metadata(['orders']))
     expect(topics[0]?.partitions[offline]?.leaderId).toBe(-1)
   })
   mount('b')
@@ -187,7 +197,7 @@ it('keeps the replicas of a failed disk offline across restarts until it returns
 })
 
 it('serves the other disks when recovery fails on one', async () => {
-  plantFile(at('b/.journal'))
+  plantFile(pathOf('b/.journal'))
   await withBroker({}, (client) => client.write('orders', batch(['y']), partitionIn('a')))
 })
 
@@ -200,10 +210,10 @@ it('recreates replicas on a replacement disk once the old one is declared lost',
   })
   await withBroker({ 'naru.lost.directory.ids': id })
   await withBroker({})
-  expect(fs.existsSync(at(`b/orders-${partition}`))).toBe(true)
+  expect(fs.existsSync(pathOf(`b/orders-${partition}`))).toBe(true)
 })
 
 it('accepts added and renamed directories', async () => {
-  fs.renameSync(at('b'), at('renamed'))
+  fs.renameSync(pathOf('b'), pathOf('renamed'))
   await withBroker(logDirs('a', 'added', 'renamed'), expectAllRecords)
 })

@@ -1,8 +1,7 @@
 /**
- * Writes of 1 KB with acks=all at three brokers with three replicas, one under way on each connection: how many a second over few connections,
- * and over many.
- *
- *     node test/performance/connections.ts [seconds] [rounds]
+ * Measures the produce rate with few and with many connections: 1 KB records, acks=all, three
+ * brokers, three replicas, one request in flight per connection.
+ * Usage: node test/performance/connections.ts [seconds] [rounds]
  */
 
 import { createReplicated, leaderOf } from '../support/replicated-topic.ts'
@@ -23,7 +22,7 @@ for (const topic of topics) await createReplicated(cluster, topic, 1)
 const leaders = await Promise.all(topics.map((topic) => leaderOf(cluster, topic)))
 for (let round = 0; round < rounds; round++) {
   for (const count of counts) {
-    console.log(`${count} connections: ${Math.round(await writesPerSecond(count))} writes a second`)
+    console.log(`${count} connections: ${Math.round(await writesPerSecond(count))} writes/s`)
   }
 }
 
@@ -31,10 +30,10 @@ async function writesPerSecond(connections: number): Promise<number> {
   let written = 0
   const endMs = performance.now() + seconds * 1_000
   const writer = async (_: unknown, index: number) => {
-    const at = index % topics.length
-    await using client = new WireClient(leaders[at]?.bootstrap ?? '')
+    const topicIndex = index % topics.length
+    await using client = new WireClient(leaders[topicIndex]?.bootstrap ?? '')
     while (performance.now() < endMs) {
-      await writeTo(client, topics[at] ?? '', records)
+      await writeTo(client, topics[topicIndex] ?? '', records)
       written++
     }
   }

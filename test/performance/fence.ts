@@ -1,26 +1,26 @@
 /**
- * How long the loop is held by a broker that goes and comes back and holds a replica of every partition: deciding, encoding and
- * replaying on the controller, decoding and replaying on every broker; then what a snapshot of all that costs. Milliseconds of CPU of the
- * longest batch (of all), the first time that this process does it, for that is how it happens.
- *
- *     node test/performance/fence.ts [topics] [partitions of each] [changes in a batch]
+ * Measures how long the event loop blocks when a broker with a replica of every partition is fenced
+ * and rejoins: decide, encode and replay on the controller; decode and replay on each broker. Then
+ * measures a snapshot. Reports CPU milliseconds of the slowest batch (total in parentheses),
+ * without JIT warm-up, as in production.
+ * Usage: node test/performance/fence.ts [topics] [partitions per topic] [changes per batch]
  */
 import {
   type Command,
-  changesPerBatchDefault,
   cloneImage,
   decide,
   decodeMetadataRecords,
+  defaultChangesPerBatch,
   emptyImage,
   encodeMetadataRecords,
+  encodingLevel,
   imageRecords,
-  isRefusal,
+  isRejection,
   type MetadataImage,
   type MetadataRecord,
   replay,
   restoreImage,
   supportedFeatures,
-  writtenLevel,
 } from '@naru/metadata'
 import { topicConfigKey } from '@naru/model'
 
@@ -31,14 +31,14 @@ const settings = {
   nodeId: 1,
   defaults: { partitions, replicationFactor: brokers.length, isReplicationFactorSet: true },
   isDeletionEnabled: true,
-  changesPerBatch: Number(process.argv[4] ?? changesPerBatchDefault),
+  changesPerBatch: Number(process.argv[4] ?? defaultChangesPerBatch),
   configDefault: (name: string) => topicConfigKey(name)?.default ?? '',
 }
 
 let index = 0n
-/** Ahead of what is committed, and a broker's copy of what is. */
-const shadow = emptyImage()
-const copy = emptyImage()
+/** The controller's uncommitted image, and a broker's committed image. */
+const controllerImage = emptyImage()
+const brokerImage = emptyImage()
 
 function id(number: number): string {
   const bytes = Buffer.alloc(16)
@@ -47,15 +47,15 @@ function id(number: number): string {
 }
 
 function key(nodeId: number) {
-  return { nodeId, brokerEpoch: shadow.brokers.get(nodeId)?.brokerEpoch ?? -1n }
+  return { nodeId, brokerEpoch: controllerImage.brokers.get(nodeId)?.brokerEpoch ?? -1n }
 }
 
-function registration(nodeId: number, life: number): Command {
+function registration(nodeId: number, incarnation: number): Command {
   const { brokerEpoch } = key(nodeId)
   return {
     type: 'registerBroker',
     nodeId,
-    incarnationId: id(1_000 * (life + 1) + nodeId),
+    incarnationId: id(1_000 * (incarnation + 1) + nodeId),
     metadataDirectory: id(nodeId),
     clusterId: 'measured',
     rack: null,
@@ -76,21 +76,23 @@ function replayAll(image: MetadataImage, records: readonly MetadataRecord[]): vo
 
 function run(command: Command): void {
   for (;;) {
-    const { records, response, isPart } = decide(shadow, command, context())
-    if (isRefusal(response)) throw new Error(response.message)
-    replayAll(shadow, records)
-    replayAll(copy, records)
-    if (isPart !== true) return
+    const { records, response, isPartial } = decide(controllerImage, command, context())
+    if (isRejection(response)) throw new Error(response.message)
+    replayAll(controllerImage, records)
+    replayAll(brokerImage, records)
+    if (isPartial !== true) return
   }
 }
 
-/** As records and not by commands, so that nothing that is measured below runs here. */
+/** Replays records directly, so that the measured command path is not warmed up. */
 function createTopics(): void {
   for (let number = 0; number < topics; number++) {
     const topicId = id(1_000_000 + number)
     const records: MetadataRecord[] = [{ type: 'topic', topicId, name: `topic-${number}` }]
     for (let partition = 0; partition < partitions; partition++) {
-      const replicas = brokers.map((_, at) => brokers[(number + partition + at) % 3] as number)
+      const replicas = brokers.map(
+        (_, position) => brokers[(number + partition + position) % 3] as number,
+      )
       records.push({
         type: 'partition',
         topicId,
@@ -111,20 +113,25 @@ function createTopics(): void {
         removedReplicas: [],
       })
     }
-    replayAll(shadow, records)
-    replayAll(copy, records)
+    replayAll(controllerImage, records)
+    replayAll(brokerImage, records)
   }
 }
 
-/** Everybody proposes the broker again for everything, a thousand partitions at a time, without being timed. */
+/** Adds the broker back to every ISR, 1,000 partitions per AlterPartition. Not timed. */
 function rejoin(nodeId: number): void {
-  const all = [...shadow.topics.values()].flatMap((topic) => topic.partitions)
+  const all = [...controllerImage.topics.values()].flatMap((topic) => topic.partitions)
   for (const leader of brokers) {
-    const led = all.filter((each) => each.leader === leader && !each.isr.includes(nodeId))
+    const led = all.filter(
+      (partition) => partition.leader === leader && !partition.isr.includes(nodeId),
+    )
     for (let from = 0; from < led.length; from += 1_000) {
-      const proposed = led.slice(from, from + 1_000).map((each) => ({
-        ...each,
-        isr: [...each.isr.map((member) => ({ ...key(member), brokerEpoch: -1n })), key(nodeId)],
+      const proposed = led.slice(from, from + 1_000).map((partition) => ({
+        ...partition,
+        isr: [
+          ...partition.isr.map((member) => ({ ...key(member), brokerEpoch: -1n })),
+          key(nodeId),
+        ],
         hasFlushed: false,
         bump: false,
       }))
@@ -133,13 +140,13 @@ function rejoin(nodeId: number): void {
   }
 }
 
-/** Of this thread: on a machine that others use too, the time on the wall says more of them. */
+/** Thread CPU time. On a shared machine, wall time mostly reflects other processes. */
 function cpuMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1_000
 }
 
-/** Most and sum of a stage over the batches of a command. */
+/** Maximum and total time of each stage over the batches of a command. */
 class Stages {
   readonly #ms = new Map<string, number[]>()
   #fromMs = cpuMs()
@@ -164,43 +171,45 @@ class Stages {
   }
 }
 
-function timed(what: string, command: Command): void {
+function timed(label: string, command: Command): void {
   const stages = new Stages()
   let bytes = 0
   let batches = 0
-  let held = 0
+  let blockedMs = 0
   for (let isPart = true; isPart; batches++) {
     stages.begin()
-    const decision = decide(shadow, command, context())
-    if (isRefusal(decision.response)) throw new Error(decision.response.message)
-    isPart = decision.isPart ?? false
+    const decision = decide(controllerImage, command, context())
+    if (isRejection(decision.response)) throw new Error(decision.response.message)
+    isPart = decision.isPartial ?? false
     let ms = stages.end('decide')
     const { records } = decision
-    const payload = encodeMetadataRecords(records, writtenLevel(shadow, records))
+    const payload = encodeMetadataRecords(records, encodingLevel(controllerImage, records))
     ms += stages.end('encode')
-    replayAll(shadow, records)
-    held = Math.max(held, ms + stages.end('replay'))
+    replayAll(controllerImage, records)
+    blockedMs = Math.max(blockedMs, ms + stages.end('replay'))
     const decoded = decodeMetadataRecords(payload)
     ms = stages.end('decode')
-    replayAll(copy, decoded)
-    held = Math.max(held, ms + stages.end('replay of it'))
+    replayAll(brokerImage, decoded)
+    blockedMs = Math.max(blockedMs, ms + stages.end('broker replay'))
     bytes += payload.length
   }
-  console.log(`${what}: at most ${held.toFixed(1)} ms at once; ${batches} batches, ${bytes} bytes`)
+  console.log(
+    `${label}: blocked up to ${blockedMs.toFixed(1)} ms; ${batches} batches, ${bytes} bytes`,
+  )
   console.log(`  ${stages.report}`)
 }
 
 function snapshot(): void {
   const stages = new Stages()
-  const records = imageRecords(copy)
+  const records = imageRecords(brokerImage)
   stages.end('records')
-  const state = encodeMetadataRecords(records, writtenLevel(copy, []))
+  const state = encodeMetadataRecords(records, encodingLevel(brokerImage, []))
   stages.end('encode')
   const decoded = decodeMetadataRecords(state)
   stages.end('decode')
   restoreImage(emptyImage(), decoded)
   stages.end('restore')
-  cloneImage(copy)
+  cloneImage(brokerImage)
   stages.end('clone')
   console.log(`snapshot: ${state.length} bytes\n  ${stages.report}`)
 }
@@ -213,11 +222,11 @@ timed('fence', { type: 'fenceBroker', ...key(3), cause: 'connection lost' })
 timed('register', registration(3, 1))
 timed('unfence', { type: 'unfenceBroker', ...key(3) })
 rejoin(3)
-timed('register while it is not fenced', registration(3, 2))
+timed('register while unfenced', registration(3, 2))
 timed('unfence again', { type: 'unfenceBroker', ...key(3) })
 rejoin(3)
 timed('controlled shutdown', { type: 'controlledShutdown', ...key(3) })
-timed('fence of the second', { type: 'fenceBroker', ...key(2), cause: 'session timeout' })
-timed('fence of the third', { type: 'fenceBroker', ...key(1), cause: 'session timeout' })
-timed('unfence of the last', { type: 'unfenceBroker', ...key(1) })
+timed('fence the second broker', { type: 'fenceBroker', ...key(2), cause: 'session timeout' })
+timed('fence the third broker', { type: 'fenceBroker', ...key(1), cause: 'session timeout' })
+timed('unfence the last broker', { type: 'unfenceBroker', ...key(1) })
 snapshot()

@@ -1,8 +1,8 @@
 /**
- * A group of ten consumers at their default settings (kafkajs hears and reads sooner), each with one partition that gets a record every 20 ms: its coordinator is killed,
- * and the longest pause of each member between two records is told, once per kill.
- *
- *     node test/performance/group-failover.ts [kills] [java|kafkajs|platformatic]
+ * Kills the coordinator of a ten-member group and reports each member's longest gap between
+ * records. Each member owns one partition, which gets a record every 20 ms. Clients use their
+ * defaults, except for shorter kafkajs heartbeat and fetch intervals.
+ * Usage: node test/performance/group-failover.ts [kills] [java|kafkajs|platformatic]
  */
 import { connect } from '@naru/client'
 import { coordinatorOf } from '../support/coordinator.ts'
@@ -14,7 +14,7 @@ import {
   kafkajs,
   platformatic,
 } from '../support/group-member.ts'
-import { createReplicated, untilWhole } from '../support/replicated-topic.ts'
+import { createReplicated, waitForFullIsr } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const kills = Number(process.argv[2] ?? 10)
@@ -24,22 +24,23 @@ const families: Readonly<Record<string, ClientFamily>> = {
   platformatic: platformatic('classic'),
 }
 const family = families[process.argv[3] ?? 'java']
-if (family === undefined) throw new Error(`One of ${Object.keys(families)}`)
+if (family === undefined)
+  throw new Error(`client must be one of ${Object.keys(families)}, got ${process.argv[3]}`)
 const members = 10
 const name = 'followed'
-const everyMs = 20
-/** Longer than any pause that is hoped for. */
-const watchedMs = 5_000
+const sendIntervalMs = 20
+/** Longer than any expected gap. */
+const observationMs = 5_000
 
 await using cluster = await TestCluster.start()
 await createReplicated(cluster, name, members)
-await using client = await connect(cluster.bootstrap, { retryMs: 20_000 })
+await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 20_000 })
 await using producer = client.producer()
 const sending = setInterval(() => {
   for (let partition = 0; partition < members; partition++) {
     producer.send({ topic: name, partition, value: 'x' }).catch(() => {})
   }
-}, everyMs)
+}, sendIntervalMs)
 const consumers = await Promise.all(
   Array.from({ length: members }, () =>
     family.join({ bootstrap: cluster.bootstrap, group: name, topic: name }),
@@ -60,12 +61,15 @@ for (let kill = 0; kill < kills; kill++) {
   pauses.push(...longest)
   console.log(`kill ${kill + 1}: ${longest.map(Math.round).sort((a, b) => a - b)} ms`)
   await coordinator.start()
-  await untilWhole(cluster, name)
-  await untilWhole(cluster, '__consumer_offsets')
+  await waitForFullIsr(cluster, name)
+  await waitForFullIsr(cluster, '__consumer_offsets')
 }
 pauses.sort((a, b) => a - b)
-const at = (share: number) => Math.round(pauses[Math.floor(share * (pauses.length - 1))] as number)
-console.log(`${pauses.length} pauses: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, longest ${at(1)} ms`)
+const percentile = (fraction: number) =>
+  Math.round(pauses[Math.floor(fraction * (pauses.length - 1))] as number)
+console.log(
+  `${pauses.length} pauses: p50 ${percentile(0.5)} ms, p99 ${percentile(0.99)} ms, longest ${percentile(1)} ms`,
+)
 clearInterval(sending)
 await Promise.all(consumers.map((member) => member.leave()))
 
@@ -75,13 +79,13 @@ function isReading({ read }: GroupMember): boolean {
   )
 }
 
-/** Milliseconds, within the time that is watched. */
+/** The longest gap between records during the observation window, in milliseconds. */
 async function longestPause({ read }: GroupMember): Promise<number> {
   const startMs = performance.now()
   let count = read.length
   let lastMs = startMs
   let longest = 0
-  while (performance.now() < startMs + watchedMs) {
+  while (performance.now() < startMs + observationMs) {
     await new Promise((resolve) => setTimeout(resolve, 5))
     const nowMs = performance.now()
     longest = Math.max(longest, nowMs - lastMs)

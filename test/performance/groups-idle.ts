@@ -1,7 +1,7 @@
 /**
- * What groups cost that only keep their members: each has a connection and a heartbeat every three seconds, as clients have by default.
- *
- *     node test/performance/groups-idle.ts [groups] [members of each] [seconds]
+ * Measures the cost of idle groups. Each member has a connection and heartbeats every three
+ * seconds, the client default.
+ * Usage: node test/performance/groups-idle.ts [groups] [members per group] [seconds]
  */
 import { apis } from '@naru/protocol'
 import { cpuSeconds, memory } from '../../packages/cli/src/process-usage.ts'
@@ -13,12 +13,12 @@ const groups = Number(process.argv[2] ?? 1_000)
 const size = Number(process.argv[3] ?? 5)
 const seconds = Number(process.argv[4] ?? 30)
 const heartbeatMs = 3_000
-/** Groups that form at the same time. */
-const atOnce = 50
+/** Groups that form concurrently. */
+const concurrency = 50
 
 interface Member {
   readonly client: WireClient
-  readonly claim: {
+  readonly identity: {
     readonly groupId: string
     readonly generationId: number
     readonly memberId: string
@@ -31,34 +31,36 @@ await using cluster = await TestCluster.start({
 })
 await report('without groups')
 const members: Member[] = []
-for (let from = 0; from < groups; from += atOnce) {
-  const formed = Array.from({ length: Math.min(atOnce, groups - from) }, (_, at) => form(from + at))
+for (let from = 0; from < groups; from += concurrency) {
+  const formed = Array.from({ length: Math.min(concurrency, groups - from) }, (_, position) =>
+    formGroup(from + position),
+  )
   members.push(...(await Promise.all(formed)).flat())
 }
-let refused = 0
-const beats = members.map((member, at) => {
-  const startMs = (at * heartbeatMs) / members.length
-  return setTimeout(() => setInterval(() => beat(member), heartbeatMs).unref(), startMs)
+let failedHeartbeats = 0
+const timers = members.map((member, position) => {
+  const startMs = (position * heartbeatMs) / members.length
+  return setTimeout(() => setInterval(() => heartbeat(member), heartbeatMs).unref(), startMs)
 })
 await pause(2 * heartbeatMs)
 await report(`${groups} groups of ${size}`)
-console.log(`${refused} heartbeats refused`)
-for (const timer of beats) clearTimeout(timer)
+console.log(`${failedHeartbeats} heartbeats failed`)
+for (const timer of timers) clearTimeout(timer)
 process.exit()
 
-/** Its members join, and the first shares out nothing. */
-async function form(index: number): Promise<Member[]> {
+/** Joins all members and syncs an empty assignment. */
+async function formGroup(index: number): Promise<Member[]> {
   const groupId = `group-${index}`
   const address = await coordinatorOf(groupId)
   const clients = Array.from({ length: size }, () => new WireClient(address))
   const joined = await Promise.all(clients.map((client) => join(client, groupId)))
-  const formed = clients.map((client, at) => {
-    const { memberId = '', generationId = -1 } = joined[at] ?? {}
-    return { client, claim: { groupId, memberId, generationId, groupInstanceId: null } }
+  const formed = clients.map((client, position) => {
+    const { memberId = '', generationId = -1 } = joined[position] ?? {}
+    return { client, identity: { groupId, memberId, generationId, groupInstanceId: null } }
   })
-  const synced = formed.map(({ client, claim }) =>
-    client.ask(apis.syncGroup, 3, {
-      ...claim,
+  const synced = formed.map(({ client, identity }) =>
+    client.request(apis.syncGroup, 3, {
+      ...identity,
       protocolType: null,
       protocolName: null,
       assignments: [],
@@ -68,39 +70,39 @@ async function form(index: number): Promise<Member[]> {
   return formed
 }
 
-/** The coordinator may not know yet that it is one. */
+/** Retries, because the coordinator may still be loading. */
 function join(client: WireClient, groupId: string) {
   return eventually(`a member of ${groupId}`, async () => {
-    const answer = await client.ask(apis.joinGroup, 3, {
+    const response = await client.request(apis.joinGroup, 3, {
       ...{ groupId, sessionTimeoutMs: 45_000, rebalanceTimeoutMs: 60_000, memberId: '' },
       ...{ groupInstanceId: null, protocolType: 'consumer', reason: null },
       protocols: [{ name: 'range', metadata: Buffer.alloc(0) }],
     })
-    return typeof answer !== 'string' && answer.errorCode === 0 ? answer : undefined
+    return typeof response !== 'string' && response.errorCode === 0 ? response : undefined
   })
 }
 
 function coordinatorOf(groupId: string): Promise<string> {
   return eventually(`a coordinator of ${groupId}`, async () => {
     const request = { key: groupId, keyType: 0, coordinatorKeys: [groupId] }
-    const answer = await cluster.broker(1).ask(apis.findCoordinator, 4, request)
-    const [found] = answer?.coordinators ?? []
-    return found?.errorCode === 0 ? `${found.host}:${found.port}` : undefined
+    const response = await cluster.broker(1).request(apis.findCoordinator, 4, request)
+    const [coordinator] = response?.coordinators ?? []
+    return coordinator?.errorCode === 0 ? `${coordinator.host}:${coordinator.port}` : undefined
   })
 }
 
-async function beat({ client, claim }: Member): Promise<void> {
-  const answer = await client.ask(apis.heartbeat, 3, claim)
-  if (typeof answer === 'string' || answer.errorCode !== 0) refused++
+async function heartbeat({ client, identity }: Member): Promise<void> {
+  const response = await client.request(apis.heartbeat, 3, identity)
+  if (typeof response === 'string' || response.errorCode !== 0) failedHeartbeats++
 }
 
-async function report(what: string): Promise<void> {
+async function report(label: string): Promise<void> {
   const before = cluster.brokers.map(({ process: { pid } }) => cpuSeconds(pid))
   await pause(seconds * 1_000)
-  for (const [index, { id, process: own }] of cluster.brokers.entries()) {
-    const share = ((cpuSeconds(own.pid) - (before[index] ?? 0)) / seconds) * 100
-    const { residentMb } = memory(own.pid)
-    console.log(`${what}, broker ${id}: ${share.toFixed(1)} % of a core, ${residentMb} MB`)
+  for (const [index, { id, process: child }] of cluster.brokers.entries()) {
+    const cpuPercent = ((cpuSeconds(child.pid) - (before[index] ?? 0)) / seconds) * 100
+    const { residentMb } = memory(child.pid)
+    console.log(`${label}, broker ${id}: ${cpuPercent.toFixed(1)} % of a core, ${residentMb} MB`)
   }
 }
 

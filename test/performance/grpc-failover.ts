@@ -1,29 +1,28 @@
 /**
- * A program of examples/ writes one record after the other over gRPC, each when the one before is acknowledged: the broker that leads the partition
- * is killed, and the longest pause between two acknowledgements is told, once per kill.
- *
- *     node test/performance/grpc-failover.ts [kills] [python|go|typescript]
+ * Kills the partition leader while a program from examples/ produces synchronously over gRPC, and
+ * reports the longest gap between acknowledgements for each kill.
+ * Usage: node test/performance/grpc-failover.ts [kills] [python|go|typescript]
  */
 import { createInterface } from 'node:readline'
 import { type Language, prepareExamples, startExample } from '../support/example-programs.ts'
-import { createReplicated, leaderOf, untilWhole } from '../support/replicated-topic.ts'
+import { createReplicated, leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const kills = Number(process.argv[2] ?? 10)
 const language = (process.argv[3] ?? 'python') as Language
 const topic = 'followed'
-/** Before a kill, and after it: longer than any pause that is hoped for. */
-const watchedMs = 2_000
+/** Applies before and after each kill. Longer than any expected gap. */
+const observationMs = 2_000
 
 prepareExamples()
 await using cluster = await TestCluster.prepare()
-const addresses = await cluster.openGrpc()
+const addresses = await cluster.enableGrpc()
 await cluster.startAll()
 await createReplicated(cluster, topic, 1)
 
 const writer = startExample(language, ['produce', topic], addresses.join())
 writer.stderr.pipe(process.stderr)
-// It is ended while it answers.
+// The process is killed while its stdin is still being written.
 writer.stdin.on('error', () => {})
 let lastMs = performance.now()
 let longestMs = 0
@@ -37,21 +36,21 @@ writer.stdin.write('x\n')
 
 const pauses: number[] = []
 for (let kill = 1; kill <= kills; kill++) {
-  await elapsed(watchedMs)
+  await sleep(observationMs)
   const leader = await leaderOf(cluster, topic)
   longestMs = 0
   await leader.kill()
-  await elapsed(watchedMs)
+  await sleep(observationMs)
   pauses.push(Math.round(Math.max(longestMs, performance.now() - lastMs)))
   console.log(`kill ${kill}: broker ${leader.id}, ${pauses.at(-1)} ms`)
   await leader.start()
-  await untilWhole(cluster, topic)
+  await waitForFullIsr(cluster, topic)
 }
 writer.kill()
 pauses.sort((a, b) => a - b)
 const median = pauses[Math.floor((pauses.length - 1) / 2)]
 console.log(`${language}: p50 ${median} ms, longest ${pauses.at(-1)} ms`)
 
-function elapsed(ms: number): Promise<void> {
+function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }

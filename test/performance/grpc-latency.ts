@@ -1,8 +1,8 @@
 /**
- * How long a unary Produce takes at three brokers with three replicas, and what CPU it takes them all together: `examples/go/latency`, once
- * a round. Brokers are faster when they have run for a few minutes, so the first rounds tell less.
- *
- *     node test/performance/grpc-latency.ts [calls a second] [seconds] [rounds]
+ * Measures unary Produce latency and total broker CPU with three brokers and three replicas,
+ * running `examples/go/latency` once per round. Brokers warm up for a few minutes, so early rounds
+ * are less representative.
+ * Usage: node test/performance/grpc-latency.ts [calls per second] [seconds] [rounds]
  */
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
@@ -18,19 +18,19 @@ const topic = 'measured'
 
 prepareExamples()
 await using cluster = await TestCluster.prepare()
-const addresses = await cluster.openGrpc()
+const addresses = await cluster.enableGrpc()
 await cluster.startAll()
 await createReplicated(cluster, topic, 6)
 
 for (let round = 0; round < rounds; round++) {
-  const before = usedSeconds()
+  const before = totalCpuSeconds()
   const client = startExample('go', ['latency', topic, `${rate}`, `${seconds}`], addresses.join())
   client.stderr.pipe(process.stderr)
-  const [told] = await Promise.all([text(client.stdout), once(client, 'close')])
-  const cpuMs = ((usedSeconds() - before) / (rate * seconds)) * 1_000
-  console.log(`${told.trim()}; ${cpuMs.toFixed(2)} ms of CPU each`)
+  const [output] = await Promise.all([text(client.stdout), once(client, 'close')])
+  const cpuMs = ((totalCpuSeconds() - before) / (rate * seconds)) * 1_000
+  console.log(`${output.trim()}; ${cpuMs.toFixed(2)} ms of CPU per call`)
 }
 
-function usedSeconds(): number {
+function totalCpuSeconds(): number {
   return cluster.brokers.reduce((sum, { process: { pid } }) => sum + cpuSeconds(pid), 0)
 }

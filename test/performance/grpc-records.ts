@@ -1,8 +1,8 @@
 /**
- * What ProduceStream and Consume move, in records of 1 KB and 100 of them in a message, beside a bare stream of gRPC with messages of the
- * same size: one broker, one client, one stream. Clients send and take bytes that are encoded already: what they do with them is theirs.
- *
- *     node test/performance/grpc-records.ts [megabytes] [rounds] [naru.flush]
+ * Compares ProduceStream and Consume throughput with a bare gRPC stream: one broker, one client,
+ * one stream, 100 records of 1 KB per message. The client handles only encoded bytes, so its
+ * serialization cost is excluded.
+ * Usage: node test/performance/grpc-records.ts [megabytes] [rounds] [naru.flush]
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -41,7 +41,10 @@ const channel = {
 if (process.argv[2] === 'bare') await serveBare()
 else await compare()
 
-/** Answers each message with a byte. A first one of eight bytes says how many are wanted, and of what size: then the client answers. */
+/**
+ * Acknowledges each message with one byte. An 8-byte first message (count, size) reverses the
+ * roles: the server sends and the client acknowledges.
+ */
 async function serveBare(): Promise<void> {
   const server = new Server(channel)
   const stream = (call: ServerDuplexStream<Buffer, Buffer>) => {
@@ -71,10 +74,13 @@ async function compare(): Promise<void> {
   const settings = ['naru.grpc.listeners=127.0.0.1:0', `naru.flush=${flush}`]
   await using broker = await BrokerProcess.start(settings)
   await using client = await connect(broker.bootstrap)
-  const to = (address: string) => new Client(address, credentials.createInsecure(), channel)
-  const [there, here] = [to(`127.0.0.1:${Number(port)}`), to(broker.grpcAddress)]
-  const open = (who: Client, path: string): Stream =>
-    who.makeBidiStreamRequest(path, raw, raw, new Metadata(), {})
+  const connectTo = (address: string) => new Client(address, credentials.createInsecure(), channel)
+  const [bareClient, brokerClient] = [
+    connectTo(`127.0.0.1:${Number(port)}`),
+    connectTo(broker.grpcAddress),
+  ]
+  const open = (grpcClient: Client, path: string): Stream =>
+    grpcClient.makeBidiStreamRequest(path, raw, raw, new Metadata(), {})
   const produce = methodOf('producer', 'ProduceStream')
   const consume = methodOf('consumer', 'Consume')
   for (let round = 1; round <= rounds; round++) {
@@ -83,25 +89,34 @@ async function compare(): Promise<void> {
     const batches = Array.from({ length: partitions }, (_, partition) =>
       produce.requestSerialize({ batch: batchOf(topic, partition) }),
     )
-    const up = await measured(bare.pid, () => write(open(there, barePath), batches))
-    const written = await measured(broker.pid, () => write(open(here, produce.path), batches, 1))
+    const up = await measure(bare.pid, () => write(open(bareClient, barePath), batches))
+    const written = await measure(broker.pid, () =>
+      write(open(brokerClient, produce.path), batches, 1),
+    )
     report(`round ${round}: write`, up, written)
-    const wanted = Buffer.alloc(8)
-    wanted.writeUInt32BE(messages, 0)
-    wanted.writeUInt32BE((batches[0] as Buffer).length, 4)
-    const start = { group: topic, topics: [topic], orElse: { earliest: {} }, creditBytes: 64 << 20 }
-    // It is done with whatever has come.
+    const bareRequest = Buffer.alloc(8)
+    bareRequest.writeUInt32BE(messages, 0)
+    bareRequest.writeUInt32BE((batches[0] as Buffer).length, 4)
+    const start = {
+      group: topic,
+      topics: [topic],
+      autoOffsetReset: { earliest: {} },
+      creditBytes: 64 << 20,
+    }
+    // An offset beyond the log end acknowledges everything delivered so far.
     const offsets = batches.map((_, partition) => {
       return { topic, partition, offset: '1000000000000' }
     })
     const done = consume.requestSerialize({ processed: { offsets } })
     const first = consume.requestSerialize({ start })
-    const down = await measured(bare.pid, () => read(open(there, barePath), wanted, done))
-    const taken = await measured(broker.pid, () => read(open(here, consume.path), first, done))
-    report(`round ${round}: read`, down, taken)
+    const down = await measure(bare.pid, () => read(open(bareClient, barePath), bareRequest, done))
+    const consumed = await measure(broker.pid, () =>
+      read(open(brokerClient, consume.path), first, done),
+    )
+    report(`round ${round}: read`, down, consumed)
   }
-  there.close()
-  here.close()
+  bareClient.close()
+  brokerClient.close()
   bare.kill()
   await broker.stop()
 }
@@ -111,34 +126,34 @@ function batchOf(topic: string, partition: number): object {
   return { topic, partition, records: Array(recordsPerMessage).fill({ value }) }
 }
 
-/** Sends all, and resolves when as many answers have come; `beside` are answers to nothing. */
-async function write(call: Stream, each: readonly Buffer[], beside = 0): Promise<void> {
-  const answered = received(call, messages + beside)
-  await send(call, messages, (index) => each[index % each.length] as Buffer)
-  await answered
+/** Sends all messages and waits for their responses, plus `extraResponses` unsolicited ones. */
+async function write(call: Stream, payloads: readonly Buffer[], extraResponses = 0): Promise<void> {
+  const responses = received(call, messages + extraResponses)
+  await send(call, messages, (index) => payloads[index % payloads.length] as Buffer)
+  await responses
   call.end()
 }
 
-/** Asks once, and resolves when all records have come; every message is answered with `answer`, as a member of a group does. */
-function read(call: Stream, asked: Buffer, answer: Buffer): Promise<void> {
-  let left = messages * recordsPerMessage * recordBytes
+/** Sends one request and waits for all records, acknowledging each message like a group member. */
+function read(call: Stream, request: Buffer, ack: Buffer): Promise<void> {
+  let remaining = messages * recordsPerMessage * recordBytes
   return new Promise((resolve, reject) => {
     call.on('error', reject)
     call.on('data', ({ length }: Buffer) => {
-      left -= length
-      if (left > 0) return void call.write(answer)
+      remaining -= length
+      if (remaining > 0) return void call.write(ack)
       call.end()
       resolve()
     })
-    call.write(asked)
+    call.write(request)
   })
 }
 
 function received(call: Stream, count: number): Promise<void> {
-  let left = count
+  let remaining = count
   return new Promise((resolve, reject) => {
     call.on('data', () => {
-      if (--left === 0) resolve()
+      if (--remaining === 0) resolve()
     })
     call.on('error', reject)
   })
@@ -155,25 +170,28 @@ async function send(
   }
 }
 
-interface Measured {
+interface Measurement {
   readonly rate: number
   readonly cpu: number
 }
 
-/** Megabytes a second, and CPU seconds of the server for each gigabyte. */
-async function measured(pid: number | undefined, move: () => Promise<void>): Promise<Measured> {
-  const usedBefore = cpuSeconds(pid ?? 0)
+/** Returns MB/s and the server's CPU seconds per GB. */
+async function measure(
+  pid: number | undefined,
+  transfer: () => Promise<void>,
+): Promise<Measurement> {
+  const cpuBefore = cpuSeconds(pid ?? 0)
   const startedMs = performance.now()
-  await move()
+  await transfer()
   const seconds = (performance.now() - startedMs) / 1_000
-  const cpu = ((cpuSeconds(pid ?? 0) - usedBefore) / megabytes) * 1_000
+  const cpu = ((cpuSeconds(pid ?? 0) - cpuBefore) / megabytes) * 1_000
   return { rate: megabytes / seconds, cpu }
 }
 
-function report(what: string, bare: Measured, naru: Measured): void {
-  const text = ({ rate, cpu }: Measured) => `${rate.toFixed(0)} MB/s (${cpu.toFixed(1)} s/GB)`
-  const share = Math.round((100 * naru.rate) / bare.rate)
-  console.log(`${what}: bare ${text(bare)}, broker ${text(naru)} = ${share} %`)
+function report(label: string, bare: Measurement, naru: Measurement): void {
+  const text = ({ rate, cpu }: Measurement) => `${rate.toFixed(0)} MB/s (${cpu.toFixed(1)} s/GB)`
+  const percent = Math.round((100 * naru.rate) / bare.rate)
+  console.log(`${label}: bare ${text(bare)}, broker ${text(naru)} = ${percent} %`)
 }
 
 function methodOf(file: string, method: string): MethodDefinition<object, object> {

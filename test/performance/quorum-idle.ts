@@ -1,7 +1,6 @@
 /**
- * What three brokers cost when nobody asks them for anything: seconds of CPU for 100 seconds of time, and memory.
- *
- *     node test/performance/quorum-idle.ts [seconds]
+ * Measures the CPU and memory usage of three idle brokers.
+ * Usage: node test/performance/quorum-idle.ts [seconds]
  */
 import { cpuSeconds, memory } from '../../packages/cli/src/process-usage.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -17,11 +16,11 @@ await report()
 async function report(): Promise<void> {
   const before = cluster.brokers.map(({ process: { pid } }) => cpuSeconds(pid))
   await pause(seconds * 1_000)
-  for (const [index, { id, process: own }] of cluster.brokers.entries()) {
-    const share = ((cpuSeconds(own.pid) - (before[index] ?? 0)) / seconds) * 100
+  for (const [index, { id, process: child }] of cluster.brokers.entries()) {
+    const cpuPercent = ((cpuSeconds(child.pid) - (before[index] ?? 0)) / seconds) * 100
     const role = id === controller.id ? 'leader' : 'follower'
-    const { residentMb } = memory(own.pid)
-    console.log(`broker ${id} (${role}): ${share.toFixed(2)} % of a core, ${residentMb} MB`)
+    const { residentMb } = memory(child.pid)
+    console.log(`broker ${id} (${role}): ${cpuPercent.toFixed(2)} % of a core, ${residentMb} MB`)
   }
 }
 

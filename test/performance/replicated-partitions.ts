@@ -1,8 +1,7 @@
 /**
- * A cluster of three with many partitions of three replicas: what they cost when nobody asks for anything, and how long it takes
- * after the kill of a broker until each of its partitions has taken a write with acks=all again.
- *
- *     node test/performance/replicated-partitions.ts [partitions] [kills]
+ * Measures a three-broker cluster with many partitions of three replicas: idle cost, and the time
+ * after a broker kill until each partition it led accepts an acks=all write again.
+ * Usage: node test/performance/replicated-partitions.ts [partitions] [kills]
  */
 import { apis } from '@naru/protocol'
 import { cpuSeconds, memory } from '../../packages/cli/src/process-usage.ts'
@@ -17,9 +16,9 @@ const kills = Number(process.argv[3] ?? 6)
 const perTopic = 100
 const settleMs = 15_000
 const idleMs = 30_000
-const withinMs = 60_000
+const timeoutMs = 60_000
 
-interface Place {
+interface PartitionInfo {
   readonly topic: string
   readonly partition: number
   readonly leader: number
@@ -29,8 +28,8 @@ interface Place {
 await using cluster = await TestCluster.start()
 const topics = Array.from({ length: Math.ceil(partitions / perTopic) }, (_, index) => `t${index}`)
 for (const name of topics) await createOne(name)
-await whole()
-const writtenMs = await writeAll(await places())
+await waitForFullIsr()
+const writtenMs = await writeAll(await describePartitions())
 console.log(`${partitions} partitions, a write to each: ${Math.round(writtenMs)} ms`)
 await pause(settleMs)
 await idle()
@@ -43,56 +42,62 @@ async function createOne(name: string): Promise<void> {
     replicationFactor: 3,
     configs: { 'min.insync.replicas': '2' },
   })
-  const answer = await broker.ask(apis.createTopics, 7, create([topic]))
-  if (answer?.topics[0]?.errorCode !== 0) throw new Error(`Creating ${name}: ${answer}`)
+  const response = await broker.request(apis.createTopics, 7, create([topic]))
+  if (response?.topics[0]?.errorCode !== 0)
+    throw new Error(`Failed to create topic ${name}: ${response?.topics[0]?.errorCode}`)
 }
 
-async function places(): Promise<Place[]> {
+async function describePartitions(): Promise<PartitionInfo[]> {
   const broker = cluster.active[0] as ClusterBroker
-  const answer = await broker.ask(apis.metadata, 12, metadata(null))
-  return (answer?.topics ?? []).flatMap(({ name, partitions: shown }) =>
-    shown.map(({ partitionIndex: partition, leaderId: leader, isrNodes }) => {
+  const response = await broker.request(apis.metadata, 12, metadata(null))
+  return (response?.topics ?? []).flatMap(({ name, partitions: states }) =>
+    states.map(({ partitionIndex: partition, leaderId: leader, isrNodes }) => {
       return { topic: name ?? '', partition, leader, isr: isrNodes.length }
     }),
   )
 }
 
 /** Waits until all replicas are in sync. */
-function whole(): Promise<unknown> {
-  const look = async () => {
-    const all = await places()
+function waitForFullIsr(): Promise<unknown> {
+  const check = async () => {
+    const all = await describePartitions()
     return (all.length >= partitions && all.every(({ isr }) => isr === 3)) || undefined
   }
-  return eventually('all replicas are in sync again', look, withinMs)
+  return eventually('all replicas are in sync again', check, timeoutMs)
 }
 
-/** Gives the leaderships back to those who come first, as evenly as at first. */
-async function even(): Promise<void> {
+/** Restores the initial leader balance. */
+async function electPreferredLeaders(): Promise<void> {
   const request = { electionType: 0, topicPartitions: null, timeoutMs: 30_000 }
-  const answer = await (cluster.brokers[0] as ClusterBroker).ask(apis.electLeaders, 2, request)
-  if (answer?.errorCode !== 0)
-    throw new Error(`Electing the preferred leaders: ${answer?.errorCode}`)
+  const response = await (cluster.brokers[0] as ClusterBroker).request(
+    apis.electLeaders,
+    2,
+    request,
+  )
+  if (response?.errorCode !== 0)
+    throw new Error(`Preferred leader election failed: ${response?.errorCode}`)
 }
 
-/** Writes one record to each, wherever they are led, until all have it; returns after how many milliseconds that was. */
-async function writeAll(wanted: readonly Place[]): Promise<number> {
+/** Writes one record to each partition, retrying until all succeed. Returns the elapsed ms. */
+async function writeAll(targets: readonly PartitionInfo[]): Promise<number> {
   const startMs = performance.now()
-  const pending = new Set(wanted.map(keyOf))
+  const pending = new Set(targets.map(keyOf))
   const records = batch(['one'])
   const clients = new Map(
     cluster.active.map(({ id, bootstrap }) => [id, new WireClient(bootstrap)]),
   )
   while (pending.size > 0) {
-    if (performance.now() - startMs > withinMs) throw new Error(`${pending.size} take no write`)
-    const now = (await places()).filter((place) => pending.has(keyOf(place)))
+    if (performance.now() - startMs > timeoutMs)
+      throw new Error(`${pending.size} partitions are still not writable after ${timeoutMs} ms`)
+    const remaining = (await describePartitions()).filter((info) => pending.has(keyOf(info)))
     await Promise.all(
       [...clients].map(async ([id, client]) => {
-        const own = now.filter(({ leader }) => leader === id)
-        if (own.length === 0) return
-        const request = produce(own.map((place) => ({ ...place, records })))
-        const answer = await client.ask(apis.produce, 9, request)
-        if (typeof answer === 'string') return
-        for (const { name, partitionResponses } of answer.responses) {
+        const hosted = remaining.filter(({ leader }) => leader === id)
+        if (hosted.length === 0) return
+        const request = produce(hosted.map((info) => ({ ...info, records })))
+        const response = await client.request(apis.produce, 9, request)
+        if (typeof response === 'string') return
+        for (const { name, partitionResponses } of response.responses) {
           for (const { index, errorCode } of partitionResponses) {
             if (errorCode === 0) pending.delete(`${name}-${index}`)
           }
@@ -104,34 +109,36 @@ async function writeAll(wanted: readonly Place[]): Promise<number> {
   return performance.now() - startMs
 }
 
-function keyOf({ topic, partition }: Place): string {
+function keyOf({ topic, partition }: PartitionInfo): string {
   return `${topic}-${partition}`
 }
 
 async function failover(broker: ClusterBroker): Promise<void> {
-  const led = (await places()).filter(({ leader }) => leader === broker.id)
+  const led = (await describePartitions()).filter(({ leader }) => leader === broker.id)
   const { id: controller } = await cluster.controller()
   await broker.kill()
   const ms = await writeAll(led)
   const role = controller === broker.id ? ' (controller)' : ''
-  const written = `${led.length} partitions take writes again after ${Math.round(ms)} ms`
+  const written = `${led.length} partitions writable after ${Math.round(ms)} ms`
   await broker.start()
-  const backMs = performance.now()
-  await whole()
-  const wholeMs = Math.round(performance.now() - backMs)
-  await even()
-  console.log(`kill of broker ${broker.id}${role}: ${written}; started, whole after ${wholeMs} ms`)
+  const restartedMs = performance.now()
+  await waitForFullIsr()
+  const fullIsrMs = Math.round(performance.now() - restartedMs)
+  await electPreferredLeaders()
+  console.log(
+    `kill of broker ${broker.id}${role}: ${written}; full ISR ${fullIsrMs} ms after restart`,
+  )
 }
 
 async function idle(): Promise<void> {
   const { id: controller } = await cluster.controller()
   const before = cluster.brokers.map(({ process: { pid } }) => cpuSeconds(pid))
   await pause(idleMs)
-  for (const [index, { id, process: own }] of cluster.brokers.entries()) {
-    const share = ((cpuSeconds(own.pid) - (before[index] ?? 0)) / idleMs) * 100_000
-    const { residentMb, peakMb } = memory(own.pid)
+  for (const [index, { id, process: child }] of cluster.brokers.entries()) {
+    const cpuPercent = ((cpuSeconds(child.pid) - (before[index] ?? 0)) / idleMs) * 100_000
+    const { residentMb, peakMb } = memory(child.pid)
     const role = id === controller ? ' (controller)' : ''
-    const usage = `${share.toFixed(2)} % of a core, ${residentMb} MB, peak ${peakMb} MB`
+    const usage = `${cpuPercent.toFixed(2)} % of a core, ${residentMb} MB, peak ${peakMb} MB`
     console.log(`idle broker ${id}${role}: ${usage}`)
   }
 }

@@ -1,7 +1,7 @@
 /**
- * One stream of replication between two processes: how fast records go over it, one frame a turn, and what both processes take.
- *
- *     node test/performance/replication-stream.ts [megabytes]
+ * Measures one replication stream between two processes: throughput at one frame per event-loop
+ * tick, and the CPU and memory of both sides.
+ * Usage: node test/performance/replication-stream.ts [megabytes]
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -15,34 +15,34 @@ import type { LeaderFrame, OutgoingLeaderFrame } from '../../packages/rpc/src/re
 const recordBytes = [16 << 10, 256 << 10, 1 << 20]
 const localhost = { host: '127.0.0.1', port: 0 }
 const network = createGrpcNetwork(systemClock)
-const [role = '1024', ...parameters] = process.argv.slice(2)
+const [role = '1024', ...args] = process.argv.slice(2)
 
-if (role === 'lead') await lead(...(parameters.map(Number) as [number, number]))
+if (role === 'lead') await lead(...(args.map(Number) as [number, number]))
 else for (const size of recordBytes) await measure(size, Number(role) << 20)
 
-/** Sends `count` frames of `size` bytes of records to whoever follows. */
+/** Sends `count` frames with `size` bytes of records to the follower. */
 async function lead(size: number, count: number): Promise<void> {
   const server = await network.listen(localhost, (stream) => {
-    const push = pushing(stream, Buffer.alloc(size, 'naru'), count)
+    const push = createPusher(stream, Buffer.alloc(size, 'naru'), count)
     stream.handle({ message: () => push.begin(), drain: push.go, close: () => process.exit() })
   })
   console.log(server.address.port)
 }
 
-function pushing(stream: MessageStream, records: Buffer, count: number) {
+function createPusher(stream: MessageStream, records: Buffer, count: number) {
   let sent = 0
-  const go = () => {
+  const sendNext = () => {
     if (sent === count) return
     const offset = BigInt(sent++)
     const batches = [{ id: 1, logStartOffset: 0n, highWatermark: offset, records: [records] }]
     const frame: OutgoingLeaderFrame = { batches }
-    if (stream.send(frame)) setImmediate(go)
+    if (stream.send(frame)) setImmediate(sendNext)
   }
-  // Acknowledgements come for what was sent.
+  // Only the first message starts the push; later ones are acknowledgements.
   const begin = () => {
-    if (sent === 0) go()
+    if (sent === 0) sendNext()
   }
-  return { begin, go }
+  return { begin, go: sendNext }
 }
 
 async function measure(size: number, bytes: number): Promise<void> {
@@ -64,24 +64,26 @@ async function report(size: number, count: number, leader: ChildProcess, port: n
   const beganMs = performance.now()
   await follow(port, count)
   const seconds = (performance.now() - beganMs) / 1_000
-  const [led, followed] = pids.map((pid, at) => cpuSeconds(pid) - (cpuBefore[at] as number))
+  const [leaderCpu, followerCpu] = pids.map(
+    (pid, index) => cpuSeconds(pid) - (cpuBefore[index] as number),
+  )
   const gigabytes = (size * count) / 1e9
   const perGb = (cpu = 0) => (cpu / gigabytes).toFixed(2)
   const [a, b] = pids.map((pid) => memory(pid).peakMb)
   console.log(
     `${size >> 10} KB: ${((gigabytes * 1e3) / seconds).toFixed(0)} MB/s,` +
-      ` CPU s/GB leader ${perGb(led)}, follower ${perGb(followed)}; peak ${a} and ${b} MB`,
+      ` CPU s/GB leader ${perGb(leaderCpu)}, follower ${perGb(followerCpu)}; peak ${a} and ${b} MB`,
   )
 }
 
-/** Takes all frames, and acknowledges once a turn what came in it. */
+/** Receives all frames and acknowledges once per event-loop tick. */
 function follow(port: number, count: number): Promise<void> {
   const stream = network.open({ ...localhost, port }, 'replication')
-  let taken = 0
-  let isAnswering = false
-  const answer = () => {
-    isAnswering = false
-    const offset = BigInt(taken)
+  let received = 0
+  let isAckScheduled = false
+  const acknowledge = () => {
+    isAckScheduled = false
+    const offset = BigInt(received)
     const acknowledgement = {
       id: 1,
       logEndOffset: offset,
@@ -93,18 +95,18 @@ function follow(port: number, count: number): Promise<void> {
   return new Promise((resolve) => {
     stream.handle({
       message(frame) {
-        taken += (frame as LeaderFrame).batches.length
-        if (taken === count) {
+        received += (frame as LeaderFrame).batches.length
+        if (received === count) {
           resolve()
           stream.reset()
-        } else if (!isAnswering) {
-          isAnswering = true
-          setImmediate(answer)
+        } else if (!isAckScheduled) {
+          isAckScheduled = true
+          setImmediate(acknowledge)
         }
       },
       drain() {},
       close() {},
     })
-    answer()
+    acknowledge()
   })
 }

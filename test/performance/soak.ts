@@ -1,20 +1,19 @@
 /**
- * Writes for a long time at a share of what three brokers with three replicas take flat out, while old records are deleted: what they take and
- * how long, and the memory of the brokers, minute by minute.
- *
- *     node test/performance/soak.ts [minutes] [share]
+ * Soak test: produces at a fraction of the peak throughput of three brokers with three replicas
+ * while retention deletes old segments. Reports throughput, latency and memory every minute.
+ * Usage: node test/performance/soak.ts [minutes] [fraction]
  */
 import { connect } from '@naru/client'
-import { sideOf, type WriteOptions } from '../../packages/cli/src/bench/bench-options.ts'
-import { type BenchStage, withNewTopic } from '../../packages/cli/src/bench/bench-stage.ts'
-import type { Figures } from '../../packages/cli/src/bench/figures.ts'
+import { type BenchContext, withNewTopic } from '../../packages/cli/src/bench/bench-context.ts'
+import { benchTarget, type WriteOptions } from '../../packages/cli/src/bench/bench-options.ts'
+import type { BenchStats } from '../../packages/cli/src/bench/bench-stats.ts'
 import { Load } from '../../packages/cli/src/bench/load.ts'
 import { addProducers } from '../../packages/cli/src/bench/produce-load.ts'
 import { memory } from '../../packages/cli/src/process-usage.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const minutes = Number(process.argv[2] ?? 10)
-const share = Number(process.argv[3] ?? 0.7)
+const fraction = Number(process.argv[3] ?? 0.7)
 const recordBytes = 1_024
 const config = { 'segment.bytes': '67108864', 'retention.bytes': '268435456' }
 const { signal } = new AbortController()
@@ -30,24 +29,24 @@ const options: WriteOptions = {
   ...{ warmUp: 0, duration: 60_000, megabytes: Number.POSITIVE_INFINITY },
 }
 await using client = await connect(bootstrap)
-await withNewTopic(client, sideOf(options, config, pids), options, async (stage) => {
+await withNewTopic(client, benchTarget(options, config, pids), options, async (stage) => {
   await write(stage, { duration: 20_000 })
-  const { recordsPerS: most } = await write(stage, { duration: 20_000 })
-  console.log(`flat out ${inMb(most)} MB/s`)
+  const { recordsPerS: peakRate } = await write(stage, { duration: 20_000 })
+  console.log(`peak throughput ${inMb(peakRate)} MB/s`)
   for (let minute = 1; minute <= minutes; minute++) {
-    const { recordsPerS, latency } = await write(stage, { rate: most * share })
-    const [p50, p99] = [latency.p50, latency.p99].map((each) => (each / 1_000).toFixed(1))
+    const { recordsPerS, latency } = await write(stage, { rate: peakRate * fraction })
+    const [p50, p99] = [latency.p50, latency.p99].map((micros) => (micros / 1_000).toFixed(1))
     const resident = pids.map((pid) => memory(pid).residentMb).join(', ')
-    const taken = `${inMb(recordsPerS)} MB/s, p50 ${p50} ms, p99 ${p99} ms`
-    console.log(`minute ${minute}: ${taken}, resident ${resident} MB`)
+    const summary = `${inMb(recordsPerS)} MB/s, p50 ${p50} ms, p99 ${p99} ms`
+    console.log(`minute ${minute}: ${summary}, resident ${resident} MB`)
   }
 })
 
-async function write(stage: BenchStage, how: Partial<WriteOptions>): Promise<Figures> {
-  const wanted = { ...options, ...how }
+async function write(stage: BenchContext, overrides: Partial<WriteOptions>): Promise<BenchStats> {
+  const merged = { ...options, ...overrides }
   using load = new Load(signal)
-  await addProducers(load, stage, wanted)
-  return await load.measure(wanted, [])
+  await addProducers(load, stage, merged)
+  return await load.measure(merged, [])
 }
 
 function inMb(records: number): string {

@@ -1,11 +1,11 @@
-import type { Client, Producer, Sent } from '@naru/client'
+import type { Client, Producer, RecordMetadata } from '@naru/client'
 
 interface Acknowledged {
   readonly value: number
   readonly offset: bigint
 }
 
-/** Writes numbered records to each partition as fast as they are acknowledged, and remembers each acknowledgement. */
+/** Produces numbered records to each partition in a closed loop and records each ack. */
 export class AckRecorder {
   readonly #producer: Producer
   readonly #topic: string
@@ -18,7 +18,7 @@ export class AckRecorder {
   acknowledged = 0
 
   constructor(client: Client, options: { topic: string; partitions: number }) {
-    this.#producer = client.producer({ batchBytes: 2_000 })
+    this.#producer = client.producer({ batchSize: 2_000 })
     this.#topic = options.topic
     this.#byPartition = Array.from({ length: options.partitions }, () => [])
     this.#next = this.#byPartition.map(() => 0)
@@ -28,7 +28,7 @@ export class AckRecorder {
     this.#loops = this.#byPartition.map((_, partition) => this.#loop(partition))
   }
 
-  /** Resolves when so many records were acknowledged in all. */
+  /** Resolves once `count` records have been acknowledged in total. */
   until(count: number): Promise<void> {
     if (this.acknowledged >= count) return Promise.resolve()
     return new Promise((resolve) => this.#waiters.push({ count, resolve }))
@@ -51,12 +51,12 @@ export class AckRecorder {
     const value = this.#next[partition] as number
     this.#next[partition] = value + 1
     try {
-      const sent: Sent = await this.#producer.send({
+      const metadata: RecordMetadata = await this.#producer.send({
         topic: this.#topic,
         partition,
         value: String(value),
       })
-      this.#byPartition[partition]?.push({ value, offset: sent.offset })
+      this.#byPartition[partition]?.push({ value, offset: metadata.offset })
       this.acknowledged++
       this.#wake()
     } catch (error) {

@@ -1,4 +1,4 @@
-/** Apache Kafka itself, in KRaft mode with a quorum that can change, to hold our client to. */
+/** Apache Kafka in KRaft mode with a dynamic quorum: the reference for compatibility tests. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -8,14 +8,14 @@ import { join } from 'node:path'
 import { libraries } from './java-tools.ts'
 import { run } from './run.ts'
 
-const startMsMax = 60_000
+const startupTimeoutMs = 60_000
 
 interface Node {
   readonly nodeId: number
   readonly clusterId: string
-  /** Where the controllers of the cluster are found. */
+  /** The value of `controller.quorum.bootstrap.servers`. */
   readonly controllers: string
-  /** Said by `kafka-storage format`: whether the node votes from the start, or follows until it is added. */
+  /** The `kafka-storage format` flag that makes the node an initial voter or an observer. */
   readonly membership: '--standalone' | '--no-initial-controllers'
   readonly port: number
   readonly controllerPort: number
@@ -26,7 +26,7 @@ const classpath = ['-cp', `${libraries}/*`]
 
 export class ApacheKafka implements AsyncDisposable {
   readonly bootstrap: string
-  /** Of the controller's listener, which is named CONTROLLER. */
+  /** The port of the CONTROLLER listener. */
   readonly controllerPort: number
   readonly #directory: string
   readonly #child: ChildProcess
@@ -40,7 +40,7 @@ export class ApacheKafka implements AsyncDisposable {
     this.#node = node
   }
 
-  /** A cluster of one broker, which is its controller too. */
+  /** Starts a single-node cluster in combined mode. */
   static async start(settings: readonly string[] = []): Promise<ApacheKafka> {
     const id = await run('java', [...classpath, 'kafka.tools.StorageTool', 'random-uuid'])
     const controllerPort = await freePort()
@@ -55,7 +55,7 @@ export class ApacheKafka implements AsyncDisposable {
     })
   }
 
-  /** One more broker for the same cluster; its controller follows the quorum without a vote. */
+  /** Adds a node whose controller joins the quorum as an observer. */
   async join(nodeId: number): Promise<ApacheKafka> {
     const membership = '--no-initial-controllers'
     const [port, controllerPort] = [await freePort(), await freePort()]
@@ -71,16 +71,16 @@ export class ApacheKafka implements AsyncDisposable {
     const child = spawn('java', ['-Xmx512M', ...classpath, 'kafka.Kafka', file], {
       stdio: 'ignore',
     })
-    await untilOpen(node.port)
+    await waitForPort(node.port)
     return new ApacheKafka(node, directory, child)
   }
 
-  /** SIGKILL: no chance to say goodbye. */
+  /** Kills the process with SIGKILL. */
   async kill(): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return
-    const ended = once(this.#child, 'exit')
+    const exited = once(this.#child, 'exit')
     this.#child.kill('SIGKILL')
-    await ended
+    await exited
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -117,14 +117,15 @@ async function freePort(): Promise<number> {
   return port
 }
 
-async function untilOpen(port: number): Promise<void> {
-  const deadline = performance.now() + startMsMax
+async function waitForPort(port: number): Promise<void> {
+  const deadline = performance.now() + startupTimeoutMs
   while (!(await isOpen(port))) {
-    if (performance.now() > deadline) throw new Error(`Kafka did not start in ${startMsMax} ms`)
+    if (performance.now() > deadline)
+      throw new Error(`Kafka did not start in ${startupTimeoutMs} ms`)
   }
 }
 
-/** Tries to connect; a refusal takes a moment, which keeps the loop from spinning. */
+/** Tries to connect, and backs off on failure so that the caller's loop does not spin. */
 function isOpen(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = net.connect({ host: '127.0.0.1', port })

@@ -1,4 +1,4 @@
-/** A broker as people run it: a process of its own, on a free port, with data in a temporary folder. */
+/** A single broker subprocess on a free port, with its data in a temporary directory. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { root } from './sources.ts'
 
-const entrance = join(root, 'packages/cli/bin/naru.js')
-const startMsMax = 30_000
+const entryPoint = join(root, 'packages/cli/bin/naru.js')
+const startupTimeoutMs = 30_000
 
 export class BrokerProcess implements AsyncDisposable {
   readonly directory: string
@@ -17,7 +17,7 @@ export class BrokerProcess implements AsyncDisposable {
   #log = ''
   readonly #maxDescriptors: number | undefined
   readonly #settings: readonly string[]
-  /** From the start of the process to the first answer, in milliseconds. */
+  /** The time from spawn until the broker was ready, in milliseconds. */
   startMs = 0
 
   private constructor(settings: readonly string[], maxDescriptors: number | undefined) {
@@ -39,7 +39,7 @@ export class BrokerProcess implements AsyncDisposable {
     return `127.0.0.1:${this.#port}`
   }
 
-  /** Where it takes gRPC, if a setting has it listen. */
+  /** Valid only if `naru.grpc.listeners` is set. */
   get grpcAddress(): string {
     return `127.0.0.1:${this.#grpcPort}`
   }
@@ -56,12 +56,12 @@ export class BrokerProcess implements AsyncDisposable {
     return join(this.directory, 'data')
   }
 
-  /** What it has logged. */
+  /** The log output of the current process. */
   get log(): string {
     return this.#log
   }
 
-  /** Starts the process on the data and port that it had. */
+  /** Starts the process, reusing the previous data directory and port. */
   async restart(): Promise<void> {
     const settings = [
       `log.dirs=${this.dataDirectory}`,
@@ -74,28 +74,31 @@ export class BrokerProcess implements AsyncDisposable {
     const limit = this.#maxDescriptors === undefined ? '' : `ulimit -n ${this.#maxDescriptors};`
     const child = spawn(
       'sh',
-      ['-c', `${limit} exec "$@"`, 'sh', process.execPath, entrance, 'start', ...flags],
+      ['-c', `${limit} exec "$@"`, 'sh', process.execPath, entryPoint, 'start', ...flags],
       {
         stdio: ['ignore', 'pipe', 'pipe'],
         env: { ...process.env, NODE_ENV: 'production' },
       },
     )
     this.#child = child
-    child.once('close', (code, signal) => this.#ended(child, code ?? signal))
-    await this.#ready(child)
+    child.once('close', (code, signal) => this.#onExit(child, code ?? signal))
+    await this.#waitUntilReady(child)
     this.startMs = performance.now() - startedAt
   }
 
-  #ready(child: ChildProcess): Promise<void> {
+  #waitUntilReady(child: ChildProcess): Promise<void> {
     let text = ''
     return new Promise((resolve, reject) => {
       const fail = (reason: string) => reject(new Error(`Broker ${reason}:\n${text}`))
-      const timer = setTimeout(() => fail(`did not start in ${startMsMax} ms`), startMsMax)
-      child.once('close', (code) => fail(`ended with ${code}`))
-      const take = (chunk: Buffer) => {
+      const timer = setTimeout(
+        () => fail(`did not start in ${startupTimeoutMs} ms`),
+        startupTimeoutMs,
+      )
+      child.once('close', (code) => fail(`exited with code ${code}`))
+      const onData = (chunk: Buffer) => {
         text += chunk.toString('utf8')
         this.#log = text
-        const line = text.split('\n').find((each) => each.includes('"event":"broker-ready"'))
+        const line = text.split('\n').find((entry) => entry.includes('"event":"broker-ready"'))
         if (line === undefined) return
         clearTimeout(timer)
         const { listeners, grpc } = JSON.parse(line)
@@ -103,38 +106,40 @@ export class BrokerProcess implements AsyncDisposable {
         this.#grpcPort = grpc?.port ?? 0
         resolve()
       }
-      child.stdout?.on('data', take)
-      child.stderr?.on('data', take)
+      child.stdout?.on('data', onData)
+      child.stderr?.on('data', onData)
     })
   }
 
-  /** A test that does not expect it fails for want of an answer only: this says why. */
-  #ended(child: ChildProcess, how: number | string | null): void {
+  /** Prints the log after an unexpected exit, which a test would see only as a missing response. */
+  #onExit(child: ChildProcess, status: number | string | null): void {
     if (child.killed) return
-    console.error(`Broker ${child.pid} ended by itself with ${how}:\n${this.#log.slice(-4_000)}`)
+    console.error(
+      `Broker process ${child.pid} exited unexpectedly with ${status}:\n${this.#log.slice(-4_000)}`,
+    )
   }
 
-  /** SIGKILL: no chance to say goodbye. */
+  /** Kills the process with SIGKILL. */
   async kill(): Promise<void> {
-    await this.#end('SIGKILL')
+    await this.#terminate('SIGKILL')
   }
 
-  /** Asks it to stop; gives the exit code. */
+  /** Shuts down gracefully and returns the exit code. */
   stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
-    return this.#end(signal)
+    return this.#terminate(signal)
   }
 
-  async #end(signal: NodeJS.Signals): Promise<number | null> {
+  async #terminate(signal: NodeJS.Signals): Promise<number | null> {
     const child = this.#child
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return null
-    const ended = once(child, 'exit')
+    const exited = once(child, 'exit')
     child.kill(signal)
-    const [code] = await ended
+    const [code] = await exited
     return code as number | null
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#end('SIGKILL')
+    await this.#terminate('SIGKILL')
     rmSync(this.directory, { recursive: true, force: true })
   }
 }

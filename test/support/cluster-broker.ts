@@ -1,22 +1,21 @@
-/** One broker of a cluster: its configuration, its folder, and its process, which may be killed, stopped and started again. */
+/** One broker of a test cluster: its configuration, directory and restartable process. */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Api } from '@naru/protocol'
 import { within } from './eventually.ts'
 import { type Readiness, ServerProcess } from './server-process.ts'
-import { type Silence, WireClient } from './wire-client.ts'
+import { type NoResponse, WireClient } from './wire-client.ts'
 
-/** From the start of the process, elections included. */
-const startMsMax = 120_000
-const stopMsMax = 30_000
-/** After which a question counts as unanswered. */
-const silenceMs = 5_000
+/** Includes the time for elections. */
+const startupTimeoutMs = 120_000
+const shutdownTimeoutMs = 30_000
+const requestTimeoutMs = 5_000
 
-export interface BrokerPlace {
+export interface BrokerLocation {
   readonly id: number
   readonly directory: string
   readonly kafkaPort: number
-  /** Where the other brokers meet it. */
+  /** The port of the inter-broker listener. */
   readonly internalPort: number
 }
 
@@ -25,24 +24,24 @@ export class ClusterBroker implements AsyncDisposable {
   readonly directory: string
   readonly kafkaPort: number
   readonly internalPort: number
-  /** Of its server.properties; what is changed holds from the next start on. */
+  /** The contents of server.properties. Changes take effect at the next startup. */
   readonly settings: Map<string, string>
-  /** What is started in the place of this version of the program, from the next start on. */
-  otherVersion: readonly string[] | undefined
-  readonly #lives: ServerProcess[] = []
+  /** An alternative entry point and its arguments, used from the next startup. */
+  entryPoint: readonly string[] | undefined
+  readonly #incarnations: ServerProcess[] = []
   #isPaused = false
 
-  constructor(place: BrokerPlace, settings: Readonly<Record<string, string>>) {
-    this.id = place.id
-    this.directory = place.directory
-    this.kafkaPort = place.kafkaPort
-    this.internalPort = place.internalPort
+  constructor(location: BrokerLocation, settings: Readonly<Record<string, string>>) {
+    this.id = location.id
+    this.directory = location.directory
+    this.kafkaPort = location.kafkaPort
+    this.internalPort = location.internalPort
     this.settings = new Map(
       Object.entries({
-        'node.id': String(place.id),
+        'node.id': String(location.id),
         'log.dirs': this.dataDirectory,
-        listeners: `PLAINTEXT://127.0.0.1:${place.kafkaPort}`,
-        'naru.internal.listeners': `127.0.0.1:${place.internalPort}`,
+        listeners: `PLAINTEXT://127.0.0.1:${location.kafkaPort}`,
+        'naru.internal.listeners': `127.0.0.1:${location.internalPort}`,
         'naru.log.format': 'json',
         ...settings,
       }),
@@ -57,59 +56,58 @@ export class ClusterBroker implements AsyncDisposable {
     return join(this.directory, 'data')
   }
 
-  /** All of its folders with logs. */
   get logDirectories(): string[] {
     return this.settings.get('log.dirs')?.split(',') ?? []
   }
 
-  /** Where the log of a partition lies, `TOPIC-N`. */
+  /** The log directory of the partition named `TOPIC-N`. */
   directoryOf(name: string): string {
-    const found = this.logDirectories.map((path) => join(path, name)).find(existsSync)
-    if (found === undefined) throw new Error(`Broker ${this.id} has no ${name}`)
-    return found
+    const directory = this.logDirectories.map((path) => join(path, name)).find(existsSync)
+    if (directory === undefined) throw new Error(`Broker ${this.id} has no log for ${name}`)
+    return directory
   }
 
-  /** The process of now, or the last one. */
+  /** The current or most recent process. */
   get process(): ServerProcess {
-    const life = this.#lives.at(-1)
-    if (life === undefined) throw new Error(`Broker ${this.id} was never started`)
-    return life
+    const incarnation = this.#incarnations.at(-1)
+    if (incarnation === undefined) throw new Error(`Broker ${this.id} was never started`)
+    return incarnation
   }
 
   get isRunning(): boolean {
-    return this.#lives.at(-1)?.isRunning ?? false
+    return this.#incarnations.at(-1)?.isRunning ?? false
   }
 
-  /** It runs, and is not made to stand still. */
+  /** Whether the process is running and not paused. */
   get isActive(): boolean {
     return this.isRunning && !this.#isPaused
   }
 
-  /** What all of its processes have logged. */
+  /** The log output of all incarnations. */
   get log(): string {
-    return this.#lives.map(({ pid, log }) => `--- process ${pid}\n${log}\n`).join('')
+    return this.#incarnations.map(({ pid, log }) => `--- process ${pid}\n${log}\n`).join('')
   }
 
-  /** The end of that of each of the last ones. */
+  /** The log tails of the last three incarnations. */
   get report(): string {
-    const ends = this.#lives.map(
+    const tails = this.#incarnations.map(
       ({ pid, tail }) => `--- broker ${this.id}, process ${pid}\n${tail}`,
     )
-    return ends.slice(-3).join('\n')
+    return tails.slice(-3).join('\n')
   }
 
-  /** Starts the process, and does not wait. */
+  /** Spawns the process without waiting for readiness. */
   launch(): ServerProcess {
-    if (this.isRunning) throw new Error(`Broker ${this.id} runs`)
+    if (this.isRunning) throw new Error(`Broker ${this.id} is already running`)
     mkdirSync(this.directory, { recursive: true })
     const file = join(this.directory, 'server.properties')
     writeFileSync(file, [...this.settings].map(([key, value]) => `${key}=${value}\n`).join(''))
-    const life = new ServerProcess(['-c', file], this.otherVersion)
-    this.#lives.push(life)
-    return life
+    const incarnation = new ServerProcess(['-c', file], this.entryPoint)
+    this.#incarnations.push(incarnation)
+    return incarnation
   }
 
-  /** Starts the process; it takes requests when this resolves. */
+  /** Spawns the process and waits until it accepts requests. */
   start(): Promise<Readiness> {
     this.launch()
     return this.ready()
@@ -117,29 +115,29 @@ export class ClusterBroker implements AsyncDisposable {
 
   async ready(): Promise<Readiness> {
     try {
-      return await within(startMsMax, `broker ${this.id} is ready`, this.process.ready)
+      return await within(startupTimeoutMs, `broker ${this.id} is ready`, this.process.ready)
     } catch (error) {
       throw new Error(`Broker ${this.id} did not start:\n${this.report}`, { cause: error })
     }
   }
 
-  /** Its exit code when it ends by itself. */
-  ended(withinMs = 30_000): Promise<number | null> {
-    return within(withinMs, `broker ${this.id} ends`, this.process.exited)
+  /** Waits for the process to exit on its own and returns the exit code. */
+  waitForExit(timeoutMs = 30_000): Promise<number | null> {
+    return within(timeoutMs, `broker ${this.id} exits`, this.process.exited)
   }
 
-  /** SIGKILL: no chance to say goodbye. */
+  /** Kills the process with SIGKILL. */
   async kill(): Promise<void> {
     this.#isPaused = false
-    if (this.isRunning) await this.process.end('SIGKILL')
+    if (this.isRunning) await this.process.terminate('SIGKILL')
   }
 
-  /** Asks it to stop; gives the exit code. */
+  /** Shuts down gracefully and returns the exit code. */
   stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
-    return within(stopMsMax, `broker ${this.id} stops`, this.process.end(signal))
+    return within(shutdownTimeoutMs, `broker ${this.id} stops`, this.process.terminate(signal))
   }
 
-  /** SIGSTOP: it stands still, and its connections stay open. */
+  /** Suspends the process with SIGSTOP. Its connections stay open. */
   async pause(): Promise<void> {
     await this.process.signal('SIGSTOP')
     this.#isPaused = true
@@ -150,19 +148,19 @@ export class ClusterBroker implements AsyncDisposable {
     this.#isPaused = false
   }
 
-  /** Takes its data away, as a lost disk does. */
+  /** Deletes all data, to simulate a replaced disk. */
   wipe(): void {
     for (const path of this.logDirectories) {
       for (const name of readdirSync(path)) rmSync(join(path, name), { recursive: true })
     }
   }
 
-  /** One question over a connection of its own. Undefined: no answer. */
-  async ask<Q, R>(api: Api<Q, R>, version: number, request: Q): Promise<R | undefined> {
-    await using client = new WireClient(this.bootstrap, { silenceMs })
+  /** Sends one request on a new connection. Returns undefined if there is no response. */
+  async request<Q, R>(api: Api<Q, R>, version: number, request: Q): Promise<R | undefined> {
+    await using client = new WireClient(this.bootstrap, { requestTimeoutMs })
     try {
-      const answer: R | Silence = await client.ask(api, version, request)
-      return typeof answer === 'string' ? undefined : answer
+      const response: R | NoResponse = await client.request(api, version, request)
+      return typeof response === 'string' ? undefined : response
     } catch {
       return undefined
     }

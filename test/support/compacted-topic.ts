@@ -1,4 +1,4 @@
-/** A topic that any broker is made to compact twice, with the same records in the same segments: what stays can be compared. */
+/** Makes a broker compact a fixed segment layout twice, so that the results can be compared. */
 import { apis } from '@naru/protocol'
 import {
   batchesOf,
@@ -9,15 +9,15 @@ import {
   readBatchHeader,
   recordsOf,
 } from '@naru/records'
-import type { Asked } from './asked.ts'
+import type { BrokerDriver } from './broker-driver.ts'
 import { javaTool } from './java-tools.ts'
 import { alter, fetch, operations } from './requests.ts'
 
 const hourMs = 3_600_000
 const startMs = Date.UTC(2026, 0, 1)
-const idleMs = 10_000
+const idleTimeoutMs = 10_000
 
-/** By key; null is a tombstone. */
+/** Key-value pairs; a null value is a tombstone. */
 type Values = readonly (readonly [key: string | null, value: string | null])[]
 
 interface Batch {
@@ -27,10 +27,12 @@ interface Batch {
   readonly isIdempotent?: boolean
 }
 
-/** What a segment holds. */
 type Segment = readonly Batch[]
 
-/** Each ends with an open segment, which is left alone; `mark` stands once in the first, the last and the open one. */
+/**
+ * Each round ends with an active segment, which is not compacted. The key `mark` appears once each
+ * in the first, the last closed and the active segment.
+ */
 const rounds: readonly (readonly Segment[])[] = [
   [
     [{ values: [['mark', 'a'], ...numbered('a', 12)] }, ...everyCodec('b', 10)],
@@ -107,17 +109,17 @@ function numbered(value: string, keys: number): Values {
   return Array.from({ length: keys }, (_, key) => [`key-${key}`, `${value}${key}`])
 }
 
-/** Each has one key less than the one before, so that something stays of all. */
+/** One batch per codec, each with one key fewer, so that part of every batch survives. */
 function everyCodec(value: string, keys: number): Batch[] {
-  return compressionTypes.map((compression, at) => {
-    const hasHeaders = at % 2 === 1
-    return { values: numbered(`${value}-${compression}-`, keys - at), compression, hasHeaders }
+  return compressionTypes.map((compression, index) => {
+    const hasHeaders = index % 2 === 1
+    return { values: numbered(`${value}-${compression}-`, keys - index), compression, hasHeaders }
   })
 }
 
-/** Resolves when the broker has compacted all that it can, twice. */
+/** Writes both rounds and waits for the compaction of each. */
 export async function compactTwice(
-  asked: Asked,
+  driver: BrokerDriver,
   topic: string,
   deleteRetentionMs: number,
 ): Promise<void> {
@@ -127,27 +129,27 @@ export async function compactTwice(
     'min.cleanable.dirty.ratio': '0',
     'delete.retention.ms': String(deleteRetentionMs),
   }
-  await asked.make(topic, { configs })
-  const producerId = await newProducerId(asked)
+  await driver.createTopic(topic, { configs })
+  const producerId = await newProducerId(driver)
   let baseSequence = 0
   let hours = 0
   for (const segments of rounds) {
     for (const segment of segments) {
       const timestamp = BigInt(startMs + hours++ * hourMs)
       for (const batch of segment) {
-        const records = batch.values.map((each) => recordOf(each, timestamp, batch.hasHeaders))
+        const records = batch.values.map((entry) => recordOf(entry, timestamp, batch.hasHeaders))
         const producer = { producerId, producerEpoch: 0, baseSequence }
         const { compression = 'none', isIdempotent = false } = batch
         const options = { compression, ...(isIdempotent ? producer : {}) }
-        await asked.write(topic, encodeBatch(records, options))
+        await driver.write(topic, encodeBatch(records, options))
         if (isIdempotent) baseSequence += records.length
       }
     }
-    // Only now, so that the first round is compacted as a whole.
+    // Enable compaction only now, so that the first round is cleaned in a single pass.
     const change = alter(topic, [['cleanup.policy', operations.set, 'compact']])
-    await asked.exact(apis.incrementalAlterConfigs, 1, change)
-    await asked.until(`${topic} is compacted`, async () => {
-      return (await marksIn(asked, topic)) === 2 ? true : undefined
+    await driver.requestRaw(apis.incrementalAlterConfigs, 1, change)
+    await driver.until(`${topic} is compacted`, async () => {
+      return (await countMarks(driver, topic)) === 2 ? true : undefined
     })
   }
 }
@@ -169,21 +171,21 @@ function recordOf(
   }
 }
 
-function newProducerId(asked: Asked): Promise<bigint> {
-  // Kafka's broker fetches its first ids when it is first asked.
-  return asked.until('there are ids of producers', async () => {
+function newProducerId(driver: BrokerDriver): Promise<bigint> {
+  // A Kafka broker allocates its first producer id block on the first request.
+  return driver.until('a producer id is allocated', async () => {
     const request = { transactionalId: null, transactionTimeoutMs: 60_000 }
-    const none = { producerId: -1n, producerEpoch: -1 }
-    const answer = await asked.exact(apis.initProducerId, 4, { ...request, ...none })
-    return answer.errorCode === 0 ? answer.producerId : undefined
+    const noProducer = { producerId: -1n, producerEpoch: -1 }
+    const response = await driver.requestRaw(apis.initProducerId, 4, { ...request, ...noProducer })
+    return response.errorCode === 0 ? response.producerId : undefined
   })
 }
 
-/** An answer holds no more than one segment. */
-async function marksIn(asked: Asked, topic: string): Promise<number> {
+/** Fetches in a loop, because a response covers at most one segment. */
+async function countMarks(driver: BrokerDriver, topic: string): Promise<number> {
   let marks = 0
   for (let fetchOffset = 0n; ; ) {
-    const { responses } = await asked.exact(apis.fetch, 12, fetch([{ topic, fetchOffset }]))
+    const { responses } = await driver.requestRaw(apis.fetch, 12, fetch([{ topic, fetchOffset }]))
     const batches = [...batchesOf(responses[0]?.partitions[0]?.records ?? Buffer.alloc(0))]
     const last = batches.at(-1)
     if (last === undefined) return marks
@@ -193,19 +195,22 @@ async function marksIn(asked: Asked, topic: string): Promise<number> {
   }
 }
 
-/** What Kafka's console-consumer prints of it, a line for each record; `count`: how many it waits for, if that is known. */
-export async function printed(
+/**
+ * Returns the output of Kafka's console consumer, one line per record. Stops after `count` records
+ * if given, otherwise when idle.
+ */
+export async function consoleConsumerOutput(
   bootstrap: string,
   topic: string,
   count?: number,
 ): Promise<readonly string[]> {
-  const shown = ['timestamp', 'offset', 'headers', 'key'].flatMap((what) => [
+  const formatArgs = ['timestamp', 'offset', 'headers', 'key'].flatMap((field) => [
     '--formatter-property',
-    `print.${what}=true`,
+    `print.${field}=true`,
   ])
-  const from = ['--topic', topic, '--partition', '0', '--offset', 'earliest']
-  const until = ['--timeout-ms', String(idleMs)]
-  if (count !== undefined) until.push('--max-messages', String(count))
-  const args = ['--bootstrap-server', bootstrap, ...from, ...until, ...shown]
+  const sourceArgs = ['--topic', topic, '--partition', '0', '--offset', 'earliest']
+  const limitArgs = ['--timeout-ms', String(idleTimeoutMs)]
+  if (count !== undefined) limitArgs.push('--max-messages', String(count))
+  const args = ['--bootstrap-server', bootstrap, ...sourceArgs, ...limitArgs, ...formatArgs]
   return (await javaTool('console-consumer', args)).trimEnd().split('\n')
 }

@@ -1,27 +1,29 @@
-const pauseMs = 10
-/** Long enough for a machine that has much else to do: whoever waits that long has failed. */
-const withinMsMax = 60_000
+const pollIntervalMs = 10
+/** Generous enough for a heavily loaded machine. */
+const defaultTimeoutMs = 60_000
 
-/** Looks again until there is something. Rejects when the time is over, with what was waited for. */
+/** Polls until `check` returns a value. Rejects with the description on timeout. */
 export async function eventually<T>(
-  what: string,
-  look: () => Promise<T | undefined> | T | undefined,
-  withinMs = withinMsMax,
+  description: string,
+  check: () => Promise<T | undefined> | T | undefined,
+  timeoutMs = defaultTimeoutMs,
 ): Promise<T> {
-  const deadline = performance.now() + withinMs
+  const deadline = performance.now() + timeoutMs
   for (;;) {
-    const found = await look()
-    if (found !== undefined) return found
-    if (performance.now() >= deadline) throw new Error(`Not within ${withinMs} ms: ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, pauseMs))
+    const result = await check()
+    if (result !== undefined) return result
+    if (performance.now() >= deadline)
+      throw new Error(`Timed out after ${timeoutMs} ms waiting for: ${description}`)
+    await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))
   }
 }
 
-/** The same for something that takes its own time: rejects when it does not come. */
-export function within<T>(withinMs: number, what: string, promise: Promise<T>): Promise<T> {
+/** Rejects with the description if the promise does not settle in time. */
+export function within<T>(timeoutMs: number, description: string, promise: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const late = () => reject(new Error(`Not within ${withinMs} ms: ${what}`))
-    const timer = setTimeout(late, withinMs)
+    const onTimeout = () =>
+      reject(new Error(`Timed out after ${timeoutMs} ms waiting for: ${description}`))
+    const timer = setTimeout(onTimeout, timeoutMs)
     promise.then(resolve, reject).finally(() => clearTimeout(timer))
   })
 }

@@ -1,4 +1,4 @@
-/** The programs of examples/, with what their languages need of other people's packages below node_modules/.cache. */
+/** Builds and runs the programs in examples/. Dependencies are kept in node_modules/.cache. */
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process'
 import { existsSync, globSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,21 +12,26 @@ const python = join(cache, 'python', 'bin', 'python')
 const stubs = join(cache, 'stubs')
 const goPrograms = join(cache, 'go')
 const grpcurlVersion = 'v1.9.3'
-const grpcurlFolder = join(cache, `grpcurl-${grpcurlVersion}`)
+const grpcurlDirectory = join(cache, `grpcurl-${grpcurlVersion}`)
 
-/** Fetches and builds what is missing. What is not installed on this machine, Go say, is left out. */
+/** Downloads dependencies and builds the examples. Skips languages that are not installed. */
 export function prepareExamples(): void {
   rmSync(stubs, { recursive: true, force: true })
   rmSync(goPrograms, { recursive: true, force: true })
-  if (works('python3', '-c', 'import ensurepip, venv')) preparePython()
-  // An old one cannot read the file.
-  if (works('go', '-C', folderOf('go'), 'list', '-m')) prepareGo()
+  if (succeeds('python3', '-c', 'import ensurepip, venv')) preparePython()
+  // An old Go toolchain cannot parse go.mod.
+  if (succeeds('go', '-C', directoryOf('go'), 'list', '-m')) prepareGo()
 }
 
-/** Whether its programs can be run here. */
+/** Whether the examples in this language can run on this machine. */
 export function isPrepared(language: Language | 'grpcurl'): boolean {
-  const needed = { python: stubs, go: goPrograms, typescript: root, grpcurl: grpcurlFolder }
-  return existsSync(needed[language])
+  const requiredPaths = {
+    python: stubs,
+    go: goPrograms,
+    typescript: root,
+    grpcurl: grpcurlDirectory,
+  }
+  return existsSync(requiredPaths[language])
 }
 
 /** Starts `examples/LANGUAGE/NAME`. `brokers`: `host:port,host:port`. */
@@ -35,22 +40,22 @@ export function startExample(
   [name, ...args]: readonly [string, ...string[]],
   brokers: string,
 ): ChildProcessWithoutNullStreams {
-  const [program, ...before] = {
-    python: [python, join(folderOf('python'), `${name}.py`)],
+  const [program, ...programArgs] = {
+    python: [python, join(directoryOf('python'), `${name}.py`)],
     go: [join(goPrograms, name)],
-    typescript: [process.execPath, join(folderOf('typescript'), `${name}.ts`)],
+    typescript: [process.execPath, join(directoryOf('typescript'), `${name}.ts`)],
   }[language] as [string, ...string[]]
-  return spawn(program, [...before, ...args], { env: exampleEnvironment(brokers) })
+  return spawn(program, [...programArgs, ...args], { env: exampleEnvironment(brokers) })
 }
 
 export function exampleEnvironment(brokers: string): NodeJS.ProcessEnv {
-  const path = `${join(cache, 'python', 'bin')}:${grpcurlFolder}:${process.env['PATH']}`
-  const forPython = { PYTHONPATH: stubs, PYTHONDONTWRITEBYTECODE: '1' }
-  return { ...process.env, ...forPython, PATH: path, NARU_GRPC: brokers }
+  const path = `${join(cache, 'python', 'bin')}:${grpcurlDirectory}:${process.env['PATH']}`
+  const pythonEnv = { PYTHONPATH: stubs, PYTHONDONTWRITEBYTECODE: '1' }
+  return { ...process.env, ...pythonEnv, PATH: path, NARU_GRPC: brokers }
 }
 
 function preparePython(): void {
-  if (!works(python, '-c', 'import grpc_tools.protoc')) {
+  if (!succeeds(python, '-c', 'import grpc_tools.protoc')) {
     run('python3', '-m', 'venv', '--clear', join(cache, 'python'))
     run(python, '-m', 'pip', 'install', '--quiet', 'grpcio-tools')
   }
@@ -62,16 +67,16 @@ function preparePython(): void {
 }
 
 function prepareGo(): void {
-  run('go', '-C', folderOf('go'), 'build', '-o', `${goPrograms}/`, './...')
-  if (existsSync(grpcurlFolder)) return
+  run('go', '-C', directoryOf('go'), 'build', '-o', `${goPrograms}/`, './...')
+  if (existsSync(grpcurlDirectory)) return
   const source = `github.com/fullstorydev/grpcurl/cmd/grpcurl@${grpcurlVersion}`
   execFileSync('go', ['install', source], {
     stdio: 'inherit',
-    env: { ...process.env, GOBIN: grpcurlFolder },
+    env: { ...process.env, GOBIN: grpcurlDirectory },
   })
 }
 
-function folderOf(language: Language): string {
+function directoryOf(language: Language): string {
   return join(root, 'examples', language)
 }
 
@@ -79,7 +84,7 @@ function run(program: string, ...args: string[]): void {
   execFileSync(program, args, { stdio: 'inherit' })
 }
 
-function works(program: string, ...args: string[]): boolean {
+function succeeds(program: string, ...args: string[]): boolean {
   try {
     execFileSync(program, args, { stdio: 'ignore' })
     return true

@@ -1,4 +1,4 @@
-/** Fetches what the programs of examples/ need, once, before the tests begin. */
+/** Global setup: prepares the examples once, before any test runs. */
 import { prepareExamples } from './example-programs.ts'
 
 export function setup(): void {

@@ -1,4 +1,4 @@
-/** Members of consumer groups as people write them, one client after the other: each tells what it has read. */
+/** Consumer group members for each third-party client. Each records the offsets it consumed. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -14,7 +14,7 @@ export interface ReadRecord {
 
 export interface GroupMember {
   readonly read: readonly ReadRecord[]
-  /** It commits what it has read, and leaves. */
+  /** Commits the consumed offsets and leaves the group. */
   leave(): Promise<void>
 }
 
@@ -26,18 +26,18 @@ export interface Membership {
 
 export interface ClientFamily {
   readonly name: string
-  readonly isThere: boolean
+  readonly isAvailable: boolean
   join(membership: Membership): Promise<GroupMember>
 }
 
 export const kafkajs: ClientFamily = {
   name: 'kafkajs',
-  isThere: true,
+  isAvailable: true,
   async join({ bootstrap, group, topic }) {
     const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING })
-    // By default it hears of a rebalance after three seconds, and waits five for a broker that has nothing for it.
-    const soon = { heartbeatInterval: 500, maxWaitTimeInMs: 100 }
-    const consumer = kafka.consumer({ groupId: group, ...soon })
+    // By default kafkajs heartbeats every 3 s and long-polls for 5 s, which slows rebalances.
+    const timing = { heartbeatInterval: 500, maxWaitTimeInMs: 100 }
+    const consumer = kafka.consumer({ groupId: group, ...timing })
     const read: ReadRecord[] = []
     await consumer.connect()
     await consumer.subscribe({ topic, fromBeginning: true })
@@ -50,11 +50,11 @@ export const kafkajs: ClientFamily = {
   },
 }
 
-/** At its default settings, or with the protocol of KIP-848. */
+/** Uses the default classic protocol or the consumer protocol (KIP-848). */
 export function platformatic(groupProtocol: 'classic' | 'consumer'): ClientFamily {
   return {
     name: `@platformatic/kafka, ${groupProtocol}`,
-    isThere: true,
+    isAvailable: true,
     async join({ bootstrap, group, topic }) {
       const consumer = new Consumer({
         groupProtocol,
@@ -84,7 +84,7 @@ export function platformatic(groupProtocol: 'classic' | 'consumer'): ClientFamil
 
 export const kcat: ClientFamily = {
   name: 'kcat',
-  isThere: isInstalled('kcat'),
+  isAvailable: isInstalled('kcat'),
   join: async ({ bootstrap, group, topic }) => {
     const reset = ['-X', 'auto.offset.reset=earliest']
     return joinAsProcess('kcat', [
@@ -102,25 +102,25 @@ export const kcat: ClientFamily = {
   },
 }
 
-/** The console consumer at its default settings, or with the protocol of KIP-848. */
+/** Kafka's console consumer, with the classic protocol or the consumer protocol (KIP-848). */
 export function consoleConsumer(protocol: 'classic' | 'consumer'): ClientFamily {
   return {
     name: `console-consumer, ${protocol}`,
-    isThere: hasJavaTools(),
+    isAvailable: hasJavaTools(),
     join: async ({ bootstrap, group, topic }) => {
-      const from = ['--bootstrap-server', bootstrap, '--group', group, '--topic', topic]
-      const shown = ['partition', 'offset'].flatMap((each) => [
+      const sourceArgs = ['--bootstrap-server', bootstrap, '--group', group, '--topic', topic]
+      const formatArgs = ['partition', 'offset'].flatMap((field) => [
         '--formatter-property',
-        `print.${each}=true`,
+        `print.${field}=true`,
       ])
       const options = ['--from-beginning', '--command-property', `group.protocol=${protocol}`]
-      const args = [...from, ...options, ...shown]
+      const args = [...sourceArgs, ...options, ...formatArgs]
       return joinAsProcess('java', javaArguments('console-consumer', args))
     },
   }
 }
 
-/** A program that prints the partition and the offset of each record first, and leaves its group on SIGTERM. */
+/** The program must start each line with a partition and an offset, and leave on SIGTERM. */
 function joinAsProcess(program: string, args: readonly string[]): GroupMember {
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'ignore'] })
   const read: ReadRecord[] = []
@@ -132,9 +132,9 @@ function joinAsProcess(program: string, args: readonly string[]): GroupMember {
     read,
     leave: async () => {
       if (child.exitCode !== null || child.signalCode !== null) return
-      const ended = once(child, 'close')
+      const exited = once(child, 'close')
       child.kill('SIGTERM')
-      await ended
+      await exited
     },
   }
 }

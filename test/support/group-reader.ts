@@ -1,20 +1,20 @@
-/** A member of a consumer group that keeps what it has read, and what it was told. */
+/** A consumer group member that records the values and rebalance callbacks it receives. */
 import type { Client, GroupConsumer, GroupConsumerOptions } from '@naru/client'
 import { eventually } from './eventually.ts'
 
 export class GroupReader implements AsyncDisposable {
   readonly consumer: GroupConsumer
-  /** Of the records, which are numbers. */
+  /** The consumed record values, parsed as numbers. */
   readonly values: number[] = []
-  /** How often it was given partitions. */
+  /** The number of `onAssigned` calls. */
   assignments = 0
-  /** How many partitions the group has taken without asking. */
+  /** The number of partitions reported to `onLost`. */
   lost = 0
-  isHeld = false
-  readonly #leaving = new AbortController()
-  readonly #reading: Promise<void>
+  isBlocked = false
+  readonly #shutdown = new AbortController()
+  readonly #loop: Promise<void>
   #error: unknown
-  #heldAt: number | undefined
+  #blockingValue: number | undefined
   #release = Promise.withResolvers<void>()
 
   constructor(client: Client, options: GroupConsumerOptions, topics: string | readonly string[]) {
@@ -27,50 +27,50 @@ export class GroupReader implements AsyncDisposable {
         this.lost += length
       },
     })
-    this.#reading = this.#read(topics)
-    this.#reading.catch((error: unknown) => {
+    this.#loop = this.#read(topics)
+    this.#loop.catch((error: unknown) => {
       this.#error = error
     })
   }
 
-  /** The numbers of those that it has. */
+  /** The ids of the assigned partitions. */
   get partitions(): number[] {
     return this.consumer.assignment.map(({ partition }) => partition).sort()
   }
 
-  until(what: string, isSo: () => boolean): Promise<true> {
+  until(description: string, condition: () => boolean): Promise<true> {
     return eventually(
-      `${what}; it has ${this.partitions} and ${this.values.length} records`,
+      `${description} (partitions [${this.partitions}], ${this.values.length} records)`,
       () => {
         if (this.#error !== undefined) throw this.#error
-        return isSo() || undefined
+        return condition() || undefined
       },
     )
   }
 
-  /** Processes the record with this value until the result is called. */
-  holdAt(value: number): () => void {
-    this.#heldAt = value
+  /** Blocks on the record with this value until the returned function is called. */
+  blockAt(value: number): () => void {
+    this.#blockingValue = value
     return () => this.#release.resolve()
   }
 
-  /** Its client is about to be closed under it. */
-  die(): void {
-    this.#reading.catch(() => {})
+  /** Ignores the failure that closing the underlying client will cause. */
+  ignoreFailure(): void {
+    this.#loop.catch(() => {})
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#leaving.abort()
+    this.#shutdown.abort()
     this.#release.resolve()
-    await this.#reading
+    await this.#loop
   }
 
   async #read(topics: string | readonly string[]): Promise<void> {
-    const options = { orElse: 'earliest', signal: this.#leaving.signal } as const
+    const options = { autoOffsetReset: 'earliest', signal: this.#shutdown.signal } as const
     for await (const { value } of this.consumer.subscribe(topics, options)) {
       const number = Number(value)
-      if (number === this.#heldAt) {
-        this.isHeld = true
+      if (number === this.#blockingValue) {
+        this.isBlocked = true
         await this.#release.promise
       }
       this.values.push(number)

@@ -1,4 +1,4 @@
-/** A member of a group that speaks gRPC, one record after the other. */
+/** A consumer group member on a gRPC Consume stream. */
 import { GrpcStub, type Message, type StubStream } from './grpc-stub.ts'
 
 interface Batch {
@@ -10,51 +10,52 @@ interface Batch {
 export class GrpcMember implements Disposable {
   readonly #stub: GrpcStub
   readonly stream: StubStream
-  /** What it was sent, as text. */
+  /** The received record values, as strings. */
   readonly values: string[] = []
-  /** Whether it says of everything that it is processed. */
-  isAtWork: boolean
+  /** Whether each batch is reported as processed on receipt. */
+  autoProcess: boolean
 
-  constructor(address: string, start: object, { isAtWork = true } = {}) {
+  constructor(address: string, start: object, { autoProcess = true } = {}) {
     this.#stub = new GrpcStub(address, 'ConsumerService')
-    this.stream = this.#stub.talk('Consume')
-    this.isAtWork = isAtWork
+    this.stream = this.#stub.bidiStream('Consume')
+    this.autoProcess = autoProcess
     this.stream.call.on('data', ({ batch }: { batch?: Batch }) => {
       if (batch === undefined) return
       this.values.push(...batch.records.map(({ value }) => String(value)))
-      if (this.isAtWork) this.process(batch)
+      if (this.autoProcess) this.process(batch)
     })
-    this.stream.say({ start: { orElse: { earliest: {} }, ...start } })
+    this.stream.send({ start: { autoOffsetReset: { earliest: {} }, ...start } })
   }
 
   get batches(): readonly Batch[] {
     return this.stream.all('batch') as unknown as Batch[]
   }
 
-  /** The numbers of the partitions that it has, in one topic. */
+  /** The ids of the assigned partitions. Assumes a single topic. */
   get partitions(): number[] {
     const partitions = new Set<number>()
-    const numbers = (frame: unknown) =>
+    const resolvePartitions = (frame: unknown) =>
       ((frame as Message | undefined)?.['partitions'] as { partition: number }[] | undefined) ?? []
     for (const { assigned, revoked } of this.stream.frames) {
-      for (const { partition } of numbers(assigned)) partitions.add(partition)
-      for (const { partition } of numbers(revoked)) partitions.delete(partition)
+      for (const { partition } of resolvePartitions(assigned)) partitions.add(partition)
+      for (const { partition } of resolvePartitions(revoked)) partitions.delete(partition)
     }
     return [...partitions].sort()
   }
 
-  /** Is done with all of a batch, or with its first records. */
+  /** Reports the first `count` records of a batch as processed. */
   process({ topic, partition, records }: Batch, count = records.length): void {
     const offset = String(BigInt(records[count - 1]?.offset ?? -1) + 1n)
-    this.stream.say({ processed: { offsets: [{ topic, partition, offset }] } })
+    this.stream.send({ processed: { offsets: [{ topic, partition, offset }] } })
   }
 
-  until(what: string, isSo: () => boolean): Promise<true> {
-    const has = () => `${what}; it has ${this.partitions} and ${this.values.length} records`
-    return this.stream.until(has(), () => isSo() || undefined)
+  until(description: string, condition: () => boolean): Promise<true> {
+    const describe = () =>
+      `${description} (partitions [${this.partitions}], ${this.values.length} records)`
+    return this.stream.until(describe(), () => condition() || undefined)
   }
 
-  /** Ends its side, and waits for the end of the other. */
+  /** Half-closes the stream and waits for its status. */
   async leave(): Promise<void> {
     this.stream.call.end()
     await this.stream.ended

@@ -1,4 +1,4 @@
-/** The gRPC API as a program in another language meets it: stubs made of the definitions, and nothing of our client. */
+/** gRPC stubs built from the proto files alone, as a client in another language would use. */
 import { dirname, join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
 import { loadSync, type PackageDefinition } from '@grpc/proto-loader'
@@ -6,7 +6,7 @@ import { eventually } from './eventually.ts'
 import { root } from './sources.ts'
 
 export type Message = Record<string, unknown>
-type Method = (...given: unknown[]) => grpc.ClientDuplexStream<object, Message>
+type Method = (...args: unknown[]) => grpc.ClientDuplexStream<object, Message>
 
 const files = {
   ProducerService: 'naru/v1/producer.proto',
@@ -22,7 +22,7 @@ const files = {
 
 export type ServiceName = keyof typeof files
 
-/** 64-bit integers are texts, and what is optional is absent where nobody has set it. */
+/** 64-bit integers decode as strings, and unset optional fields are absent. */
 const options = { includeDirs: [join(root, 'proto')], longs: String, enums: String, defaults: true }
 
 function definitionsFor(service: ServiceName): PackageDefinition {
@@ -30,17 +30,17 @@ function definitionsFor(service: ServiceName): PackageDefinition {
 }
 
 export function methodsOf(service: ServiceName): grpc.ServiceDefinition {
-  const inPackage = dirname(files[service]).replaceAll('/', '.')
-  return definitionsFor(service)[`${inPackage}.${service}`] as grpc.ServiceDefinition
+  const packageName = dirname(files[service]).replaceAll('/', '.')
+  return definitionsFor(service)[`${packageName}.${service}`] as grpc.ServiceDefinition
 }
 
-/** How a call has ended. */
-export interface Ending {
+/** The final status of a call. */
+export interface CallStatus {
   readonly code: number
   readonly details: string
-  /** Of google.rpc.ErrorInfo, or empty. */
+  /** The reason in google.rpc.ErrorInfo, or empty. */
   readonly reason: string
-  /** Of google.rpc.BadRequest: the field that is wrong, or empty. */
+  /** The invalid field in google.rpc.BadRequest, or empty. */
   readonly field: string
 }
 
@@ -55,45 +55,48 @@ export class GrpcStub implements Disposable {
     }) as unknown as grpc.Client & Record<string, Method>
   }
 
-  /** Rejects with the {@link Ending} when the status is not OK. */
+  /** Rejects with the {@link CallStatus} when the status is not OK. */
   call(method: string, request: object = {}, timeoutMs = 20_000): Promise<Message> {
     return new Promise((resolve, reject) => {
       const options = { deadline: Date.now() + timeoutMs }
-      const answer = (error: grpc.ServiceError | null, message: Message) =>
-        error === null ? resolve(message) : reject(endingOf(error))
-      this.#client[method]?.(request, new grpc.Metadata(), options, answer)
+      const callback = (error: grpc.ServiceError | null, message: Message) =>
+        error === null ? resolve(message) : reject(toCallStatus(error))
+      this.#client[method]?.(request, new grpc.Metadata(), options, callback)
     })
   }
 
-  /** A stream of which nothing is read yet. */
-  begin(method: string, ...request: readonly object[]): grpc.ClientDuplexStream<object, Message> {
+  /** Opens a stream without reading from it. */
+  openStream(
+    method: string,
+    ...request: readonly object[]
+  ): grpc.ClientDuplexStream<object, Message> {
     return this.#client[method]?.(...request) as grpc.ClientDuplexStream<object, Message>
   }
 
-  /** A stream to which nothing is said after the request. */
-  read(method: string, request: object): StubStream {
-    return new StubStream(this.begin(method, request))
+  /** Opens a server stream and collects its messages. */
+  serverStream(method: string, request: object): StubStream {
+    return new StubStream(this.openStream(method, request))
   }
 
-  /** The same as a loop; cancelled when that is left. */
+  /** Iterates over a server stream. Leaving the loop cancels the call. */
   async *watch(method: string, request: object): AsyncGenerator<Message> {
-    const stream = this.begin(method, request)
+    const stream = this.openStream(method, request)
     stream.on('error', () => {})
     try {
       for await (const message of stream) yield message as Message
     } catch (error) {
-      throw endingOf(error as grpc.ServiceError)
+      throw toCallStatus(error as grpc.ServiceError)
     } finally {
       stream.cancel()
     }
   }
 
-  /** A stream in both directions. */
-  talk(method: string): StubStream {
-    return new StubStream(this.begin(method))
+  /** Opens a bidi stream and collects its messages. */
+  bidiStream(method: string): StubStream {
+    return new StubStream(this.openStream(method))
   }
 
-  /** The library's own stub, for what a program should not do. */
+  /** The underlying grpc-js client, for sending malformed requests. */
   get client(): grpc.Client {
     return this.#client
   }
@@ -103,13 +106,13 @@ export class GrpcStub implements Disposable {
   }
 }
 
-/** What has come on a stream, in order, and how it ended. */
+/** Collects the messages and the final status of a stream. */
 export class StubStream {
   readonly call: grpc.ClientDuplexStream<object, Message>
   readonly frames: Message[] = []
   /** Resolves with the status. */
-  readonly ended: Promise<Ending>
-  #ending: Ending | undefined
+  readonly ended: Promise<CallStatus>
+  #status: CallStatus | undefined
 
   constructor(call: grpc.ClientDuplexStream<object, Message>) {
     this.call = call
@@ -117,24 +120,24 @@ export class StubStream {
     call.on('error', () => {})
     this.ended = new Promise((resolve) => {
       call.on('status', (status: grpc.StatusObject) => {
-        this.#ending = endingOf(status)
-        resolve(this.#ending)
+        this.#status = toCallStatus(status)
+        resolve(this.#status)
       })
     })
   }
 
-  say(...frames: readonly object[]): void {
+  send(...frames: readonly object[]): void {
     for (const frame of frames) this.call.write(frame)
   }
 
-  /** Looks until the frames have it; fails when the stream ends without. */
-  until<T>(what: string, look: (frames: readonly Message[]) => T | undefined): Promise<T> {
-    return eventually(what, () => {
-      const found = look(this.frames)
-      if (found === undefined && this.#ending !== undefined) {
-        throw new Error(`${what}: ended with ${JSON.stringify(this.#ending)}`)
+  /** Polls the received frames until `check` returns a value. Rejects if the stream ends first. */
+  until<T>(description: string, check: (frames: readonly Message[]) => T | undefined): Promise<T> {
+    return eventually(description, () => {
+      const result = check(this.frames)
+      if (result === undefined && this.#status !== undefined) {
+        throw new Error(`${description}: stream ended with ${JSON.stringify(this.#status)}`)
       }
-      return found
+      return result
     })
   }
 
@@ -143,21 +146,24 @@ export class StubStream {
     return this.frames.filter((frame) => frame[kind]).map((frame) => frame[kind] as Message)
   }
 
-  /** Waits for the first frame of a kind behind the first `from` of it. */
-  one(kind: string, from = 0): Promise<Message> {
-    return this.until(`${kind} ${from}`, () => this.all(kind)[from])
+  /** Waits for the frame of this kind with the given zero-based index. */
+  waitFor(kind: string, index = 0): Promise<Message> {
+    return this.until(`${kind} ${index}`, () => this.all(kind)[index])
   }
 }
 
-function endingOf({ code, details, metadata }: grpc.StatusObject): Ending {
+function toCallStatus({ code, details, metadata }: grpc.StatusObject): CallStatus {
   const [status] = metadata.get('grpc-status-details-bin')
   const reason = /google\.rpc\.ErrorInfo.*?([A-Z][A-Z_]{3,})/s.exec(String(status))?.[1] ?? ''
-  return { code, details, reason, field: wrongField(Buffer.from(status ?? '')) }
+  return { code, details, reason, field: violatedField(Buffer.from(status ?? '')) }
 }
 
-/** What follows the name of the type: lengths of the message and of its first violation, each in one or two bytes, and the field with its length. */
-function wrongField(status: Buffer): string {
-  const before = /google\.rpc\.BadRequest..{1,2}?\n.{1,2}?\n/s.exec(status.toString('latin1'))
-  const at = before === null ? status.length : before.index + before[0].length
-  return status.toString('utf8', at + 1, at + 1 + (status[at] ?? 0))
+/**
+ * Extracts the first violated field. The type name is followed by the lengths of the message and of
+ * the violation (one or two bytes each), then by the length-prefixed field name.
+ */
+function violatedField(status: Buffer): string {
+  const prefix = /google\.rpc\.BadRequest..{1,2}?\n.{1,2}?\n/s.exec(status.toString('latin1'))
+  const position = prefix === null ? status.length : prefix.index + prefix[0].length
+  return status.toString('utf8', position + 1, position + 1 + (status[position] ?? 0))
 }

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 
-/** Whether a program is there. In CI all of them must be: a missing one is a failure, not a skip. */
+/** Whether a program is on the PATH. In CI a missing program fails instead of skipping tests. */
 export function isInstalled(program: string): boolean {
   try {
     execFileSync('sh', ['-c', `command -v ${program}`], { stdio: 'ignore' })

@@ -1,4 +1,4 @@
-/** Kafka's VerifiableProducer at its default settings, a hundred records a second: it prints a line for each that was acknowledged. */
+/** Runs Kafka's VerifiableProducer with default configs at 100 records/s and records its acks. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -18,16 +18,16 @@ export class JavaSender implements AsyncDisposable {
     this.#process = child
     createInterface({ input: child.stdout }).on('line', (line) => {
       const { name, value } = JSON.parse(line) as { name: string; value?: string }
-      if (name === 'producer_send_success') this.acknowledged.note(Number(value))
+      if (name === 'producer_send_success') this.acknowledged.record(Number(value))
     })
   }
 
-  /** Stops sending, and waits for what is under way. */
+  /** Stops producing and waits for in-flight records. */
   async stop(): Promise<void> {
     if (this.#process.exitCode !== null || this.#process.signalCode !== null) return
-    const ended = once(this.#process, 'close')
+    const exited = once(this.#process, 'close')
     this.#process.kill('SIGTERM')
-    await ended
+    await exited
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,4 +1,7 @@
-/** Fetches Kafka's tools before any file of tests asks for them: two Mavens at a time spoil the repository that they share. */
+/**
+ * Global setup: downloads Kafka's tools once, because concurrent Maven runs corrupt their shared
+ * local repository.
+ */
 import { hasJavaTools } from './java-tools.ts'
 
 export function setup(): void {

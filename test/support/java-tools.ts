@@ -1,4 +1,4 @@
-/** Kafka's own command-line tools, from Maven Central, against any address. */
+/** Runs Apache Kafka's command-line tools, downloaded from Maven Central. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,17 +28,17 @@ const tools = {
 
 export const libraries = join(root, 'node_modules', '.cache', 'kafka-tools')
 
-/** Whether the tools can be run; fetches them the first time. */
+/** Whether the tools can run. Downloads them on first use. */
 export function hasJavaTools(): boolean {
   if (!isInstalled('java') || !isInstalled('mvn')) return false
-  const done = join(libraries, '.complete')
-  if (existsSync(done)) return true
+  const marker = join(libraries, '.complete')
+  if (existsSync(marker)) return true
   const pom = join(root, 'test', 'compatibility', 'java', 'pom.xml')
   const goal = 'dependency:copy-dependencies'
   execFileSync('mvn', ['-q', '-B', '-f', pom, goal, `-DoutputDirectory=${libraries}`], {
     stdio: 'inherit',
   })
-  writeFileSync(done, '')
+  writeFileSync(marker, '')
   return true
 }
 
@@ -52,14 +52,14 @@ export function javaTool(
   return run('java', javaArguments(name, args), options)
 }
 
-/** What `java` is called with before the name of a program that uses Kafka's libraries, and may lie in a folder of its own. */
+/** JVM options with Kafka's libraries and the `classes` directories on the classpath. */
 export function javaOptions(classes: readonly string[] = []): string[] {
   const path = [`${libraries}/*`, ...classes].join(':')
   const quiet = '-Dorg.slf4j.simpleLogger.defaultLogLevel=error'
   return ['-Xmx256M', '-XX:TieredStopAtLevel=1', '-cp', path, quiet]
 }
 
-/** What `java` is called with to run a tool. */
+/** The `java` arguments that run a tool. */
 export function javaArguments(name: Tool, args: readonly string[]): string[] {
   return [...javaOptions(), tools[name], ...args]
 }

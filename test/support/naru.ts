@@ -1,13 +1,13 @@
-/** The program as people run it: a process of its own, with its exit code and what it printed. */
+/** Runs the `naru` CLI as a subprocess and captures its exit code and output. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { root } from './sources.ts'
 
-const entrance = join(root, 'packages/cli/bin/naru.js')
-const usualMsMax = 30_000
+const entryPoint = join(root, 'packages/cli/bin/naru.js')
+const defaultTimeoutMs = 30_000
 
-export interface Ended {
+export interface CommandResult {
   readonly code: number | null
   readonly stdout: string
   readonly stderr: string
@@ -16,73 +16,75 @@ export interface Ended {
 export interface NaruOptions {
   readonly input?: string | Buffer
   readonly env?: Readonly<Record<string, string>>
-  /** After this it is killed. */
-  readonly runMsMax?: number
-  /** Flags of Node itself. */
+  /** The process is killed after this time. */
+  readonly timeoutMs?: number
+  /** Node.js flags. */
   readonly node?: readonly string[]
 }
 
-/** Runs a command to its end. */
-export function naru(args: readonly string[], options: NaruOptions = {}): Promise<Ended> {
+/** Runs a command to completion. */
+export function naru(args: readonly string[], options: NaruOptions = {}): Promise<CommandResult> {
   const { child, ended } = startNaru(args, options)
   child.stdin.end(options.input ?? '')
   return ended
 }
 
-/** Starts a command that somebody goes on talking to. */
+/** Starts a long-running or interactive command. */
 export function startNaru(args: readonly string[], options: NaruOptions = {}) {
-  const { env = {}, node = [], runMsMax } = options
-  const child = spawn(process.execPath, [...node, entrance, ...args], {
+  const { env = {}, node = [], timeoutMs } = options
+  const child = spawn(process.execPath, [...node, entryPoint, ...args], {
     env: { ...cleanEnvironment(), ...env },
   })
-  return watched(child, runMsMax)
+  return monitor(child, timeoutMs)
 }
 
-/** The same on a terminal, as far as the program can tell. */
+/** Like `startNaru`, but on a pseudo-terminal. */
 export function startNaruOnTerminal(
   args: readonly string[],
-  { env = {}, runMsMax }: NaruOptions = {},
+  { env = {}, timeoutMs }: NaruOptions = {},
 ) {
-  const words = [process.execPath, entrance, ...args].map((word) => `'${word}'`)
-  // In the shell's place: dash, which runs it where SHELL is not set, would stay and die of a Ctrl-C itself.
-  const child = spawn('script', ['-qec', `exec ${words.join(' ')}`, '/dev/null'], {
+  const quotedArgs = [process.execPath, entryPoint, ...args].map((word) => `'${word}'`)
+  // Use exec: dash, the default when SHELL is unset, would remain the parent and die on Ctrl-C.
+  const child = spawn('script', ['-qec', `exec ${quotedArgs.join(' ')}`, '/dev/null'], {
     env: { ...cleanEnvironment(), TERM: 'xterm-256color', ...env },
   })
-  return watched(child, runMsMax)
+  return monitor(child, timeoutMs)
 }
 
-function watched(child: ChildProcessWithoutNullStreams, runMsMax = usualMsMax) {
-  const printed = { stdout: '', stderr: '' }
-  const wakes = new Set<() => void>()
+function monitor(child: ChildProcessWithoutNullStreams, timeoutMs = defaultTimeoutMs) {
+  const output = { stdout: '', stderr: '' }
+  const listeners = new Set<() => void>()
   for (const name of ['stdout', 'stderr'] as const) {
     child[name].setEncoding('utf8').on('data', (text: string) => {
-      printed[name] += text
-      for (const wake of wakes) wake()
+      output[name] += text
+      for (const listener of listeners) listener()
     })
   }
   child.stdin.on('error', () => {})
-  const timer = setTimeout(() => child.kill('SIGKILL'), runMsMax)
-  const ended = once(child, 'close').then(([code]): Ended => {
+  const timer = setTimeout(() => child.kill('SIGKILL'), timeoutMs)
+  const ended = once(child, 'close').then(([code]): CommandResult => {
     clearTimeout(timer)
-    return { code, ...printed }
+    return { code, ...output }
   })
-  /** Resolves when it has printed this; rejects when it ends without. */
+  /** Resolves when the output contains the text. Rejects if the process exits first. */
   const until = (text: string) =>
     new Promise<void>((resolve, reject) => {
-      const look = () => {
-        if (!`${printed.stdout}${printed.stderr}`.includes(text)) return
-        wakes.delete(look)
+      const check = () => {
+        if (!`${output.stdout}${output.stderr}`.includes(text)) return
+        listeners.delete(check)
         resolve()
       }
-      wakes.add(look)
-      look()
-      void ended.then((end) => reject(new Error(`No "${text}" in ${JSON.stringify(end)}`)))
+      listeners.add(check)
+      check()
+      void ended.then((result) =>
+        reject(new Error(`naru exited without printing "${text}": ${JSON.stringify(result)}`)),
+      )
     })
-  return { child, ended, until, printed }
+  return { child, ended, until, output }
 }
 
-/** Without what a person's shell, or the runner of the tests, says about addresses, colours and folders. */
+/** The environment without the variables that affect addresses, colors and directories. */
 function cleanEnvironment(): NodeJS.ProcessEnv {
-  const ours = /^(NARU_|KAFKA_|NO_COLOR$|FORCE_COLOR$|INIT_CWD$|NODE_ENV$|CI$)/
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !ours.test(name)))
+  const excluded = /^(NARU_|KAFKA_|NO_COLOR$|FORCE_COLOR$|INIT_CWD$|NODE_ENV$|CI$)/
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !excluded.test(name)))
 }

@@ -1,17 +1,18 @@
 /**
- * `naru start` as another version of the program would be that knows other levels of the cluster's features, for tests of clusters of
- * two versions: `node other-version.ts metadata.version=7-29,naru.version=1-1 -c FILE`.
+ * `naru start` with different supported feature levels, for mixed-version tests.
+ *
+ * Usage: node other-version.ts metadata.version=7-29,naru.version=1-1 -c FILE
  */
 import { join } from 'node:path'
 import { start } from '../../packages/cli/src/commands/start.ts'
 import { Failure, failureText } from '../../packages/cli/src/failure.ts'
 import { root } from './sources.ts'
 
-/** The levels of each feature that a version knows. */
-export type Levels = Readonly<Record<string, readonly [min: number, max: number]>>
+/** The supported level range of each feature. */
+export type FeatureRanges = Readonly<Record<string, readonly [min: number, max: number]>>
 
-/** What to run for a version with these levels. */
-export function otherVersion(levels: Levels): readonly string[] {
+/** The entry point and arguments of a broker that supports these levels. */
+export function versionSupporting(levels: FeatureRanges): readonly string[] {
   const ranges = Object.entries(levels).map(([name, [min, max]]) => `${name}=${min}-${max}`)
   return [join(root, 'test/support/other-version.ts'), ranges.join()]
 }

@@ -1,91 +1,91 @@
-/** A proxy between each ordered pair of brokers: what goes from one to another can be cut, slowed down, and broken. */
+/** A proxy for each ordered pair of brokers, to inject partitions, delays and resets. */
 import { TcpProxy } from './tcp-proxy.ts'
 
 export class PeerNetwork implements AsyncDisposable {
-  /** By who connects, then to whom. */
+  /** By source broker id, then by target broker id. */
   readonly #proxies = new Map<number, Map<number, TcpProxy>>()
 
   static async start(brokers: ReadonlyMap<number, { internalPort: number }>): Promise<PeerNetwork> {
     const network = new PeerNetwork()
     for (const from of brokers.keys()) {
-      const own = new Map<number, TcpProxy>()
-      network.#proxies.set(from, own)
+      const proxies = new Map<number, TcpProxy>()
+      network.#proxies.set(from, proxies)
       for (const [to, { internalPort: port }] of brokers) {
-        if (to !== from) own.set(to, await TcpProxy.start({ host: '127.0.0.1', port }))
+        if (to !== from) proxies.set(to, await TcpProxy.start({ host: '127.0.0.1', port }))
       }
     }
     return network
   }
 
-  /** Where `from` reaches the others. */
+  /** The proxy addresses through which `from` reaches its peers. */
   addressesFor(from: number): ReadonlyMap<number, string> {
-    const own = [...(this.#proxies.get(from) ?? [])]
-    return new Map(own.map(([to, { port }]) => [to, `127.0.0.1:${port}`]))
+    const proxies = [...(this.#proxies.get(from) ?? [])]
+    return new Map(proxies.map(([to, { port }]) => [to, `127.0.0.1:${port}`]))
   }
 
-  /** Nothing that `from` says arrives at `to`, whoever of them has connected. */
-  cut(from: number, to: number): void {
-    this.#way(from, to).forEach((way) => {
-      way.cut()
+  /** Blocks traffic from `from` to `to`, regardless of which side opened the connection. */
+  block(from: number, to: number): void {
+    this.#links(from, to).forEach((link) => {
+      link.block()
     })
   }
 
-  /** Between one and all others: what it says, what it hears, or both. */
-  isolate(id: number, what: 'both' | 'speaks' | 'hears' = 'both'): void {
-    for (const other of this.#proxies.keys()) {
-      if (other === id) continue
-      if (what !== 'hears') this.cut(id, other)
-      if (what !== 'speaks') this.cut(other, id)
+  /** Partitions one broker from all others, in one direction or both. */
+  isolate(id: number, direction: 'both' | 'outbound' | 'inbound' = 'both'): void {
+    for (const peerId of this.#proxies.keys()) {
+      if (peerId === id) continue
+      if (direction !== 'inbound') this.block(id, peerId)
+      if (direction !== 'outbound') this.block(peerId, id)
     }
   }
 
-  /** What was cut arrives now, and nothing is slow any more. */
+  /** Removes all partitions, delays and throttles, and delivers the blocked data. */
   heal(): void {
-    for (const { there, back } of this.#all()) {
-      there.heal()
-      back.heal()
+    for (const { upstream, downstream } of this.#all()) {
+      upstream.heal()
+      downstream.heal()
     }
   }
 
-  /** Breaks every connection there is. */
+  /** Resets all connections. */
   reset(): void {
     for (const proxy of this.#all()) proxy.reset()
   }
 
   delay(from: number, to: number, delayMs: number): void {
-    this.#way(from, to).forEach((way) => {
-      way.delayMs = delayMs
+    this.#links(from, to).forEach((link) => {
+      link.delayMs = delayMs
     })
   }
 
   throttle(from: number, to: number, bytesPerSecond: number): void {
-    this.#way(from, to).forEach((way) => {
-      way.bytesPerSecond = bytesPerSecond
+    this.#links(from, to).forEach((link) => {
+      link.bytesPerSecond = bytesPerSecond
     })
   }
 
-  /** All connections between two: `by` has lost them, and the other is not told. */
-  forget(by: number, other: number): void {
-    this.#proxy(by, other).forget('client')
-    this.#proxy(other, by).forget('target')
+  /** Resets the connections between two brokers on the side of `id` only. */
+  makeHalfOpen(id: number, peerId: number): void {
+    this.#proxy(id, peerId).makeHalfOpen('client')
+    this.#proxy(peerId, id).makeHalfOpen('target')
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#all()].map((proxy) => proxy[Symbol.asyncDispose]()))
   }
 
-  #way(from: number, to: number) {
-    return [this.#proxy(from, to).there, this.#proxy(to, from).back]
+  #links(from: number, to: number) {
+    return [this.#proxy(from, to).upstream, this.#proxy(to, from).downstream]
   }
 
-  /** Of the connections that `from` makes to `to`. */
+  /** The proxy for the connections that `from` opens to `to`. */
   #proxy(from: number, to: number): TcpProxy {
     const proxy = this.#proxies.get(from)?.get(to)
-    if (proxy === undefined) throw new Error(`No network ${from} to ${to}`)
+    if (proxy === undefined) throw new Error(`No proxy from broker ${from} to broker ${to}`)
     return proxy
   }
 
   *#all(): Generator<TcpProxy> {
-    for (const own of this.#proxies.values()) yield* own.values()
+    for (const proxies of this.#proxies.values()) yield* proxies.values()
   }
 }

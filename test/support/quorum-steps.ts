@@ -1,28 +1,32 @@
-/** What an operator does to have another node, or another disk, vote (docs/CLUSTER.md). */
+/** The operator procedures that add a voter or replace its disk (docs/CLUSTER.md). */
 import type { ClusterBroker } from './cluster-broker.ts'
 import { eventually } from './eventually.ts'
 import { naru } from './naru.ts'
 import type { TestCluster } from './test-cluster.ts'
 
-/** `naru quorum ...` */
-export async function quorum(at: ClusterBroker, ...args: string[]): Promise<void> {
-  const ended = await naru(['quorum', ...args, '--bootstrap-server', at.bootstrap])
-  if (ended.code !== 0) throw new Error(`naru quorum ${args.join(' ')}: ${JSON.stringify(ended)}`)
+/** Runs `naru quorum ...` and throws if it fails. */
+export async function runQuorumCommand(broker: ClusterBroker, ...args: string[]): Promise<void> {
+  const result = await naru(['quorum', ...args, '--bootstrap-server', broker.bootstrap])
+  if (result.code !== 0) throw new Error(`naru quorum ${args.join(' ')}: ${JSON.stringify(result)}`)
 }
 
-/** Resolves when a node that does not vote has the log. */
-export async function followed(cluster: TestCluster, at: ClusterBroker, id: number): Promise<void> {
-  await eventually(`node ${id} follows`, async () => {
-    const found = await cluster.quorumSeenBy(at)
-    const observer = found?.observers.find(({ replicaId }) => replicaId === id)
+/** Waits until the node replicates the metadata log as an observer. */
+export async function waitForObserver(
+  cluster: TestCluster,
+  broker: ClusterBroker,
+  id: number,
+): Promise<void> {
+  await eventually(`node ${id} is an observer`, async () => {
+    const status = await cluster.quorumSeenBy(broker)
+    const observer = status?.observers.find(({ replicaId }) => replicaId === id)
     return (observer !== undefined && observer.logEndOffset > 0n) || undefined
   })
 }
 
-/** Gives the vote of a node to the disk that it has now. */
+/** Re-adds a voter under its new directory id. */
 export async function replaceDisk(cluster: TestCluster, id: number): Promise<void> {
   const controller = await cluster.controller()
-  await followed(cluster, controller, id)
-  await quorum(controller, 'remove', String(id), '--yes')
-  await quorum(controller, 'add', String(id))
+  await waitForObserver(cluster, controller, id)
+  await runQuorumCommand(controller, 'remove', String(id), '--yes')
+  await runQuorumCommand(controller, 'add', String(id))
 }

@@ -1,6 +1,6 @@
-/** Clusters whose brokers stand in racks of their own, and let consumers read from followers there (KIP-392). */
+/** Clusters with one rack per broker and follower fetching enabled (KIP-392). */
 import type { ClusterBroker } from './cluster-broker.ts'
-import { createReplicated, untilWhole } from './replicated-topic.ts'
+import { createReplicated, waitForFullIsr } from './replicated-topic.ts'
 import { prepareCluster } from './reported-cluster.ts'
 import type { TestCluster } from './test-cluster.ts'
 
@@ -8,8 +8,11 @@ const rackAware = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
 export const rackOf = ({ id }: ClusterBroker) => `rack-${id}`
 
-/** Three brokers, of which `prepare` may change more before they start, and a topic of one partition with replicas in all of them. */
-export async function startRacks(
+/**
+ * Starts three brokers and creates a single-partition topic replicated on all of them. `prepare`
+ * can reconfigure each broker before startup.
+ */
+export async function startRackAwareCluster(
   topic: string,
   prepare: (broker: ClusterBroker) => Promise<void> = async () => {},
 ): Promise<TestCluster> {
@@ -20,6 +23,6 @@ export async function startRacks(
   }
   await cluster.startAll()
   await createReplicated(cluster, topic, 1)
-  await untilWhole(cluster, topic)
+  await waitForFullIsr(cluster, topic)
   return cluster
 }

@@ -1,4 +1,4 @@
-/** What a client of ours asks when it fetches, and of which broker: heard on its connections. */
+/** A client transport that records each Fetch request and its target broker. */
 import { type Address, ByteReader, type ByteSocket, type ByteTransport } from '@naru/base'
 import { tcpTransport } from '@naru/platform'
 import { apis, readRequestHeader, skipHeaderTags } from '@naru/protocol'
@@ -17,11 +17,11 @@ export class RecordedFetches {
     return {
       listen: (address, accept) => tcpTransport.listen(address, accept),
       connect: async (address, timeoutMs) =>
-        this.#heard(await tcpTransport.connect(address, timeoutMs), address),
+        this.#intercept(await tcpTransport.connect(address, timeoutMs), address),
     }
   }
 
-  #heard(socket: ByteSocket, { port }: Address): ByteSocket {
+  #intercept(socket: ByteSocket, { port }: Address): ByteSocket {
     return {
       remote: socket.remote,
       local: socket.local,
@@ -30,7 +30,7 @@ export class RecordedFetches {
       },
       handle: (events) => socket.handle(events),
       write: (buffers) => {
-        this.#note(Buffer.concat(buffers), port)
+        this.#record(Buffer.concat(buffers), port)
         return socket.write(buffers)
       },
       pause: () => socket.pause(),
@@ -40,8 +40,8 @@ export class RecordedFetches {
     }
   }
 
-  /** The client writes one request at a time, with its length before it. */
-  #note(frame: Buffer, port: number): void {
+  /** The client writes one length-prefixed request at a time. */
+  #record(frame: Buffer, port: number): void {
     const reader = new ByteReader(frame, 4)
     const { apiKey, apiVersion } = readRequestHeader(reader)
     if (apiKey !== apis.fetch.key) return

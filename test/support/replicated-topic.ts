@@ -1,9 +1,9 @@
-/** Topics with three replicas, and what their cluster says of them. */
+/** Creates and inspects topics with replication factor 3. */
 import { readFileSync } from 'node:fs'
 import { connect } from '@naru/client'
 import { apis } from '@naru/protocol'
 import type { ClusterBroker } from './cluster-broker.ts'
-import { segmentsOf } from './damage.ts'
+import { segmentsOf } from './corruption.ts'
 import { eventually } from './eventually.ts'
 import { metadata } from './requests.ts'
 import type { TestCluster } from './test-cluster.ts'
@@ -15,56 +15,58 @@ export async function createReplicated(
   topic: string,
   partitions: number,
 ): Promise<void> {
-  await using client = await connect(cluster.bootstrap, { retryMs: 20_000 })
+  await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 20_000 })
   await client.admin.createTopic(topic, { partitions, replicas: 3 })
 }
 
-/** The partitions of a topic as a broker that answers shows them. */
+/** A topic's partition metadata, from the first broker that returns it. */
 export async function partitionsOf(cluster: TestCluster, topic: string) {
   for (const broker of cluster.active) {
-    const answer = await broker.ask(apis.metadata, metadataVersion, metadata([topic]))
-    const found = answer?.topics[0]
-    if (found?.errorCode === 0) return found.partitions
+    const response = await broker.request(apis.metadata, metadataVersion, metadata([topic]))
+    const topicMetadata = response?.topics[0]
+    if (topicMetadata?.errorCode === 0) return topicMetadata.partitions
   }
   return undefined
 }
 
-/** Whoever leads a partition and runs; waits for that. */
+/** Waits until the partition has a live leader. */
 export function leaderOf(
   cluster: TestCluster,
   topic: string,
   partition = 0,
 ): Promise<ClusterBroker> {
   return eventually(`a leader of ${topic}/${partition}`, async () => {
-    const shown = (await partitionsOf(cluster, topic))?.find(
+    const partitionMetadata = (await partitionsOf(cluster, topic))?.find(
       ({ partitionIndex }) => partitionIndex === partition,
     )
-    return cluster.active.find(({ id }) => id === shown?.leaderId)
+    return cluster.active.find(({ id }) => id === partitionMetadata?.leaderId)
   })
 }
 
 /** Resolves when every replica of the topic is in sync. */
-export async function untilWhole(cluster: TestCluster, topic: string): Promise<void> {
+export async function waitForFullIsr(cluster: TestCluster, topic: string): Promise<void> {
   await eventually(`all replicas of ${topic} are in sync`, async () => {
-    const shown = await partitionsOf(cluster, topic)
-    const isWhole = shown?.every(
+    const partitionMetadata = await partitionsOf(cluster, topic)
+    const isIsrFull = partitionMetadata?.every(
       ({ isrNodes, replicaNodes }) => isrNodes.length === replicaNodes.length,
     )
-    return isWhole || undefined
+    return isIsrFull || undefined
   })
 }
 
-/** What differs between the files of the replicas of a topic, byte for byte; they hold the same when nothing is written. */
-export async function differingReplicas(cluster: TestCluster, topic: string): Promise<string[]> {
-  const shown = (await partitionsOf(cluster, topic)) ?? []
-  const names = shown.map(({ partitionIndex }) => `${topic}-${partitionIndex}`)
+/**
+ * The partitions whose replicas are not byte-identical. Call only while no writes are in flight.
+ */
+export async function divergentReplicas(cluster: TestCluster, topic: string): Promise<string[]> {
+  const partitionMetadata = (await partitionsOf(cluster, topic)) ?? []
+  const names = partitionMetadata.map(({ partitionIndex }) => `${topic}-${partitionIndex}`)
   return names.filter((name) => {
     const copies = cluster.brokers.map((broker) => contentOf(broker, name))
     return copies.some((copy) => !copy.equals(copies[0] as Buffer))
   })
 }
 
-/** All that a replica has, segment after segment. */
+/** The concatenated segments of a replica. */
 export function contentOf(broker: ClusterBroker, name: string): Buffer {
   return Buffer.concat(segmentsOf(broker, name).map((file) => readFileSync(file)))
 }

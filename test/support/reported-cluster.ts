@@ -8,7 +8,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
   return cluster
 }
 
-/** The same, before anything runs. */
+/** Like `startCluster`, but does not start the brokers. */
 export async function prepareCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   const cluster = await TestCluster.prepare(options)
   onTestFailed(() => console.error(cluster.report))

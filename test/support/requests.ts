@@ -1,4 +1,4 @@
-/** Requests of the Kafka protocol with what is usual filled in, and batches that no client would make. */
+/** Builders for Kafka requests with default fields, and for valid and malformed batches. */
 import { crc32c } from '@naru/base'
 import { zeroTopicId } from '@naru/model'
 import type { apis, RequestOf } from '@naru/protocol'
@@ -6,7 +6,7 @@ import { type BatchOptions, encodeBatch, type Record } from '@naru/records'
 
 type Apis = typeof apis
 
-/** An hour before the tests: the same in every broker, and long past. */
+/** One hour ago, so that test timestamps are distinguishable from broker-assigned ones. */
 export const baseMs = BigInt(Date.now() - 3_600_000)
 
 export function record(value: string | null, fields: Partial<Record> = {}): Record {
@@ -20,8 +20,8 @@ export function batch(values: readonly string[], options: BatchOptions = {}): Bu
   return encodeBatch(records, options)
 }
 
-/** A batch that was tampered with, its checksum right again. */
-export function changed(bytes: Buffer, change: (bytes: Buffer) => void): Buffer {
+/** Returns a modified copy of a batch with a recomputed CRC. */
+export function tamper(bytes: Buffer, change: (bytes: Buffer) => void): Buffer {
   const copy = Buffer.from(bytes)
   change(copy)
   copy.writeUInt32BE(crc32c(copy.subarray(21)), 17)
@@ -55,14 +55,14 @@ export function newTopic(
     configs?: { [key: string]: string | null }
   } = {},
 ): NewTopic {
-  const given = Object.entries(configs).map(([key, value]) => ({ name: key, value }))
+  const entries = Object.entries(configs).map(([key, value]) => ({ name: key, value }))
   return {
     name,
     numPartitions: 1,
     replicationFactor: 1,
     assignments: [],
     ...fields,
-    configs: given,
+    configs: entries,
   }
 }
 
@@ -72,7 +72,7 @@ export function create(topics: readonly NewTopic[], validateOnly = false): Creat
 
 type Produce = RequestOf<Apis['produce']>
 
-export interface Written {
+export interface ProduceEntry {
   readonly topic?: string
   readonly topicId?: string
   readonly partition?: number
@@ -80,7 +80,7 @@ export interface Written {
 }
 
 export function produce(
-  written: readonly Written[],
+  entries: readonly ProduceEntry[],
   {
     acks = -1,
     transactionalId = null,
@@ -88,12 +88,12 @@ export function produce(
   }: { acks?: number; transactionalId?: string | null; timeoutMs?: number } = {},
 ): Produce {
   const topicData: Produce['topicData'] = []
-  for (const { topic = '', topicId = zeroTopicId, partition = 0, records } of written) {
+  for (const { topic = '', topicId = zeroTopicId, partition = 0, records } of entries) {
     const last = topicData.at(-1)
     const isSame = last?.name === topic && last.topicId === topicId
-    const of = isSame ? last : { name: topic, topicId, partitionData: [] }
-    if (!isSame) topicData.push(of)
-    of.partitionData.push({ index: partition, records })
+    const topicEntry = isSame ? last : { name: topic, topicId, partitionData: [] }
+    if (!isSame) topicData.push(topicEntry)
+    topicEntry.partitionData.push({ index: partition, records })
   }
   return { transactionalId, acks, timeoutMs, topicData }
 }
@@ -101,24 +101,24 @@ export function produce(
 type Fetch = RequestOf<Apis['fetch']>
 type FetchPartition = Fetch['topics'][number]['partitions'][number]
 
-export interface Read extends Partial<FetchPartition> {
+export interface FetchEntry extends Partial<FetchPartition> {
   readonly topic?: string
   readonly topicId?: string
 }
 
-export function fetch(reads: readonly Read[], fields: Partial<Fetch> = {}): Fetch {
+export function fetch(entries: readonly FetchEntry[], fields: Partial<Fetch> = {}): Fetch {
   const topics: Fetch['topics'] = []
-  for (const { topic = '', topicId = zeroTopicId, ...partition } of reads) {
+  for (const { topic = '', topicId = zeroTopicId, ...partition } of entries) {
     const last = topics.at(-1)
     const isSame = last?.topic === topic && last.topicId === topicId
-    const of = isSame ? last : { topic, topicId, partitions: [] }
-    if (!isSame) topics.push(of)
-    of.partitions.push({ ...wholePartition, ...partition })
+    const topicEntry = isSame ? last : { topic, topicId, partitions: [] }
+    if (!isSame) topics.push(topicEntry)
+    topicEntry.partitions.push({ ...partitionDefaults, ...partition })
   }
-  return { ...nothingWaits, topics, ...fields }
+  return { ...fetchDefaults, topics, ...fields }
 }
 
-const wholePartition: FetchPartition = {
+const partitionDefaults: FetchPartition = {
   partition: 0,
   currentLeaderEpoch: -1,
   fetchOffset: 0n,
@@ -129,7 +129,7 @@ const wholePartition: FetchPartition = {
   highWatermark: 0x7fffffffffffffffn,
 }
 
-const nothingWaits = {
+const fetchDefaults = {
   clusterId: null,
   replicaState: null,
   replicaId: -1,
@@ -144,14 +144,18 @@ const nothingWaits = {
 } satisfies Partial<Fetch>
 
 type ListOffsets = RequestOf<Apis['listOffsets']>
-type AskedOffset = ListOffsets['topics'][number]['partitions'][number]
+type OffsetQuery = ListOffsets['topics'][number]['partitions'][number]
 
 export function listOffsets(
   topic: string,
-  asked: readonly (Partial<AskedOffset> & { timestamp: bigint })[],
+  queries: readonly (Partial<OffsetQuery> & { timestamp: bigint })[],
   isolationLevel = 0,
 ): ListOffsets {
-  const partitions = asked.map((each) => ({ partitionIndex: 0, currentLeaderEpoch: -1, ...each }))
+  const partitions = queries.map((query) => ({
+    partitionIndex: 0,
+    currentLeaderEpoch: -1,
+    ...query,
+  }))
   return { replicaId: -1, isolationLevel, topics: [{ name: topic, partitions }], timeoutMs: 1_000 }
 }
 
@@ -176,7 +180,7 @@ type Alter = RequestOf<Apis['incrementalAlterConfigs']>
 
 export const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const
 
-/** Changes of one resource: a key, an operation, a value. */
+/** An IncrementalAlterConfigs request for one resource. */
 export function alter(
   name: string,
   changes: readonly (readonly [key: string, operation: number, value: string | null])[],

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 
-/** Runs a program to its end; rejects with its output when it fails or takes too long. */
+/** Runs a program to completion. Rejects with its output on failure or timeout. */
 export function run(
   program: string,
   args: readonly string[],

@@ -1,4 +1,4 @@
-/** One life of a broker's process: from its start to its exit. */
+/** One incarnation of a broker process, from spawn to exit. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,15 +6,15 @@ import { eventually } from './eventually.ts'
 import { root } from './sources.ts'
 
 /** `naru start` */
-const thisVersion = [join(root, 'packages/cli/bin/naru.js'), 'start']
-const linesMax = 50_000
-const reportedLines = 60
+const defaultEntryPoint = [join(root, 'packages/cli/bin/naru.js'), 'start']
+const maxLines = 50_000
+const tailLines = 60
 
 export interface Readiness {
   readonly nodeId: number
   readonly clusterId: string
   readonly listeners: readonly { readonly port: number }[]
-  /** From the start of the process to the first answer. */
+  /** The time from spawn until the broker was ready. */
   readonly startMs: number
 }
 
@@ -23,34 +23,35 @@ export type LogLine = { readonly event?: string; readonly [field: string]: unkno
 export class ServerProcess {
   readonly #child: ChildProcess
   readonly #lines: string[] = []
-  #rest = ''
+  #partialLine = ''
   readonly #watchers = new Set<(line: string) => void>()
-  /** Rejects when it ends before. */
+  /** Rejects if the process exits before it is ready. */
   readonly ready: Promise<Readiness>
-  /** Its exit code; null when a signal ended it. */
+  /** Resolves with the exit code, or null if a signal terminated the process. */
   readonly exited: Promise<number | null>
 
-  /** `args`: behind `naru start`, or behind what stands in its place. */
-  constructor(args: readonly string[], program: readonly string[] = thisVersion) {
+  /** `args` are appended to `program`, which defaults to `naru start`. */
+  constructor(args: readonly string[], program: readonly string[] = defaultEntryPoint) {
     const startedAt = performance.now()
     this.#child = spawn(process.execPath, [...program, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       env: brokerEnvironment(),
     })
-    // Whatever becomes of the test: a broker ends when this channel closes, one that stands still does not.
+    // A broker exits when the IPC channel closes. A suspended one cannot, so also kill it on exit.
     this.#child.channel?.unref()
     const kill = () => this.#child.kill('SIGKILL')
     process.once('exit', kill)
     this.#child.once('close', () => process.off('exit', kill))
-    this.#child.stdout?.on('data', (chunk: Buffer) => this.#take(chunk))
-    this.#child.stderr?.on('data', (chunk: Buffer) => this.#take(chunk))
+    this.#child.stdout?.on('data', (chunk: Buffer) => this.#onData(chunk))
+    this.#child.stderr?.on('data', (chunk: Buffer) => this.#onData(chunk))
     this.exited = new Promise((resolve) => this.#child.once('close', (code) => resolve(code)))
     const line = new Promise<string>((resolve) => {
       this.#watchers.add((text) => text.includes('"event":"broker-ready"') && resolve(text))
     })
-    this.ready = Promise.race([line, this.exited]).then((found) => {
-      if (typeof found !== 'string') throw new Error(`It ended with ${found}:\n${this.tail}`)
-      return { ...JSON.parse(found), startMs: performance.now() - startedAt }
+    this.ready = Promise.race([line, this.exited]).then((result) => {
+      if (typeof result !== 'string')
+        throw new Error(`Broker exited with code ${result} before it was ready:\n${this.tail}`)
+      return { ...JSON.parse(result), startMs: performance.now() - startedAt }
     })
     this.ready.catch(() => {})
   }
@@ -63,62 +64,61 @@ export class ServerProcess {
     return this.#child.exitCode === null && this.#child.signalCode === null
   }
 
-  /** What it has logged. */
   get log(): string {
     return this.#lines.join('\n')
   }
 
-  /** The end of that. */
+  /** The last lines of the log. */
   get tail(): string {
-    return this.#lines.slice(-reportedLines).join('\n')
+    return this.#lines.slice(-tailLines).join('\n')
   }
 
-  /** Calls back with every line that it logs from now on. */
+  /** Calls `watcher` with every subsequent log line. */
   watch(watcher: (line: string) => void): void {
     this.#watchers.add(watcher)
   }
 
-  /** Lines of the log with this event. */
+  /** The parsed log lines with this event name. */
   events(event: string): LogLine[] {
     const lines = this.#lines.filter((line) => line.includes(`"event":"${event}"`))
     return lines.map((line) => JSON.parse(line))
   }
 
-  /** Resolves when it has logged the event. */
-  logged(event: string, withinMs = 30_000): Promise<LogLine> {
-    return eventually(`the event ${event}`, () => this.events(event)[0], withinMs)
+  /** Resolves once the event has been logged. */
+  waitForEvent(event: string, timeoutMs = 30_000): Promise<LogLine> {
+    return eventually(`the event ${event}`, () => this.events(event)[0], timeoutMs)
   }
 
   async signal(signal: NodeJS.Signals): Promise<void> {
     this.#child.kill(signal)
     if (signal !== 'SIGSTOP') return
-    await eventually('the process stands still', () => this.#state === 'T' || undefined)
+    await eventually('the process is suspended', () => this.#state === 'T' || undefined)
   }
 
-  /** Sends a signal that ends it; gives the exit code. */
-  async end(signal: NodeJS.Signals): Promise<number | null> {
+  /** Terminates the process with the signal and returns the exit code. */
+  async terminate(signal: NodeJS.Signals): Promise<number | null> {
     if (this.isRunning) this.#child.kill(signal)
     return this.exited
   }
 
-  /** As the kernel has it: T is stopped. */
+  /** The process state from /proc; T means stopped. */
   get #state(): string {
     const stat = readFileSync(`/proc/${this.pid}/stat`, 'utf8')
     return stat.slice(stat.lastIndexOf(')') + 2, stat.lastIndexOf(')') + 3)
   }
 
-  #take(chunk: Buffer): void {
-    const lines = `${this.#rest}${chunk.toString('utf8')}`.split('\n')
-    this.#rest = lines.pop() ?? ''
+  #onData(chunk: Buffer): void {
+    const lines = `${this.#partialLine}${chunk.toString('utf8')}`.split('\n')
+    this.#partialLine = lines.pop() ?? ''
     this.#lines.push(...lines)
-    if (this.#lines.length > linesMax) this.#lines.splice(0, linesMax / 2)
+    if (this.#lines.length > maxLines) this.#lines.splice(0, maxLines / 2)
     for (const line of lines) for (const watch of this.#watchers) watch(line)
   }
 }
 
-/** Without what the environment of the tests would say to a broker. */
+/** The environment without the variables that would configure a broker. */
 function brokerEnvironment(): NodeJS.ProcessEnv {
-  const ours = /^(NARU_|KAFKA_)/
-  const others = Object.entries(process.env).filter(([name]) => !ours.test(name))
-  return { ...Object.fromEntries(others), NODE_ENV: 'production' }
+  const excluded = /^(NARU_|KAFKA_)/
+  const inherited = Object.entries(process.env).filter(([name]) => !excluded.test(name))
+  return { ...Object.fromEntries(inherited), NODE_ENV: 'production' }
 }

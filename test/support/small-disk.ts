@@ -1,4 +1,4 @@
-/** A file system of some megabytes in memory that can be filled up; only where this process may mount one. */
+/** A small tmpfs for disk-full and disk-failure tests. Requires permission to mount. */
 import { execFileSync } from 'node:child_process'
 import { closeSync, mkdtempSync, openSync, rmdirSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 export class SmallDisk implements Disposable {
   readonly path: string
   #isFailed = false
-  /** Also at the exit of a process that was interrupted. */
+  /** Also runs on process exit, in case the test is interrupted. */
   readonly #unmount = () => {
     if (this.#isFailed) execFileSync('umount', ['-l', this.path])
     execFileSync('umount', ['-l', this.path])
@@ -19,7 +19,7 @@ export class SmallDisk implements Disposable {
     process.once('exit', this.#unmount)
   }
 
-  /** Undefined where nothing may be mounted. */
+  /** Returns undefined if mounting is not permitted. */
   static mount(megabytes: number): SmallDisk | undefined {
     const path = mkdtempSync(join(tmpdir(), 'naru-disk-'))
     try {
@@ -33,12 +33,12 @@ export class SmallDisk implements Disposable {
     }
   }
 
-  /** Leaves no byte for anybody else. */
+  /** Uses up all free space. */
   fill(): void {
     const file = openSync(this.#ballast, 'w')
-    const piece = Buffer.alloc(64 << 10)
+    const chunk = Buffer.alloc(64 << 10)
     try {
-      for (;;) writeSync(file, piece)
+      for (;;) writeSync(file, chunk)
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
     } finally {
@@ -52,7 +52,7 @@ export class SmallDisk implements Disposable {
     this.#isFailed = true
   }
 
-  /** Takes back what `fill` took. */
+  /** Releases the space that `fill` used. */
   free(): void {
     rmSync(this.#ballast, { force: true })
   }

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 export const root = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '')
 
 export interface SourceFile {
-  /** From the root of the repository. */
+  /** Relative to the repository root. */
   readonly path: string
   /** Undefined outside packages/. */
   readonly packageName: string | undefined
@@ -15,16 +15,16 @@ export interface SourceFile {
 
 /** Every TypeScript file of the project. */
 export function sourceFiles(): SourceFile[] {
-  return ['packages', 'test', 'dev'].flatMap((folder) => filesIn(join(root, folder)))
+  return ['packages', 'test', 'dev'].flatMap((directory) => filesIn(join(root, directory)))
 }
 
 export function packageNames(): string[] {
   return readdirSync(join(root, 'packages'))
 }
 
-function filesIn(folder: string): SourceFile[] {
-  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    const absolute = join(folder, entry.name)
+function filesIn(directory: string): SourceFile[] {
+  return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+    const absolute = join(directory, entry.name)
     if (entry.isDirectory()) return entry.name === 'node_modules' ? [] : filesIn(absolute)
     if (!entry.name.endsWith('.ts')) return []
     const path = relative(root, absolute)
@@ -34,8 +34,8 @@ function filesIn(folder: string): SourceFile[] {
   })
 }
 
-/** What a file imports, as written. */
+/** The import specifiers in a source text. */
 export function importsOf(text: string): string[] {
-  const found = text.matchAll(/^(?:import|export)\b[^'"]*?from '([^']+)'|import\('([^']+)'\)/gm)
-  return [...found].map((match) => (match[1] ?? match[2]) as string)
+  const matches = text.matchAll(/^(?:import|export)\b[^'"]*?from '([^']+)'|import\('([^']+)'\)/gm)
+  return [...matches].map((match) => (match[1] ?? match[2]) as string)
 }

@@ -1,14 +1,14 @@
-/** A kafkajs producer at its default settings that sends a hundred records a second and awaits none of them (as programs under load do). */
+/** A kafkajs producer with default configs that sends 100 records/s in an open loop. */
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { Acknowledgements } from './acknowledgements.ts'
 
-const everyMs = 10
+const intervalMs = 10
 
 export class SteadySender implements AsyncDisposable {
   readonly acknowledged: Acknowledgements
   readonly #producer: Producer
   readonly #topic: string
-  readonly #under: Set<Promise<void>> = new Set()
+  readonly #inFlight: Set<Promise<void>> = new Set()
   readonly #timer: NodeJS.Timeout
   #next = 0
   #failed = 0
@@ -17,7 +17,7 @@ export class SteadySender implements AsyncDisposable {
     this.#producer = producer
     this.#topic = topic
     this.acknowledged = new Acknowledgements(topic)
-    this.#timer = setInterval(() => this.#send(), everyMs)
+    this.#timer = setInterval(() => this.#send(), intervalMs)
   }
 
   static async start(bootstrap: string, topic: string): Promise<SteadySender> {
@@ -27,15 +27,15 @@ export class SteadySender implements AsyncDisposable {
     return new SteadySender(producer, topic)
   }
 
-  /** Records that were given up. */
+  /** The number of failed sends. */
   get failed(): number {
     return this.#failed
   }
 
-  /** Stops sending, and waits for what is under way. */
+  /** Stops producing and waits for in-flight records. */
   async stop(): Promise<void> {
     clearInterval(this.#timer)
-    await Promise.all(this.#under)
+    await Promise.all(this.#inFlight)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -48,13 +48,13 @@ export class SteadySender implements AsyncDisposable {
     const sending = this.#producer
       .send({ topic: this.#topic, messages: [{ value: String(value) }] })
       .then(
-        () => this.acknowledged.note(value),
-        // After its five attempts: nobody was told that it is there.
+        () => this.acknowledged.record(value),
+        // All five retries failed, so the record was never acknowledged.
         () => {
           this.#failed++
         },
       )
-      .finally(() => this.#under.delete(sending))
-    this.#under.add(sending)
+      .finally(() => this.#inFlight.delete(sending))
+    this.#inFlight.add(sending)
   }
 }

@@ -1,4 +1,7 @@
-/** The other process in tests of streams: `serve`, `open PORT`, `deaf` or `leave end|reset`. Prints a line when it is ready. */
+/**
+ * The peer process for stream tests: `serve`, `open PORT`, `no-accept` or
+ * `leave end|reset`. Prints a line when it is ready.
+ */
 import { writeSync } from 'node:fs'
 import net from 'node:net'
 import { systemClock } from '../../packages/platform/src/index.ts'
@@ -18,7 +21,7 @@ if (role === 'serve') {
   stream.handle({ message() {}, drain() {}, close() {} })
   stream.send({ calls: [{ id: 1 }] })
   console.log('open')
-} else if (role === 'deaf') {
+} else if (role === 'no-accept') {
   const server = net.createServer()
   server.listen({ ...localhost, backlog: 1 }, () => {
     writeSync(1, `${(server.address() as net.AddressInfo).port}\n`)
@@ -28,8 +31,8 @@ if (role === 'serve') {
   await leave(parameter === 'end')
 }
 
-/** Ends everything that was started; nothing may keep the process alive then. */
-async function leave(byEnd: boolean): Promise<void> {
+/** Opens and closes streams and a server. No handle may keep the process alive afterwards. */
+async function leave(isGraceful: boolean): Promise<void> {
   const server = await network.listen(localhost, (stream) => {
     stream.handle({ message: (message) => void stream.send(message), drain() {}, close() {} })
   })
@@ -39,7 +42,7 @@ async function leave(byEnd: boolean): Promise<void> {
       (stream) =>
         new Promise<void>((resolve) => {
           stream.handle({
-            message: () => (byEnd ? stream.end() : stream.reset()),
+            message: () => (isGraceful ? stream.end() : stream.reset()),
             drain() {},
             close: () => resolve(),
           })

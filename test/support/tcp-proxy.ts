@@ -1,104 +1,105 @@
 /**
- * A network between two sockets that can be cut in one direction or both, slowed down, reset, and made to forget. What is cut waits, as
- * in a real one.
+ * A TCP proxy that injects partitions, latency, bandwidth limits, resets and half-open connections.
+ * As with TCP retransmission, blocked data is delivered once the partition heals.
  */
 import { once } from 'node:events'
 import net from 'node:net'
 import { resetSocket } from '@naru/platform'
 
-/** Waiting bytes of one connection in one direction above which no more are taken from the sender. */
-const queuedBytesMax = 1 << 20
+/** The backpressure threshold per connection and direction. */
+const maxQueuedBytes = 1 << 20
 
-type Parcel = { readonly dueMs: number; readonly what: Buffer | 'end' | 'reset' }
+type Packet = { readonly dueMs: number; readonly payload: Buffer | 'end' | 'reset' }
 
-/** One direction, of all connections. */
-class Way {
+/** One direction of all proxied connections. */
+class Link {
   readonly flows = new Set<Flow>()
-  #isCut = false
+  #isBlocked = false
   delayMs = 0
-  /** Of all connections together. */
+  /** Shared by all connections. */
   bytesPerSecond = Infinity
-  /** When there is room for more. */
-  freeAtMs = 0
-  /** That have arrived. */
+  /** When the bandwidth limit allows the next write. */
+  nextWriteMs = 0
+  /** The total number of bytes delivered. */
   bytes = 0
 
-  get isCut(): boolean {
-    return this.#isCut
+  get isBlocked(): boolean {
+    return this.#isBlocked
   }
 
-  /** Nothing arrives any more; what was sent meanwhile arrives after `heal`. */
-  cut(): void {
-    this.#isCut = true
+  /** Buffers all data until `heal` is called. */
+  block(): void {
+    this.#isBlocked = true
   }
 
-  /** Neither cut nor slow. */
+  /** Removes the block, the delay and the bandwidth limit. */
   heal(): void {
-    this.#isCut = false
+    this.#isBlocked = false
     this.delayMs = 0
     this.bytesPerSecond = Infinity
-    this.freeAtMs = 0
+    this.nextWriteMs = 0
     for (const flow of this.flows) flow.pump()
   }
 }
 
 /** One direction of one connection. */
 class Flow {
-  readonly #way: Way
+  readonly #link: Link
   readonly #from: net.Socket
   readonly #to: net.Socket
-  readonly #queue: Parcel[] = []
+  readonly #queue: Packet[] = []
   #queuedBytes = 0
   #timer: NodeJS.Timeout | undefined
 
-  constructor(way: Way, from: net.Socket, to: net.Socket) {
-    this.#way = way
+  constructor(link: Link, from: net.Socket, to: net.Socket) {
+    this.#link = link
     this.#from = from
     this.#to = to
-    way.flows.add(this)
-    from.on('data', (chunk: Buffer) => this.#add(chunk))
-    from.on('end', () => this.#add('end'))
-    from.on('error', () => this.#add('reset'))
+    link.flows.add(this)
+    from.on('data', (chunk: Buffer) => this.#enqueue(chunk))
+    from.on('end', () => this.#enqueue('end'))
+    from.on('error', () => this.#enqueue('reset'))
     to.on('drain', () => this.pump())
     to.on('close', () => {
       clearTimeout(this.#timer)
-      way.flows.delete(this)
+      link.flows.delete(this)
     })
   }
 
-  #add(what: Parcel['what']): void {
+  #enqueue(payload: Packet['payload']): void {
     const earliestMs = this.#queue.at(-1)?.dueMs ?? 0
-    const dueMs = Math.max(earliestMs, performance.now() + this.#way.delayMs)
-    this.#queue.push({ dueMs, what })
-    if (typeof what === 'object') this.#queuedBytes += what.length
+    const dueMs = Math.max(earliestMs, performance.now() + this.#link.delayMs)
+    this.#queue.push({ dueMs, payload })
+    if (typeof payload === 'object') this.#queuedBytes += payload.length
     this.pump()
   }
 
   pump(): void {
     clearTimeout(this.#timer)
-    while (!this.#way.isCut && !this.#to.writableNeedDrain) {
+    while (!this.#link.isBlocked && !this.#to.writableNeedDrain) {
       const next = this.#queue[0]
       if (next === undefined) break
-      const leftMs = Math.max(next.dueMs, this.#way.freeAtMs) - performance.now()
-      if (leftMs > 0) {
-        this.#timer = setTimeout(() => this.pump(), leftMs)
+      const remainingMs = Math.max(next.dueMs, this.#link.nextWriteMs) - performance.now()
+      if (remainingMs > 0) {
+        this.#timer = setTimeout(() => this.pump(), remainingMs)
         break
       }
       this.#queue.shift()
-      this.#deliver(next.what)
+      this.#deliver(next.payload)
     }
-    if (this.#queuedBytes < queuedBytesMax) this.#from.resume()
+    if (this.#queuedBytes < maxQueuedBytes) this.#from.resume()
     else this.#from.pause()
   }
 
-  #deliver(what: Parcel['what']): void {
-    if (what === 'end') this.#to.end()
-    else if (what === 'reset') resetSocket(this.#to)
+  #deliver(payload: Packet['payload']): void {
+    if (payload === 'end') this.#to.end()
+    else if (payload === 'reset') resetSocket(this.#to)
     else {
-      this.#queuedBytes -= what.length
-      this.#way.bytes += what.length
-      this.#way.freeAtMs = performance.now() + (1_000 * what.length) / this.#way.bytesPerSecond
-      this.#to.write(what)
+      this.#queuedBytes -= payload.length
+      this.#link.bytes += payload.length
+      this.#link.nextWriteMs =
+        performance.now() + (1_000 * payload.length) / this.#link.bytesPerSecond
+      this.#to.write(payload)
     }
   }
 }
@@ -106,16 +107,16 @@ class Flow {
 export class TcpProxy implements AsyncDisposable {
   readonly #server: net.Server
   readonly #target: { readonly host: string; readonly port: number }
-  /** By whose end of a connection they are. */
+  /** The open sockets, by the side that they face. */
   readonly #sockets = { client: new Set<net.Socket>(), target: new Set<net.Socket>() }
-  /** From who connects to the target, and back. */
-  readonly there = new Way()
-  readonly back = new Way()
+  /** Upstream is from the client to the target; downstream is the reverse. */
+  readonly upstream = new Link()
+  readonly downstream = new Link()
 
   private constructor(target: { host: string; port: number }) {
     this.#target = target
     this.#server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
-      this.#connected(socket),
+      this.#onConnection(socket),
     )
   }
 
@@ -130,14 +131,14 @@ export class TcpProxy implements AsyncDisposable {
     return (this.#server.address() as net.AddressInfo).port
   }
 
-  /** Breaks all connections. */
+  /** Resets all connections. */
   reset(): void {
     for (const socket of this.#all()) resetSocket(socket)
   }
 
-  /** Half-open connections: those of now are reset at one end, and the other is not told. */
-  forget(end: 'client' | 'target'): void {
-    for (const socket of this.#sockets[end]) resetSocket(socket)
+  /** Resets the current connections on one side without notifying the other. */
+  makeHalfOpen(side: 'client' | 'target'): void {
+    for (const socket of this.#sockets[side]) resetSocket(socket)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -151,15 +152,15 @@ export class TcpProxy implements AsyncDisposable {
     return [...this.#sockets.client, ...this.#sockets.target]
   }
 
-  #connected(client: net.Socket): void {
+  #onConnection(client: net.Socket): void {
     const target = net.connect({ ...this.#target, allowHalfOpen: true, noDelay: true })
-    for (const [end, socket] of Object.entries({ client, target })) {
-      const own = this.#sockets[end as 'client' | 'target']
-      own.add(socket)
+    for (const [side, socket] of Object.entries({ client, target })) {
+      const sockets = this.#sockets[side as 'client' | 'target']
+      sockets.add(socket)
       socket.on('error', () => {})
-      socket.on('close', () => own.delete(socket))
+      socket.on('close', () => sockets.delete(socket))
     }
-    new Flow(this.there, client, target)
-    new Flow(this.back, target, client)
+    new Flow(this.upstream, client, target)
+    new Flow(this.downstream, target, client)
   }
 }

@@ -1,25 +1,25 @@
-/** Several brokers as people run them: processes with a server.properties each, on this machine. */
+/** A local cluster of broker processes, each with its own server.properties. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { ClusterBroker } from './cluster-broker.ts'
 import { eventually } from './eventually.ts'
-import { lastingPorts } from './lasting-ports.ts'
 import { PeerNetwork } from './peer-network.ts'
 import { metadata } from './requests.ts'
+import { reservePorts } from './reserved-ports.ts'
 
 export interface ClusterOptions {
-  /** How many found the cluster and vote. */
+  /** The number of initial voters. */
   readonly size?: number
   readonly settings?: Readonly<Record<string, string>>
-  /** Brokers reach each other through proxies. */
+  /** Routes inter-broker traffic through fault-injecting proxies. */
   readonly hasProxies?: boolean
 }
 
 export type Quorum = ResponseOf<typeof apis.describeQuorum>['topics'][number]['partitions'][number]
 
-type ShownTopic = ResponseOf<typeof apis.metadata>['topics'][number]
+type TopicMetadata = ResponseOf<typeof apis.metadata>['topics'][number]
 
 const describeClusterVersion = 2
 const describeQuorumVersion = 2
@@ -35,7 +35,7 @@ export class TestCluster implements AsyncDisposable {
     this.#settings = settings
   }
 
-  /** Resolves when all brokers take requests. */
+  /** Resolves when all brokers accept requests. */
   static async start(options: ClusterOptions = {}): Promise<TestCluster> {
     const cluster = await TestCluster.prepare(options)
     try {
@@ -47,21 +47,21 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
-  /** Nothing runs yet. */
+  /** Configures the brokers without starting them. */
   static async prepare(options: ClusterOptions = {}): Promise<TestCluster> {
     const cluster = new TestCluster(options)
     const ids = Array.from({ length: options.size ?? 3 }, (_, index) => index + 1)
-    for (const id of ids) await cluster.#place(id)
+    for (const id of ids) await cluster.#createBroker(id)
     if (options.hasProxies === true) cluster.#network = await PeerNetwork.start(cluster.#brokers)
     for (const broker of cluster.brokers) {
-      const reached = cluster.#network?.addressesFor(broker.id)
+      const proxyAddresses = cluster.#network?.addressesFor(broker.id)
       const voters = cluster.brokers.map((voter) => {
-        const address = reached?.get(voter.id) ?? `127.0.0.1:${voter.internalPort}`
+        const address = proxyAddresses?.get(voter.id) ?? `127.0.0.1:${voter.internalPort}`
         return `${voter.id}@${address}`
       })
       broker.settings.set('controller.quorum.voters', voters.join(','))
-      if (reached === undefined) continue
-      const peers = [...reached].map(([id, address]) => `${id}@${address}`)
+      if (proxyAddresses === undefined) continue
+      const peers = [...proxyAddresses].map(([id, address]) => `${id}@${address}`)
       broker.settings.set('naru.peer.addresses', peers.join(','))
     }
     return cluster
@@ -73,17 +73,17 @@ export class TestCluster implements AsyncDisposable {
 
   broker(id: number): ClusterBroker {
     const broker = this.#brokers.get(id)
-    if (broker === undefined) throw new Error(`No broker ${id}`)
+    if (broker === undefined) throw new Error(`The cluster has no broker ${id}`)
     return broker
   }
 
-  /** The brokers that would answer. */
+  /** The brokers that are running and not paused. */
   get active(): ClusterBroker[] {
     return this.brokers.filter(({ isActive }) => isActive)
   }
 
   others(broker: ClusterBroker): ClusterBroker[] {
-    return this.brokers.filter((each) => each !== broker)
+    return this.brokers.filter((other) => other !== broker)
   }
 
   get bootstrap(): string {
@@ -95,9 +95,9 @@ export class TestCluster implements AsyncDisposable {
     return this.#network
   }
 
-  /** Has all brokers take gRPC from their next start on. Resolves with `host:port` of each, which they keep. */
-  async openGrpc(): Promise<string[]> {
-    const ports = await lastingPorts(this.brokers.length)
+  /** Enables gRPC on all brokers from their next startup. Returns their stable addresses. */
+  async enableGrpc(): Promise<string[]> {
+    const ports = await reservePorts(this.brokers.length)
     return this.brokers.map(({ settings }, index) => {
       const address = `127.0.0.1:${ports[index]}`
       settings.set('naru.grpc.listeners', address)
@@ -105,7 +105,7 @@ export class TestCluster implements AsyncDisposable {
     })
   }
 
-  /** Starts those that do not run. */
+  /** Starts the brokers that are not running. */
   async startAll(): Promise<void> {
     const starting = this.brokers.filter(({ isRunning }) => !isRunning)
     for (const broker of starting) broker.launch()
@@ -116,67 +116,69 @@ export class TestCluster implements AsyncDisposable {
     await Promise.all(this.brokers.map((broker) => broker.kill()))
   }
 
-  /** A broker that is not among the founders, not started: it looks for the cluster at their addresses. */
+  /** Configures an observer that bootstraps from the existing brokers, without starting it. */
   async add(id: number): Promise<ClusterBroker> {
-    const founders = this.brokers.map(({ internalPort }) => `127.0.0.1:${internalPort}`)
-    const broker = await this.#place(id)
-    broker.settings.set('controller.quorum.bootstrap.servers', founders.join(','))
+    const bootstrapServers = this.brokers.map(({ internalPort }) => `127.0.0.1:${internalPort}`)
+    const broker = await this.#createBroker(id)
+    broker.settings.set('controller.quorum.bootstrap.servers', bootstrapServers.join(','))
     return broker
   }
 
-  /** Another process, not started, with the id and the voters of a broker and a disk and ports of its own. */
-  async double(id: number): Promise<ClusterBroker> {
-    const [kafkaPort, internalPort] = (await lastingPorts(2)) as [number, number]
+  /** Configures a broker with a duplicate node id but its own directory and ports. */
+  async duplicate(id: number): Promise<ClusterBroker> {
+    const [kafkaPort, internalPort] = (await reservePorts(2)) as [number, number]
     const directory = join(this.directory, `${id}-again`)
     const voters = this.broker(id).settings.get('controller.quorum.voters') ?? ''
-    const own = new RegExp(`\\b${id}@[^,]*`)
+    const voterEntry = new RegExp(`\\b${id}@[^,]*`)
     return new ClusterBroker(
       { id, directory, kafkaPort, internalPort },
       {
         ...this.#settings,
-        'controller.quorum.voters': voters.replace(own, `${id}@127.0.0.1:${internalPort}`),
+        'controller.quorum.voters': voters.replace(voterEntry, `${id}@127.0.0.1:${internalPort}`),
       },
     )
   }
 
-  /** Who leads, as most of the active brokers and it itself say; waits for that. */
+  /** Waits for a controller that a majority of the brokers, including itself, agree on. */
   controller(
-    options: { among?: readonly ClusterBroker[]; withinMs?: number } = {},
+    options: { among?: readonly ClusterBroker[]; timeoutMs?: number } = {},
   ): Promise<ClusterBroker> {
-    const look = async () => {
+    const check = async () => {
       const among = options.among ?? this.active
-      const named = await Promise.all(among.map((broker) => this.controllerSeenBy(broker)))
-      const leader = among.find(({ id }, index) => named[index] === id)
+      const controllerIds = await Promise.all(among.map((broker) => this.controllerSeenBy(broker)))
+      const leader = among.find(({ id }, index) => controllerIds[index] === id)
       if (leader === undefined) return undefined
-      return 2 * named.filter((id) => id === leader.id).length > among.length ? leader : undefined
+      return 2 * controllerIds.filter((id) => id === leader.id).length > among.length
+        ? leader
+        : undefined
     }
-    return eventually('a controller that most brokers name', look, options.withinMs)
+    return eventually('a majority agrees on the controller', check, options.timeoutMs)
   }
 
-  /** Who leads as far as one broker knows; -1 when it knows of none, undefined when it does not answer. */
+  /** The controller id that a broker reports: -1 if unknown, undefined without a response. */
   async controllerSeenBy(broker: ClusterBroker): Promise<number | undefined> {
-    const answer = await broker.ask(apis.describeCluster, describeClusterVersion, {
+    const response = await broker.request(apis.describeCluster, describeClusterVersion, {
       includeClusterAuthorizedOperations: false,
       endpointType: 1,
       includeFencedBrokers: false,
     })
-    return answer?.controllerId
+    return response?.controllerId
   }
 
-  /** Undefined when the broker finds no controller that says so. */
+  /** Returns undefined if the broker cannot reach a controller. */
   async quorumSeenBy(broker: ClusterBroker): Promise<Quorum | undefined> {
     const partitions = [{ partitionIndex: 0 }]
     const topics = [{ topicName: '__cluster_metadata', partitions }]
-    const answer = await broker.ask(apis.describeQuorum, describeQuorumVersion, { topics })
-    return answer?.errorCode === 0 ? answer.topics[0]?.partitions[0] : undefined
+    const response = await broker.request(apis.describeQuorum, describeQuorumVersion, { topics })
+    return response?.errorCode === 0 ? response.topics[0]?.partitions[0] : undefined
   }
 
-  /** All topics as one broker shows them; undefined when it does not answer. */
-  async topicsSeenBy(broker: ClusterBroker): Promise<readonly ShownTopic[] | undefined> {
-    return (await broker.ask(apis.metadata, metadataVersion, metadata(null)))?.topics
+  /** All topics in a broker's metadata, or undefined without a response. */
+  async topicsSeenBy(broker: ClusterBroker): Promise<readonly TopicMetadata[] | undefined> {
+    return (await broker.request(apis.metadata, metadataVersion, metadata(null)))?.topics
   }
 
-  /** What the brokers have logged, for the report of a failure. */
+  /** The log tails of all brokers, for failure reports. */
   get report(): string {
     return this.brokers.map((broker) => broker.report).join('\n')
   }
@@ -187,8 +189,8 @@ export class TestCluster implements AsyncDisposable {
     rmSync(this.directory, { recursive: true, force: true })
   }
 
-  async #place(id: number): Promise<ClusterBroker> {
-    const [kafkaPort, internalPort] = (await lastingPorts(2)) as [number, number]
+  async #createBroker(id: number): Promise<ClusterBroker> {
+    const [kafkaPort, internalPort] = (await reservePorts(2)) as [number, number]
     const directory = join(this.directory, String(id))
     const broker = new ClusterBroker({ id, directory, kafkaPort, internalPort }, this.#settings)
     this.#brokers.set(id, broker)

@@ -1,36 +1,36 @@
-/** Requests over a raw socket, at any version that has a codec: what a client library would never send can be asked too. */
+/** A raw Kafka protocol client, for any API version and for requests that no library would send. */
 import { once } from 'node:events'
 import net from 'node:net'
 import { ByteReader, ByteWriter, FrameSplitter } from '@naru/base'
 import { type Api, hasResponseHeaderTags, skipHeaderTags, writeRequestHeader } from '@naru/protocol'
 
-/** What a question comes to where there is no answer. */
-export type Silence = 'closed' | 'silent'
+/** Why there is no response: the connection closed, or stayed silent until the timeout. */
+export type NoResponse = 'closed' | 'silent'
 
-const answerBytesMax = 256 << 20
-/** Far beyond what any answer takes: a broker that is silent for so long will stay so. */
-const silenceMsMax = 20_000
+const maxResponseBytes = 256 << 20
+/** Far longer than any expected response time. */
+const defaultRequestTimeoutMs = 20_000
 
 export class WireClient implements AsyncDisposable {
   readonly #address: { host: string; port: number }
   #socket: net.Socket | undefined
-  #splitter = new FrameSplitter(answerBytesMax)
+  #splitter = new FrameSplitter(maxResponseBytes)
   #frames: Buffer[] = []
   #wake: (() => void) | undefined
   #isClosed = false
   #correlationId = 0
-  readonly #silenceMs: number
+  readonly #requestTimeoutMs: number
 
-  constructor(bootstrap: string, { silenceMs = silenceMsMax } = {}) {
+  constructor(bootstrap: string, { requestTimeoutMs = defaultRequestTimeoutMs } = {}) {
     const [host, port] = bootstrap.split(':')
     this.#address = { host: host ?? '', port: Number(port) }
-    this.#silenceMs = silenceMs
+    this.#requestTimeoutMs = requestTimeoutMs
   }
 
-  /** Sends a request and decodes its answer. A connection that was closed is opened again. */
-  async ask<Q, R>(api: Api<Q, R>, apiVersion: number, request: Q): Promise<R | Silence> {
+  /** Sends a request and decodes its response. Reconnects if the connection was closed. */
+  async request<Q, R>(api: Api<Q, R>, apiVersion: number, request: Q): Promise<R | NoResponse> {
     await this.send(api, apiVersion, request)
-    return this.answer(api, apiVersion)
+    return this.receive(api, apiVersion)
   }
 
   async send<Q, R>(api: Api<Q, R>, apiVersion: number, request: Q): Promise<void> {
@@ -41,7 +41,7 @@ export class WireClient implements AsyncDisposable {
     await this.sendFrame(Buffer.concat(writer.finishChunks()))
   }
 
-  async answer<Q, R>(api: Api<Q, R>, apiVersion: number): Promise<R | Silence> {
+  async receive<Q, R>(api: Api<Q, R>, apiVersion: number): Promise<R | NoResponse> {
     const frame = await this.nextFrame()
     if (typeof frame === 'string') return frame
     const reader = new ByteReader(frame, 4)
@@ -49,7 +49,7 @@ export class WireClient implements AsyncDisposable {
     return api.decodeResponse(reader, apiVersion)
   }
 
-  /** Sends a frame of any content. */
+  /** Sends arbitrary bytes with a length prefix. */
   async sendFrame(content: Buffer): Promise<void> {
     const length = Buffer.alloc(4)
     length.writeInt32BE(content.length)
@@ -57,24 +57,24 @@ export class WireClient implements AsyncDisposable {
   }
 
   async sendBytes(bytes: Buffer): Promise<void> {
-    const socket = await this.#connected()
+    const socket = await this.#ensureConnected()
     socket.write(bytes)
   }
 
-  /** The next answer with its header. */
-  async nextFrame(): Promise<Buffer | Silence> {
-    const deadline = performance.now() + this.#silenceMs
+  /** The next response frame, including its header. */
+  async nextFrame(): Promise<Buffer | NoResponse> {
+    const deadline = performance.now() + this.#requestTimeoutMs
     for (;;) {
       const frame = this.#frames.shift()
       if (frame !== undefined) return frame
       if (this.#isClosed) return 'closed'
-      if (!(await this.#change(deadline - performance.now()))) return 'silent'
+      if (!(await this.#waitForEvent(deadline - performance.now()))) return 'silent'
     }
   }
 
-  #change(withinMs: number): Promise<boolean> {
+  #waitForEvent(timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(false), Math.max(0, withinMs))
+      const timer = setTimeout(() => resolve(false), Math.max(0, timeoutMs))
       this.#wake = () => {
         clearTimeout(timer)
         resolve(true)
@@ -82,12 +82,12 @@ export class WireClient implements AsyncDisposable {
     })
   }
 
-  async #connected(): Promise<net.Socket> {
+  async #ensureConnected(): Promise<net.Socket> {
     if (this.#socket !== undefined && !this.#isClosed) return this.#socket
     const socket = net.connect({ ...this.#address, noDelay: true })
     await once(socket, 'connect')
     this.#socket = socket
-    this.#splitter = new FrameSplitter(answerBytesMax)
+    this.#splitter = new FrameSplitter(maxResponseBytes)
     this.#frames = []
     this.#isClosed = false
     socket.on('error', () => {})

@@ -1,4 +1,4 @@
-// Creates a topic, lists all, or shows a group: go run ./admin create TOPIC PARTITIONS | topics | group GROUP
+// Creates a topic, lists topics or describes a group: go run ./admin create TOPIC PARTITIONS | topics | group GROUP
 package main
 
 import (
@@ -51,8 +51,8 @@ func create(connection *grpc.ClientConn, topic, partitions string) error {
 }
 
 func topics(connection *grpc.ClientConn) error {
-	found, err := naru.NewMetadataServiceClient(connection).ListTopics(context.Background(), &naru.ListTopicsRequest{})
-	for _, topic := range found.GetTopics() {
+	response, err := naru.NewMetadataServiceClient(connection).ListTopics(context.Background(), &naru.ListTopicsRequest{})
+	for _, topic := range response.GetTopics() {
 		fmt.Printf("%s: %d partitions\n", topic.Name, len(topic.Partitions))
 	}
 	return err
@@ -60,14 +60,14 @@ func topics(connection *grpc.ClientConn) error {
 
 func group(connection *grpc.ClientConn, id string) error {
 	groups := naru.NewGroupServiceClient(connection)
-	found, err := groups.GetGroup(context.Background(), &naru.GetGroupRequest{Group: id})
+	response, err := groups.GetGroup(context.Background(), &naru.GetGroupRequest{Group: id})
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%s: %s, %d members\n", id, found.State, len(found.Members))
-	reached, err := groups.GetGroupOffsets(context.Background(), &naru.GetGroupOffsetsRequest{Group: id})
-	for _, each := range reached.GetOffsets() {
-		fmt.Printf("%s/%d@%d  %d behind\n", each.Topic, each.Partition, each.GetOffset(), each.GetLag())
+	fmt.Printf("%s: %s, %d members\n", id, response.State, len(response.Members))
+	offsets, err := groups.GetGroupOffsets(context.Background(), &naru.GetGroupOffsetsRequest{Group: id})
+	for _, entry := range offsets.GetOffsets() {
+		fmt.Printf("%s/%d@%d  %d behind\n", entry.Topic, entry.Partition, entry.GetOffset(), entry.GetLag())
 	}
 	return err
 }

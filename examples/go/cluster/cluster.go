@@ -1,4 +1,4 @@
-// Package cluster connects to all brokers: calls go to them in turn, past those that are down.
+// Package cluster balances calls round-robin across the available brokers.
 package cluster
 
 import (
@@ -21,28 +21,28 @@ const serviceConfig = `{
   "methodConfig": [{"name": [{}], "waitForReady": true}]
 }`
 
-// Connect gives a connection to the brokers that NARU_GRPC names, or to those of this machine.
+// Connect returns a connection to the brokers in NARU_GRPC, or to the local cluster by default.
 func Connect() (*grpc.ClientConn, error) {
 	names := cmp.Or(os.Getenv("NARU_GRPC"), "localhost:9192,localhost:9193,localhost:9194")
 	var brokers []resolver.Address
 	for name := range strings.SplitSeq(names, ",") {
 		brokers = append(brokers, resolver.Address{Addr: name})
 	}
-	known := manual.NewBuilderWithScheme("naru")
-	known.InitialState(resolver.State{Addresses: brokers})
+	builder := manual.NewBuilderWithScheme("naru")
+	builder.InitialState(resolver.State{Addresses: brokers})
 
 	retry := backoff.DefaultConfig
-	retry.MaxDelay = time.Second // A broker that is back has calls again after a second, not after two minutes.
+	retry.MaxDelay = time.Second // Reconnect quickly; the default backoff reaches two minutes.
 	return grpc.NewClient("naru:///cluster",
-		grpc.WithResolvers(known),
+		grpc.WithResolvers(builder),
 		grpc.WithDefaultServiceConfig(serviceConfig),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: retry, MinConnectTimeout: 5 * time.Second}),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 	)
 }
 
-// MayPass says whether a call is to be repeated: a broker has died, or is slow, and the next one takes it.
-func MayPass(err error) bool {
+// IsRetriable reports whether the broker is down or slow, so that another should be tried.
+func IsRetriable(err error) bool {
 	code := status.Code(err)
 	return code == codes.Unavailable || code == codes.DeadlineExceeded
 }

@@ -1,4 +1,4 @@
-// Reads a topic together with the other members of a group: go run ./consume TOPIC GROUP
+// Consumes a topic as a member of a consumer group: go run ./consume TOPIC GROUP
 package main
 
 import (
@@ -19,26 +19,26 @@ func main() {
 	}
 	defer connection.Close()
 	start := &naru.ConsumeStart{
-		Topics: []string{os.Args[1]},
-		Group:  os.Args[2],
-		OrElse: &naru.Position{Position: &naru.Position_Earliest{Earliest: &naru.Earliest{}}},
-		// The same for every stream: a member that comes back has its partitions at once.
+		Topics:          []string{os.Args[1]},
+		Group:           os.Args[2],
+		AutoOffsetReset: &naru.Position{Position: &naru.Position_Earliest{Earliest: &naru.Earliest{}}},
+		// Reusing the member id on reconnect restores the assignment immediately.
 		MemberId: rand.Text(),
 	}
 	for {
-		if err := consume(naru.NewConsumerServiceClient(connection), start); !cluster.MayPass(err) {
+		if err := consume(naru.NewConsumerServiceClient(connection), start); !cluster.IsRetriable(err) {
 			log.Fatal(err)
 		}
 	}
 }
 
-// consume reads until the stream breaks.
+// consume reads until the stream fails.
 func consume(consumer naru.ConsumerServiceClient, start *naru.ConsumeStart) error {
 	stream, err := consumer.Consume(context.Background())
 	if err != nil {
 		return err
 	}
-	// Why a stream broke, Recv tells.
+	// Send errors are ignored because Recv returns the stream's status.
 	stream.Send(&naru.ConsumeRequest{Frame: &naru.ConsumeRequest_Start{Start: start}})
 	for {
 		response, err := stream.Recv()
@@ -54,7 +54,7 @@ func consume(consumer naru.ConsumerServiceClient, start *naru.ConsumeStart) erro
 			fmt.Printf("%s/%d@%d  %s\n", batch.Topic, batch.Partition, record.Offset, record.Value)
 			done.Offset = record.Offset + 1
 		}
-		// Only now: what is not processed comes again, to this member or to another.
+		// Acknowledge after processing: unacknowledged records are redelivered.
 		processed := &naru.Processed{Offsets: []*naru.PartitionOffset{done}}
 		stream.Send(&naru.ConsumeRequest{Frame: &naru.ConsumeRequest_Processed{Processed: processed}})
 	}

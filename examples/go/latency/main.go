@@ -1,5 +1,5 @@
-// Writes records of 1 KB at an even pace, each to the broker that leads its partition, and says how long that takes:
-// go run ./latency TOPIC [WRITES A SECOND] [SECONDS]
+// Measures produce latency by sending 1 KB records to the partition leaders at a fixed rate:
+// go run ./latency TOPIC [WRITES PER SECOND] [SECONDS]
 package main
 
 import (
@@ -19,34 +19,34 @@ import (
 )
 
 func main() {
-	topic, rate, seconds := os.Args[1], number(2, 500), number(3, 10)
+	topic, rate, seconds := os.Args[1], intArg(2, 500), intArg(3, 10)
 	writes, err := leaders(topic)
 	if err != nil {
 		log.Fatal(err)
 	}
-	// The first ones open the connections.
+	// Warm up the connections.
 	for _, write := range writes {
 		write()
 	}
 
-	took := make([]time.Duration, rate*seconds)
+	latencies := make([]time.Duration, rate*seconds)
 	start := time.Now()
-	var underWay sync.WaitGroup
-	for i := range took {
-		// Each begins when it is due, however long those before it take.
+	var inFlight sync.WaitGroup
+	for i := range latencies {
+		// Start each write on schedule, to avoid coordinated omission.
 		time.Sleep(time.Until(start.Add(time.Duration(i) * time.Second / time.Duration(rate))))
-		underWay.Go(func() { took[i] = writes[i%len(writes)]() })
+		inFlight.Go(func() { latencies[i] = writes[i%len(writes)]() })
 	}
-	underWay.Wait()
+	inFlight.Wait()
 
-	slices.Sort(took)
-	at := func(share float64) float64 {
-		return took[int(share*float64(len(took)-1))].Seconds() * 1000
+	slices.Sort(latencies)
+	quantile := func(q float64) float64 {
+		return latencies[int(q*float64(len(latencies)-1))].Seconds() * 1000
 	}
-	fmt.Printf("%d writes: p50 %.2f ms, p99 %.2f ms, longest %.2f ms\n", len(took), at(0.5), at(0.99), at(1))
+	fmt.Printf("%d writes: p50 %.2f ms, p99 %.2f ms, longest %.2f ms\n", len(latencies), quantile(0.5), quantile(0.99), quantile(1))
 }
 
-// leaders gives a write to each partition of the topic, which says how long it took.
+// leaders returns one function per partition that writes a record and returns the latency.
 func leaders(topic string) ([]func() time.Duration, error) {
 	brokers, err := cluster.Connect()
 	if err != nil {
@@ -86,13 +86,13 @@ func write(leader naru.ProducerServiceClient, topic string, partition int32) fun
 	}
 }
 
-func number(argument, otherwise int) int {
+func intArg(argument, fallback int) int {
 	if len(os.Args) <= argument {
-		return otherwise
+		return fallback
 	}
 	value, err := strconv.Atoi(os.Args[argument])
 	if err != nil || value < 1 {
-		log.Fatalf("%s is no positive number", os.Args[argument])
+		log.Fatalf("rate and duration must be positive integers, got %s", os.Args[argument])
 	}
 	return value
 }

@@ -1,4 +1,4 @@
-// Writes each line of its input as a record: go run ./produce TOPIC
+// Produces each line of stdin as a record: go run ./produce TOPIC
 package main
 
 import (
@@ -25,11 +25,11 @@ func main() {
 
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
-		answer, err := produce(producer, topic, lines.Bytes())
+		response, err := produce(producer, topic, lines.Bytes())
 		if err != nil {
 			log.Fatal(err)
 		}
-		written := answer.Records[0]
+		written := response.Records[0]
 		fmt.Printf("%s/%d@%d\n", topic, written.Partition, written.Offset)
 	}
 }
@@ -38,15 +38,15 @@ func produce(producer naru.ProducerServiceClient, topic string, value []byte) (*
 	request := &naru.ProduceRequest{
 		Topic:   topic,
 		Records: []*naru.Record{{Value: value}},
-		// With the key a record is written once, however often the call is repeated.
+		// The idempotency key prevents duplicates on retry.
 		IdempotencyKey: rand.Text(),
 	}
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		answer, err := producer.Produce(ctx, request)
+		response, err := producer.Produce(ctx, request)
 		cancel()
-		if !cluster.MayPass(err) {
-			return answer, err
+		if !cluster.IsRetriable(err) {
+			return response, err
 		}
 	}
 }

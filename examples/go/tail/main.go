@@ -1,4 +1,4 @@
-// Prints the records of a topic as they come, from the oldest on: go run ./tail TOPIC
+// Follows a topic from the earliest offset: go run ./tail TOPIC
 package main
 
 import (
@@ -24,13 +24,13 @@ func main() {
 		NextOffsets: map[int32]int64{},
 	}
 	for {
-		if err := tail(naru.NewConsumerServiceClient(connection), request); !cluster.MayPass(err) {
+		if err := tail(naru.NewConsumerServiceClient(connection), request); !cluster.IsRetriable(err) {
 			log.Fatal(err)
 		}
 	}
 }
 
-// tail reads until the stream breaks, and notes in the request where the next one goes on.
+// tail reads until the stream fails, and records the resume offsets in the request.
 func tail(consumer naru.ConsumerServiceClient, request *naru.TailRequest) error {
 	stream, err := consumer.Tail(context.Background(), request)
 	if err != nil {

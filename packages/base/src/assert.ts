@@ -6,7 +6,7 @@ export class AssertionError extends Error {
   override readonly name = 'AssertionError'
 }
 
-/** Stays on in production: code that has lost an invariant stops instead of guessing. */
+/** Enabled in production: continuing after an invariant violation could corrupt state. */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionError(message)
 }

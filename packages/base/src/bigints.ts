@@ -1,4 +1,4 @@
-/** What `Math` has for numbers only. */
+/** `Math.min` and `Math.max` do not accept bigints. */
 export function min(a: bigint, b: bigint): bigint {
   return a < b ? a : b
 }
@@ -7,6 +7,6 @@ export function max(a: bigint, b: bigint): bigint {
   return a > b ? a : b
 }
 
-export function clamp(value: bigint, least: bigint, most: bigint): bigint {
-  return value < least ? least : min(value, most)
+export function clamp(value: bigint, lowerBound: bigint, upperBound: bigint): bigint {
+  return value < lowerBound ? lowerBound : min(value, upperBound)
 }

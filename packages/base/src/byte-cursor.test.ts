@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { ByteReader, DecodeError } from './byte-reader.ts'
 import { ByteWriter } from './byte-writer.ts'
 
-it('ByteReader reads what ByteWriter wrote, however often the buffer grew', () => {
+it('ByteReader and ByteWriter round-trip values across buffer growth', () => {
   const values = fc.array(
     fc.record({
       int32: fc.integer(),
@@ -52,7 +52,7 @@ it('ByteReader throws DecodeError for any read past the end', () => {
   expect(() => reader.unsignedVarint()).toThrow(DecodeError)
 })
 
-it('ByteReader refuses varints that are longer than their type', () => {
+it('ByteReader rejects varints that overflow their type', () => {
   const long = Buffer.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01])
   expect(() => new ByteReader(long).unsignedVarint()).toThrow(DecodeError)
   expect(() => new ByteReader(long).varlong()).toThrow(DecodeError)

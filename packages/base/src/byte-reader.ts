@@ -1,13 +1,16 @@
 import { readInt64BE } from './int64.ts'
 import { unzigzag, unzigzag64 } from './varint.ts'
 
-/** Bytes that are not what their format says: always the sender's fault, never ours. */
+/** Malformed input. Indicates a fault of the sender, not a bug in the reader. */
 export class DecodeError extends Error {
   override readonly name = 'DecodeError'
   readonly code = 'DECODE_ERROR'
 }
 
-/** A bounds-checked cursor over bytes. Every method throws {@link DecodeError} instead of reading past the end. */
+/**
+ * A bounds-checked cursor over bytes. Every method throws {@link DecodeError} instead of reading
+ * past the end.
+ */
 export class ByteReader {
   readonly buffer: Buffer
   readonly end: number
@@ -23,48 +26,48 @@ export class ByteReader {
     return this.end - this.position
   }
 
-  /** Moves past `size` bytes and returns where they began. */
-  take(size: number): number {
-    const from = this.position
-    if (size < 0 || size > this.end - from) {
-      throw new DecodeError(`Cannot read ${size} bytes: ${this.end - from} remain`)
+  /** Advances by `size` bytes and returns the previous position. */
+  advance(size: number): number {
+    const start = this.position
+    if (size < 0 || size > this.end - start) {
+      throw new DecodeError(`Cannot read ${size} bytes: ${this.end - start} remain`)
     }
-    this.position = from + size
-    return from
+    this.position = start + size
+    return start
   }
 
   int8(): number {
-    return this.buffer.readInt8(this.take(1))
+    return this.buffer.readInt8(this.advance(1))
   }
 
   int16(): number {
-    return this.buffer.readInt16BE(this.take(2))
+    return this.buffer.readInt16BE(this.advance(2))
   }
 
   uint16(): number {
-    return this.buffer.readUInt16BE(this.take(2))
+    return this.buffer.readUInt16BE(this.advance(2))
   }
 
   int32(): number {
-    return this.buffer.readInt32BE(this.take(4))
+    return this.buffer.readInt32BE(this.advance(4))
   }
 
   uint32(): number {
-    return this.buffer.readUInt32BE(this.take(4))
+    return this.buffer.readUInt32BE(this.advance(4))
   }
 
   int64(): bigint {
-    return readInt64BE(this.buffer, this.take(8))
+    return readInt64BE(this.buffer, this.advance(8))
   }
 
   float64(): number {
-    return this.buffer.readDoubleBE(this.take(8))
+    return this.buffer.readDoubleBE(this.advance(8))
   }
 
   unsignedVarint(): number {
     let value = 0
     for (let shift = 0; shift < 35; shift += 7) {
-      const byte = this.buffer[this.take(1)] as number
+      const byte = this.buffer[this.advance(1)] as number
       value |= (byte & 0x7f) << shift
       if (byte < 0x80) {
         if (shift === 28 && byte > 0x0f) break
@@ -79,16 +82,16 @@ export class ByteReader {
   }
 
   varlong(): bigint {
-    // Most are short, and numbers cost less.
+    // Fast path: most values are small, and numbers are cheaper than bigints.
     let low = 0
     for (let shift = 0; shift < 28; shift += 7) {
-      const byte = this.buffer[this.take(1)] as number
+      const byte = this.buffer[this.advance(1)] as number
       low |= (byte & 0x7f) << shift
       if (byte < 0x80) return BigInt(unzigzag(low))
     }
     let value = BigInt(low)
     for (let shift = 28n; shift < 70n; shift += 7n) {
-      const byte = this.buffer[this.take(1)] as number
+      const byte = this.buffer[this.advance(1)] as number
       value |= BigInt(byte & 0x7f) << shift
       if (byte < 0x80) {
         if (shift === 63n && byte > 1) break
@@ -98,14 +101,14 @@ export class ByteReader {
     throw new DecodeError('Varlong is longer than 64 bits')
   }
 
-  /** A view of the next `size` bytes: no copy, so it lives as long as the buffer does. */
+  /** Returns a zero-copy view of the next `size` bytes, which retains the underlying buffer. */
   bytes(size: number): Buffer {
-    const from = this.take(size)
-    return this.buffer.subarray(from, from + size)
+    const start = this.advance(size)
+    return this.buffer.subarray(start, start + size)
   }
 
   utf8(size: number): string {
-    const from = this.take(size)
-    return this.buffer.toString('utf8', from, from + size)
+    const start = this.advance(size)
+    return this.buffer.toString('utf8', start, start + size)
   }
 }

@@ -1,10 +1,13 @@
 import type { ConnectionQuota } from './connection-quota.ts'
 
-/** The port of byte streams between programs: TCP in production, queues in the simulator. */
+/** Byte stream abstraction: TCP in production, in-memory queues in the simulator. */
 export interface ByteTransport {
   /** Listens on `host:port` (port 0 picks a free one). `accept` is called once per connection. */
   listen(address: Address, accept: (socket: ByteSocket) => void): Promise<ByteServer>
-  /** Rejects with a {@link TransportError} when nothing answers within `timeoutMs`, or `quota` is exhausted. */
+  /**
+   * Rejects with a {@link TransportError} if the connection is not established within `timeoutMs`
+   * or `quota` is exhausted.
+   */
   connect(address: Address, timeoutMs: number, quota?: ConnectionQuota): Promise<ByteSocket>
 }
 
@@ -15,34 +18,35 @@ export interface Address {
 
 export interface ByteServer {
   readonly address: Address
-  /** Stops listening; connections that exist stay. */
+  /** Stops listening. Established connections stay open. */
   close(): Promise<void>
 }
 
-/** One connection. Its events are set once, before the turn in which it was handed out ends. */
+/** A connection. Call `handle` once, in the event-loop tick in which the socket is received. */
 export interface ByteSocket {
   readonly remote: Address
   readonly local: Address
   handle(events: {
-    /** A chunk in order. Its buffer belongs to the receiver: it is never written again by the transport. */
+    /** Delivers chunks in order. The receiver owns the buffer; the transport never reuses it. */
     data(chunk: Buffer): void
-    /** Room again after `write` returned false. */
+    /** Called when the socket is writable again after `write` returned false. */
     drain(): void
-    /** The connection is over; called exactly once. */
+    /** Called exactly once, when the connection has closed. */
     close(error: TransportError | undefined): void
   }): void
   /**
-   * Queues the buffers in order. False means: wait for `drain` before writing more. `onTaken` is called in order, when they have left the
-   * queue and may be reused; on a connection that ends before, it may never be.
+   * Queues the buffers. Returns false if the caller should wait for `drain`. `onFlushed` callbacks
+   * run in write order, once the buffers have left the queue and may be reused. They may never run
+   * if the connection closes first.
    */
-  write(buffers: readonly Uint8Array[], onTaken?: () => void): boolean
+  write(buffers: readonly Uint8Array[], onFlushed?: () => void): boolean
   /** Bytes that were written and not yet handed to the kernel. */
   readonly queuedBytes: number
   pause(): void
   resume(): void
-  /** Sends what is queued, then closes. */
+  /** Flushes queued data, then closes. */
   end(): void
-  /** Drops what is queued and closes at once (RST). */
+  /** Discards queued data and closes immediately (RST). */
   reset(): void
 }
 

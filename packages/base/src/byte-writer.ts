@@ -1,14 +1,14 @@
 import { writeInt64BE } from './int64.ts'
 import { zigzag, zigzag64 } from './varint.ts'
 
-/** Smaller bytes are cheaper to copy than to hand on as a buffer of their own. */
-const referenceBytesMin = 1024
+/** Below this size, copying is cheaper than emitting a separate chunk. */
+const minReferenceBytes = 1024
 
-/** A growing buffer with a cursor. Values out of range are bugs of the caller and throw RangeError. */
+/** A growable buffer with a cursor. Out-of-range values are caller bugs and throw RangeError. */
 export class ByteWriter {
   #buffer: Buffer
   #position = 0
-  /** Finished pieces, when large values were taken by reference. */
+  /** Completed chunks. Used only when large values are written by reference. */
   readonly #chunks: Buffer[] = []
   #chunksBytes = 0
   #chunkStart = 0
@@ -28,56 +28,59 @@ export class ByteWriter {
     return this.#buffer.subarray(0, this.#position)
   }
 
-  /** What was written so far, large values as the buffers that they came in. */
+  /** Returns the output as chunks. Values written by reference are not copied. */
   finishChunks(): Buffer[] {
-    this.#cut()
+    this.#sealChunk()
     return this.#chunks
   }
 
-  /** Writes bytes without a copy when they are large: they must not change until the chunks are sent. */
+  /**
+   * Writes bytes without a copy when they are large: they must not change until the chunks are
+   * sent.
+   */
   reference(value: Buffer): void {
-    if (value.length < referenceBytesMin) {
+    if (value.length < minReferenceBytes) {
       this.bytes(value)
       return
     }
-    this.#cut()
+    this.#sealChunk()
     this.#chunks.push(value)
     this.#chunksBytes += value.length
   }
 
   int8(value: number): void {
-    const at = this.#grow(1)
-    this.#buffer.writeInt8(value, at)
+    const position = this.#reserve(1)
+    this.#buffer.writeInt8(value, position)
   }
 
   int16(value: number): void {
-    const at = this.#grow(2)
-    this.#buffer.writeInt16BE(value, at)
+    const position = this.#reserve(2)
+    this.#buffer.writeInt16BE(value, position)
   }
 
   uint16(value: number): void {
-    const at = this.#grow(2)
-    this.#buffer.writeUInt16BE(value, at)
+    const position = this.#reserve(2)
+    this.#buffer.writeUInt16BE(value, position)
   }
 
   int32(value: number): void {
-    const at = this.#grow(4)
-    this.#buffer.writeInt32BE(value, at)
+    const position = this.#reserve(4)
+    this.#buffer.writeInt32BE(value, position)
   }
 
   uint32(value: number): void {
-    const at = this.#grow(4)
-    this.#buffer.writeUInt32BE(value, at)
+    const position = this.#reserve(4)
+    this.#buffer.writeUInt32BE(value, position)
   }
 
   int64(value: bigint): void {
-    const at = this.#grow(8)
-    writeInt64BE(this.#buffer, value, at)
+    const position = this.#reserve(8)
+    writeInt64BE(this.#buffer, value, position)
   }
 
   float64(value: number): void {
-    const at = this.#grow(8)
-    this.#buffer.writeDoubleBE(value, at)
+    const position = this.#reserve(8)
+    this.#buffer.writeDoubleBE(value, position)
   }
 
   unsignedVarint(value: number): void {
@@ -103,43 +106,46 @@ export class ByteWriter {
   }
 
   bytes(value: Uint8Array): void {
-    const at = this.#grow(value.length)
-    this.#buffer.set(value, at)
+    const position = this.#reserve(value.length)
+    this.#buffer.set(value, position)
   }
 
-  /** Writes the text without a length; returns nothing because the caller wrote `Buffer.byteLength(text)` before. */
+  /** Writes no length prefix; the caller writes `Buffer.byteLength(value)` first. */
   utf8(value: string): void {
     const size = Buffer.byteLength(value)
-    const at = this.#grow(size)
-    this.#buffer.write(value, at, size, 'utf8')
+    const position = this.#reserve(size)
+    this.#buffer.write(value, position, size, 'utf8')
   }
 
-  /** An empty writer for a part whose size goes before it. */
+  /** Returns an empty writer for a size-prefixed section. */
   nested(): ByteWriter {
     return new ByteWriter(64)
   }
 
   #byte(value: number): void {
-    const at = this.#grow(1)
-    this.#buffer[at] = value
+    const position = this.#reserve(1)
+    this.#buffer[position] = value
   }
 
-  #cut(): void {
+  #sealChunk(): void {
     if (this.#position === this.#chunkStart) return
     this.#chunks.push(this.#buffer.subarray(this.#chunkStart, this.#position))
     this.#chunksBytes += this.#position - this.#chunkStart
     this.#chunkStart = this.#position
   }
 
-  /** Makes room and moves on; may replace the buffer, so it is called before the buffer is named. */
-  #grow(size: number): number {
-    const from = this.#position
-    if (from + size > this.#buffer.length) {
-      const larger = Buffer.allocUnsafe(Math.max(this.#buffer.length * 2, from + size))
-      this.#buffer.copy(larger, this.#chunkStart, this.#chunkStart, from)
+  /**
+   * Reserves `size` bytes and returns their position. May reallocate, so call it before reading
+   * `#buffer`.
+   */
+  #reserve(size: number): number {
+    const start = this.#position
+    if (start + size > this.#buffer.length) {
+      const larger = Buffer.allocUnsafe(Math.max(this.#buffer.length * 2, start + size))
+      this.#buffer.copy(larger, this.#chunkStart, this.#chunkStart, start)
       this.#buffer = larger
     }
-    this.#position = from + size
-    return from
+    this.#position = start + size
+    return start
   }
 }

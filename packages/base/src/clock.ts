@@ -1,13 +1,15 @@
-/** The port of time. Only `platform` and the simulator implement it. */
+/** Time source and scheduler. Implemented only by `platform` and the simulator. */
 export interface Clock {
-  /** Wall-clock milliseconds since the epoch: for record timestamps and retention, never for timers. */
+  /**
+   * Wall-clock milliseconds since the epoch: for record timestamps and retention, never for timers.
+   */
   now(): number
-  /** Milliseconds that never go back, from an arbitrary start: for durations and deadlines. */
+  /** Monotonic milliseconds from an arbitrary origin, for durations and deadlines. */
   monotonic(): number
   /** Calls back once, after at least `delayMs`. Does not keep the process alive. */
   setTimer(delayMs: number, callback: () => void): Timer
-  /** Calls back when everything that has arrived in this turn of the event loop has been handled. */
-  afterTurn(callback: () => void): void
+  /** Calls back after the I/O events of the current event-loop tick, like `setImmediate`. */
+  setImmediate(callback: () => void): void
 }
 
 export interface Timer {

@@ -1,25 +1,26 @@
 /**
- * The port of the disk. What it promises is what POSIX promises, no more: data is durable after `datasync` or `sync` of
- * the file, a name is durable after `syncDirectory` of its parent, and writes to a direct file are durable when they
- * complete. All paths are absolute. Failures reject with a {@link FileSystemError}.
+ * File system abstraction with POSIX durability guarantees: file data is durable after `datasync`,
+ * a directory entry after `syncDirectory` of its parent, and a write to a direct file on
+ * completion. All paths are absolute. Failures reject with a {@link FileSystemError}.
  */
 export interface FileSystem {
   /**
-   * `read` opens for reading only, the others for reading and writing. `read` and `update` fail when absent, `write` creates when
-   * absent, `create` fails when present.
+   * `read` opens read-only, the other modes read-write. `read` and `update` require the file to
+   * exist, `write` creates it if missing, and `create` fails if it exists.
    */
   open(path: string, mode: 'read' | 'update' | 'write' | 'create'): Promise<File>
   /**
-   * Opens an existing preallocated file whose writes are durable on completion (`O_DIRECT | O_DSYNC` where the file system
-   * allows, else `O_DSYNC`). Positions, lengths and buffer addresses are multiples of 4096.
+   * Opens an existing preallocated file whose writes are durable on completion (`O_DIRECT |
+   * O_DSYNC` where the file system allows, else `O_DSYNC`). Positions, lengths and buffer addresses
+   * are multiples of 4096.
    */
   openDirect(path: string): Promise<DirectFile>
   /** Names only, in no particular order. */
   list(directory: string): Promise<string[]>
-  /** Like `mkdir -p`. Names are durable after `syncDirectory` of each parent that changed. */
+  /** Like `mkdir -p`. New entries are durable after `syncDirectory` of each modified parent. */
   makeDirectory(path: string): Promise<void>
   rename(from: string, to: string): Promise<void>
-  /** Removes a file; absent is not an error. */
+  /** Removes a file if it exists. */
   remove(path: string): Promise<void>
   /**
    * Removes a directory if it exists and is empty. There is deliberately no recursive removal:
@@ -27,7 +28,7 @@ export interface FileSystem {
    */
   removeDirectoryIfEmpty(path: string): Promise<void>
   syncDirectory(path: string): Promise<void>
-  /** Size in bytes and kind, or undefined when there is nothing at `path`. */
+  /** Resolves with undefined if `path` does not exist. */
   stat(
     path: string,
   ): Promise<{ sizeBytes: number; isDirectory: boolean; modifiedMs: number } | undefined>
@@ -35,11 +36,13 @@ export interface FileSystem {
   lstat(path: string): Promise<EntryStatus | undefined>
   /** The absolute path with symbolic links resolved. Its last components need not exist. */
   realPath(path: string): Promise<string>
-  /** Whether a process holds a lock on the file. Read-only; false where that cannot be seen. */
+  /**
+   * Whether a process holds a lock on the file. Read-only; false if the platform cannot report it.
+   */
   isLocked(path: string): Promise<boolean>
   /** Sets what `stat` reports as `modifiedMs`. A power loss may undo it. */
   setModifiedTime(path: string, modifiedMs: number): Promise<void>
-  /** Whole file; small files only. */
+  /** Reads an entire file into memory. For small files only. */
   readFile(path: string): Promise<Buffer>
   /** Free and total bytes of the disk that holds `path`. */
   diskSpace(path: string): Promise<{ totalBytes: number; usableBytes: number }>
@@ -55,11 +58,14 @@ interface EntryStatus {
 export interface File {
   /** Fills `target` from `position`; returns the bytes read, fewer only at the end of the file. */
   read(target: Uint8Array, position: number): Promise<number>
-  /** As `read`, on the calling thread: for small reads from the page cache, where a thread-pool hop costs ten times the read. */
+  /**
+   * Synchronous `read`, for small page cache hits, where a thread pool hop costs ten times as much
+   * as the read.
+   */
   readSync(target: Uint8Array, position: number): number
-  /** Writes all of `buffers`, one after the other, at `position`. */
+  /** Writes all of `buffers` contiguously at `position`. */
   write(buffers: readonly Uint8Array[], position: number): Promise<void>
-  /** As `write`, on the calling thread: for small appends. After EAGAIN, repeat it with `write`. */
+  /** Synchronous `write`, for small appends. On EAGAIN, retry with `write`. */
   writeSync(buffers: readonly Uint8Array[], position: number): void
   truncate(sizeBytes: number): Promise<void>
   /** Makes data and size durable (`fdatasync`). */
@@ -74,7 +80,7 @@ export interface DirectFile {
   close(): Promise<void>
 }
 
-/** Stable codes of what a disk can answer. `code` is the errno name: ENOENT, EEXIST, ENOSPC, EIO, EMFILE, EACCES, EROFS … */
+/** `code` is the errno name: ENOENT, EEXIST, ENOSPC, EIO, EMFILE, EACCES, EROFS … */
 export class FileSystemError extends Error {
   override readonly name = 'FileSystemError'
   readonly code: string
@@ -91,8 +97,8 @@ export class FileSystemError extends Error {
     return this.code === 'ENOSPC' || this.code === 'EDQUOT'
   }
 
-  /** There are no descriptors or no memory left: no fault of the disk, and soon over. */
-  get isShortage(): boolean {
+  /** Out of file descriptors or memory: a transient condition, not a disk failure. */
+  get isResourceExhausted(): boolean {
     return ['EMFILE', 'ENFILE', 'ENOMEM'].includes(this.code)
   }
 }

@@ -1,103 +1,115 @@
 import { DecodeError } from './byte-reader.ts'
 
-/** Of an int32. */
+/** Size of the int32 length prefix. */
 const lengthBytes = 4
 /** Smaller parts are merged: a buffer for each trickled byte would cost hundreds of bytes. */
 const minPartBytes = 1 << 10
 
 /**
- * Cuts a byte stream into frames: a head that ends with an int32 length, then that many bytes. A frame that lies in one chunk is a view of it;
- * any other is joined once, when all of it has arrived, so a length alone allocates nothing.
+ * Splits a byte stream into frames, each a header ending in an int32 length followed by that many
+ * bytes. A frame within one chunk is returned as a view. Other frames are concatenated once
+ * complete, so a length prefix alone allocates nothing.
  */
 export class FrameSplitter {
   readonly #maxBytes: number
-  readonly #headBytes: number
-  /** Of the frame that has not arrived whole. */
+  readonly #headerBytes: number
+  /** Received parts of the incomplete frame. */
   #parts: Buffer[] = []
-  /** The memory of the last part, if small parts are being gathered in it. */
-  #gathered: Buffer | undefined
+  /** Backing buffer of the last part while small parts are being coalesced. */
+  #coalesceBuffer: Buffer | undefined
   #pendingBytes = 0
-  /** Its size with the head. Undefined while it has not been read. */
-  #wholeBytes: number | undefined
+  /** Size of the current frame including its header. Undefined until the header is read. */
+  #frameBytes: number | undefined
 
-  constructor(maxBytes: number, headBytes = lengthBytes) {
+  constructor(maxBytes: number, headerBytes = lengthBytes) {
     this.#maxBytes = maxBytes
-    this.#headBytes = headBytes
+    this.#headerBytes = headerBytes
   }
 
-  /** Bytes of the frame that has not arrived whole. */
+  /** Buffered bytes of the incomplete frame. */
   get pendingBytes(): number {
     return this.#pendingBytes
   }
 
-  /** The announced length of the incomplete frame; 0 until its head has arrived. */
+  /** The declared length of the incomplete frame; 0 until its header has arrived. */
   get pendingLength(): number {
-    return (this.#wholeBytes ?? this.#headBytes) - this.#headBytes
+    return (this.#frameBytes ?? this.#headerBytes) - this.#headerBytes
   }
 
-  /** The first `bytes` of the incomplete frame, after its head. */
+  /** The first `bytes` of the incomplete frame, after its header. */
   peek(bytes: number): Buffer {
-    return Buffer.concat(this.#parts, this.#headBytes + bytes).subarray(this.#headBytes)
+    return Buffer.concat(this.#parts, this.#headerBytes + bytes).subarray(this.#headerBytes)
   }
 
   /** Discards the incomplete frame. */
   clear(): void {
     this.#parts = []
-    this.#gathered = undefined
+    this.#coalesceBuffer = undefined
     this.#pendingBytes = 0
-    this.#wholeBytes = undefined
+    this.#frameBytes = undefined
   }
 
-  /** The frames that `chunk` completes. Throws DecodeError where a length is negative or too large, after the frames before it. */
+  /**
+   * Yields the frames that `chunk` completes. Throws DecodeError on reaching a negative or
+   * oversized length.
+   */
   *push(chunk: Buffer): Generator<Buffer> {
-    let at = 0
-    while (at < chunk.length) {
-      this.#wholeBytes ??= this.#readHead(chunk, at)
-      const to = at + (this.#wholeBytes ?? this.#headBytes) - this.#pendingBytes
-      if (to > chunk.length) {
-        this.#keep(at === 0 ? chunk : chunk.subarray(at))
+    let position = 0
+    while (position < chunk.length) {
+      this.#frameBytes ??= this.#readHeader(chunk, position)
+      const end = position + (this.#frameBytes ?? this.#headerBytes) - this.#pendingBytes
+      if (end > chunk.length) {
+        this.#bufferPart(position === 0 ? chunk : chunk.subarray(position))
         return
       }
-      this.#wholeBytes = undefined
+      this.#frameBytes = undefined
       yield this.#pendingBytes === 0
-        ? chunk.subarray(at + this.#headBytes, to)
-        : this.#join(chunk.subarray(0, to))
-      at = to
+        ? chunk.subarray(position + this.#headerBytes, end)
+        : this.#join(chunk.subarray(0, end))
+      position = end
     }
   }
 
-  /** The size of the next frame with its head. Undefined while a part of the head is missing. */
-  #readHead(chunk: Buffer, at: number): number | undefined {
-    const headBytes = this.#headBytes
-    if (this.#pendingBytes + chunk.length - at < headBytes) return undefined
+  /**
+   * Returns the size of the next frame including its header, or undefined if the header is
+   * incomplete.
+   */
+  #readHeader(chunk: Buffer, position: number): number | undefined {
+    const headerBytes = this.#headerBytes
+    if (this.#pendingBytes + chunk.length - position < headerBytes) return undefined
     const bytes =
-      this.#pendingBytes === 0 ? chunk : Buffer.concat([...this.#parts, chunk], headBytes)
-    const length = bytes.readInt32BE(at + headBytes - lengthBytes)
+      this.#pendingBytes === 0 ? chunk : Buffer.concat([...this.#parts, chunk], headerBytes)
+    const length = bytes.readInt32BE(position + headerBytes - lengthBytes)
     if (length < 0 || length > this.#maxBytes) {
-      throw new DecodeError(`Frame of ${length} bytes: at most ${this.#maxBytes} are taken`)
+      throw new DecodeError(
+        `Frame length must be between 0 and ${this.#maxBytes} bytes, got ${length}`,
+      )
     }
-    return headBytes + length
+    return headerBytes + length
   }
 
-  #keep(part: Buffer): void {
+  #bufferPart(part: Buffer): void {
     this.#pendingBytes += part.length
     const last = this.#parts.at(-1)
     if (last === undefined || last.length + part.length > minPartBytes) {
       this.#parts.push(part)
-      this.#gathered = undefined
+      this.#coalesceBuffer = undefined
       return
     }
-    if (this.#gathered === undefined) {
-      this.#gathered = Buffer.allocUnsafeSlow(minPartBytes)
-      last.copy(this.#gathered)
+    if (this.#coalesceBuffer === undefined) {
+      this.#coalesceBuffer = Buffer.allocUnsafeSlow(minPartBytes)
+      last.copy(this.#coalesceBuffer)
     }
-    part.copy(this.#gathered, last.length)
-    this.#parts[this.#parts.length - 1] = this.#gathered.subarray(0, last.length + part.length)
+    part.copy(this.#coalesceBuffer, last.length)
+    this.#parts[this.#parts.length - 1] = this.#coalesceBuffer.subarray(
+      0,
+      last.length + part.length,
+    )
   }
 
   #join(last: Buffer): Buffer {
-    const whole = Buffer.concat([...this.#parts, last])
+    const frame = Buffer.concat([...this.#parts, last])
     this.clear()
-    return whole.subarray(this.#headBytes)
+    return frame.subarray(this.#headerBytes)
   }
 }

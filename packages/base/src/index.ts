@@ -1,5 +1,6 @@
 export { AssertionError, assert } from './assert.ts'
 export { clamp, max, min } from './bigints.ts'
+export { BufferPool } from './buffer-pool.ts'
 export { ByteReader, DecodeError } from './byte-reader.ts'
 export type { Address, ByteServer, ByteSocket, ByteTransport } from './byte-transport.ts'
 export { TransportError } from './byte-transport.ts'
@@ -23,10 +24,9 @@ export type {
   StreamClose,
   StreamService,
 } from './message-network.ts'
-export { pause } from './pause.ts'
 export { type Random, randomId } from './random.ts'
+export { sleep } from './sleep.ts'
 export type { MemoryHolder } from './slow-client-monitor.ts'
-export { SpareBuffers } from './spare-buffers.ts'
 export { TimeSlicer } from './time-slicer.ts'
 export { TransientSet } from './transient-set.ts'
 export { unsignedVarintSize, zigzag, zigzag64 } from './varint.ts'

@@ -1,4 +1,7 @@
-/** The port of logs. `event` is a stable kebab-case name; fields are flat and hold no payloads and no secrets. */
+/**
+ * Structured logger. `event` is a stable kebab-case name; fields are flat and must not contain
+ * payloads or secrets.
+ */
 export interface Logger {
   debug(event: string, fields?: LogFields): void
   info(event: string, fields?: LogFields): void
@@ -10,7 +13,7 @@ export interface Logger {
 
 export type LogFields = Readonly<Record<string, unknown>>
 
-/** Says nothing; for tests. */
+/** Discards all output. For tests. */
 export const silentLogger: Logger = {
   debug() {},
   info() {},

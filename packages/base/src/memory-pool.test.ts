@@ -83,11 +83,11 @@ it('evicts only slow holders of scarce memory, and only under pressure', () => {
     holder('steady', 'request', 50),
     holder('unrelated', 'response', 0),
   ]
-  for (const each of holders) pool.watch(each)
+  for (const client of holders) pool.watch(client)
   expect(timers).toEqual([])
   const held = exhaust()
   for (let sample = 0; sample < 20; sample++) {
-    for (const each of holders) each.transferredBytes += each.rate
+    for (const client of holders) client.transferredBytes += client.rate
     timers.shift()?.()
   }
   expect(evicted).toEqual(['silent', 'trickling'])

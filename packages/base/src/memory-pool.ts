@@ -175,7 +175,8 @@ export class MemoryPool {
  */
 function nextWaiter({ waiters, grants }: Account): Waiter {
   const turn = grants % 3
-  if (turn === 0) return waiters.reduce((best, each) => (each.bytes < best.bytes ? each : best))
+  if (turn === 0)
+    return waiters.reduce((best, waiter) => (waiter.bytes < best.bytes ? waiter : best))
   return waiters.at(turn === 1 ? -1 : 0) as Waiter
 }
 

@@ -1,4 +1,6 @@
-/** What every network of message streams must do; run by the tests of each. Messages are frames of `naru.internal.v1`. */
+/**
+ * Contract tests run against every MessageNetwork implementation, using `naru.internal.v1` frames.
+ */
 import { afterEach, expect, it } from 'vitest'
 import type { Address } from './byte-transport.ts'
 import type {
@@ -11,18 +13,18 @@ import type {
 
 export interface NetworkUnderTest {
   readonly network: MessageNetwork
-  /** Where a server may listen; each call gives another. */
+  /** Returns a new address to listen on. */
   address(): Address
-  /** An address where nobody listens. */
-  nobody(): Address
-  /** Lets time pass until the condition holds; fails after a deadline. */
+  /** Returns an address with no listener. */
+  unusedAddress(): Address
+  /** Advances time until the condition holds; fails on timeout. */
   until(condition: () => boolean): Promise<void>
 }
 
 type Frame = { readonly [field: string]: unknown }
 
-/** A stream, and what has happened to it. */
-class Recorded {
+/** Records the events of a stream. */
+class StreamRecorder {
   readonly stream: MessageStream
   readonly messages: Frame[] = []
   readonly closes: StreamClose[] = []
@@ -45,8 +47,8 @@ const call = (id: number, payload: Buffer = Buffer.alloc(0)) => ({
   calls: [{ id, operation: 'op', payload }],
 })
 const idsOf = (messages: readonly Frame[]) =>
-  messages.flatMap((each) => (each['calls'] as { id: number }[]).map(({ id }) => id))
-const upTo = (count: number) => Array.from({ length: count }, (_, id) => id)
+  messages.flatMap((entry) => (entry['calls'] as { id: number }[]).map(({ id }) => id))
+const range = (count: number) => Array.from({ length: count }, (_, id) => id)
 
 export function messageNetworkContract(create: () => NetworkUnderTest): void {
   const servers: MessageServer[] = []
@@ -54,55 +56,60 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
     for (const server of servers.splice(0)) await server.close()
   })
 
-  async function serve(on: NetworkUnderTest, onMessage?: (from: Recorded, frame: Frame) => void) {
-    const accepted: Recorded[] = []
-    const server = await on.network.listen(on.address(), (stream) => {
-      const recorded: Recorded = new Recorded(stream, (frame) => onMessage?.(recorded, frame))
-      accepted.push(recorded)
+  async function serve(
+    fixture: NetworkUnderTest,
+    onMessage?: (from: StreamRecorder, frame: Frame) => void,
+  ) {
+    const accepted: StreamRecorder[] = []
+    const server = await fixture.network.listen(fixture.address(), (stream) => {
+      const recorder: StreamRecorder = new StreamRecorder(stream, (frame) =>
+        onMessage?.(recorder, frame),
+      )
+      accepted.push(recorder)
     })
     servers.push(server)
     return { server, accepted }
   }
 
-  /** Two ends of one stream, both of which have heard of the other. */
+  /** Returns both ends of a stream after one message exchange. */
   async function pair(service: StreamService = 'peer') {
-    const under = create()
-    const { server, accepted } = await serve(under)
-    const opener = new Recorded(under.network.open(server.address, service))
-    const [asked, answered] =
+    const fixture = create()
+    const { server, accepted } = await serve(fixture)
+    const opener = new StreamRecorder(fixture.network.open(server.address, service))
+    const [request, response] =
       service === 'peer' ? [call(-1), call(-1)] : [{ cancelled: [-1] }, { refused: [] }]
-    opener.stream.send(asked)
-    await under.until(() => accepted[0]?.messages.length === 1)
+    opener.stream.send(request)
+    await fixture.until(() => accepted[0]?.messages.length === 1)
     const acceptor = accepted[0]!
-    acceptor.stream.send(answered)
-    await under.until(() => opener.messages.length === 1)
+    acceptor.stream.send(response)
+    await fixture.until(() => opener.messages.length === 1)
     opener.messages.length = 0
     acceptor.messages.length = 0
-    return { ...under, server, opener, acceptor }
+    return { ...fixture, server, opener, acceptor }
   }
 
-  it('delivers once and in order, in both directions at once', async () => {
+  it('delivers exactly once and in order, in both directions concurrently', async () => {
     const { opener, acceptor, until } = await pair()
-    for (const id of upTo(500)) {
+    for (const id of range(500)) {
       opener.stream.send(call(id, Buffer.from(`${id}`)))
       acceptor.stream.send(call(id))
     }
     await until(() => opener.messages.length >= 500 && acceptor.messages.length >= 500)
-    expect(idsOf(opener.messages)).toEqual(upTo(500))
-    expect(idsOf(acceptor.messages)).toEqual(upTo(500))
+    expect(idsOf(opener.messages)).toEqual(range(500))
+    expect(idsOf(acceptor.messages)).toEqual(range(500))
     expect([...opener.closes, ...acceptor.closes]).toEqual([])
   })
 
-  it('delivers what was sent before the stream was there', async () => {
-    const under = create()
-    const { server, accepted } = await serve(under)
-    const { stream } = new Recorded(under.network.open(server.address, 'peer'))
-    for (const id of upTo(10)) stream.send(call(id))
-    await under.until(() => accepted[0]?.messages.length === 10)
-    expect(idsOf(accepted[0]!.messages)).toEqual(upTo(10))
+  it('delivers messages sent before the stream is established', async () => {
+    const fixture = create()
+    const { server, accepted } = await serve(fixture)
+    const { stream } = new StreamRecorder(fixture.network.open(server.address, 'peer'))
+    for (const id of range(10)) stream.send(call(id))
+    await fixture.until(() => accepted[0]?.messages.length === 10)
+    expect(idsOf(accepted[0]!.messages)).toEqual(range(10))
   })
 
-  it('carries every kind of field both ways', async () => {
+  it('round-trips every peer field type in both directions', async () => {
     const { opener, acceptor, until } = await pair()
     const frame = {
       hello: { clusterId: 'ünï', nodeId: -1, directoryId: '', incarnationId: 'x', isEmpty: true },
@@ -142,7 +149,7 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
     expect(first!.append.entries[2]).toEqual({ index: '3', term: '1', noop: {} })
   })
 
-  it('carries every kind of field of replication, records as a view of all that was given', async () => {
+  it('round-trips every replication field type and concatenates record buffers', async () => {
     const { opener, acceptor, until } = await pair('replication')
     const hello = {
       clusterId: 'ünï',
@@ -160,14 +167,14 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
       flushedOffset: 5n,
       lastEpoch: -1,
     }
-    const head = { id: 1, logStartOffset: 0n, highWatermark: 7n }
+    const header = { id: 1, logStartOffset: 0n, highWatermark: 7n }
     const records = [Buffer.from([0, 255]), Buffer.alloc(0), Buffer.from('x')]
     const credits = [{ id: 1, bytes: -1 }]
     opener.stream.send({ hello, subscriptions: [subscription], cancelled: [-5, 6], credits })
     acceptor.stream.send({
       batches: [
-        { ...head, records },
-        { ...head, records: [] },
+        { ...header, records },
+        { ...header, records: [] },
       ],
     })
     records[0]?.fill(9)
@@ -185,14 +192,14 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
       diverging: [],
       refused: [],
       batches: [
-        { ...head, records: Buffer.from([0, 255, 120]) },
-        { ...head, records: Buffer.alloc(0) },
+        { ...header, records: Buffer.from([0, 255, 120]) },
+        { ...header, records: Buffer.alloc(0) },
       ],
       nextFrameBytes: 0,
     })
   })
 
-  it('gives absent messages as undefined, and scalars and lists with their defaults', async () => {
+  it('decodes absent messages as undefined, and absent scalars and lists as defaults', async () => {
     const { opener, acceptor, until } = await pair()
     opener.stream.send({ session: {}, raft: [{ appendReply: {} }] })
     await until(() => acceptor.messages.length === 1)
@@ -214,14 +221,14 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
       goodbye: undefined,
       addresses: [],
     })
-    // A member of a oneof that was not set is not there.
+    // Unset oneof members are omitted.
     expect('vote' in (frame['raft'] as Frame[])[0]!).toBe(false)
     opener.stream.send({})
     await until(() => acceptor.messages.length === 2)
     expect(acceptor.messages[1]!['raft']).toEqual([])
   })
 
-  it('carries 8 MiB in one message, both ways', async () => {
+  it('delivers an 8 MiB message in both directions', async () => {
     const { opener, acceptor, until } = await pair()
     const payload = Buffer.alloc(8 << 20, 'naru')
     opener.stream.send(call(1, payload))
@@ -233,59 +240,56 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
     }
   })
 
-  it('says when to wait, and when there is room again', async () => {
+  it('signals backpressure and drain', async () => {
     const { opener, acceptor, until } = await pair()
     for (const [sender, receiver] of [
       [opener, acceptor],
       [acceptor, opener],
     ] as const) {
       let sent = 0
-      // What a network may take before it says to wait is bounded.
+      // Buffering before backpressure is bounded.
       while (sender.stream.send(call(sent++, Buffer.alloc(256 << 10))))
         expect(sent).toBeLessThan(64)
       await until(() => sender.drains === 1)
       await until(() => receiver.messages.length === sent)
       sender.stream.send(call(sent))
       await until(() => receiver.messages.length === sent + 1)
-      expect(idsOf(receiver.messages)).toEqual(upTo(sent + 1))
+      expect(idsOf(receiver.messages)).toEqual(range(sent + 1))
       expect(sender.drains).toBe(1)
     }
   })
 
   it.each(['opener', 'acceptor'] as const)(
-    'delivers what the %s queued before its end',
-    async (who) => {
-      const both = await pair()
+    'delivers messages that the %s queued before end()',
+    async (side) => {
+      const streams = await pair()
       const [ending, other] =
-        who === 'opener' ? [both.opener, both.acceptor] : [both.acceptor, both.opener]
-      for (const id of upTo(50)) ending.stream.send(call(id, Buffer.alloc(64 << 10)))
+        side === 'opener' ? [streams.opener, streams.acceptor] : [streams.acceptor, streams.opener]
+      for (const id of range(50)) ending.stream.send(call(id, Buffer.alloc(64 << 10)))
       ending.stream.end()
       ending.stream.send(call(50))
-      await both.until(() => ending.closes.length > 0 && other.closes.length > 0)
-      expect(idsOf(other.messages)).toEqual(upTo(50))
+      await streams.until(() => ending.closes.length > 0 && other.closes.length > 0)
+      expect(idsOf(other.messages)).toEqual(range(50))
       expect(other.closes).toEqual(['ended'])
       expect(ending.closes).toEqual(['lost'])
     },
   )
 
-  it.each(['opener', 'acceptor'] as const)(
-    'resets: the %s knows at once, the other soon',
-    async (who) => {
-      const both = await pair()
-      const [resetting, other] =
-        who === 'opener' ? [both.opener, both.acceptor] : [both.acceptor, both.opener]
-      resetting.stream.reset()
-      resetting.stream.reset()
-      resetting.stream.end()
-      await both.until(() => resetting.closes.length > 0 && other.closes.length > 0)
-      expect(resetting.closes).toEqual(['lost'])
-      expect(other.closes).toEqual(['lost'])
-    },
-  )
+  it.each(['opener', 'acceptor'] as const)('closes both sides when the %s resets', async (side) => {
+    const streams = await pair()
+    const [resetting, other] =
+      side === 'opener' ? [streams.opener, streams.acceptor] : [streams.acceptor, streams.opener]
+    resetting.stream.reset()
+    resetting.stream.reset()
+    resetting.stream.end()
+    await streams.until(() => resetting.closes.length > 0 && other.closes.length > 0)
+    expect(resetting.closes).toEqual(['lost'])
+    expect(other.closes).toEqual(['lost'])
+  })
 
-  it('gives no message after the close, and takes none', async () => {
+  it('neither delivers nor sends messages after close', async () => {
     const { opener, acceptor, until } = await pair()
-    for (const id of upTo(100)) acceptor.stream.send(call(id))
+    for (const id of range(100)) acceptor.stream.send(call(id))
     opener.stream.reset()
     await until(() => opener.closes.length > 0 && acceptor.closes.length > 0)
     const received = opener.messages.length
@@ -300,82 +304,86 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
     expect([opener.closes, acceptor.closes]).toEqual([['lost'], ['lost']])
   })
 
-  it('resets what is not handled in the turn it came', async () => {
-    const under = create()
-    const server = await under.network.listen(under.address(), (stream) => stream.reset())
+  it('allows resetting an accepted stream without calling handle()', async () => {
+    const fixture = create()
+    const server = await fixture.network.listen(fixture.address(), (stream) => stream.reset())
     servers.push(server)
-    const opener = new Recorded(under.network.open(server.address, 'replication'))
+    const opener = new StreamRecorder(fixture.network.open(server.address, 'replication'))
     opener.stream.send({ cancelled: [1] })
-    await under.until(() => opener.closes.length > 0)
+    await fixture.until(() => opener.closes.length > 0)
     expect(opener.closes).toEqual(['lost'])
   })
 
-  it('serves both services at one address, and keeps them apart', async () => {
-    const under = create()
-    const accepted: [StreamService, Recorded][] = []
-    const server = await under.network.listen(under.address(), (stream, service) => {
-      accepted.push([service, new Recorded(stream)])
+  it('serves both services independently on one address', async () => {
+    const fixture = create()
+    const accepted: [StreamService, StreamRecorder][] = []
+    const server = await fixture.network.listen(fixture.address(), (stream, service) => {
+      accepted.push([service, new StreamRecorder(stream)])
     })
     servers.push(server)
-    const peer = new Recorded(under.network.open(server.address, 'peer'))
-    const replication = new Recorded(under.network.open(server.address, 'replication'))
+    const peer = new StreamRecorder(fixture.network.open(server.address, 'peer'))
+    const replication = new StreamRecorder(fixture.network.open(server.address, 'replication'))
     peer.stream.send(call(1))
     replication.stream.send({ cancelled: [2, 3] })
-    await under.until(() => accepted.filter(([, each]) => each.messages.length > 0).length === 2)
-    const at = new Map(accepted)
-    at.get('peer')!.stream.send(call(4))
-    at.get('replication')!.stream.send({ refused: [{ id: 5, errorCode: 6 }] })
-    await under.until(() => peer.messages.length + replication.messages.length === 2)
-    expect(idsOf(at.get('peer')!.messages)).toEqual([1])
-    expect(at.get('replication')!.messages).toMatchObject([{ cancelled: [2, 3] }])
+    await fixture.until(
+      () => accepted.filter(([, entry]) => entry.messages.length > 0).length === 2,
+    )
+    const byService = new Map(accepted)
+    byService.get('peer')!.stream.send(call(4))
+    byService.get('replication')!.stream.send({ refused: [{ id: 5, errorCode: 6 }] })
+    await fixture.until(() => peer.messages.length + replication.messages.length === 2)
+    expect(idsOf(byService.get('peer')!.messages)).toEqual([1])
+    expect(byService.get('replication')!.messages).toMatchObject([{ cancelled: [2, 3] }])
     expect(idsOf(peer.messages)).toEqual([4])
     expect(replication.messages).toMatchObject([{ refused: [{ id: 5, errorCode: 6 }] }])
     replication.stream.reset()
-    await under.until(() => at.get('replication')!.closes.length > 0)
-    expect([...peer.closes, ...at.get('peer')!.closes]).toEqual([])
+    await fixture.until(() => byService.get('replication')!.closes.length > 0)
+    expect([...peer.closes, ...byService.get('peer')!.closes]).toEqual([])
     peer.stream.reset()
   })
 
-  it('refuses where nobody listens', async () => {
-    const under = create()
-    const opener = new Recorded(under.network.open(under.nobody(), 'peer'))
+  it('reports connection refused when there is no listener', async () => {
+    const fixture = create()
+    const opener = new StreamRecorder(fixture.network.open(fixture.unusedAddress(), 'peer'))
     opener.stream.send(call(1))
-    await under.until(() => opener.closes.length > 0)
+    await fixture.until(() => opener.closes.length > 0)
     expect(opener.closes).toEqual(['refused'])
   })
 
-  it('resets streams when the server closes, and refuses new ones', async () => {
+  it('resets streams when the server closes, and rejects new ones', async () => {
     const { network, server, opener, acceptor, until } = await pair()
     await server.close()
     await until(() => opener.closes.length > 0 && acceptor.closes.length > 0)
     expect([opener.closes, acceptor.closes]).toEqual([['lost'], ['lost']])
-    const late = new Recorded(network.open(server.address, 'peer'))
+    const late = new StreamRecorder(network.open(server.address, 'peer'))
     await until(() => late.closes.length > 0)
     expect(late.closes).toEqual(['refused'])
   })
 
-  it('may be reset before it is there', async () => {
-    const under = create()
-    const { server } = await serve(under)
-    const opener = new Recorded(under.network.open(server.address, 'peer'))
+  it('allows a reset before the stream is established', async () => {
+    const fixture = create()
+    const { server } = await serve(fixture)
+    const opener = new StreamRecorder(fixture.network.open(server.address, 'peer'))
     opener.stream.reset()
-    await under.until(() => opener.closes.length > 0)
+    await fixture.until(() => opener.closes.length > 0)
     expect(opener.closes).toEqual(['lost'])
   })
 
-  it('keeps many streams apart', async () => {
-    const under = create()
-    const { server, accepted } = await serve(under, (from, frame) => from.stream.send(frame))
-    const openers = upTo(30).map(() => new Recorded(under.network.open(server.address, 'peer')))
-    openers.forEach(({ stream }, at) => {
-      for (const id of upTo(20)) stream.send(call(at * 100 + id))
+  it('isolates concurrent streams', async () => {
+    const fixture = create()
+    const { server, accepted } = await serve(fixture, (from, frame) => from.stream.send(frame))
+    const openers = range(30).map(
+      () => new StreamRecorder(fixture.network.open(server.address, 'peer')),
+    )
+    openers.forEach(({ stream }, index) => {
+      for (const id of range(20)) stream.send(call(index * 100 + id))
     })
-    await under.until(() => openers.every(({ messages }) => messages.length === 20))
-    openers.forEach(({ messages }, at) => {
-      expect(idsOf(messages)).toEqual(upTo(20).map((id) => at * 100 + id))
+    await fixture.until(() => openers.every(({ messages }) => messages.length === 20))
+    openers.forEach(({ messages }, index) => {
+      expect(idsOf(messages)).toEqual(range(20).map((id) => index * 100 + id))
     })
     openers[3]!.stream.reset()
-    await under.until(() => accepted.filter(({ closes }) => closes.length > 0).length === 1)
+    await fixture.until(() => accepted.filter(({ closes }) => closes.length > 0).length === 1)
     expect(openers.filter(({ closes }) => closes.length > 0)).toEqual([openers[3]])
     openers.forEach(({ stream }) => {
       stream.reset()

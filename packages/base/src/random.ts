@@ -1,4 +1,4 @@
-/** The port of randomness. */
+/** Source of randomness, injected so that simulations are deterministic. */
 export interface Random {
   /** Uniform integer in [0, 2^32). */
   uint32(): number
@@ -7,8 +7,8 @@ export interface Random {
 }
 
 /**
- * 128 random bits as 22 characters of base64url, the text of every id of ours. It never begins with `-`, which Kafka's tools
- * would take for an option (Kafka's own random ids do not either).
+ * Returns 128 random bits as 22 base64url characters. Like Kafka's `Uuid.randomUuid`, never starts
+ * with `-`, which CLI tools would parse as an option.
  */
 export function randomId(random: Random): string {
   const bytes = random.bytes(16)

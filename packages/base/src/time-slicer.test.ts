@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
 import { TimeSlicer } from './time-slicer.ts'
 
-it('runs deferred tasks round-robin, one slice per turn', () => {
+it('runs deferred tasks round-robin, one slice per event-loop tick', () => {
   let nowMs = 0
   const callbacks: (() => void)[] = []
   const slicer = new TimeSlicer({
     monotonic: () => nowMs,
-    afterTurn: (each) => callbacks.push(each),
+    setImmediate: (callback) => callbacks.push(callback),
   })
   let trace = ''
   const work = (name: string) => {
@@ -15,7 +15,7 @@ it('runs deferred tasks round-robin, one slice per turn', () => {
     slicer.defer(() => work(name))
   }
   for (const name of 'abc') slicer.defer(() => work(name))
-  for (let turn = 0; turn < 3; turn++) {
+  for (let tick = 0; tick < 3; tick++) {
     for (const callback of callbacks.splice(0)) callback()
     trace += '|'
   }

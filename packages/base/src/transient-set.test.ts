@@ -3,14 +3,17 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { TransientSet } from './transient-set.ts'
 
-it('has what a set has', () => {
-  const step = fc.record({ does: fc.constantFrom('add', 'delete', 'clear'), member: fc.nat(3) })
+it('behaves like Set', () => {
+  const step = fc.record({
+    operation: fc.constantFrom('add', 'delete', 'clear'),
+    member: fc.nat(3),
+  })
   fc.assert(
     fc.property(fc.array(step), (steps) => {
       const [set, plain] = [new TransientSet<number>(), new Set<number>()]
-      for (const { does, member } of steps) {
-        set[does as 'add'](member)
-        plain[does as 'add'](member)
+      for (const { operation, member } of steps) {
+        set[operation as 'add'](member)
+        plain[operation as 'add'](member)
         expect([...set]).toEqual([...plain])
         expect([set.size, set.has(member)]).toEqual([plain.size, plain.has(member)])
       }
@@ -18,7 +21,7 @@ it('has what a set has', () => {
   )
 })
 
-it('lets its members be deleted while it is read', () => {
+it('allows deletion during iteration', () => {
   const set = new TransientSet<number>()
   for (const member of [1, 2, 3]) set.add(member)
   const read: number[] = []
@@ -29,7 +32,7 @@ it('lets its members be deleted while it is read', () => {
   expect([read, set.size]).toEqual([[1, 2, 3], 0])
 })
 
-/** Rests until the set is in the old generation, then has members come and go, and prints the megabytes that are there too. */
+/** Ages the set into the old generation, churns its members, and prints the megabytes promoted. */
 const program = `
   import { getHeapSpaceStatistics } from 'node:v8'
   import { TransientSet } from '${new URL('transient-set.ts', import.meta.url).href}'
@@ -51,7 +54,7 @@ function promotedMb(kind: string): number {
   return Number(output.toString())
 }
 
-it('does not move to the old generation what was in it', () => {
+it('does not promote deleted members to the old generation', () => {
   expect(promotedMb('plain')).toBeGreaterThan(5)
   expect(promotedMb('transient')).toBeLessThan(1)
 })

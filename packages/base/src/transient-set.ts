@@ -1,9 +1,11 @@
 /**
- * A set that lives long while its members come and go: what waits, what is due. `Set` and `Map` replace their table as members go, and each
- * table refers to the one that replaced it. Once V8 has moved one to the old generation, all later ones follow, and all that was ever in
- * them, until the next full collection: megabytes a second on a busy broker. So this one starts with a new set when it becomes empty.
+ * A long-lived set of short-lived members. `Set` and `Map` rehash on deletion, and each obsolete
+ * table references its successor. Once V8 promotes one table to the old generation, all later
+ * tables and their members are promoted too and retained until the next full GC: megabytes per
+ * second on a busy broker. This class breaks the chain by allocating a new `Set` whenever it
+ * becomes empty.
  *
- * An iteration may leave out what is added meanwhile, and still give what is deleted.
+ * Iteration is weakly consistent: it may miss added members and yield deleted ones.
  */
 export class TransientSet<T> implements Iterable<T> {
   #members = new Set<T>()
@@ -20,7 +22,7 @@ export class TransientSet<T> implements Iterable<T> {
     this.#members.add(member)
   }
 
-  /** Whether it was there. */
+  /** Returns whether the set contained `member`. */
   delete(member: T): boolean {
     if (this.#members.size !== 1) return this.#members.delete(member)
     if (!this.#members.has(member)) return false

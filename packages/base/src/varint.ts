@@ -1,4 +1,4 @@
-/** Bytes that `value` takes as an unsigned varint. */
+/** Encoded size of `value` as an unsigned varint. */
 export function unsignedVarintSize(value: number): number {
   let size = 1
   for (let rest = value >>> 0; rest > 0x7f; rest >>>= 7) size++

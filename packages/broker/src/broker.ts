@@ -1,4 +1,4 @@
-/** The composition root: creates and connects all parts of a broker, and ends them in reverse order. */
+/** The composition root: wires up the broker's components and shuts them down in reverse order. */
 
 import type {
   Address,
@@ -14,7 +14,7 @@ import type {
 import type { MetadataRuntime } from '@naru/consensus'
 import { BatchExecutor, createHandlers } from '@naru/kafka-api'
 import type { Compactor, LogDirectory } from '@naru/log'
-import type { AskedReplicas, SupportedFeature } from '@naru/metadata'
+import type { LogEndQuery, SupportedFeature } from '@naru/metadata'
 import { replicaSelectors } from '@naru/model'
 import { Dispatcher, RequestGate } from '@naru/network'
 import {
@@ -38,7 +38,7 @@ import {
   type TopicConfigs,
   Topics,
 } from '@naru/services'
-import { cleanupOf } from './cleanup.ts'
+import { createCleanupTasks } from './cleanup.ts'
 import type { BoundAddresses } from './config/bound-addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { type DynamicConfig, reconcileMinIsr } from './config/dynamic-config.ts'
@@ -47,10 +47,10 @@ import { checkListenAddresses } from './listeners/check-addresses.ts'
 import { startGrpcListener } from './listeners/grpc-listener.ts'
 import { startHttpListener } from './listeners/http-listener.ts'
 import { startKafkaListeners } from './listeners/kafka-listeners.ts'
-import { join } from './membership.ts'
+import { joinCluster } from './membership.ts'
 import { createMemoryPool } from './memory.ts'
 import { openMetadata } from './metadata.ts'
-import { hostPartitions } from './partitions.ts'
+import { startPartitions } from './partitions.ts'
 import type { Replication } from './replication.ts'
 import { createResources, type Resources } from './resources/resources.ts'
 import { BrokerStorage, checkStorage } from './storage/broker-storage.ts'
@@ -60,24 +60,24 @@ export interface BrokerOptions {
   readonly clock: Clock
   readonly random: Random
   readonly fileSystem: FileSystem
-  /** To clients. */
+  /** Transport for client connections. */
   readonly transport: ByteTransport
-  /** To the other brokers. Undefined for a single broker. */
+  /** Inter-broker network. Undefined for a standalone broker. */
   readonly network: MessageNetwork | undefined
-  /** Id of the present boot of the kernel. Empty when not known, which counts as a new boot. */
+  /** The kernel's current boot id. Empty if unknown, which is treated as a reboot. */
   readonly bootId: string
-  /** How many files and sockets the process may have open. */
-  readonly descriptorsMax: number
-  /** The levels of features that this program supports. */
+  /** The process's file descriptor limit. */
+  readonly maxDescriptors: number
+  /** Feature levels that this build supports. */
   readonly features: readonly SupportedFeature[]
   readonly logger: Logger
-  /** Compacts logs beside the event loop. */
+  /** Opens a compactor that runs off the event loop. */
   readonly openCompactor: () => Compactor
-  /** Called after a fatal error. The process has to end. */
+  /** Called after a fatal error. The process must exit. */
   readonly onFatal: (error: unknown) => void
 }
 
-/** The options, and the resources that all parts of a broker share. */
+/** The options plus the resources shared by all broker components. */
 export interface BrokerContext extends BrokerOptions, Resources {
   readonly memory: MemoryPool
 }
@@ -85,13 +85,13 @@ export interface BrokerContext extends BrokerOptions, Resources {
 export interface Broker extends AsyncDisposable {
   readonly nodeId: number
   readonly clusterId: string
-  /** With the real ports. */
+  /** Kafka listeners with their bound ports. */
   readonly listeners: readonly Endpoint[]
-  /** Where gRPC clients reach it. */
+  /** Advertised gRPC address. */
   readonly grpc?: Address
-  /** Where it tells how it is. */
+  /** Address of the HTTP health endpoints. */
   readonly http?: Address
-  /** The quorum when this broker is ready. Undefined for a single broker, and when there is no leader just then. */
+  /** Quorum state at the end of startup. Undefined if standalone or if there is no leader. */
   readonly quorum?: QuorumView
 }
 
@@ -102,82 +102,88 @@ export interface QuorumView {
   readonly voters: readonly number[]
 }
 
-/** Starts a broker. It serves when this resolves. Disposing of it stops it cleanly. */
+/** Starts a broker and resolves once it serves requests. Disposal performs a clean shutdown. */
 export function createBroker(options: BrokerOptions): Promise<Broker> {
-  const parts: Parts = {}
-  const resources = createResources(options, () => parts.dynamicConfig ?? options.config)
+  const components: BrokerComponents = {}
+  const resources = createResources(options, () => components.dynamicConfig ?? options.config)
   const memory = createMemoryPool(options.config, options.clock)
-  return startBroker({ ...options, ...resources, memory }, parts)
+  return startBroker({ ...options, ...resources, memory }, components)
 }
 
-async function startBroker(options: BrokerContext, parts: Parts): Promise<Broker> {
+async function startBroker(options: BrokerContext, components: BrokerComponents): Promise<Broker> {
   const { config, logger } = options
-  await using started = new AsyncDisposableStack()
-  if (config.withoutEffect.length > 0) {
-    logger.warn('keys-without-effect', { keys: config.withoutEffect })
+  await using disposables = new AsyncDisposableStack()
+  if (config.ignoredKeys.length > 0) {
+    logger.warn('keys-without-effect', { keys: config.ignoredKeys })
   }
-  const { storage, identity } = await acquireStorage(options, started)
+  const { storage, identity } = await acquireStorage(options, disposables)
   const health = new BrokerHealth({ nodeId: config.nodeId, clock: options.clock })
-  const http = await startHttpListener(options, health, started)
+  const http = await startHttpListener(options, health, disposables)
   const history = new PartitionHistory()
-  const metadata = started.use(
+  const metadata = disposables.use(
     await openMetadata(options, identity, {
       configDefault: (name) => defaultTopicConfig(config.topicDefaults, name),
-      ...answeredBy(parts),
+      ...interBrokerHandlers(components),
       onEvents: (events) => {
-        history.note(events)
-        parts.groups?.note(events)
+        history.record(events)
+        components.groups?.onEvents(events)
       },
       onApplied: (records) => {
-        parts.groups?.follow(records)
-        parts.watches?.follow(records)
-        parts.dynamicConfig?.refresh()
+        components.groups?.onMetadataRecords(records)
+        components.watches?.onMetadataRecords(records)
+        components.dynamicConfig?.refresh()
       },
     }),
   )
   health.stage = 'recovering'
-  const hosted = await hostPartitions(options, metadata, { parts, started, health, storage })
-  const { topicConfigs, directories, partitions, replication, groupConfigs, groups } = hosted
+  const partitionComponents = await startPartitions(options, metadata, {
+    components,
+    disposables,
+    health,
+    storage,
+  })
+  const { topicConfigs, directories, partitions, replication, groupConfigs, groups } =
+    partitionComponents
   const cluster = new Cluster(metadata)
   const logEnds = new ReplicaLogEnds({ metadata, partitions })
-  parts.logEnds = logEnds
+  components.logEnds = logEnds
   const partitionAdmin = new PartitionAdmin({
     metadata,
-    logEnds: (asked) => logEnds.of(asked),
+    logEnds: (replicas) => logEnds.fetchCandidates(replicas),
     ...{ history, topicConfigs, partitions },
   })
   const bound: { addresses: BoundAddresses | undefined } = { addresses: undefined }
-  const ofFile = () => config.describe(bound.addresses)
+  const staticConfigs = () => config.describe(bound.addresses)
   const services = {
     ...{ metadata, cluster, partitionAdmin, topicConfigs, partitions, groups, directories },
-    ...{ groupConfigs, ofFile, storage },
+    ...{ groupConfigs, staticConfigs, storage },
   }
   const gate = new RequestGate()
   const dispatcher = createDispatcher(options, gate, services)
-  const cleanup = cleanupOf(options, hosted, started)
-  const listeners = await startKafkaListeners(options, dispatcher, started)
+  const cleanup = createCleanupTasks(options, partitionComponents, disposables)
+  const listeners = await startKafkaListeners(options, dispatcher, disposables)
   const events = new EventWatches({ nodeId: config.nodeId, metadata, clock: options.clock })
   const watches = new MetadataWatches(metadata.image, options.clock)
-  parts.watches = watches
-  const forGrpc = {
+  components.watches = watches
+  const grpcServices = {
     ...{ cluster, events, partitionAdmin, partitions, metadata, watches },
     ...{ listeners, dispatcher },
   }
-  const grpc = await startGrpcListener(options, { ...forGrpc, health }, started)
+  const grpc = await startGrpcListener(options, { ...grpcServices, health }, disposables)
   bound.addresses = { listeners, grpc, http }
   health.stage = 'joining'
-  await join(options, metadata, {
+  await joinCluster(options, metadata, {
     ...{ listeners, grpc: grpc?.advertised, directories, offlineIds: storage.offlineIds },
-    onRegistered: (brokerEpoch) => replication.registered(brokerEpoch),
+    onRegistered: (brokerEpoch) => replication.onRegistered(brokerEpoch),
   })
   gate.open()
-  health.joined({ metadata, cluster })
+  health.onJoined({ metadata, cluster })
   await reconcileMinIsr(metadata, topicConfigs, logger)
   cleanup.start()
-  await groups.begin()
-  const stop = started.move()
+  await groups.start()
+  const stop = disposables.move()
   return {
-    ...introduce(config, metadata, bound.addresses),
+    ...describeBroker(config, metadata, bound.addresses),
     [Symbol.asyncDispose]: async () => {
       health.stage = 'stopping'
       for (const reserve of options.diskReserves.values()) await reserve.stop()
@@ -188,16 +194,16 @@ async function startBroker(options: BrokerContext, parts: Parts): Promise<Broker
 }
 
 /** Runs every check that needs no write, and only then locks the directories. */
-async function acquireStorage(options: BrokerContext, started: AsyncDisposableStack) {
+async function acquireStorage(options: BrokerContext, disposables: AsyncDisposableStack) {
   const checked = await checkStorage(options)
   await checkListenAddresses(options.transport, options.config)
   for (const reserve of options.diskReserves.values()) await reserve.ensureHeadroom()
-  const storage = started.use(new BrokerStorage(options))
+  const storage = disposables.use(new BrokerStorage(options))
   return { storage, identity: await storage.lock(checked) }
 }
 
-/** Parts that other brokers may ask for before they exist. */
-export interface Parts {
+/** Late-bound components: requests from other brokers can arrive before they are created. */
+export interface BrokerComponents {
   partitions?: Partitions
   replication?: Replication
   logEnds?: ReplicaLogEnds
@@ -206,24 +212,25 @@ export interface Parts {
   watches?: MetadataWatches
 }
 
-function answeredBy(parts: Parts) {
+function interBrokerHandlers(components: BrokerComponents) {
   return {
-    // Followers that come too early come again.
+    // Followers that connect too early will retry.
     acceptReplication: (stream: MessageStream) =>
-      parts.replication === undefined ? stream.reset() : parts.replication.accept(stream),
-    answerBroker: (operation: string, payload: Buffer) =>
-      operation === logEndsOperation ? parts.logEnds?.answer(payload) : undefined,
-    logEnds: async (asked: readonly AskedReplicas[]) => (await parts.logEnds?.of(asked)) ?? [],
+      components.replication === undefined ? stream.reset() : components.replication.accept(stream),
+    handleBrokerRequest: (operation: string, payload: Buffer) =>
+      operation === logEndsOperation ? components.logEnds?.handleRequest(payload) : undefined,
+    logEnds: async (replicas: readonly LogEndQuery[]) =>
+      (await components.logEnds?.fetchCandidates(replicas)) ?? [],
   }
 }
 
-function introduce(
+function describeBroker(
   { nodeId, quorum }: BrokerConfig,
   metadata: MetadataRuntime,
   { listeners, grpc, http }: BoundAddresses,
 ): Omit<Broker, typeof Symbol.asyncDispose> {
   const { controllerId: leaderId, controllerEpoch: leaderEpoch, voterIds: voters } = metadata
-  const hasQuorum = !quorum.isAlone && leaderId !== undefined
+  const hasQuorum = !quorum.isStandalone && leaderId !== undefined
   return {
     nodeId,
     clusterId: metadata.image.clusterId,
@@ -237,7 +244,7 @@ function introduce(
 function createDispatcher(
   options: BrokerContext,
   gate: RequestGate,
-  parts: {
+  components: {
     metadata: MetadataRuntime
     cluster: Cluster
     partitionAdmin: PartitionAdmin
@@ -247,11 +254,11 @@ function createDispatcher(
     groups: GroupCoordinators
     directories: ReadonlyMap<string, LogDirectory>
     storage: BrokerStorage
-    ofFile: () => ReturnType<BrokerConfig['describe']>
+    staticConfigs: () => ReturnType<BrokerConfig['describe']>
   },
 ): Dispatcher {
   const { config, clock, random, fileSystem, logger } = options
-  const { metadata, ofFile } = parts
+  const { metadata, staticConfigs } = components
   const slots = config.number('max.incremental.fetch.session.cache.slots')
   const topics = new Topics({ metadata, random })
   const isRackAware = config.text('replica.selector.class') === replicaSelectors.rackAware
@@ -259,23 +266,27 @@ function createDispatcher(
     nodeId: config.nodeId,
     clock,
     memory: options.memory,
-    ...parts,
+    ...components,
     topics,
     fetchSessions: new FetchSessions({ clock, random, slots }),
     replicaSelector: isRackAware
       ? rackAwareSelector(config.nodeId, metadata.image)
       : leaderSelector,
     producerIds: new ProducerIds(metadata),
-    directories: [...parts.directories.values()],
-    failedLogDirs: parts.storage.failedPaths,
+    directories: [...components.directories.values()],
+    failedLogDirs: components.storage.failedPaths,
     diskSpace: (path) => fileSystem.diskSpace(path),
-    brokerConfigs: new BrokerConfigs({ nodeId: config.nodeId, metadata, ofFile }),
+    brokerConfigs: new BrokerConfigs({
+      nodeId: config.nodeId,
+      metadata,
+      describeStatic: staticConfigs,
+    }),
     executor: new BatchExecutor(clock),
     defaultPartitions: config.number('num.partitions'),
-    autoCreates: config.flag('auto.create.topics.enable'),
+    autoCreateTopics: config.flag('auto.create.topics.enable'),
     limits: {
-      fetchBytesMax: config.number('fetch.max.bytes'),
-      describedPartitionsMax: config.number('max.request.partition.size.limit'),
+      maxFetchBytes: config.number('fetch.max.bytes'),
+      maxDescribedPartitions: config.number('max.request.partition.size.limit'),
     },
   }).map((handler) => gate.guard(handler))
   return new Dispatcher({ handlers, logger: logger.child('network') })

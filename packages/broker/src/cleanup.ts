@@ -3,10 +3,10 @@ import type { BrokerContext } from './broker.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 
 /** Retention and compaction (`cleanup.policy`). */
-export function cleanupOf(
+export function createCleanupTasks(
   options: BrokerContext,
   { partitions, dynamicConfig }: { partitions: Partitions; dynamicConfig: DynamicConfig },
-  started: AsyncDisposableStack,
+  disposables: AsyncDisposableStack,
 ): { start(): void } {
   const { config } = options
   const retention = new RetentionTask({
@@ -22,8 +22,8 @@ export function cleanupOf(
   })
   dynamicConfig.watch(['log.cleaner.backoff.ms'], () => compaction.reschedule())
   for (const reserve of options.diskReserves.values()) reserve.watch(() => retention.expedite())
-  started.defer(() => retention.stop())
-  started.defer(() => compaction.stop())
+  disposables.defer(() => retention.stop())
+  disposables.defer(() => compaction.stop())
   return {
     start: () => {
       retention.start()
@@ -39,10 +39,10 @@ function cleanerConfig(config: DynamicConfig) {
     threads,
     intervalMs: Math.max(1, config.number('log.cleaner.backoff.ms')),
     limits: {
-      keyBytesMax: Math.floor(perThread('log.cleaner.dedupe.buffer.size')),
+      maxKeyBytes: Math.floor(perThread('log.cleaner.dedupe.buffer.size')),
       loadFactor: config.number('log.cleaner.io.buffer.load.factor'),
       bufferBytes: Math.floor(perThread('log.cleaner.io.buffer.size')),
-      bytesPerSecondMax: perThread('log.cleaner.io.max.bytes.per.second'),
+      maxBytesPerSecond: perThread('log.cleaner.io.max.bytes.per.second'),
     },
   }
 }

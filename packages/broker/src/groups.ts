@@ -1,4 +1,3 @@
-/** Creates the coordinators of consumer groups from the configuration. */
 import type { MetadataRuntime } from '@naru/consensus'
 import { type GroupSettings, groupRecordCodec } from '@naru/group-coordinator'
 import { listOf } from '@naru/model'
@@ -8,13 +7,13 @@ import type { BrokerConfig } from './config/config.ts'
 
 export function createGroups(
   { config, clock, random, logger }: BrokerOptions,
-  parts: {
+  components: {
     readonly metadata: MetadataRuntime
     readonly partitions: Partitions
     readonly groupConfigs: GroupConfigs
   },
 ): GroupCoordinators {
-  const { metadata, partitions, groupConfigs } = parts
+  const { metadata, partitions, groupConfigs } = components
   const factor = 'offsets.topic.replication.factor'
   const topic = new OffsetsTopic({
     metadata,
@@ -33,7 +32,7 @@ export function createGroups(
     topic,
     codec: groupRecordCodec,
     settings: groupSettings(config, groupConfigs),
-    commitMsMax: config.number('offsets.commit.timeout.ms'),
+    commitTimeoutMs: config.number('offsets.commit.timeout.ms'),
     clock,
     random,
     logger: logger.child('groups'),
@@ -43,18 +42,18 @@ export function createGroups(
 function groupSettings(config: BrokerConfig, configs: GroupConfigs): GroupSettings {
   return {
     initialRebalanceDelayMs: config.number('group.initial.rebalance.delay.ms'),
-    sessionTimeoutMsMin: config.number('group.min.session.timeout.ms'),
-    sessionTimeoutMsMax: config.number('group.max.session.timeout.ms'),
-    membersMax: config.number('group.max.size'),
-    offsetMetadataBytesMax: config.number('offset.metadata.max.bytes'),
+    minSessionTimeoutMs: config.number('group.min.session.timeout.ms'),
+    maxSessionTimeoutMs: config.number('group.max.session.timeout.ms'),
+    maxMembers: config.number('group.max.size'),
+    maxOffsetMetadataBytes: config.number('offset.metadata.max.bytes'),
     offsetsRetentionMs: config.number('offsets.retention.minutes') * 60_000,
     retentionCheckMs: config.number('offsets.retention.check.interval.ms'),
     consumer: {
       sessionTimeoutMs: config.number('group.consumer.session.timeout.ms'),
       heartbeatIntervalMs: config.number('group.consumer.heartbeat.interval.ms'),
-      ownTimesOf: (groupId) => configs.timesOf(groupId),
+      groupOverrides: (groupId) => configs.groupTimeouts(groupId),
       waitingIntervalMs: config.number('naru.group.consumer.waiting.heartbeat.interval.ms'),
-      membersMax: config.number('group.consumer.max.size'),
+      maxMembers: config.number('group.consumer.max.size'),
       assignors: listOf(config.text('group.consumer.assignors')),
       assignmentIntervalMs: config.number('group.consumer.assignment.interval.ms'),
       migrationPolicy: config.text('group.consumer.migration.policy'),

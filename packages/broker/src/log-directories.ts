@@ -7,33 +7,33 @@ import {
 } from '@naru/log'
 import { isAssignedLog, type TopicConfigs } from '@naru/services'
 import type { BrokerContext } from './broker.ts'
-import { noteCleanStop } from './membership.ts'
+import { markCleanShutdown } from './membership.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 
-/** Opens the log directories, by id. They end with `started`. `onFailed`: called when one fails later. */
+/** Opens the log directories, keyed by id. `onFailed` is called if one fails after startup. */
 export async function openLogDirectories(
   options: BrokerContext,
-  parts: {
+  components: {
     readonly metadata: MetadataRuntime
     readonly topicConfigs: TopicConfigs
     readonly storage: BrokerStorage
-    readonly started: AsyncDisposableStack
+    readonly disposables: AsyncDisposableStack
     readonly onRecovering: (progress: RecoveryProgress) => void
     readonly onFailed: (directory: LogDirectory) => void
   },
 ): Promise<ReadonlyMap<string, LogDirectory>> {
   const { config, logger, fileSystem, descriptors } = options
-  const { metadata, topicConfigs, storage, started, onRecovering, onFailed } = parts
+  const { metadata, topicConfigs, storage, disposables, onRecovering, onFailed } = components
   const openFiles = new OpenFiles(fileSystem, descriptors.segments)
-  started.defer(() => openFiles.closeAll())
+  disposables.defer(() => openFiles.closeAll())
   const { image } = metadata
   const { nodeId } = config
   const paths = await storage.claim(image.clusterId, image.brokers.get(nodeId))
   const directories = new Map<string, LogDirectory>()
-  const failed = (directory: LogDirectory, error: unknown) => {
+  const handleFailure = (directory: LogDirectory, error: unknown) => {
     logger.error('log-directory-offline', { directory: directory.path, err: error })
     onFailed(directory)
-    const offline = [...directories].filter(([, each]) => each.offline !== undefined)
+    const offline = [...directories].filter(([, candidate]) => candidate.offline !== undefined)
     if (offline.length === directories.size) options.onFatal(error)
     else
       metadata.membership.directoriesFailed([...storage.offlineIds, ...offline.map(([id]) => id)])
@@ -50,11 +50,11 @@ export async function openLogDirectories(
       isAssigned: (name, topicId) =>
         isAssignedLog(image, { nodeId, name, topicId, otherDirectories }),
       onRecovering,
-      onOffline: (error) => failed(directory, error),
+      onOffline: (error) => handleFailure(directory, error),
     })
-    started.defer(async () => {
+    disposables.defer(async () => {
       await directory[Symbol.asyncDispose]()
-      if (directory.offline === undefined) await noteCleanStop(options, metadata, path)
+      if (directory.offline === undefined) await markCleanShutdown(options, metadata, path)
     })
     directories.set(id, directory)
   }
@@ -67,7 +67,7 @@ function journalSize({ config, descriptors }: BrokerContext) {
   return {
     fileCount: 3,
     fileBytes: config.number('naru.journal.file.bytes'),
-    fileBytesMax: config.number('naru.journal.file.max.bytes'),
-    fileCountMax: descriptors.journalFiles,
+    maxFileBytes: config.number('naru.journal.file.max.bytes'),
+    maxFileCount: descriptors.journalFiles,
   }
 }

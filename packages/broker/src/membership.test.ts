@@ -16,59 +16,59 @@ beforeEach(() => {
 
 afterEach(() => rmSync(path, { recursive: true, force: true }))
 
-/** As the process `incarnationId` finds and reports them, when the metadata has `known` of its broker. */
-function registered(
+/** The directories that `incarnationId` reports, given the registration in the metadata. */
+function reportDirectories(
   directories: Directories,
   incarnationId = 'new',
-  known?: { brokerEpoch: bigint; incarnationId: string },
+  stored?: { brokerEpoch: bigint; incarnationId: string },
 ) {
-  const registration = known as BrokerImage | undefined
-  const applicant = { bootId: 'boot', incarnationId, registered: registration }
-  return registeredDirectories(nodeFileSystem, directories, applicant)
+  const registration = stored as BrokerImage | undefined
+  const attempt = { bootId: 'boot', incarnationId, registered: registration }
+  return registeredDirectories(nodeFileSystem, directories, attempt)
 }
 
-it('says of each disk how it is when it is asked', async () => {
+it('reports the current session state of each directory', async () => {
   const directories: Directories = new Map([['d', { path, offline: undefined }]])
   const unknown = { cleanliness: 'unknown', brokerEpoch: -1n }
-  expect(await registered(directories)).toEqual([{ directoryId: 'd', ...unknown }])
+  expect(await reportDirectories(directories)).toEqual([{ directoryId: 'd', ...unknown }])
   const session = { brokerEpoch: 7n, bootId: 'boot', incarnationId: 'i', isClean: false }
   await writeSession(nodeFileSystem, path, session)
   const running = { cleanliness: 'process-crash', brokerEpoch: 7n }
-  expect(await registered(directories)).toEqual([{ directoryId: 'd', ...running }])
+  expect(await reportDirectories(directories)).toEqual([{ directoryId: 'd', ...running }])
 })
 
-it('counts on a disk whose processes died right after they had registered, for the registration that was theirs', async () => {
+it('attributes a directory to the registration of a process that crashed right after registering', async () => {
   const directories: Directories = new Map([['d', { path, offline: undefined }]])
   const session = { brokerEpoch: 7n, bootId: 'boot', incarnationId: 'i', isClean: true }
   await writeSession(nodeFileSystem, path, session)
-  await registered(directories, 'j')
-  await registered(directories, 'k')
+  await reportDirectories(directories, 'j')
+  await reportDirectories(directories, 'k')
   const epochFor = async (incarnationId: string) => {
-    const known = { brokerEpoch: 9n, incarnationId }
-    const [found] = await registered(directories, 'now', known)
-    return found?.brokerEpoch
+    const stored = { brokerEpoch: 9n, incarnationId }
+    const [directory] = await reportDirectories(directories, 'now', stored)
+    return directory?.brokerEpoch
   }
   expect(await epochFor('j')).toBe(9n)
   expect(await epochFor('k')).toBe(9n)
-  // The registration before theirs, or one of a process that did not have this disk.
+  // An earlier registration, or one from a process that did not use this directory.
   expect(await epochFor('i')).toBe(7n)
   expect(await epochFor('other')).toBe(7n)
   await writeSession(nodeFileSystem, path, { ...session, brokerEpoch: 9n, incarnationId: 'k' })
-  const known = { brokerEpoch: 10n, incarnationId: 'j' }
-  expect(await registered(directories, 'now', known)).toEqual([
+  const stored = { brokerEpoch: 10n, incarnationId: 'j' }
+  expect(await reportDirectories(directories, 'now', stored)).toEqual([
     { directoryId: 'd', cleanliness: 'clean', brokerEpoch: 9n },
   ])
 })
 
-it('does not count on a disk that has failed', async () => {
+it('reports an offline directory as unknown', async () => {
   await writeSession(nodeFileSystem, path, {
     brokerEpoch: 7n,
     bootId: 'boot',
     incarnationId: 'i',
     isClean: true,
   })
-  const offline = new LogDirectoryError('LOG_DIRECTORY_OFFLINE', path, 'it has failed')
-  expect(await registered(new Map([['d', { path, offline }]]))).toEqual([
+  const offline = new LogDirectoryError('LOG_DIRECTORY_OFFLINE', path, 'disk failure')
+  expect(await reportDirectories(new Map([['d', { path, offline }]]))).toEqual([
     { directoryId: 'd', cleanliness: 'unknown', brokerEpoch: -1n },
   ])
 })

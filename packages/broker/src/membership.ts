@@ -1,39 +1,43 @@
-/** Registers a broker with its cluster once it can be reached, and notes that on its disks. */
+/** Registers the broker once its listeners are up, and records the session on its disks. */
 import type { Address, FileSystem } from '@naru/base'
 import { internalListener, type MetadataRuntime } from '@naru/consensus'
 import { grpcListener } from '@naru/grpc-api'
 import type { LogDirectory } from '@naru/log'
 import type { RegisteredDirectory } from '@naru/metadata'
 import type { BrokerOptions } from './broker.ts'
-import { reachable } from './config/addresses.ts'
+import { toRoutable } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { Endpoint } from './config/endpoints.ts'
-import { type Applicant, applyWith, writeSession } from './session-file.ts'
+import {
+  type RegistrationAttempt,
+  recordRegistrationAttempt,
+  writeSession,
+} from './session-file.ts'
 
 /** The log directories by id. */
 export type Directories = ReadonlyMap<string, Pick<LogDirectory, 'path' | 'offline'>>
 
-/** Registers, notes it on every disk, and begins the session. */
-export async function join(
+/** Registers, writes the session file to every online directory, and waits to be unfenced. */
+export async function joinCluster(
   options: BrokerOptions,
   metadata: MetadataRuntime,
-  started: {
+  components: {
     readonly listeners: readonly Endpoint[]
     readonly grpc: Address | undefined
     readonly directories: Directories
     /** Log directories that were not opened. */
     readonly offlineIds: readonly string[]
-    /** Called after the registration at the start and after each later one. */
+    /** Called after the initial registration and after each re-registration. */
     readonly onRegistered: (brokerEpoch: bigint) => Promise<void>
   },
 ): Promise<void> {
   const { config, fileSystem, bootId } = options
-  const { listeners, grpc, directories, offlineIds, onRegistered } = started
+  const { listeners, grpc, directories, offlineIds, onRegistered } = components
   const internal = config.internal === undefined ? undefined : metadata.internalAddress
   const endpoints = [
-    ...advertised(config, listeners),
-    ...named(grpcListener, grpc),
-    ...named(internalListener, internal),
+    ...advertisedEndpoints(config, listeners),
+    ...optionalEndpoint(grpcListener, grpc),
+    ...optionalEndpoint(internalListener, internal),
   ]
   const { incarnationId } = metadata
   const registration = async () => ({
@@ -50,24 +54,26 @@ export async function join(
   })
   await metadata.membership.register(registration, async (brokerEpoch) => {
     const session = { brokerEpoch, bootId, incarnationId, isClean: false }
-    for (const [, { path }] of online(directories)) await writeSession(fileSystem, path, session)
+    for (const [, { path }] of onlineDirectories(directories))
+      await writeSession(fileSystem, path, session)
     await onRegistered(brokerEpoch)
   })
-  await metadata.membership.takePart()
+  await metadata.membership.requestUnfence()
 }
 
 /** The state of each log directory, for a registration. */
 export async function registeredDirectories(
   fileSystem: FileSystem,
   directories: Directories,
-  applicant: Applicant,
+  attempt: RegistrationAttempt,
 ): Promise<RegisteredDirectory[]> {
-  const found: RegisteredDirectory[] = []
+  const result: RegisteredDirectory[] = []
   for (const [directoryId, { path, offline }] of directories) {
-    if (offline !== undefined) found.push(offlineDirectory(directoryId))
-    else found.push({ directoryId, ...(await applyWith(fileSystem, path, applicant)) })
+    if (offline !== undefined) result.push(offlineDirectory(directoryId))
+    else
+      result.push({ directoryId, ...(await recordRegistrationAttempt(fileSystem, path, attempt)) })
   }
-  return found
+  return result
 }
 
 /**
@@ -78,12 +84,12 @@ function offlineDirectory(directoryId: string): RegisteredDirectory {
   return { directoryId, cleanliness: 'unknown', brokerEpoch: -1n }
 }
 
-function online(directories: Directories) {
+function onlineDirectories(directories: Directories) {
   return [...directories].filter(([, { offline }]) => offline === undefined)
 }
 
-/** Notes a clean stop: everything is flushed, and nothing more will be written. */
-export async function noteCleanStop(
+/** Records a clean shutdown. All data must be flushed, and no writes may follow. */
+export async function markCleanShutdown(
   { fileSystem, bootId }: BrokerOptions,
   { incarnationId, membership: { brokerEpoch } }: MetadataRuntime,
   path: string,
@@ -93,14 +99,14 @@ export async function noteCleanStop(
 }
 
 /** The advertised listeners, with the bound port in place of port 0. */
-function advertised(config: BrokerConfig, bound: readonly Endpoint[]): Endpoint[] {
+function advertisedEndpoints(config: BrokerConfig, bound: readonly Endpoint[]): Endpoint[] {
   const portOf = (name: string) => bound.find(({ listener }) => listener === name)?.port ?? 0
   return config.advertised.map(({ listener, host, port }) => ({
     listener,
-    ...reachable({ host, port: port || portOf(listener) }),
+    ...toRoutable({ host, port: port || portOf(listener) }),
   }))
 }
 
-function named(listener: string, address: Address | undefined): Endpoint[] {
+function optionalEndpoint(listener: string, address: Address | undefined): Endpoint[] {
   return address === undefined ? [] : [{ listener, ...address }]
 }

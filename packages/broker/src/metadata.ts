@@ -1,4 +1,4 @@
-/** Opens the metadata of this broker as configured. */
+/** Creates the metadata runtime from the broker configuration. */
 import { randomId } from '@naru/base'
 import {
   type MetadataNodeOptions,
@@ -8,7 +8,7 @@ import {
   type QuorumSettings,
 } from '@naru/consensus'
 import {
-  changesPerBatchDefault,
+  defaultChangesPerBatch,
   defaultTiming,
   initialLevels,
   type MetadataRecord,
@@ -19,20 +19,20 @@ import type { BrokerConfig } from './config/config.ts'
 import { metadataLogName } from './storage/directory-files.ts'
 import { metadataLogMissing } from './storage/validation.ts'
 
-/** Callbacks of the parts that use the metadata. */
-interface MetadataSurroundings
+/** Callbacks into the components that consume metadata. */
+interface MetadataDependencies
   extends Pick<
     MetadataNodeOptions,
-    'acceptReplication' | 'answerBroker' | 'logEnds' | 'onEvents' | 'onApplied'
+    'acceptReplication' | 'handleBrokerRequest' | 'logEnds' | 'onEvents' | 'onApplied'
   > {
   readonly configDefault: (name: string) => string
 }
 
-/** Resolves when the quorum has a leader and this copy is up to date. */
+/** Resolves once the quorum has a leader and the local image has caught up. */
 export async function openMetadata(
   options: BrokerContext,
   { directoryId, clusterId }: { directoryId: string; clusterId: string | undefined },
-  { configDefault, ...above }: MetadataSurroundings,
+  { configDefault, ...callbacks }: MetadataDependencies,
 ): Promise<MetadataRuntime> {
   const { config, clock, random, fileSystem, network, features, onFatal } = options
   const logger = options.logger.child('metadata')
@@ -57,10 +57,10 @@ export async function openMetadata(
         isReplicationFactorSet: config.isSet('default.replication.factor'),
       },
       isDeletionEnabled: config.flag('delete.topic.enable'),
-      changesPerBatch: changesPerBatchDefault,
+      changesPerBatch: defaultChangesPerBatch,
       configDefault,
     },
-    firstRecords: (): MetadataRecord[] => [
+    bootstrapRecords: (): MetadataRecord[] => [
       { type: 'change', timestampMs: BigInt(clock.now()), cause: 'new cluster' },
       { type: 'cluster', clusterId: randomId(random) },
       ...initialLevels.map((feature) => ({ type: 'feature', ...feature }) as const),
@@ -70,10 +70,10 @@ export async function openMetadata(
       sessionTimeoutMs: config.number('broker.session.timeout.ms'),
       heartbeatIntervalMs: config.number('broker.heartbeat.interval.ms'),
     },
-    rebalanceMs: config.flag('auto.leader.rebalance.enable')
+    rebalanceIntervalMs: config.flag('auto.leader.rebalance.enable')
       ? config.number('leader.imbalance.check.interval.seconds') * 1_000
       : undefined,
-    ...above,
+    ...callbacks,
     features,
     network: network ?? noNetwork(clock),
     clock,

@@ -1,4 +1,4 @@
-/** Creates the partitions of this broker, with replication and group coordinators. */
+/** Creates the local replicas, replication and the group coordinators. */
 import { type MetadataRuntime, noNetwork } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import {
@@ -10,14 +10,14 @@ import {
   type PartitionsOptions,
   TopicConfigs,
 } from '@naru/services'
-import type { BrokerContext, Parts } from './broker.ts'
+import type { BrokerComponents, BrokerContext } from './broker.ts'
 import { DynamicConfig } from './config/dynamic-config.ts'
 import { createGroups } from './groups.ts'
 import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 
-interface Hosted {
+interface PartitionComponents {
   readonly dynamicConfig: DynamicConfig
   readonly topicConfigs: TopicConfigs
   /** By directory id. */
@@ -28,59 +28,59 @@ interface Hosted {
   readonly groups: GroupCoordinators
 }
 
-interface Surroundings {
-  readonly parts: Parts
-  readonly started: AsyncDisposableStack
+interface Dependencies {
+  readonly components: BrokerComponents
+  readonly disposables: AsyncDisposableStack
   readonly health: BrokerHealth
   readonly storage: BrokerStorage
 }
 
-/** Resolves when the partitions are in line with the metadata. */
-export async function hostPartitions(
+/** Resolves once the local replicas reflect the metadata image. */
+export async function startPartitions(
   options: BrokerContext,
   metadata: MetadataRuntime,
-  { parts, started, health, storage }: Surroundings,
-): Promise<Hosted> {
+  { components, disposables, health, storage }: Dependencies,
+): Promise<PartitionComponents> {
   const { config, logger } = options
   const dynamicConfig = new DynamicConfig(config, metadata.image)
   const topicConfigs = new TopicConfigs(metadata.image, config)
   const directories = await openLogDirectories(options, {
     metadata,
     topicConfigs,
-    started,
+    disposables,
     storage,
-    onRecovering: (progress) => health.recovers(progress),
-    onFailed: (directory) => parts.partitions?.directoryFailed(directory),
+    onRecovering: (progress) => health.onRecoveryProgress(progress),
+    onFailed: (directory) => components.partitions?.onDirectoryFailure(directory),
   })
-  await startDiskReserves(options, directories, started)
-  const replication = started.use(createReplication(replicationOptions(options), metadata))
+  await startDiskReserves(options, directories, disposables)
+  const replication = disposables.use(createReplication(replicationOptions(options), metadata))
   const partitions = new Partitions({
     nodeId: config.nodeId,
     image: metadata.image,
     directories,
     logger,
-    around: {
-      ...replication.around,
-      onLeading: (host) => {
-        replication.around.onLeading(host)
-        parts.groups?.lead(host)
+    deps: {
+      ...replication.deps,
+      onLeadership: (replica) => {
+        replication.deps.onLeadership(replica)
+        components.groups?.onElection(replica)
       },
     },
     configOf: (topic) => topicConfigs.of(topic),
     isRegistered: () => metadata.isRegistered,
-    onDeleted: confirmer(options, metadata, started),
+    onDeleted: createDeletionConfirmer(options, metadata, disposables),
   })
-  const ofBroker = (name: string) => ({ value: config.number(name), isSet: config.isSet(name) })
-  const groupConfigs = new GroupConfigs({ metadata, ofBroker })
+  const brokerConfig = (name: string) => ({ value: config.number(name), isSet: config.isSet(name) })
+  const groupConfigs = new GroupConfigs({ metadata, brokerConfig })
   const groups = createGroups(options, { metadata, partitions, groupConfigs })
-  started.defer(() => groups.stop())
-  Object.assign(parts, { dynamicConfig, partitions, replication, groups })
+  disposables.defer(() => groups.stop())
+  Object.assign(components, { dynamicConfig, partitions, replication, groups })
   replication.serve(partitions)
   await metadata.follow(partitions)
   for (const { reserve } of directories.values()) {
     reserve?.watch(() => {
       // Creates the replicas that were deferred while the disk was full.
-      if (!reserve.isFull) partitions.followAll().catch(options.onFatal)
+      if (!reserve.isFull) partitions.applySnapshot().catch(options.onFatal)
     })
   }
   return { dynamicConfig, topicConfigs, directories, replication, partitions, groupConfigs, groups }
@@ -89,25 +89,25 @@ export async function hostPartitions(
 /** Only for directories that are in use: starting a reserve writes its ballast file. */
 async function startDiskReserves(
   { config, diskReserves }: BrokerContext,
-  directories: Hosted['directories'],
-  started: AsyncDisposableStack,
+  directories: PartitionComponents['directories'],
+  disposables: AsyncDisposableStack,
 ): Promise<void> {
   const inUse = [config.metadataDir, ...[...directories.values()].map(({ path }) => path)]
   for (const [path, reserve] of diskReserves) {
     if (!inUse.includes(path)) continue
-    started.defer(() => reserve.stop())
+    disposables.defer(() => reserve.stop())
     await reserve.start()
   }
 }
 
-/** Tells the controller of deletions until the broker stops. */
-function confirmer(
+/** Confirms completed replica deletions to the controller until shutdown. */
+function createDeletionConfirmer(
   { config: { nodeId }, clock, logger }: BrokerContext,
   metadata: MetadataRuntime,
-  started: AsyncDisposableStack,
+  disposables: AsyncDisposableStack,
 ): PartitionsOptions['onDeleted'] {
   const confirmations = new DeletionConfirmations({ nodeId, metadata, clock, logger })
-  started.defer(() => confirmations.stop())
+  disposables.defer(() => confirmations.stop())
   return (deletions) => confirmations.add(deletions)
 }
 
@@ -124,7 +124,7 @@ function replicationOptions({
     clock,
     logger: logger.child('replication'),
     memory,
-    lagMsMax: config.number('replica.lag.time.max.ms'),
+    maxLagMs: config.number('replica.lag.time.max.ms'),
     peerAddresses: config.peerAddresses,
   }
 }

@@ -1,4 +1,4 @@
-/** Creates replication: streams to leaders, streams from followers, and requests to the controller. */
+/** Wires up replication: streams to leaders, streams from followers and controller requests. */
 import type {
   Address,
   Clock,
@@ -10,24 +10,24 @@ import type {
 } from '@naru/base'
 import { internalAddressOf, type MetadataRuntime } from '@naru/consensus'
 import { brokerSetting, isActive, type MetadataImage } from '@naru/metadata'
-import { type NodeId, rateOf } from '@naru/model'
-import { LeaderStreams, RecentBytes, ReplicationServer, Throttle } from '@naru/replication'
+import { type NodeId, parseThrottleRate } from '@naru/model'
+import { BatchCacheBudget, LeaderStreams, ReplicationServer, Throttle } from '@naru/replication'
 import {
   BatchStreamer,
   IsrProposals,
   LostReplicas,
   type Partitions,
-  type ReplicaSurroundings,
+  type ReplicaDependencies,
 } from '@naru/services'
 
 export interface Replication extends Disposable {
-  readonly around: ReplicaSurroundings
-  /** From now on followers are served. */
+  readonly deps: ReplicaDependencies
+  /** Starts serving followers. */
   serve(partitions: Partitions): void
-  /** A stream of another broker. */
+  /** Accepts a replication stream from another broker. */
   accept(stream: MessageStream): void
-  /** After each registration: leaders get the new epoch, and the controller the replicas that have lost data. */
-  registered(brokerEpoch: bigint): Promise<void>
+  /** Reports lost replicas to the controller, then reconnects to leaders with the new epoch. */
+  onRegistered(brokerEpoch: bigint): Promise<void>
 }
 
 export interface ReplicationOptions {
@@ -37,8 +37,8 @@ export interface ReplicationOptions {
   readonly logger: Logger
   readonly memory: MemoryPool
   /** `replica.lag.time.max.ms` */
-  readonly lagMsMax: number
-  /** Addresses of other brokers, in place of the advertised ones. */
+  readonly maxLagMs: number
+  /** Overrides for the advertised addresses of other brokers. */
   readonly peerAddresses: ReadonlyMap<NodeId, Address>
 }
 
@@ -46,19 +46,19 @@ export function createReplication(
   options: ReplicationOptions,
   metadata: MetadataRuntime,
 ): Replication {
-  const { nodeId, network, clock, logger, lagMsMax, peerAddresses } = options
+  const { nodeId, network, clock, logger, maxLagMs, peerAddresses } = options
   const { image, incarnationId } = metadata
-  const now: {
+  const state: {
     brokerEpoch: bigint
     server?: ReplicationServer
-    lagWatch?: Timer
+    lagTimer?: Timer
     lost?: LostReplicas
   } = {
     brokerEpoch: -1n,
   }
   const self = () => {
     const { clusterId } = image
-    return { clusterId, nodeId, brokerEpoch: now.brokerEpoch, incarnationId }
+    return { clusterId, nodeId, brokerEpoch: state.brokerEpoch, incarnationId }
   }
   const throttles = { leader: new Throttle(clock), follower: new Throttle(clock) }
   const streams = new LeaderStreams({
@@ -74,63 +74,63 @@ export function createReplication(
     },
   })
   const proposals = new IsrProposals({ nodeId, metadata, clock, logger })
-  const around: ReplicaSurroundings = {
+  const deps: ReplicaDependencies = {
     nodeId,
     clock,
     logger,
-    lagMsMax,
-    recentBytes: new RecentBytes(),
+    maxLagMs,
+    recentBytes: new BatchCacheBudget(),
     streamer: new BatchStreamer(clock, options.memory),
-    isTrusted: () => metadata.membership.isTrusted,
+    isTrusted: () => metadata.membership.hasValidLease,
     brokers: brokersOf(image),
     follow: (replica) => streams.follow(replica),
     unfollow: (replica) => streams.unfollow(replica),
-    onLeading: () => now.server?.leadersChanged(),
-    onProposalDue: (host) => proposals.add(host),
-    onDamaged: (host) => now.lost?.add(host),
+    onLeadership: () => state.server?.onLeadershipChange(),
+    onProposalDue: (replica) => proposals.add(replica),
+    onCorruption: (replica) => state.lost?.add(replica),
     onBrokerSettings: () => {
       for (const side of ['leader', 'follower'] as const) {
         const name = `${side}.replication.throttled.rate`
-        throttles[side].setRate(rateOf(brokerSetting(image, nodeId, name)))
+        throttles[side].setRate(parseThrottleRate(brokerSetting(image, nodeId, name)))
       }
     },
   }
-  const watchLag = (partitions: Partitions) => {
-    now.lagWatch = clock.setTimer(lagMsMax / 2, () => {
+  const scheduleLagCheck = (partitions: Partitions) => {
+    state.lagTimer = clock.setTimer(maxLagMs / 2, () => {
       for (const leading of partitions.replicated()) leading.tick()
-      watchLag(partitions)
+      scheduleLagCheck(partitions)
     })
   }
   return {
-    around,
+    deps,
     serve: (partitions) => {
       const leading = (topicId: string, partition: number) =>
         partitions.leadingReplica(topicId, partition)
       const replicas = { leading }
       const throttle = throttles.leader
       const server = new ReplicationServer({ clock, logger, self, replicas, throttle })
-      now.server = server
-      now.lost = new LostReplicas({ nodeId, metadata, partitions, clock, logger })
-      watchLag(partitions)
+      state.server = server
+      state.lost = new LostReplicas({ nodeId, metadata, partitions, clock, logger })
+      scheduleLagCheck(partitions)
     },
-    accept: (stream) => (now.server === undefined ? stream.reset() : now.server.accept(stream)),
-    registered: async (brokerEpoch) => {
-      // Before any leader learns the new epoch.
-      await now.lost?.report(brokerEpoch)
-      now.brokerEpoch = brokerEpoch
+    accept: (stream) => (state.server === undefined ? stream.reset() : state.server.accept(stream)),
+    onRegistered: async (brokerEpoch) => {
+      // Must complete before any leader sees the new broker epoch.
+      await state.lost?.report(brokerEpoch)
+      state.brokerEpoch = brokerEpoch
       streams.restart()
     },
     [Symbol.dispose]: () => {
-      now.lagWatch?.cancel()
-      now.lost?.stop()
+      state.lagTimer?.cancel()
+      state.lost?.stop()
       streams.stop()
-      now.server?.stop()
+      state.server?.stop()
       for (const throttle of Object.values(throttles)) throttle.stop()
     },
   }
 }
 
-function brokersOf({ brokers }: MetadataImage): ReplicaSurroundings['brokers'] {
+function brokersOf({ brokers }: MetadataImage): ReplicaDependencies['brokers'] {
   return {
     epochOf: (id) => brokers.get(id)?.brokerEpoch,
     isActive: (id) => {

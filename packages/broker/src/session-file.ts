@@ -1,24 +1,25 @@
 /**
- * How the last process that used a log directory has ended, and under which registration. Written only after a registration is committed: a
- * broker that dies before that leaves the older, worse end to be reported. Such processes note their incarnation ids before they register,
- * so that the next one can recognise their registration.
+ * The session file records how the last process using a log directory shut down, and under which
+ * broker epoch. The session is replaced only after a registration commits, so a crash before that
+ * cannot mask an earlier unclean shutdown. Each process records its incarnation id before
+ * registering, so that its successor can recognize that registration.
  */
 import type { FileSystem } from '@naru/base'
 import { replaceFile } from '@naru/log'
-import type { BrokerImage, Cleanliness } from '@naru/metadata'
+import type { BrokerImage, ShutdownKind } from '@naru/metadata'
 
 const fileName = 'session.json'
-/** The newest applicants that are kept. */
-const applicantsMax = 32
+/** Only the most recent registration attempts are kept. */
+const maxAttempts = 32
 
 export interface Session {
   readonly brokerEpoch: bigint
-  /** Id of the boot of the kernel. After another boot unflushed data is lost. */
+  /** The kernel's boot id. Unflushed data is lost if it changes. */
   readonly bootId: string
   readonly incarnationId: string
-  /** The process has stopped cleanly. */
+  /** Whether the process shut down cleanly. */
   readonly isClean: boolean
-  /** Incarnation ids of processes that began to register since. They have written nothing. */
+  /** Incarnation ids of later registration attempts. Those processes wrote no log data. */
   readonly applicants?: readonly string[]
 }
 
@@ -31,33 +32,34 @@ export async function writeSession(
   await replaceFile(fileSystem, `${directory}/${fileName}`, Buffer.from(`${text}\n`))
 }
 
-/** A process that is about to register, and the known registration of its broker. */
-export interface Applicant {
+/** A process that is about to register, and its broker's current registration. */
+export interface RegistrationAttempt {
   readonly bootId: string
   readonly incarnationId: string
   readonly registered: BrokerImage | undefined
 }
 
 /**
- * How the last process has ended on a directory, and under which registration; epoch -1 when not known. Also notes this process, in case it
- * dies before it can write its own registration.
+ * Returns the directory's last shutdown kind and broker epoch (-1 if unknown). Also records this
+ * incarnation, in case it crashes between registering and writing its session.
  */
-export async function applyWith(
+export async function recordRegistrationAttempt(
   fileSystem: FileSystem,
   directory: string,
-  { bootId, incarnationId, registered }: Applicant,
-): Promise<{ readonly cleanliness: Cleanliness; readonly brokerEpoch: bigint }> {
+  { bootId, incarnationId, registered }: RegistrationAttempt,
+): Promise<{ readonly cleanliness: ShutdownKind; readonly brokerEpoch: bigint }> {
   const session = await readSession(fileSystem, directory)
   if (session === undefined) return { cleanliness: 'unknown', brokerEpoch: -1n }
-  const before = session.applicants ?? []
-  const others = before.filter((each) => each !== incarnationId)
-  const applicants = [...others, incarnationId].slice(-applicantsMax)
+  const earlierAttempts = session.applicants ?? []
+  const others = earlierAttempts.filter((id) => id !== incarnationId)
+  const applicants = [...others, incarnationId].slice(-maxAttempts)
   await writeSession(fileSystem, directory, { ...session, applicants })
-  const isApplicant = registered !== undefined && before.includes(registered.incarnationId)
-  const { brokerEpoch } = isApplicant ? registered : session
+  const isEarlierAttempt =
+    registered !== undefined && earlierAttempts.includes(registered.incarnationId)
+  const { brokerEpoch } = isEarlierAttempt ? registered : session
   if (session.isClean) return { cleanliness: 'clean', brokerEpoch }
-  const isSameRun = bootId !== '' && session.bootId === bootId
-  return { cleanliness: isSameRun ? 'process-crash' : 'os-crash', brokerEpoch }
+  const isSameBoot = bootId !== '' && session.bootId === bootId
+  return { cleanliness: isSameBoot ? 'process-crash' : 'os-crash', brokerEpoch }
 }
 
 async function readSession(
@@ -67,10 +69,10 @@ async function readSession(
   const path = `${directory}/${fileName}`
   if ((await fileSystem.stat(path)) === undefined) return undefined
   try {
-    const found: unknown = JSON.parse((await fileSystem.readFile(path)).toString('utf8'))
-    return isSession(found) ? { ...found, brokerEpoch: BigInt(found.brokerEpoch) } : undefined
+    const parsed: unknown = JSON.parse((await fileSystem.readFile(path)).toString('utf8'))
+    return isSession(parsed) ? { ...parsed, brokerEpoch: BigInt(parsed.brokerEpoch) } : undefined
   } catch (error) {
-    // A damaged file counts as absent.
+    // A corrupt file is treated as missing.
     if (error instanceof SyntaxError) return undefined
     throw error
   }

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// The only entrance to the program. Plain JavaScript, so that an old Node can read it and hand over to the Node of
-// this checkout, which runs the TypeScript as it is.
+// CLI entry point. Plain JavaScript, so that an old Node version can parse it and delegate to the
+// Node binary of this checkout, which runs TypeScript directly.
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import module from 'node:module'

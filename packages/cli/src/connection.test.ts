@@ -3,7 +3,7 @@ import { bootstrapOf } from './connection.ts'
 
 afterEach(() => vi.unstubAllEnvs())
 
-it('looks for another broker of this machine where nobody names a cluster', () => {
+it('falls back to the three local dev brokers when no bootstrap address is set', () => {
   vi.stubEnv('NARU_BOOTSTRAP', '')
   vi.stubEnv('KAFKA_BOOTSTRAP_SERVERS', '')
   expect(bootstrapOf({})).toMatchObject({

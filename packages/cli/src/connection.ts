@@ -1,7 +1,7 @@
-import { type Client, connect, refusedBy, type TopicView } from '@naru/client'
+import { brokerError, type Client, connect, type TopicView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { type Bootstrap, clientFailure } from './client-failure.ts'
-import { keptAlive } from './kept-alive.ts'
+import { keepAlive } from './keep-alive.ts'
 import type { Format } from './output/output.ts'
 import { suggestion } from './suggestion.ts'
 
@@ -9,33 +9,36 @@ export interface ConnectionOptions {
   readonly bootstrap?: string
   readonly bootstrapServer?: string
   readonly timeout: number
-  /** How long a call is retried; by default half of `timeout`. */
+  /** Total retry time per call. Defaults to half of `timeout`. */
   readonly retryMs?: number
   readonly format: Format
 }
 
-/** Of a command that changes something. */
+/** Options of mutating commands. */
 export interface ChangeOptions extends ConnectionOptions {
-  /** Do not ask. */
+  /** Skip the confirmation prompt. */
   readonly yes?: boolean
-  /** Only say what would happen. */
+  /** Print the planned changes without applying them. */
   readonly dryRun?: boolean
 }
 
-/** Runs a command with a client. `activity` completes "Cannot …" in its failure; `asFailure` does the same for a part of the command. */
+/**
+ * Runs a command with a connected client. Errors are reported as "Cannot `operation`"; the command
+ * can apply the same mapping to partial failures with `asFailure`.
+ */
 export async function withClient<T>(
   options: ConnectionOptions,
-  activity: string,
+  operation: string,
   command: (client: Client, asFailure: (error: unknown) => unknown) => Promise<T>,
 ): Promise<T> {
   const bootstrap = bootstrapOf(options)
-  const asFailure = (error: unknown) => clientFailure(error, { activity, bootstrap })
-  using _ = keptAlive()
+  const asFailure = (error: unknown) => clientFailure(error, { operation, bootstrap })
+  using _ = keepAlive()
   try {
     await using client = await connect(bootstrap.addresses, {
       clientId: 'naru-cli',
       requestTimeoutMs: options.timeout,
-      retryMs: options.retryMs ?? options.timeout / 2,
+      retryTimeoutMs: options.retryMs ?? options.timeout / 2,
     })
     return await command(client, asFailure)
   } catch (error) {
@@ -43,48 +46,53 @@ export async function withClient<T>(
   }
 }
 
-/** Throws when the topic does not exist, with the nearest name that does. */
-export async function topicNamed(
+/** Describes a topic. Throws with a spelling suggestion if it does not exist. */
+export async function requireTopic(
   { admin }: Client,
   name: string,
-  activity: string,
+  operation: string,
 ): Promise<TopicView> {
-  const found = await admin.findTopic(name)
-  if (found !== undefined) return found
+  const metadata = await admin.findTopic(name)
+  if (metadata !== undefined) return metadata
   const names = (await admin.listTopics()).map((topic) => topic.name)
-  const told = { message: `there is no topic ${name}`, hint: hintOfUnknown(name, names) }
-  throw refusedBy(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, activity, told)
+  const details = { message: `topic ${name} does not exist`, hint: unknownTopicHint(name, names) }
+  throw brokerError(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, operation, details)
 }
 
 export function checkPartition(
   { name, partitions }: TopicView,
   partition: number | undefined,
-  activity: string,
+  operation: string,
 ): void {
-  if (partition === undefined || partitions.some((each) => each.partition === partition)) return
+  if (partition === undefined || partitions.some((entry) => entry.partition === partition)) return
   const message = `${name} has no partition ${partition}`
-  const hint = `It has the partitions 0 to ${partitions.length - 1}`
-  throw refusedBy(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, activity, { message, hint })
+  const hint = `Topic ${name} has partitions 0 to ${partitions.length - 1}`
+  throw brokerError(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, operation, { message, hint })
 }
 
-export function hintOfUnknown(name: string, names: readonly string[]): string {
+export function unknownTopicHint(name: string, names: readonly string[]): string {
   const isEmpty = names.length === 0
-  const none = `There are no topics yet: naru topic create ${name}`
-  return suggestion(name, names, isEmpty ? none : '`naru topic list` shows what there is')
+  const noTopicsHint = `No topics found; create one with naru topic create ${name}`
+  return suggestion(
+    name,
+    names,
+    isEmpty ? noTopicsHint : '`naru topic list` lists the existing topics',
+  )
 }
 
-/** The brokers of `naru dev`: one of them may be down. */
-const usualAddresses = 'localhost:9092,localhost:9093,localhost:9094'
+/** All default `naru dev` brokers, since any one of them may be down. */
+const defaultAddresses = 'localhost:9092,localhost:9093,localhost:9094'
 
-/** The addresses of the cluster, and where they come from, for messages. */
+/** Resolves the bootstrap addresses, along with their source for error messages. */
 export function bootstrapOf(
   options: Pick<ConnectionOptions, 'bootstrap' | 'bootstrapServer'>,
 ): Bootstrap & { readonly addresses: string } {
-  const given = options.bootstrap ?? options.bootstrapServer
-  if (given !== undefined) return { text: given, addresses: given, source: 'from the command line' }
+  const explicit = options.bootstrap ?? options.bootstrapServer
+  if (explicit !== undefined)
+    return { text: explicit, addresses: explicit, source: 'from the command line' }
   for (const name of ['NARU_BOOTSTRAP', 'KAFKA_BOOTSTRAP_SERVERS']) {
     const text = process.env[name] ?? ''
     if (text !== '') return { text, addresses: text, source: `from ${name}` }
   }
-  return { text: 'localhost:9092', addresses: usualAddresses, source: 'the default' }
+  return { text: 'localhost:9092', addresses: defaultAddresses, source: 'the default' }
 }

@@ -1,22 +1,21 @@
-/** What a command ends with. */
 export const exitCodes = {
   ok: 0,
   failed: 1,
   usage: 2,
   unreachable: 3,
   timedOut: 4,
-  refused: 5,
+  notConfirmed: 5,
   unhealthy: 10,
   interrupted: 130,
 } as const
 
-/** For people, in the help. */
+/** Shown in `naru --help`. */
 export const exitCodesText = `Exit codes:
-  0    done; also Ctrl-C where a command runs until it is stopped
-  1    the operation failed, or failed for a part of what was asked
-  2    the command line cannot be understood; nothing was sent
+  0    success, including Ctrl-C for commands that run until interrupted
+  1    the operation failed, fully or partially
+  2    invalid usage; no request was sent
   3    the cluster could not be reached
-  4    no answer in time
-  5    not confirmed (--yes), nothing was done
-  10   asked successfully, and the cluster is not healthy
-  130  interrupted before it was done`
+  4    timed out
+  5    not confirmed (--yes); no changes were made
+  10   the cluster is unhealthy
+  130  interrupted before completion`

@@ -1,4 +1,4 @@
-/** What people and scripts see of an error: what failed and why, where, what to do, and a code that `naru errors` explains. */
+/** User-facing errors: a message, a location, a hint and a code that `naru errors` explains. */
 import { styleText } from 'node:util'
 import { type ConfigError, type KafkaError, type NaruErrorName, naruErrors } from '@naru/model'
 import { exitCodes } from './exit-codes.ts'
@@ -7,14 +7,14 @@ interface FailureOptions {
   readonly exitCode?: number
   readonly where?: string | undefined
   readonly hint?: string | undefined
-  /** What was done before the failure, for a command with several parts. */
+  /** The work that a multi-step command completed before it failed. */
   readonly outcome?: string | undefined
   readonly cause?: unknown
 }
 
 export class Failure extends Error {
   override readonly name = 'Failure'
-  /** `NARU-…`, or `KAFKA-` and the number of the protocol's error. */
+  /** `NARU-…`, or `KAFKA-` followed by the protocol error code. */
   readonly code: string
   readonly reason: string
   readonly exitCode: number
@@ -22,7 +22,9 @@ export class Failure extends Error {
   readonly hint: string | undefined
   readonly outcome: string | undefined
   readonly #kind: NaruErrorName | KafkaError
-  /** Set when the command's JSON document includes it, so that no second document is printed. */
+  /**
+   * Set if the command's JSON document already includes this failure, to avoid a second document.
+   */
   isInDocument = false
 
   constructor(kind: NaruErrorName | KafkaError, message: string, options: FailureOptions = {}) {
@@ -37,31 +39,30 @@ export class Failure extends Error {
     this.outcome = options.outcome
   }
 
-  /** The same failure, told of a larger whole. */
-  rephrased(message: string, options: Omit<FailureOptions, 'exitCode' | 'cause'>): Failure {
+  /** Returns a copy with a different message and context. */
+  withMessage(message: string, options: Omit<FailureOptions, 'exitCode' | 'cause'>): Failure {
     const { exitCode, where, hint, outcome, cause } = this
     return new Failure(this.#kind, message, { exitCode, where, hint, outcome, cause, ...options })
   }
 
-  /** As it stands in JSON documents. */
   toJSON(): Record<string, string> {
     const { code, reason, message, where, hint, outcome } = this
-    const told = { code, reason, message, where, hint, outcome, docs: `naru errors ${code}` }
-    const parts = Object.entries(told).filter(
+    const fields = { code, reason, message, where, hint, outcome, docs: `naru errors ${code}` }
+    const parts = Object.entries(fields).filter(
       (part): part is [string, string] => part[1] !== undefined,
     )
     return Object.fromEntries(parts)
   }
 }
 
-/** The caller's mistake: nothing was sent. */
-export function usage(message: string, hint?: string): Failure {
+/** Creates an error for invalid command-line usage. */
+export function usageError(message: string, hint?: string): Failure {
   return new Failure('USAGE', message, { exitCode: exitCodes.usage, hint })
 }
 
 const configReasons = {
   'NARU-CFG-001': 'UNKNOWN_KEY',
-  'NARU-CFG-002': 'NOT_HONOURED',
+  'NARU-CFG-002': 'UNSUPPORTED_CONFIG',
   'NARU-CFG-003': 'INVALID_SETTING',
 } as const
 
@@ -71,7 +72,7 @@ export function configFailure(error: ConfigError): Failure {
   return new Failure(configReasons[code], message, options)
 }
 
-/** The lines that a person sees on standard error. */
+/** Formats a failure for stderr. */
 export function failureText({ message, where, hint, outcome, code }: Failure): string {
   const cross = styleText('red', '✗', { stream: process.stderr })
   const lines = [`${cross} ${message}`]
@@ -82,32 +83,36 @@ export function failureText({ message, where, hint, outcome, code }: Failure): s
   return `${lines.join('\n')}\n`
 }
 
-/** What to do about common errors of brokers. */
+/** Hints for common Kafka errors. */
 const kafkaRemedies: Partial<Record<string, string>> = {
-  BROKER_ID_NOT_REGISTERED: '`naru broker list` shows what there is',
-  CLUSTER_AUTHORIZATION_FAILED: 'Ask for the permission, or use another listener',
+  BROKER_ID_NOT_REGISTERED: '`naru broker list` lists the registered brokers',
+  CLUSTER_AUTHORIZATION_FAILED: 'Request the required permission, or use another listener',
   DUPLICATE_VOTER: '`naru quorum status` shows the voters',
-  ELECTION_NOT_NEEDED: '`naru quorum status` shows who leads',
-  GROUP_ID_NOT_FOUND: '`naru group list` shows what there is',
-  GROUP_SUBSCRIBED_TO_TOPIC: 'Members read the topic: stop them first',
-  INVALID_CONFIG: 'docs/CONFIG.md lists every key and what it takes',
-  INVALID_PARTITIONS: 'Give a number from 1 on with --partitions',
-  INVALID_REPLICATION_FACTOR: 'There must be a broker for each replica: give fewer with --replicas',
-  INVALID_TOPIC_EXCEPTION: 'A name has 1 to 249 letters, digits, dots, underscores and hyphens',
-  INVALID_TIMESTAMP: 'The clocks of this machine and of the broker differ: correct them',
-  MESSAGE_TOO_LARGE: 'Raise max.message.bytes of the topic (naru topic set), or send less at once',
-  NON_EMPTY_GROUP: 'Stop its members first; `naru group members NAME` shows them',
-  NOT_ENOUGH_REPLICAS: 'Bring replicas back, or lower min.insync.replicas of the topic',
-  OFFSET_OUT_OF_RANGE: '`naru topic describe NAME` shows the offsets that each partition holds',
-  REQUEST_TIMED_OUT: '`naru cluster health` shows what is wrong; then look before you repeat it',
-  TOPIC_ALREADY_EXISTS: '`naru topic describe NAME` shows it, `naru topic set` changes it',
-  UNKNOWN_TOPIC_OR_PARTITION: '`naru topic list` shows what there is',
+  ELECTION_NOT_NEEDED: '`naru quorum status` shows the current leader',
+  GROUP_ID_NOT_FOUND: '`naru group list` lists the existing groups',
+  GROUP_SUBSCRIBED_TO_TOPIC: 'Stop the group members that subscribe to the topic first',
+  INVALID_CONFIG: 'docs/CONFIG.md lists all configs and their valid values',
+  INVALID_PARTITIONS: '--partitions must be >= 1',
+  INVALID_REPLICATION_FACTOR: '--replicas must not exceed the number of brokers',
+  INVALID_TOPIC_EXCEPTION:
+    'Topic names consist of 1 to 249 letters, digits, dots, underscores and hyphens',
+  INVALID_TIMESTAMP: 'Check for clock skew between this machine and the broker',
+  MESSAGE_TOO_LARGE:
+    'Raise max.message.bytes of the topic (naru topic set), or send smaller batches',
+  NON_EMPTY_GROUP: 'Stop the group members first; `naru group members NAME` lists them',
+  NOT_ENOUGH_REPLICAS: 'Restore the offline replicas, or lower min.insync.replicas of the topic',
+  OFFSET_OUT_OF_RANGE: '`naru topic describe NAME` shows the offset range of each partition',
+  REQUEST_TIMED_OUT:
+    'Run `naru cluster health`, and check whether the request was applied before retrying',
+  TOPIC_ALREADY_EXISTS:
+    'Inspect the topic with `naru topic describe NAME`, or alter it with `naru topic set`',
+  UNKNOWN_TOPIC_OR_PARTITION: '`naru topic list` lists the existing topics',
   VOTER_NOT_FOUND: '`naru quorum status` shows the voters',
 }
 
 export function kafkaEntry(error: KafkaError): { code: string; name: string; remedy?: string } {
-  const passing = error.retriable ? 'Try again: this may pass' : undefined
-  const remedy = kafkaRemedies[error.name] ?? passing
+  const retryHint = error.retriable ? 'This error is retriable; try again' : undefined
+  const remedy = kafkaRemedies[error.name] ?? retryHint
   const entry = { code: `KAFKA-${error.code}`, name: error.name }
   return remedy === undefined ? entry : { ...entry, remedy }
 }

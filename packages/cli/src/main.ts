@@ -5,44 +5,49 @@ import { failureDocument, print } from './output/output.ts'
 import { views } from './program/command-views.ts'
 import { formatHelp } from './program/format-help.ts'
 import { program } from './program/program.ts'
-import { commandAt, commandNamed, usageFailure } from './program/usage-failure.ts'
+import { requireCommand, resolveCommand, usageFailure } from './program/usage-failure.ts'
 import { terminateWithWrapper } from './wrapper-watch.ts'
 
-/** Everything that a command throws ends here. */
-async function main(words: readonly string[]): Promise<void> {
+/** Runs the CLI and handles all command errors. */
+async function main(args: readonly string[]): Promise<void> {
   const naru = program()
   try {
-    const isFormatHelp = /(^| )--format[= ]help( |$)/.test(words.join(' '))
-    const asked = isFormatHelp ? views.get(commandAt(naru, words).command) : undefined
-    if (asked !== undefined) await print(formatHelp((await asked.load()).view, asked.allowed))
-    else if (words.length === 0) naru.outputHelp()
-    else if (words[0] === 'help') commandNamed(naru, words.slice(1)).outputHelp()
-    else await naru.parseAsync(words, { from: 'user' })
+    const isFormatHelp = /(^| )--format[= ]help( |$)/.test(args.join(' '))
+    const helpTarget = isFormatHelp ? views.get(resolveCommand(naru, args).command) : undefined
+    if (helpTarget !== undefined)
+      await print(formatHelp((await helpTarget.load()).view, helpTarget.allowed))
+    else if (args.length === 0) naru.outputHelp()
+    else if (args[0] === 'help') requireCommand(naru, args.slice(1)).outputHelp()
+    else await naru.parseAsync(args, { from: 'user' })
   } catch (error) {
-    await fail(naru, words, error)
+    await reportFailure(naru, args, error)
   }
 }
 
-async function fail(naru: Command, words: readonly string[], error: unknown): Promise<void> {
+async function reportFailure(
+  naru: Command,
+  args: readonly string[],
+  error: unknown,
+): Promise<void> {
   if (error instanceof CommanderError && error.exitCode === 0) return
-  // `naru topic` without a command: commander has printed the help.
+  // A missing subcommand, as in `naru topic`: commander has already printed the help.
   if (error instanceof CommanderError && error.code === 'commander.help') {
     process.exitCode = exitCodes.usage
     return
   }
-  const failure = error instanceof CommanderError ? usageFailure(error, naru, words) : error
+  const failure = error instanceof CommanderError ? usageFailure(error, naru, args) : error
   if (!(failure instanceof Failure)) throw failure
   process.exitCode = failure.exitCode
-  if (isForMachine(naru, words) && !failure.isInDocument) await print(failureDocument(failure))
+  if (isJsonOutput(naru, args) && !failure.isInDocument) await print(failureDocument(failure))
   process.stderr.write(failureText(failure))
 }
 
-function isForMachine(naru: Command, words: readonly string[]): boolean {
-  if (/(^| )--format[= ](nd)?json( |$)/.test(words.join(' '))) return true
-  return words.includes('--json') && views.has(commandAt(naru, words).command)
+function isJsonOutput(naru: Command, args: readonly string[]): boolean {
+  if (/(^| )--format[= ](nd)?json( |$)/.test(args.join(' '))) return true
+  return args.includes('--json') && views.has(resolveCommand(naru, args).command)
 }
 
-// The reader has gone (`naru consume t | head`), which is no error.
+// A closed pipe (`naru consume t | head`) is not an error.
 for (const stream of [process.stdout, process.stderr]) {
   stream.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') throw error

@@ -5,14 +5,14 @@ const ticksPerSecond = 100
 
 export interface Memory {
   readonly residentMb: number
-  /** The most that it ever had. */
+  /** Peak resident set size. */
   readonly peakMb: number
 }
 
-/** Seconds of CPU since its start, in its own code and in the kernel. */
+/** Cumulative user and system CPU time in seconds. */
 export function cpuSeconds(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-  // The name may hold any character, so fields are counted from behind it: the first there is the third of the line.
+  // `comm` may contain any character, so split after it. Index 0 is field 3 in proc(5).
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond
 }

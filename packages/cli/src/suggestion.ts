@@ -1,7 +1,7 @@
 import { nearestName } from '@naru/model'
 
-/** The hint for an unknown name: the most similar known one, or `otherwise`. */
-export function suggestion(name: string, names: Iterable<string>, otherwise: string): string {
+/** Returns a "Did you mean" hint for an unknown name, or `fallback` if no name is similar. */
+export function suggestion(name: string, names: Iterable<string>, fallback: string): string {
   const nearest = nearestName(name, names)
-  return nearest === undefined ? otherwise : `Did you mean ${nearest}?`
+  return nearest === undefined ? fallback : `Did you mean ${nearest}?`
 }

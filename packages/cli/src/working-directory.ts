@@ -1,6 +1,9 @@
 import { resolve } from 'node:path'
 
-/** Resolves a path from where the command was called: `npm run naru` changes to the repository, and keeps that in INIT_CWD. */
-export function fromHere(path: string): string {
+/**
+ * Resolves a path against the user's working directory. `npm run` changes to the package root and
+ * saves the original directory in INIT_CWD.
+ */
+export function resolveUserPath(path: string): string {
   return resolve(process.env['INIT_CWD'] ?? '.', path)
 }

@@ -9,11 +9,15 @@ const pollMs = 250
 
 /** Raises SIGTERM in this process once its wrapper has exited. */
 export function terminateWithWrapper(): void {
-  const { _NARU_WRAPPER_PID: named, npm_lifecycle_event, npm_lifecycle_script = '' } = process.env
+  const {
+    _NARU_WRAPPER_PID: wrapperPid,
+    npm_lifecycle_event,
+    npm_lifecycle_script = '',
+  } = process.env
   const isNpx = npm_lifecycle_event === 'npx' && /^\W?naru\b/.test(npm_lifecycle_script)
-  if (named === undefined && !isNpx) return
-  forgetWrapper(process.env)
-  const parent = Number(named ?? process.ppid)
+  if (wrapperPid === undefined && !isNpx) return
+  clearWrapperEnv(process.env)
+  const parent = Number(wrapperPid ?? process.ppid)
   let wrapper = parent
   if (isNpx) {
     // Some shells stay between npx and its command. Without `ps` only that shell is watched.
@@ -29,7 +33,7 @@ export function terminateWithWrapper(): void {
 }
 
 /** Prepares an environment for processes that have another parent. */
-export function forgetWrapper(environment: NodeJS.ProcessEnv): void {
+export function clearWrapperEnv(environment: NodeJS.ProcessEnv): void {
   for (const name of ['_NARU_WRAPPER_PID', 'npm_lifecycle_event']) delete environment[name]
 }
 

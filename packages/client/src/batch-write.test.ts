@@ -1,31 +1,31 @@
 import { kafkaErrors } from '@naru/model'
 import { expect, it } from 'vitest'
-import { type WriteHere, writeBatch } from './batch-write.ts'
+import { type LocalAppend, writeBatch } from './batch-write.ts'
 import type { Cluster } from './cluster.ts'
 import { NaruError } from './errors.ts'
 
-const where = { topic: 't', partition: 3 }
+const target = { topic: 't', partition: 3 }
 const records = Buffer.from('a batch')
 
-/** Writes once; a second attempt follows one that may be repeated. Resolves with the offset and who was asked. */
-async function write(writeHere: WriteHere): Promise<readonly [bigint, string[]]> {
-  const asked: string[] = []
+/** Writes a batch with at most one retry. Resolves with the offset and the paths attempted. */
+async function write(appendLocal: LocalAppend): Promise<readonly [bigint, string[]]> {
+  const calls: string[] = []
   const leader = {
     request: () => {
-      asked.push('leader')
+      calls.push('leader')
       return { responses: [{ partitionResponses: [{ errorCode: 0, baseOffset: 7n }] }] }
     },
   }
   const cluster = {
-    workTimeoutMs: 1_000,
+    brokerTimeoutMs: 1_000,
     topic: async () => ({}),
     leader: async () => leader,
-    writeHere: (...given: Parameters<WriteHere>) => {
-      asked.push('here')
-      expect(given).toEqual([where, { records, acks: 'all', timeoutMs: 1_000 }])
-      return writeHere(...given)
+    appendLocal: (...args: Parameters<LocalAppend>) => {
+      calls.push('local')
+      expect(args).toEqual([target, { records, acks: 'all', timeoutMs: 1_000 }])
+      return appendLocal(...args)
     },
-    retry: async (attempt: (tries: number) => Promise<bigint>) => {
+    retry: async (attempt: (retries: number) => Promise<bigint>) => {
       try {
         return await attempt(0)
       } catch (error) {
@@ -34,21 +34,21 @@ async function write(writeHere: WriteHere): Promise<readonly [bigint, string[]]>
       }
     },
   }
-  return [await writeBatch(cluster as unknown as Cluster, where, { records }), asked]
+  return [await writeBatch(cluster as unknown as Cluster, target, { records }), calls]
 }
 
-const answer = (errorCode: number) =>
+const response = (errorCode: number) =>
   Promise.resolve({ errorCode, errorMessage: null, baseOffset: errorCode === 0 ? 5n : -1n })
 
-it('writes here what is led here', async () => {
-  expect(await write(() => answer(0))).toEqual([5n, ['here']])
+it('appends locally when this broker leads the partition', async () => {
+  expect(await write(() => response(0))).toEqual([5n, ['local']])
 })
 
-it('asks the leader of what is led elsewhere', async () => {
-  expect(await write(() => undefined)).toEqual([7n, ['here', 'leader']])
+it('sends to the leader when the partition is remote', async () => {
+  expect(await write(() => undefined)).toEqual([7n, ['local', 'leader']])
 })
 
-it('asks the next leader when the partition moves meanwhile', async () => {
-  const answers = [answer(kafkaErrors.NOT_LEADER_OR_FOLLOWER.code), undefined]
-  expect(await write(() => answers.shift())).toEqual([7n, ['here', 'here', 'leader']])
+it('retries on the new leader after a leader change', async () => {
+  const responses = [response(kafkaErrors.NOT_LEADER_OR_FOLLOWER.code), undefined]
+  expect(await write(() => responses.shift())).toEqual([7n, ['local', 'local', 'leader']])
 })

@@ -2,8 +2,8 @@
 import type { Address } from '@naru/base'
 import { apis } from '@naru/protocol'
 import type { Cluster } from './cluster.ts'
-import { checkAnswer } from './errors.ts'
-import { type NamedPartition, partitionText } from './partition-views.ts'
+import { checkErrorCode } from './errors.ts'
+import { formatPartition, type TopicPartition } from './partition-views.ts'
 
 export type Acks = 'all' | 'leader'
 
@@ -12,44 +12,44 @@ export interface EncodedBatch {
   readonly acks?: Acks
 }
 
-/** For clients inside of a broker: writes to a partition that this broker leads. Undefined where it does not. */
-export type WriteHere = (
-  where: NamedPartition,
+/** Lets an in-broker client append directly. Returns undefined if the broker is not the leader. */
+export type LocalAppend = (
+  target: TopicPartition,
   batch: Required<EncodedBatch> & { readonly timeoutMs: number },
-) => Promise<WriteAnswer> | undefined
+) => Promise<WriteResult> | undefined
 
-interface WriteAnswer {
+interface WriteResult {
   readonly errorCode: number
   readonly errorMessage: string | null
   readonly baseOffset: bigint
-  /** The broker that was asked. */
-  readonly at?: Address
+  /** The broker that received the request. */
+  readonly address?: Address
 }
 
-/** Retries, also with new leaders. Resolves with the offset of the first record. */
+/** Writes a batch, retrying across leader changes. Resolves with the base offset. */
 export function writeBatch(
   cluster: Cluster,
-  where: NamedPartition,
+  target: TopicPartition,
   { records, acks = 'all' }: EncodedBatch,
 ): Promise<bigint> {
-  const batch = { records, acks, timeoutMs: cluster.workTimeoutMs }
-  return cluster.retry(async (tries) => {
-    const { errorCode, errorMessage, baseOffset, at } =
-      (await cluster.writeHere?.(where, batch)) ??
-      (await writeToLeader(cluster, where, batch, { isStale: tries > 0 }))
-    const what = `write to ${partitionText(where)}`
-    checkAnswer(errorCode, what, { message: errorMessage, ...(at && { at }) })
+  const batch = { records, acks, timeoutMs: cluster.brokerTimeoutMs }
+  return cluster.retry(async (retries) => {
+    const { errorCode, errorMessage, baseOffset, address } =
+      (await cluster.appendLocal?.(target, batch)) ??
+      (await writeToLeader(cluster, target, batch, { forceRefresh: retries > 0 }))
+    const operation = `write to ${formatPartition(target)}`
+    checkErrorCode(errorCode, operation, { message: errorMessage, ...(address && { address }) })
     return baseOffset
   })
 }
 
 async function writeToLeader(
   cluster: Cluster,
-  { topic, partition }: NamedPartition,
-  { records, acks, timeoutMs }: Parameters<WriteHere>[1],
-  { isStale }: { readonly isStale: boolean },
-): Promise<WriteAnswer> {
-  const connection = await cluster.leader(topic, partition, { isStale })
+  { topic, partition }: TopicPartition,
+  { records, acks, timeoutMs }: Parameters<LocalAppend>[1],
+  { forceRefresh }: { readonly forceRefresh: boolean },
+): Promise<WriteResult> {
+  const connection = await cluster.leader(topic, partition, { forceRefresh })
   const { topicId } = await cluster.topic(topic)
   const request = {
     transactionalId: null,
@@ -57,14 +57,14 @@ async function writeToLeader(
     timeoutMs,
     topicData: [{ name: topic, topicId, partitionData: [{ index: partition, records }] }],
   }
-  // Unordered, so that other partitions do not wait for the replicas of this one.
-  const answer = await connection.request(apis.produce, request, { isUnordered: true })
+  // Unordered, so that other partitions are not blocked while this one replicates.
+  const response = await connection.request(apis.produce, request, { isUnordered: true })
   const {
     errorCode = -1,
     errorMessage = null,
     baseOffset = -1n,
-  } = answer.responses[0]?.partitionResponses[0] ?? {}
-  return { errorCode, errorMessage, baseOffset, at: connection.address }
+  } = response.responses[0]?.partitionResponses[0] ?? {}
+  return { errorCode, errorMessage, baseOffset, address: connection.address }
 }
 
 export interface ProducerIdentity {
@@ -72,17 +72,17 @@ export interface ProducerIdentity {
   readonly producerEpoch: number
 }
 
-/** A new producer id (KIP-98). */
-export function newProducer(cluster: Cluster): Promise<ProducerIdentity> {
+/** Allocates a producer id (KIP-98). */
+export function initProducerId(cluster: Cluster): Promise<ProducerIdentity> {
   return cluster.retry(async () => {
-    const answer = await cluster.any(apis.initProducerId, {
+    const response = await cluster.sendToAnyBroker(apis.initProducerId, {
       transactionalId: null,
       transactionTimeoutMs: 60_000,
       producerId: -1n,
       producerEpoch: -1,
     })
-    checkAnswer(answer.errorCode, 'get a producer id')
-    const { producerId, producerEpoch } = answer
+    checkErrorCode(response.errorCode, 'get a producer id')
+    const { producerId, producerEpoch } = response
     return { producerId, producerEpoch }
   })
 }

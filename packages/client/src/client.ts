@@ -1,5 +1,5 @@
 import { Admin } from './admin/admin.ts'
-import { type Acks, newProducer, type ProducerIdentity, writeBatch } from './batch-write.ts'
+import { type Acks, initProducerId, type ProducerIdentity, writeBatch } from './batch-write.ts'
 import type { Cluster } from './cluster.ts'
 import {
   type ConsumedBatch,
@@ -17,7 +17,7 @@ import {
 import { GroupConsumer } from './groups/group-consumer.ts'
 import type { GroupConsumerOptions } from './groups/group-member.ts'
 import { type Position, resolvePosition } from './offsets.ts'
-import type { NamedPartition } from './partition-views.ts'
+import type { TopicPartition } from './partition-views.ts'
 import { Producer, type ProducerOptions } from './producer.ts'
 import type { TopicView } from './topic-view.ts'
 
@@ -39,17 +39,17 @@ export class Client implements AsyncDisposable {
     return new Producer(this.#cluster, options)
   }
 
-  /** Reads a topic from a position; leaving the loop ends it. */
+  /** Consumes a topic without a group, until the caller stops iterating. */
   consume(topic: string, options: ConsumeOptions): AsyncGenerator<ConsumedRecord> {
     return consume(this.#cluster, topic, options)
   }
 
-  /** The same by batches, as they were written. */
+  /** Like `consume`, but yields record batches. */
   consumeBatches(topic: string, options: ConsumeOptions): AsyncGenerator<ConsumedBatch> {
     return consumeBatches(this.#cluster, topic, options)
   }
 
-  /** A topic, from the cache of this client. Creates it if the cluster allows that. */
+  /** Returns cached topic metadata. Auto-creates the topic if the cluster allows it. */
   topic(name: string): Promise<TopicView> {
     return this.#cluster.topic(name, { create: true })
   }
@@ -59,33 +59,33 @@ export class Client implements AsyncDisposable {
     return fetchOnce(this.#cluster, from, options)
   }
 
-  /** The offsets of a position, in these partitions or in all. */
+  /** Resolves a position to an offset in each of `partitions` (default: all). */
   async offsets(topic: string, position: Position, partitions?: readonly number[]) {
     const all = (await this.#cluster.topic(topic)).partitions.map(({ partition }) => partition)
     return resolvePosition(this.#cluster, { topic, partitions: partitions ?? all }, position)
   }
 
-  /** Reads topics as a member of a group. */
+  /** Creates a group consumer. */
   consumer(options: GroupConsumerOptions): GroupConsumer {
     return new GroupConsumer(this.#cluster, options)
   }
 
-  /** A producer id for batches that the caller numbers itself (KIP-98). */
-  newProducer(): Promise<ProducerIdentity> {
-    return newProducer(this.#cluster)
+  /** Allocates a producer id for callers that assign sequence numbers themselves (KIP-98). */
+  initProducerId(): Promise<ProducerIdentity> {
+    return initProducerId(this.#cluster)
   }
 
   /** Writes one encoded batch. Resolves with the offset of its first record. */
   writeBatch(
-    where: NamedPartition,
+    target: TopicPartition,
     batch: { readonly records: Buffer; readonly acks?: Acks },
   ): Promise<bigint> {
-    return writeBatch(this.#cluster, where, batch)
+    return writeBatch(this.#cluster, target, batch)
   }
 
-  /** The same client, which stops retrying when the signal is given. */
-  until(signal: AbortSignal): Client {
-    return new Client(this.#cluster.until(signal))
+  /** Returns a view of this client that stops retrying when `signal` aborts. */
+  withSignal(signal: AbortSignal): Client {
+    return new Client(this.#cluster.withSignal(signal))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,20 +1,20 @@
 import { kafkaErrors } from '@naru/model'
 import { expect, it } from 'vitest'
 import { Cluster } from './cluster.ts'
-import { NaruError, refusedBy } from './errors.ts'
+import { brokerError, NaruError } from './errors.ts'
 
-/** A cluster whose pauses take no time, and whose time is over after a number of attempts. */
+/** A cluster with instant backoff whose retry timeout expires after `attempts` retries. */
 function cluster(attempts: number): Cluster {
   let now = 0
   return new Cluster({
     bootstrap: [],
     clientId: 'test',
     requestTimeoutMs: 1_000,
-    retryMs: attempts - 0.5,
-    topicMaxAgeMs: 1_000,
-    missingMs: 0.5,
+    retryTimeoutMs: attempts - 0.5,
+    metadataMaxAgeMs: 1_000,
+    unknownTopicTimeoutMs: 0.5,
     random: { uint32: () => 0, bytes: () => Buffer.alloc(0) },
-    transport: { connect: never },
+    transport: { connect: failConnect },
     clock: {
       now: () => now,
       monotonic: () => now,
@@ -23,19 +23,19 @@ function cluster(attempts: number): Cluster {
         queueMicrotask(callback)
         return { cancel() {} }
       },
-      afterTurn: (callback) => callback(),
+      setImmediate: (callback) => callback(),
     },
   })
 }
 
-function never(): never {
+function failConnect(): never {
   throw new Error('No connection in this test')
 }
 
-function failing(...outcomes: NaruError['outcome'][]): (tries: number) => Promise<never> {
-  return (tries) => {
-    const outcome = outcomes[Math.min(tries, outcomes.length - 1)] as NaruError['outcome']
-    return Promise.reject(new NaruError('NARU_UNREACHABLE', `attempt ${tries}`, { outcome }))
+function failing(...outcomes: NaruError['outcome'][]): (retries: number) => Promise<never> {
+  return (retries) => {
+    const outcome = outcomes[Math.min(retries, outcomes.length - 1)] as NaruError['outcome']
+    return Promise.reject(new NaruError('NARU_UNREACHABLE', `attempt ${retries}`, { outcome }))
   }
 }
 
@@ -44,31 +44,31 @@ it.each([
   [['unknown'], 'unknown'],
   [['unknown', 'not-applied'], 'unknown'],
   [['not-applied', 'unknown', 'not-applied'], 'unknown'],
-] as const)('attempts that end %j make the call %s', async (outcomes, expected) => {
+] as const)('attempt outcomes %j give the overall outcome %s', async (outcomes, expected) => {
   const error = await cluster(4)
     .retry(failing(...outcomes))
     .catch((caught: unknown) => caught)
   expect(error).toMatchObject({ message: 'attempt 4', outcome: expected })
 })
 
-it('does not try again what cannot pass', async () => {
-  const refused = new NaruError('NARU_UNSUPPORTED', 'not offered')
-  let tries = 0
+it('does not retry a non-retriable error', async () => {
+  const unsupported = new NaruError('NARU_UNSUPPORTED', 'not supported')
+  let retries = 0
   const attempt = () => {
-    tries++
-    return Promise.reject(refused)
+    retries++
+    return Promise.reject(unsupported)
   }
-  await expect(cluster(4).retry(attempt)).rejects.toBe(refused)
-  expect(tries).toBe(1)
+  await expect(cluster(4).retry(attempt)).rejects.toBe(unsupported)
+  expect(retries).toBe(1)
 })
 
-it('does not try as long for what no broker knows', async () => {
-  const missing = refusedBy(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, 'read', {})
-  const tried: number[] = []
-  const attempt = (tries: number) => {
-    tried.push(tries)
+it('uses the shorter retry timeout for an unknown topic', async () => {
+  const missing = brokerError(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, 'read', {})
+  const attempts: number[] = []
+  const attempt = (retries: number) => {
+    attempts.push(retries)
     return Promise.reject(missing)
   }
   await expect(cluster(4).retry(attempt)).rejects.toBe(missing)
-  expect(tried).toEqual([0, 1])
+  expect(attempts).toEqual([0, 1])
 })

@@ -1,64 +1,64 @@
-/** What a client knows of the cluster: addresses, topics and their leaders, with a connection to each broker. */
-import { type Address, type Clock, pause, type Random } from '@naru/base'
+/** The client's metadata cache, broker connections and retry loop. */
+import { type Address, type Clock, type Random, sleep } from '@naru/base'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 import { type Api, apis, type ResponseOf } from '@naru/protocol'
-import type { WriteHere } from './batch-write.ts'
+import type { LocalAppend } from './batch-write.ts'
 import type { Connection, ConnectionOptions } from './connection/connection.ts'
-import { Connections } from './connection/connections.ts'
-import { addressText, advertisedInVain } from './connection/diagnosis.ts'
-import { checkAnswer, NaruError, refusedBy } from './errors.ts'
-import { newerOf, partitionIn, type TopicView, topicViewOf } from './topic-view.ts'
+import { ConnectionPool } from './connection/connection-pool.ts'
+import { advertisedAddressError, formatAddress } from './connection/diagnosis.ts'
+import { brokerError, checkErrorCode, NaruError } from './errors.ts'
+import { mergeMetadata, requirePartition, type TopicView, topicViewOf } from './topic-view.ts'
 
 export interface ClusterOptions extends ConnectionOptions {
   readonly bootstrap: readonly Address[]
   readonly random: Random
-  /** How long a call is tried again. */
-  readonly retryMs: number
-  /** The same for unknown topics and partitions. Default: `retryMs`. */
-  readonly missingMs?: number
-  /** After this the metadata of a topic is refreshed in the background: it may have more partitions. */
-  readonly topicMaxAgeMs: number
-  readonly writeHere?: WriteHere
+  /** Total time for which a call is retried. */
+  readonly retryTimeoutMs: number
+  /** Retry timeout for unknown topics and partitions. Default: `retryTimeoutMs`. */
+  readonly unknownTopicTimeoutMs?: number
+  /** Age at which topic metadata is refreshed in the background (`metadata.max.age.ms`). */
+  readonly metadataMaxAgeMs: number
+  readonly appendLocal?: LocalAppend
 }
 
-type MetadataAnswer = ResponseOf<typeof apis.metadata>
+type MetadataResponse = ResponseOf<typeof apis.metadata>
 
-const backoffFirstMs = 20
-const backoffMaxMs = 1_000
+const initialBackoffMs = 20
+const maxBackoffMs = 1_000
 /** Key type of FindCoordinator. */
-const groupType = 0
+const groupKeyType = 0
 
-/** What all `Cluster` objects of a client share. */
+/** State shared by all `Cluster` views of one client. */
 class SharedState {
-  readonly connections: Connections
-  /** Connections of single consumers and members. */
-  readonly dedicated = new Set<Connections>()
+  readonly connections: ConnectionPool
+  /** Connections owned by individual consumers and group members. */
+  readonly dedicated = new Set<ConnectionPool>()
   readonly addresses = new Map<number, Address>()
-  readonly topics = new Map<string, { readonly view: TopicView; readonly sinceMs: number }>()
+  readonly topics = new Map<string, { readonly view: TopicView; readonly fetchedAtMs: number }>()
   readonly closing = new AbortController()
 
   constructor(options: ClusterOptions) {
-    this.connections = new Connections(options)
+    this.connections = new ConnectionPool(options)
   }
 }
 
 export class Cluster {
   readonly #options: ClusterOptions
-  readonly #known: SharedState
-  /** Look-ups under way. Callers that share one continue in the order in which they asked. */
+  readonly #state: SharedState
+  /** In-flight metadata lookups. Callers that share a lookup resume in call order. */
   readonly #lookups = new Map<string, Promise<TopicView>>()
-  /** Ends retries, as closing does. */
-  readonly #over: AbortSignal | undefined
+  /** Stops retries when aborted. */
+  readonly #signal: AbortSignal | undefined
 
-  constructor(options: ClusterOptions, known = new SharedState(options), over?: AbortSignal) {
+  constructor(options: ClusterOptions, state = new SharedState(options), signal?: AbortSignal) {
     this.#options = options
-    this.#known = known
-    this.#over = over
+    this.#state = state
+    this.#signal = signal
   }
 
-  /** The same cluster, with retries that end at the signal. */
-  until(signal: AbortSignal): Cluster {
-    return new Cluster(this.#options, this.#known, signal)
+  /** Returns a view of this cluster that stops retrying when `signal` aborts. */
+  withSignal(signal: AbortSignal): Cluster {
+    return new Cluster(this.#options, this.#state, signal)
   }
 
   get clock(): Clock {
@@ -69,106 +69,106 @@ export class Cluster {
     return this.#options.random
   }
 
-  /** How long a call is tried again. */
-  get retryMs(): number {
-    return this.#options.retryMs
+  get retryTimeoutMs(): number {
+    return this.#options.retryTimeoutMs
   }
 
-  /** How long one request may take. */
   get requestTimeoutMs(): number {
     return this.#options.requestTimeoutMs
   }
 
-  /** The time limit that is sent to brokers: shorter than our own, so that a late answer still arrives. */
-  get workTimeoutMs(): number {
+  /**
+   * The timeout sent in requests. Shorter than the client's, so that the broker times out first.
+   */
+  get brokerTimeoutMs(): number {
     return Math.ceil(0.9 * this.#options.requestTimeoutMs)
   }
 
-  get writeHere(): WriteHere | undefined {
-    return this.#options.writeHere
+  get appendLocal(): LocalAppend | undefined {
+    return this.#options.appendLocal
   }
 
-  /** Asks any broker. */
-  async any<Q, R>(api: Api<Q, R>, request: Q): Promise<R> {
+  /** Sends a request to any reachable broker. */
+  async sendToAnyBroker<Q, R>(api: Api<Q, R>, request: Q): Promise<R> {
     const connection = await this.anyBroker()
     return connection.request(api, request)
   }
 
-  /** Tries the bootstrap addresses first: the addresses that brokers advertise may not work from here. */
+  /** Tries the bootstrap addresses first, because advertised addresses may be unreachable. */
   async anyBroker(): Promise<Connection> {
     const failures: NaruError[] = []
-    for (const address of [...this.#options.bootstrap, ...this.#known.addresses.values()]) {
+    for (const address of [...this.#options.bootstrap, ...this.#state.addresses.values()]) {
       try {
-        return await this.#known.connections.to(address)
+        return await this.#state.connections.get(address)
       } catch (error) {
         if (!(error instanceof NaruError)) throw error
         failures.push(error)
       }
     }
-    throw failures.length === 1 ? failures[0] : allFailed(failures)
+    throw failures.length === 1 ? failures[0] : combineFailures(failures)
   }
 
-  /** Looks up the address of the broker first. */
+  /** Refreshes metadata, then connects to the broker. */
   async refreshedBroker(nodeId: number): Promise<Connection> {
     await this.metadata([])
     return this.broker(nodeId)
   }
 
-  async broker(nodeId: number, through = this.#known.connections): Promise<Connection> {
-    const address = this.#known.addresses.get(nodeId)
+  async broker(nodeId: number, connections = this.#state.connections): Promise<Connection> {
+    const address = this.#state.addresses.get(nodeId)
     if (address === undefined) {
-      throw new NaruError('NARU_UNREACHABLE', `broker ${nodeId} is not known`)
+      throw new NaruError('NARU_UNREACHABLE', `broker ${nodeId} is not in the cluster metadata`)
     }
     try {
-      return await through.to(address)
+      return await connections.get(address)
     } catch (error) {
-      const isAsGiven = this.#options.bootstrap.some((each) => isSame(each, address))
-      if (isAsGiven || !(error instanceof NaruError)) throw error
-      throw advertisedInVain(nodeId, address, error)
+      const isBootstrap = this.#options.bootstrap.some((entry) => isSameAddress(entry, address))
+      if (isBootstrap || !(error instanceof NaruError)) throw error
+      throw advertisedAddressError(nodeId, address, error)
     }
   }
 
-  /** Connections for one user, who closes them. They end with the cluster at the latest. */
-  dedicatedConnections(): Connections {
-    const connections = new Connections(this.#options, () =>
-      this.#known.dedicated.delete(connections),
+  /** Creates a connection pool that the caller must close. Closing the cluster also closes it. */
+  dedicatedConnections(): ConnectionPool {
+    const connections = new ConnectionPool(this.#options, () =>
+      this.#state.dedicated.delete(connections),
     )
-    this.#known.dedicated.add(connections)
+    this.#state.dedicated.add(connections)
     return connections
   }
 
-  /** The node id of the coordinator of a group. Rejects while there is none. */
+  /** Returns the node id of the group coordinator. Rejects if none is available. */
   async coordinatorOf(groupId: string): Promise<number> {
-    const asked = { key: groupId, keyType: groupType, coordinatorKeys: [groupId] }
-    const answer = await this.any(apis.findCoordinator, asked)
+    const request = { key: groupId, keyType: groupKeyType, coordinatorKeys: [groupId] }
+    const response = await this.sendToAnyBroker(apis.findCoordinator, request)
     const {
       errorCode,
       errorMessage: message,
       nodeId,
       host,
       port,
-    } = answer.coordinators[0] ?? answer
-    checkAnswer(errorCode, `find the coordinator of group ${groupId}`, { message })
-    this.#known.addresses.set(nodeId, { host, port })
+    } = response.coordinators[0] ?? response
+    checkErrorCode(errorCode, `find the coordinator of group ${groupId}`, { message })
+    this.#state.addresses.set(nodeId, { host, port })
     return nodeId
   }
 
   async metadata(
     topics: readonly string[] | null,
     { create = false } = {},
-  ): Promise<MetadataAnswer> {
-    const answer = await this.any(apis.metadata, {
+  ): Promise<MetadataResponse> {
+    const response = await this.sendToAnyBroker(apis.metadata, {
       topics: topics?.map((name) => ({ topicId: zeroTopicId, name })) ?? null,
       allowAutoTopicCreation: create,
       includeClusterAuthorizedOperations: false,
       includeTopicAuthorizedOperations: false,
     })
-    for (const { nodeId, host, port } of answer.brokers)
-      this.#known.addresses.set(nodeId, { host, port })
-    return answer
+    for (const { nodeId, host, port } of response.brokers)
+      this.#state.addresses.set(nodeId, { host, port })
+    return response
   }
 
-  /** All topics, by name. */
+  /** Returns all topics, sorted by name. */
   async topics(): Promise<TopicView[]> {
     const { topics } = await this.metadata(null)
     const byName = (a: TopicView, b: TopicView) => (a.name < b.name ? -1 : 1)
@@ -178,149 +178,156 @@ export class Cluster {
       .sort(byName)
   }
 
-  /** The present metadata of a topic. Undefined when it does not exist. */
+  /** Fetches current topic metadata. Returns undefined if the topic does not exist. */
   async find(name: string): Promise<TopicView | undefined> {
-    const [found] = (await this.metadata([name])).topics
+    const [result] = (await this.metadata([name])).topics
     const unknown = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code
-    if (found === undefined || found.errorCode === unknown) return undefined
-    checkAnswer(found.errorCode, `use topic ${name}`)
-    return this.#note(name, found)
+    if (result === undefined || result.errorCode === unknown) return undefined
+    checkErrorCode(result.errorCode, `fetch metadata for topic ${name}`)
+    return this.#cacheTopic(name, result)
   }
 
-  /** A topic, from the cache unless `isStale`. Waits for one that is still being created. */
-  topic(name: string, { create = false, isStale = false } = {}): Promise<TopicView> {
-    const known = this.#known.topics.get(name)
-    if (known === undefined || isStale) return this.#shared(name, create)
-    const ageMs = this.clock.monotonic() - known.sinceMs
-    // This caller uses the old metadata, the next one the new.
-    if (ageMs > this.#options.topicMaxAgeMs) this.#shared(name, create).catch(() => {})
-    return Promise.resolve(known.view)
+  /**
+   * Returns topic metadata, cached unless `forceRefresh`. Waits for a topic that is being created.
+   */
+  topic(name: string, { create = false, forceRefresh = false } = {}): Promise<TopicView> {
+    const cached = this.#state.topics.get(name)
+    if (cached === undefined || forceRefresh) return this.#sharedLookup(name, create)
+    const ageMs = this.clock.monotonic() - cached.fetchedAtMs
+    // Serve the cached metadata and refresh it in the background.
+    if (ageMs > this.#options.metadataMaxAgeMs) this.#sharedLookup(name, create).catch(() => {})
+    return Promise.resolve(cached.view)
   }
 
-  #shared(name: string, create: boolean): Promise<TopicView> {
+  #sharedLookup(name: string, create: boolean): Promise<TopicView> {
     const key = `${name}/${create}`
-    const present = this.#lookups.get(key)
-    if (present !== undefined) return present
+    const existing = this.#lookups.get(key)
+    if (existing !== undefined) return existing
     const lookup = this.#lookUp(name, create)
     this.#lookups.set(key, lookup)
-    const over = () => this.#lookups.delete(key)
-    lookup.then(over, over)
+    const cleanup = () => this.#lookups.delete(key)
+    lookup.then(cleanup, cleanup)
     return lookup
   }
 
   /** A connection to the leader of a partition. */
-  async leader(topic: string, partition: number, { isStale = false } = {}): Promise<Connection> {
-    const [found] = await this.leaders({ topic, partitions: [partition] }, { isStale })
-    return (found as { connection: Connection }).connection
+  async leader(
+    topic: string,
+    partition: number,
+    { forceRefresh = false } = {},
+  ): Promise<Connection> {
+    const [result] = await this.leaders({ topic, partitions: [partition] }, { forceRefresh })
+    return (result as { connection: Connection }).connection
   }
 
   /** Connections to the leaders of partitions, each with its partitions. */
   async leaders(
     { topic, partitions }: { topic: string; partitions: readonly number[] },
-    { isStale = false, through = this.#known.connections } = {},
+    { forceRefresh = false, connections = this.#state.connections } = {},
   ): Promise<{ connection: Connection; partitions: number[] }[]> {
-    const view = await this.topic(topic, { isStale })
+    const view = await this.topic(topic, { forceRefresh })
     const byLeader = Map.groupBy(partitions, (partition) => leaderOf(view, partition))
     return Promise.all(
-      [...byLeader].map(async ([nodeId, led]) => {
-        return { connection: await this.broker(nodeId, through), partitions: led }
+      [...byLeader].map(async ([nodeId, partitionIds]) => {
+        return { connection: await this.broker(nodeId, connections), partitions: partitionIds }
       }),
     )
   }
 
-  /** Repeats `attempt` after retriable errors, with growing pauses, for `retryMs`. */
-  async retry<T>(attempt: (tries: number) => Promise<T>): Promise<T> {
-    const { retryMs, missingMs = retryMs } = this.#options
+  /** Retries `attempt` on retriable errors, with exponential backoff, for `retryTimeoutMs`. */
+  async retry<T>(attempt: (retries: number) => Promise<T>): Promise<T> {
+    const { retryTimeoutMs, unknownTopicTimeoutMs = retryTimeoutMs } = this.#options
     const startMs = this.clock.monotonic()
     let isUnknown = false
-    for (let tries = 0; ; tries++) {
+    for (let retries = 0; ; retries++) {
       try {
-        return await attempt(tries)
+        return await attempt(retries)
       } catch (error) {
         if (!(error instanceof NaruError)) throw error
         // After one attempt with an unknown outcome the whole call has an unknown outcome.
         isUnknown ||= error.outcome === 'unknown'
         const isMissing = error.kafka === kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
-        const triedMs = this.clock.monotonic() - startMs
-        const isOver = this.#isOver || triedMs >= (isMissing ? missingMs : retryMs)
-        if (!error.isRetriable || isOver) throw isUnknown ? error.asUnknown() : error
-        await this.pause(tries)
+        const elapsedMs = this.clock.monotonic() - startMs
+        const isExpired =
+          this.#isAborted || elapsedMs >= (isMissing ? unknownTopicTimeoutMs : retryTimeoutMs)
+        if (!error.isRetriable || isExpired) throw isUnknown ? error.withUnknownOutcome() : error
+        await this.backOff(retries)
       }
     }
   }
 
-  /** Rejects after a third of the request timeout, which leaves time to ask the successor of a silent broker. */
-  withShortTimeout<T>(asking: Promise<T>, otherwise: string): Promise<T> {
-    const patienceMs = this.#options.requestTimeoutMs / 3
+  /** Rejects after a third of the request timeout, leaving time to fail over from a hung broker. */
+  withShortTimeout<T>(request: Promise<T>, timeoutMessage: string): Promise<T> {
+    const timeoutMs = this.#options.requestTimeoutMs / 3
     return new Promise((resolve, reject) => {
-      const timer = this.clock.setTimer(patienceMs, () => {
-        const text = `${otherwise} in ${Math.round(patienceMs)} ms`
+      const timer = this.clock.setTimer(timeoutMs, () => {
+        const text = `${timeoutMessage} in ${Math.round(timeoutMs)} ms`
         reject(new NaruError('NARU_TIMEOUT', text, { reason: 'REQUEST_TIMEOUT' }))
       })
-      asking.then(resolve, reject).finally(() => timer.cancel())
+      request.then(resolve, reject).finally(() => timer.cancel())
     })
   }
 
-  /** Does nothing for a cluster from `until`: its connections belong to the original. */
+  /** No-op for a view created by `withSignal`, which does not own the connections. */
   async close(): Promise<void> {
-    if (this.#over !== undefined) return
-    this.#known.closing.abort()
-    const all = [this.#known.connections, ...this.#known.dedicated]
+    if (this.#signal !== undefined) return
+    this.#state.closing.abort()
+    const all = [this.#state.connections, ...this.#state.dedicated]
     await Promise.all(all.map((connections) => connections.close()))
   }
 
   /** Waits with exponential backoff and jitter. */
-  pause(tries: number): Promise<void> {
-    const limit = Math.min(backoffMaxMs, backoffFirstMs * 2 ** tries)
+  backOff(retries: number): Promise<void> {
+    const limit = Math.min(maxBackoffMs, initialBackoffMs * 2 ** retries)
     const delayMs = limit * (0.5 + this.random.uint32() / 2 ** 33)
-    const closing = this.#known.closing.signal
-    const over = this.#over === undefined ? closing : AbortSignal.any([closing, this.#over])
-    return pause(this.clock, delayMs, over)
+    const closing = this.#state.closing.signal
+    const signal = this.#signal === undefined ? closing : AbortSignal.any([closing, this.#signal])
+    return sleep(this.clock, delayMs, signal)
   }
 
-  get #isOver(): boolean {
-    return this.#known.closing.signal.aborted || this.#over?.aborted === true
+  get #isAborted(): boolean {
+    return this.#state.closing.signal.aborted || this.#signal?.aborted === true
   }
 
   async #lookUp(name: string, create: boolean): Promise<TopicView> {
     return this.retry(async () => {
-      const [found] = (await this.metadata([name], { create })).topics
+      const [result] = (await this.metadata([name], { create })).topics
       const unknown = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code
-      checkAnswer(found?.errorCode ?? unknown, `use topic ${name}`)
-      return this.#note(name, found as MetadataAnswer['topics'][number])
+      checkErrorCode(result?.errorCode ?? unknown, `fetch metadata for topic ${name}`)
+      return this.#cacheTopic(name, result as MetadataResponse['topics'][number])
     })
   }
 
-  #note(name: string, found: MetadataAnswer['topics'][number]): TopicView {
-    const view = newerOf(this.#known.topics.get(name)?.view, topicViewOf(found))
-    this.#known.topics.set(name, { view, sinceMs: this.clock.monotonic() })
+  #cacheTopic(name: string, result: MetadataResponse['topics'][number]): TopicView {
+    const view = mergeMetadata(this.#state.topics.get(name)?.view, topicViewOf(result))
+    this.#state.topics.set(name, { view, fetchedAtMs: this.clock.monotonic() })
     return view
   }
 }
 
-function isSame(a: Address, b: Address): boolean {
+function isSameAddress(a: Address, b: Address): boolean {
   return a.host === b.host && a.port === b.port
 }
 
-/** One error for all addresses, of the kind of the first. */
-function allFailed(failures: readonly NaruError[]): NaruError {
+/** Combines the failures of all addresses into one error with the code of the first. */
+function combineFailures(failures: readonly NaruError[]): NaruError {
   const [first] = failures
-  const said = Map.groupBy(failures, withoutAddress)
-  const texts = [...said].map(([text, some]) =>
-    text.startsWith(' ') ? `${[...new Set(some.map(addressOf))].join(', ')}${text}` : text,
+  const byMessage = Map.groupBy(failures, withoutAddress)
+  const messages = [...byMessage].map(([text, errors]) =>
+    text.startsWith(' ') ? `${[...new Set(errors.map(addressOf))].join(', ')}${text}` : text,
   )
-  return new NaruError(first?.code ?? 'NARU_UNREACHABLE', texts.join('; '), {
+  return new NaruError(first?.code ?? 'NARU_UNREACHABLE', messages.join('; '), {
     ...(first?.reason === undefined ? {} : { reason: first.reason }),
-    ...(first?.at === undefined ? {} : { at: first.at }),
+    ...(first?.address === undefined ? {} : { address: first.address }),
     cause: first,
   })
 }
 
-function addressOf({ at }: NaruError): string {
-  return at === undefined ? '' : addressText(at)
+function addressOf({ address }: NaruError): string {
+  return address === undefined ? '' : formatAddress(address)
 }
 
-/** The message, without the address that it may begin with. */
+/** Strips the leading address from the error message. */
 function withoutAddress(error: NaruError): string {
   const address = addressOf(error)
   const { message } = error
@@ -328,7 +335,10 @@ function withoutAddress(error: NaruError): string {
 }
 
 function leaderOf(topic: TopicView, partition: number): number {
-  const { leader } = partitionIn(topic, partition)
+  const { leader } = requirePartition(topic, partition)
   if (leader >= 0) return leader
-  throw refusedBy(kafkaErrors.LEADER_NOT_AVAILABLE, `use ${topic.name}:${partition}`)
+  throw brokerError(
+    kafkaErrors.LEADER_NOT_AVAILABLE,
+    `find the leader of ${topic.name}:${partition}`,
+  )
 }

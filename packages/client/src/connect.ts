@@ -1,64 +1,72 @@
 import type { Address, ByteTransport, Clock, Random } from '@naru/base'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
-import type { WriteHere } from './batch-write.ts'
+import type { LocalAppend } from './batch-write.ts'
 import { Client } from './client.ts'
 import { Cluster, type ClusterOptions } from './cluster.ts'
-import { askOtherwise, notKafka } from './connection/diagnosis.ts'
+import { notKafkaError, probeOtherProtocols } from './connection/diagnosis.ts'
 import { NaruError } from './errors.ts'
 
 const defaultPorts = { kafka: 9092, grpc: 9192 } as const
 
 export interface ConnectOptions {
-  /** How to reach the brokers. `grpc` needs only the gRPC ports of Naru brokers. Default: `kafka`. */
+  /** The transport. `grpc` needs only the gRPC ports of Naru brokers. Default: `kafka`. */
   readonly protocol?: 'kafka' | 'grpc'
   readonly clientId?: string
-  /** How long one request may take. */
+  /** Timeout of a single request (`request.timeout.ms`). Default: 10 s. */
   readonly requestTimeoutMs?: number
-  /** How long a call is retried after retriable errors. */
-  readonly retryMs?: number
-  /** The same for unknown topics and partitions. Default: `retryMs`. */
-  readonly missingMs?: number
-  /** After this the metadata of a topic is refreshed. Default: a minute. */
-  readonly topicMaxAgeMs?: number
+  /** Total time for which a call is retried, like `default.api.timeout.ms`. Default: 30 s. */
+  readonly retryTimeoutMs?: number
+  /** Retry timeout for unknown topics and partitions. Default: `retryTimeoutMs`. */
+  readonly unknownTopicTimeoutMs?: number
+  /** Age at which topic metadata is refreshed (`metadata.max.age.ms`). Default: 60 s. */
+  readonly metadataMaxAgeMs?: number
   readonly clock?: Clock
   readonly random?: Random
   readonly transport?: Pick<ByteTransport, 'connect'>
-  readonly writeHere?: WriteHere | undefined
+  readonly appendLocal?: LocalAppend | undefined
 }
 
-/** Connects to the first of `bootstrap` (`host:port,host:port`) that answers. Rejects with NARU_UNREACHABLE when none does. */
+/**
+ * Connects to the first reachable server in `bootstrap` (`host:port,host:port`). Rejects with
+ * NARU_UNREACHABLE if none responds.
+ */
 export async function connect(bootstrap: string, options: ConnectOptions = {}): Promise<Client> {
   const port = defaultPorts[options.protocol ?? 'kafka']
-  const settings = settingsOf(addressesOf(bootstrap, port), options)
+  const settings = resolveOptions(parseAddresses(bootstrap, port), options)
   const cluster = new Cluster(settings)
   try {
     await cluster.metadata([])
   } catch (error) {
     await cluster.close()
-    throw await explained(error, settings)
+    throw await diagnose(error, settings)
   }
   return new Client(cluster)
 }
 
-/** A client that connects when it is first used. */
-export function clientOf(bootstrap: readonly Address[], options: ConnectOptions = {}): Client {
-  return new Client(new Cluster(settingsOf(bootstrap, options)))
+/** Creates a client that connects lazily. */
+export function createClient(bootstrap: readonly Address[], options: ConnectOptions = {}): Client {
+  return new Client(new Cluster(resolveOptions(bootstrap, options)))
 }
 
-function settingsOf(bootstrap: readonly Address[], options: ConnectOptions): ClusterOptions {
-  const { clock = systemClock, protocol = 'kafka', missingMs, writeHere } = options
+function resolveOptions(bootstrap: readonly Address[], options: ConnectOptions): ClusterOptions {
+  const { clock = systemClock, protocol = 'kafka', unknownTopicTimeoutMs, appendLocal } = options
   return {
-    ...{ bootstrap, clock, ...(missingMs && { missingMs }), ...(writeHere && { writeHere }) },
+    ...{
+      bootstrap,
+      clock,
+      ...(unknownTopicTimeoutMs && { unknownTopicTimeoutMs }),
+      ...(appendLocal && { appendLocal }),
+    },
     clientId: options.clientId ?? 'naru',
     requestTimeoutMs: options.requestTimeoutMs ?? 10_000,
-    retryMs: options.retryMs ?? 30_000,
-    topicMaxAgeMs: options.topicMaxAgeMs ?? 60_000,
+    retryTimeoutMs: options.retryTimeoutMs ?? 30_000,
+    metadataMaxAgeMs: options.metadataMaxAgeMs ?? 60_000,
     random: options.random ?? systemRandom,
     transport: options.transport ?? (protocol === 'grpc' ? grpcTransport(clock) : tcpTransport),
   }
 }
 
-/** gRPC itself is loaded with the first connection. */
+/** Loads gRPC lazily, on the first connection. */
 function grpcTransport(clock: Clock): Pick<ByteTransport, 'connect'> {
   return {
     connect: async (address, timeoutMs) => {
@@ -68,19 +76,20 @@ function grpcTransport(clock: Clock): Pick<ByteTransport, 'connect'> {
   }
 }
 
-/** When a server accepts the connection and does not answer, finds out whether it speaks another protocol. */
-async function explained(
+/** If a server accepted the connection but did not respond, probes it for other protocols. */
+async function diagnose(
   error: unknown,
-  settings: Parameters<typeof askOtherwise>[1],
+  settings: Parameters<typeof probeOtherProtocols>[1],
 ): Promise<unknown> {
-  if (!NaruError.is(error) || error.at === undefined) return error
-  const isUnclear = error.reason === 'CLOSED_WITHOUT_ANSWER' || error.reason === 'REQUEST_TIMEOUT'
-  const heard = isUnclear ? await askOtherwise(error.at, settings) : undefined
-  return heard === undefined ? error : notKafka(error.at, heard, error)
+  if (!NaruError.is(error) || error.address === undefined) return error
+  const shouldProbe =
+    error.reason === 'CLOSED_WITHOUT_RESPONSE' || error.reason === 'REQUEST_TIMEOUT'
+  const received = shouldProbe ? await probeOtherProtocols(error.address, settings) : undefined
+  return received === undefined ? error : notKafkaError(error.address, received, error)
 }
 
-/** Throws NARU_INVALID. */
-function addressesOf(text: string, defaultPort: number): Address[] {
+/** Throws NARU_INVALID for a malformed address. */
+function parseAddresses(text: string, defaultPort: number): Address[] {
   return text.split(',').map((entry) => {
     const match = /^(?:\[([^\]]+)\]|([^:/\s]+))(?::(\d{1,5}))?$/.exec(entry.trim())
     const port = Number(match?.[3] ?? defaultPort)
@@ -88,6 +97,8 @@ function addressesOf(text: string, defaultPort: number): Address[] {
       return { host: (match[1] ?? match[2]) as string, port }
     }
     const reason = 'INVALID_ADDRESS'
-    throw new NaruError('NARU_INVALID', `cannot read the address "${entry.trim()}"`, { reason })
+    throw new NaruError('NARU_INVALID', `invalid address "${entry.trim()}": expected host:port`, {
+      reason,
+    })
   })
 }

@@ -17,17 +17,17 @@ export type NaruErrorCode =
   | 'NARU_BROKER'
   | 'NARU_OVERLOADED'
 
-/** The error of every failed call. Match on `code`, and on `kafka` for errors of a broker. */
+/** Thrown by every failed call. Match on `code`, and on `kafka` for broker errors. */
 export class NaruError extends Error {
   override readonly name = 'NaruError'
   readonly code: NaruErrorCode
-  /** The broker's answer, when it gave one. */
+  /** The Kafka error that the broker returned, if any. */
   readonly kafka: KafkaError | undefined
-  /** An entry of docs/ERRORS.md, more exact than `code`. Undefined for errors of a broker. */
+  /** An entry of docs/ERRORS.md, more specific than `code`. Undefined for broker errors. */
   readonly reason: NaruErrorName | undefined
-  /** The broker that was asked. */
-  readonly at: Address | undefined
-  /** Whether the change was made. `unknown`: it may have been. */
+  /** The broker to which the request was sent. */
+  readonly address: Address | undefined
+  /** Whether the operation took effect. */
   readonly outcome: 'applied' | 'not-applied' | 'unknown'
   readonly hint: string | undefined
 
@@ -37,7 +37,7 @@ export class NaruError extends Error {
     options: {
       kafka?: KafkaError
       reason?: NaruErrorName
-      at?: Address
+      address?: Address
       outcome?: NaruError['outcome']
       hint?: string
       cause?: unknown
@@ -47,22 +47,26 @@ export class NaruError extends Error {
     this.code = code
     this.kafka = options.kafka
     this.reason = options.reason
-    this.at = options.at
+    this.address = options.address
     this.outcome = options.outcome ?? 'not-applied'
     this.hint = options.hint ?? (options.reason && naruErrors[options.reason].remedy)
   }
 
-  /** The same call may succeed later. */
+  /** Whether a retry may succeed. */
   get isRetriable(): boolean {
     if (this.kafka !== undefined) return this.kafka.retriable
     return this.code === 'NARU_UNREACHABLE' || this.code === 'NARU_TIMEOUT'
   }
 
-  /** The same error after an attempt whose outcome is not known. */
-  asUnknown(): NaruError {
-    const { kafka, reason, at, hint } = this
-    const known = { ...(kafka && { kafka }), ...(reason && { reason }), ...(at && { at }) }
-    const options = { ...known, ...(hint && { hint }), outcome: 'unknown', cause: this } as const
+  /** Returns a copy of this error with the outcome `unknown`. */
+  withUnknownOutcome(): NaruError {
+    const { kafka, reason, address, hint } = this
+    const details = {
+      ...(kafka && { kafka }),
+      ...(reason && { reason }),
+      ...(address && { address }),
+    }
+    const options = { ...details, ...(hint && { hint }), outcome: 'unknown', cause: this } as const
     return new NaruError(this.code, this.message, options)
   }
 
@@ -71,32 +75,36 @@ export class NaruError extends Error {
   }
 }
 
-/** Errors of brokers that had begun. */
-const mayHaveHappened: readonly KafkaError[] = [
+/** Errors after which the broker may still have applied the request. */
+const indeterminateErrors: readonly KafkaError[] = [
   kafkaErrors.REQUEST_TIMED_OUT,
   kafkaErrors.NETWORK_EXCEPTION,
   kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
 ]
 
-/** Details of an error: a message that replaces the general one, the address of the broker, a hint. */
-interface Told {
+/** Optional context for a broker error. `message` replaces the generic description. */
+interface ErrorDetails {
   readonly message?: string | null | undefined
-  readonly at?: Address
+  readonly address?: Address
   readonly hint?: string
 }
 
-/** Throws "cannot `what`" when the error code of an answer is not 0. */
-export function checkAnswer(errorCode: number, what: string, told: Told = {}): void {
-  if (errorCode !== 0) throw refusedBy(kafkaErrorByCode(errorCode), what, told)
+/** Throws "Cannot <operation>: ..." if `errorCode` is not 0. */
+export function checkErrorCode(
+  errorCode: number,
+  operation: string,
+  details: ErrorDetails = {},
+): void {
+  if (errorCode !== 0) throw brokerError(kafkaErrorByCode(errorCode), operation, details)
 }
 
-export function refusedBy(
+export function brokerError(
   kafka: KafkaError,
-  what: string,
-  { message, ...told }: Told = {},
+  operation: string,
+  { message, ...details }: ErrorDetails = {},
 ): NaruError {
   const reason = message ?? kafka.description
-  const text = `Cannot ${what}: ${reason} (${kafka.name}, ${kafka.code})`
-  const outcome = mayHaveHappened.includes(kafka) ? 'unknown' : 'not-applied'
-  return new NaruError('NARU_BROKER', text, { kafka, outcome, ...told })
+  const text = `Cannot ${operation}: ${reason} (${kafka.name}, ${kafka.code})`
+  const outcome = indeterminateErrors.includes(kafka) ? 'unknown' : 'not-applied'
+  return new NaruError('NARU_BROKER', text, { kafka, outcome, ...details })
 }

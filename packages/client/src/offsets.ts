@@ -3,11 +3,11 @@ import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection/connection.ts'
-import { checkAnswer, NaruError } from './errors.ts'
+import { checkErrorCode, NaruError } from './errors.ts'
 
-/** Timestamps with a meaning of their own. */
-const endTimestamp = -1n
-const startTimestamp = -2n
+/** Sentinel timestamps of ListOffsets. */
+const latestTimestamp = -1n
+const earliestTimestamp = -2n
 
 export interface TopicPartitions {
   readonly topic: string
@@ -16,7 +16,7 @@ export interface TopicPartitions {
   readonly isReadCommitted?: boolean | undefined
 }
 
-/** Where to begin: an offset, a time, or an end of the log. Negative numbers count back from the end. */
+/** An offset, a timestamp or either end of the log. Negative offsets count back from the end. */
 export type Position =
   | bigint
   | 'earliest'
@@ -24,31 +24,31 @@ export type Position =
   | { readonly timestamp: bigint }
   | { readonly afterStart: bigint }
 
-/** The offset that a position means in each partition: one or two requests to each leader. */
+/** Resolves a position to an offset per partition, with at most two requests per leader. */
 export async function resolvePosition(
   cluster: Cluster,
-  where: TopicPartitions,
+  target: TopicPartitions,
   position: Position,
 ): Promise<Map<number, bigint>> {
-  if (position === 'earliest') return listOffsets(cluster, where, startTimestamp)
-  if (position === 'latest') return listOffsets(cluster, where, endTimestamp)
+  if (position === 'earliest') return listOffsets(cluster, target, earliestTimestamp)
+  if (position === 'latest') return listOffsets(cluster, target, latestTimestamp)
   if (typeof position === 'bigint' && position >= 0n) {
-    return new Map(where.partitions.map((partition) => [partition, position]))
+    return new Map(target.partitions.map((partition) => [partition, position]))
   }
-  const ends = await listOffsets(cluster, where, endTimestamp)
+  const ends = await listOffsets(cluster, target, latestTimestamp)
   if (typeof position === 'object' && 'timestamp' in position) {
-    const found = await listOffsets(cluster, where, position.timestamp)
-    return mapOffsets(found, (offset, partition) => (offset < 0n ? ends.get(partition) : offset))
+    const result = await listOffsets(cluster, target, position.timestamp)
+    return mapOffsets(result, (offset, partition) => (offset < 0n ? ends.get(partition) : offset))
   }
-  const starts = await listOffsets(cluster, where, startTimestamp)
+  const starts = await listOffsets(cluster, target, earliestTimestamp)
   return mapOffsets(starts, (start, partition) => {
     const end = ends.get(partition) ?? start
-    const wanted = typeof position === 'bigint' ? end + position : start + position.afterStart
-    return clamp(wanted, start, end)
+    const requested = typeof position === 'bigint' ? end + position : start + position.afterStart
+    return clamp(requested, start, end)
   })
 }
 
-/** First and next offset of a partition. */
+/** The start offset and the exclusive end offset of a partition. */
 export interface OffsetBounds {
   readonly start: bigint
   readonly end: bigint
@@ -56,52 +56,57 @@ export interface OffsetBounds {
 
 export async function offsetBounds(
   cluster: Cluster,
-  where: TopicPartitions,
+  target: TopicPartitions,
 ): Promise<Map<number, OffsetBounds>> {
-  return bounded(
-    await listOffsets(cluster, where, startTimestamp),
-    await listOffsets(cluster, where, endTimestamp),
+  return zipBounds(
+    await listOffsets(cluster, target, earliestTimestamp),
+    await listOffsets(cluster, target, latestTimestamp),
   )
 }
 
 /**
- * The same, without partitions that have no leader. `unreached`: the error when a leader did not answer in time, so that its partitions are
- * missing.
+ * Like `offsetBounds`, but skips offline partitions. If a leader does not respond in time, its
+ * partitions are omitted too and `leaderError` is set.
  */
-export async function knownOffsetBounds(
+export async function availableOffsetBounds(
   cluster: Cluster,
-  { topic, partitions: wanted }: TopicPartitions,
-): Promise<{ bounds: Map<number, OffsetBounds>; unreached: NaruError | undefined }> {
+  { topic, partitions: requested }: TopicPartitions,
+): Promise<{ bounds: Map<number, OffsetBounds>; leaderError: NaruError | undefined }> {
   const bounds = new Map<number, OffsetBounds>()
-  const ask = async (leader: number, partitions: readonly number[]) => {
-    const asked = [{ connection: await cluster.broker(leader), partitions }]
-    const starts = await askOffsets({ topic }, asked, startTimestamp)
-    const ends = await askOffsets({ topic }, asked, endTimestamp)
-    for (const [partition, found] of bounded(starts, ends)) bounds.set(partition, found)
+  const fetchBounds = async (leader: number, partitions: readonly number[]) => {
+    const targets = [{ connection: await cluster.broker(leader), partitions }]
+    const starts = await sendListOffsets({ topic }, targets, earliestTimestamp)
+    const ends = await sendListOffsets({ topic }, targets, latestTimestamp)
+    for (const [partition, result] of zipBounds(starts, ends)) bounds.set(partition, result)
   }
   try {
     await cluster.retry(async () => {
-      const view = await cluster.topic(topic, { isStale: true })
-      const left = view.partitions.filter(
+      const view = await cluster.topic(topic, { forceRefresh: true })
+      const remaining = view.partitions.filter(
         ({ leader, partition }) =>
-          leader >= 0 && wanted.includes(partition) && !bounds.has(partition),
+          leader >= 0 && requested.includes(partition) && !bounds.has(partition),
       )
-      const byLeader = Map.groupBy(left, ({ leader }) => leader)
-      const asking = [...byLeader].map(([leader, led]) => {
-        const numbers = led.map(({ partition }) => partition)
-        return cluster.withShortTimeout(ask(leader, numbers), `broker ${leader} did not answer`)
+      const byLeader = Map.groupBy(remaining, ({ leader }) => leader)
+      const requests = [...byLeader].map(([leader, leaderPartitions]) => {
+        const partitionIds = leaderPartitions.map(({ partition }) => partition)
+        return cluster.withShortTimeout(
+          fetchBounds(leader, partitionIds),
+          `broker ${leader} did not respond`,
+        )
       })
-      const failed = (await Promise.allSettled(asking)).find(({ status }) => status === 'rejected')
+      const failed = (await Promise.allSettled(requests)).find(
+        ({ status }) => status === 'rejected',
+      )
       if (failed?.status === 'rejected') throw failed.reason
     })
-    return { bounds, unreached: undefined }
+    return { bounds, leaderError: undefined }
   } catch (error) {
     if (!(error instanceof NaruError) || !error.isRetriable) throw error
-    return { bounds, unreached: error }
+    return { bounds, leaderError: error }
   }
 }
 
-function bounded(
+function zipBounds(
   starts: ReadonlyMap<number, bigint>,
   ends: ReadonlyMap<number, bigint>,
 ): Map<number, OffsetBounds> {
@@ -115,45 +120,45 @@ function mapOffsets(
   return new Map([...offsets].map(([key, offset]) => [key, map(offset, key) ?? offset]))
 }
 
-/** The first offset since a timestamp in each partition; -1n where there is none. */
+/** Returns the first offset at or after `timestamp` per partition, or -1n if there is none. */
 async function listOffsets(
   cluster: Cluster,
-  where: TopicPartitions,
+  target: TopicPartitions,
   timestamp: bigint,
 ): Promise<Map<number, bigint>> {
-  return cluster.retry(async (tries) => {
-    const leaders = await cluster.leaders(where, { isStale: tries > 0 })
-    return askOffsets(where, leaders, timestamp)
+  return cluster.retry(async (retries) => {
+    const leaders = await cluster.leaders(target, { forceRefresh: retries > 0 })
+    return sendListOffsets(target, leaders, timestamp)
   })
 }
 
-/** Asks each leader for those that it leads. */
-async function askOffsets(
+/** Sends ListOffsets to each leader. */
+async function sendListOffsets(
   { topic, isReadCommitted }: Omit<TopicPartitions, 'partitions'>,
   leaders: readonly { readonly connection: Connection; readonly partitions: readonly number[] }[],
   timestamp: bigint,
 ): Promise<Map<number, bigint>> {
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     leaders.map(async ({ connection, partitions }) => {
-      const asked = partitions.map((partitionIndex) => {
+      const targets = partitions.map((partitionIndex) => {
         return { partitionIndex, currentLeaderEpoch: -1, timestamp }
       })
-      const answer = await connection.request(apis.listOffsets, {
+      const response = await connection.request(apis.listOffsets, {
         replicaId: -1,
         isolationLevel: isReadCommitted ? 1 : 0,
-        topics: [{ name: topic, partitions: asked }],
+        topics: [{ name: topic, partitions: targets }],
         timeoutMs: 30_000,
       })
-      const found = new Map(answer.topics[0]?.partitions.map((p) => [p.partitionIndex, p]))
+      const result = new Map(response.topics[0]?.partitions.map((p) => [p.partitionIndex, p]))
       return partitions.map((partition): [number, bigint] => {
-        const { errorCode, offset } = found.get(partition) ?? unanswered
-        const what = `find an offset of ${topic}:${partition}`
-        checkAnswer(errorCode, what, { at: connection.address })
+        const { errorCode, offset } = result.get(partition) ?? missingPartition
+        const operation = `find an offset of ${topic}:${partition}`
+        checkErrorCode(errorCode, operation, { address: connection.address })
         return [partition, offset]
       })
     }),
   )
-  return new Map(answers.flat())
+  return new Map(responses.flat())
 }
 
-const unanswered = { errorCode: kafkaErrors.UNKNOWN_SERVER_ERROR.code, offset: -1n }
+const missingPartition = { errorCode: kafkaErrors.UNKNOWN_SERVER_ERROR.code, offset: -1n }

@@ -1,34 +1,34 @@
-/** Partitions as an administrator sees them. */
-import type { NamedPartition } from '@naru/model'
+/** Admin descriptions of partitions. */
+import type { TopicPartition } from '@naru/model'
 import type { apis, ResponseOf } from '@naru/protocol'
 import type { TopicView } from './topic-view.ts'
 
-export type { NamedPartition }
+export type { TopicPartition }
 
-export interface PartitionView extends NamedPartition {
-  /** -1 when there is none at the moment. */
+export interface PartitionView extends TopicPartition {
+  /** -1 if the partition has no leader. */
   readonly leader: number
   readonly leaderEpoch: number
   /** In order of preference. */
   readonly replicas: readonly number[]
   readonly isr: readonly number[]
   /**
-   * Eligible leader replicas: out of sync, but with all acknowledged records. This and the next are undefined from brokers before Kafka
-   * 3.8.
+   * Eligible leader replicas (KIP-966): outside the ISR, but with all committed records. Like
+   * `lastKnownElr`, undefined before Kafka 3.8.
    */
   readonly elr: readonly number[] | undefined
   readonly lastKnownElr: readonly number[] | undefined
   readonly offline: readonly number[] | undefined
-  /** Replicas that a reassignment adds. The next: that it removes. */
+  /** The replicas that an ongoing reassignment is adding. */
   readonly adding: readonly number[]
   readonly removing: readonly number[]
   /** Undefined when the topic's configuration is not known. */
   readonly minIsr: number | undefined
 }
 
-/** The outcome for one of several partitions. */
-export interface PartitionOutcome extends NamedPartition {
-  /** 0 when it was done. */
+/** The per-partition result of an admin operation. */
+export interface PartitionOutcome extends TopicPartition {
+  /** 0 on success. */
   readonly errorCode: number
   readonly errorMessage: string | null
 }
@@ -53,8 +53,8 @@ export function describedPartitions(topics: DescribedTopics): DescribedPartition
   )
 }
 
-/** What older brokers tell. */
-export function shownPartitions(topics: readonly TopicView[]): DescribedPartition[] {
+/** Fallback for brokers without DescribeTopicPartitions. */
+export function partitionsFromMetadata(topics: readonly TopicView[]): DescribedPartition[] {
   return topics.flatMap(({ name, partitions }) =>
     partitions.map((partition) => ({
       topic: name,
@@ -64,27 +64,27 @@ export function shownPartitions(topics: readonly TopicView[]): DescribedPartitio
   )
 }
 
-/** By name, then by number. */
-export function byPartition(a: NamedPartition, b: NamedPartition): number {
+/** Compares by topic, then by partition index. */
+export function byPartition(a: TopicPartition, b: TopicPartition): number {
   if (a.topic !== b.topic) return a.topic < b.topic ? -1 : 1
   return a.partition - b.partition
 }
 
-/** `orders-0`, as in Kafka's tools. */
-export function partitionText({ topic, partition }: NamedPartition): string {
+/** Formats a partition as `orders:0`. */
+export function formatPartition({ topic, partition }: TopicPartition): string {
   return `${topic}:${partition}`
 }
 
-/** Flattens topics with partition numbers, in order. */
-export function namedPartitions(
+/** Flattens per-topic partition lists into a sorted list. */
+export function flattenPartitions(
   topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
-): NamedPartition[] {
+): TopicPartition[] {
   return topics
     .flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
     .sort(byPartition)
 }
 
-/** As most requests have them. */
-export function byTopic<T extends NamedPartition>(partitions: readonly T[]): [string, T[]][] {
+/** Groups partitions by topic, the shape that most requests use. */
+export function byTopic<T extends TopicPartition>(partitions: readonly T[]): [string, T[]][] {
   return [...Map.groupBy(partitions, ({ topic }) => topic)]
 }

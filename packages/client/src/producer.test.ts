@@ -1,4 +1,4 @@
-// A cluster in which one partition acknowledges nothing, or fails at any moment.
+// Runs against a fake cluster in which one partition stalls or fails.
 import type { apis, RequestOf } from '@naru/protocol'
 import { readBatchHeader } from '@naru/records'
 import { SimulatedClock } from '@naru/simulator'
@@ -7,14 +7,16 @@ import type { Cluster } from './cluster.ts'
 import { NaruError } from './errors.ts'
 import { Producer } from './producer.ts'
 
-const stuck = 0
+const stalledPartition = 0
 const value = Buffer.alloc(10_000)
 
 const connection = {
   request: (_: unknown, { topicData }: RequestOf<typeof apis.produce>) => {
     const index = topicData[0]?.partitionData[0]?.index
     const partitionResponses = [{ index, errorCode: 0, baseOffset: 5n }]
-    return index === stuck ? new Promise(() => {}) : { responses: [{ partitionResponses }] }
+    return index === stalledPartition
+      ? new Promise(() => {})
+      : { responses: [{ partitionResponses }] }
   },
 }
 
@@ -22,15 +24,15 @@ const clock = new SimulatedClock()
 const cluster = {
   clock,
   topic: async () => ({ name: 't', topicId: 'AAAAAAAAAAAAAAAAAAAAEA', partitions: [{}, {}, {}] }),
-  any: async () => ({ errorCode: 0, producerId: 1n, producerEpoch: 0 }),
+  sendToAnyBroker: async () => ({ errorCode: 0, producerId: 1n, producerEpoch: 0 }),
   leader: async () => connection,
-  retry: (attempt: (tries: number) => unknown) => attempt(0),
+  retry: (attempt: (retries: number) => unknown) => attempt(0),
 } as unknown as Cluster
 
-it('has room for other partitions when one is stuck', async () => {
-  const producer = new Producer(cluster, { bufferBytes: 1_000_000 })
+it('keeps buffer capacity for other partitions when one is stalled', async () => {
+  const producer = new Producer(cluster, { bufferMemory: 1_000_000 })
   const sends = Array.from({ length: 200 }, () =>
-    producer.send({ topic: 't', partition: stuck, value }),
+    producer.send({ topic: 't', partition: stalledPartition, value }),
   )
   const overloaded = expect(Promise.all(sends)).rejects.toMatchObject({ code: 'NARU_OVERLOADED' })
   await clock.drive(overloaded)
@@ -38,32 +40,37 @@ it('has room for other partitions when one is stuck', async () => {
   expect(await clock.drive(Promise.all(others))).toMatchObject([{ offset: 5n }, { offset: 5n }])
 })
 
-const failure = new NaruError('NARU_TIMEOUT', 'no answer', { outcome: 'unknown' })
+const failure = new NaruError('NARU_TIMEOUT', 'no response', { outcome: 'unknown' })
 
-/** A failure in partition 0 comes so many turns after an acknowledgement in 1, where more waits: what 1 was sent, by producer and sequence. */
-async function sentBesideFailure(turns: number): Promise<string[]> {
+/**
+ * Fails partition 0 `ticks` microtasks after an ack on partition 1, which has more records queued.
+ * Returns the producer id and base sequence of each batch sent to partition 1.
+ */
+async function sequencesAroundFailure(ticks: number): Promise<string[]> {
   const sent: string[] = []
-  const answers: PromiseWithResolvers<unknown>[] = []
+  const responses: PromiseWithResolvers<unknown>[] = []
   let producers = 0n
   const request = (_: unknown, { topicData }: RequestOf<typeof apis.produce>) => {
     const written = topicData[0]?.partitionData[0]
     const index = written?.index ?? -1
     const { producerId, baseSequence } = readBatchHeader(written?.records as Buffer)
     if (index === 1) sent.push(`${producerId}: ${baseSequence}`)
-    const answer = Promise.withResolvers<unknown>()
-    answers[index] = answer
-    return answer.promise
+    const response = Promise.withResolvers<unknown>()
+    responses[index] = response
+    return response.promise
   }
   const producer = new Producer({
     ...cluster,
-    any: async () => ({ errorCode: 0, producerId: ++producers, producerEpoch: 0 }),
+    sendToAnyBroker: async () => ({ errorCode: 0, producerId: ++producers, producerEpoch: 0 }),
     leader: async () => ({ request }),
   } as unknown as Cluster)
   const acknowledge = () =>
-    answers[1]?.resolve({ responses: [{ partitionResponses: [{ errorCode: 0, baseOffset: 0n }] }] })
+    responses[1]?.resolve({
+      responses: [{ partitionResponses: [{ errorCode: 0, baseOffset: 0n }] }],
+    })
   const send = async (partition: number) => {
     const sending = producer.send({ topic: 't', partition, value: 'v' })
-    await clock.drive(clock.pause(1))
+    await clock.drive(clock.sleep(1))
     return { sending }
   }
   await send(1)
@@ -72,25 +79,25 @@ async function sentBesideFailure(turns: number): Promise<string[]> {
   const { sending: failing } = await send(0)
   await send(1)
   acknowledge()
-  for (let turn = 0; turn < turns; turn++) await undefined
-  answers[0]?.reject(failure)
+  for (let tick = 0; tick < ticks; tick++) await undefined
+  responses[0]?.reject(failure)
   await expect(failing).rejects.toBe(failure)
   return sent
 }
 
-it('never numbers two batches alike, whenever another partition fails', async () => {
-  for (let turns = 0; turns < 30; turns++) {
-    const sent = await sentBesideFailure(turns)
+it('never reuses a sequence number when another partition fails concurrently', async () => {
+  for (let ticks = 0; ticks < 30; ticks++) {
+    const sent = await sequencesAroundFailure(ticks)
     expect(sent).toHaveLength(3)
-    expect(new Set(sent).size, `after ${turns} turns: ${sent.join(', ')}`).toBe(3)
+    expect(new Set(sent).size, `after ${ticks} ticks: ${sent.join(', ')}`).toBe(3)
   }
 })
 
-it('keeps the order of the first records when somebody else learns of their topic first', async () => {
+it('preserves send order when a concurrent lookup caches the topic first', async () => {
   const view = await cluster.topic('t')
-  const asked = Promise.withResolvers<typeof view>()
-  const answers = [asked.promise]
-  const topic = async () => answers.shift() ?? view
+  const lookup = Promise.withResolvers<typeof view>()
+  const responses = [lookup.promise]
+  const topic = async () => responses.shift() ?? view
   let written = 0n
   const request = (_: unknown, { topicData }: RequestOf<typeof apis.produce>) => {
     const baseOffset = written
@@ -103,8 +110,8 @@ it('keeps the order of the first records when somebody else learns of their topi
   const producer = new Producer({ ...cluster, topic, leader } as unknown as Cluster)
   const first = producer.send({ topic: 't', partition: 1, value: 'first' })
   const second = producer.send({ topic: 't', partition: 1, value: 'second' })
-  await clock.drive(clock.pause(1))
-  asked.resolve(view)
+  await clock.drive(clock.sleep(1))
+  lookup.resolve(view)
   const sent = await clock.drive(Promise.all([first, second]))
   expect(sent).toMatchObject([{ offset: 0n }, { offset: 1n }])
 })
@@ -112,7 +119,7 @@ it('keeps the order of the first records when somebody else learns of their topi
 const record = { topic: 't', partition: 1, value }
 
 it.each(['flush', 'close'] as const)('%s waits for sends that await metadata', async (method) => {
-  const topic = () => clock.pause(10).then(() => cluster.topic('t'))
+  const topic = () => clock.sleep(10).then(() => cluster.topic('t'))
   const producer = new Producer({ ...cluster, topic } as unknown as Cluster)
   let acknowledged = 0
   for (let i = 0; i < 100; i++) void producer.send(record).then(() => acknowledged++)
@@ -123,9 +130,9 @@ it.each([
   ['flush', (producer: Producer) => producer.flush()],
   ['a full batch', (producer: Producer) => producer.send(record)],
 ])('%s ends the linger', async (_, trigger) => {
-  const producer = new Producer(cluster, { lingerMs: 60_000, batchBytes: 15_000 })
+  const producer = new Producer(cluster, { lingerMs: 60_000, batchSize: 15_000 })
   const lingering = producer.send(record)
-  await clock.drive(clock.pause(1))
+  await clock.drive(clock.sleep(1))
   const startMs = clock.monotonic()
   await clock.drive(Promise.all([lingering, trigger(producer)]))
   expect(clock.monotonic()).toBe(startMs)

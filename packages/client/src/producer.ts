@@ -1,93 +1,95 @@
 /**
- * An idempotent producer: batches by partition, one batch in flight for each partition, sequences kept over retries, so that a
- * record is written once and in order whatever happens on the way.
+ * An idempotent producer. It keeps one batch in flight per partition and reuses sequence numbers on
+ * retry, so retries neither duplicate nor reorder records.
  */
 import type { Timer } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import type { CompressionType, Record as KafkaRecord, RecordHeader } from '@naru/records'
-import { type Acks, newProducer, type ProducerIdentity, writeBatch } from './batch-write.ts'
+import { type Acks, initProducerId, type ProducerIdentity, writeBatch } from './batch-write.ts'
 import { buildBatch } from './build-batch.ts'
 import type { Cluster } from './cluster.ts'
 import { NaruError } from './errors.ts'
-import type { NamedPartition } from './partition-views.ts'
+import type { TopicPartition } from './partition-views.ts'
 import { partitionForKey } from './partitioner.ts'
-import { partitionIn, type TopicView } from './topic-view.ts'
+import { requirePartition, type TopicView } from './topic-view.ts'
 
 export interface ProducerOptions {
   readonly compression?: CompressionType
-  /** How long records wait for company, in milliseconds. */
+  /** Maximum batching delay (`linger.ms`). Default: 0. */
   readonly lingerMs?: number
-  /** Size at which a batch is sent at once. */
-  readonly batchBytes?: number
-  /** Bytes that may wait to be sent, most of them for one partition; beyond that `send` rejects with NARU_OVERLOADED. */
-  readonly bufferBytes?: number
+  /** Bytes at which a batch is sent without lingering (`batch.size`). Default: 256 KiB. */
+  readonly batchSize?: number
+  /**
+   * Maximum buffered bytes (`buffer.memory`), of which one partition may use most but not all.
+   * Beyond the limit, `send` rejects with NARU_OVERLOADED. Default: 32 MiB.
+   */
+  readonly bufferMemory?: number
   readonly acks?: Acks
 }
 
-export interface NewRecord extends RecordContent {
+export interface ProducerRecord extends RecordContent {
   readonly topic: string
   readonly partition?: number
 }
 
-/** Buffers are not copied: they may change again when the record is acknowledged. */
+/** Buffers are not copied and must not be modified until the record is acknowledged. */
 export interface RecordContent {
   readonly key?: Buffer | string | null
   /** Null is a tombstone. */
   readonly value: Buffer | string | null
-  /** By name, or in a row where names come more than once. */
+  /** Use the array form for duplicate header keys. */
   readonly headers?: Readonly<Record<string, Buffer | string>> | readonly RecordHeader[]
-  /** Now when not given. */
+  /** Epoch milliseconds. Default: the current time. */
   readonly timestamp?: bigint | undefined
 }
 
-export interface Sent {
+export interface RecordMetadata {
   readonly topic: string
   readonly partition: number
   readonly offset: bigint
 }
 
-/** Records that stay together: one batch has all of them. */
-interface Queued {
+/** The records of one send, which are never split across batches. */
+interface PendingSend {
   readonly records: readonly KafkaRecord[]
   readonly bytes: number
-  /** Takes the offset of the first one. */
   resolve(baseOffset: bigint): void
   reject(error: unknown): void
 }
 
-interface Lane {
+interface PartitionQueue {
   readonly topic: string
   readonly partition: number
-  queued: Queued[]
+  queued: PendingSend[]
   bytes: number
   isSending: boolean
   linger?: Timer | undefined
-  /** The latest send. A lane settles its sends in order. */
+  /** The latest send. A partition queue settles its sends in order. */
   last?: Promise<bigint>
 }
 
-/** A producer id, and what it has numbered in each partition: with another id all begin anew. */
+/** A producer id and its next sequence per partition. A new id restarts all sequences at 0. */
 interface Session {
   readonly identity: Promise<ProducerIdentity>
-  readonly nextSequences: Map<Lane, number>
+  readonly nextSequences: Map<PartitionQueue, number>
 }
 
 /**
- * A partition may have so many times what is free of the buffer: one that is stuck leaves room for others, and the more there are, the less each
- * has (dynamic thresholds, Choudhury and Hahne 1998).
+ * A partition may buffer at most this multiple of the free memory, so that stalled partitions
+ * cannot starve the others (dynamic thresholds, Choudhury and Hahne 1998).
  */
 const sharePerFreeByte = 8
-const defaults = { lingerMs: 0, batchBytes: 256 << 10, bufferBytes: 32 << 20 }
+const defaults = { lingerMs: 0, batchSize: 256 << 10, bufferMemory: 32 << 20 }
 
 export class Producer implements AsyncDisposable {
   readonly #cluster: Cluster
   readonly #options: ProducerOptions
-  readonly #lanes = new Map<string, Lane>()
-  /** By topic, those under way. */
+  readonly #queues = new Map<string, PartitionQueue>()
+  /** In-flight metadata lookups by topic. */
   readonly #lookups = new Map<string, Promise<TopicView>>()
   #session: Session | undefined
-  #bytes = 0
-  #turn = 0
+  #bufferedBytes = 0
+  #stickyCounter = 0
   #flushesInProgress = 0
   #isClosed = false
 
@@ -97,24 +99,24 @@ export class Producer implements AsyncDisposable {
   }
 
   /** Resolves when the record is acknowledged. */
-  async send(record: NewRecord): Promise<Sent> {
+  async send(record: ProducerRecord): Promise<RecordMetadata> {
     const { topic } = record
     const view = await this.#topic(topic)
     const stored = toRecord(record, BigInt(this.#cluster.clock.now()))
-    const partition = record.partition ?? this.#choose(stored.key, view.partitions.length)
-    partitionIn(view, partition)
+    const partition = record.partition ?? this.#choosePartition(stored.key, view.partitions.length)
+    requirePartition(view, partition)
     return { topic, partition, offset: await this.#enqueue({ topic, partition }, [stored]) }
   }
 
   /**
-   * Writes records of one partition as one batch: all of them, or none. Resolves with the offset of the first when they are acknowledged;
-   * the others follow it.
+   * Writes records atomically to one partition as a single batch. Resolves with the base offset
+   * once they are acknowledged.
    */
-  async sendTogether(where: NamedPartition, records: readonly RecordContent[]): Promise<bigint> {
-    partitionIn(await this.#topic(where.topic), where.partition)
+  async sendBatch(target: TopicPartition, records: readonly RecordContent[]): Promise<bigint> {
+    requirePartition(await this.#topic(target.topic), target.partition)
     const now = BigInt(this.#cluster.clock.now())
     return this.#enqueue(
-      where,
+      target,
       records.map((record) => toRecord(record, now)),
     )
   }
@@ -125,10 +127,10 @@ export class Producer implements AsyncDisposable {
    */
   async flush(): Promise<void> {
     this.#flushesInProgress++
-    for (const lane of this.#lanes.values()) this.#schedule(lane)
-    // Earlier sends await the same lookups, so they are in their lanes when this continues.
+    for (const queue of this.#queues.values()) this.#schedule(queue)
+    // Earlier sends await the same lookups, so they are enqueued before this continues.
     await Promise.allSettled(this.#lookups.values())
-    await Promise.allSettled([...this.#lanes.values()].map(({ last }) => last))
+    await Promise.allSettled([...this.#queues.values()].map(({ last }) => last))
     this.#flushesInProgress--
   }
 
@@ -142,82 +144,82 @@ export class Producer implements AsyncDisposable {
     return this.close()
   }
 
-  /** The first records of a topic wait for it together, so that none overtakes another when somebody else has looked the topic up meanwhile. */
+  /** Sends share one lookup, so that a later send cannot overtake them through a cache hit. */
   #topic(name: string): Promise<TopicView> {
     if (this.#isClosed) throw new NaruError('NARU_CLOSED', 'The producer is closed')
-    const underWay = this.#lookups.get(name)
-    if (underWay !== undefined) return underWay
+    const inFlight = this.#lookups.get(name)
+    if (inFlight !== undefined) return inFlight
     const lookup = this.#cluster.topic(name, { create: true })
     this.#lookups.set(name, lookup)
-    const over = () => this.#lookups.delete(name)
-    lookup.then(over, over)
+    const cleanup = () => this.#lookups.delete(name)
+    lookup.then(cleanup, cleanup)
     return lookup
   }
 
-  /** Keys decide; records without one stay together for a batch, then move on. */
-  #choose(key: Buffer | null, partitions: number): number {
-    return key === null ? this.#turn % partitions : partitionForKey(key, partitions)
+  /** Hashes the key. Keyless records stick to one partition per batch (KIP-480). */
+  #choosePartition(key: Buffer | null, partitions: number): number {
+    return key === null ? this.#stickyCounter % partitions : partitionForKey(key, partitions)
   }
 
-  #enqueue(where: NamedPartition, records: readonly KafkaRecord[]): Promise<bigint> {
+  #enqueue(target: TopicPartition, records: readonly KafkaRecord[]): Promise<bigint> {
     let bytes = 0
     for (const record of records) bytes += sizeOf(record)
-    const lane = this.#lane(where)
-    const free = (this.#options.bufferBytes ?? defaults.bufferBytes) - this.#bytes
-    if (bytes > free || lane.bytes > sharePerFreeByte * free) {
-      const message = `${this.#bytes} bytes wait to be sent, and there are ${bytes} more`
+    const queue = this.#queueFor(target)
+    const free = (this.#options.bufferMemory ?? defaults.bufferMemory) - this.#bufferedBytes
+    if (bytes > free || queue.bytes > sharePerFreeByte * free) {
+      const message = `The producer buffer is full: cannot add ${bytes} bytes to ${this.#bufferedBytes} buffered bytes`
       throw new NaruError('NARU_OVERLOADED', message, { reason: 'OVERLOADED' })
     }
-    this.#bytes += bytes
-    lane.last = new Promise((resolve, reject) => {
-      lane.queued.push({ records, bytes, resolve, reject })
-      lane.bytes += bytes
-      this.#schedule(lane)
+    this.#bufferedBytes += bytes
+    queue.last = new Promise((resolve, reject) => {
+      queue.queued.push({ records, bytes, resolve, reject })
+      queue.bytes += bytes
+      this.#schedule(queue)
     })
-    return lane.last
+    return queue.last
   }
 
-  #lane({ topic, partition }: NamedPartition): Lane {
+  #queueFor({ topic, partition }: TopicPartition): PartitionQueue {
     const key = `${topic}-${partition}`
-    let lane = this.#lanes.get(key)
-    if (lane === undefined) {
-      lane = { topic, partition, queued: [], bytes: 0, isSending: false }
-      this.#lanes.set(key, lane)
+    let queue = this.#queues.get(key)
+    if (queue === undefined) {
+      queue = { topic, partition, queued: [], bytes: 0, isSending: false }
+      this.#queues.set(key, queue)
     }
-    return lane
+    return queue
   }
 
-  #schedule(lane: Lane): void {
-    if (lane.isSending || lane.queued.length === 0) return
-    const { lingerMs = defaults.lingerMs, batchBytes = defaults.batchBytes } = this.#options
-    const mayLinger = lingerMs > 0 && lane.bytes < batchBytes && this.#flushesInProgress === 0
-    if (mayLinger) lane.linger ??= this.#cluster.clock.setTimer(lingerMs, () => this.#start(lane))
-    else this.#start(lane)
+  #schedule(queue: PartitionQueue): void {
+    if (queue.isSending || queue.queued.length === 0) return
+    const { lingerMs = defaults.lingerMs, batchSize = defaults.batchSize } = this.#options
+    const mayLinger = lingerMs > 0 && queue.bytes < batchSize && this.#flushesInProgress === 0
+    if (mayLinger) queue.linger ??= this.#cluster.clock.setTimer(lingerMs, () => this.#start(queue))
+    else this.#start(queue)
   }
 
-  #start(lane: Lane): void {
-    lane.linger?.cancel()
-    lane.linger = undefined
-    lane.isSending = true
+  #start(queue: PartitionQueue): void {
+    queue.linger?.cancel()
+    queue.linger = undefined
+    queue.isSending = true
     // Sends of the same tick join the batch.
-    queueMicrotask(() => void this.#drain(lane))
+    queueMicrotask(() => void this.#drain(queue))
   }
 
-  /** Sends one batch after the other until nothing waits. Failures reach the senders, never this promise. */
-  async #drain(lane: Lane): Promise<void> {
-    while (lane.queued.length > 0) {
-      const batch = this.#take(lane)
-      this.#turn++
-      await this.#deliver(lane, batch)
-      for (const { bytes } of batch) this.#bytes -= bytes
+  /** Sends batches until the queue is empty. Failures reject the sends, never this promise. */
+  async #drain(queue: PartitionQueue): Promise<void> {
+    while (queue.queued.length > 0) {
+      const batch = this.#nextBatch(queue)
+      this.#stickyCounter++
+      await this.#deliver(queue, batch)
+      for (const { bytes } of batch) this.#bufferedBytes -= bytes
     }
-    lane.isSending = false
+    queue.isSending = false
   }
 
-  /** A batch that the topic finds too large is halved until it fits, or one record is left that does not. */
-  async #deliver(lane: Lane, batch: readonly Queued[]): Promise<void> {
+  /** Splits and resends a batch that the broker rejects as too large, down to a single send. */
+  async #deliver(queue: PartitionQueue, batch: readonly PendingSend[]): Promise<void> {
     try {
-      let offset = await this.#write(lane, batch)
+      let offset = await this.#write(queue, batch)
       for (const { records, resolve } of batch) {
         resolve(offset)
         offset += BigInt(records.length)
@@ -225,41 +227,42 @@ export class Producer implements AsyncDisposable {
     } catch (error) {
       if (isTooLarge(error) && batch.length > 1) {
         const half = batch.length >> 1
-        await this.#deliver(lane, batch.slice(0, half))
-        return this.#deliver(lane, batch.slice(half))
+        await this.#deliver(queue, batch.slice(0, half))
+        return this.#deliver(queue, batch.slice(half))
       }
       for (const { reject } of batch) reject(error)
     }
   }
 
-  #take(lane: Lane): Queued[] {
-    const limit = this.#options.batchBytes ?? defaults.batchBytes
+  #nextBatch(queue: PartitionQueue): PendingSend[] {
+    const limit = this.#options.batchSize ?? defaults.batchSize
     let bytes = 0
     let count = 0
-    while (count < lane.queued.length) {
-      bytes += (lane.queued[count] as Queued).bytes
+    while (count < queue.queued.length) {
+      bytes += (queue.queued[count] as PendingSend).bytes
       if (count > 0 && bytes > limit) break
       count++
     }
-    const taken = lane.queued.splice(0, count)
-    for (const { bytes: size } of taken) lane.bytes -= size
-    return taken
+    const batch = queue.queued.splice(0, count)
+    for (const { bytes: size } of batch) queue.bytes -= size
+    return batch
   }
 
-  async #write(lane: Lane, batch: readonly Queued[]): Promise<bigint> {
-    this.#session ??= { identity: newProducer(this.#cluster), nextSequences: new Map() }
+  async #write(queue: PartitionQueue, batch: readonly PendingSend[]): Promise<bigint> {
+    this.#session ??= { identity: initProducerId(this.#cluster), nextSequences: new Map() }
     const session = this.#session
     const { compression = 'none', acks = 'all' } = this.#options
     const records = batch.flatMap((queued) => queued.records)
     try {
       const identity = await session.identity
-      const baseSequence = session.nextSequences.get(lane) ?? 0
+      const baseSequence = session.nextSequences.get(queue) ?? 0
       const bytes = await buildBatch(records, { compression, ...identity, baseSequence })
-      const offset = await writeBatch(this.#cluster, lane, { records: bytes, acks })
-      session.nextSequences.set(lane, (baseSequence + records.length) % 0x80000000)
+      const offset = await writeBatch(this.#cluster, queue, { records: bytes, acks })
+      session.nextSequences.set(queue, (baseSequence + records.length) % 0x80000000)
       return offset
     } catch (error) {
-      // Whether the broker has counted the batch is not known. What others have under way goes on with the old id.
+      // The broker may have consumed the sequence numbers, so switch to a new producer id.
+      // In-flight batches of other partitions keep the old one.
       if (this.#session === session && !isTooLarge(error)) this.#session = undefined
       throw error
     }
@@ -279,7 +282,7 @@ function toRecord(
   return {
     key: bytesOf(key),
     value: bytesOf(value),
-    headers: rowOf(headers),
+    headers: toHeaderArray(headers),
     timestamp: timestamp ?? now,
   }
 }
@@ -288,16 +291,18 @@ function bytesOf(content: Buffer | string | null): Buffer | null {
   return typeof content === 'string' ? Buffer.from(content) : content
 }
 
-function rowOf(headers: NonNullable<RecordContent['headers']>): readonly RecordHeader[] {
-  if (isRow(headers)) return headers
+function toHeaderArray(headers: NonNullable<RecordContent['headers']>): readonly RecordHeader[] {
+  if (isHeaderArray(headers)) return headers
   return Object.entries(headers).map(([key, value]) => ({ key, value: Buffer.from(value) }))
 }
 
-function isRow(headers: NonNullable<NewRecord['headers']>): headers is readonly RecordHeader[] {
+function isHeaderArray(
+  headers: NonNullable<ProducerRecord['headers']>,
+): headers is readonly RecordHeader[] {
   return Array.isArray(headers)
 }
 
-/** An upper bound of what the record takes in a batch. */
+/** An upper bound on the encoded size of a record. */
 function sizeOf({ key, value, headers }: KafkaRecord): number {
   let bytes = 32 + (key?.length ?? 0) + (value?.length ?? 0)
   for (const header of headers) bytes += 8 + header.key.length * 3 + (header.value?.length ?? 0)

@@ -1,6 +1,6 @@
 import { zeroTopicId } from '@naru/model'
 import { expect, it } from 'vitest'
-import { newerOf, type TopicView } from './topic-view.ts'
+import { mergeMetadata, type TopicView } from './topic-view.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAEA'
 
@@ -11,20 +11,22 @@ function view(...leaders: readonly [leader: number, leaderEpoch: number][]): Top
   return { name: 't', topicId, partitions }
 }
 
-it('takes of each partition what is of the later leader epoch', () => {
-  const known = view([1, 5], [2, 5], [3, 5])
-  const found = view([2, 4], [3, 6], [1, 5], [1, 0])
-  expect(newerOf(known, found)).toEqual(view([1, 5], [3, 6], [1, 5], [1, 0]))
+it('keeps the state with the higher leader epoch for each partition', () => {
+  const cached = view([1, 5], [2, 5], [3, 5])
+  const fetched = view([2, 4], [3, 6], [1, 5], [1, 0])
+  expect(mergeMetadata(cached, fetched)).toEqual(view([1, 5], [3, 6], [1, 5], [1, 0]))
 })
 
 it.each([
-  ['nothing was known', undefined],
-  ['it is another topic of that name', { ...view([1, 5]), topicId: 'AAAAAAAAAAAAAAAAAAAAEQ' }],
-])('takes what it finds where %s', (_, known) => {
-  expect(newerOf(known, view([2, 1]))).toEqual(view([2, 1]))
+  ['nothing is cached', undefined],
+  ['the topic was recreated', { ...view([1, 5]), topicId: 'AAAAAAAAAAAAAAAAAAAAEQ' }],
+])('uses the fetched metadata when %s', (_, cached) => {
+  expect(mergeMetadata(cached, view([2, 1]))).toEqual(view([2, 1]))
 })
 
-it('takes what it finds where the broker does not tell topics of one name apart', () => {
-  const anonymous = (found: TopicView) => ({ ...found, topicId: zeroTopicId })
-  expect(newerOf(anonymous(view([1, 5])), anonymous(view([2, 1])))).toEqual(anonymous(view([2, 1])))
+it('uses the fetched metadata when the broker reports no topic ids', () => {
+  const withoutId = (fetched: TopicView) => ({ ...fetched, topicId: zeroTopicId })
+  expect(mergeMetadata(withoutId(view([1, 5])), withoutId(view([2, 1])))).toEqual(
+    withoutId(view([2, 1])),
+  )
 })

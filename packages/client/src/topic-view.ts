@@ -5,10 +5,10 @@ import { NaruError } from './errors.ts'
 export interface TopicView {
   readonly name: string
   readonly topicId: string
-  /** In the order of their numbers, without gaps. */
+  /** Indexed by partition. */
   readonly partitions: readonly {
     readonly partition: number
-    /** -1 when there is none at the moment. */
+    /** -1 if the partition has no leader. */
     readonly leader: number
     readonly leaderEpoch: number
     readonly replicas: readonly number[]
@@ -32,27 +32,25 @@ export function topicViewOf(topic: ResponseOf<typeof apis.metadata>['topics'][nu
   }
 }
 
-/** A partition that must exist. */
-export function partitionIn(
+/** Throws UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist. */
+export function requirePartition(
   { name, partitions }: TopicView,
   partition: number,
 ): TopicView['partitions'][number] {
-  const found = partitions[partition]
-  if (found !== undefined) return found
+  const current = partitions[partition]
+  if (current !== undefined) return current
   const message = `Topic ${name} has no partition ${partition}, only ${partitions.length}`
   throw new NaruError('NARU_BROKER', message, { kafka: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION })
 }
 
-/**
- * Merges old and new metadata, since a broker may be behind: each partition is taken from the one with the later leader epoch (KIP-320).
- */
-export function newerOf(known: TopicView | undefined, found: TopicView): TopicView {
-  const isSame = known?.topicId === found.topicId && found.topicId !== zeroTopicId
-  if (known === undefined || !isSame) return found
-  const before = new Map(known.partitions.map((each) => [each.partition, each]))
-  const partitions = found.partitions.map((each) => {
-    const old = before.get(each.partition)
-    return old !== undefined && old.leaderEpoch > each.leaderEpoch ? old : each
+/** A broker's metadata may be stale, so the higher leader epoch wins per partition (KIP-320). */
+export function mergeMetadata(cached: TopicView | undefined, current: TopicView): TopicView {
+  const isSame = cached?.topicId === current.topicId && current.topicId !== zeroTopicId
+  if (cached === undefined || !isSame) return current
+  const before = new Map(cached.partitions.map((entry) => [entry.partition, entry]))
+  const partitions = current.partitions.map((entry) => {
+    const old = before.get(entry.partition)
+    return old !== undefined && old.leaderEpoch > entry.leaderEpoch ? old : entry
   })
-  return { ...found, partitions }
+  return { ...current, partitions }
 }

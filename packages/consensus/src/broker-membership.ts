@@ -1,9 +1,9 @@
-/** The membership of this process as a broker: registration, session and stop. */
-import { type Clock, type Logger, pause, type Timer } from '@naru/base'
+/** The broker's cluster membership: registration, session and controlled shutdown. */
+import { type Clock, type Logger, sleep, type Timer } from '@naru/base'
 import type {
   MetadataImage,
   MetadataRecord,
-  Refusal,
+  Rejection,
   RequestOf,
   SessionHeartbeat,
   SessionState,
@@ -12,7 +12,7 @@ import type {
 import { BrokerSession } from './broker-session.ts'
 import type { Frame } from './peers/frame.ts'
 
-/** What a broker tells of itself. */
+/** The registration fields that the broker supplies. */
 export type BrokerRegistration = Pick<
   RequestOf<'registerBroker'>,
   'rack' | 'endpoints' | 'directories'
@@ -20,7 +20,7 @@ export type BrokerRegistration = Pick<
 
 export interface BrokerMembershipOptions {
   readonly nodeId: number
-  /** Of the log directory that holds the metadata. */
+  /** ID of the log directory that holds the metadata log. */
   readonly directoryId: string
   readonly incarnationId: string
   readonly features: readonly SupportedFeature[]
@@ -30,36 +30,36 @@ export interface BrokerMembershipOptions {
   readonly metadataOffset: () => bigint
   readonly submit: (
     command: { readonly type: 'registerBroker' } & RequestOf<'registerBroker'>,
-  ) => Promise<{ readonly brokerEpoch: bigint } | Refusal>
+  ) => Promise<{ readonly brokerEpoch: bigint } | Rejection>
   readonly controllerId: () => number | undefined
-  /** Whether this node leads the quorum, and a majority has answered within that time. */
+  /** Whether this node leads the quorum and a majority has responded within `withinMs`. */
   readonly leadsMajority: (withinMs: number) => boolean
-  /** Silence after which a controller fences a broker. */
+  /** The controller fences a broker after this long without a heartbeat. */
   readonly sessionTimeoutMs: number
-  /** Says it to the controller, wherever it is. */
-  readonly tell: (heartbeat: SessionHeartbeat) => void
-  /** The controller has rejected this broker. The process has to end. */
+  /** Sends a heartbeat to the active controller, local or remote. */
+  readonly sendHeartbeat: (heartbeat: SessionHeartbeat) => void
+  /** Called when the controller rejects this broker. The process must exit. */
   readonly onLost: (error: unknown) => void
 }
 
-/** Pause before a retry after a refusal. */
-const retryMs = 200
-/** How long a stop waits for others to take over the leaderships. */
-const leaveMs = 10_000
-/** After this long without a controller a stop does not wait for one. */
-const leaderlessMs = 1_000
+/** Backoff before retrying a rejected request. */
+const retryBackoffMs = 200
+/** How long a controlled shutdown waits for partition leadership to move to other brokers. */
+const shutdownTimeoutMs = 10_000
+/** A controlled shutdown is abandoned if no controller is known at one of these checks. */
+const controllerCheckIntervalMs = 1_000
 /**
- * Share of the session timeout after which this broker does not trust itself. Less than 1, since the controller may have begun to count a
- * heartbeat earlier.
+ * The broker's lease as a fraction of the session timeout. Less than 1, because the controller may
+ * have started its timer one heartbeat earlier.
  */
-const trustedShare = 0.75
+const leaseFraction = 0.75
 
 export class BrokerMembership {
   readonly #options: BrokerMembershipOptions
   readonly #session: BrokerSession
   #onRegistered: (brokerEpoch: bigint) => Promise<void> = () => Promise.resolve()
-  #isUnfenced: () => void = () => {}
-  #repeat: Timer | undefined
+  #onUnfenced: () => void = () => {}
+  #retryTimer: Timer | undefined
   #isStopped = false
 
   constructor(options: BrokerMembershipOptions) {
@@ -70,35 +70,37 @@ export class BrokerMembership {
       logger,
       metadataOffset,
       onLost,
-      register: async () => options.submit(await this.#request()),
+      register: async () => options.submit(await this.#buildRegistration()),
       onRegistered: (brokerEpoch) => this.#onRegistered(brokerEpoch),
-      hurry: () => this.hurry(),
-      pause: () => pause(clock, retryMs),
+      heartbeatNow: () => this.heartbeatNow(),
+      backoff: () => sleep(clock, retryBackoffMs),
     })
   }
 
   #registration: () => Promise<BrokerRegistration> = () =>
     Promise.resolve({ rack: null, endpoints: [], directories: [] })
 
-  /** Undefined before the registration. */
+  /** Undefined until the broker has registered. */
   get brokerEpoch(): bigint | undefined {
     const { brokerEpoch } = this.#session
     return brokerEpoch < 0n ? undefined : brokerEpoch
   }
 
   /**
-   * Whether this process can still trust its leaderships. After a pause, or without a controller, it may have been fenced and replaced.
-   * Requests that wait for other replicas need no such check, since a replaced leader cannot commit.
+   * Whether this broker may assume that it still leads its partitions. After a process pause or
+   * loss of contact with the controller, it may have been fenced and replaced. Requests that wait
+   * for other replicas need no such check, because a deposed leader cannot commit.
    */
-  get isTrusted(): boolean {
+  get hasValidLease(): boolean {
     const { sessionTimeoutMs, leadsMajority } = this.#options
-    const withinMs = sessionTimeoutMs * trustedShare
-    return this.#session.silentMs < withinMs || leadsMajority(withinMs)
+    const withinMs = sessionTimeoutMs * leaseFraction
+    return this.#session.msSinceLastContact < withinMs || leadsMajority(withinMs)
   }
 
   /**
-   * Registers this process as the broker of its id. It stays fenced until `takePart`. `registration` is called for each registration, also
-   * later ones. `onRegistered` notes it on the disks. Rejects with SessionError when the controller rejects the broker.
+   * Registers this broker, which stays fenced until `requestUnfence`. `registration` is called
+   * again for every re-registration; `onRegistered` persists the broker epoch. Rejects with
+   * SessionError if the controller rejects the broker.
    */
   async register(
     registration: () => Promise<BrokerRegistration>,
@@ -109,80 +111,89 @@ export class BrokerMembership {
     await this.#session.register()
   }
 
-  /** Asks to lead and follow partitions. Resolves when the broker is not fenced any more. */
-  async takePart(): Promise<void> {
+  /** Resolves once the controller has unfenced this broker. */
+  async requestUnfence(): Promise<void> {
     const unfenced = new Promise<void>((resolve) => {
-      this.#isUnfenced = resolve
+      this.#onUnfenced = resolve
     })
-    this.#session.takePart()
+    this.#session.requestUnfence()
     if (!this.#isActive) await unfenced
   }
 
-  /** Reports failed log directories to the controller, which moves their leaderships. */
+  /**
+   * Reports failed log directories, so that the controller elects new leaders for their partitions.
+   */
   directoriesFailed(directories: readonly string[]): void {
     this.#session.directoriesFailed(directories)
   }
 
-  /** Gives up leaderships before a stop, as far as others can take them. */
+  /**
+   * Controlled shutdown: transfers leadership of every partition that has another eligible replica.
+   */
   async leave(): Promise<void> {
     if (this.brokerEpoch === undefined) return
     const { clock, controllerId } = this.#options
-    const deadlineMs = clock.monotonic() + leaveMs
+    const deadlineMs = clock.monotonic() + shutdownTimeoutMs
     await new Promise<void>((resolve) => {
       void this.#session.shutDown().then(resolve)
-      const look = () => {
-        const isHopeless = controllerId() === undefined || clock.monotonic() >= deadlineMs
-        if (isHopeless) resolve()
-        else clock.setTimer(leaderlessMs, look)
+      const checkProgress = () => {
+        const shouldAbandon = controllerId() === undefined || clock.monotonic() >= deadlineMs
+        if (shouldAbandon) resolve()
+        else clock.setTimer(controllerCheckIntervalMs, checkProgress)
       }
-      clock.setTimer(leaderlessMs, look)
+      clock.setTimer(controllerCheckIntervalMs, checkProgress)
     })
   }
 
-  /** The heartbeat, which is sent with other messages to the controller. */
-  beat(): Frame {
-    const heartbeat = this.#session.beat()
+  /** The broker heartbeat, as a frame to piggyback on other messages to the controller. */
+  nextHeartbeat(): Frame {
+    const heartbeat = this.#session.nextHeartbeat()
     return heartbeat === undefined ? {} : { heartbeat }
   }
 
-  /** Sends a heartbeat at once. */
-  hurry(): void {
-    this.#options.clock.afterTurn(() => {
+  /** Sends a heartbeat without waiting for the next Raft heartbeat. */
+  heartbeatNow(): void {
+    this.#options.clock.setImmediate(() => {
       if (this.#isStopped) return
-      const { heartbeat } = this.beat()
+      const { heartbeat } = this.nextHeartbeat()
       if (heartbeat === undefined) return
-      this.#options.tell(heartbeat)
-      this.#sayAgain()
+      this.#options.sendHeartbeat(heartbeat)
+      this.#maybeScheduleRetry()
     })
   }
 
   stop(): void {
     this.#isStopped = true
-    this.#repeat?.cancel()
+    this.#retryTimer?.cancel()
   }
 
-  received(state: SessionState): void {
-    this.#session.received(state)
+  handleSessionState(state: SessionState): void {
+    this.#session.handleSessionState(state)
   }
 
-  /** After a change of the metadata. */
-  applied(records: readonly MetadataRecord[]): void {
+  /** Called after metadata records are applied. */
+  onMetadataApplied(records: readonly MetadataRecord[]): void {
     const { nodeId } = this.#options
-    const isOwn = records.some(
-      (each) =>
-        (each.type === 'brokerState' || each.type === 'unregisterBroker') && each.nodeId === nodeId,
+    const affectsThisBroker = records.some(
+      (record) =>
+        (record.type === 'brokerState' || record.type === 'unregisterBroker') &&
+        record.nodeId === nodeId,
     )
-    if (!isOwn) return
-    if (this.#isActive) this.#isUnfenced()
-    this.hurry()
+    if (!affectsThisBroker) return
+    if (this.#isActive) this.#onUnfenced()
+    this.heartbeatNow()
   }
 
-  /** The controller gets no heartbeats of the quorum from itself, so its own broker has to repeat refused requests. */
-  #sayAgain(): void {
+  /**
+   * The controller's node receives no Raft heartbeats, so its own broker retries pending requests
+   * on a timer.
+   */
+  #maybeScheduleRetry(): void {
     const { clock, controllerId, nodeId } = this.#options
-    if (controllerId() !== nodeId || !this.#session.wants({ isActive: this.#isActive })) return
-    this.#repeat?.cancel()
-    this.#repeat = clock.setTimer(retryMs, () => this.hurry())
+    if (controllerId() !== nodeId || !this.#session.hasPendingRequest({ isActive: this.#isActive }))
+      return
+    this.#retryTimer?.cancel()
+    this.#retryTimer = clock.setTimer(retryBackoffMs, () => this.heartbeatNow())
   }
 
   get #isActive(): boolean {
@@ -190,7 +201,7 @@ export class BrokerMembership {
     return broker?.brokerEpoch === this.#session.brokerEpoch && broker?.isFenced === false
   }
 
-  async #request() {
+  async #buildRegistration() {
     const { nodeId, directoryId, incarnationId, features, image } = this.#options
     const { clusterId } = image
     return {

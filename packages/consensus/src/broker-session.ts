@@ -1,9 +1,15 @@
 /**
- * This broker's session with the controller: it registers, sends a heartbeat with every one of the quorum, and learns whether it is fenced.
- * The process ends when another one has replaced it.
+ * The broker's session with the controller. The broker registers, piggybacks a heartbeat on each
+ * Raft heartbeat response, and learns whether it is fenced. The process exits if another
+ * incarnation replaces it.
  */
 import type { Clock, Logger } from '@naru/base'
-import { isRefusal, type Refusal, type SessionHeartbeat, type SessionState } from '@naru/metadata'
+import {
+  isRejection,
+  type Rejection,
+  type SessionHeartbeat,
+  type SessionState,
+} from '@naru/metadata'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 
 export interface BrokerSessionOptions {
@@ -11,47 +17,47 @@ export interface BrokerSessionOptions {
   readonly logger: Logger
   /** Offset up to which this broker has applied the metadata. */
   readonly metadataOffset: () => bigint
-  readonly register: () => Promise<{ readonly brokerEpoch: bigint } | Refusal>
-  /** Stores the registration before it is used. */
+  readonly register: () => Promise<{ readonly brokerEpoch: bigint } | Rejection>
+  /** Persists the broker epoch before it is used. */
   readonly onRegistered: (brokerEpoch: bigint) => Promise<void>
-  /** Sends the heartbeat at once, instead of with the next one of the quorum. */
-  readonly hurry: () => void
-  /** Resolves after a while. */
-  readonly pause: () => Promise<void>
+  /** Sends a heartbeat without waiting for the next Raft heartbeat. */
+  readonly heartbeatNow: () => void
+  /** Resolves after the retry backoff. */
+  readonly backoff: () => Promise<void>
   readonly onLost: (error: SessionError) => void
 }
 
-/** The controller does not take this broker. */
+/** The controller rejected this broker's registration. */
 export class SessionError extends Error {
   override readonly name = 'SessionError'
   readonly code: string
   readonly kafka: KafkaError
   readonly hint: string
 
-  constructor({ error, message }: Refusal) {
+  constructor({ error, message }: Rejection) {
     super(message)
     this.code = error.name
     this.kafka = error
     this.hint =
       error === kafkaErrors.UNSUPPORTED_VERSION
-        ? 'Start a version of the program that knows the level of the cluster: naru cluster features shows it'
-        : 'Each broker of a cluster needs a node.id of its own, and one process per data directory'
+        ? 'Run a Naru version that supports the feature levels shown by: naru cluster features'
+        : 'Give each broker a unique node.id, and run only one process per data directory'
   }
 }
 
-/** After this many attempts the old session must be over; else another broker has the same id. */
-const attemptsMax = 50
+/** The previous session must have expired by then, unless another broker uses the same node ID. */
+const maxAttempts = 50
 
 export class BrokerSession {
   readonly #options: BrokerSessionOptions
   #brokerEpoch = -1n
-  #heardMs = Number.NEGATIVE_INFINITY
+  #lastContactMs = Number.NEGATIVE_INFINITY
   #sequence = 0n
   #wantFence = true
   #wantShutdown = false
   #isRegistering = false
   #offlineDirectories: readonly string[] = []
-  #mayStop: () => void = () => {}
+  #onShutdownAllowed: () => void = () => {}
 
   constructor(options: BrokerSessionOptions) {
     this.#options = options
@@ -62,40 +68,42 @@ export class BrokerSession {
   }
 
   /** Time since the controller last confirmed this session. */
-  get silentMs(): number {
-    return this.#options.clock.monotonic() - this.#heardMs
+  get msSinceLastContact(): number {
+    return this.#options.clock.monotonic() - this.#lastContactMs
   }
 
-  /** Registers. Resolves with the broker epoch. Rejects with SessionError when the controller rejects the broker. */
+  /**
+   * Resolves with the broker epoch. Rejects with SessionError if the controller rejects the broker.
+   */
   async register(): Promise<bigint> {
     this.#isRegistering = true
     let attempts = 0
     try {
       for (;;) {
-        const answer = await this.#options.register()
-        if (!isRefusal(answer)) {
-          await this.#options.onRegistered(answer.brokerEpoch)
-          this.#brokerEpoch = answer.brokerEpoch
-          this.#options.hurry()
-          return answer.brokerEpoch
+        const response = await this.#options.register()
+        if (!isRejection(response)) {
+          await this.#options.onRegistered(response.brokerEpoch)
+          this.#brokerEpoch = response.brokerEpoch
+          this.#options.heartbeatNow()
+          return response.brokerEpoch
         }
-        this.#options.logger.warn('registration-refused', { reason: answer.message })
-        if (!isPassing(answer) || ++attempts >= attemptsMax) throw new SessionError(answer)
-        await this.#options.pause()
+        this.#options.logger.warn('registration-rejected', { reason: response.message })
+        if (!isRetriable(response) || ++attempts >= maxAttempts) throw new SessionError(response)
+        await this.#options.backoff()
       }
     } finally {
       this.#isRegistering = false
     }
   }
 
-  /** Whether a request to the controller is still open. */
-  wants({ isActive }: { isActive: boolean }): boolean {
+  /** Whether a fence, unfence or shutdown request is still pending. */
+  hasPendingRequest({ isActive }: { isActive: boolean }): boolean {
     if (this.#brokerEpoch < 0n) return false
     return this.#wantShutdown || this.#wantFence === isActive
   }
 
-  /** The next heartbeat. Undefined before the registration. */
-  beat(): SessionHeartbeat | undefined {
+  /** Undefined until the broker has registered. */
+  nextHeartbeat(): SessionHeartbeat | undefined {
     if (this.#brokerEpoch < 0n) return undefined
     return {
       brokerEpoch: this.#brokerEpoch,
@@ -108,40 +116,39 @@ export class BrokerSession {
     }
   }
 
-  /** What the controller holds of the session. */
-  received(state: SessionState): void {
+  /** Handles the controller's heartbeat response. */
+  handleSessionState(state: SessionState): void {
     if (state.brokerEpoch !== this.#brokerEpoch) return
-    this.#heardMs = this.#options.clock.monotonic()
-    if (state.mayStop) this.#mayStop()
+    this.#lastContactMs = this.#options.clock.monotonic()
+    if (state.mayStop) this.#onShutdownAllowed()
     if (state.isStale && !this.#isRegistering) {
       this.register().catch((error: unknown) => this.#options.onLost(error as SessionError))
     }
   }
 
-  /** Asks the controller to unfence this broker. */
-  takePart(): void {
+  requestUnfence(): void {
     this.#wantFence = false
-    this.#options.hurry()
+    this.#options.heartbeatNow()
   }
 
   directoriesFailed(directories: readonly string[]): void {
     this.#offlineDirectories = directories
-    this.#options.hurry()
+    this.#options.heartbeatNow()
   }
 
-  /** Asks to stop. Resolves when leaderships have moved to others, as far as possible. */
+  /** Requests a controlled shutdown. Resolves once all movable partitions have new leaders. */
   shutDown(): Promise<void> {
     this.#wantShutdown = true
     const stopped = new Promise<void>((resolve) => {
-      this.#mayStop = resolve
+      this.#onShutdownAllowed = resolve
     })
-    this.#options.hurry()
+    this.#options.heartbeatNow()
     return stopped
   }
 }
 
-/** Retriable: the previous session is not over yet, or no controller has answered. */
-function isPassing({ error }: Refusal): boolean {
+/** The previous session has not expired yet, or no controller responded. */
+function isRetriable({ error }: Rejection): boolean {
   return (
     error === kafkaErrors.DUPLICATE_BROKER_REGISTRATION || error === kafkaErrors.REQUEST_TIMED_OUT
   )

@@ -1,4 +1,4 @@
-/** Encodes requests and answers between brokers, with the types of the Kafka protocol. */
+/** Encodes inter-broker requests and responses using Kafka protocol types. */
 import { ByteReader, ByteWriter } from '@naru/base'
 import type { Codec, Type } from '@naru/protocol'
 

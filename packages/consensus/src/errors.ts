@@ -1,6 +1,6 @@
-import type { Refusal } from '@naru/raft'
+import type { RejectionReason } from '@naru/raft'
 
-/** The metadata on this machine is locked, damaged, or of another cluster or node. */
+/** The local metadata store is locked, corrupt, or belongs to another cluster or node. */
 export class MetadataStoreError extends Error {
   override readonly name = 'MetadataStoreError'
   readonly code: 'DIRECTORY_LOCKED' | 'METADATA_CORRUPT' | 'IDENTITY_MISMATCH' | 'APPEND_FAILED'
@@ -9,24 +9,24 @@ export class MetadataStoreError extends Error {
 
   constructor(
     code: MetadataStoreError['code'],
-    problem: { directory: string; message: string; hint: string; cause?: unknown },
+    details: { directory: string; message: string; hint: string; cause?: unknown },
   ) {
-    super(problem.message, { cause: problem.cause })
+    super(details.message, { cause: details.cause })
     this.code = code
-    this.directory = problem.directory
-    this.hint = problem.hint
+    this.directory = details.directory
+    this.hint = details.hint
   }
 }
 
-/** A replica cannot do what it was asked. `refusal`: the reason for REFUSED. */
+/** A Raft operation failed. `rejection` holds the reason if the core rejected it. */
 export class ConsensusError extends Error {
   override readonly name = 'ConsensusError'
   readonly code: 'NOT_LEADER' | 'REFUSED' | 'LEADERSHIP_LOST' | 'SNAPSHOT_LOST'
-  readonly refusal: Refusal | undefined
+  readonly rejection: RejectionReason | undefined
 
-  constructor(code: ConsensusError['code'], message: string, refusal?: Refusal) {
+  constructor(code: ConsensusError['code'], message: string, rejection?: RejectionReason) {
     super(message)
     this.code = code
-    this.refusal = refusal
+    this.rejection = rejection
   }
 }

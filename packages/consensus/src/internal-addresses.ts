@@ -1,4 +1,4 @@
-/** The registered addresses of brokers for other brokers. */
+/** Extracts inter-broker addresses from broker registrations. */
 import type { Address } from '@naru/base'
 import { decodeMetadataRecords } from '@naru/metadata'
 import type { Entry } from '@naru/raft'
@@ -13,16 +13,16 @@ export function internalAddressOf({ endpoints }: Endpoints): Address | undefined
   return endpoints.find(({ listener }) => listener === internalListener)
 }
 
-/** The addresses in the registrations of these entries. */
+/** The inter-broker addresses of all brokers registered in `entries`. */
 export function internalAddressesIn(entries: readonly Entry[]): NodeAddress[] {
-  const found: NodeAddress[] = []
+  const addresses: NodeAddress[] = []
   for (const entry of entries) {
     if (entry.kind !== 'data') continue
     for (const record of decodeMetadataRecords(entry.payload)) {
       const address = record.type === 'broker' ? internalAddressOf(record) : undefined
       if (record.type !== 'broker' || address === undefined) continue
-      found.push({ nodeId: record.nodeId, host: address.host, port: address.port })
+      addresses.push({ nodeId: record.nodeId, host: address.host, port: address.port })
     }
   }
-  return found
+  return addresses
 }

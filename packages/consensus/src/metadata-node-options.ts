@@ -14,37 +14,37 @@ import type { TimelineFiles } from './timeline/timeline.ts'
 
 export interface MetadataNodeOptions {
   readonly nodeId: number
-  /** Of the log directory that holds the metadata. */
+  /** ID of the log directory that holds the metadata log. */
   readonly directoryId: string
   readonly openStorage: () => Promise<RaftStorage>
   /** Called before this node bootstraps a new cluster. Throws to prevent that. */
   readonly beforeNewCluster?: () => void
-  /** Where a voter stores events. Default: nowhere. */
+  /** Where a voter stores timeline events. If omitted, they are not stored. */
   readonly timeline?: TimelineFiles
   readonly quorum: QuorumSettings
   readonly logLimits?: LogLimits
   readonly controller: ControllerSettings
   readonly liveness: LivenessTiming
-  /** How often preferred leaders are elected. Undefined: never. */
-  readonly rebalanceMs?: number | undefined
-  /** What this program can read and write. */
+  /** Interval between preferred leader elections. Undefined disables them. */
+  readonly rebalanceIntervalMs?: number | undefined
+  /** The feature levels that this build supports. */
   readonly features: readonly SupportedFeature[]
-  /** What a new cluster begins with. */
-  readonly firstRecords: () => readonly MetadataRecord[]
-  /** Called with the events of the cluster, since the beginning of the log on this node. */
+  /** The records that bootstrap a new cluster. */
+  readonly bootstrapRecords: () => readonly MetadataRecord[]
+  /** Called with cluster events, starting from the beginning of the local log. */
   readonly onEvents?: (events: readonly TimelineEvent[]) => void
-  /** Called after changes of the metadata; after a snapshot, with everything. */
+  /** Called with newly applied records, or with all records after a snapshot is restored. */
   readonly onApplied?: (records: readonly MetadataRecord[]) => void
   readonly network: MessageNetwork
-  /** Takes streams of followers of partitions on this broker. Without it they are refused. */
+  /** Accepts replication streams from partition followers. If omitted, they are reset. */
   readonly acceptReplication?: (stream: MessageStream) => void
-  /** Answers requests of other brokers. Undefined for an unknown operation. */
-  readonly answerBroker?: (operation: string, payload: Buffer) => Promise<Buffer> | undefined
-  /** Asks replicas for the ends of their logs. Without it there are no unclean elections except by command. */
+  /** Handles inter-broker requests. Returns undefined for an unknown operation. */
+  readonly handleBrokerRequest?: (operation: string, payload: Buffer) => Promise<Buffer> | undefined
+  /** Queries the log end offsets of replicas. Required for automatic unclean elections. */
   readonly logEnds?: LogEnds
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  /** The disk of the metadata has failed. The process has to end. */
+  /** Called when metadata storage fails. The process must exit. */
   readonly onFatal: (error: unknown) => void
 }

@@ -1,30 +1,32 @@
-/** This node's part in the metadata: its replica of the log, its copy of the metadata, and the controller while this node leads. */
+/**
+ * Composes this node's metadata log replica, state machine and, while it leads, the active
+ * controller.
+ */
 import { type Address, randomId } from '@naru/base'
 import type { MetadataRecord, SessionHeartbeat, SessionState } from '@naru/metadata'
 import type { RaftEvent } from '@naru/raft'
 import { ActiveController } from './controller/active-controller.ts'
 import { LeaderOperations } from './controller/leader-operations.ts'
 import { internalAddressesIn, internalAddressOf } from './internal-addresses.ts'
-import { MetadataCopy } from './metadata-copy.ts'
 import type { MetadataNodeOptions } from './metadata-node-options.ts'
+import { MetadataStateMachine } from './metadata-state-machine.ts'
 import type { CallOutcome, Frame, Hello } from './peers/frame.ts'
 import { QuorumMember } from './quorum/quorum-member.ts'
 import type { RaftNode } from './quorum/raft-node.ts'
 import { Timeline } from './timeline/timeline.ts'
 
 export interface MetadataNodeEvents {
-  /** There may be another controller. */
+  /** The active controller may have changed. */
   leaderChanged(): void
   applied(records: readonly MetadataRecord[]): void
-  /** From the controller. */
+  /** A heartbeat response from the controller. */
   session(state: SessionState): void
-  /** The heartbeat of the broker, which is sent with those of the quorum. */
-  beat(): Frame
+  /** The broker heartbeat to piggyback on a Raft heartbeat response. */
+  nextHeartbeat(): Frame
 }
 
 export class MetadataNode implements AsyncDisposable {
-  readonly copy: MetadataCopy
-  /** Of this process. */
+  readonly stateMachine: MetadataStateMachine
   readonly incarnationId: string
   readonly #timeline: Timeline | undefined
   readonly #options: MetadataNodeOptions
@@ -37,13 +39,13 @@ export class MetadataNode implements AsyncDisposable {
     this.#options = options
     this.#events = events
     this.incarnationId = randomId(options.random)
-    this.#timeline = timelineOf(options, () => this.#member?.isVoter ?? false)
-    this.copy = new MetadataCopy({
+    this.#timeline = createTimeline(options, () => this.#member?.isVoter ?? false)
+    this.stateMachine = new MetadataStateMachine({
       clock: options.clock,
       recorder: this.#timeline,
       onEvents: options.onEvents,
       onApplied: (records) => {
-        this.#controller?.changed(records)
+        this.#controller?.onMetadataApplied(records)
         events.applied(records)
         options.onApplied?.(records)
       },
@@ -57,7 +59,7 @@ export class MetadataNode implements AsyncDisposable {
     })
   }
 
-  /** Resolves when the replica runs. There may be no leader yet. */
+  /** Resolves once the replica is running. There may be no leader yet. */
   static async start(
     options: MetadataNodeOptions,
     events: MetadataNodeEvents,
@@ -67,43 +69,42 @@ export class MetadataNode implements AsyncDisposable {
       ...options,
       onStorage: (log) => node.#timeline?.open(log),
       incarnationId: node.incarnationId,
-      stateMachine: node.copy,
-      clusterId: () => node.copy.image.clusterId,
+      stateMachine: node.stateMachine,
+      clusterId: () => node.stateMachine.image.clusterId,
       addressesIn: internalAddressesIn,
       registeredAddress: (nodeId) => {
-        const broker = node.copy.image.brokers.get(nodeId)
+        const broker = node.stateMachine.image.brokers.get(nodeId)
         return broker === undefined ? undefined : internalAddressOf(broker)
       },
       events: {
-        raft: (event) => node.#noteRaft(event),
-        call: (operation, payload) => node.#answerPeer(operation, payload),
-        frame: (peer, frame) => node.#hear(peer, frame),
-        hello: (peer) => node.#controller?.sessions?.hello(peer),
-        down: (peer, end) => node.#controller?.sessions?.down(peer, end),
-        besideHeartbeatReply: () => events.beat(),
+        raft: (event) => node.#handleRaftEvent(event),
+        call: (operation, payload) => node.#handlePeerRequest(operation, payload),
+        frame: (peer, frame) => node.#handleFrame(peer, frame),
+        hello: (peer) => node.#controller?.sessions?.onPeerConnected(peer),
+        down: (peer, end) => node.#controller?.sessions?.onPeerDisconnected(peer, end),
+        heartbeatPiggyback: () => events.nextHeartbeat(),
       },
     })
-    node.#noteLeader()
+    node.#handleLeaderChange()
     return node
   }
 
-  /** Node id of the controller, as far as this node knows. */
+  /** Node ID of the last known controller. */
   get leader(): number | undefined {
     return this.#member?.leader
   }
 
   get term(): number {
-    return Number(this.#running.node.raft.term)
+    return Number(this.#startedMember.node.raft.term)
   }
 
-  /** Undefined on nodes that do not vote. */
+  /** Undefined on observers. */
   get timeline(): Timeline | undefined {
     return this.#member?.isVoter === true ? this.#timeline : undefined
   }
 
-  /** Node ids. */
   get voterIds(): readonly number[] {
-    return this.#running.voterIds
+    return this.#startedMember.voterIds
   }
 
   leadsMajority(withinMs: number): boolean {
@@ -114,62 +115,62 @@ export class MetadataNode implements AsyncDisposable {
     return this.#member?.node.appliedIndex ?? 0n
   }
 
-  /** Where the other brokers reach this one. */
+  /** The advertised inter-broker address. */
   get internalAddress(): Address {
-    return this.#running.links.advertised
+    return this.#startedMember.links.advertised
   }
 
-  /** Resolves when the entry at `index` is applied here. */
+  /** Resolves once the entry at `index` is applied locally. */
   applied(index: bigint): Promise<void> {
-    return this.#running.node.applied(index)
+    return this.#startedMember.node.applied(index)
   }
 
-  /** Answers what only the leader can. */
-  answer(operation: string, payload: Buffer): Promise<CallOutcome> {
-    return this.#operations.answer(operation, payload)
+  /** Handles a request addressed to the quorum leader. */
+  handleLeaderRequest(operation: string, payload: Buffer): Promise<CallOutcome> {
+    return this.#operations.handle(operation, payload)
   }
 
-  /** Answers requests for the controller, and passes others to this broker. */
-  async #answerPeer(operation: string, payload: Buffer): Promise<CallOutcome> {
-    const answer = this.#options.answerBroker?.(operation, payload)
-    if (answer === undefined) return this.answer(operation, payload)
-    return { index: 0n, payload: await answer }
+  /** Dispatches a peer's request to the broker or the controller. */
+  async #handlePeerRequest(operation: string, payload: Buffer): Promise<CallOutcome> {
+    const response = this.#options.handleBrokerRequest?.(operation, payload)
+    if (response === undefined) return this.handleLeaderRequest(operation, payload)
+    return { index: 0n, payload: await response }
   }
 
-  /** Has another node answer it. */
+  /** Sends a request to another node. */
   call(
     nodeId: number,
     request: { operation: string; payload: Buffer; timeoutMs: number },
   ): Promise<CallOutcome> {
-    return this.#running.links.calls.call(nodeId, request)
+    return this.#startedMember.links.calls.call(nodeId, request)
   }
 
-  /** Sends a heartbeat to the controller. */
-  tell(heartbeat: SessionHeartbeat): void {
+  /** Sends a broker heartbeat to the active controller, local or remote. */
+  sendHeartbeat(heartbeat: SessionHeartbeat): void {
     const { nodeId } = this.#options
     const { leader } = this
     if (leader === nodeId) this.#controller?.sessions?.heartbeat(nodeId, heartbeat)
-    else if (leader !== undefined) this.#running.links.post(leader, { heartbeat })
+    else if (leader !== undefined) this.#startedMember.links.post(leader, { heartbeat })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#controller?.stop()
-    await this.copy.followed().catch(() => {})
+    await this.stateMachine.awaitFollower().catch(() => {})
     await this.#member?.[Symbol.asyncDispose]()
     await this.#timeline?.close(this.appliedIndex)
   }
 
-  get #running(): QuorumMember {
+  get #startedMember(): QuorumMember {
     return this.#member as QuorumMember
   }
 
-  #noteRaft(event: RaftEvent): void {
+  #handleRaftEvent(event: RaftEvent): void {
     const { type, ...fields } = event
     this.#options.logger.info(`metadata-${type}`, fields)
-    if (type === 'role') this.#noteLeader()
+    if (type === 'role') this.#handleLeaderChange()
   }
 
-  #noteLeader(): void {
+  #handleLeaderChange(): void {
     const node = this.#member?.node
     if (node === undefined) return
     if (node.isLeader) this.#controller ??= this.#newController(node)
@@ -181,49 +182,50 @@ export class MetadataNode implements AsyncDisposable {
   }
 
   #newController(node: RaftNode): ActiveController {
-    const { nodeId, clock, controller: settings, features, firstRecords } = this.#options
+    const { nodeId, clock, controller: settings, features, bootstrapRecords } = this.#options
     const { liveness: timing } = this.#options
     return new ActiveController({
       nodeId,
       incarnationId: this.incarnationId,
       node,
-      image: this.copy.image,
+      image: this.stateMachine.image,
       clock,
       settings,
       features,
-      firstRecords,
-      rebalanceMs: this.#options.rebalanceMs,
+      bootstrapRecords,
+      rebalanceIntervalMs: this.#options.rebalanceIntervalMs,
       logEnds: this.#options.logEnds,
       onReady: () => this.#events.leaderChanged(),
       sessions: {
         timing,
-        post: (to, frame) => this.#running.links.post(to, frame),
-        enclose: (to, frame) => this.#running.links.enclose(to, frame),
-        probe: (id) => this.#running.links.greet(id),
-        answerHere: (state) => this.#events.session(state),
+        post: (to, frame) => this.#startedMember.links.post(to, frame),
+        piggyback: (to, frame) => this.#startedMember.links.piggyback(to, frame),
+        probe: (id) => this.#startedMember.links.handshake(id),
+        respondLocally: (state) => this.#events.session(state),
       },
     })
   }
 
-  #hear({ nodeId }: Hello, { heartbeat, session }: Frame): void {
+  #handleFrame({ nodeId }: Hello, { heartbeat, session }: Frame): void {
     const sessions = this.#controller?.sessions
     if (heartbeat !== undefined && sessions !== undefined) {
-      // A broker that stops waits until all others have seen it. The broker in the process of the controller asks again after heartbeats of
-      // others.
+      // A controlled shutdown waits until all other brokers have applied it. The controller's own
+      // broker has no periodic heartbeat, so it sends one alongside those of other brokers.
       const { nodeId: self } = this.#options
-      const { heartbeat: own } = this.#events.beat()
-      if (own !== undefined && heartbeat.wantShutdown) sessions.heartbeat(self, own)
+      const { heartbeat: localHeartbeat } = this.#events.nextHeartbeat()
+      if (localHeartbeat !== undefined && heartbeat.wantShutdown)
+        sessions.heartbeat(self, localHeartbeat)
       sessions.heartbeat(nodeId, heartbeat)
-      if (own?.wantShutdown === true) sessions.heartbeat(self, own)
+      if (localHeartbeat?.wantShutdown === true) sessions.heartbeat(self, localHeartbeat)
     }
     if (session !== undefined) this.#events.session(session)
   }
 }
 
-function timelineOf(
+function createTimeline(
   { timeline, clock, logger, onFatal }: MetadataNodeOptions,
   isVoter: () => boolean,
 ): Timeline | undefined {
   if (timeline === undefined) return undefined
-  return new Timeline({ ...timeline, clock, logger, isVoter, onBug: onFatal })
+  return new Timeline({ ...timeline, clock, logger, isVoter, onUnexpectedError: onFatal })
 }

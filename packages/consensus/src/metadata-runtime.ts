@@ -1,6 +1,6 @@
 /**
- * The metadata for the rest of the broker: a copy that follows the log, and commands to the controller. A command is answered when this
- * copy has its result.
+ * The broker's interface to cluster metadata: a local image that follows the log, and commands to
+ * the controller. A command completes once its result is visible in the local image.
  */
 import type { Clock, Timer } from '@naru/base'
 import {
@@ -10,45 +10,46 @@ import {
   decide,
   decodeResult,
   encodeCommand,
-  isRepeatable,
+  isIdempotent,
   type MetadataImage,
-  type Refusal,
+  type Rejection,
   type ResponseOf,
-  refusal,
+  rejectWith,
   type SupportedFeature,
 } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
-import type { Refusal as RaftRefusal } from '@naru/raft'
+import type { RejectionReason as RaftRejection } from '@naru/raft'
 import { BrokerMembership } from './broker-membership.ts'
 import { ControllerChannel, type ControllerRequest } from './controller/controller-channel.ts'
 import type { Operation } from './controller/leader-operations.ts'
 import { ConsensusError } from './errors.ts'
-import type { MetadataFollower } from './metadata-copy.ts'
 import { MetadataNode } from './metadata-node.ts'
 import type { MetadataNodeOptions } from './metadata-node-options.ts'
+import type { MetadataFollower } from './metadata-state-machine.ts'
 import { type QuorumChange, type QuorumView, quorumCodecs } from './quorum/quorum-operations.ts'
 
-/** Longest time for a command, elections included. */
-const commandMs = 30_000
-/** How long to wait for a description of the quorum, and for a controller before a start logs that it waits. */
-const quorumMs = 5_000
-/** Longest time for a change of the quorum: a new voter has to catch up first. */
-const changeMsMax = 300_000
-/** Part of the time for a change that is left for the commit and the answer. */
-const commitMs = 2_000
-/** How long somebody waits to hear whether this copy is up to date. */
-const currentMs = 1_000
+/** Upper bound for a command, including controller elections. */
+const commandTimeoutMs = 30_000
+/**
+ * Timeout for describing the quorum, and for finding a controller before startup logs a warning.
+ */
+const quorumTimeoutMs = 5_000
+/** Upper bound for a quorum change, which includes the time a new voter needs to catch up. */
+const maxChangeTimeoutMs = 300_000
+/** Part of a quorum change's timeout reserved for the commit and the response. */
+const commitReserveMs = 2_000
+/** Timeout for confirming that the local image is up to date. */
+const readIndexTimeoutMs = 1_000
 /** Keeps a command, and the entry that it becomes, within one message between brokers. */
 const maxCommandBytes = 16 << 20
-const nothing = Buffer.alloc(0)
+const emptyPayload = Buffer.alloc(0)
 
 export class MetadataRuntime implements AsyncDisposable {
-  /** What this program can read and write. */
+  /** The feature levels that this build supports. */
   readonly features: readonly SupportedFeature[]
-  /** This process as a broker of the cluster. */
   readonly membership: BrokerMembership
   readonly #node: MetadataNode
-  readonly #answerBroker: (operation: string, payload: Buffer) => Promise<Buffer> | undefined
+  readonly #handleBrokerRequest: (operation: string, payload: Buffer) => Promise<Buffer> | undefined
   readonly #clock: Clock
   readonly #nodeId: number
   readonly #channel: ControllerChannel
@@ -59,41 +60,42 @@ export class MetadataRuntime implements AsyncDisposable {
     this.features = features
     this.#settings = settings
     this.#node = node
-    this.#answerBroker = (operation, payload) => options.answerBroker?.(operation, payload)
+    this.#handleBrokerRequest = (operation, payload) =>
+      options.handleBrokerRequest?.(operation, payload)
     this.#clock = clock
     this.#nodeId = nodeId
     this.#channel = new ControllerChannel({
       clock,
       nodeId,
       leader: () => node.leader,
-      here: (operation, payload) => node.answer(operation, payload),
-      there: (leader, request) => node.call(leader, request),
+      callLocal: (operation, payload) => node.handleLeaderRequest(operation, payload),
+      callRemote: (leader, request) => node.call(leader, request),
     })
     this.membership = new BrokerMembership({
       ...options,
       incarnationId: node.incarnationId,
-      image: node.copy.image,
-      metadataOffset: () => node.copy.followedIndex,
+      image: node.stateMachine.image,
+      metadataOffset: () => node.stateMachine.followedIndex,
       submit: (command) => this.submit(command),
       controllerId: () => node.leader,
       leadsMajority: (withinMs) => node.leadsMajority(withinMs),
       sessionTimeoutMs: options.liveness.sessionTimeoutMs,
-      tell: (heartbeat) => node.tell(heartbeat),
+      sendHeartbeat: (heartbeat) => node.sendHeartbeat(heartbeat),
       onLost: options.onFatal,
     })
   }
 
-  /** Resolves when this copy has everything that was ever acknowledged. Waits for a quorum. */
+  /** Resolves once the local image contains every acknowledged write. Waits for a quorum. */
   static async open(options: MetadataNodeOptions): Promise<MetadataRuntime> {
-    const above: { runtime: MetadataRuntime | undefined } = { runtime: undefined }
+    const ref: { runtime: MetadataRuntime | undefined } = { runtime: undefined }
     const node = await MetadataNode.start(options, {
-      leaderChanged: () => above.runtime?.leaderChanged(),
-      applied: (records) => above.runtime?.membership.applied(records),
-      session: (state) => above.runtime?.membership.received(state),
-      beat: () => above.runtime?.membership.beat() ?? {},
+      leaderChanged: () => ref.runtime?.leaderChanged(),
+      applied: (records) => ref.runtime?.membership.onMetadataApplied(records),
+      session: (state) => ref.runtime?.membership.handleSessionState(state),
+      nextHeartbeat: () => ref.runtime?.membership.nextHeartbeat() ?? {},
     })
     const runtime = new MetadataRuntime(node, options)
-    above.runtime = runtime
+    ref.runtime = runtime
     try {
       await runtime.#catchUp(options)
     } catch (error) {
@@ -104,155 +106,168 @@ export class MetadataRuntime implements AsyncDisposable {
   }
 
   get image(): MetadataImage {
-    return this.#node.copy.image
+    return this.#node.stateMachine.image
   }
 
-  /** Whether this copy has the registration of this process, not of a previous one. */
+  /** Whether the image holds the registration of this incarnation rather than a previous one. */
   get isRegistered(): boolean {
     return this.image.brokers.get(this.#nodeId)?.incarnationId === this.incarnationId
   }
 
-  /** Of this process. */
   get incarnationId(): string {
     return this.#node.incarnationId
   }
 
-  /** Index of the last entry that is replayed. */
+  /** Index of the last applied entry. */
   get lastIndex(): bigint {
     return this.#node.appliedIndex
   }
 
-  /** Node id of the controller, as far as this node knows. */
+  /** Node ID of the last known controller. */
   get controllerId(): number | undefined {
     return this.#node.leader
   }
 
-  /** The term of the quorum. */
+  /** The Raft term. */
   get controllerEpoch(): number {
     return this.#node.term
   }
 
-  /** The events of the cluster. Undefined on nodes without a vote. */
+  /** The cluster event history. Undefined on observers. */
   get timeline() {
     return this.#node.timeline
   }
 
-  /** Node ids of the voters, as far as this node knows. */
+  /** Node IDs of the voters, according to the local log. */
   get voterIds(): readonly number[] {
     return this.#node.voterIds
   }
 
-  /** Where the other brokers reach this one. */
+  /** The advertised inter-broker address. */
   get internalAddress() {
     return this.#node.internalAddress
   }
 
   /**
-   * Whether this copy shows everything that was committed before the call, and its follower has acted on it; false when no controller says so
-   * in time.
+   * Whether the local image and its follower reflect everything committed before the call. False if
+   * no controller confirms this in time.
    */
   async isCurrent(): Promise<boolean> {
-    const deadlineMs = this.#clock.monotonic() + currentMs
+    const deadlineMs = this.#clock.monotonic() + readIndexTimeoutMs
     try {
-      const limits = { timeoutMs: currentMs, isRepeatable: true }
-      const { index } = await this.#ask('readIndex', nothing, limits)
-      await this.#shown(index, deadlineMs)
+      const limits = { timeoutMs: readIndexTimeoutMs, isRepeatable: true }
+      const { index } = await this.#send('readIndex', emptyPayload, limits)
+      await this.#awaitVisible(index, deadlineMs)
       return true
     } catch (error) {
-      if (!isUnanswered(error)) throw error
+      if (!isControllerUnavailable(error)) throw error
       return false
     }
   }
 
-  /** From now on answers to commands also wait for `follower`. Resolves when it has taken over the present state. */
+  /**
+   * Registers `follower`, which command responses then also wait for. Resolves once it has loaded
+   * the current image.
+   */
   follow(follower: MetadataFollower): Promise<void> {
-    return this.#node.copy.follow(follower)
+    return this.#node.stateMachine.follow(follower)
   }
 
   /**
-   * Sends a command to the controller, and resolves when this copy has the result. REQUEST_TIMED_OUT means that no controller took it in
-   * time, or that the outcome is unknown.
+   * Sends a command to the controller and resolves once its result is visible locally.
+   * REQUEST_TIMED_OUT means that no controller accepted it in time, or that the outcome is unknown.
    */
   async submit<T extends CommandType>(
     command: Command & { readonly type: T },
-    timeoutMs = commandMs,
-  ): Promise<ResponseOf<T> | Refusal> {
+    timeoutMs = commandTimeoutMs,
+  ): Promise<ResponseOf<T> | Rejection> {
     const { type } = command
-    if (timeoutMs <= 0) return refusal(kafkaErrors.REQUEST_TIMED_OUT, 'No time was left for it')
+    if (timeoutMs <= 0)
+      return rejectWith(
+        kafkaErrors.REQUEST_TIMED_OUT,
+        `${type} timed out before it could be sent to the controller`,
+      )
     const encoded = encodeCommand(command)
     if (encoded.length > maxCommandBytes) {
       const message = `${type} must be at most ${maxCommandBytes} bytes, got ${encoded.length}`
-      return refusal(kafkaErrors.POLICY_VIOLATION, message)
+      return rejectWith(kafkaErrors.POLICY_VIOLATION, message)
     }
-    const deadlineMs = this.#clock.monotonic() + Math.min(timeoutMs, commandMs)
+    const deadlineMs = this.#clock.monotonic() + Math.min(timeoutMs, commandTimeoutMs)
     try {
-      const limits = { timeoutMs: Math.min(timeoutMs, commandMs), isRepeatable: isRepeatable(type) }
-      const { index, payload } = await this.#ask('submit', encoded, limits)
-      await this.#shown(index, deadlineMs)
+      const limits = {
+        timeoutMs: Math.min(timeoutMs, commandTimeoutMs),
+        isRepeatable: isIdempotent(type),
+      }
+      const { index, payload } = await this.#send('submit', encoded, limits)
+      await this.#awaitVisible(index, deadlineMs)
       return decodeResult<T>(type, payload)
     } catch (error) {
-      if (!isUnanswered(error)) throw error
-      return refusal(kafkaErrors.REQUEST_TIMED_OUT, error.message)
+      if (!isControllerUnavailable(error)) throw error
+      return rejectWith(kafkaErrors.REQUEST_TIMED_OUT, error.message)
     }
   }
 
-  /** A dry run of a command, on this copy and with the settings of this broker. */
-  async foresee<T extends CommandType>(
+  /** Decides a command against the local image and settings, without writing records. */
+  async dryRun<T extends CommandType>(
     command: Command & { readonly type: T },
-  ): Promise<ResponseOf<T> | Refusal> {
+  ): Promise<ResponseOf<T> | Rejection> {
     const { features } = this
     const context = { index: this.lastIndex + 1n, nowMs: this.#clock.now(), features }
     return decide<T>(this.image, command, { ...context, settings: this.#settings }).response
   }
 
-  /** Asks a broker. Undefined without an answer in time. */
-  async askBroker(
+  /** Sends a request to a broker. Resolves with undefined on failure or timeout. */
+  async callBroker(
     nodeId: number,
     request: { operation: string; payload: Buffer; timeoutMs: number },
   ): Promise<Buffer | undefined> {
-    if (nodeId === this.#nodeId) return this.#answeredHere(request)
+    if (nodeId === this.#nodeId) return this.#callLocalBroker(request)
     const outcome = await this.#node.call(nodeId, request)
     return 'payload' in outcome ? outcome.payload : undefined
   }
 
-  /** This broker may be slow too. */
-  async #answeredHere(request: { operation: string; payload: Buffer; timeoutMs: number }) {
+  /** The timeout also applies to local requests. */
+  async #callLocalBroker(request: { operation: string; payload: Buffer; timeoutMs: number }) {
     const { operation, payload, timeoutMs } = request
-    const { promise: late, resolve } = Promise.withResolvers<undefined>()
+    const { promise: timeout, resolve } = Promise.withResolvers<undefined>()
     const timer = this.#clock.setTimer(timeoutMs, () => resolve(undefined))
     try {
-      return await Promise.race([this.#answerBroker(operation, payload), late])
+      return await Promise.race([this.#handleBrokerRequest(operation, payload), timeout])
     } finally {
       timer.cancel()
     }
   }
 
-  /** The quorum as its leader sees it. Rejects like `changeQuorum`. */
+  /** The leader's view of the quorum. Rejects like `changeQuorum`. */
   async quorum(): Promise<QuorumView> {
-    const limits = { timeoutMs: quorumMs, isRepeatable: true }
-    const { payload } = await this.#ask('quorumStatus', nothing, limits)
+    const limits = { timeoutMs: quorumTimeoutMs, isRepeatable: true }
+    const { payload } = await this.#send('quorumStatus', emptyPayload, limits)
     return quorumCodecs.status.decode(payload)
   }
 
   /**
-   * Adds or removes a voter, or moves the leadership. Resolves with a refusal, or undefined when done. Rejects with NOT_LEADER when no
-   * controller answers in time, and with LEADERSHIP_LOST when the outcome is unknown.
+   * Adds or removes a voter, or transfers leadership. Resolves with the rejection reason, or
+   * undefined on success. Rejects with NOT_LEADER if no controller responds in time, and with
+   * LEADERSHIP_LOST if the outcome is unknown.
    */
-  async changeQuorum(change: QuorumChange, timeoutMs = quorumMs): Promise<RaftRefusal | undefined> {
-    const limits = { timeoutMs: Math.min(timeoutMs, changeMsMax), isRepeatable: false }
-    const request = (leftMs: number) => {
-      const patienceMs = Math.ceil(Math.max(leftMs - commitMs, leftMs / 2))
-      return quorumCodecs.change.encode({ ...change, patienceMs })
+  async changeQuorum(
+    change: QuorumChange,
+    timeoutMs = quorumTimeoutMs,
+  ): Promise<RaftRejection | undefined> {
+    const limits = { timeoutMs: Math.min(timeoutMs, maxChangeTimeoutMs), isRepeatable: false }
+    const request = (remainingMs: number) => {
+      const maxWaitMs = Math.ceil(Math.max(remainingMs - commitReserveMs, remainingMs / 2))
+      return quorumCodecs.change.encode({ ...change, maxWaitMs })
     }
-    const { payload } = await this.#ask('quorumChange', request, limits)
-    const { refusal: refused } = quorumCodecs.answer.decode(payload)
-    return refused === '' ? undefined : (refused as RaftRefusal)
+    const { payload } = await this.#send('quorumChange', request, limits)
+    const { refusal: reason } = quorumCodecs.response.decode(payload)
+    return reason === '' ? undefined : (reason as RaftRejection)
   }
 
   /** Sends a heartbeat to a new controller. */
   leaderChanged(): void {
     this.#channel.leaderChanged()
-    this.membership.hurry()
+    this.membership.heartbeatNow()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -261,51 +276,54 @@ export class MetadataRuntime implements AsyncDisposable {
     await this.#node[Symbol.asyncDispose]()
   }
 
-  /** Resolves when this copy and its follower have the entry. A broker that is cut off may never get it. */
-  async #shown(index: bigint, deadlineMs: number): Promise<void> {
+  /**
+   * Resolves once the image and its follower reflect the entry. A partitioned broker may never
+   * receive it, hence the deadline.
+   */
+  async #awaitVisible(index: bigint, deadlineMs: number): Promise<void> {
     let timer: Timer | undefined
-    const late = new Promise<never>((_, reject) => {
+    const timeout = new Promise<never>((_, reject) => {
       timer = this.#clock.setTimer(Math.max(0, deadlineMs - this.#clock.monotonic()), () =>
         reject(
           new ConsensusError(
             'LEADERSHIP_LOST',
-            'It was done, and this broker does not show it yet',
+            `Metadata entry ${index} is committed, but broker ${this.#nodeId} has not applied it yet`,
           ),
         ),
       )
     })
     try {
-      await Promise.race([this.#node.applied(index), late])
-      await this.#node.copy.followed()
+      await Promise.race([this.#node.applied(index), timeout])
+      await this.#node.stateMachine.awaitFollower()
     } finally {
       timer?.cancel()
     }
   }
 
-  #ask(
+  #send(
     operation: Operation,
     payload: ControllerRequest['payload'],
     limits: { readonly timeoutMs: number; readonly isRepeatable: boolean },
   ) {
-    return this.#channel.ask({ operation, payload, ...limits })
+    return this.#channel.send({ operation, payload, ...limits })
   }
 
-  /** Waits until this copy has everything that was acknowledged before, as the controller tells. */
+  /** Waits until the local image has reached the controller's read index. */
   async #catchUp({ logger }: MetadataNodeOptions): Promise<void> {
     for (;;) {
       try {
-        const limits = { timeoutMs: quorumMs, isRepeatable: true }
-        const { index } = await this.#ask('readIndex', nothing, limits)
+        const limits = { timeoutMs: quorumTimeoutMs, isRepeatable: true }
+        const { index } = await this.#send('readIndex', emptyPayload, limits)
         await this.#node.applied(index)
         return
       } catch (error) {
-        if (!isUnanswered(error)) throw error
+        if (!isControllerUnavailable(error)) throw error
         logger.warn('metadata-waits-for-controller', { reason: error.message })
       }
     }
   }
 }
 
-function isUnanswered(error: unknown): error is ConsensusError {
+function isControllerUnavailable(error: unknown): error is ConsensusError {
   return error instanceof ConsensusError && error.code !== 'SNAPSHOT_LOST'
 }

@@ -1,36 +1,39 @@
 import type { KafkaError } from '@naru/model'
 
-/** `nowMs`: of the monotonic clock. `timestampMs`: since the epoch. */
-export interface Moment {
+/** `nowMs` is monotonic time; `timestampMs` is wall-clock time since the Unix epoch. */
+export interface ClockReading {
   readonly nowMs: number
   readonly timestampMs: number
 }
 
-/** Called once, with the answer or an error. */
-export type Answer<T> = (result: T | KafkaError) => void
+/** Called once, with the response or an error. */
+export type Responder<T> = (result: T | KafkaError) => void
 
 /**
- * The state of a coordinator in memory. A command changes it at once, and the next one sees that. Clients get answers only when the records
- * are committed.
+ * The in-memory state machine of a coordinator. Commands take effect immediately and are visible to
+ * later commands, but clients receive responses only after the records are committed.
  */
 export interface CoordinatorCore<R> {
-  /** `expire` has nothing to do before. */
+  /** The earliest time at which `expire` must be called. */
   readonly nextDeadlineMs: number
-  /** The output of all calls since the last `take`: records, and answers that may be sent when these are committed. */
-  take(): {
+  /**
+   * Returns and clears the pending output: records to append, and responses to send once the
+   * records are committed.
+   */
+  drain(): {
     readonly records: readonly R[]
-    readonly answers: readonly ((failed?: KafkaError) => void)[]
+    readonly responses: readonly ((commitError?: KafkaError) => void)[]
   }
   replay(record: R): void
-  /** All records are replayed. */
-  begin(at: Moment): void
-  expire(at: Moment): void
+  /** Called after all records have been replayed. */
+  onLoaded(time: ClockReading): void
+  expire(time: ClockReading): void
 }
 
 /** The format of the records in the topic. */
 export interface RecordCodec<R> {
   encode(record: R): { readonly key: Buffer; readonly value: Buffer | null }
-  /** Undefined for unknown records of other versions. */
+  /** Returns undefined for an unknown record type or version. */
   decode(key: Buffer, value: Buffer | null): R | undefined
 }
 
@@ -38,10 +41,13 @@ export interface RecordCodec<R> {
 export interface CoordinatorLog {
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
-  /** Whole batches, of which the first may begin before `offset`. */
+  /** Returns complete batches. The first may start before `offset`. */
   read(offset: bigint): Promise<Buffer>
-  /** Returns the end of the log after the batch. Undefined when the partition is led elsewhere. */
+  /** Returns the new log end offset, or undefined if this broker is no longer the leader. */
   append(batch: Buffer): bigint | undefined
-  /** Calls `done` when everything below `endOffset` is committed, or with an error when that is not known. */
+  /**
+   * Calls `done` once the high watermark reaches `endOffset`, or with an error if the outcome is
+   * unknown.
+   */
   whenCommitted(endOffset: bigint, done: (error: KafkaError | undefined) => void): void
 }

@@ -1,2 +1,2 @@
-export { Coordination } from './coordination.ts'
-export type { Answer, CoordinatorLog, Moment, RecordCodec } from './coordinator-core.ts'
+export type { ClockReading, CoordinatorLog, RecordCodec, Responder } from './coordinator-core.ts'
+export { CoordinatorRuntime } from './coordinator-runtime.ts'

@@ -2,11 +2,11 @@ import type { GroupTopics } from './consumer/index.ts'
 import type { Outbox } from './outbox.ts'
 import type { GroupSettings } from './settings.ts'
 
-/** What decisions about groups are made with. */
+/** The inputs and output buffer of one coordinator operation. */
 export interface GroupContext {
-  /** Of the monotonic clock, as are all deadlines. */
+  /** Monotonic time, used for all deadlines. */
   readonly nowMs: number
-  /** Milliseconds since the epoch, for what is written. */
+  /** Wall-clock time, used in records. */
   readonly timestampMs: number
   readonly settings: GroupSettings
   readonly topics: GroupTopics

@@ -1,166 +1,175 @@
 import { describe, expect, it } from 'vitest'
-import { countOf } from './consumer/partitions.ts'
+import { countPartitions } from './consumer/partitions.ts'
 import { ClassicConsumer } from './testing/classic-consumer.ts'
-import { Consumer, textOf } from './testing/consumer.ts'
-import { GroupWorld, stableGroup } from './testing/group-world.ts'
+import { Consumer, formatPartitions } from './testing/consumer.ts'
+import { CoordinatorHarness, stableGroup } from './testing/coordinator-harness.ts'
 
 type Member = Consumer | ClassicConsumer
 
-function worldOf(consumer = {}): GroupWorld {
-  const world = new GroupWorld({}, { assignmentIntervalMs: 0, ...consumer })
-  world.setTopic('orders', 6)
-  return world
+function createHarness(consumer = {}): CoordinatorHarness {
+  const harness = new CoordinatorHarness({}, { assignmentIntervalMs: 0, ...consumer })
+  harness.setTopic('orders', 6)
+  return harness
 }
 
-/** All go on as clients do until each partition has a reader; nobody may read what another one reads at any time. */
-function settle(world: GroupWorld, members: readonly Member[]): string[] {
+/**
+ * Runs the members until the group converges, asserting at each step that no partition has two
+ * owners.
+ */
+function converge(harness: CoordinatorHarness, members: readonly Member[]): string[] {
   for (let round = 0; round < 12; round++) {
     for (const member of members) {
       if (member instanceof ClassicConsumer) member.step()
-      else member.beat(member.epoch === 0 ? {} : { owned: member.owned })
-      const read = members.flatMap(({ owned }) =>
-        [...owned].flatMap(([topic, numbers]) => [...numbers].map((each) => `${topic}-${each}`)),
+      else member.heartbeat(member.epoch === 0 ? {} : { owned: member.owned })
+      const ownedKeys = members.flatMap(({ owned }) =>
+        [...owned].flatMap(([topic, numbers]) =>
+          [...numbers].map((partition) => `${topic}-${partition}`),
+        ),
       )
-      expect(new Set(read).size, `Somebody reads what another one reads: ${read}`).toBe(read.length)
+      expect(new Set(ownedKeys).size, `A partition has multiple owners: ${ownedKeys}`).toBe(
+        ownedKeys.length,
+      )
     }
-    world.pass(1_000)
+    harness.advance(1_000)
   }
-  expect(members.reduce((sum, { owned }) => sum + countOf(owned), 0)).toBe(6)
-  return members.map(({ owned }) => textOf(owned))
+  expect(members.reduce((sum, { owned }) => sum + countPartitions(owned), 0)).toBe(6)
+  return members.map(({ owned }) => formatPartitions(owned))
 }
 
 describe.each([
   ['eager', true],
   ['cooperative', false],
 ])('a group of %s classic members', (_, isEager) => {
-  it('goes on with the newer protocol when somebody joins who speaks it, and back when nobody does', () => {
-    const world = worldOf()
+  it('upgrades when a consumer-protocol member joins, and downgrades when it leaves', () => {
+    const harness = createHarness()
     const classics = [
-      new ClassicConsumer(world, { isEager }),
-      new ClassicConsumer(world, { isEager }),
+      new ClassicConsumer(harness, { isEager }),
+      new ClassicConsumer(harness, { isEager }),
     ]
-    settle(world, classics)
-    expect(world.state).toBe('Stable')
-    const consumer = new Consumer(world, 'c')
-    const shares = settle(world, [...classics, consumer])
-    expect(shares.map((share) => share.split(',').length)).toEqual([2, 2, 2])
-    expect(world.consumerGroup).toMatchObject({ state: 'Stable' })
-    expect(world.state).toBe('none')
+    converge(harness, classics)
+    expect(harness.state).toBe('Stable')
+    const consumer = new Consumer(harness, 'c')
+    const assignments = converge(harness, [...classics, consumer])
+    expect(assignments.map((assignment) => assignment.split(',').length)).toEqual([2, 2, 2])
+    expect(harness.consumerGroup).toMatchObject({ state: 'Stable' })
+    expect(harness.state).toBe('none')
     consumer.leave()
-    settle(world, classics)
-    expect(world.state).toBe('Stable')
+    converge(harness, classics)
+    expect(harness.state).toBe('Stable')
   })
 
-  it('changes over one by one without a partition that nobody reads', () => {
-    const world = worldOf()
+  it('migrates member by member without leaving partitions unassigned', () => {
+    const harness = createHarness()
     const [first, second] = [
-      new ClassicConsumer(world, { isEager }),
-      new ClassicConsumer(world, { isEager }),
+      new ClassicConsumer(harness, { isEager }),
+      new ClassicConsumer(harness, { isEager }),
     ]
-    settle(world, [first, second])
-    const consumers = [new Consumer(world, 'c')]
-    settle(world, [first, second, ...consumers])
-    world.leave(first.memberId)
-    consumers.push(new Consumer(world, 'd'))
-    settle(world, [second, ...consumers])
-    world.leave(second.memberId)
-    expect(settle(world, consumers)).toEqual(
+    converge(harness, [first, second])
+    const consumers = [new Consumer(harness, 'c')]
+    converge(harness, [first, second, ...consumers])
+    harness.leave(first.memberId)
+    consumers.push(new Consumer(harness, 'd'))
+    converge(harness, [second, ...consumers])
+    harness.leave(second.memberId)
+    expect(converge(harness, consumers)).toEqual(
       ['orders:0,2,4', 'orders:1,3,5'].map(() => expect.any(String)),
     )
-    expect(consumers.map(({ owned }) => countOf(owned))).toEqual([3, 3])
+    expect(consumers.map(({ owned }) => countPartitions(owned))).toEqual([3, 3])
   })
 
   it('can be converted in the middle of a rebalance', () => {
-    const world = worldOf()
+    const harness = createHarness()
     const classics = [
-      new ClassicConsumer(world, { isEager }),
-      new ClassicConsumer(world, { isEager }),
+      new ClassicConsumer(harness, { isEager }),
+      new ClassicConsumer(harness, { isEager }),
     ]
-    settle(world, classics)
-    const late = new ClassicConsumer(world, { isEager })
-    expect(late.step()).toBe('waits')
+    converge(harness, classics)
+    const late = new ClassicConsumer(harness, { isEager })
+    expect(late.step()).toBe('pending')
     expect(classics[0]?.step()).toBe('REBALANCE_IN_PROGRESS')
     classics[0]?.step()
-    expect(world.state).toBe('PreparingRebalance')
-    settle(world, [new Consumer(world, 'c'), ...classics, late])
-    expect(world.consumerGroup).toMatchObject({ state: 'Stable' })
+    expect(harness.state).toBe('PreparingRebalance')
+    converge(harness, [new Consumer(harness, 'c'), ...classics, late])
+    expect(harness.consumerGroup).toMatchObject({ state: 'Stable' })
   })
 })
 
 describe('a consumer group', () => {
-  it('is shared by members of both kinds across a change of the coordinator', () => {
-    const world = worldOf()
+  it('keeps members of both protocols across coordinator failover', () => {
+    const harness = createHarness()
     const members = [
-      new ClassicConsumer(world),
-      new Consumer(world, 'c'),
-      new ClassicConsumer(world),
+      new ClassicConsumer(harness),
+      new Consumer(harness, 'c'),
+      new ClassicConsumer(harness),
     ]
-    settle(world, members)
-    world.failOver()
-    settle(world, members)
-    expect(world.consumerGroup).toMatchObject({ state: 'Stable' })
+    converge(harness, members)
+    harness.failOver()
+    converge(harness, members)
+    expect(harness.consumerGroup).toMatchObject({ state: 'Stable' })
   })
 
-  it('has a classic group rebalance that the next coordinator finds without assignments', () => {
-    const world = worldOf()
-    const [classic, consumer] = [new ClassicConsumer(world), new Consumer(world, 'c')]
-    settle(world, [classic, consumer])
+  it('rebalances when failover follows a downgrade', () => {
+    const harness = createHarness()
+    const [classic, consumer] = [new ClassicConsumer(harness), new Consumer(harness, 'c')]
+    converge(harness, [classic, consumer])
     consumer.leave()
-    world.failOver()
-    expect(settle(world, [classic])).toEqual(['orders:0,1,2,3,4,5'])
+    harness.failOver()
+    expect(converge(harness, [classic])).toEqual(['orders:0,1,2,3,4,5'])
   })
 
-  it('answers its classic members as a classic group does', () => {
-    const world = worldOf()
-    const [classic, consumer] = [new ClassicConsumer(world), new Consumer(world, 'c')]
-    settle(world, [consumer, classic])
+  it('returns classic error codes to classic members', () => {
+    const harness = createHarness()
+    const [classic, consumer] = [new ClassicConsumer(harness), new Consumer(harness, 'c')]
+    converge(harness, [consumer, classic])
     const { memberId, generationId } = classic
-    expect(world.heartbeat(memberId, generationId - 1)).toBe('ILLEGAL_GENERATION')
-    expect(world.heartbeat('x', generationId)).toBe('UNKNOWN_MEMBER_ID')
-    expect(world.heartbeat('c', generationId)).toBe('UNKNOWN_MEMBER_ID')
-    expect(world.commit(1, { memberId, generationId: 1 })).toBe('ILLEGAL_GENERATION')
-    expect(world.commit(1, { memberId, generationId })).toBe('ok')
+    expect(harness.heartbeat(memberId, generationId - 1)).toBe('ILLEGAL_GENERATION')
+    expect(harness.heartbeat('x', generationId)).toBe('UNKNOWN_MEMBER_ID')
+    expect(harness.heartbeat('c', generationId)).toBe('UNKNOWN_MEMBER_ID')
+    expect(harness.commit(1, { memberId, generationId: 1 })).toBe('ILLEGAL_GENERATION')
+    expect(harness.commit(1, { memberId, generationId })).toBe('ok')
     const other = { name: 'INCONSISTENT_GROUP_PROTOCOL' }
-    expect(world.join({ protocolType: 'connect' }).result).toMatchObject(other)
-    expect(world.join({ protocols: [] }).result).toMatchObject(other)
-    expect(world.join().result).toMatchObject(other)
-    expect(world.join({ needsKnownMemberId: true }).result).toMatchObject(other)
+    expect(harness.join({ protocolType: 'connect' }).result).toMatchObject(other)
+    expect(harness.join({ protocols: [] }).result).toMatchObject(other)
+    expect(harness.join().result).toMatchObject(other)
+    expect(harness.join({ requireKnownMemberId: true }).result).toMatchObject(other)
   })
 
-  it('takes out a classic member that is silent, or does not join when it has to', () => {
-    const world = worldOf()
-    const [silent, deaf, consumer] = [
-      new ClassicConsumer(world),
-      new ClassicConsumer(world),
-      new Consumer(world, 'c'),
+  it('removes a classic member on session timeout or rebalance timeout', () => {
+    const harness = createHarness()
+    const [silent, stalled, consumer] = [
+      new ClassicConsumer(harness),
+      new ClassicConsumer(harness),
+      new Consumer(harness, 'c'),
     ]
-    settle(world, [consumer, silent, deaf])
-    for (let passedMs = 0; passedMs < 10_000; passedMs += 5_000) {
-      world.pass(5_000)
-      consumer.beat()
-      world.heartbeat(deaf.memberId, deaf.generationId)
+    converge(harness, [consumer, silent, stalled])
+    for (let elapsedMs = 0; elapsedMs < 10_000; elapsedMs += 5_000) {
+      harness.advance(5_000)
+      consumer.heartbeat()
+      harness.heartbeat(stalled.memberId, stalled.generationId)
     }
-    expect(world.heartbeat(silent.memberId, silent.generationId)).toBe('UNKNOWN_MEMBER_ID')
-    for (let passedMs = 0; passedMs < 60_000; passedMs += 5_000) {
-      expect(world.heartbeat(deaf.memberId, deaf.generationId)).toBe('REBALANCE_IN_PROGRESS')
-      consumer.beat()
-      world.pass(5_000)
+    expect(harness.heartbeat(silent.memberId, silent.generationId)).toBe('UNKNOWN_MEMBER_ID')
+    for (let elapsedMs = 0; elapsedMs < 60_000; elapsedMs += 5_000) {
+      expect(harness.heartbeat(stalled.memberId, stalled.generationId)).toBe(
+        'REBALANCE_IN_PROGRESS',
+      )
+      consumer.heartbeat()
+      harness.advance(5_000)
     }
-    expect(world.heartbeat(deaf.memberId, deaf.generationId)).toBe('UNKNOWN_MEMBER_ID')
+    expect(harness.heartbeat(stalled.memberId, stalled.generationId)).toBe('UNKNOWN_MEMBER_ID')
   })
 
-  it('lets a static member come back with another protocol', () => {
-    const world = worldOf()
+  it('lets a static member rejoin with the other protocol', () => {
+    const harness = createHarness()
     const [classic, other] = [
-      new ClassicConsumer(world, { instanceId: 'one' }),
-      new ClassicConsumer(world),
+      new ClassicConsumer(harness, { instanceId: 'one' }),
+      new ClassicConsumer(harness),
     ]
-    settle(world, [classic, other])
-    const consumer = new Consumer(world, 'c', { instanceId: 'one' })
-    settle(world, [consumer, other])
+    converge(harness, [classic, other])
+    const consumer = new Consumer(harness, 'c', { instanceId: 'one' })
+    converge(harness, [consumer, other])
     consumer.leave(-2)
-    settle(world, [new ClassicConsumer(world, { instanceId: 'one' }), other])
-    expect(world.state).toBe('Stable')
+    converge(harness, [new ClassicConsumer(harness, { instanceId: 'one' }), other])
+    expect(harness.state).toBe('Stable')
   })
 })
 
@@ -171,26 +180,26 @@ describe('group.consumer.migration.policy', () => {
     ['downgrade', false, true],
     ['disabled', false, false],
   ])('%s', (migrationPolicy, canUpgrade, canDowngrade) => {
-    const world = worldOf({ migrationPolicy })
-    const classic = new ClassicConsumer(world)
-    settle(world, [classic])
-    const consumer = new Consumer(world, 'c')
-    expect(consumer.beat()).toBe(canUpgrade ? '2 nothing' : 'GROUP_ID_NOT_FOUND')
-    world.leave(classic.memberId)
-    settle(world, [consumer])
-    const again = new ClassicConsumer(world)
-    const answer = again.step()
-    expect(answer).toBe(migrationPolicy === 'disabled' ? 'INCONSISTENT_GROUP_PROTOCOL' : 'synced')
-    if (answer !== 'synced') return
+    const harness = createHarness({ migrationPolicy })
+    const classic = new ClassicConsumer(harness)
+    converge(harness, [classic])
+    const consumer = new Consumer(harness, 'c')
+    expect(consumer.heartbeat()).toBe(canUpgrade ? '2 nothing' : 'GROUP_ID_NOT_FOUND')
+    harness.leave(classic.memberId)
+    converge(harness, [consumer])
+    const newClassic = new ClassicConsumer(harness)
+    const result = newClassic.step()
+    expect(result).toBe(migrationPolicy === 'disabled' ? 'INCONSISTENT_GROUP_PROTOCOL' : 'synced')
+    if (result !== 'synced') return
     consumer.leave()
-    expect(world.state).toBe(canDowngrade ? 'PreparingRebalance' : 'none')
-    settle(world, [again])
+    expect(harness.state).toBe(canDowngrade ? 'PreparingRebalance' : 'none')
+    converge(harness, [newClassic])
   })
 
-  it('leaves groups alone that share out something else', () => {
-    const world = worldOf()
-    stableGroup(world, ['a'])
-    expect(new Consumer(world, 'c').beat()).toBe('GROUP_ID_NOT_FOUND')
-    expect(world.heartbeat('a')).toBe('ok')
+  it('does not upgrade a group whose metadata is not a consumer subscription', () => {
+    const harness = createHarness()
+    stableGroup(harness, ['a'])
+    expect(new Consumer(harness, 'c').heartbeat()).toBe('GROUP_ID_NOT_FOUND')
+    expect(harness.heartbeat('a')).toBe('ok')
   })
 })

@@ -1,6 +1,6 @@
 /**
- * Converts groups between the protocols while they work (KIP-848, online upgrade and downgrade): when the first member with the consumer
- * protocol joins, and when the last one leaves.
+ * Online group migration (KIP-848): upgrades when the first consumer-protocol member joins, and
+ * downgrades when the last one leaves.
  */
 import { DecodeError } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
@@ -8,34 +8,34 @@ import { consumerAssignment, consumerSubscription } from '@naru/protocol'
 import {
   ClassicGroup,
   type ClassicMember,
-  noBytes,
+  emptyBuffer,
+  failPendingRequests,
   rebalance,
-  recordOf,
-  release,
+  toGroupRecord,
 } from './classic/index.ts'
 import {
   ConsumerGroup,
   type ConsumerMember,
-  partitionsIn,
+  resolvePartitions,
   stableAssignment,
 } from './consumer/index.ts'
 import type { GroupContext } from './context.ts'
-import { tombstonesOf } from './group.ts'
+import { groupTombstones } from './group.ts'
 
 /** Undefined if the policy forbids it, or the members are not consumers. */
 export function upgrade(classic: ClassicGroup, context: GroupContext): ConsumerGroup | undefined {
-  const { migrationPolicy, membersMax } = context.settings.consumer
+  const { migrationPolicy, maxMembers } = context.settings.consumer
   const isAllowed = migrationPolicy === 'bidirectional' || migrationPolicy === 'upgrade'
-  const isFull = classic.members.size >= membersMax
+  const isFull = classic.members.size >= maxMembers
   if (!isAllowed || isFull || classic.protocolType !== 'consumer') return undefined
-  // Who has no generation yet joins again.
+  // Members that have not completed their first join must rejoin.
   const members = [...classic.members.values()].filter(({ isNew }) => !isNew)
   try {
-    const known = members.map((member) => [member, toldBy(classic, member)] as const)
+    const decoded = members.map((member) => [member, decodeMemberState(classic, member)] as const)
     for (const member of classic.members.values()) {
-      release(member, kafkaErrors.REBALANCE_IN_PROGRESS, context)
+      failPendingRequests(member, kafkaErrors.REBALANCE_IN_PROGRESS, context)
     }
-    return begin(classic, known, context)
+    return createUpgradedGroup(classic, decoded, context)
   } catch (error) {
     if (error instanceof DecodeError) return undefined
     throw error
@@ -47,26 +47,26 @@ export function downgrade(group: ConsumerGroup, context: GroupContext): ClassicG
   const { settings, timestampMs, outbox } = context
   const { migrationPolicy } = settings.consumer
   const isAllowed = migrationPolicy === 'bidirectional' || migrationPolicy === 'downgrade'
-  const members = [...group.members.values()].flatMap((member) => classicMemberOf(member) ?? [])
+  const members = [...group.members.values()].flatMap((member) => toClassicMember(member) ?? [])
   if (!isAllowed || members.length === 0 || members.length < group.members.size) return undefined
   const classic = new ClassicGroup(group.groupId, timestampMs)
   classic.protocolType = group.protocolType
-  // The epoch of the members, not of the group: they join again, and can still commit.
+  // Use the member epoch rather than the group epoch, so that members can commit before rejoining.
   const epochs = [...group.members.values()].map(({ assignment }) => assignment.memberEpoch)
   classic.generationId = Math.max(...epochs)
   for (const member of members) classic.add(member)
-  classic.protocolName = classic.preferredProtocol()
-  classic.enter('Stable', timestampMs)
-  for (const record of tombstonesOf(group)) outbox.write(record)
-  outbox.write(recordOf(classic))
+  classic.protocolName = classic.selectProtocol()
+  classic.transitionTo('Stable', timestampMs)
+  for (const record of groupTombstones(group)) outbox.write(record)
+  outbox.write(toGroupRecord(classic))
   rebalance(classic, context)
   return classic
 }
 
-/** The subscription of a member, and the partitions that it may still read. */
-function toldBy({ state }: ClassicGroup, member: ClassicMember) {
+/** Decodes a member's subscribed topics and owned partitions. */
+function decodeMemberState({ state }: ClassicGroup, member: ClassicMember) {
   const { protocols, awaitingJoin, assignment } = member
-  const subscription = consumerSubscription.decode(protocols[0]?.metadata ?? noBytes)
+  const subscription = consumerSubscription.decode(protocols[0]?.metadata ?? emptyBuffer)
   const hasJoined = state === 'CompletingRebalance' || awaitingJoin !== undefined
   const assigned =
     hasJoined || assignment.length === 0
@@ -78,38 +78,38 @@ function toldBy({ state }: ClassicGroup, member: ClassicMember) {
   }
 }
 
-function begin(
+function createUpgradedGroup(
   { groupId, generationId }: ClassicGroup,
-  members: readonly (readonly [ClassicMember, ReturnType<typeof toldBy>])[],
+  members: readonly (readonly [ClassicMember, ReturnType<typeof decodeMemberState>])[],
   context: GroupContext,
 ): ConsumerGroup {
   const { outbox, timestampMs, topics } = context
   const group = new ConsumerGroup(groupId)
   const epoch = Math.max(1, generationId)
   outbox.write({ type: 'classicGroup', groupId, value: null })
-  group.keep({ type: 'consumerGroup', groupId, value: { epoch, metadataHash: 0n } }, context)
+  group.append({ type: 'consumerGroup', groupId, value: { epoch, metadataHash: 0n } }, context)
   const target = { epoch, timestamp: BigInt(timestampMs) }
-  group.keep({ type: 'consumerTarget', groupId, value: target }, context)
-  for (const [member, told] of members) {
+  group.append({ type: 'consumerTarget', groupId, value: target }, context)
+  for (const [member, memberState] of members) {
     const { memberId, groupInstanceId, clientId, clientHost } = member
     const { rebalanceTimeoutMs, sessionTimeoutMs, protocols } = member
     const subscription = {
       ...{ instanceId: groupInstanceId, rackId: null, clientId, clientHost, rebalanceTimeoutMs },
-      ...{ topicNames: [...new Set(told.topics)].sort(), topicPattern: '', assignor: null },
+      ...{ topicNames: [...new Set(memberState.topics)].sort(), topicPattern: '', assignor: null },
       classic: { sessionTimeoutMs, protocols },
     }
-    const assigned = partitionsIn(told.owned, topics)
-    const ofMember = { groupId, memberId }
-    group.keep({ type: 'consumerMember', ...ofMember, value: subscription }, context)
-    group.keep({ type: 'consumerMemberTarget', ...ofMember, value: assigned }, context)
+    const assigned = resolvePartitions(memberState.owned, topics)
+    const memberKey = { groupId, memberId }
+    group.append({ type: 'consumerMember', ...memberKey, value: subscription }, context)
+    group.append({ type: 'consumerMemberTarget', ...memberKey, value: assigned }, context)
     const value = stableAssignment(epoch, assigned)
-    group.keep({ type: 'consumerMemberAssignment', ...ofMember, value }, context)
-    group.member(memberId).sessionDeadlineMs = context.nowMs + sessionTimeoutMs
+    group.append({ type: 'consumerMemberAssignment', ...memberKey, value }, context)
+    group.getOrCreateMember(memberId).sessionDeadlineMs = context.nowMs + sessionTimeoutMs
   }
   return group
 }
 
-function classicMemberOf({
+function toClassicMember({
   memberId,
   subscription,
   sessionDeadlineMs,
@@ -119,7 +119,7 @@ function classicMemberOf({
   return {
     ...{ memberId, groupInstanceId: instanceId, clientId, clientHost, rebalanceTimeoutMs },
     ...{ sessionTimeoutMs: classic.sessionTimeoutMs, protocols: classic.protocols },
-    ...{ assignment: noBytes, isNew: false, sessionDeadlineMs },
+    ...{ assignment: emptyBuffer, isNew: false, sessionDeadlineMs },
     ...{ awaitingJoin: undefined, awaitingSync: undefined },
   }
 }

@@ -1,14 +1,15 @@
 /**
- * The core of the coordinator for one partition of `__consumer_offsets`. Requests produce records and answers; an answer may be sent when
- * the records before it are committed. After `replay` of all records it continues where another coordinator has stopped.
+ * The coordinator state machine for one partition of `__consumer_offsets`. Requests produce records
+ * and responses; a response may be sent once the preceding records are committed. Replaying the
+ * records restores the state after failover.
  */
-import { type KafkaError, kafkaErrors, type NamedPartition, type TopicId } from '@naru/model'
+import { type KafkaError, kafkaErrors, type TopicId, type TopicPartition } from '@naru/model'
 import {
   ClassicGroup,
   type JoinedGroup,
   type JoinRequest,
   joinGroup,
-  type MemberClaim,
+  type MemberIdentity,
   type SyncedGroup,
   type SyncRequest,
   syncGroup,
@@ -16,25 +17,25 @@ import {
 import * as consumer from './consumer/index.ts'
 import type { GroupContext } from './context.ts'
 import {
-  commitRefusal,
   expire,
   type Group,
   heartbeat,
   leaveGroup,
-  nextDeadlineOf,
-  resume,
+  nextDeadline,
+  restartTimeouts,
   subscribedTopics,
+  validateOffsetCommit,
 } from './group.ts'
-import { type GroupSummary, type GroupView, summaryOf, viewOf } from './group-view.ts'
+import { type GroupSummary, type GroupView, toGroupSummary, toGroupView } from './group-view.ts'
 import { Groups } from './groups.ts'
 import {
   type CommitRequest,
   CommittedOffsets,
   type GroupOffsets,
   isOffsetExpired,
-  offsetToKeep,
+  toCommittedOffset,
 } from './offsets/index.ts'
-import { type Answer, type GroupOutput, Outbox } from './outbox.ts'
+import { type GroupOutput, Outbox, type Responder } from './outbox.ts'
 import type { GroupRecord } from './records.ts'
 import type { GroupSettings } from './settings.ts'
 import {
@@ -44,10 +45,10 @@ import {
   isSyncTooLarge,
 } from './size-limits.ts'
 
-/** `nowMs`: of the monotonic clock. `timestampMs`: since the epoch. */
-export type Moment = Pick<GroupContext, 'nowMs' | 'timestampMs'>
+/** `nowMs` is monotonic time; `timestampMs` is wall-clock time since the Unix epoch. */
+export type ClockReading = Pick<GroupContext, 'nowMs' | 'timestampMs'>
 
-/** The outcome for each part of a request. Undefined: done. */
+/** One error per request item; undefined means success. */
 export type Outcomes = readonly (KafkaError | undefined)[]
 
 export class GroupCoordinator {
@@ -57,221 +58,224 @@ export class GroupCoordinator {
   readonly #outbox = new Outbox()
   readonly #offsets = new CommittedOffsets(this.#outbox)
   #nextDeadlineMs = Number.POSITIVE_INFINITY
-  #retentionMs = Number.POSITIVE_INFINITY
+  #nextRetentionCheckMs = Number.POSITIVE_INFINITY
 
   constructor(settings: GroupSettings, topics: consumer.GroupTopics) {
     this.#settings = settings
     this.#topics = topics
   }
 
-  /** When to call `expire` next. It may find nothing to do. */
+  /** A lower bound on the time at which `expire` must next be called. */
   get nextDeadlineMs(): number {
-    return Math.min(this.#nextDeadlineMs, this.#retentionMs)
+    return Math.min(this.#nextDeadlineMs, this.#nextRetentionCheckMs)
   }
 
-  /** The output of all calls since the last `take`. */
-  take(): GroupOutput {
-    return this.#outbox.take()
+  /** Returns and clears the pending records and responses. */
+  drain(): GroupOutput {
+    return this.#outbox.drain()
   }
 
-  joinGroup(request: JoinRequest, answer: Answer<JoinedGroup>, at: Moment): void {
+  joinGroup(request: JoinRequest, respond: Responder<JoinedGroup>, time: ClockReading): void {
     const { groupId, memberId, sessionTimeoutMs } = request
-    const { sessionTimeoutMsMin, sessionTimeoutMsMax } = this.#settings
-    const context = this.#context(at)
-    if (sessionTimeoutMs < sessionTimeoutMsMin || sessionTimeoutMs > sessionTimeoutMsMax) {
-      this.#outbox.answer(answer, kafkaErrors.INVALID_SESSION_TIMEOUT)
+    const { minSessionTimeoutMs, maxSessionTimeoutMs } = this.#settings
+    const context = this.#context(time)
+    if (sessionTimeoutMs < minSessionTimeoutMs || sessionTimeoutMs > maxSessionTimeoutMs) {
+      this.#outbox.respond(respond, kafkaErrors.INVALID_SESSION_TIMEOUT)
       return
     }
     if (this.#groups.get(groupId) === undefined && memberId !== '') {
-      this.#outbox.answer(answer, kafkaErrors.UNKNOWN_MEMBER_ID)
+      this.#outbox.respond(respond, kafkaErrors.UNKNOWN_MEMBER_ID)
       return
     }
     if (isJoinTooLarge(this.#groups.get(groupId), request)) {
-      this.#outbox.answer(answer, kafkaErrors.GROUP_MAX_SIZE_REACHED)
+      this.#outbox.respond(respond, kafkaErrors.GROUP_MAX_SIZE_REACHED)
       return
     }
-    const group = this.#groups.joinedClassic(groupId, context)
+    const group = this.#groups.resolveForJoin(groupId, context)
     if (group.kind === 'classic') {
-      joinGroup(group, request, answer, context)
+      joinGroup(group, request, respond, context)
       if (group.members.size + group.pendingMembers.size > 0) this.#groups.add(group)
-      this.#awaitDeadlineOf(group)
+      this.#trackGroupDeadline(group)
     } else {
-      this.#outbox.answer(answer, consumer.joinAsClassic(group, request, context))
-      this.#awaitDeadlineOf(this.#groups.adapted(group, context))
+      this.#outbox.respond(respond, consumer.joinAsClassic(group, request, context))
+      this.#trackGroupDeadline(this.#groups.maybeDowngrade(group, context))
     }
   }
 
-  syncGroup(request: SyncRequest, answer: Answer<SyncedGroup>, at: Moment): void {
+  syncGroup(request: SyncRequest, respond: Responder<SyncedGroup>, time: ClockReading): void {
     const group = this.#groups.get(request.groupId)
-    const context = this.#context(at)
+    const context = this.#context(time)
     if (group === undefined) {
-      this.#outbox.answer(answer, kafkaErrors.UNKNOWN_MEMBER_ID)
+      this.#outbox.respond(respond, kafkaErrors.UNKNOWN_MEMBER_ID)
     } else if (isSyncTooLarge(request)) {
-      this.#outbox.answer(answer, kafkaErrors.INVALID_REQUEST)
+      this.#outbox.respond(respond, kafkaErrors.INVALID_REQUEST)
     } else if (group.kind === 'classic') {
-      syncGroup(group, request, answer, context)
-      this.#awaitDeadlineOf(group)
+      syncGroup(group, request, respond, context)
+      this.#trackGroupDeadline(group)
     } else {
-      this.#outbox.answer(answer, consumer.syncAsClassic(group, request, context))
+      this.#outbox.respond(respond, consumer.syncAsClassic(group, request, context))
     }
   }
 
   heartbeat(
-    { groupId, ...claim }: MemberClaim & { readonly groupId: string },
-    answer: Answer<undefined>,
-    at: Moment,
+    { groupId, ...identity }: MemberIdentity & { readonly groupId: string },
+    respond: Responder<undefined>,
+    time: ClockReading,
   ): void {
     const group = this.#groups.get(groupId)
-    const refused =
+    const error =
       group === undefined
         ? kafkaErrors.UNKNOWN_MEMBER_ID
-        : heartbeat(group, claim, this.#context(at))
-    this.#outbox.answer(answer, refused)
+        : heartbeat(group, identity, this.#context(time))
+    this.#outbox.respond(respond, error)
   }
 
   leaveGroup(
     groupId: string,
-    members: readonly Pick<MemberClaim, 'memberId' | 'groupInstanceId'>[],
-    answer: Answer<Outcomes>,
-    at: Moment,
+    members: readonly Pick<MemberIdentity, 'memberId' | 'groupInstanceId'>[],
+    respond: Responder<Outcomes>,
+    time: ClockReading,
   ): void {
     const group = this.#groups.get(groupId)
-    const context = this.#context(at)
+    const context = this.#context(time)
     const outcomes = members.map((member) =>
       group === undefined ? kafkaErrors.UNKNOWN_MEMBER_ID : leaveGroup(group, member, context),
     )
-    if (group !== undefined) this.#awaitDeadlineOf(this.#groups.adapted(group, context))
-    this.#outbox.answer(answer, outcomes)
+    if (group !== undefined) this.#trackGroupDeadline(this.#groups.maybeDowngrade(group, context))
+    this.#outbox.respond(respond, outcomes)
   }
 
-  /** Heartbeat of the consumer protocol (KIP-848), also to join and to leave. */
+  /** Handles ConsumerGroupHeartbeat (KIP-848), including joins and leaves. */
   consumerHeartbeat(
     request: consumer.ConsumerHeartbeat,
-    answer: Answer<consumer.HeardMember>,
-    at: Moment,
+    respond: Responder<consumer.ConsumerHeartbeatResult>,
+    time: ClockReading,
   ): void {
     if (isSubscriptionTooLarge(request)) {
-      this.#outbox.answer(answer, kafkaErrors.INVALID_REQUEST)
+      this.#outbox.respond(respond, kafkaErrors.INVALID_REQUEST)
       return
     }
-    const context = this.#context(at)
+    const context = this.#context(time)
     const group =
-      consumer.invalidHeartbeat(request, context) ?? this.#groups.joinedConsumer(request, context)
+      consumer.validateHeartbeat(request, context) ??
+      this.#groups.resolveForHeartbeat(request, context)
     if ('code' in group) {
-      this.#outbox.answer(answer, group)
+      this.#outbox.respond(respond, group)
       return
     }
-    this.#outbox.answer(answer, consumer.heartbeat(group, request, context))
+    this.#outbox.respond(respond, consumer.heartbeat(group, request, context))
     const member = group.members.get(request.memberId)
-    if (member === undefined) this.#awaitDeadlineOf(this.#groups.adapted(group, context))
-    else this.#awaitUntil(consumer.expiryOf(member))
+    if (member === undefined) this.#trackGroupDeadline(this.#groups.maybeDowngrade(group, context))
+    else this.#trackDeadline(consumer.memberDeadline(member))
   }
 
-  /** Commits all offsets of a request, except those with too much metadata. */
-  commitOffsets(request: CommitRequest, answer: Answer<Outcomes>, at: Moment): void {
+  /** Commits the offsets of a request, rejecting individually those with oversized metadata. */
+  commitOffsets(request: CommitRequest, respond: Responder<Outcomes>, time: ClockReading): void {
     if (isCommitTooLarge(request)) {
-      this.#outbox.answer(answer, kafkaErrors.INVALID_COMMIT_OFFSET_SIZE)
+      this.#outbox.respond(respond, kafkaErrors.INVALID_COMMIT_OFFSET_SIZE)
       return
     }
     const { groupId, generationId, retentionMs, offsets } = request
-    const context = this.#context(at)
+    const context = this.#context(time)
     const group = this.#groups.get(groupId)
-    const refused =
-      group === undefined ? unknownGroup(generationId) : commitRefusal(group, request, context)
-    if (refused !== undefined) {
-      this.#outbox.answer(answer, refused)
+    const error =
+      group === undefined
+        ? validateCommitWithoutGroup(generationId)
+        : validateOffsetCommit(group, request, context)
+    if (error !== undefined) {
+      this.#outbox.respond(respond, error)
       return
     }
-    const outcomes = offsets.map((each) => {
-      const value = offsetToKeep(each, retentionMs, context)
+    const outcomes = offsets.map((offset) => {
+      const value = toCommittedOffset(offset, retentionMs, context)
       if ('code' in value) return value
-      const { topic, partition } = each
+      const { topic, partition } = offset
       this.#offsets.commit({ groupId, topic, partition }, value)
       return undefined
     })
-    if (group === undefined) this.#groups.add(new ClassicGroup(groupId, at.timestampMs))
-    this.#outbox.answer(answer, outcomes)
+    if (group === undefined) this.#groups.add(new ClassicGroup(groupId, time.timestampMs))
+    this.#outbox.respond(respond, outcomes)
   }
 
-  /** An unknown group has no offsets. `reader`: the member that asks, if given (KIP-848). */
-  fetchOffsets(groupId: string, answer: Answer<GroupOffsets>, reader?: MemberClaim): void {
+  /** An unknown group has no offsets. `member` identifies the requester, if provided (KIP-848). */
+  fetchOffsets(groupId: string, respond: Responder<GroupOffsets>, member?: MemberIdentity): void {
     const group = this.#groups.get(groupId)
-    const refused =
-      group?.kind === 'consumer' && reader !== undefined
-        ? consumer.fetchRefusal(group, reader)
+    const error =
+      group?.kind === 'consumer' && member !== undefined
+        ? consumer.validateOffsetFetch(group, member)
         : undefined
-    this.#outbox.answer(answer, refused ?? this.#offsets.of(groupId))
+    this.#outbox.respond(respond, error ?? this.#offsets.get(groupId))
   }
 
   deleteOffsets(
     groupId: string,
-    partitions: readonly NamedPartition[],
-    answer: Answer<Outcomes>,
-    at: Moment,
+    partitions: readonly TopicPartition[],
+    respond: Responder<Outcomes>,
+    time: ClockReading,
   ): void {
     const group = this.#groups.get(groupId)
     if (group === undefined) {
-      this.#outbox.answer(answer, kafkaErrors.GROUP_ID_NOT_FOUND)
+      this.#outbox.respond(respond, kafkaErrors.GROUP_ID_NOT_FOUND)
       return
     }
-    const subscribed = subscribedTopics(group, this.#context(at))
+    const subscribed = subscribedTopics(group, this.#context(time))
     if (subscribed === undefined) {
-      this.#outbox.answer(answer, kafkaErrors.NON_EMPTY_GROUP)
+      this.#outbox.respond(respond, kafkaErrors.NON_EMPTY_GROUP)
       return
     }
     const outcomes = partitions.map(({ topic, partition }) => {
       if (subscribed.has(topic)) return kafkaErrors.GROUP_SUBSCRIBED_TO_TOPIC
-      this.#offsets.forget(
+      this.#offsets.deleteIf(
         groupId,
         (offset) => offset.topic === topic && offset.partition === partition,
       )
       return undefined
     })
-    this.#outbox.answer(answer, outcomes)
+    this.#outbox.respond(respond, outcomes)
   }
 
-  deleteGroup(groupId: string, answer: Answer<undefined>): void {
+  deleteGroup(groupId: string, respond: Responder<undefined>): void {
     const group = this.#groups.get(groupId)
-    const refused =
+    const error =
       group === undefined
         ? kafkaErrors.GROUP_ID_NOT_FOUND
         : group.state === 'Empty'
           ? undefined
           : kafkaErrors.NON_EMPTY_GROUP
-    if (refused === undefined && group !== undefined) this.#deleteGroup(group)
-    this.#outbox.answer(answer, refused)
+    if (error === undefined && group !== undefined) this.#deleteGroup(group)
+    this.#outbox.respond(respond, error)
   }
 
-  describeGroup(groupId: string, answer: Answer<GroupView>): void {
+  describeGroup(groupId: string, respond: Responder<GroupView>): void {
     const group = this.#groups.get(groupId)
-    this.#outbox.answer(
-      answer,
-      group?.kind === 'classic' ? viewOf(group) : kafkaErrors.GROUP_ID_NOT_FOUND,
+    this.#outbox.respond(
+      respond,
+      group?.kind === 'classic' ? toGroupView(group) : kafkaErrors.GROUP_ID_NOT_FOUND,
     )
   }
 
   describeConsumerGroup(
     groupId: string,
-    answer: Answer<consumer.ConsumerGroupView>,
-    at: Moment,
+    respond: Responder<consumer.ConsumerGroupView>,
+    time: ClockReading,
   ): void {
     const group = this.#groups.get(groupId)
-    this.#outbox.answer(
-      answer,
+    this.#outbox.respond(
+      respond,
       group?.kind === 'consumer'
-        ? consumer.consumerViewOf(group, this.#context(at))
+        ? consumer.toConsumerGroupView(group, this.#context(time))
         : kafkaErrors.GROUP_ID_NOT_FOUND,
     )
   }
 
-  listGroups(answer: Answer<readonly GroupSummary[]>): void {
-    this.#outbox.answer(answer, this.#groups.all().map(summaryOf))
+  listGroups(respond: Responder<readonly GroupSummary[]>): void {
+    this.#outbox.respond(respond, this.#groups.all().map(toGroupSummary))
   }
 
   /** Deletes the offsets of deleted topics. */
-  forgetTopics(isDeleted: (topicId: TopicId) => boolean): void {
+  onTopicsDeleted(isDeleted: (topicId: TopicId) => boolean): void {
     for (const groupId of this.#offsets.groupIds()) {
-      this.#offsets.forget(groupId, ({ value }) => isDeleted(value.topicId))
+      this.#offsets.deleteIf(groupId, ({ value }) => isDeleted(value.topicId))
     }
   }
 
@@ -280,60 +284,62 @@ export class GroupCoordinator {
     this.#groups.replay(record)
   }
 
-  /** Called after the replay: the timeouts of members start. */
-  begin(at: Moment): void {
-    const context = this.#context(at)
+  /** Called after replay. Starts the member timeouts. */
+  onLoaded(time: ClockReading): void {
+    const context = this.#context(time)
     for (const group of this.#groups.all()) {
-      resume(group, context)
-      this.#awaitDeadlineOf(group)
+      restartTimeouts(group, context)
+      this.#trackGroupDeadline(group)
     }
-    this.#retentionMs = at.nowMs + this.#settings.retentionCheckMs
+    this.#nextRetentionCheckMs = time.nowMs + this.#settings.retentionCheckMs
   }
 
-  /** Removes members that have expired, and old offsets. */
-  expire(at: Moment): void {
-    const context = this.#context(at)
+  /** Removes expired members and offsets. */
+  expire(time: ClockReading): void {
+    const context = this.#context(time)
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY
     for (const group of this.#groups.all()) {
-      if (nextDeadlineOf(group) > at.nowMs) {
-        this.#awaitDeadlineOf(group)
+      if (nextDeadline(group) > time.nowMs) {
+        this.#trackGroupDeadline(group)
         continue
       }
       expire(group, context)
-      this.#awaitDeadlineOf(this.#groups.adapted(group, context))
+      this.#trackGroupDeadline(this.#groups.maybeDowngrade(group, context))
     }
-    if (this.#retentionMs > at.nowMs) return
-    this.#retentionMs = at.nowMs + this.#settings.retentionCheckMs
+    if (this.#nextRetentionCheckMs > time.nowMs) return
+    this.#nextRetentionCheckMs = time.nowMs + this.#settings.retentionCheckMs
     for (const group of this.#groups.all()) this.#expireOffsets(group, context)
   }
 
   #expireOffsets(group: Group, context: GroupContext): void {
     const { groupId } = group
-    this.#offsets.forget(groupId, (offset) => isOffsetExpired(group, offset, context))
+    this.#offsets.deleteIf(groupId, (offset) => isOffsetExpired(group, offset, context))
     const hasPending = group.kind === 'classic' && group.pendingMembers.size > 0
     const isUsed = group.state !== 'Empty' || hasPending
-    if (!isUsed && this.#offsets.of(groupId).size === 0) this.#deleteGroup(group)
+    if (!isUsed && this.#offsets.get(groupId).size === 0) this.#deleteGroup(group)
   }
 
   #deleteGroup(group: Group): void {
-    this.#offsets.forget(group.groupId, () => true)
+    this.#offsets.deleteIf(group.groupId, () => true)
     this.#groups.delete(group, { outbox: this.#outbox })
   }
 
-  #context(at: Moment): GroupContext {
-    return { ...at, settings: this.#settings, topics: this.#topics, outbox: this.#outbox }
+  #context(time: ClockReading): GroupContext {
+    return { ...time, settings: this.#settings, topics: this.#topics, outbox: this.#outbox }
   }
 
-  #awaitDeadlineOf(group: Group): void {
-    this.#awaitUntil(nextDeadlineOf(group))
+  #trackGroupDeadline(group: Group): void {
+    this.#trackDeadline(nextDeadline(group))
   }
 
-  #awaitUntil(deadlineMs: number): void {
+  #trackDeadline(deadlineMs: number): void {
     this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
   }
 }
 
-/** A commit without a generation may create a group. One of a member means that its group is gone. */
-function unknownGroup(generationId: number): KafkaError | undefined {
+/**
+ * A commit without a generation may create a group. A commit with one refers to a deleted group.
+ */
+function validateCommitWithoutGroup(generationId: number): KafkaError | undefined {
   return generationId < 0 ? undefined : kafkaErrors.ILLEGAL_GENERATION
 }

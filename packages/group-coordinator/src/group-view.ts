@@ -1,4 +1,4 @@
-import { type ClassicGroup, metadataOf, noBytes } from './classic/index.ts'
+import { type ClassicGroup, emptyBuffer, memberMetadata } from './classic/index.ts'
 import type { Group } from './group.ts'
 
 export interface GroupSummary {
@@ -23,11 +23,11 @@ export interface GroupView extends GroupSummary {
   }[]
 }
 
-export function summaryOf({ groupId, kind, protocolType, state }: Group): GroupSummary {
+export function toGroupSummary({ groupId, kind, protocolType, state }: Group): GroupSummary {
   return { groupId, kind, protocolType: protocolType ?? '', state }
 }
 
-export function viewOf(group: ClassicGroup): GroupView {
+export function toGroupView(group: ClassicGroup): GroupView {
   const isStable = group.state === 'Stable'
   const protocolName = isStable ? (group.protocolName ?? '') : ''
   const members = [...group.members.values()].map((member) => ({
@@ -35,8 +35,8 @@ export function viewOf(group: ClassicGroup): GroupView {
     groupInstanceId: member.groupInstanceId,
     clientId: member.clientId,
     clientHost: member.clientHost,
-    metadata: isStable ? metadataOf(member, protocolName) : noBytes,
+    metadata: isStable ? memberMetadata(member, protocolName) : emptyBuffer,
     assignment: member.assignment,
   }))
-  return { ...summaryOf(group), protocolName, members }
+  return { ...toGroupSummary(group), protocolName, members }
 }

@@ -11,18 +11,18 @@ export type Group = classic.ClassicGroup | consumer.ConsumerGroup
 /** Heartbeat of the classic protocol. */
 export function heartbeat(
   group: Group,
-  claim: classic.MemberClaim,
+  identity: classic.MemberIdentity,
   context: GroupContext,
 ): KafkaError | undefined {
   return group.kind === 'classic'
-    ? classic.heartbeat(group, claim, context)
-    : consumer.heartbeatAsClassic(group, claim, context)
+    ? classic.heartbeat(group, identity, context)
+    : consumer.heartbeatAsClassic(group, identity, context)
 }
 
 /** Removes a member, by its own request or that of an administrator. */
 export function leaveGroup(
   group: Group,
-  member: Pick<classic.MemberClaim, 'memberId' | 'groupInstanceId'>,
+  member: Pick<classic.MemberIdentity, 'memberId' | 'groupInstanceId'>,
   context: GroupContext,
 ): KafkaError | undefined {
   return group.kind === 'classic'
@@ -30,8 +30,8 @@ export function leaveGroup(
     : consumer.leaveAsClassic(group, member, context)
 }
 
-/** Why a commit is refused. */
-export function commitRefusal(
+/** Returns an error if the requester may not commit offsets for the group. */
+export function validateOffsetCommit(
   group: Group,
   request: CommitRequest,
   context: GroupContext,
@@ -41,18 +41,18 @@ export function commitRefusal(
     : consumer.commitRefusal(group, request)
 }
 
-/** The topics that members read. Undefined when not known. */
+/** Returns undefined if the subscriptions cannot be determined. */
 export function subscribedTopics(
   group: Group,
   { topics }: GroupContext,
 ): ReadonlySet<string> | undefined {
   return group.kind === 'classic'
     ? classic.subscribedTopics(group)
-    : consumer.topicsOfGroup(group, topics)
+    : consumer.groupTopicNames(group, topics)
 }
 
-/** When to call `expire` next. It may find nothing to do. */
-export function nextDeadlineOf(group: Group): number {
+/** A lower bound on the time at which `expire` must next be called. */
+export function nextDeadline(group: Group): number {
   return group.kind === 'classic' ? classic.nextDeadlineOf(group) : consumer.nextExpiryOf(group)
 }
 
@@ -61,8 +61,8 @@ export function expire(group: Group, context: GroupContext): void {
   else consumer.expireMembers(group, context)
 }
 
-/** On a new coordinator the timeouts of all members start anew. */
-export function resume(group: Group, context: GroupContext): void {
+/** Restarts all member timeouts after the coordinator has loaded. */
+export function restartTimeouts(group: Group, context: GroupContext): void {
   if (group.kind === 'consumer') {
     consumer.resume(group, context)
     return
@@ -70,7 +70,7 @@ export function resume(group: Group, context: GroupContext): void {
   for (const member of group.members.values()) {
     member.sessionDeadlineMs = context.nowMs + member.sessionTimeoutMs
   }
-  // It was a consumer group: the members have to assign the partitions themselves.
+  // A freshly downgraded group has no assignments and must rebalance.
   const isUnassigned = [...group.members.values()].every(
     ({ assignment }) => assignment.length === 0,
   )
@@ -78,7 +78,7 @@ export function resume(group: Group, context: GroupContext): void {
 }
 
 /** Records that delete a group, without its offsets. */
-export function tombstonesOf(group: Group): readonly GroupRecord[] {
+export function groupTombstones(group: Group): readonly GroupRecord[] {
   if (group.kind === 'consumer') return consumer.tombstonesOf(group)
   return [{ type: 'classicGroup', groupId: group.groupId, value: null }]
 }

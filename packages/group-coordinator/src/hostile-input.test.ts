@@ -1,13 +1,13 @@
 import { kafkaErrors } from '@naru/model'
 import { consumerSubscription } from '@naru/protocol'
 import { expect, it } from 'vitest'
-import { invalidPattern } from './consumer/topic-pattern.ts'
+import { validatePattern } from './consumer/topic-pattern.ts'
 import { Consumer } from './testing/consumer.ts'
-import { GroupWorld, topicIdOf } from './testing/group-world.ts'
+import { CoordinatorHarness, topicIdOf } from './testing/coordinator-harness.ts'
 
 it('stores the large subscription of a classic member in a consumer group', () => {
-  const world = new GroupWorld()
-  new Consumer(world, 'a').beat()
+  const harness = new CoordinatorHarness()
+  new Consumer(harness, 'a').heartbeat()
   const topics = Array.from({ length: 200 }, (_, index) => `orders-${index}`)
   const metadata = consumerSubscription.encode(0, {
     topics,
@@ -16,40 +16,40 @@ it('stores the large subscription of a classic member in a consumer group', () =
     generationId: -1,
     rackId: null,
   })
-  world.join({ newMemberId: 'b', protocols: [{ name: 'range', metadata }] })
-  world.failOver()
-  expect(world.consumerGroup).toMatchObject({ members: [{ memberId: 'a' }, { memberId: 'b' }] })
+  harness.join({ newMemberId: 'b', protocols: [{ name: 'range', metadata }] })
+  harness.failOver()
+  expect(harness.consumerGroup).toMatchObject({ members: [{ memberId: 'a' }, { memberId: 'b' }] })
 })
 
 it("fences a pending member that claims another member's instance id", () => {
-  const world = new GroupWorld()
-  world.join({ groupInstanceId: 'one' })
-  world.join({ newMemberId: 'pending', needsKnownMemberId: true })
-  const { result } = world.join({ memberId: 'pending', groupInstanceId: 'one' })
+  const harness = new CoordinatorHarness()
+  harness.join({ groupInstanceId: 'one' })
+  harness.join({ newMemberId: 'pending', requireKnownMemberId: true })
+  const { result } = harness.join({ memberId: 'pending', groupInstanceId: 'one' })
   expect(result).toBe(kafkaErrors.FENCED_INSTANCE_ID)
 })
 
 it('stores an offset with the longest retention', () => {
-  const world = new GroupWorld()
-  expect(world.commit(7, { retentionMs: 2n ** 63n - 1n })).toBe('ok')
-  world.failOver()
-  world.pass(3_600_000)
-  expect(world.committed()).toBe(7)
+  const harness = new CoordinatorHarness()
+  expect(harness.commit(7, { retentionMs: 2n ** 63n - 1n })).toBe('ok')
+  harness.failOver()
+  harness.advance(3_600_000)
+  expect(harness.committed()).toBe(7)
 })
 
 it('rejects members and assignments that would make the group record too large', () => {
-  const world = new GroupWorld({ initialRebalanceDelayMs: 0 })
+  const harness = new CoordinatorHarness({ initialRebalanceDelayMs: 0 })
   const protocols = [{ name: 'range', metadata: Buffer.alloc(9 << 20) }]
-  world.join({ newMemberId: 'a', protocols })
-  expect(world.join({ protocols }).result).toBe(kafkaErrors.GROUP_MAX_SIZE_REACHED)
-  expect(world.join({ memberId: 'a', protocols }).result).toHaveProperty('generationId', 1)
+  harness.join({ newMemberId: 'a', protocols })
+  expect(harness.join({ protocols }).result).toBe(kafkaErrors.GROUP_MAX_SIZE_REACHED)
+  expect(harness.join({ memberId: 'a', protocols }).result).toHaveProperty('generationId', 1)
   const assignments = new Map([['a', Buffer.alloc(17 << 20)]])
-  expect(world.sync({ memberId: 'a', assignments }).result).toBe(kafkaErrors.INVALID_REQUEST)
-  expect(world.records).toHaveLength(0)
+  expect(harness.sync({ memberId: 'a', assignments }).result).toBe(kafkaErrors.INVALID_REQUEST)
+  expect(harness.records).toHaveLength(0)
 })
 
 it('rejects a small commit that would write huge records', () => {
-  const world = new GroupWorld()
+  const harness = new CoordinatorHarness()
   const offset = {
     topic: 'orders',
     topicId: topicIdOf('orders'),
@@ -59,11 +59,11 @@ it('rejects a small commit that would write huge records', () => {
     metadata: '',
   }
   const request = { groupId: 'g'.repeat(32_000), offsets: Array(1_000).fill(offset) }
-  expect(world.commit(1, request)).toBe('INVALID_COMMIT_OFFSET_SIZE')
-  expect(world.commit(1, { offsets: Array(25_001).fill(offset) })).toBe(
+  expect(harness.commit(1, request)).toBe('INVALID_COMMIT_OFFSET_SIZE')
+  expect(harness.commit(1, { offsets: Array(25_001).fill(offset) })).toBe(
     'INVALID_COMMIT_OFFSET_SIZE',
   )
-  expect(world.records).toHaveLength(0)
+  expect(harness.records).toHaveLength(0)
 })
 
 it.each([
@@ -72,9 +72,9 @@ it.each([
   `(${'a'.repeat(40)}[(]\\(){1000,}`,
   `(${'a'.repeat(40)})(?i)\\Q\\E{1000}`,
 ])('rejects a pattern that expands too far: %#', (pattern) => {
-  expect(invalidPattern(pattern)).toMatch(/must expand to at most/)
+  expect(validatePattern(pattern)).toMatch(/must expand to at most/)
 })
 
 it('accepts a pattern with ordinary repetitions', () => {
-  expect(invalidPattern('\\w{1,200}-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}')).toBeUndefined()
+  expect(validatePattern('\\w{1,200}-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}')).toBeUndefined()
 })

@@ -1,34 +1,35 @@
 import type { KafkaError } from '@naru/model'
 import type { GroupRecord } from './records.ts'
 
-/** Answers a request. Called once, when the records before it are committed. */
-export type Answer<T> = (result: T | KafkaError) => void
+/** Responds to a request. Called once, after the preceding records are committed. */
+export type Responder<T> = (result: T | KafkaError) => void
 
-/** An answer that is ready. `failed`: the error if the records could not be committed. */
-export type DueAnswer = (failed?: KafkaError) => void
+/** Sends a prepared response, or `commitError` if the records could not be committed. */
+export type DeferredResponse = (commitError?: KafkaError) => void
 
-/** Records to write in this order, and answers that may be sent when these are committed. */
+/** Records to append in order, and responses to send once the records are committed. */
 export interface GroupOutput {
   readonly records: readonly GroupRecord[]
-  readonly answers: readonly DueAnswer[]
+  readonly responses: readonly DeferredResponse[]
 }
 
 export class Outbox {
   #records: GroupRecord[] = []
-  #answers: DueAnswer[] = []
+  #responses: DeferredResponse[] = []
 
   write(record: GroupRecord): void {
     this.#records.push(record)
   }
 
-  answer<T>(to: Answer<T> | undefined, result: T | KafkaError): void {
-    if (to !== undefined) this.#answers.push((failed) => to(failed ?? result))
+  respond<T>(responder: Responder<T> | undefined, result: T | KafkaError): void {
+    if (responder !== undefined)
+      this.#responses.push((commitError) => responder(commitError ?? result))
   }
 
-  take(): GroupOutput {
-    const output = { records: this.#records, answers: this.#answers }
+  drain(): GroupOutput {
+    const output = { records: this.#records, responses: this.#responses }
     this.#records = []
-    this.#answers = []
+    this.#responses = []
     return output
   }
 }

@@ -1,29 +1,29 @@
 /** Encodes records of `__consumer_offsets` in Kafka's formats, which its tools can read. */
 import { decodeGroupRecord, encodeGroupRecord, type StoredGroupRecord } from '@naru/protocol'
-import { consumerRecordOf, storedConsumerRecord } from './consumer/index.ts'
+import { fromStoredConsumerRecord, toStoredConsumerRecord } from './consumer/index.ts'
 import type { GroupRecord } from './records.ts'
 
 export const groupRecordCodec = {
-  encode: (record: GroupRecord) => encodeGroupRecord(storedOf(record)),
+  encode: (record: GroupRecord) => encodeGroupRecord(toStored(record)),
 
   /** Undefined for unknown records. */
   decode(key: Buffer, value: Buffer | null): GroupRecord | undefined {
     const stored = decodeGroupRecord({ key, value })
-    return stored === undefined ? undefined : recordOf(stored)
+    return stored === undefined ? undefined : fromStored(stored)
   },
 }
 
-function storedOf(record: GroupRecord): StoredGroupRecord {
+function toStored(record: GroupRecord): StoredGroupRecord {
   const { groupId: group } = record
   if (record.type === 'classicGroup') {
     return { type: 'groupMetadata', key: { group }, value: record.value }
   }
-  if (record.type !== 'offset') return storedConsumerRecord(record)
+  if (record.type !== 'offset') return toStoredConsumerRecord(record)
   const { topic, partition } = record
   return { type: 'offsetCommit', key: { group, topic, partition }, value: record.value }
 }
 
-function recordOf(stored: StoredGroupRecord): GroupRecord | undefined {
+function fromStored(stored: StoredGroupRecord): GroupRecord | undefined {
   switch (stored.type) {
     case 'groupMetadata':
       return { type: 'classicGroup', groupId: stored.key.group, value: stored.value }
@@ -32,6 +32,6 @@ function recordOf(stored: StoredGroupRecord): GroupRecord | undefined {
       return { type: 'offset', groupId, topic, partition, value: stored.value }
     }
     default:
-      return consumerRecordOf(stored)
+      return fromStoredConsumerRecord(stored)
   }
 }

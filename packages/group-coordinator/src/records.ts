@@ -1,10 +1,10 @@
 /** The records of `__consumer_offsets`. A null value deletes the key. */
-import type { NamedPartition } from '@naru/model'
+import type { TopicPartition } from '@naru/model'
 import type { ClassicGroupValue } from './classic/classic-record.ts'
 import type { ConsumerRecord } from './consumer/index.ts'
 import type { CommittedOffset } from './offsets/committed-offsets.ts'
 
-export interface OffsetRecord extends NamedPartition {
+export interface OffsetRecord extends TopicPartition {
   readonly type: 'offset'
   readonly groupId: string
   readonly value: CommittedOffset | null

@@ -1,15 +1,14 @@
-/** Settings of groups. */
 export interface GroupSettings {
-  /** `group.initial.rebalance.delay.ms`: the first members of an empty group wait for more. */
+  /** `group.initial.rebalance.delay.ms` */
   readonly initialRebalanceDelayMs: number
   /** `group.min.session.timeout.ms` */
-  readonly sessionTimeoutMsMin: number
+  readonly minSessionTimeoutMs: number
   /** `group.max.session.timeout.ms` */
-  readonly sessionTimeoutMsMax: number
+  readonly maxSessionTimeoutMs: number
   /** `group.max.size` */
-  readonly membersMax: number
+  readonly maxMembers: number
   /** `offset.metadata.max.bytes` */
-  readonly offsetMetadataBytesMax: number
+  readonly maxOffsetMetadataBytes: number
   /** `offsets.retention.minutes`: how long unused offsets are kept. */
   readonly offsetsRetentionMs: number
   /** `offsets.retention.check.interval.ms` */
@@ -17,51 +16,56 @@ export interface GroupSettings {
   readonly consumer: ConsumerGroupSettings
 }
 
-/** What a group may have for itself. */
-export interface ConsumerGroupTimes {
+/** Timeouts and intervals that can be overridden per group. */
+export interface ConsumerGroupTimeouts {
   /** `group.consumer.session.timeout.ms` */
   readonly sessionTimeoutMs: number
   /** `group.consumer.heartbeat.interval.ms` */
   readonly heartbeatIntervalMs: number
-  /** `group.consumer.assignment.interval.ms`: least time between two assignments. */
+  /**
+   * `group.consumer.assignment.interval.ms`: minimum time between target assignment computations.
+   */
   readonly assignmentIntervalMs: number
 }
 
 /** Settings of the consumer protocol (KIP-848). */
-export interface ConsumerGroupSettings extends ConsumerGroupTimes {
-  /** Settings of a single group. Undefined without any. */
-  readonly ownTimesOf: (groupId: string) => ConsumerGroupTimes | undefined
-  /** `naru.group.consumer.waiting.heartbeat.interval.ms`: the same for a member that waits for partitions of others. */
+export interface ConsumerGroupSettings extends ConsumerGroupTimeouts {
+  /** Returns the group's config overrides, or undefined if it has none. */
+  readonly groupOverrides: (groupId: string) => ConsumerGroupTimeouts | undefined
+  /**
+   * `naru.group.consumer.waiting.heartbeat.interval.ms`: heartbeat interval of a member awaiting
+   * partitions.
+   */
   readonly waitingIntervalMs: number
   /** `group.consumer.max.size` */
-  readonly membersMax: number
-  /** `group.consumer.assignors`: members may ask for these; the first is for those that do not ask. */
+  readonly maxMembers: number
+  /** `group.consumer.assignors`: the supported assignors. The first is the default. */
   readonly assignors: readonly string[]
-  /** `group.consumer.migration.policy`: whether a group with members changes its protocol with them. */
+  /** `group.consumer.migration.policy`: the permitted online upgrades and downgrades. */
   readonly migrationPolicy: string
 }
 
-export function timesOf(groupId: string, { consumer }: GroupSettings): ConsumerGroupTimes {
-  return consumer.ownTimesOf(groupId) ?? consumer
+export function groupTimeouts(groupId: string, { consumer }: GroupSettings): ConsumerGroupTimeouts {
+  return consumer.groupOverrides(groupId) ?? consumer
 }
 
-/** The defaults of Kafka, where it has the setting. */
+/** Matches Kafka's defaults for the settings that Kafka has. */
 export const defaultGroupSettings: GroupSettings = {
   initialRebalanceDelayMs: 3_000,
-  sessionTimeoutMsMin: 6_000,
-  sessionTimeoutMsMax: 1_800_000,
-  membersMax: 2_147_483_647,
-  offsetMetadataBytesMax: 4_096,
+  minSessionTimeoutMs: 6_000,
+  maxSessionTimeoutMs: 1_800_000,
+  maxMembers: 2_147_483_647,
+  maxOffsetMetadataBytes: 4_096,
   offsetsRetentionMs: 7 * 24 * 60 * 60_000,
   retentionCheckMs: 600_000,
   consumer: {
     sessionTimeoutMs: 45_000,
     heartbeatIntervalMs: 5_000,
     waitingIntervalMs: 500,
-    membersMax: 2_147_483_647,
+    maxMembers: 2_147_483_647,
     assignors: ['uniform', 'range'],
     assignmentIntervalMs: 1_000,
-    ownTimesOf: () => undefined,
+    groupOverrides: () => undefined,
     migrationPolicy: 'bidirectional',
   },
 }

@@ -38,8 +38,11 @@ const maxCommitOffsets = 25_000
 /** Every offset record repeats the group id, so the records can be far larger than the request. */
 export function isCommitTooLarge({ groupId, offsets }: CommitRequest): boolean {
   const repeated = offsets.length * (overheadBytes + stringSize(groupId))
-  const own = sum(offsets, ({ topic, metadata }) => stringSize(topic) + stringSize(metadata))
-  return offsets.length > maxCommitOffsets || repeated + own > maxBytes
+  const offsetBytes = sum(
+    offsets,
+    ({ topic, metadata }) => stringSize(topic) + stringSize(metadata),
+  )
+  return offsets.length > maxCommitOffsets || repeated + offsetBytes > maxBytes
 }
 
 /** Includes those of a consumer group, which a downgrade puts into one record. */

@@ -3,9 +3,9 @@ import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import { expect, it } from 'vitest'
 import { type ApiPorts, createApiServer } from './api-server.ts'
 
-it('lets the broker work while it is being made: clients come when another broker has died', async () => {
-  let turns = 0
-  const counting = setInterval(() => turns++, 0)
+it('yields to the event loop during startup, which often coincides with a failover', async () => {
+  let ticks = 0
+  const timer = setInterval(() => ticks++, 0)
   const server = await createApiServer({
     cluster: { address: { host: '127.0.0.1', port: 1 }, transport: tcpTransport },
     known: {},
@@ -13,9 +13,9 @@ it('lets the broker work while it is being made: clients come when another broke
     random: systemRandom,
     logger: silentLogger,
     keepaliveMs: 20_000,
-    streamsMax: 1,
+    maxStreams: 1,
   } as unknown as ApiPorts)
-  clearInterval(counting)
+  clearInterval(timer)
   await server.close()
-  expect(turns).toBeGreaterThan(5)
+  expect(ticks).toBeGreaterThan(5)
 })

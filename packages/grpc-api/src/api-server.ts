@@ -1,62 +1,68 @@
-/** All that loads gRPC: imported when the first client comes. */
+/** Everything that depends on the gRPC library. Imported lazily, on the first connection. */
 import type { Socket } from 'node:net'
-import { type Address, type ByteTransport, pause } from '@naru/base'
-import { clientOf, type WriteHere } from '@naru/client'
+import { type Address, type ByteTransport, sleep } from '@naru/base'
+import { createClient, type LocalAppend } from '@naru/client'
 import { HealthImplementation } from 'grpc-health-check'
 import { type AdminPorts, adminServices } from './admin/admin-services.ts'
-import { CallsInWork } from './calls/calls-in-work.ts'
+import { InFlightCalls } from './calls/in-flight-calls.ts'
 import { addService } from './calls/service.ts'
 import type { CallPorts } from './calls/unary-call.ts'
 import { type DataPorts, dataServices } from './data/data-services.ts'
-import { type LimitedServerOptions, limitedServer, messageBytesMax } from './limited-server.ts'
+import { type LimitedServerOptions, limitedServer, maxMessageBytes } from './limited-server.ts'
 import { addReflection } from './reflection.ts'
 
-/** How long calls in work may take when the server stops. */
-const drainMsMax = 5_000
+/** Grace period for in-flight calls on shutdown. */
+const drainTimeoutMs = 5_000
 
-/** This broker's own metadata cost little to ask for, and are behind for a moment only. */
-const metadataTimes = { missingMs: 2_000, topicMaxAgeMs: 1_000 }
+/** Metadata requests to the local broker are cheap, and its metadata is only briefly stale. */
+const metadataOptions = { unknownTopicTimeoutMs: 2_000, metadataMaxAgeMs: 1_000 }
 
 export interface ApiPorts
-  extends Omit<CallPorts, 'inWork'>,
+  extends Omit<CallPorts, 'inFlight'>,
     Omit<AdminPorts, 'client'>,
     LimitedServerOptions,
-    Pick<DataPorts, 'known' | 'acceptKafka' | 'streamsMax'> {
-  /** Where this broker takes requests of the Kafka protocol: what concerns others, too, it asks there as anybody else would. */
+    Pick<DataPorts, 'known' | 'acceptKafka' | 'maxStreams'> {
+  /**
+   * The local broker's Kafka listener. Cluster-wide operations go through it like the requests of
+   * any other client.
+   */
   readonly cluster: {
     readonly address: Address
     readonly transport: Pick<ByteTransport, 'connect'>
-    readonly writeHere?: WriteHere | undefined
+    readonly appendLocal?: LocalAppend | undefined
   }
 }
 
 export interface ApiServer {
-  /** Serves a connection. */
+  /** Serves an accepted connection. */
   inject(socket: Socket): void
-  /** Tells watchers, takes no new calls, and lets those in work be answered. Connections close when their calls are over. */
+  /**
+   * Notifies watchers, rejects new calls and waits for in-flight calls. Each connection closes when
+   * its calls have completed.
+   */
   drain(): Promise<void>
-  /** Breaks off what is left. */
+  /** Cancels the remaining calls. */
   close(): Promise<void>
 }
 
-/** The broker does other work between two services. */
+/** Yields to the event loop after loading each service, so the broker stays responsive. */
 export async function createApiServer(ports: ApiPorts): Promise<ApiServer> {
   const { server, inject } = limitedServer(ports)
-  const inWork = new CallsInWork()
+  const inFlight = new InFlightCalls()
   const stopping = new AbortController()
-  const calls = { ...ports, inWork, stopping: stopping.signal }
+  const calls = { ...ports, inFlight, stopping: stopping.signal }
   const { cluster, clock, random } = ports
-  const settings = { clientId: 'naru-grpc', ...metadataTimes }
-  const connect = () => clientOf([cluster.address], { ...cluster, clock, random, ...settings })
-  // Who reads would wait behind all the bytes that others write.
+  const settings = { clientId: 'naru-grpc', ...metadataOptions }
+  const connect = () => createClient([cluster.address], { ...cluster, clock, random, ...settings })
+  // Separate clients keep reads from queueing behind produce requests.
   const [client, writer] = [connect(), connect()]
   const services = [
     ...adminServices({ ...ports, client }),
-    ...dataServices({ ...ports, client, writer, messageBytesMax }),
+    ...dataServices({ ...ports, client, writer, maxMessageBytes }),
   ]
   for (const service of services) {
     addService(server, calls, service)
-    await new Promise<void>((next) => clock.afterTurn(next))
+    await new Promise<void>((next) => clock.setImmediate(next))
   }
   const names = ['', ...services.map(({ name }) => name)]
   const health = new HealthImplementation(
@@ -70,13 +76,13 @@ export async function createApiServer(ports: ApiPorts): Promise<ApiServer> {
     drain: async () => {
       for (const name of names) health.setStatus(name, 'NOT_SERVING')
       stopping.abort()
-      // It calls back before the calls are over: whether they are is counted here.
+      // The callback fires before the calls complete, so in-flight calls are counted separately.
       server.tryShutdown(() => {})
-      await Promise.race([inWork.whenIdle(), pause(clock, drainMsMax)])
+      await Promise.race([inFlight.whenIdle(), sleep(clock, drainTimeoutMs)])
     },
     close: async () => {
       server.forceShutdown()
-      await Promise.all([client, writer].map((each) => each[Symbol.asyncDispose]()))
+      await Promise.all([client, writer].map((kafkaClient) => kafkaClient[Symbol.asyncDispose]()))
     },
   }
 }

@@ -1,17 +1,17 @@
-/** Where a broker is reached, as it has registered. */
-import { addressText } from '@naru/client'
+/** The endpoints in a broker's registration. */
+import { formatAddress } from '@naru/client'
 import type { BrokerImage } from '@naru/metadata'
 import { grpcListener } from './grpc-listener.ts'
 
-/** Empty where there is none. */
+/** Returns an empty string if the broker has no gRPC listener. */
 export function grpcAddressOf(broker: BrokerImage | undefined): string {
-  const found = broker?.endpoints.find(({ listener }) => listener === grpcListener)
-  return found === undefined ? '' : addressText(found)
+  const endpoint = broker?.endpoints.find(({ listener }) => listener === grpcListener)
+  return endpoint === undefined ? '' : formatAddress(endpoint)
 }
 
-/** For clients of the Kafka protocol; the names of those for others have a dot. */
+/** The Kafka protocol listeners. All other listeners have a dot in their name. */
 export function kafkaListenersOf({ endpoints }: BrokerImage): { name: string; address: string }[] {
   return endpoints
     .filter(({ listener }) => !listener.includes('.'))
-    .map(({ listener, ...address }) => ({ name: listener, address: addressText(address) }))
+    .map(({ listener, ...address }) => ({ name: listener, address: formatAddress(address) }))
 }

@@ -24,7 +24,7 @@ import { TcpProxy } from '../../../test/support/tcp-proxy.ts'
 import type { AdminPorts } from './admin/admin-services.ts'
 import type { QuorumAdmin } from './admin/cluster-service.ts'
 import type { PartitionExplainer } from './admin/partition-service.ts'
-import type { KnownCluster } from './calls/known-cluster.ts'
+import type { LocalMetadata } from './calls/local-metadata.ts'
 import { createGrpcApi } from './index.ts'
 
 const path = (relative: string) => fileURLToPath(new URL(relative, import.meta.url))
@@ -38,12 +38,12 @@ const options: Options = {
 
 type Unary = (
   request: object,
-  callback: (error: grpc.ServiceError | null, answer: object) => void,
+  callback: (error: grpc.ServiceError | null, response: object) => void,
 ) => grpc.ClientUnaryCall
 type AnyClient = grpc.Client & Record<string, Unary>
 
 const never = () => new Promise<never>(() => {})
-const idle: QuorumAdmin = {
+const hangingAdmin: QuorumAdmin = {
   health: never,
   quorum: never,
   transferLeader: never,
@@ -51,35 +51,34 @@ const idle: QuorumAdmin = {
   removeVoter: never,
 }
 
-/** Nothing happens. */
-const quiet: EventWatcher = { watch: async function* () {} }
+const noEvents: EventWatcher = { watch: async function* () {} }
 
-const unknowing: PartitionExplainer = {
-  explain: () => ({ error: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message: 'There is none' }),
+const noPartitions: PartitionExplainer = {
+  explain: () => ({ error: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message: 'Unknown partition' }),
   progress: () => [],
-  foresight: { elect: never, reassign: never },
+  dryRun: { elect: never, reassign: never },
 }
 
-const nobody = { address: { host: '127.0.0.1', port: 1 }, transport: tcpTransport }
+const unreachableCluster = { address: { host: '127.0.0.1', port: 1 }, transport: tcpTransport }
 
-const open: (grpc.Client | AsyncDisposable)[] = []
+const resources: (grpc.Client | AsyncDisposable)[] = []
 afterEach(async () => {
-  for (const each of open.splice(0).reverse()) {
-    if (each instanceof grpc.Client) each.close()
-    else await each[Symbol.asyncDispose]()
+  for (const item of resources.splice(0).reverse()) {
+    if (item instanceof grpc.Client) item.close()
+    else await item[Symbol.asyncDispose]()
   }
 })
 
 async function serve(
   admin: Partial<QuorumAdmin>,
-  other: {
+  overrides: {
     clock?: Clock
     logger?: Logger
     quota?: ConnectionQuota
     maxIdleMs?: number
     events?: EventWatcher
     partitions?: PartitionExplainer
-    known?: KnownCluster
+    known?: LocalMetadata
     keepaliveMs?: number
   } = {},
 ) {
@@ -88,21 +87,21 @@ async function serve(
     address: { host: '127.0.0.1', port: 0 },
     quota: unlimitedConnections,
     maxIdleMs: 600_000,
-    streamsMax: 10,
+    maxStreams: 10,
     keepaliveMs: 20_000,
     clock: systemClock,
     random: systemRandom,
     logger: silentLogger,
-    admin: { ...idle, ...admin },
-    events: quiet,
-    partitions: unknowing,
-    cluster: nobody,
+    admin: { ...hangingAdmin, ...admin },
+    events: noEvents,
+    partitions: noPartitions,
+    cluster: unreachableCluster,
     acceptKafka: () => {},
-    known: {} as KnownCluster,
+    known: {} as LocalMetadata,
     health: {} as AdminPorts['health'],
-    ...other,
+    ...overrides,
   })
-  open.push(api)
+  resources.push(api)
   return api
 }
 
@@ -118,7 +117,7 @@ function clientOf(
     'grpc.use_local_subchannel_pool': 1,
     ...channel,
   })
-  open.push(client)
+  resources.push(client)
   return client as unknown as AnyClient
 }
 
@@ -134,7 +133,7 @@ const retrying = {
 }
 
 interface Outcome {
-  readonly answer?: object
+  readonly response?: object
   readonly error?: grpc.ServiceError
   readonly headers: Record<string, unknown>
 }
@@ -142,8 +141,8 @@ interface Outcome {
 function call(client: AnyClient, method: string, request: object = {}): Promise<Outcome> {
   return new Promise((resolve) => {
     let headers: Record<string, unknown> = {}
-    const started = client[method]!(request, (error, answer) => {
-      resolve(error === null ? { answer, headers } : { error, headers: error.metadata.getMap() })
+    const started = client[method]!(request, (error, response) => {
+      resolve(error === null ? { response, headers } : { error, headers: error.metadata.getMap() })
     })
     started.on('metadata', (metadata) => {
       headers = metadata.getMap()
@@ -152,7 +151,7 @@ function call(client: AnyClient, method: string, request: object = {}): Promise<
 }
 
 describe('ClusterService', () => {
-  it('gives the health, with and without a leader', async () => {
+  it('returns the cluster health with and without a quorum leader', async () => {
     let leaderId = 0
     const { address } = await serve({
       health: async () => ({
@@ -170,12 +169,12 @@ describe('ClusterService', () => {
       offlinePartitions: 3,
       underReplicatedPartitions: 4,
     }
-    expect((await call(client, 'GetHealth')).answer).toEqual({ quorumLeaderId: 0, ...known })
+    expect((await call(client, 'GetHealth')).response).toEqual({ quorumLeaderId: 0, ...known })
     leaderId = -1
-    expect((await call(client, 'GetHealth')).answer).toEqual(known)
+    expect((await call(client, 'GetHealth')).response).toEqual(known)
   })
 
-  it('gives the quorum', async () => {
+  it('returns the quorum status', async () => {
     const replica = { directoryId: 'd', lastFetchMs: 1_700_000_000_123, lastCaughtUpMs: -1 }
     const { address } = await serve({
       quorum: async () => ({
@@ -191,7 +190,7 @@ describe('ClusterService', () => {
       lastFetchTime: { seconds: '1700000000', nanos: 123_000_000 },
       lastCaughtUpTime: null,
     }
-    expect((await call(clusterClient(address.port), 'GetQuorum')).answer).toEqual({
+    expect((await call(clusterClient(address.port), 'GetQuorum')).response).toEqual({
       leaderId: 1,
       leaderEpoch: 7,
       highWatermark: '9007199254740993',
@@ -200,46 +199,49 @@ describe('ClusterService', () => {
     })
   })
 
-  it('passes on what is asked for', async () => {
-    const asked: unknown[] = []
+  it('forwards quorum changes to the admin', async () => {
+    const requests: unknown[] = []
     const { address } = await serve({
-      transferLeader: async (nodeId) => void asked.push(nodeId),
-      addVoter: async (voter) => void asked.push(voter),
-      removeVoter: async (voter) => void asked.push(voter),
+      transferLeader: async (nodeId) => void requests.push(nodeId),
+      addVoter: async (voter) => void requests.push(voter),
+      removeVoter: async (voter) => void requests.push(voter),
     })
     const client = clusterClient(address.port)
     const voter = { nodeId: 2, directoryId: 'dir' }
-    expect((await call(client, 'TransferQuorumLeader', { nodeId: 3 })).answer).toEqual({})
-    expect((await call(client, 'AddVoter', voter)).answer).toEqual({})
-    expect((await call(client, 'RemoveVoter', voter)).answer).toEqual({})
-    expect(asked).toEqual([3, voter, voter])
+    expect((await call(client, 'TransferQuorumLeader', { nodeId: 3 })).response).toEqual({})
+    expect((await call(client, 'AddVoter', voter)).response).toEqual({})
+    expect((await call(client, 'RemoveVoter', voter)).response).toEqual({})
+    expect(requests).toEqual([3, voter, voter])
   })
 
   it.each([
-    ['AddVoter', { nodeId: 1 }, 'The directory id is missing'],
-    ['RemoveVoter', { nodeId: -1, directoryId: 'd' }, 'A node id is 0 or more'],
-    ['TransferQuorumLeader', { nodeId: -2 }, 'A node id is 0 or more'],
-  ])('%s refuses %o without asking', async (method, request, message) => {
+    ['AddVoter', { nodeId: 1 }, 'directory_id is required'],
+    ['RemoveVoter', { nodeId: -1, directoryId: 'd' }, 'node_id must be >= 0, got -1'],
+    ['TransferQuorumLeader', { nodeId: -2 }, 'node_id must be >= 0, got -2'],
+  ])('%s rejects %o without calling the admin', async (method, request, message) => {
     const { address } = await serve({})
     const { error } = await call(clusterClient(address.port), method, request)
     expect(error).toMatchObject({ code: grpc.status.INVALID_ARGUMENT, details: message })
   })
 
   it.each(['GetQuorum', 'TransferQuorumLeader', 'AddVoter', 'RemoveVoter'])(
-    '%s gives a refusal as a status with details',
+    '%s returns a rejection as a status with details',
     async (method) => {
-      const refuse = async () => ({ error: kafkaErrors.NOT_CONTROLLER, message: 'Broker 2 leads' })
+      const reject = async () => ({
+        error: kafkaErrors.NOT_CONTROLLER,
+        message: 'Broker 2 is the leader',
+      })
       const { address } = await serve({
-        quorum: refuse,
-        transferLeader: refuse,
-        addVoter: refuse,
-        removeVoter: refuse,
+        quorum: reject,
+        transferLeader: reject,
+        addVoter: reject,
+        removeVoter: reject,
       })
       const request = { nodeId: 1, directoryId: 'd' }
       const { error, headers } = await call(clusterClient(address.port), method, request)
       expect(error).toMatchObject({
         code: grpc.status.FAILED_PRECONDITION,
-        details: 'Broker 2 leads',
+        details: 'Broker 2 is the leader',
       })
       const [details] = error!.metadata.get('grpc-status-details-bin') as Buffer[]
       expect(String(details)).toContain('NOT_CONTROLLER')
@@ -263,21 +265,21 @@ describe('PartitionService', () => {
       ...{ nodeId: 2, isAvailable: false, isAdded: true, isRemoved: false, reason: 'r' },
       state: 'eligible' as const,
     }
-    const at = { timestampMs: 1_700_000_000_123, cause: 'stopped' }
-    const election = { leader: -1, previous: 0, leaderEpoch: 4, isUnclean: false, ...at }
-    const isrChange = { left: [2], joined: [], ...at }
+    const change = { timestampMs: 1_700_000_000_123, cause: 'stopped' }
+    const election = { leader: -1, previous: 0, leaderEpoch: 4, isUnclean: false, ...change }
+    const isrChange = { left: [2], joined: [], ...change }
     const past = { election, isrChange }
-    const sentences = ['Nobody leads.']
-    const explained = { topic: 'orders', partition: image, replicas: [replica], past, sentences }
-    const explain = (named: object) => {
-      expect(named).toEqual({ topic: 'orders', partition: 3 })
-      return explained
+    const sentences = ['The partition has no leader.']
+    const explanation = { topic: 'orders', partition: image, replicas: [replica], past, sentences }
+    const explain = (topicPartition: object) => {
+      expect(topicPartition).toEqual({ topic: 'orders', partition: 3 })
+      return explanation
     }
-    const { address } = await serve({}, { partitions: { ...unknowing, explain } })
+    const { address } = await serve({}, { partitions: { ...noPartitions, explain } })
     const time = { seconds: '1700000000', nanos: 123_000_000 }
     const request = { topic: 'orders', partition: 3 }
-    const { answer } = await call(partitionClient(address.port), 'ExplainPartition', request)
-    expect(answer).toEqual({
+    const { response } = await call(partitionClient(address.port), 'ExplainPartition', request)
+    expect(response).toEqual({
       ...{ topic: 'orders', partition: 3, leaderEpoch: 4, partitionEpoch: 5 },
       minInsyncReplicas: 2,
       replicas: [{ ...replica, state: 'REPLICA_STATE_ELIGIBLE' }],
@@ -289,22 +291,22 @@ describe('PartitionService', () => {
     })
   })
 
-  it('tells how far those that lead here have come, in whole 64-bit numbers', async () => {
-    const far = { logEndOffset: 2n ** 60n + 1n, highWatermark: 2n ** 60n }
+  it('reports the progress of locally led partitions with exact 64-bit offsets', async () => {
+    const offsets = { logEndOffset: 2n ** 60n + 1n, highWatermark: 2n ** 60n }
     const followers = [{ nodeId: 2, logEndOffset: 2n ** 60n }]
-    const progress = { topic: 'orders', partition: 3, sizeBytes: 5, ...far, followers }
-    const partitions = { ...unknowing, progress: () => [progress] }
+    const progress = { topic: 'orders', partition: 3, sizeBytes: 5, ...offsets, followers }
+    const partitions = { ...noPartitions, progress: () => [progress] }
     const { address } = await serve({}, { partitions })
-    const { answer } = await call(partitionClient(address.port), 'GetProgress', {})
-    const told = {
+    const { response } = await call(partitionClient(address.port), 'GetProgress', {})
+    const expected = {
       ...{ topic: 'orders', partition: 3, sizeBytes: '5' },
       ...{ logEndOffset: '1152921504606846977', highWatermark: '1152921504606846976' },
       followers: [{ nodeId: 2, logEndOffset: '1152921504606846976' }],
     }
-    expect(answer).toEqual({ partitions: [told] })
+    expect(response).toEqual({ partitions: [expected] })
   })
 
-  it('refuses what is not named, and what is not there', async () => {
+  it('rejects a missing topic name and an unknown partition', async () => {
     const { address } = await serve({})
     const client = partitionClient(address.port)
     const unnamed = await call(client, 'ExplainPartition', {})
@@ -314,19 +316,19 @@ describe('PartitionService', () => {
   })
 })
 
-it('says what would become of partitions and brokers, and asks nobody to do it', async () => {
-  const named = { topic: 'orders', partition: 0 }
-  const refusal = { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: 'No broker 9' }
-  const foresight: PartitionExplainer['foresight'] = {
-    elect: async () => [{ ...named, refusal }],
+it('validate_only reports the outcome of partition and broker changes without applying them', async () => {
+  const topicPartition = { topic: 'orders', partition: 0 }
+  const rejection = { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: 'No broker 9' }
+  const dryRun: PartitionExplainer['dryRun'] = {
+    elect: async () => [{ ...topicPartition, rejection }],
     reassign: async ([move]) => [
-      { ...named, refusal: move?.replicas?.includes(9) ? refusal : undefined },
+      { ...topicPartition, rejection: move?.replicas?.includes(9) ? rejection : undefined },
     ],
   }
   const topics = new Map([['orders', { name: 'orders', partitions: [{}] }]])
   const brokers = new Map([[3, { nodeId: 3 }]])
-  const known = { image: { topics, brokers } } as unknown as KnownCluster
-  const { address } = await serve({}, { known, partitions: { ...unknowing, foresight } })
+  const known = { image: { topics, brokers } } as unknown as LocalMetadata
+  const { address } = await serve({}, { known, partitions: { ...noPartitions, dryRun } })
   const clientFor = (name: string) =>
     clientOf(
       address.port,
@@ -335,18 +337,22 @@ it('says what would become of partitions and brokers, and asks nobody to do it',
     )
   const partitions = clientFor('partition')
   const move = (replicaIds: number[]) =>
-    call(partitions, 'MovePartition', { ...named, replicaIds, validateOnly: true })
-  expect((await move([1])).answer).toEqual({ operation: null })
+    call(partitions, 'MovePartition', { ...topicPartition, replicaIds, validateOnly: true })
+  expect((await move([1])).response).toEqual({ operation: null })
   expect((await move([9])).error).toMatchObject({ code: 3, details: 'No broker 9' })
   const elected = await call(partitions, 'ElectLeaders', { topic: 'orders', validateOnly: true })
-  const outcome = { ...named, reason: 'INVALID_REPLICA_ASSIGNMENT', message: 'No broker 9' }
-  expect(elected.answer).toEqual({ outcomes: [outcome] })
-  const gone = { nodeId: 3, validateOnly: true }
-  expect((await call(clientFor('broker'), 'UnregisterBroker', gone)).answer).toEqual({})
+  const outcome = {
+    ...topicPartition,
+    reason: 'INVALID_REPLICA_ASSIGNMENT',
+    message: 'No broker 9',
+  }
+  expect(elected.response).toEqual({ outcomes: [outcome] })
+  const unregister = { nodeId: 3, validateOnly: true }
+  expect((await call(clientFor('broker'), 'UnregisterBroker', unregister)).response).toEqual({})
 })
 
 describe('a call', () => {
-  it('that fails tells the client an id, and the log the reason', async () => {
+  it('that fails returns a request id and logs the cause', async () => {
     const logged: unknown[] = []
     const logger: Logger = { ...silentLogger, error: (...line) => void logged.push(line) }
     const boom = new Error('secret')
@@ -366,7 +372,7 @@ describe('a call', () => {
     ])
   })
 
-  it('that fails is repeated by gRPC itself where the client wants that', async () => {
+  it('that fails is retried by a client with a gRPC retry policy', async () => {
     let calls = 0
     const health = async () => {
       if (++calls < 3) throw new NaruError('NARU_UNREACHABLE', 'gone')
@@ -379,12 +385,12 @@ describe('a call', () => {
       }
     }
     const { address } = await serve({ health })
-    const { answer } = await call(clusterClient(address.port, retrying), 'GetHealth')
-    expect(answer).toMatchObject({ quorumLeaderId: 1 })
+    const { response } = await call(clusterClient(address.port, retrying), 'GetHealth')
+    expect(response).toMatchObject({ quorumLeaderId: 1 })
     expect(calls).toBe(3)
   })
 
-  it('without a deadline is given one', async () => {
+  it('without a deadline gets the default timeout', async () => {
     const started = Promise.withResolvers<void>()
     let fire = () => {}
     const clock: Clock = {
@@ -406,25 +412,28 @@ describe('a call', () => {
     const { error } = await outcome
     expect(error).toMatchObject({
       code: grpc.status.DEADLINE_EXCEEDED,
-      details: 'Not done in 30000 ms',
+      details: 'The request timed out after 30000 ms',
     })
   })
 
-  it.each([986, 987])('is answered whatever was named, in 8 KiB: %i and more', async (length) => {
-    const message = `There is no ${'x'.repeat(length)}\u{1f600}${'\ud55c'.repeat(100_000)}`
-    const metadata = { topic: message }
-    const explain = () => ({ error: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message, metadata })
-    const { address } = await serve({}, { partitions: { ...unknowing, explain } })
-    const file = 'naru/admin/v1/partition.proto'
-    const client = clientOf(address.port, file, 'naru.admin.v1.PartitionService')
-    const { error } = await call(client, 'ExplainPartition', { topic: 't' })
-    expect(error).toMatchObject({ code: grpc.status.NOT_FOUND })
-    const [details] = error!.metadata.get('grpc-status-details-bin') as [Buffer]
-    const trailerBytes = encodeURI(error!.details).length + details.toString('base64').length
-    expect(trailerBytes).toBeLessThan(8_000)
-  })
+  it.each([986, 987])(
+    'keeps its trailers under 8 KiB with multi-byte text after %i characters',
+    async (length) => {
+      const message = `There is no ${'x'.repeat(length)}\u{1f600}${'\ud55c'.repeat(100_000)}`
+      const metadata = { topic: message }
+      const explain = () => ({ error: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message, metadata })
+      const { address } = await serve({}, { partitions: { ...noPartitions, explain } })
+      const file = 'naru/admin/v1/partition.proto'
+      const client = clientOf(address.port, file, 'naru.admin.v1.PartitionService')
+      const { error } = await call(client, 'ExplainPartition', { topic: 't' })
+      expect(error).toMatchObject({ code: grpc.status.NOT_FOUND })
+      const [details] = error!.metadata.get('grpc-status-details-bin') as [Buffer]
+      const trailerBytes = encodeURI(error!.details).length + details.toString('base64').length
+      expect(trailerBytes).toBeLessThan(8_000)
+    },
+  )
 
-  it('that nobody waits for does not hold up the end', async () => {
+  it('that was cancelled does not delay shutdown', async () => {
     const started = Promise.withResolvers<void>()
     const health = () => {
       started.resolve()
@@ -440,14 +449,14 @@ describe('a call', () => {
     await api[Symbol.asyncDispose]()
   })
 
-  it('ends when its client is heard no more', async () => {
-    const begun = Promise.withResolvers<void>()
+  it('ends when its client misses a keepalive', async () => {
+    const started = Promise.withResolvers<void>()
     const ended = Promise.withResolvers<void>()
     const events: EventWatcher = {
       watch: async function* (_, signal) {
         signal.addEventListener('abort', () => ended.resolve())
-        begun.resolve()
-        yield* quiet.watch(_, signal)
+        started.resolve()
+        yield* noEvents.watch(_, signal)
         await ended.promise
       },
     }
@@ -455,35 +464,35 @@ describe('a call', () => {
     await using proxy = await TcpProxy.start(address)
     const client = clusterClient(proxy.port)
     client['WatchEvents']!({}, () => {}).on('error', () => {})
-    await begun.promise
-    proxy.there.cut()
-    proxy.back.cut()
+    await started.promise
+    proxy.upstream.block()
+    proxy.downstream.block()
     await ended.promise
   })
 
-  it('in work is answered before the end', async () => {
+  it('in flight completes before shutdown', async () => {
     const started = Promise.withResolvers<void>()
-    const answer = Promise.withResolvers<undefined>()
+    const response = Promise.withResolvers<undefined>()
     const transferLeader = () => {
       started.resolve()
-      return answer.promise
+      return response.promise
     }
     const api = await serve({ transferLeader })
     const outcome = call(clusterClient(api.address.port), 'TransferQuorumLeader', { nodeId: 1 })
     await started.promise
     const end = api[Symbol.asyncDispose]()
-    answer.resolve(undefined)
-    expect((await outcome).answer).toEqual({})
+    response.resolve(undefined)
+    expect((await outcome).response).toEqual({})
     await end
   })
 })
 
 describe('the server', () => {
-  it('tells its health, and watchers of its end', async () => {
+  it('reports its health and notifies watchers on shutdown', async () => {
     const api = await serve({})
     const client = clientOf(api.address.port, healthProto, 'grpc.health.v1.Health')
     for (const service of ['', 'naru.admin.v1.ClusterService', 'naru.admin.v1.PartitionService']) {
-      expect((await call(client, 'Check', { service })).answer).toEqual({ status: 'SERVING' })
+      expect((await call(client, 'Check', { service })).response).toEqual({ status: 'SERVING' })
     }
     expect((await call(client, 'Check', { service: 'other' })).error?.code).toBe(5)
     const watch = client.makeServerStreamRequest(
@@ -492,18 +501,18 @@ describe('the server', () => {
       (bytes: Buffer) => bytes.at(-1),
       {},
     )
-    const seen: unknown[] = []
+    const statuses: unknown[] = []
     watch.on('error', () => {})
-    watch.on('data', (status) => seen.push(status))
+    watch.on('data', (status) => statuses.push(status))
     await once(watch, 'data')
-    const over = new Promise((resolve) => watch.on('status', resolve))
+    const ended = new Promise((resolve) => watch.on('status', resolve))
     await api[Symbol.asyncDispose]()
-    await over
+    await ended
     const [serving, notServing] = [1, 2]
-    expect(seen).toEqual([serving, notServing])
+    expect(statuses).toEqual([serving, notServing])
   })
 
-  it.each(['v1', 'v1alpha'])('reflects its services by %s', async (version) => {
+  it.each(['v1', 'v1alpha'])('serves reflection %s', async (version) => {
     const api = await serve({})
     const file = path(
       `${packages}/@grpc/reflection/build/proto/grpc/reflection/${version}/reflection.proto`,
@@ -514,34 +523,34 @@ describe('the server', () => {
       `grpc.reflection.${version}.ServerReflection`,
     ) as unknown as Record<string, () => grpc.ClientDuplexStream<object, object>>
     const stream = client['ServerReflectionInfo']!()
-    const ask = async (request: object): Promise<Record<string, Record<string, unknown>>> => {
+    const send = async (request: object): Promise<Record<string, Record<string, unknown>>> => {
       stream.write(request)
-      const [answer] = await once(stream, 'data')
-      return answer
+      const [response] = await once(stream, 'data')
+      return response
     }
-    expect((await ask({ listServices: '*' }))['listServicesResponse']).toEqual({
+    expect((await send({ listServices: '*' }))['listServicesResponse']).toEqual({
       service: expect.arrayContaining([
         { name: 'naru.admin.v1.ClusterService' },
         { name: 'naru.v1.ProducerService' },
         { name: 'grpc.health.v1.Health' },
       ]),
     })
-    const { fileDescriptorResponse } = await ask({
+    const { fileDescriptorResponse } = await send({
       fileContainingSymbol: 'naru.admin.v1.ClusterService',
     })
     const files = (fileDescriptorResponse!['fileDescriptorProto'] as Buffer[]).map(String)
-    // What the file imports comes with it, and is named in it.
-    expect(files.filter((each) => each.includes('naru.admin.v1'))).toHaveLength(1)
-    expect(files.find((each) => each.includes('naru.admin.v1'))).toContain(
+    // The file declares its imports, and the response includes them.
+    expect(files.filter((item) => item.includes('naru.admin.v1'))).toHaveLength(1)
+    expect(files.find((item) => item.includes('naru.admin.v1'))).toContain(
       'google/protobuf/timestamp.proto',
     )
-    expect(files.some((each) => each.includes('TimestampProto'))).toBe(true)
-    // Of the details of errors, which grpcurl would show as bytes otherwise.
+    expect(files.some((item) => item.includes('TimestampProto'))).toBe(true)
+    // Without the error detail types, grpcurl would print details as raw bytes.
     const symbol = { fileContainingSymbol: 'google.rpc.ErrorInfo' }
-    expect(await ask(symbol)).toHaveProperty('fileDescriptorResponse.fileDescriptorProto[0]')
-    const over = once(stream, 'status')
+    expect(await send(symbol)).toHaveProperty('fileDescriptorResponse.fileDescriptorProto[0]')
+    const ended = once(stream, 'status')
     stream.end()
-    await over
+    await ended
   })
 
   it('closes connections above the limit', async () => {
@@ -568,34 +577,34 @@ describe('the server', () => {
     socket.on('error', () => {})
     socket.end('GET / HTTP/1.1\r\n\r\n')
     await once(socket, 'close')
-    const { answer } = await call(clusterClient(api.address.port), 'TransferQuorumLeader')
-    expect(answer).toEqual({})
+    const { response } = await call(clusterClient(api.address.port), 'TransferQuorumLeader')
+    expect(response).toEqual({})
   })
 
-  it('says why it cannot listen', async () => {
+  it('reports the cause of a bind failure', async () => {
     const { address } = await serve({})
-    const taken = createGrpcApi({
+    const conflicting = createGrpcApi({
       memory: new MemoryPool(256 << 20, systemClock),
       address,
       quota: unlimitedConnections,
       maxIdleMs: 600_000,
-      streamsMax: 10,
+      maxStreams: 10,
       keepaliveMs: 20_000,
       clock: systemClock,
       random: systemRandom,
       logger: silentLogger,
-      admin: idle,
-      events: quiet,
-      partitions: unknowing,
-      cluster: nobody,
+      admin: hangingAdmin,
+      events: noEvents,
+      partitions: noPartitions,
+      cluster: unreachableCluster,
       acceptKafka: () => {},
-      known: {} as KnownCluster,
+      known: {} as LocalMetadata,
       health: {} as AdminPorts['health'],
     })
-    await expect(taken).rejects.toMatchObject({ name: 'TransportError', code: 'EADDRINUSE' })
+    await expect(conflicting).rejects.toMatchObject({ name: 'TransportError', code: 'EADDRINUSE' })
   })
 
-  it('loads gRPC when the first client comes', async () => {
+  it('loads gRPC lazily on the first connection', async () => {
     const script = `
       const { createRequire } = await import('node:module')
       const { createGrpcApi } = await import(${JSON.stringify(path('index.ts'))})
@@ -606,12 +615,12 @@ describe('the server', () => {
       const api = await createGrpcApi({
         address: { host: '127.0.0.1', port: 0 }, admin: {},
         quota: { admit: () => () => {} }, maxIdleMs: 600000,
-        cluster: { address: { host: '127.0.0.1', port: 1 } }, clock: { afterTurn: setImmediate },
+        cluster: { address: { host: '127.0.0.1', port: 1 } }, clock: { setImmediate: setImmediate },
         known: {},
       })
       const before = loaded()
       const socket = net.connect(api.address.port, '127.0.0.1')
-      await once(socket, 'data') // the settings of HTTP/2
+      await once(socket, 'data') // HTTP/2 SETTINGS frame
       console.log(before, loaded())
       process.exit()`
     const { stdout } = await promisify(execFile)(process.execPath, [

@@ -1,23 +1,26 @@
 import net from 'node:net'
-import { type Address, admitSocket, type ConnectionQuota, pause } from '@naru/base'
+import { type Address, admitSocket, type ConnectionQuota, sleep } from '@naru/base'
 import { listenOn } from '@naru/platform'
 import type { ApiPorts, ApiServer } from './api-server.ts'
 
 export interface GrpcApiOptions extends ApiPorts {
-  /** Port 0 picks a free one. */
+  /** Port 0 selects an ephemeral port. */
   readonly address: Address
   readonly quota: ConnectionQuota
 }
 
 export interface GrpcApi extends AsyncDisposable {
-  /** Where it listens. */
+  /** The bound address. */
   readonly address: Address
 }
 
-/** How long connections may take to close once their calls are over. */
-const lingerMsMax = 200
+/** How long connections may take to close after their calls have completed. */
+const lingerTimeoutMs = 200
 
-/** Listens for clients of the public gRPC API. gRPC itself is loaded when the first one comes: it costs more than the rest. */
+/**
+ * Listens for clients of the public gRPC API. The gRPC library is expensive to load, so it is
+ * loaded on the first connection.
+ */
 export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
   const sockets = new Set<net.Socket>()
   let server: Promise<ApiServer> | undefined
@@ -29,7 +32,7 @@ export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
     server ??= load(options)
     server.then(
       ({ inject }) => {
-        // It may have been evicted while gRPC was loading.
+        // The socket may have been evicted while gRPC was loading.
         if (!socket.destroyed) inject(socket)
       },
       (error: unknown) => {
@@ -45,7 +48,7 @@ export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
       const closed = new Promise<void>((resolve) => listener.close(() => resolve()))
       const started = await server?.catch(() => undefined)
       await started?.drain()
-      await Promise.race([closed, pause(options.clock, lingerMsMax)])
+      await Promise.race([closed, sleep(options.clock, lingerTimeoutMs)])
       await started?.close()
       for (const socket of sockets) socket.destroy()
       await closed
@@ -53,19 +56,22 @@ export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
   }
 }
 
-/** What takes longest to load. */
-const heavy = [
+/** The modules that are slowest to load. */
+const heavyModules = [
   () => import('@naru/client'),
   () => import('grpc-health-check'),
   () => import('./reflection.ts'),
   () => import('./data/data-services.ts'),
 ]
 
-/** Loads one part in a turn: all at once the broker would stand still, and just when the clients of a dead one come to it. */
+/**
+ * Loads one module per event-loop tick. Loading all at once would stall the broker, typically just
+ * as clients fail over to it.
+ */
 async function load(options: GrpcApiOptions): Promise<ApiServer> {
-  for (const part of heavy) {
-    await part()
-    await new Promise<void>((next) => options.clock.afterTurn(next))
+  for (const loadModule of heavyModules) {
+    await loadModule()
+    await new Promise<void>((next) => options.clock.setImmediate(next))
   }
   const { createApiServer } = await import('./api-server.ts')
   return createApiServer(options)

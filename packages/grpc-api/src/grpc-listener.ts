@@ -1,2 +1,2 @@
-/** Name under which a broker registers where gRPC clients reach it. */
+/** The listener name under which a broker registers its gRPC endpoint. */
 export const grpcListener = 'naru.grpc'

@@ -1,4 +1,4 @@
-/** The server of the library, with limits for what clients may have it hold. */
+/** A grpc-js server with limits on the resources that clients can consume. */
 import type { Socket } from 'node:net'
 import { Server, ServerCredentials } from '@grpc/grpc-js'
 import { type Clock, type Logger, type MemoryPool, type Random, TimeSlicer } from '@naru/base'
@@ -6,13 +6,15 @@ import { withWindow } from '@naru/rpc'
 import { chargeRequests } from './calls/received-bytes.ts'
 import { chargeResponses } from './calls/response-memory.ts'
 
-/** Of what a client sends. */
-export const messageBytesMax = 16 << 20
-/** Of a stream: how much a client may send before the broker has read it. */
+/** Maximum size of a request message. */
+export const maxMessageBytes = 16 << 20
+/** HTTP/2 flow-control window per stream. */
 const windowBytes = 1 << 20
 
 export interface LimitedServerOptions {
-  /** After which a client is asked for a sign of life, and in which it has to give one: nobody else tells of a cable that was pulled. */
+  /**
+   * Keepalive ping interval and timeout. Pings are the only way to detect a half-open connection.
+   */
   readonly keepaliveMs: number
   /** `connections.max.idle.ms`: a connection without calls is closed after this time. */
   readonly maxIdleMs: number
@@ -24,7 +26,7 @@ export interface LimitedServerOptions {
 
 export interface LimitedServer {
   readonly server: Server
-  /** Serves a connection. */
+  /** Serves an accepted connection. */
   readonly inject: (socket: Socket) => void
 }
 
@@ -38,13 +40,13 @@ export function limitedServer({
 }: LimitedServerOptions): LimitedServer {
   const server = new Server({
     'grpc.enable_channelz': 0,
-    'grpc.max_receive_message_length': messageBytesMax,
+    'grpc.max_receive_message_length': maxMessageBytes,
     'grpc.max_connection_idle_ms': Math.min(maxIdleMs, 2 ** 31 - 1),
     'grpc.keepalive_time_ms': keepaliveMs,
     'grpc.keepalive_timeout_ms': keepaliveMs,
     interceptors: [
       withWindow(windowBytes),
-      chargeRequests({ memory, random, maxMessageBytes: messageBytesMax }),
+      chargeRequests({ memory, random, maxMessageBytes }),
       chargeResponses(memory, new TimeSlicer(clock), logger),
     ],
   })

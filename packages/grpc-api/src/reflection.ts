@@ -10,26 +10,28 @@ import { ByteReader } from '@naru/base'
 
 const descriptorSet = new URL('../../../proto/descriptors.binpb', import.meta.url)
 
-/** Field 1 of `google.protobuf.FileDescriptorSet`, length-delimited: its only one. */
+/** Tag of the only field of `google.protobuf.FileDescriptorSet` (1, length-delimited). */
 const fileTag = 0x0a
 
 const method = 'ServerReflectionInfo'
 
-/** Tells clients which services there are, and how their messages look. Only tools ask, so it is prepared for the first one. */
+/**
+ * Adds server reflection. Only tools use it, so the descriptors are loaded on the first request.
+ */
 export function addReflection(server: Server): void {
   let prepared: readonly Version[] | undefined
   for (const [index, { definition }] of versionsOf(new ReflectionService({})).entries()) {
     server.addService(definition, {
       [method]: (call: ServerDuplexStream<object, object>) => {
         prepared ??= versionsOf(fullService())
-        const answer = prepared[index]?.implementation[method] as (stream: typeof call) => void
-        answer(call)
+        const handler = prepared[index]?.implementation[method] as (stream: typeof call) => void
+        handler(call)
       },
     })
   }
 }
 
-/** One of the service's two names. */
+/** One version of the reflection service: v1 or v1alpha. */
 interface Version {
   readonly definition: ServiceDefinition
   readonly implementation: UntypedServiceImplementation
@@ -48,7 +50,8 @@ function fullService(): ReflectionService {
   const fileDescriptorProtos: Buffer[] = []
   const reader = new ByteReader(readFileSync(descriptorSet))
   while (reader.remaining > 0) {
-    if (reader.int8() !== fileTag) throw new Error('proto/descriptors.binpb is no descriptor set')
+    if (reader.int8() !== fileTag)
+      throw new Error('proto/descriptors.binpb is not a FileDescriptorSet')
     fileDescriptorProtos.push(reader.bytes(reader.unsignedVarint()))
   }
   return new ReflectionService({ '': { fileDescriptorProtos } as never })

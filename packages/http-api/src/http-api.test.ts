@@ -6,11 +6,11 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Health } from './health-paths.ts'
 import { createHttpApi, type HttpApi } from './http-api.ts'
 
-const well: HealthReport = { isWell: true, status: 'ready', reasons: [] }
+const healthy: HealthReport = { isHealthy: true, status: 'ready', reasons: [] }
 const recovering: HealthReport = {
-  isWell: false,
+  isHealthy: false,
   status: 'recovering',
-  reasons: ['It recovers its logs'],
+  reasons: ['Log recovery is in progress'],
   recovery: { found: 9, recovered: 3, leftMs: 20 },
 }
 
@@ -19,9 +19,9 @@ let reports: Health
 
 beforeEach(async () => {
   reports = {
-    readiness: () => well,
-    clusterHealth: async () => well,
-    stopSafety: async () => well,
+    readiness: () => healthy,
+    clusterHealth: async () => healthy,
+    stopSafety: async () => healthy,
   }
   const health: Health = {
     readiness: () => reports.readiness(),
@@ -34,60 +34,60 @@ beforeEach(async () => {
 
 afterEach(() => api[Symbol.asyncDispose]())
 
-const ask = (path: string, init?: RequestInit) =>
+const request = (path: string, init?: RequestInit) =>
   fetch(`http://127.0.0.1:${api.address.port}${path}`, init)
 
-it('answers 200 where all is well, else 503 and why', async () => {
-  expect((await ask('/healthz/ready?from=probe')).status).toBe(200)
+it('responds 200 when healthy, and otherwise 503 with the reasons', async () => {
+  expect((await request('/healthz/ready?from=probe')).status).toBe(200)
   reports = { ...reports, readiness: () => recovering }
-  const answer = await ask('/healthz/ready')
-  expect(answer.status).toBe(503)
-  expect(answer.headers.get('cache-control')).toBe('no-store')
-  const { isWell: _, ...told } = recovering
-  expect(await answer.json()).toEqual(told)
-  const head = await ask('/healthz/ready', { method: 'HEAD' })
+  const response = await request('/healthz/ready')
+  expect(response.status).toBe(503)
+  expect(response.headers.get('cache-control')).toBe('no-store')
+  const { isHealthy: _, ...body } = recovering
+  expect(await response.json()).toEqual(body)
+  const head = await request('/healthz/ready', { method: 'HEAD' })
   expect([head.status, await head.text()]).toEqual([503, ''])
 })
 
-it('takes a broker that recovers for alive', async () => {
+it('reports a recovering broker as live', async () => {
   reports = { ...reports, readiness: () => recovering }
-  const answer = await ask('/healthz/live')
-  expect(answer.status).toBe(200)
-  expect(await answer.json()).toMatchObject({ status: 'recovering', recovery: { recovered: 3 } })
+  const response = await request('/healthz/live')
+  expect(response.status).toBe(200)
+  expect(await response.json()).toMatchObject({ status: 'recovering', recovery: { recovered: 3 } })
 })
 
-it('asks for the health of the cluster and for a stop apart', async () => {
-  const no = async () => recovering
-  reports = { ...reports, clusterHealth: no }
-  expect((await ask('/healthz/cluster')).status).toBe(503)
-  expect((await ask('/healthz/safe-to-stop')).status).toBe(200)
-  reports = { ...reports, clusterHealth: async () => well, stopSafety: no }
-  expect((await ask('/healthz/safe-to-stop')).status).toBe(503)
+it('checks cluster health and shutdown safety independently', async () => {
+  const unhealthy = async () => recovering
+  reports = { ...reports, clusterHealth: unhealthy }
+  expect((await request('/healthz/cluster')).status).toBe(503)
+  expect((await request('/healthz/safe-to-stop')).status).toBe(200)
+  reports = { ...reports, clusterHealth: async () => healthy, stopSafety: unhealthy }
+  expect((await request('/healthz/safe-to-stop')).status).toBe(503)
 })
 
-it('names its paths to whoever asks for another, and changes nothing', async () => {
-  const lost = await ask('/constructor')
-  expect(lost.status).toBe(404)
-  expect(await lost.json()).toMatchObject({ paths: expect.arrayContaining(['/healthz/ready']) })
-  const posted = await ask('/healthz/ready', { method: 'POST', body: 'x'.repeat(100_000) })
+it('lists its paths on 404 and rejects POST', async () => {
+  const notFound = await request('/constructor')
+  expect(notFound.status).toBe(404)
+  expect(await notFound.json()).toMatchObject({ paths: expect.arrayContaining(['/healthz/ready']) })
+  const posted = await request('/healthz/ready', { method: 'POST', body: 'x'.repeat(100_000) })
   expect([posted.status, posted.headers.get('allow')]).toEqual([405, 'GET, HEAD'])
 })
 
-it('survives its own failure and what is no HTTP, and stops with connections open', async () => {
+it('survives handler errors and malformed requests, and shuts down with open connections', async () => {
   reports = { ...reports, stopSafety: () => Promise.reject(new Error('a bug')) }
-  await expect(ask('/healthz/safe-to-stop')).rejects.toThrow()
-  const stranger = net.connect(api.address.port, '127.0.0.1')
-  stranger.on('error', () => {}).resume()
-  stranger.write(Buffer.alloc(1_000, 7))
-  await once(stranger, 'close')
+  await expect(request('/healthz/safe-to-stop')).rejects.toThrow()
+  const malformed = net.connect(api.address.port, '127.0.0.1')
+  malformed.on('error', () => {}).resume()
+  malformed.write(Buffer.alloc(1_000, 7))
+  await once(malformed, 'close')
   const idle = net.connect(api.address.port, '127.0.0.1').resume()
   await once(idle, 'connect')
-  expect((await ask('/healthz/live')).status).toBe(200)
+  expect((await request('/healthz/live')).status).toBe(200)
   await api[Symbol.asyncDispose]()
   await once(idle, 'close')
 })
 
-it('says which address it cannot use', async () => {
+it('fails with EADDRINUSE when the port is taken', async () => {
   const options = {
     address: api.address,
     health: reports,

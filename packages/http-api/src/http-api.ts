@@ -4,7 +4,7 @@ import { type Address, admitSocket, type ConnectionQuota, type Logger } from '@n
 import { listenOn } from '@naru/platform'
 import { type Health, healthPaths } from './health-paths.ts'
 
-/** An import would touch every export of the module, WebSocket among them, and load what that needs: 90 ms of each start. */
+/** An ESM import evaluates every lazy export, including WebSocket, which adds 90 ms to startup. */
 const { createServer }: typeof import('node:http') = createRequire(import.meta.url)('node:http')
 
 export interface HttpApiOptions {
@@ -16,14 +16,14 @@ export interface HttpApiOptions {
 }
 
 export interface HttpApi extends AsyncDisposable {
-  /** Where it listens. */
+  /** The bound address. */
   readonly address: Address
 }
 
-/** Probes are small and short. */
+/** Tight limits suffice for health probes. */
 const limits = {
-  headerBytesMax: 8_192,
-  requestMsMax: 5_000,
+  maxHeaderBytes: 8_192,
+  requestTimeoutMs: 5_000,
 }
 
 export async function createHttpApi({
@@ -32,12 +32,12 @@ export async function createHttpApi({
   health,
   logger,
 }: HttpApiOptions): Promise<HttpApi> {
-  const { headerBytesMax, requestMsMax } = limits
-  const options = { maxHeaderSize: headerBytesMax, requestTimeout: requestMsMax }
+  const { maxHeaderBytes, requestTimeoutMs } = limits
+  const options = { maxHeaderSize: maxHeaderBytes, requestTimeout: requestTimeoutMs }
   const established = new WeakSet<object>()
   const server = createServer(options, (request, response) => {
     established.add(request.socket)
-    answer(health, request, response).catch((error: unknown) => {
+    handleRequest(health, request, response).catch((error: unknown) => {
       logger.error('http-failed', { path: request.url, err: error })
       response.destroy()
     })
@@ -53,7 +53,7 @@ export async function createHttpApi({
   }
 }
 
-async function answer(
+async function handleRequest(
   health: Health,
   request: IncomingMessage,
   response: ServerResponse,
@@ -66,13 +66,13 @@ async function answer(
     response.setHeader('allow', 'GET, HEAD')
     send(response, 405, {})
   } else {
-    const { isWell, ...told } = await report(health)
-    send(response, isWell ? 200 : 503, told)
+    const { isHealthy, ...body } = await report(health)
+    send(response, isHealthy ? 200 : 503, body)
   }
 }
 
 function send(response: ServerResponse, statusCode: number, body: object): void {
-  // Who probes a moment later wants to know anew, and a connection that is kept would hold up a stop.
+  // Probe results must not be cached, and keep-alive connections would delay shutdown.
   response.writeHead(statusCode, {
     'content-type': 'application/json',
     'cache-control': 'no-store',

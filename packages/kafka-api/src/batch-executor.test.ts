@@ -1,11 +1,11 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTick } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { BatchExecutor } from './batch-executor.ts'
 
 let nowMs = 0
 const executor = new BatchExecutor({
   monotonic: () => nowMs,
-  afterTurn: (each) => setImmediate(each),
+  setImmediate: (callback) => setImmediate(callback),
 })
 const items = [...Array(300).keys()]
 const megabyte = Buffer.alloc(1 << 20)
@@ -17,7 +17,7 @@ it('runs a bounded number of mutations at once, and keeps their order', async ()
     started++
     return commit.promise.then(() => item)
   })
-  await nextTurn()
+  await nextTick()
   expect(started).toBe(128)
   commit.resolve()
   expect(await results).toEqual(items)
@@ -27,7 +27,7 @@ it('serves a small request while a slow one is in progress', async () => {
   const slow = executor.query(items, () => {
     nowMs += 10
   })
-  const small = nextTurn().then(() => executor.query(['small'], (item) => item))
+  const small = nextTick().then(() => executor.query(['small'], (item) => item))
   expect(await Promise.race([slow, small])).toEqual(['small'])
   await slow
 })

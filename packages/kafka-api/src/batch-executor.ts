@@ -18,7 +18,7 @@ export class BatchExecutor {
   /** Resolves when no large response is being built. */
   #largeResponses: Promise<void> = Promise.resolve()
 
-  constructor(clock: Pick<Clock, 'monotonic' | 'afterTurn'>) {
+  constructor(clock: Pick<Clock, 'monotonic' | 'setImmediate'>) {
     this.#slicer = new TimeSlicer(clock)
   }
 
@@ -31,7 +31,7 @@ export class BatchExecutor {
    */
   readonly query: MapItems = async (items, task) => {
     const finished = Promise.withResolvers<void>()
-    let turn: Promise<void> | undefined
+    let permit: Promise<void> | undefined
     let bytes = 0
     try {
       return await this.#map(
@@ -44,11 +44,11 @@ export class BatchExecutor {
               `Response must take at most ${maxResponseBytes} bytes of memory`,
             )
           }
-          if (turn === undefined && bytes > largeResponseBytes) {
-            turn = this.#largeResponses
-            this.#largeResponses = turn.then(() => finished.promise)
+          if (permit === undefined && bytes > largeResponseBytes) {
+            permit = this.#largeResponses
+            this.#largeResponses = permit.then(() => finished.promise)
           }
-          await turn
+          await permit
           return result
         },
         maxConcurrentQueries,
@@ -69,7 +69,7 @@ export class BatchExecutor {
       if (inFlight.length === concurrency) results.push(await (inFlight.shift() as Promise<R>))
       if (this.#slicer.shouldYield()) await this.#slicer.yield()
       const result = Promise.resolve(task(item))
-      // It may fail while an earlier one is awaited.
+      // Avoids an unhandled rejection while an earlier task is awaited.
       result.catch(() => {})
       inFlight.push(result)
     }

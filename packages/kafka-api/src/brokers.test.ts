@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { controllerAmong } from './brokers.ts'
+import { advertisedControllerId } from './brokers.ts'
 
 const brokers = [2, 3].map((nodeId) => {
   return { nodeId, host: 'h', port: 9092, rack: null, isFenced: false }
@@ -7,12 +7,12 @@ const brokers = [2, 3].map((nodeId) => {
 
 it.each([
   ['the controller', 3, 3],
-  ['another where it is not listed', 1, 2],
-  ['another where none is known', -1, 2],
-])('sends clients to %s', (_, known, named) => {
-  expect(controllerAmong(brokers, known)).toBe(named)
+  ['another broker if the controller is not listed', 1, 2],
+  ['another broker if the controller is unknown', -1, 2],
+])('sends clients to %s', (_, controllerId, expected) => {
+  expect(advertisedControllerId(brokers, controllerId)).toBe(expected)
 })
 
-it('names nobody where nobody is listed', () => {
-  expect(controllerAmong([], 1)).toBe(-1)
+it('returns -1 for an empty broker list', () => {
+  expect(advertisedControllerId([], 1)).toBe(-1)
 })

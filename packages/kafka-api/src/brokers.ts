@@ -5,12 +5,12 @@ export interface BrokerAddress {
   readonly host: string
   readonly port: number
   readonly rack: string | null
-  /** Registered, but kept out of service. Most answers leave it out. */
+  /** Fenced brokers are omitted from most responses. */
   readonly isFenced: boolean
 }
 
 /** The addresses of the brokers for clients of one listener. */
-export function addressesOf(
+export function brokerAddresses(
   image: MetadataImage,
   listener: string,
   { withFenced = false } = {},
@@ -32,18 +32,21 @@ export function listedBrokers(
   listener: string,
   localId: number,
 ): BrokerAddress[] {
-  const unfenced = addressesOf(image, listener)
+  const unfenced = brokerAddresses(image, listener)
   if (unfenced.length > 0) return unfenced
-  return addressesOf(image, listener, { withFenced: true }).filter(
+  return brokerAddresses(image, listener, { withFenced: true }).filter(
     ({ nodeId }) => nodeId === localId,
   )
 }
 
 /**
- * The broker to which clients send requests for the controller: the controller, or another one if that is unknown or fenced. All brokers
- * forward such requests. It has to be listed, since kafkajs fails for an unlisted one.
+ * The controller id to advertise. Falls back to any listed broker if the controller is unknown or
+ * fenced: every broker forwards controller requests, and kafkajs fails on an unlisted id.
  */
-export function controllerAmong(brokers: readonly BrokerAddress[], controllerId: number): number {
+export function advertisedControllerId(
+  brokers: readonly BrokerAddress[],
+  controllerId: number,
+): number {
   const isListed = brokers.some(({ nodeId }) => nodeId === controllerId)
   return isListed ? controllerId : (brokers[0]?.nodeId ?? -1)
 }

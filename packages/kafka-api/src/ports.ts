@@ -17,15 +17,14 @@ import type {
 } from '@naru/services'
 import type { BatchExecutor } from './batch-executor.ts'
 
-/** Limits for answers. */
-export interface AnswerLimits {
+export interface ResponseLimits {
   /** `fetch.max.bytes` */
-  readonly fetchBytesMax: number
+  readonly maxFetchBytes: number
   /** `max.request.partition.size.limit` */
-  readonly describedPartitionsMax: number
+  readonly maxDescribedPartitions: number
 }
 
-/** What handlers use of the broker. Each names the few that it needs. */
+/** The broker services available to handlers. Each handler picks the subset that it needs. */
 export interface Ports {
   readonly nodeId: NodeId
   readonly clock: Clock
@@ -39,18 +38,21 @@ export interface Ports {
   readonly topicConfigs: TopicConfigs
   readonly fetchSessions: FetchSessions
   readonly replicaSelector: ReplicaSelector
-  readonly groups: Pick<GroupCoordinators, 'ask' | 'askAll' | 'commit' | 'find' | 'newMemberId'>
+  readonly groups: Pick<
+    GroupCoordinators,
+    'execute' | 'executeAll' | 'commit' | 'find' | 'newMemberId'
+  >
   readonly producerIds: ProducerIds
   readonly directories: readonly LogDirectory[]
   /** Paths of the log directories that could not be opened at startup. */
   readonly failedLogDirs: readonly string[]
   /** Total and usable bytes of the disk that holds a directory. */
   readonly diskSpace: (path: string) => Promise<{ totalBytes: number; usableBytes: number }>
-  readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeOfAll' | 'alter'>
+  readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeClusterDefaults' | 'alter'>
   readonly groupConfigs: Pick<GroupConfigs, 'names' | 'describe' | 'alter'>
   /** `auto.create.topics.enable` */
-  readonly autoCreates: boolean
+  readonly autoCreateTopics: boolean
   /** `num.partitions` */
   readonly defaultPartitions: number
-  readonly limits: AnswerLimits
+  readonly limits: ResponseLimits
 }

@@ -9,35 +9,35 @@ beforeEach(() => {
   cluster.topic([1, 2, 3])
 })
 
-/** As broker 1 sees it, whose own replica is fine. */
-function view({ isHereOnline = true } = {}) {
-  const partitions = { get: () => ({ isOnline: isHereOnline }) } as unknown as Ports['partitions']
+/** The partition as seen by broker 1. */
+function view({ isLocalOnline = true } = {}) {
+  const partitions = { get: () => ({ isOnline: isLocalOnline }) } as unknown as Ports['partitions']
   const metadata = { image: cluster.image } as Ports['metadata']
   return replicaView('orders', cluster.partition, { nodeId: 1, metadata, partitions })
 }
 
-it('nothing is offline', () => {
+it('reports no offline replicas in a healthy cluster', () => {
   expect(view()).toEqual({ errorCode: 0, leaderId: 1, offlineReplicas: [] })
 })
 
-it('the replicas of brokers that are fenced or not there', () => {
+it('reports replicas on fenced or unregistered brokers as offline', () => {
   cluster.fence(2, 3)
-  cluster.accepted({ type: 'unregisterBroker', nodeId: 3 })
+  cluster.runOrThrow({ type: 'unregisterBroker', nodeId: 3 })
   expect(view()).toEqual({ errorCode: 0, leaderId: 1, offlineReplicas: [2, 3] })
 })
 
-it('the replicas in log directories that failed, here and elsewhere', () => {
+it('reports replicas in failed local and remote log directories as offline', () => {
   const directories = [directoryOfBroker(2)]
-  cluster.accepted({ type: 'reportOfflineDirectories', ...cluster.key(2), directories })
+  cluster.runOrThrow({ type: 'reportOfflineDirectories', ...cluster.key(2), directories })
   expect(view().offlineReplicas).toEqual([2])
-  // The metadata does not know of this one yet.
-  expect(view({ isHereOnline: false })).toEqual({
+  // The local failure has not reached the metadata yet.
+  expect(view({ isLocalOnline: false })).toEqual({
     ...{ errorCode: 5, leaderId: -1 },
     offlineReplicas: [1, 2],
   })
 })
 
-it('nobody leads', () => {
+it('reports LEADER_NOT_AVAILABLE for a leaderless partition', () => {
   cluster.fence(1, 2, 3)
-  expect(view({ isHereOnline: false })).toMatchObject({ errorCode: 5, leaderId: -1 })
+  expect(view({ isLocalOnline: false })).toMatchObject({ errorCode: 5, leaderId: -1 })
 })

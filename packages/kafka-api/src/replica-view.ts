@@ -2,15 +2,18 @@ import { isDirectoryOnline, type PartitionImage } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import type { Ports } from './ports.ts'
 
-/** A partition's replicas as clients see them. A leader whose log directory has failed is left out, even before the metadata tell. */
+/**
+ * A partition's replicas as reported to clients. A local leader whose log directory has failed is
+ * reported offline even before the metadata reflects it.
+ */
 export function replicaView(
   topic: string,
   partition: PartitionImage,
   { nodeId, metadata, partitions }: Pick<Ports, 'nodeId' | 'metadata' | 'partitions'>,
 ) {
-  const isHereOnline = () => partitions.get(topic, partition.partition)?.isOnline ?? false
+  const isLocalOnline = () => partitions.get(topic, partition.partition)?.isOnline ?? false
   const isOnline = (id: number) => {
-    if (id === nodeId) return isHereOnline()
+    if (id === nodeId) return isLocalOnline()
     const broker = metadata.image.brokers.get(id)
     return broker !== undefined && !broker.isFenced && isDirectoryOnline(broker, partition)
   }

@@ -1,10 +1,12 @@
 import type { Clock } from '@naru/base'
 
-/** A client with a smaller timeout does not want to wait for brokers, but wants the change all the same. */
-const timeoutMsMin = 1_000
+/**
+ * A client with a lower timeout does not want to wait, but still expects the change to be applied.
+ */
+const minTimeoutMs = 1_000
 
-/** A function that returns what is left of a request's timeout, in milliseconds. */
+/** Returns a function that gives the request's remaining time in milliseconds. */
 export function timeLeft(clock: Clock, timeoutMs: number): () => number {
-  const deadlineMs = clock.monotonic() + Math.max(timeoutMs, timeoutMsMin)
+  const deadlineMs = clock.monotonic() + Math.max(timeoutMs, minTimeoutMs)
   return () => deadlineMs - clock.monotonic()
 }

@@ -1,15 +1,18 @@
-import { type Refusal, refusal } from '@naru/metadata'
+import { type Rejection, rejectWith } from '@naru/metadata'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 
-/** Checks a request to change the voters, before the present voters matter. */
-export function refusedVoter(
+/** Validates a voter change independently of the current voter set. */
+export function validateVoterRequest(
   request: { clusterId: string | null; voterId: number; voterDirectoryId: string },
   clusterId: string,
-): Refusal | undefined {
+): Rejection | undefined {
   if (request.clusterId !== null && request.clusterId !== clusterId) {
-    const message = `The request is meant for cluster ${request.clusterId}, this is ${clusterId}`
-    return refusal(kafkaErrors.INCONSISTENT_CLUSTER_ID, message)
+    const message = `Cluster id must be ${clusterId}, got ${request.clusterId}`
+    return rejectWith(kafkaErrors.INCONSISTENT_CLUSTER_ID, message)
   }
   if (request.voterId >= 0 && request.voterDirectoryId !== zeroTopicId) return undefined
-  return refusal(kafkaErrors.INVALID_REQUEST, 'A voter has an id from 0 on and a directory id')
+  return rejectWith(
+    kafkaErrors.INVALID_REQUEST,
+    `Expected a voter id >= 0 and a non-zero directory id, got ${request.voterId} and ${request.voterDirectoryId}`,
+  )
 }

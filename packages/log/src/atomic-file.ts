@@ -1,7 +1,10 @@
 import { type FileSystem, FileSystemError } from '@naru/base'
 import { dirname } from './paths.ts'
 
-/** Replaces a small file so that after a crash either the old or the new content is there: temporary, fsync, rename, directory fsync. */
+/**
+ * Atomically and durably replaces a small file: write a temporary file, fsync, rename, fsync the
+ * directory.
+ */
 export async function replaceFile(
   fileSystem: FileSystem,
   path: string,
@@ -20,7 +23,7 @@ export async function replaceFile(
   await fileSystem.syncDirectory(dirname(path))
 }
 
-/** The content of a small file, or undefined when there is none: it may go at any moment, so nothing asks beforehand. */
+/** Reads a small file. Returns undefined on ENOENT; an existence check would race with deletion. */
 export async function readFileIfPresent(
   fileSystem: FileSystem,
   path: string,

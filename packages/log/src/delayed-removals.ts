@@ -1,20 +1,23 @@
-import { type Clock, type FileSystem, pause, type Timer } from '@naru/base'
+import { type Clock, type FileSystem, sleep, type Timer } from '@naru/base'
 import { listLogFiles } from './directories/log-files.ts'
 import { deletedSuffix, identityName } from './file-names.ts'
 import { forEachParallel } from './parallel.ts'
 import { join } from './paths.ts'
 
-/** Large files are shortened step by step: removing a gigabyte at once would delay the journal by hundreds of milliseconds. */
+/**
+ * Large files are truncated in steps: unlinking a gigabyte at once stalls the journal for hundreds
+ * of milliseconds.
+ */
 const stepBytes = 2 << 20
-const pauseMs = 4
-/** A topic may have thousands of partitions, and others write meanwhile. */
+const stepDelayMs = 4
+/** Kept low so that deleting thousands of partitions does not starve concurrent appends. */
 const parallelRemovals = 2
 
 export interface DelayedRemovalsOptions {
   readonly fileSystem: FileSystem
   readonly clock: Clock
-  /** Writes a checkpoint without the removed logs, or a start would miss them. */
-  readonly forget: () => Promise<void>
+  /** Writes a checkpoint without the deleted logs; otherwise recovery would report them missing. */
+  readonly checkpoint: () => Promise<void>
   readonly onError: (error: unknown) => void
 }
 
@@ -31,7 +34,7 @@ export class DelayedRemovals {
   }
 
   add(delayMs: number, path: string): void {
-    const timer = this.#options.clock.setTimer(delayMs, () => this.#makeDue(timer, path))
+    const timer = this.#options.clock.setTimer(delayMs, () => this.#enqueue(timer, path))
     this.#timers.set(timer, path)
   }
 
@@ -39,30 +42,30 @@ export class DelayedRemovals {
   expedite(): void {
     for (const [timer, path] of this.#timers) {
       timer.cancel()
-      this.#makeDue(timer, path)
+      this.#enqueue(timer, path)
     }
   }
 
-  /** The next start removes what is left. */
+  /** Stops deleting. The next startup removes the remaining files. */
   cancel(): void {
     this.#isCancelled = true
     for (const timer of this.#timers.keys()) timer.cancel()
   }
 
-  #makeDue(timer: Timer, path: string): void {
+  #enqueue(timer: Timer, path: string): void {
     this.#timers.delete(timer)
     this.#due.push(path)
     if (!this.#isRemoving) this.#removeDue().catch(this.#options.onError)
   }
 
   async #removeDue(): Promise<void> {
-    const { forget, onError } = this.#options
+    const { checkpoint, onError } = this.#options
     const isFile = (path: string) => path.endsWith(deletedSuffix)
     this.#isRemoving = true
     while (this.#due.length > 0 && !this.#isCancelled) {
       const due = [...new Set(this.#due)]
       this.#due = []
-      if (!due.every(isFile)) await forget()
+      if (!due.every(isFile)) await checkpoint()
       await forEachParallel(due, parallelRemovals, (path) =>
         (isFile(path) ? this.#removeFile(path) : this.#removeLog(path)).catch(onError),
       )
@@ -99,9 +102,13 @@ export class DelayedRemovals {
     const { fileSystem, clock } = this.#options
     const file = await fileSystem.open(path, 'update')
     try {
-      for (let left = sizeBytes - stepBytes; left > 0 && !this.#isCancelled; left -= stepBytes) {
-        await file.truncate(left)
-        await pause(clock, pauseMs)
+      for (
+        let remaining = sizeBytes - stepBytes;
+        remaining > 0 && !this.#isCancelled;
+        remaining -= stepBytes
+      ) {
+        await file.truncate(remaining)
+        await sleep(clock, stepDelayMs)
       }
     } finally {
       await file.close()

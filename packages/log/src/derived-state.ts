@@ -1,9 +1,15 @@
 import type { BatchHeader } from '@naru/records'
 
-/** State that is derived from the log. It is stored beside the segments, and later batches are replayed. */
+/**
+ * State derived from a log (producer state, leader epochs). Recovered by loading a snapshot and
+ * replaying later batches.
+ */
 export interface DerivedState {
-  /** Restores what was stored at `offset`. False for invalid bytes. Without `producers` it starts empty. */
-  restore(stored: {
+  /**
+   * Restores the snapshot taken at `offset`, or empty producer state if `producers` is undefined.
+   * Returns false if the snapshot is invalid.
+   */
+  restore(snapshot: {
     producers: Buffer | undefined
     epochs: Buffer | undefined
     offset: bigint
@@ -11,9 +17,9 @@ export interface DerivedState {
   replay(header: BatchHeader): void
   /** The leader epoch in which `offset` was appended, if known. */
   epochOf(offset: bigint): number | undefined
-  /** Forgets everything. */
+  /** Clears all state. */
   reset(): void
-  /** The log was cut at `endOffset`: drops everything from there on. */
+  /** Discards state at or above `endOffset` after the log was truncated. */
   truncateEnd(endOffset: bigint): void
   capture(): { producers: Buffer; epochs: Buffer }
 }

@@ -1,4 +1,4 @@
-/** A log directory that can no longer be trusted or used: an input/output error, a lock, a foreign disk. */
+/** A storage failure of a log directory or one of its logs. */
 export class LogDirectoryError extends Error {
   override readonly name = 'LogDirectoryError'
   readonly code:
@@ -24,7 +24,7 @@ export class LogDirectoryError extends Error {
 }
 
 export function logDeleted(directory: string, name: string): LogDirectoryError {
-  return new LogDirectoryError('LOG_DELETED', directory, `${name} is deleted`)
+  return new LogDirectoryError('LOG_DELETED', directory, `Log ${name} has been deleted`)
 }
 
 export function directoryOffline(directory: string, cause: unknown): LogDirectoryError {

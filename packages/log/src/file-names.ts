@@ -1,4 +1,4 @@
-/** Kafka's names on disk: twenty digits of the base offset and a suffix per kind of file. */
+/** Kafka's file naming: the base offset padded to 20 digits, plus a suffix for the file type. */
 export type SegmentSuffix = '.log' | '.index' | '.timeindex' | '.snapshot'
 
 export const leaderEpochCheckpointName = 'leader-epoch-checkpoint'
@@ -22,14 +22,14 @@ export function segmentFileName(offset: bigint, suffix: SegmentSuffix): string {
   return offset.toString().padStart(20, '0') + suffix
 }
 
-/** The offset in a file's name, or undefined when the name is not of that kind. */
+/** Parses the offset from a file name. Returns undefined unless the name has the given suffix. */
 export function offsetOfFileName(name: string, suffix: SegmentSuffix): bigint | undefined {
   if (name.length !== 20 + suffix.length || !name.endsWith(suffix)) return undefined
   const digits = name.slice(0, 20)
   return /^\d{20}$/.test(digits) ? BigInt(digits) : undefined
 }
 
-/** The topic and partition of a directory's name `orders-3`, or undefined for any other name. */
+/** Parses a directory name such as `orders-3`. Returns undefined for any other format. */
 export function topicPartitionOfDirectory(
   name: string,
 ): { topic: string; partition: number } | undefined {

@@ -1,6 +1,7 @@
 /**
- * Flushes segments in the background: a log when it has a few unflushed megabytes, or when its oldest unflushed round keeps a journal file
- * from being reused. Gigabytes of dirty pages would delay the journal, and a start after a crash.
+ * Flushes segments in the background. A log is flushed when it exceeds its dirty-byte limit, or
+ * when its oldest unflushed round pins a journal file. Gigabytes of dirty pages would stall the
+ * journal and prolong crash recovery.
  */
 import { assert, TransientSet } from '@naru/base'
 import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
@@ -11,181 +12,197 @@ import { forEachParallel } from './parallel.ts'
 import { dirname } from './paths.ts'
 import type { Segment } from './segment.ts'
 
-/** How much of one log may be unflushed. */
-export type DirtyBytesMax = Readonly<Record<FlushMode, number>>
+/** Per-log limit on unflushed bytes, by flush mode. */
+export type MaxDirtyBytes = Readonly<Record<FlushMode, number>>
 
-export const defaultDirtyBytesMax: DirtyBytesMax = {
+export const defaultMaxDirtyBytes: MaxDirtyBytes = {
   ack: 4 << 20,
   async: 256 << 10,
-  // The kernel writes these back itself. The limit bounds what a start after a crash has to scan.
+  // Left to kernel writeback. The limit only bounds the scan during crash recovery.
   never: 256 << 20,
 }
 const parallelFlushes = 2
-/** To flush a file costs about as much as to write so much. */
-const flushBytesWanted = 144 << 10
-/** Of journal, within which each log has its turn to be flushed. More where there are many logs; less where there are so few that one at a time is more often. */
-const turnBytesMin = 64 << 20
-/** Derived state is stored after this much, so that a start replays little. */
-const derivedBytes = 64 << 20
+/** The fixed cost of an fsync is about that of writing this many bytes. */
+const targetFlushBytes = 144 << 10
+/**
+ * Minimum length of a flush cycle in journal bytes. Cycles grow with the number of logs. With very
+ * few logs they end sooner, because each step flushes at least one log.
+ */
+const minCycleBytes = 64 << 20
+/** Bytes between snapshots of derived state, which bounds replay at startup. */
+const snapshotIntervalBytes = 64 << 20
 
-/** What has been written since the last flush. */
-interface Dirt {
-  /** Also of what was written in place and needs none. */
+/** Data written since the last flush. */
+interface DirtyState {
+  /** Includes in-place writes, which are already durable. */
   bytes: number
-  /** First round with unflushed data. Undefined for a log without journal that has shared none. */
+  /** First round with unflushed data. Undefined if none of the log's rounds was journaled. */
   firstLsn: bigint | undefined
-  /** In the order of the log. */
+  /** In offset order. */
   readonly segments: Segment[]
 }
 
-export interface Flushed extends LogEnd {
-  /** Every journal entry of the log up to it is in flushed segments. */
+export interface RecoveryPoint extends LogEnd {
+  /** All journal entries of the log up to this LSN are in flushed segments. */
   readonly coveredLsn: bigint
 }
 
 interface FlushState {
-  flushed: Flushed
-  /** Undefined without unflushed data. */
-  dirt: Dirt | undefined
-  /** Flushed since derived state was stored. */
-  bytesSinceDerived: number
+  recoveryPoint: RecoveryPoint
+  /** Undefined when the log is fully flushed. */
+  dirty: DirtyState | undefined
+  /** Bytes flushed since the last snapshot of derived state. */
+  bytesSinceSnapshot: number
 }
 
-/** What a log has in the journal and, perhaps, not yet on the disk in its segments. */
+/** Journaled data of a log that may not be durable in its segments yet. */
 export interface UnflushedRounds {
-  /** What checkpoints go on to say until it is flushed. */
-  readonly flushed: Flushed
+  /** The recovery point that checkpoints record until the log is flushed. */
+  readonly recoveryPoint: RecoveryPoint
   readonly firstLsn: bigint
   readonly lengthBytes: number
-  /** Base offsets of the segments that have it. */
+  /** Base offsets of the affected segments. */
   readonly segments: readonly bigint[]
 }
 
 export interface FlusherOptions {
   readonly storage: LogStorage
   readonly completedLsn: () => bigint
-  readonly dirtyBytesMax: DirtyBytesMax
+  readonly maxDirtyBytes: MaxDirtyBytes
   /** See {@link JournalLimits}. */
-  readonly turnBytesMax: () => number
+  readonly maxCycleBytes: () => number
   readonly onError: (error: unknown) => void
 }
 
 export class Flusher {
   readonly #storage: LogStorage
   readonly #completedLsn: () => bigint
-  readonly #dirtyBytesMax: DirtyBytesMax
-  readonly #turnBytesMax: () => number
+  readonly #maxDirtyBytes: MaxDirtyBytes
+  readonly #maxCycleBytes: () => number
   readonly #onError: (error: unknown) => void
   readonly #states = new Map<Log, FlushState>()
   readonly #flushing = new Map<Log, { done: Promise<void>; firstLsn: bigint | undefined }>()
   readonly #queue = new TransientSet<Log>()
-  /** See {@link flushSome}. */
-  #turn = { logs: [] as Log[], dueCount: 0, bytesPerLog: 0 }
-  /** Segments whose file names are durable; others need a directory fsync. Not by path, since paths are reused. */
-  readonly #named = new WeakSet<Segment>()
+  /** See {@link flushIncrementally}. */
+  #cycle = { logs: [] as Log[], dueCount: 0, bytesPerLog: 0 }
+  /** Segments whose directory entries are durable. Not keyed by path, because paths are reused. */
+  readonly #directorySynced = new WeakSet<Segment>()
 
   constructor(options: FlusherOptions) {
     this.#storage = options.storage
     this.#completedLsn = options.completedLsn
-    this.#dirtyBytesMax = options.dirtyBytesMax
-    this.#turnBytesMax = options.turnBytesMax
+    this.#maxDirtyBytes = options.maxDirtyBytes
+    this.#maxCycleBytes = options.maxCycleBytes
     this.#onError = options.onError
   }
 
-  /** Starts to follow a log whose segments are on the disk, but for what the start has found in the journal. */
+  /**
+   * Registers a log. Its segments are durable except for `unflushed`, which recovery replayed from
+   * the journal.
+   */
   add(log: Log, unflushed: UnflushedRounds | undefined): void {
     const isDirty = ({ baseOffset }: Segment) => unflushed?.segments.includes(baseOffset) === true
-    // A dirty one may be new, and the start may have removed files beside it: its flush syncs the directory too.
+    // A dirty segment may be new, or recovery may have deleted its siblings, so its flush must also
+    // fsync the directory.
     for (const segment of log.segments) {
-      if (segment.sizeBytes > 0 && !isDirty(segment)) this.#named.add(segment)
+      if (segment.sizeBytes > 0 && !isDirty(segment)) this.#directorySynced.add(segment)
     }
-    const dirt = unflushed && {
+    const dirty = unflushed && {
       bytes: unflushed.lengthBytes,
       firstLsn: unflushed.firstLsn,
       segments: log.segments.filter(isDirty),
     }
-    const flushed = unflushed?.flushed ?? this.#coveredNow(log)
-    this.#states.set(log, { flushed, dirt, bytesSinceDerived: 0 })
+    const recoveryPoint = unflushed?.recoveryPoint ?? this.#nextRecoveryPoint(log)
+    this.#states.set(log, { recoveryPoint, dirty, bytesSinceSnapshot: 0 })
   }
 
-  /** Removes a log while no flush of it runs. */
+  /** Runs `removal` exclusively of any flush, then unregisters the log. */
   async remove(log: Log, removal: () => Promise<void>): Promise<void> {
-    await this.inPlaceOfFlush(log, () => removal().finally(() => this.#forget(log)))
+    await this.withFlushLock(log, () => removal().finally(() => this.#unregister(log)))
   }
 
-  /** After a truncation the log is durable as it is. */
-  noteCut(log: Log): void {
-    this.#stateOf(log).flushed = this.#coveredNow(log)
-    for (const segment of log.segments) if (segment.sizeBytes > 0) this.#named.add(segment)
+  /** Marks the log as fully flushed after a truncation. */
+  recordTruncation(log: Log): void {
+    this.#stateOf(log).recoveryPoint = this.#nextRecoveryPoint(log)
+    for (const segment of log.segments)
+      if (segment.sizeBytes > 0) this.#directorySynced.add(segment)
   }
 
-  /** Limits what checkpoints claim of the log to `end`. True when an earlier one may have claimed more. */
-  lower(log: Log, end: LogEnd): boolean {
+  /**
+   * Lowers the recovery point to `end`. Returns true if an earlier checkpoint may record a higher
+   * one.
+   */
+  lowerRecoveryPoint(log: Log, end: LogEnd): boolean {
     const state = this.#stateOf(log)
-    const { endOffset, coveredLsn } = state.flushed
+    const { endOffset, coveredLsn } = state.recoveryPoint
     if (endOffset <= end.endOffset) return false
-    state.flushed = { ...end, coveredLsn }
+    state.recoveryPoint = { ...end, coveredLsn }
     return true
   }
 
-  /** Runs `work` in place of a flush, with the segments that have unflushed data. Their rounds stay in the journal until it is done. */
-  async inPlaceOfFlush(
-    log: Log,
-    work: (dirty: readonly Segment[]) => Promise<void>,
-  ): Promise<void> {
-    for (let under = this.#flushing.get(log); under; under = this.#flushing.get(log)) {
-      await under.done
+  /**
+   * Runs `task` on the dirty segments instead of flushing them. The journal retains their rounds
+   * until it completes.
+   */
+  async withFlushLock(log: Log, task: (dirty: readonly Segment[]) => Promise<void>): Promise<void> {
+    for (let inFlight = this.#flushing.get(log); inFlight; inFlight = this.#flushing.get(log)) {
+      await inFlight.done
     }
-    const dirt = this.#takeDirt(log)
+    const dirty = this.#takeDirtyState(log)
     const { promise: done, resolve } = Promise.withResolvers<void>()
-    this.#flushing.set(log, { done, firstLsn: dirt?.firstLsn })
+    this.#flushing.set(log, { done, firstLsn: dirty?.firstLsn })
     try {
-      await work(dirt?.segments ?? [])
+      await task(dirty?.segments ?? [])
     } catch (error) {
-      // Before the log could count as flushed.
+      // Report the failure before the log can be considered flushed.
       this.#onError(error)
       throw error
     } finally {
       this.#flushing.delete(log)
       resolve()
-      this.#next()
+      this.#drainQueue()
     }
-  }
-
-  /** A round is complete. All of it is noted before a flush begins, since a flush claims all complete rounds. */
-  noteWritten(runs: readonly RoundRun[], lsn: bigint | undefined): void {
-    for (const { log, run } of runs) {
-      const state = this.#stateOf(log)
-      const isInPlace = run.kind === 'in-place'
-      state.dirt ??= { bytes: 0, firstLsn: lsn, segments: isInPlace ? [] : [run.segment] }
-      const { dirt } = state
-      dirt.firstLsn ??= lsn
-      dirt.bytes += run.lengthBytes
-      if (!isInPlace && dirt.segments.at(-1) !== run.segment) dirt.segments.push(run.segment)
-      if (dirt.bytes >= this.#dirtyBytesMax[log.flushMode]) this.#queue.add(log)
-    }
-    this.#next()
   }
 
   /**
-   * How much of the log a checkpoint may claim. Never less than before, except after a truncation: segments below may have been removed.
+   * Marks the logs of a completed round dirty. All runs are recorded before any flush starts,
+   * because a flush claims to cover every completed round.
    */
-  flushedOf(log: Log): Flushed {
+  recordWritten(runs: readonly RoundRun[], lsn: bigint | undefined): void {
+    for (const { log, run } of runs) {
+      const state = this.#stateOf(log)
+      const isInPlace = run.kind === 'in-place'
+      state.dirty ??= { bytes: 0, firstLsn: lsn, segments: isInPlace ? [] : [run.segment] }
+      const { dirty } = state
+      dirty.firstLsn ??= lsn
+      dirty.bytes += run.lengthBytes
+      if (!isInPlace && dirty.segments.at(-1) !== run.segment) dirty.segments.push(run.segment)
+      if (dirty.bytes >= this.#maxDirtyBytes[log.flushMode]) this.#queue.add(log)
+    }
+    this.#drainQueue()
+  }
+
+  /**
+   * Returns the recovery point to checkpoint. It is monotonic except on truncation, because
+   * segments below it may have been deleted.
+   */
+  recoveryPointOf(log: Log): RecoveryPoint {
     const state = this.#stateOf(log)
     const { endOffset, segmentBaseOffset } = log.writtenEnd
     const isAtEnd =
-      state.flushed.endOffset === endOffset && state.flushed.segmentBaseOffset === segmentBaseOffset
-    const isFlushed = state.dirt === undefined && !this.#flushing.has(log)
-    // Its last segment was closed meanwhile.
-    if (isFlushed && !isAtEnd) state.flushed = this.#coveredNow(log)
-    return state.flushed
+      state.recoveryPoint.endOffset === endOffset &&
+      state.recoveryPoint.segmentBaseOffset === segmentBaseOffset
+    const isFlushed = state.dirty === undefined && !this.#flushing.has(log)
+    // The log rolled since its last flush.
+    if (isFlushed && !isAtEnd) state.recoveryPoint = this.#nextRecoveryPoint(log)
+    return state.recoveryPoint
   }
 
-  /** The first round that a start would still need. */
+  /** The first round that recovery would need to replay. */
   get firstNeededLsn(): bigint {
     let first = this.#completedLsn() + 1n
-    for (const { dirt } of this.#states.values()) {
-      if (dirt?.firstLsn !== undefined && dirt.firstLsn < first) first = dirt.firstLsn
+    for (const { dirty } of this.#states.values()) {
+      if (dirty?.firstLsn !== undefined && dirty.firstLsn < first) first = dirty.firstLsn
     }
     for (const { firstLsn } of this.#flushing.values()) {
       if (firstLsn !== undefined && firstLsn < first) first = firstLsn
@@ -193,96 +210,98 @@ export class Flusher {
     return first
   }
 
-  /** Flushes the logs that have waited longest, until no round up to `lsn` is needed any more. */
+  /** Flushes logs, oldest dirty data first, until no round up to `lsn` is needed. */
   async flushThrough(lsn: bigint): Promise<void> {
-    const late = this.#journaled().filter(({ firstLsn }) => firstLsn <= lsn)
-    await forEachParallel(late, parallelFlushes, ({ log }) => this.flush(log))
+    const candidates = this.#logsPinningJournal().filter(({ firstLsn }) => firstLsn <= lsn)
+    await forEachParallel(candidates, parallelFlushes, ({ log }) => this.flush(log))
     for (const { done } of [...this.#flushing.values()]) await done
   }
 
   /**
-   * Flushes some of the logs that the journal keeps rounds for, since it has grown by `journalBytes`. They take turns: those that have
-   * unflushed data when a turn begins are flushed before the next one does, at the same pace, whatever becomes dirty or clean meanwhile.
+   * Advances the flush cycle in proportion to `journalBytes` of journal growth. A cycle flushes the
+   * logs that were dirty when it began, at a constant pace, regardless of which logs become dirty
+   * or clean during it.
    */
-  async flushSome(journalBytes: number): Promise<void> {
-    if (this.#turn.dueCount >= this.#turn.logs.length) this.#beginTurn()
-    const turn = this.#turn
-    const before = turn.dueCount
-    // One at least: where there are few logs, each would have much to write, and the journal would wait for the disk.
-    turn.dueCount += Math.max(1, journalBytes / turn.bytesPerLog)
-    const due = turn.logs.slice(Math.floor(before), Math.floor(turn.dueCount))
+  async flushIncrementally(journalBytes: number): Promise<void> {
+    if (this.#cycle.dueCount >= this.#cycle.logs.length) this.#beginCycle()
+    const cycle = this.#cycle
+    const before = cycle.dueCount
+    // Flush at least one log. Otherwise a few busy logs would accumulate large flushes that stall
+    // the journal.
+    cycle.dueCount += Math.max(1, journalBytes / cycle.bytesPerLog)
+    const due = cycle.logs.slice(Math.floor(before), Math.floor(cycle.dueCount))
     await forEachParallel(due, parallelFlushes, (log) => this.flush(log))
   }
 
-  /** The more logs there are, the longer a turn takes, so that a flush has something to write. */
-  #beginTurn(): void {
-    const late = this.#journaled()
-    const wanted = Math.max(late.length * flushBytesWanted, turnBytesMin)
-    const turnBytes = Math.min(wanted, this.#turnBytesMax())
-    const bytesPerLog = turnBytes / Math.max(1, late.length)
-    this.#turn = { logs: late.map(({ log }) => log), dueCount: 0, bytesPerLog }
+  /** The cycle grows with the number of logs, to amortize the cost of each fsync. */
+  #beginCycle(): void {
+    const candidates = this.#logsPinningJournal()
+    const targetBytes = Math.max(candidates.length * targetFlushBytes, minCycleBytes)
+    const cycleBytes = Math.min(targetBytes, this.#maxCycleBytes())
+    const bytesPerLog = cycleBytes / Math.max(1, candidates.length)
+    this.#cycle = { logs: candidates.map(({ log }) => log), dueCount: 0, bytesPerLog }
   }
 
-  /** Flushes the dirty logs of a mode. */
-  async flushMode(mode: FlushMode): Promise<void> {
+  /** Flushes all dirty logs that use `mode`. */
+  async flushByMode(mode: FlushMode): Promise<void> {
     const dirty = this.#dirtyLogs().filter((log) => log.flushMode === mode)
     await forEachParallel(dirty, parallelFlushes, (log) => this.flush(log))
   }
 
-  /** Makes everything that the log has written durable. */
+  /** Makes all completed writes of the log durable. */
   async flush(log: Log): Promise<void> {
-    for (let under = this.#flushing.get(log); under; under = this.#flushing.get(log)) {
-      await under.done
+    for (let inFlight = this.#flushing.get(log); inFlight; inFlight = this.#flushing.get(log)) {
+      await inFlight.done
     }
-    const dirt = this.#takeDirt(log)
-    if (dirt === undefined) return
-    const done = this.#flush(log, dirt)
+    const dirty = this.#takeDirtyState(log)
+    if (dirty === undefined) return
+    const done = this.#flush(log, dirty)
       .catch((error: unknown) => this.#onError(error))
       .finally(() => {
         this.#flushing.delete(log)
-        this.#next()
+        this.#drainQueue()
       })
-    this.#flushing.set(log, { done, firstLsn: dirt.firstLsn })
+    this.#flushing.set(log, { done, firstLsn: dirty.firstLsn })
     await done
   }
 
-  /** Makes everything durable that has been written up to now. */
+  /** Makes all completed writes of all logs durable. */
   async flushAll(): Promise<void> {
     await forEachParallel(this.#dirtyLogs(), parallelFlushes, (log) => this.flush(log))
     for (const { done } of [...this.#flushing.values()]) await done
   }
 
-  #forget(log: Log): void {
+  #unregister(log: Log): void {
     this.#flushing.delete(log)
     this.#states.delete(log)
     this.#queue.delete(log)
-    this.#next()
+    this.#drainQueue()
   }
 
-  #next(): void {
+  #drainQueue(): void {
     for (const log of this.#queue) {
       if (this.#flushing.size >= parallelFlushes) return
       if (this.#flushing.has(log)) continue
       this.#queue.delete(log)
-      // Errors go to onError inside; the promise itself never rejects.
+      // flush() reports errors to onError and never rejects.
       void this.flush(log)
     }
   }
 
-  async #flush(log: Log, dirt: Dirt): Promise<void> {
-    const covered = this.#coveredNow(log)
-    for (const segment of dirt.segments) await this.syncSegment(segment)
+  async #flush(log: Log, dirty: DirtyState): Promise<void> {
+    const covered = this.#nextRecoveryPoint(log)
+    for (const segment of dirty.segments) await this.syncSegment(segment)
     const state = this.#states.get(log)
     if (state === undefined) return
-    state.flushed = covered
-    state.bytesSinceDerived += dirt.bytes
-    if (state.bytesSinceDerived < derivedBytes) return
-    state.bytesSinceDerived = 0
+    state.recoveryPoint = covered
+    state.bytesSinceSnapshot += dirty.bytes
+    if (state.bytesSinceSnapshot < snapshotIntervalBytes) return
+    state.bytesSinceSnapshot = 0
     if (log.derived === undefined) return
     this.#storage.persistDerived(log, log.activeSegment, log.derived.capture())
   }
 
-  /** Makes a segment durable, with its name. */
+  /** Fsyncs a segment and, the first time, its directory. */
   async syncSegment(segment: Segment): Promise<void> {
     const lease = await this.#storage.openSegment(segment, { create: true })
     try {
@@ -290,40 +309,40 @@ export class Flusher {
     } finally {
       lease.release()
     }
-    if (this.#named.has(segment)) return
+    if (this.#directorySynced.has(segment)) return
     await this.#storage.fileSystem.syncDirectory(dirname(segment.path))
-    this.#named.add(segment)
+    this.#directorySynced.add(segment)
   }
 
   #stateOf(log: Log): FlushState {
     const state = this.#states.get(log)
-    assert(state !== undefined, `${log.name} is not followed`)
+    assert(state !== undefined, `Log ${log.name} is not registered with the flusher`)
     return state
   }
 
-  /** What a flush is to make durable. Nothing for a log that was removed meanwhile. */
-  #takeDirt(log: Log): Dirt | undefined {
+  /** Returns and clears the dirty state. Undefined if the log is clean or was removed. */
+  #takeDirtyState(log: Log): DirtyState | undefined {
     const state = this.#states.get(log)
     if (state === undefined) return undefined
-    const { dirt } = state
-    state.dirt = undefined
-    return dirt
+    const { dirty } = state
+    state.dirty = undefined
+    return dirty
   }
 
-  /** What a checkpoint may claim once all that is written is on the disk: every complete round. */
-  #coveredNow(log: Log): Flushed {
+  /** The recovery point that a flush starting now would establish. Covers all completed rounds. */
+  #nextRecoveryPoint(log: Log): RecoveryPoint {
     return { ...log.writtenEnd, coveredLsn: this.#completedLsn() }
   }
 
   #dirtyLogs(): Log[] {
-    return [...this.#states].flatMap(([log, { dirt }]) => (dirt === undefined ? [] : log))
+    return [...this.#states].flatMap(([log, { dirty }]) => (dirty === undefined ? [] : log))
   }
 
-  /** Logs that the journal keeps rounds for, those with the oldest first. */
-  #journaled(): { log: Log; firstLsn: bigint }[] {
+  /** Returns the logs that pin journal rounds, oldest round first. */
+  #logsPinningJournal(): { log: Log; firstLsn: bigint }[] {
     return [...this.#states]
-      .flatMap(([log, { dirt }]) =>
-        dirt?.firstLsn === undefined ? [] : { log, firstLsn: dirt.firstLsn },
+      .flatMap(([log, { dirty }]) =>
+        dirty?.firstLsn === undefined ? [] : { log, firstLsn: dirty.firstLsn },
       )
       .sort((a, b) => (a.firstLsn < b.firstLsn ? -1 : 1))
   }

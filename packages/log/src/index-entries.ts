@@ -1,10 +1,10 @@
-/** The entries of an index file: all of the same size, in ascending order. */
+/** The fixed-size entries of an index file, in ascending order. */
 export class IndexEntries {
   readonly #entryBytes: number
   #buffer: Buffer
   #count: number
 
-  /** `bytes`: of a file. An incomplete last entry is ignored. */
+  /** `bytes` is the file content. A partial last entry is ignored. */
   constructor(entryBytes: number, bytes: Buffer) {
     this.#entryBytes = entryBytes
     this.#buffer = bytes
@@ -35,11 +35,14 @@ export class IndexEntries {
     return this.at(this.#count++)
   }
 
-  keep(count: number): void {
+  truncateTo(count: number): void {
     this.#count = count
   }
 
-  /** The last entry for which `isBelow` holds, or -1. It holds for all before that one, and for none after. */
+  /**
+   * Binary search for the last entry that satisfies `isBelow`, or -1. The matching entries must
+   * form a prefix.
+   */
   findLast(isBelow: (entry: Buffer) => boolean): number {
     let low = 0
     let high = this.#count - 1

@@ -1,6 +1,6 @@
 import type { Clock, FileSystem, Logger, Random } from '@naru/base'
 import type { LogDirectoryError } from './errors.ts'
-import type { DirtyBytesMax } from './flusher.ts'
+import type { MaxDirtyBytes } from './flusher.ts'
 import type { LogConfig } from './log.ts'
 import type { OpenFiles } from './open-files.ts'
 import type { RecoveryProgress } from './recovery/recovery.ts'
@@ -9,9 +9,9 @@ import type { DiskReserve } from './resources/disk-reserve.ts'
 export interface JournalSize {
   readonly fileCount: number
   readonly fileBytes: number
-  readonly fileBytesMax: number
-  readonly fileCountMax: number
-  /** Between two checkpoints. */
+  readonly maxFileBytes: number
+  readonly maxFileCount: number
+  /** Journal bytes between two checkpoints. */
   readonly checkpointBytes?: number
 }
 
@@ -22,20 +22,20 @@ export interface LogDirectoryOptions {
   readonly random: Random
   readonly logger: Logger
   readonly openFiles: OpenFiles
-  /** Without one, appends may fill the disk. */
+  /** Without a reserve, appends may fill the disk. */
   readonly reserve?: DiskReserve | undefined
   readonly journal: JournalSize
-  readonly dirtyBytesMax?: DirtyBytesMax
-  /** So much of a log goes to its segments before the journal hears of it. */
-  readonly inPlaceBytesMin?: number
-  /** Settings of a log that was found on the disk, by the name of its directory. */
+  readonly maxDirtyBytes?: MaxDirtyBytes
+  /** Pending appends of at least this size are written in place instead of through the journal. */
+  readonly minInPlaceBytes?: number
+  /** Returns the configuration of a recovered log, given its directory name. */
   readonly configOf: (name: string) => LogConfig
   /**
    * Whether the cluster metadata places a log in this directory, or has its deletion pending.
-   * Decides about logs that the checkpoint cannot vouch for. Default: true.
+   * Decides the ownership of logs that the checkpoint does not list. Default: true.
    */
   readonly isAssigned?: (name: string, topicId: string) => boolean
-  /** Called once the start knows the number of logs, and after each log. */
+  /** Called once recovery has counted the logs, and after each recovered log. */
   readonly onRecovering?: (progress: RecoveryProgress) => void
   readonly onOffline: (error: LogDirectoryError) => void
 }

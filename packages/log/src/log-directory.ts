@@ -1,19 +1,19 @@
 /**
- * One log directory (an entry of `log.dirs`) with its logs, journal and checkpoint. The first failed write or fsync takes the whole
- * directory offline, since the kernel may have dropped what it could not write.
+ * One entry of `log.dirs`, with its logs, journal and checkpoint. The first failed write or fsync
+ * takes the whole directory offline, because the kernel may have discarded the dirty pages.
  */
 
 import { assert, FileSystemError } from '@naru/base'
-import {
-  Compaction,
-  type CompactionOrder,
-  type CompactionOutcome,
-} from './compaction/compaction.ts'
+import { Compaction, type CompactionJob, type CompactionOutcome } from './compaction/compaction.ts'
 import type { Compactor } from './compaction/compactor.ts'
 import { DelayedRemovals } from './delayed-removals.ts'
 import type { DerivedState } from './derived-state.ts'
-import { type Aside, asidePath, excessDamagedLogs } from './directories/aside.ts'
 import { makeLogDirectory, reserveName } from './directories/log-creation.ts'
+import {
+  excessCorruptLogs,
+  type QuarantineSuffix,
+  quarantinePath,
+} from './directories/quarantine.ts'
 import { directoryOffline, LogDirectoryError, logDeleted } from './errors.ts'
 import type { UnflushedRounds } from './flusher.ts'
 import type { FlushMode } from './journal/checkpoint.ts'
@@ -33,16 +33,19 @@ const emptyLogBytes = 8 << 10
 interface LogState {
   readonly topicId: string
   loading?: Promise<void>
-  /** Settled when no change of the log is under way. */
-  changing: Promise<void>
+  /** Tail of the queue that serializes mutations of the log. */
+  mutationQueue: Promise<void>
 }
 
 export class LogDirectory implements AsyncDisposable {
   readonly path: string
-  /** How the start found the directory. */
+  /** The state in which recovery found the directory. */
   readonly start: Pick<RecoveredDirectory, 'kind'>
-  /** Logs of an earlier process are missing: they were being deleted, or are lost. Stays set until that is reported. */
-  lacksLogs: boolean
+  /**
+   * Whether checkpointed logs are missing, through an interrupted deletion or data loss. Stays set
+   * until reported.
+   */
+  hasMissingLogs: boolean
   readonly reserve: DiskReserve | undefined
   readonly #options: LogDirectoryOptions
   readonly #pipeline: WritePipeline
@@ -60,16 +63,16 @@ export class LogDirectory implements AsyncDisposable {
   ) {
     this.path = options.path
     this.start = recovered
-    this.lacksLogs = recovered.lacksLogs
+    this.hasMissingLogs = recovered.hasMissingLogs
     this.reserve = options.reserve
     this.#options = options
-    const onError = (error: unknown) => this.#goOffline(error)
-    const forget = () => this.checkpoint()
+    const onError = (error: unknown) => this.#markOffline(error)
+    const checkpoint = () => this.checkpoint()
     const { fileSystem, clock } = options
-    this.#removals = new DelayedRemovals({ fileSystem, clock, forget, onError })
+    this.#removals = new DelayedRemovals({ fileSystem, clock, checkpoint, onError })
     this.#pipeline = new WritePipeline(options, journal, {
       logs: this.#logs,
-      lacksLogs: () => this.lacksLogs,
+      hasMissingLogs: () => this.hasMissingLogs,
       isOffline: () => this.#offline !== undefined,
       checkpoint: () => this.checkpoint(),
       onError,
@@ -80,27 +83,27 @@ export class LogDirectory implements AsyncDisposable {
       removals: this.#removals,
       claimSpace: (bytes) => (this.reserve === undefined ? () => {} : this.reserve.claim(bytes)),
       checkpoint: () => this.checkpoint(),
-      change: (log, work) =>
-        this.#change(log, async () => {
-          if (!this.#isClosing) await work()
+      runExclusive: (log, task) =>
+        this.#runExclusive(log, async () => {
+          if (!this.#isClosing) await task()
         }),
       guard: (operation) => this.#guard(operation),
     })
-    for (const found of recovered.logs) {
+    for (const recoveredLog of recovered.logs) {
       this.#add(
         new Log({
-          ...found,
-          logId: Buffer.from(found.identity.logId, 'hex'),
-          config: options.configOf(found.name),
+          ...recoveredLog,
+          logId: Buffer.from(recoveredLog.identity.logId, 'hex'),
+          config: options.configOf(recoveredLog.name),
           storage: this.#pipeline.storage,
           onPending: (log) => this.#onPending(log),
         }),
-        found.identity.topicId,
-        found.unflushed,
+        recoveredLog.identity.topicId,
+        recoveredLog.unflushed,
       )
     }
     for (const path of recovered.deleted) this.#removals.add(0, path)
-    this.#pipeline.checkpoints.start()
+    this.#pipeline.checkpointer.start()
     this.reserve?.watch(() => this.#reclaimSpace())
   }
 
@@ -110,12 +113,12 @@ export class LogDirectory implements AsyncDisposable {
     return new LogDirectory(options, journal, recovered)
   }
 
-  /** By directory name, `orders-3`. */
+  /** Logs by directory name, e.g. `orders-3`. */
   get logs(): ReadonlyMap<string, Log> {
     return this.#logs
   }
 
-  /** Why the directory is offline, or undefined while it works. */
+  /** The error that took the directory offline, or undefined while it is online. */
   get offline(): LogDirectoryError | undefined {
     return this.#offline
   }
@@ -140,14 +143,18 @@ export class LogDirectory implements AsyncDisposable {
     this.#assertOnline()
     const { name, topicId, firstOffset, flushMode, config } = request
     if (this.#logs.has(name)) {
-      throw new LogDirectoryError('LOG_EXISTS', this.path, `Cannot create ${name}: it exists`)
+      throw new LogDirectoryError(
+        'LOG_EXISTS',
+        this.path,
+        `Cannot create ${name}: the log already exists`,
+      )
     }
     if (this.reserve?.admit({ name, unwrittenBytes: 0 }, emptyLogBytes) === false) {
       const message = `Cannot create ${name}: log directory ${this.path} is full`
       throw new LogDirectoryError('LOG_DIRECTORY_FULL', this.path, message)
     }
     await reserveName(this.#options, name).catch((error: unknown) => {
-      throw this.#failureOf(error)
+      throw this.#handleFailure(error)
     })
     const runId = this.#pipeline.journal.runId.toString('hex')
     const logId = this.#options.random.bytes(16)
@@ -168,7 +175,7 @@ export class LogDirectory implements AsyncDisposable {
       compactedOffset: firstOffset,
       end: { endOffset: firstOffset, segmentBaseOffset: firstOffset, position: 0 },
       segments: [],
-      isDamaged: false,
+      isCorrupt: false,
       storage: this.#pipeline.storage,
       onPending: (pending) => this.#onPending(pending),
     })
@@ -177,129 +184,142 @@ export class LogDirectory implements AsyncDisposable {
   }
 
   /**
-   * Loads a log for appends and reads. Later calls share the result of the first, but for LOG_UNREADABLE: then they try again. Fails after
-   * a deletion.
+   * Loads a log for appends and reads. Later calls share the first result, except that
+   * LOG_UNREADABLE is retried. Throws LOG_DELETED for a deleted log.
    */
   async load(log: Log, derived: DerivedState): Promise<void> {
     this.#assertOnline()
     const state = this.#states.get(log)
     if (state !== undefined) {
-      state.loading ??= this.#change(log, () => this.#load(log, derived, state))
+      state.loading ??= this.#runExclusive(log, () => this.#load(log, derived, state))
       await state.loading
     }
     if (!this.#states.has(log)) throw logDeleted(this.path, log.name)
   }
 
   /**
-   * Removes a log: renames it at once and durably, and removes its files after `file.delete.delay.ms`. With another `suffix` than `delete`
-   * the files stay.
+   * Durably renames the log's directory, then deletes its files after `file.delete.delay.ms`. Any
+   * `suffix` other than `delete` quarantines the files instead.
    */
-  deleteLog(log: Log, { suffix = 'delete' }: { suffix?: Aside } = {}): Promise<void> {
-    return this.#change(log, async () => {
-      log.isHeld = true
-      await this.#pipeline.rounds.settled(log)
+  deleteLog(log: Log, { suffix = 'delete' }: { suffix?: QuarantineSuffix } = {}): Promise<void> {
+    return this.#runExclusive(log, async () => {
+      log.isPaused = true
+      await this.#pipeline.groupCommit.waitForIdle(log)
       const unique = this.#options.random.bytes(16).toString('hex')
       const { fileSystem, openFiles, clock } = this.#options
-      const aside = asidePath(log.path, { suffix, nowMs: clock.now(), unique })
+      const renamedPath = quarantinePath(log.path, { suffix, nowMs: clock.now(), unique })
       await this.#pipeline.flusher.remove(log, async () => {
-        await this.#pipeline.storage.forget(log)
-        await this.#guard(fileSystem.rename(log.path, aside))
-        await openFiles.forgetDirectory(log.path)
+        await this.#pipeline.storage.detach(log)
+        await this.#guard(fileSystem.rename(log.path, renamedPath))
+        await openFiles.evictDirectory(log.path)
         await this.#guard(fileSystem.syncDirectory(this.path))
         this.#logs.delete(log.name)
         this.#states.delete(log)
       })
       if (suffix === 'damaged') {
-        const excess = await this.#guard(excessDamagedLogs(fileSystem, this.path))
+        const excess = await this.#guard(excessCorruptLogs(fileSystem, this.path))
         for (const path of excess) this.#removals.add(0, path)
       }
-      if (suffix === 'delete') this.#removals.add(log.config.fileDeleteDelayMs, aside)
+      if (suffix === 'delete') this.#removals.add(log.config.fileDeleteDelayMs, renamedPath)
     })
   }
 
-  /** Changes the flush mode. No acknowledgement in between is less safe than the mode that it was promised. */
+  /**
+   * Changes the flush mode without weakening the durability of appends acknowledged during the
+   * switch.
+   */
   setFlushMode(log: Log, mode: FlushMode): Promise<void> {
-    return this.#change(log, async () => {
+    return this.#runExclusive(log, async () => {
       if (log.flushMode === mode) return
-      log.isHeld = true
+      log.isPaused = true
       try {
-        await this.#pipeline.rounds.settled(log)
+        await this.#pipeline.groupCommit.waitForIdle(log)
         await this.#pipeline.flusher.flush(log)
         log.flushMode = mode
         await this.checkpoint()
       } finally {
-        this.#pipeline.rounds.release(log)
+        this.#pipeline.groupCommit.resume(log)
       }
     })
   }
 
-  /** Moves the start of a log up durably, and removes the segments below it. */
-  moveStart(log: Log, offset: bigint): Promise<void> {
-    assert(offset <= log.logEndOffset, `Log start ${offset} is beyond the end of ${log.name}`)
-    return this.#change(log, async () => {
-      // An earlier change may have done this already, or cut the log below it.
+  /** Durably advances the log start offset and deletes the segments below it. */
+  advanceStartOffset(log: Log, offset: bigint): Promise<void> {
+    assert(
+      offset <= log.logEndOffset,
+      `Log start offset of ${log.name} must be <= ${log.logEndOffset}, got ${offset}`,
+    )
+    return this.#runExclusive(log, async () => {
+      // An earlier mutation may have advanced the start offset or truncated the log below `offset`.
       const isDone = offset <= log.logStartOffset && !log.hasSegmentBelowStart
       if (offset > log.logEndOffset || isDone) return
-      log.moveStart(offset)
+      log.advanceStartOffset(offset)
       await this.#pipeline.flusher.flush(log)
-      // The checkpoint names this segment or a later one, even after further appends.
-      const { segmentBaseOffset } = this.#pipeline.flusher.flushedOf(log)
+      // The checkpoint refers to this segment or a later one, even after further appends.
+      const { segmentBaseOffset } = this.#pipeline.flusher.recoveryPointOf(log)
       await this.checkpoint()
       for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {
-        await this.#retire(log, segment)
+        await this.#scheduleSegmentDeletion(log, segment)
       }
     })
   }
 
   /**
-   * Cuts the log durably at the last batch boundary at or below `endOffset`, and returns that. Nothing may be appended meanwhile, and
-   * readers find nothing. A log without readable records left begins anew there.
+   * Durably truncates the log to the last batch boundary at or below `endOffset`, and returns the
+   * new end offset. During the call, appends are forbidden and reads are empty. If no readable
+   * records remain, the log is reset at that offset.
    */
   async truncate(log: Log, endOffset: bigint): Promise<bigint> {
-    await this.#cutting(log, endOffset, async () => {
+    await this.#runTruncation(log, endOffset, async () => {
       const boundary = await this.#pipeline.truncation.truncate(log, endOffset)
-      if (boundary !== undefined) await this.#beginAnew(log, boundary)
+      if (boundary !== undefined) await this.#resetLog(log, boundary)
     })
     return log.logEndOffset
   }
 
-  /** Empties the log, which then begins and ends at `startOffset`. Nothing may be appended meanwhile. */
-  async restartAt(log: Log, startOffset: bigint): Promise<void> {
+  /**
+   * Deletes all records and restarts the log at `startOffset`. Appends are forbidden during the
+   * call.
+   */
+  async truncateFullyAndStartAt(log: Log, startOffset: bigint): Promise<void> {
     const state = this.#states.get(log)
     const loading = state?.loading
-    await this.#cutting(log, 0n, async () => {
+    await this.#runTruncation(log, 0n, async () => {
       await loading?.catch(() => {})
-      await this.#beginAnew(log, startOffset)
-      // Forgets a failed load: the log is empty now.
+      await this.#resetLog(log, startOffset)
+      // Discard a failed load: the log is now empty.
       if (!log.isLoaded && state?.loading === loading) delete state?.loading
     })
   }
 
-  /** Compacts closed segments. May take long, while the log is used as usual. One compaction of a log at a time. */
-  compact(log: Log, order: CompactionOrder, compactor: Compactor): Promise<CompactionOutcome> {
+  /**
+   * Compacts closed segments while the log stays available. Callers must not compact one log
+   * concurrently.
+   */
+  compact(log: Log, order: CompactionJob, compactor: Compactor): Promise<CompactionOutcome> {
     return this.#compaction.run(log, order, compactor)
   }
 
-  /** Makes a checkpoint durable that includes everything up to this call. */
+  /** Writes a durable checkpoint that reflects all changes made before the call. */
   async checkpoint(): Promise<void> {
     this.#assertOnline()
-    await this.#pipeline.checkpoints.write()
+    await this.#pipeline.checkpointer.write()
     this.#assertOnline()
   }
 
-  /** Writes and flushes everything, and leaves a clean checkpoint, after which a start replays nothing. */
+  /** Flushes all logs and writes a clean checkpoint, so that the next startup skips replay. */
   async close(): Promise<void> {
     if (this.#isClosing) return
     this.#isClosing = true
-    this.#pipeline.checkpoints.stop()
+    this.#pipeline.checkpointer.stop()
     this.#removals.cancel()
     if (this.#offline === undefined) {
-      for (const { changing } of this.#states.values()) await changing
+      for (const { mutationQueue } of this.#states.values()) await mutationQueue
       await this.#pipeline.drain({ storeDerived: this.reserve?.isFull !== true })
     }
-    this.#pipeline.rounds.stop()
+    this.#pipeline.groupCommit.stop()
     const { openFiles } = this.#options
-    await Promise.all([...this.#logs.values()].map(({ path }) => openFiles.forgetDirectory(path)))
+    await Promise.all([...this.#logs.values()].map(({ path }) => openFiles.evictDirectory(path)))
     await this.#pipeline.journal.close()
   }
 
@@ -307,31 +327,37 @@ export class LogDirectory implements AsyncDisposable {
     return this.close()
   }
 
-  /** Runs changes of a log one after the other, since each relies on the files and the checkpoint. Changes after a deletion are dropped. */
-  async #change(log: Log, change: () => Promise<void>): Promise<void> {
+  /**
+   * Serializes mutations of a log, which all depend on its files and the checkpoint. Mutations of a
+   * deleted log are skipped.
+   */
+  async #runExclusive(log: Log, mutation: () => Promise<void>): Promise<void> {
     this.#assertOnline()
     const state = this.#states.get(log)
     if (state === undefined) return
-    const changed = state.changing.then(async () => {
+    const result = state.mutationQueue.then(async () => {
       this.#assertOnline()
-      if (this.#states.has(log)) await change()
-      // A flush that the change has waited for, or relied on, may have failed.
+      if (this.#states.has(log)) await mutation()
+      // A flush that the mutation depended on may have failed.
       this.#assertOnline()
     })
-    state.changing = changed.catch(() => {})
-    await changed
+    state.mutationQueue = result.catch(() => {})
+    await result
   }
 
-  /** Runs a change during which nothing may be appended, and drops waiting appends at or above `endOffset`. */
-  async #cutting(log: Log, endOffset: bigint, cut: () => Promise<void>): Promise<void> {
+  /**
+   * Runs a truncation with appends forbidden, after dropping pending appends at or above
+   * `endOffset`.
+   */
+  async #runTruncation(log: Log, endOffset: bigint, truncate: () => Promise<void>): Promise<void> {
     log.beginTruncation()
     log.pending.dropFrom(endOffset)
     try {
-      await this.#change(log, cut)
+      await this.#runExclusive(log, truncate)
     } catch (error) {
-      throw this.#failureOf(error)
+      throw this.#handleFailure(error)
     } finally {
-      // After a failure memory and disk may differ, so the log stays closed.
+      // After a failure, memory and disk may disagree, so the log stays unavailable.
       if (this.#offline === undefined) log.endTruncation()
     }
   }
@@ -340,22 +366,22 @@ export class LogDirectory implements AsyncDisposable {
     try {
       await loadLog(log, derived)
     } catch (error) {
-      if (error instanceof FileSystemError && error.isShortage) {
+      if (error instanceof FileSystemError && error.isResourceExhausted) {
         delete state.loading
         throw this.#pipeline.storage.unreadable(log, error)
       }
-      throw this.#failureOf(error)
+      throw this.#handleFailure(error)
     }
   }
 
-  #beginAnew(log: Log, offset: bigint): Promise<void> {
+  #resetLog(log: Log, offset: bigint): Promise<void> {
     const logId = this.#options.random.bytes(16)
-    return this.#pipeline.truncation.beginAnew(log, { offset, logId, topicId: this.topicIdOf(log) })
+    return this.#pipeline.truncation.resetLog(log, { offset, logId, topicId: this.topicIdOf(log) })
   }
 
   #add(log: Log, topicId: string, unflushed?: UnflushedRounds): void {
     this.#logs.set(log.name, log)
-    this.#states.set(log, { topicId, changing: Promise.resolve() })
+    this.#states.set(log, { topicId, mutationQueue: Promise.resolve() })
     this.#pipeline.flusher.add(log, unflushed)
   }
 
@@ -367,33 +393,38 @@ export class LogDirectory implements AsyncDisposable {
       if (!log.isLoaded || log.isTruncating) continue
       if (log.logStartOffset === log.logEndOffset) log.roll()
       if (!log.hasSegmentBelowStart) continue
-      this.moveStart(log, log.logStartOffset).catch((error: unknown) => this.#goOffline(error))
+      this.advanceStartOffset(log, log.logStartOffset).catch((error: unknown) =>
+        this.#markOffline(error),
+      )
     }
   }
 
   #onPending(log: Log): void {
-    if (this.#offline === undefined) this.#pipeline.rounds.add(log)
+    if (this.#offline === undefined) this.#pipeline.groupCommit.add(log)
   }
 
-  /** Renames the files of a segment at once, and removes them later, since readers may still use them. */
-  async #retire(log: Log, segment: Segment): Promise<void> {
-    const retired = await this.#pipeline.storage.retire(log, segment)
-    await this.#options.openFiles.forget(segment.path)
-    for (const path of retired) this.#removals.add(log.config.fileDeleteDelayMs, path)
+  /**
+   * Renames the files of a segment at once, and removes them later, since readers may still use
+   * them.
+   */
+  async #scheduleSegmentDeletion(log: Log, segment: Segment): Promise<void> {
+    const renamedPaths = await this.#pipeline.storage.markSegmentDeleted(log, segment)
+    await this.#options.openFiles.evict(segment.path)
+    for (const path of renamedPaths) this.#removals.add(log.config.fileDeleteDelayMs, path)
   }
 
   async #guard<T>(operation: Promise<T>): Promise<T> {
     try {
       return await operation
     } catch (error) {
-      this.#goOffline(error)
+      this.#markOffline(error)
       throw this.#offline ?? error
     }
   }
 
-  /** What the disk refuses takes the directory offline. Damage is a matter of one log. */
-  #failureOf(error: unknown): unknown {
-    if (error instanceof FileSystemError) this.#goOffline(error)
+  /** File system errors take the directory offline. Corruption affects only one log. */
+  #handleFailure(error: unknown): unknown {
+    if (error instanceof FileSystemError) this.#markOffline(error)
     return this.#offline ?? error
   }
 
@@ -401,10 +432,10 @@ export class LogDirectory implements AsyncDisposable {
     if (this.#offline !== undefined) throw this.#offline
   }
 
-  #goOffline(cause: unknown): void {
+  #markOffline(cause: unknown): void {
     if (this.#offline !== undefined) return
     this.#offline = directoryOffline(this.path, cause)
-    this.#pipeline.rounds.stop()
+    this.#pipeline.groupCommit.stop()
     this.#pipeline.storage.stop()
     this.#options.onOffline(this.#offline)
   }

@@ -1,6 +1,6 @@
 /**
- * Restores the derived state of a log from its newest valid snapshot, and replays the batch headers after it. A clean stop leaves a
- * snapshot at the end.
+ * Restores a log's derived state from the latest valid snapshot and replays the batch headers after
+ * it. A clean shutdown leaves a snapshot at the log end offset.
  */
 import type { File } from '@naru/base'
 import { readFileIfPresent } from './atomic-file.ts'
@@ -25,8 +25,8 @@ export async function loadLog(log: Log, derived: DerivedState): Promise<void> {
   } catch (error) {
     if (!isCorruption(error)) throw error
     await load(log, derived, scanIntactBatches)
-    // Only now: the report may move the files aside.
-    log.noteFailure(error)
+    // Report only after loading, because the report may quarantine the files.
+    log.recordFailure(error)
   }
 }
 
@@ -36,22 +36,22 @@ type Scan = typeof scanIntactBatches
 function headerScan(log: Log): Scan {
   return async (file, range, visit) => {
     let expected = range.from === 0 ? range.baseOffset : undefined
-    const stop = await scanHeaders(file, range, (header, position) => {
+    const result = await scanHeaders(file, range, (header, position) => {
       const { baseOffset, lastOffset } = header
       if (baseOffset !== (expected ?? baseOffset) || lastOffset >= range.endOffset) return false
       expected = lastOffset + 1n
       return visit(header, position)
     })
-    if (stop.position === range.to) return
+    if (result.position === range.to) return
     const path = join(log.path, segmentFileName(range.baseOffset, '.log'))
-    const message = `Corrupt batch header at position ${stop.position} of ${path}`
+    const message = `Corrupt batch header at position ${result.position} of ${path}`
     throw new LogDirectoryError('LOG_CORRUPT', log.path, message)
   }
 }
 
 async function load(log: Log, derived: DerivedState, scan: Scan): Promise<void> {
   derived.reset()
-  const from = await restoreNewest(log, derived)
+  const from = await restoreLatestSnapshot(log, derived)
   const first = log.segmentOf(from)
   for (const segment of log.segments) {
     if (segment.baseOffset < first.baseOffset) continue
@@ -61,7 +61,7 @@ async function load(log: Log, derived: DerivedState, scan: Scan): Promise<void> 
   log.attach(derived)
 }
 
-/** Restores the derived state after a truncation, like a start. */
+/** Rebuilds the derived state after a truncation, as at startup. */
 export async function reloadLog(log: Log): Promise<void> {
   const { derived } = log
   if (derived === undefined) return
@@ -71,8 +71,8 @@ export async function reloadLog(log: Log): Promise<void> {
   log.storage.persistEpochs(log, derived.capture().epochs)
 }
 
-/** The offset that the restored state stands for. */
-async function restoreNewest(log: Log, derived: DerivedState): Promise<bigint> {
+/** Returns the offset of the restored snapshot, where replay must begin. */
+async function restoreLatestSnapshot(log: Log, derived: DerivedState): Promise<bigint> {
   const { fileSystem } = log.storage
   const start = (log.segments[0] as Segment).baseOffset
   const names = await fileSystem.list(log.path)
@@ -113,16 +113,16 @@ async function replaySegment(
     })
   } finally {
     lease.release()
-    // If this has failed, the next try reads as much.
+    // Restore the size, so that a retry after a failure scans the same range.
     segment.sizeBytes = range.to
   }
   if (segment === log.activeSegment) return
   segment.seal()
-  // The stored indexes may include a tail that was lost in a crash. Nothing else would replace them.
+  // Overwrite the stored indexes: they may cover a tail that was lost in a crash.
   log.storage.persistIndexes(log, segment)
 }
 
-/** Restores what `segment.ms` and `max.compaction.lag.ms` count from, which the replay may skip. */
+/** Restores the base time for `segment.ms` and `max.compaction.lag.ms`, which replay may skip. */
 async function restoreAge(log: Log, segment: Segment, file: File): Promise<void> {
   await scanHeaders(file, log.readableRange(segment), ({ recordCount, maxTimestamp }) => {
     if (recordCount > 0) segment.firstTimestamp = maxTimestamp
@@ -132,7 +132,7 @@ async function restoreAge(log: Log, segment: Segment, file: File): Promise<void>
   segment.firstAppendMs = (await log.storage.fileSystem.stat(segment.path))?.modifiedMs
 }
 
-/** Keeps the stored indexes below `from`, and sets the segment to where the replay begins. */
+/** Loads the stored index entries below `from`, and rewinds the segment to the replay position. */
 async function resumeIndexes(log: Log, segment: Segment, from: bigint): Promise<void> {
   const { fileSystem } = log.storage
   const read = async (suffix: '.index' | '.timeindex') =>
@@ -146,10 +146,10 @@ async function resumeIndexes(log: Log, segment: Segment, from: bigint): Promise<
   const time = new TimeIndex(await read('.timeindex'))
   const relative = Number(from - segment.baseOffset)
   offset.truncate(relative)
-  if (!(await holdsLastEntry(log, segment, offset))) offset = new OffsetIndex()
+  if (!(await isLastEntryValid(log, segment, offset))) offset = new OffsetIndex()
   segment.indexes = { offset, time }
   segment.sizeBytes = offset.entries === 0 ? 0 : offset.floorPosition(relative)
-  // The replay notes later timestamps again.
+  // Replay re-adds the later timestamps.
   time.truncate(offset.entries === 0 ? 0 : relative)
   const last = time.last
   if (last !== undefined) {
@@ -158,20 +158,23 @@ async function resumeIndexes(log: Log, segment: Segment, from: bigint): Promise<
   }
 }
 
-/** Whether the last entry points to its batch. If not, the index is damaged and is rebuilt. */
-async function holdsLastEntry(log: Log, segment: Segment, index: OffsetIndex): Promise<boolean> {
+/**
+ * Whether the last index entry points to its batch. If not, the index is corrupt and must be
+ * rebuilt.
+ */
+async function isLastEntryValid(log: Log, segment: Segment, index: OffsetIndex): Promise<boolean> {
   const last = index.floorOffset(Number.MAX_SAFE_INTEGER)
   if (last === undefined) return true
   const range = { from: index.floorPosition(last), to: log.readableBytes(segment) }
-  let found: bigint | undefined
+  let actualLastOffset: bigint | undefined
   const lease = await log.storage.openSegment(segment, { create: false })
   try {
     await scanHeaders(lease.file, range, (header) => {
-      found = header.lastOffset
+      actualLastOffset = header.lastOffset
       return false
     })
   } finally {
     lease.release()
   }
-  return found === segment.baseOffset + BigInt(last)
+  return actualLastOffset === segment.baseOffset + BigInt(last)
 }

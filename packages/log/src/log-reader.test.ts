@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest'
 import type { Log } from './log.ts'
-import { unlessCut } from './log-reader.ts'
+import { readConsistently } from './log-reader.ts'
 
-it('looks again where compaction has replaced segments meanwhile', async () => {
-  const log = { isTruncating: false, cuts: 0, replacements: 0 }
-  let looks = 0
-  const look = async () => {
-    if (++looks === 1) log.replacements++
-    return looks
+it('retries a read when compaction replaces segments concurrently', async () => {
+  const log = { isTruncating: false, truncationCount: 0, replacementCount: 0, segments: [] }
+  let attempts = 0
+  const read = async () => {
+    if (++attempts === 1) log.replacementCount++
+    return attempts
   }
-  expect(await unlessCut(log as Log, look)).toBe(2)
+  expect(await readConsistently(log as unknown as Log, read)).toBe(2)
 })

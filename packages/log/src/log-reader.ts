@@ -1,4 +1,4 @@
-/** Reads whole written batches of a log, by offset and by time. */
+/** Reads complete batches from a log, by offset or by timestamp. */
 import { type File, FileSystemError, max, min } from '@naru/base'
 import {
   type BatchHeader,
@@ -19,82 +19,97 @@ import type { Log } from './log.ts'
 import type { Segment } from './segment.ts'
 import { maxUnconfirmedBatchBytes, scanIntactBatches } from './verified-scan.ts'
 
-/** Reads up to this size on the calling thread when they are near the end of the log, hence in the page cache. */
-const syncReadBytesMax = 65_536
+/** Reads up to this size are synchronous near the log end, where the data is in the page cache. */
+const maxSyncReadBytes = 65_536
 const nearEndBytes = 8 << 20
 const timestampScanBytes = 65_536
 const empty = Buffer.alloc(0)
 
 export interface ReadRequest {
-  /** First offset wanted: the batch that holds it is returned whole. */
+  /** The fetch offset. The batch that contains it is returned in full. */
   readonly offset: bigint
   readonly maxBytes: number
-  /** Exclusive: batches that begin at or above it are left out. */
+  /** Exclusive: batches that start at or above this offset are omitted. */
   readonly upTo: bigint
   /** The first batch is returned even when it is larger than `maxBytes` (KIP-74). */
-  readonly atLeastOne: boolean
-  /** Gives the memory to read into; by default it is new. */
+  readonly minOneBatch: boolean
+  /** Supplies the read buffer. Defaults to a fresh allocation. */
   readonly allocate?: (size: number) => Buffer
 }
 
-/** Empty when there is nothing between `offset` and `upTo`. The caller has checked the offset against the log's bounds. */
+/** Returns the batches in `[offset, upTo)`, possibly none. The caller must range-check `offset`. */
 export async function readBatches(log: Log, request: ReadRequest): Promise<Buffer> {
-  return (await unlessCut(log, () => readIntact(log, request))) ?? empty
+  return (await readConsistently(log, () => readIntact(log, request))) ?? empty
 }
 
 /**
- * The result of `look`. Undefined when the log was cut meanwhile, as the result may be wrong then, or when it was deleted under the reader.
- * Looks again when compaction has replaced segments, or retention has deleted some.
+ * Runs `read` optimistically, and retries if compaction or retention changed the segments during
+ * the call. Returns undefined if the log was truncated or deleted concurrently.
  */
-export async function unlessCut<T>(log: Log, look: () => Promise<T>): Promise<T | undefined> {
+export async function readConsistently<T>(
+  log: Log,
+  read: () => Promise<T>,
+): Promise<T | undefined> {
   for (;;) {
     if (log.isTruncating) return undefined
-    const { cuts, replacements } = log
+    const { truncationCount, replacementCount } = log
     const oldest = log.segments[0]
     try {
-      const found = await look()
-      if (log.cuts !== cuts) return undefined
-      if (log.replacements === replacements) return found
+      const result = await read()
+      if (log.truncationCount !== truncationCount) return undefined
+      if (log.replacementCount === replacementCount) return result
     } catch (error) {
-      if (log.cuts !== cuts || log.storage.isForgotten(log)) return undefined
-      if (log.replacements !== replacements) continue
+      if (log.truncationCount !== truncationCount || log.storage.isDetached(log)) return undefined
+      if (log.replacementCount !== replacementCount) continue
       if (log.segments[0] !== oldest) continue
-      log.noteFailure(error)
+      log.recordFailure(error)
       throw error instanceof FileSystemError ? log.storage.unreadable(log, error) : error
     }
   }
 }
 
-/** A corrupt header hides the batches after it from the header walk, so a failed read searches. */
+/**
+ * A corrupt header hides later batches from the header scan, so a failed read falls back to a
+ * byte-wise search.
+ */
 async function readIntact(log: Log, request: ReadRequest): Promise<Buffer> {
-  const { cuts, replacements } = log
+  const { truncationCount, replacementCount } = log
   try {
     return await readSegments(log, request)
   } catch (error) {
-    if (!isCorruption(error) || log.cuts !== cuts || log.replacements !== replacements) throw error
+    if (
+      !isCorruption(error) ||
+      log.truncationCount !== truncationCount ||
+      log.replacementCount !== replacementCount
+    )
+      throw error
     const segment = log.segmentOf(request.offset)
-    const place = await searchBatch(log, segment, request.offset)
-    if (place === undefined) throw error
-    return readFrom(log, segment, { ...request, ...place, end: log.readableBytes(segment) })
+    const location = await searchBatch(log, segment, request.offset)
+    if (location === undefined) throw error
+    return readFrom(log, segment, { ...request, ...location, end: log.readableBytes(segment) })
   }
 }
 
 /** Undefined if no intact batch holds `offset`. */
-async function searchBatch(log: Log, segment: Segment, offset: bigint): Promise<Place | undefined> {
+async function searchBatch(
+  log: Log,
+  segment: Segment,
+  offset: bigint,
+): Promise<BatchLocation | undefined> {
   const indexes = await log.storage.indexesOf(log, segment)
   const from = Math.max(0, indexes.offset.floorPosition(Number(offset - segment.baseOffset)))
-  let place: Place | undefined
+  let location: BatchLocation | undefined
   const lease = await log.storage.openSegment(segment, { create: false })
   try {
     const range = { ...log.readableRange(segment), from }
     await scanIntactBatches(lease.file, range, ({ baseOffset, lastOffset }, position) => {
-      if (baseOffset <= offset && offset <= lastOffset) place = { from: position, baseOffset }
+      if (baseOffset <= offset && offset <= lastOffset) location = { from: position, baseOffset }
       return lastOffset < offset
     })
   } finally {
     lease.release()
   }
-  return place
+  return location
 }
 
 async function readSegments(log: Log, request: ReadRequest): Promise<Buffer> {
@@ -106,17 +121,17 @@ async function readSegments(log: Log, request: ReadRequest): Promise<Buffer> {
     if (bytes !== undefined) return bytes
     segment = log.nextSegment(segment)
   }
-  if (!isWritten || isGone(log, offset)) return empty
+  if (!isWritten || isDeleted(log, offset)) return empty
   const position = log.readableBytes(log.activeSegment)
-  throw corrupt(log, log.activeSegment, { position, offset, what: 'no batch' })
+  throw corruptionError(log, log.activeSegment, { position, offset, reason: 'no valid batch' })
 }
 
-/** Whether the offset was deleted meanwhile. Its file may belong to another log then. */
-function isGone(log: Log, offset: bigint): boolean {
-  return offset < log.logStartOffset || log.storage.isForgotten(log)
+/** Whether the offset was deleted concurrently. Its file path may then belong to another log. */
+function isDeleted(log: Log, offset: bigint): boolean {
+  return offset < log.logStartOffset || log.storage.isDetached(log)
 }
 
-/** Undefined when what is wanted lies in a later segment. */
+/** Returns undefined if the requested offset is in a later segment. */
 async function readSegment(
   log: Log,
   segment: Segment,
@@ -124,12 +139,12 @@ async function readSegment(
 ): Promise<Buffer | undefined> {
   const end = log.readableBytes(segment)
   try {
-    const place = await placeOf(log, segment, request.offset)
-    if (place.from >= end) return undefined
-    const bytes = await readFrom(log, segment, { ...request, ...place, end })
-    return isGone(log, request.offset) ? empty : bytes
+    const location = await locateBatch(log, segment, request.offset)
+    if (location.from >= end) return undefined
+    const bytes = await readFrom(log, segment, { ...request, ...location, end })
+    return isDeleted(log, request.offset) ? empty : bytes
   } catch (error) {
-    if (isGone(log, request.offset)) return empty
+    if (isDeleted(log, request.offset)) return empty
     throw error
   }
 }
@@ -137,48 +152,57 @@ async function readSegment(
 async function readFrom(
   log: Log,
   segment: Segment,
-  request: ReadRequest & Place & { end: number },
+  request: ReadRequest & BatchLocation & { end: number },
 ): Promise<Buffer> {
-  const { from, end, offset, maxBytes, atLeastOne, upTo, allocate } = request
+  const { from, end, offset, maxBytes, minOneBatch, upTo, allocate } = request
   const bytes = await readAt(log, segment, {
     from,
     bytes: Math.min(maxBytes, end - from),
     allocate,
   })
-  const cut = wholeBatches(bytes, upTo)
-  if (cut > 0 || !atLeastOne) {
-    return finishRead(log, segment, { ...request, bytes: bytes.subarray(0, cut) })
+  const completeBytes = completeBatchBytes(bytes, upTo)
+  if (completeBytes > 0 || !minOneBatch) {
+    return finishRead(log, segment, { ...request, bytes: bytes.subarray(0, completeBytes) })
   }
   const headerBytes = Math.min(batchHeaderBytes, end - from)
   const header =
     bytes.length >= headerBytes ? bytes : await readAt(log, segment, { from, bytes: headerBytes })
   const size = header.length < batchHeaderBytes ? 0 : batchSizeAt(header, 0)
   if (size < batchHeaderBytes || size > end - from || baseOffsetAt(header, 0) > offset) {
-    throw corrupt(log, segment, { position: from, offset, what: 'no batch' })
+    throw corruptionError(log, segment, { position: from, offset, reason: 'no valid batch' })
   }
   if (baseOffsetAt(header, 0) >= upTo) return empty
   if (size > maxUnconfirmedBatchBytes && from + size < end) {
     const next = await readAt(log, segment, { from: from + size, bytes: 8 })
     if (next.length < 8 || baseOffsetAt(next, 0) !== lastOffsetAt(header, 0) + 1n) {
-      throw corrupt(log, segment, { position: from, offset, what: 'invalid batch length' })
+      throw corruptionError(log, segment, {
+        position: from,
+        offset,
+        reason: 'invalid batch length',
+      })
     }
   }
-  const whole = await readAt(log, segment, { from, bytes: size, allocate })
-  return finishRead(log, segment, { ...request, bytes: whole })
+  const batch = await readAt(log, segment, { from, bytes: size, allocate })
+  return finishRead(log, segment, { ...request, bytes: batch })
 }
 
-/** Where a batch begins, and its expected offset: the checksum does not cover the base offset. */
-interface Place {
+/**
+ * The file position of a batch and its expected offsets, since the CRC does not cover the base
+ * offset.
+ */
+interface BatchLocation {
   readonly from: number
   readonly baseOffset?: bigint | undefined
   readonly lastOffset?: bigint | undefined
 }
 
-/** Where the batch that holds `offset` begins, or the end of what is readable when it lies in a later segment. */
-async function placeOf(log: Log, segment: Segment, offset: bigint): Promise<Place> {
+/**
+ * Locates the batch that contains `offset`. Returns the readable end if it is in a later segment.
+ */
+async function locateBatch(log: Log, segment: Segment, offset: bigint): Promise<BatchLocation> {
   if (offset <= segment.baseOffset) return { from: 0, baseOffset: segment.baseOffset }
-  const known = segment.positionOfNext(offset)
-  if (known !== undefined) return { from: known, baseOffset: offset }
+  const cachedPosition = segment.cachedPosition(offset)
+  if (cachedPosition !== undefined) return { from: cachedPosition, baseOffset: offset }
   const to = log.readableBytes(segment)
   const written = log.writtenEnd
   const isEnd = offset >= written.endOffset && segment.baseOffset === written.segmentBaseOffset
@@ -188,27 +212,30 @@ async function placeOf(log: Log, segment: Segment, offset: bigint): Promise<Plac
   const entry = indexes.offset.floorOffset(relative)
   const lease = await log.storage.openSegment(segment, { create: false })
   try {
-    const walk = (start: Place) => walkTo(lease.file, start, { offset, to })
+    const scanFrom = (start: BatchLocation) => scanToOffset(lease.file, start, { offset, to })
     const start = { from: 0, baseOffset: segment.baseOffset }
-    if (entry === undefined) return (await walk(start)) ?? start
+    if (entry === undefined) return (await scanFrom(start)) ?? start
     const lastOffset = segment.baseOffset + BigInt(entry)
-    const named = { from: indexes.offset.floorPosition(relative), lastOffset }
-    // A damaged index entry: walks from the start of the segment.
-    return (await walk(named)) ?? (await walk(start)) ?? start
+    const indexed = { from: indexes.offset.floorPosition(relative), lastOffset }
+    // If the index entry is corrupt, scan from the start of the segment.
+    return (await scanFrom(indexed)) ?? (await scanFrom(start)) ?? start
   } finally {
     lease.release()
   }
 }
 
-/** Walks from the batch at `start` to the one that holds `offset`. Undefined when there is no such batch. */
-async function walkTo(
+/**
+ * Scans from `start` to the batch that contains `offset`. Returns undefined if `start` does not
+ * match the file.
+ */
+async function scanToOffset(
   file: File,
-  start: Place,
+  start: BatchLocation,
   { offset, to }: { offset: bigint; to: number },
-): Promise<Place | undefined> {
+): Promise<BatchLocation | undefined> {
   let first: BatchHeader | undefined
   let next: bigint | undefined
-  const stop = await scanHeaders(file, { from: start.from, to }, (header) => {
+  const result = await scanHeaders(file, { from: start.from, to }, (header) => {
     first ??= header
     if (header.lastOffset >= offset) return false
     next = header.lastOffset + 1n
@@ -216,7 +243,7 @@ async function walkTo(
   })
   const { baseOffset = first?.baseOffset, lastOffset = first?.lastOffset } = start
   if (first?.baseOffset !== baseOffset || first?.lastOffset !== lastOffset) return undefined
-  return next === undefined ? start : { from: stop.position, baseOffset: next }
+  return next === undefined ? start : { from: result.position, baseOffset: next }
 }
 
 async function readAt(
@@ -232,26 +259,26 @@ async function readAt(
   const lease = await log.storage.openSegment(segment, { create: false })
   try {
     const isNearEnd = segment === log.activeSegment && segment.sizeBytes - from < nearEndBytes
-    const read =
-      isNearEnd && bytes <= syncReadBytesMax
+    const bytesRead =
+      isNearEnd && bytes <= maxSyncReadBytes
         ? lease.file.readSync(target, from)
         : await lease.file.read(target, from)
-    return target.subarray(0, read)
+    return target.subarray(0, bytesRead)
   } finally {
     lease.release()
   }
 }
 
-/** Bytes of the whole batches at the start of `bytes` that begin below `upTo`. */
-function wholeBatches(bytes: Buffer, upTo: bigint): number {
-  let at = 0
-  while (at + batchHeaderBytes <= bytes.length) {
-    const size = batchSizeAt(bytes, at)
-    if (size < batchHeaderBytes || at + size > bytes.length) break
-    if (baseOffsetAt(bytes, at) >= upTo) break
-    at += size
+/** Returns the total size of the leading complete batches that start below `upTo`. */
+function completeBatchBytes(bytes: Buffer, upTo: bigint): number {
+  let position = 0
+  while (position + batchHeaderBytes <= bytes.length) {
+    const size = batchSizeAt(bytes, position)
+    if (size < batchHeaderBytes || position + size > bytes.length) break
+    if (baseOffsetAt(bytes, position) >= upTo) break
+    position += size
   }
-  return at
+  return position
 }
 
 /**
@@ -261,32 +288,33 @@ function wholeBatches(bytes: Buffer, upTo: bigint): number {
 function finishRead(
   log: Log,
   segment: Segment,
-  request: Place & { bytes: Buffer; offset: bigint },
+  request: BatchLocation & { bytes: Buffer; offset: bigint },
 ): Buffer {
   const { bytes, offset, from } = request
   if (bytes.length === 0) return bytes
-  let at = 0
+  let position = 0
   let next = baseOffsetAt(bytes, 0)
   let epoch: number | undefined
-  const end = beginsAt(bytes, request) ? bytes.length : 0
-  while (at < end) {
-    const size = batchSizeAt(bytes, at)
+  const end = matchesLocation(bytes, request) ? bytes.length : 0
+  while (position < end) {
+    const size = batchSizeAt(bytes, position)
     // The CRC covers neither the magic, nor the base offset, nor the leader epoch.
-    if (magicAt(bytes, at) !== 2 || baseOffsetAt(bytes, at) !== next) break
-    if (!isCrcValid(bytes, at, size)) break
-    const stored = leaderEpochAt(bytes, at)
-    if (stored !== epoch && !isEpochPlausible(log, next, stored)) break
-    epoch = stored
-    next = lastOffsetAt(bytes, at) + 1n
-    at += size
+    if (magicAt(bytes, position) !== 2 || baseOffsetAt(bytes, position) !== next) break
+    if (!isCrcValid(bytes, position, size)) break
+    const storedEpoch = leaderEpochAt(bytes, position)
+    if (storedEpoch !== epoch && !isEpochPlausible(log, next, storedEpoch)) break
+    epoch = storedEpoch
+    next = lastOffsetAt(bytes, position) + 1n
+    position += size
   }
-  if (at === 0) throw corrupt(log, segment, { position: from, offset, what: 'damaged batch' })
-  segment.notePositionOfNext(next, from + at)
-  return at === bytes.length ? bytes : bytes.subarray(0, at)
+  if (position === 0)
+    throw corruptionError(log, segment, { position: from, offset, reason: 'corrupt batch' })
+  segment.cachePosition(next, from + position)
+  return position === bytes.length ? bytes : bytes.subarray(0, position)
 }
 
 /** Whether the first batch holds `offset`, and has the offsets that its position implies. */
-function beginsAt(bytes: Buffer, expected: Place & { offset: bigint }): boolean {
+function matchesLocation(bytes: Buffer, expected: BatchLocation & { offset: bigint }): boolean {
   const baseOffset = baseOffsetAt(bytes, 0)
   const lastOffset = lastOffsetAt(bytes, 0)
   return (
@@ -302,29 +330,32 @@ function beginsAt(bytes: Buffer, expected: Place & { offset: bigint }): boolean 
  * the log is reported: the cache may have been rebuilt from a corrupt earlier header, and must
  * not make the rest of the last replica unreadable.
  */
-function isEpochPlausible(log: Log, offset: bigint, stored: number): boolean {
-  const cached = log.derived?.epochOf(offset) ?? stored
-  return stored === cached || (log.corruption !== undefined && stored >= 0 && stored < cached)
+function isEpochPlausible(log: Log, offset: bigint, storedEpoch: number): boolean {
+  const cachedEpoch = log.derived?.epochOf(offset) ?? storedEpoch
+  return (
+    storedEpoch === cachedEpoch ||
+    (log.corruption !== undefined && storedEpoch >= 0 && storedEpoch < cachedEpoch)
+  )
 }
 
-function corrupt(
+function corruptionError(
   log: Log,
   segment: Segment,
-  { position, offset, what }: { position: number; offset: bigint; what: string },
+  { position, offset, reason }: { position: number; offset: bigint; reason: string },
 ): LogDirectoryError {
-  const message = `Cannot read ${log.name} at offset ${offset}: ${what} at position ${position} of ${segment.path}`
+  const message = `Cannot read ${log.name} at offset ${offset}: ${reason} at position ${position} of ${segment.path}`
   return new LogDirectoryError('LOG_CORRUPT', log.path, message)
 }
 
-/** The first batch with a record at or after `timestamp`, or undefined; batches that hold `from` or follow it, up to `upTo`, are looked at. */
+/** Returns the first batch in `[from, upTo)` with a record at or after `timestamp`, if any. */
 export async function batchForTimestamp(
   log: Log,
   request: { timestamp: bigint; from: bigint; upTo: bigint },
 ): Promise<Buffer | undefined> {
-  return unlessCut(log, () => lookForTimestamp(log, request))
+  return readConsistently(log, () => searchByTimestamp(log, request))
 }
 
-async function lookForTimestamp(
+async function searchByTimestamp(
   log: Log,
   { timestamp, from: first, upTo }: { timestamp: bigint; from: bigint; upTo: bigint },
 ): Promise<Buffer | undefined> {
@@ -334,21 +365,24 @@ async function lookForTimestamp(
     if ((await log.storage.maxTimestampOf(log, segment)) < timestamp) continue
     const { time } = await log.storage.indexesOf(log, segment)
     const older = time.lowerEntry(timestamp)?.relativeOffset ?? -1
-    const found = await findBatch(log, timestamp, {
+    const result = await findBatch(log, timestamp, {
       from: max(first, segment.baseOffset + BigInt(older + 1)),
       upTo: min(upTo, log.readableRange(segment).endOffset),
     })
-    if (found !== undefined) return found
+    if (result !== undefined) return result
   }
   return undefined
 }
 
-/** The last offset of the batch with the largest timestamp, the earliest of equals; undefined when the log is empty. */
+/**
+ * Returns the last offset of the earliest batch with the largest timestamp, or undefined if the log
+ * is empty.
+ */
 export async function offsetOfMaxTimestamp(log: Log): Promise<bigint | undefined> {
-  return unlessCut(log, () => lookForMaxTimestamp(log))
+  return readConsistently(log, () => searchMaxTimestamp(log))
 }
 
-async function lookForMaxTimestamp(log: Log): Promise<bigint | undefined> {
+async function searchMaxTimestamp(log: Log): Promise<bigint | undefined> {
   let newest: Segment | undefined
   for (const segment of [...log.segments]) {
     if (segment.sizeBytes === 0) continue
@@ -361,24 +395,28 @@ async function lookForMaxTimestamp(log: Log): Promise<bigint | undefined> {
 /** The batch that holds `offset`. Undefined if it is deleted or not written yet. */
 export async function batchAt(log: Log, offset: bigint): Promise<Buffer | undefined> {
   if (offset >= log.confirmedOffset) return undefined
-  const request = { offset, maxBytes: batchHeaderBytes, upTo: offset + 1n, atLeastOne: true }
+  const request = { offset, maxBytes: batchHeaderBytes, upTo: offset + 1n, minOneBatch: true }
   const batch = await readBatches(log, request)
   return batch.length === 0 ? undefined : batch
 }
 
-/** The last end of a batch at or below `endOffset`. Requires that no append is under way. */
+/** Returns the last batch boundary at or below `endOffset`. No append may be in flight. */
 export async function batchBoundary(log: Log, endOffset: bigint): Promise<LogEnd> {
   if (endOffset >= log.writtenEnd.endOffset) return log.writtenEnd
   const segment = log.segmentOf(endOffset)
   const segmentBaseOffset = segment.baseOffset
-  const { from, baseOffset } = await placeOf(log, segment, endOffset)
+  const { from, baseOffset } = await locateBatch(log, segment, endOffset)
   if (baseOffset !== undefined) return { endOffset: baseOffset, segmentBaseOffset, position: from }
   const header = await readAt(log, segment, { from, bytes: batchHeaderBytes })
   if (header.length === batchHeaderBytes && baseOffsetAt(header, 0) <= endOffset) {
     return { endOffset: baseOffsetAt(header, 0), segmentBaseOffset, position: from }
   }
-  const error = corrupt(log, segment, { position: from, offset: endOffset, what: 'no batch' })
-  log.noteFailure(error)
+  const error = corruptionError(log, segment, {
+    position: from,
+    offset: endOffset,
+    reason: 'no valid batch',
+  })
+  log.recordFailure(error)
   throw error
 }
 
@@ -390,7 +428,7 @@ async function findBatch(
 ): Promise<Buffer | undefined> {
   let offset = from
   while (offset < upTo) {
-    const request = { offset, maxBytes: timestampScanBytes, upTo, atLeastOne: true }
+    const request = { offset, maxBytes: timestampScanBytes, upTo, minOneBatch: true }
     const bytes = await readIntact(log, request)
     if (bytes.length === 0 && offset >= log.logStartOffset) break
     offset = max(offset, log.logStartOffset)

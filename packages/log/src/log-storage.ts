@@ -1,6 +1,7 @@
 /**
- * The files of logs: segments, indexes, producer snapshots and leader epochs. A snapshot is written after the indexes up to its offset.
- * Everything after the last valid snapshot is rebuilt from the segments.
+ * The files of logs: segments, indexes, producer snapshots and leader epochs. A snapshot is written
+ * after the indexes up to its offset. Everything after the last valid snapshot is rebuilt from the
+ * segments.
  */
 import type { Clock, FileSystem, FileSystemError, Logger } from '@naru/base'
 import { readFileIfPresent, replaceFile } from './atomic-file.ts'
@@ -20,8 +21,8 @@ import { Segment } from './segment.ts'
 import { TimeIndex } from './time-index.ts'
 import { scanIntactBatches } from './verified-scan.ts'
 
-/** Sealed segments of one log that keep their indexes in memory. */
-const loadedSealedSegmentsMax = 4
+/** Per-log limit on sealed segments whose indexes stay in memory. */
+const maxLoadedSealedSegments = 4
 
 export class LogStorage {
   readonly clock: Clock
@@ -29,11 +30,11 @@ export class LogStorage {
   readonly openFiles: OpenFiles
   readonly #logger: Logger
   readonly #onError: (error: unknown) => void
-  /** The last write for each log. Writes of a log run one after the other. */
-  readonly #storing = new Map<Log, Promise<void>>()
-  readonly #forgotten = new WeakSet<Log>()
-  /** Files that were retired since the start. */
-  #retiredCount = 0
+  /** Tail of each log's write queue, which serializes its writes. */
+  readonly #writeQueues = new Map<Log, Promise<void>>()
+  readonly #detached = new WeakSet<Log>()
+  /** Counter that makes the names of deleted files unique. */
+  #deletedCount = 0
   #isStopped = false
 
   constructor(options: {
@@ -50,41 +51,44 @@ export class LogStorage {
     this.#onError = options.onError
   }
 
-  /** The open segment file; creates it for the first write. */
+  /** Leases the segment file, opening or creating it if needed. */
   async openSegment(segment: Segment, { create }: { create: boolean }): Promise<Lease> {
     return this.openFiles.lease(segment.path) ?? this.openFiles.open(segment.path, { create })
   }
 
-  /** Stores the indexes of `segment` and the derived state as of now, in the background and in order. */
+  /** Queues a background write of the current indexes of `segment` and the derived state. */
   persistDerived(
     log: Log,
     segment: Segment,
     captured: { producers: Buffer; epochs: Buffer },
   ): void {
     const { indexes } = segment
-    // During a truncation the state may still include what is being cut.
-    if (indexes === undefined || this.#forgotten.has(log) || log.isTruncating) return
+    // During a truncation, the state may still include truncated batches.
+    if (indexes === undefined || this.#detached.has(log) || log.isTruncating) return
     const offset = log.logEndOffset
     log.derivedOffset = offset
-    const files = contentOf(indexes)
-    void this.#inTurn(log, () => this.#store(log, segment, { ...captured, ...files, offset }))
+    const files = copyIndexBytes(indexes)
+    void this.#enqueue(log, () => this.#store(log, segment, { ...captured, ...files, offset }))
   }
 
-  /** Stores the indexes of a sealed segment, before later snapshots. */
+  /** Queues a write of the indexes of a sealed segment, ahead of later snapshots. */
   persistIndexes(log: Log, segment: Segment): void {
     const { indexes } = segment
-    if (indexes === undefined || this.#forgotten.has(log)) return
-    const files = contentOf(indexes)
-    void this.#inTurn(log, () => this.#storeIndexes(log, segment, files))
+    if (indexes === undefined || this.#detached.has(log)) return
+    const files = copyIndexBytes(indexes)
+    void this.#enqueue(log, () => this.#storeIndexes(log, segment, files))
     this.unloadWhenStored(log, segment)
   }
 
-  /** Lets go of the indexes of a sealed segment, after the pending write of them. They take up to 5 MB for a GB, and most are never read. */
+  /**
+   * Evicts the indexes of a sealed segment once they are written. They use up to 5 MB per GB of
+   * log, and most are never read.
+   */
   unloadWhenStored(log: Log, segment: Segment): void {
     const { indexes } = segment
-    if (this.#forgotten.has(log)) return
-    void this.#inTurn(log, async () => {
-      // After a truncation others may be in the making.
+    if (this.#detached.has(log)) return
+    void this.#enqueue(log, async () => {
+      // A truncation may have replaced the indexes in the meantime.
       if (segment.indexes === indexes) segment.indexes = undefined
     })
   }
@@ -92,10 +96,10 @@ export class LogStorage {
   /** Stores only the leader epochs, after a truncation. */
   persistEpochs(log: Log, epochs: Buffer): void {
     const path = join(log.path, leaderEpochCheckpointName)
-    void this.#inTurn(log, () => replaceFile(this.fileSystem, path, epochs))
+    void this.#enqueue(log, () => replaceFile(this.fileSystem, path, epochs))
   }
 
-  /** Removes the files after a new end. The caller makes that durable before the log grows again. */
+  /** Deletes the files beyond `end`. The caller must fsync the directory before the next append. */
   async removeAbove(log: Log, end: LogEnd): Promise<void> {
     const isAbove = (name: string) => {
       const snapshot = offsetOfFileName(name, '.snapshot')
@@ -107,16 +111,16 @@ export class LogStorage {
 
   /** Removes all files of a log except its identity, durably. */
   async removeAll(log: Log): Promise<void> {
-    const isOfContent = (name: string) =>
+    const isDataFile = (name: string) =>
       baseOffsetOf(name) !== undefined ||
       offsetOfFileName(name, '.snapshot') !== undefined ||
       name === leaderEpochCheckpointName
-    await this.#remove(log, (await this.fileSystem.list(log.path)).filter(isOfContent))
+    await this.#remove(log, (await this.fileSystem.list(log.path)).filter(isDataFile))
     await this.fileSystem.syncDirectory(log.path)
   }
 
-  /** Cuts the file of a segment to its size in memory, durably. */
-  async cutSegment(segment: Segment): Promise<void> {
+  /** Durably truncates the segment file to `segment.sizeBytes`. */
+  async truncateSegment(segment: Segment): Promise<void> {
     if ((await this.fileSystem.stat(segment.path)) === undefined) return
     const lease = await this.openSegment(segment, { create: false })
     try {
@@ -131,35 +135,35 @@ export class LogStorage {
     for (const name of names) {
       const path = join(log.path, name)
       await this.fileSystem.remove(path)
-      // The next file of that name is another one.
-      if (name.endsWith('.log')) await this.openFiles.forget(path)
+      // The path may be reused for a different file.
+      if (name.endsWith('.log')) await this.openFiles.evict(path)
     }
   }
 
   /** Renames the files of a segment for removal. Returns the new names. */
-  async retire(log: Log, segment: Segment): Promise<string[]> {
-    const retired: string[] = []
-    await this.#inTurn(log, async () => {
+  async markSegmentDeleted(log: Log, segment: Segment): Promise<string[]> {
+    const renamed: string[] = []
+    await this.#enqueue(log, async () => {
       for (const suffix of ['.log', '.index', '.timeindex', '.snapshot'] as const) {
         const path = join(log.path, segmentFileName(segment.baseOffset, suffix))
         if ((await this.fileSystem.stat(path)) !== undefined) {
-          retired.push(await this.retireFile(path))
+          renamed.push(await this.markFileDeleted(path))
         }
       }
     })
-    return retired
+    return renamed
   }
 
-  /** Renames a file to a unique name, under which the next start removes it. Returns that name. */
-  async retireFile(path: string): Promise<string> {
-    const retired = `${path}.${++this.#retiredCount}${deletedSuffix}`
-    await this.fileSystem.rename(path, retired)
-    return retired
+  /** Renames a file to a unique `.deleted` name, which startup cleans up. Returns the new path. */
+  async markFileDeleted(path: string): Promise<string> {
+    const renamed = `${path}.${++this.#deletedCount}${deletedSuffix}`
+    await this.fileSystem.rename(path, renamed)
+    return renamed
   }
 
   /** Removes the indexes of segments that compaction replaces, after pending writes. */
   removeIndexes(log: Log, segments: readonly Segment[]): Promise<void> {
-    return this.#inTurn(log, async () => {
+    return this.#enqueue(log, async () => {
       for (const { baseOffset } of segments) {
         for (const suffix of ['.index', '.timeindex'] as const) {
           await this.fileSystem.remove(join(log.path, segmentFileName(baseOffset, suffix)))
@@ -169,14 +173,14 @@ export class LogStorage {
   }
 
   /** Resolves when all pending writes for the log are done. */
-  async settled(log: Log): Promise<void> {
-    await this.#storing.get(log)
+  async waitForIdle(log: Log): Promise<void> {
+    await this.#writeQueues.get(log)
   }
 
-  /** Before a log is deleted: waits for pending writes, and ignores later ones. */
-  async forget(log: Log): Promise<void> {
-    this.#forgotten.add(log)
-    await this.#storing.get(log)
+  /** Prepares a log for deletion: waits for its pending writes and ignores later ones. */
+  async detach(log: Log): Promise<void> {
+    this.#detached.add(log)
+    await this.#writeQueues.get(log)
   }
 
   /** Ignores later writes: after an error they may rely on data that is missing. */
@@ -184,27 +188,27 @@ export class LogStorage {
     this.#isStopped = true
   }
 
-  isForgotten(log: Log): boolean {
-    return this.#forgotten.has(log)
+  isDetached(log: Log): boolean {
+    return this.#detached.has(log)
   }
 
-  /** What a failed read is to those who wanted it. Another one may not fail. */
+  /** Logs a failed read and wraps it as LOG_UNREADABLE, which may be retried. */
   unreadable(log: Log, error: FileSystemError): LogDirectoryError {
     this.#logger.error('log-unreadable', { log: log.name, err: error })
     return new LogDirectoryError('LOG_UNREADABLE', log.path, error.message, error)
   }
 
-  /** Runs `work` after earlier work for the log. Errors go to the owner. */
-  #inTurn(log: Log, work: () => Promise<void>): Promise<void> {
-    const before = this.#storing.get(log) ?? Promise.resolve()
-    const storing = before
-      .then(() => (this.#isStopped ? undefined : work()))
+  /** Appends `task` to the log's write queue. Errors go to `onError`. */
+  #enqueue(log: Log, task: () => Promise<void>): Promise<void> {
+    const previous = this.#writeQueues.get(log) ?? Promise.resolve()
+    const write = previous
+      .then(() => (this.#isStopped ? undefined : task()))
       .catch((error: unknown) => this.#onError(error))
       .finally(() => {
-        if (this.#storing.get(log) === storing) this.#storing.delete(log)
+        if (this.#writeQueues.get(log) === write) this.#writeQueues.delete(log)
       })
-    this.#storing.set(log, storing)
-    return storing
+    this.#writeQueues.set(log, write)
+    return write
   }
 
   async #store(
@@ -250,9 +254,9 @@ export class LogStorage {
     const indexes =
       offset !== undefined && time !== undefined
         ? { offset: new OffsetIndex(offset), time: new TimeIndex(time) }
-        : await this.#derivedIndexes(log, segment)
+        : await this.#rebuildIndexes(log, segment)
     segment.load(indexes)
-    unloadOthers(log, segment)
+    evictOtherIndexes(log, segment)
     return indexes
   }
 
@@ -262,8 +266,8 @@ export class LogStorage {
     return segment.maxTimestamp
   }
 
-  /** Beside the segment: others read it meanwhile. */
-  async #derivedIndexes(log: Log, segment: Segment): Promise<NonNullable<Segment['indexes']>> {
+  /** Builds the indexes on a scratch segment, because readers use the real one concurrently. */
+  async #rebuildIndexes(log: Log, segment: Segment): Promise<NonNullable<Segment['indexes']>> {
     this.#logger.info('index-rebuilt', { log: log.name, segment: segment.path })
     const { baseOffset } = segment
     const indexes = { offset: new OffsetIndex(), time: new TimeIndex() }
@@ -284,7 +288,7 @@ export class LogStorage {
   }
 }
 
-/** Of a segment or one of its indexes. */
+/** Parses the base offset from a segment or index file name. */
 function baseOffsetOf(name: string): bigint | undefined {
   return (
     offsetOfFileName(name, '.log') ??
@@ -293,18 +297,21 @@ function baseOffsetOf(name: string): bigint | undefined {
   )
 }
 
-function contentOf(indexes: NonNullable<Segment['indexes']>): { index: Buffer; timeIndex: Buffer } {
+function copyIndexBytes(indexes: NonNullable<Segment['indexes']>): {
+  index: Buffer
+  timeIndex: Buffer
+} {
   return {
     index: Buffer.from(indexes.offset.bytes),
     timeIndex: Buffer.from(indexes.time.bytes),
   }
 }
 
-function unloadOthers(log: Log, keep: Segment): void {
+function evictOtherIndexes(log: Log, keep: Segment): void {
   const loaded = log.segments.filter(
     (segment) => segment.indexes !== undefined && segment !== keep && segment !== log.activeSegment,
   )
-  for (const segment of loaded.slice(0, Math.max(0, loaded.length - loadedSealedSegmentsMax))) {
+  for (const segment of loaded.slice(0, Math.max(0, loaded.length - maxLoadedSealedSegments))) {
     segment.indexes = undefined
   }
 }

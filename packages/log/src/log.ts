@@ -1,6 +1,7 @@
 /**
- * The log of one partition: an ordered list of segments in one log directory. Appends are noted in memory, and written by the next round of
- * the directory. `confirmedOffset` tells what may be acknowledged.
+ * The log of one partition: an ordered list of segments in one log directory. Appends are queued in
+ * memory and written by the next group-commit round. Records below `confirmedOffset` may be
+ * acknowledged.
  */
 import { assert, min } from '@naru/base'
 import type { BatchHeader } from '@naru/records'
@@ -24,7 +25,7 @@ export interface LogConfig extends RollPolicy {
 export interface LogOptions {
   readonly name: string
   readonly path: string
-  /** 16 random bytes, which name this log in the journal. */
+  /** 16 random bytes that identify the log in the journal. */
   readonly logId: Buffer
   readonly flushMode: FlushMode
   readonly config: LogConfig
@@ -32,11 +33,11 @@ export interface LogOptions {
   readonly cleanOffset: bigint
   readonly compactedOffset: bigint
   readonly end: LogEnd
-  /** Base offsets of all segments, ascending; the last one holds the end. */
+  /** All segments in offset order. */
   readonly segments: readonly { baseOffset: bigint; sizeBytes: number }[]
-  readonly isDamaged: boolean
+  readonly isCorrupt: boolean
   readonly storage: LogStorage
-  /** Called when a batch begins to wait for a round. */
+  /** Called when a write is queued for the next round. */
   readonly onPending: (log: Log) => void
 }
 
@@ -47,8 +48,8 @@ export class Log {
   readonly pending = new PendingRuns()
   config: LogConfig
   flushMode: FlushMode
-  /** Its end may have been lost. Stays set until that is reported. */
-  isDamaged: boolean
+  /** Whether the tail may have been lost. Stays set until the loss is reported. */
+  isCorrupt: boolean
   readonly #onPending: (log: Log) => void
   #logId: Buffer
   #segments: Segment[]
@@ -56,22 +57,25 @@ export class Log {
   #logEndOffset: bigint
   #written: LogEnd
   #derived: DerivedState | undefined
-  #truncationsUnderWay = 0
-  #cuts = 0
-  #replacements = 0
+  #truncationsInFlight = 0
+  #truncationCount = 0
+  #replacementCount = 0
   #corruption: LogDirectoryError | undefined
-  /** Below it the log is compacted. */
+  /** The first dirty offset. The log is fully compacted below it. */
   cleanOffset: bigint
-  /** Below it compaction has removed records. A truncation must not end there, as the log would lack them. */
+  /**
+   * Compaction may have removed records below this offset. Truncating below it could drop the only
+   * record of a key.
+   */
   compactedOffset: bigint
-  /** What the stored derived state stands for. */
+  /** The offset of the latest snapshot of derived state. */
   derivedOffset = -1n
-  /** Set by the owner: the confirmed offset moved. */
+  /** Set by the owner. Called when `confirmedOffset` changes. */
   onConfirmed: (() => void) | undefined
-  /** Set by the owner. Called when damage is found. */
+  /** Set by the owner. Called when corruption is detected. */
   onCorrupt: (() => void) | undefined
-  /** Rounds skip this log while its flush mode changes. */
-  isHeld = false
+  /** Group commit skips the log during a flush mode change or deletion. */
+  isPaused = false
 
   constructor(options: LogOptions) {
     this.name = options.name
@@ -80,7 +84,7 @@ export class Log {
     this.storage = options.storage
     this.config = options.config
     this.flushMode = options.flushMode
-    this.isDamaged = options.isDamaged
+    this.isCorrupt = options.isCorrupt
     this.#onPending = options.onPending
     this.#logStartOffset = options.logStartOffset
     this.cleanOffset = options.cleanOffset
@@ -98,36 +102,36 @@ export class Log {
     }
   }
 
-  /** Names the log in the journal. Changes when the log begins anew. */
+  /** Identifies the log in the journal. Changes when the log is reset. */
   get logId(): Buffer {
     return this.#logId
   }
 
-  /** The first damage that this process has found. */
+  /** The first corruption detected since startup. */
   get corruption(): LogDirectoryError | undefined {
     return this.#corruption
   }
 
-  /** Notes a failed read. Calls `onCorrupt` once if the files are damaged. */
-  noteFailure(error: unknown): void {
+  /** Records a failed read. Calls `onCorrupt` for the first corruption error. */
+  recordFailure(error: unknown): void {
     if (!isCorruption(error) || this.#corruption !== undefined) return
     this.#corruption = error
     this.onCorrupt?.()
   }
 
-  /** During a truncation nothing is appended, and readers find nothing. */
+  /** During a truncation, appends are forbidden and reads return no data. */
   get isTruncating(): boolean {
-    return this.#truncationsUnderWay > 0
+    return this.#truncationsInFlight > 0
   }
 
-  /** How often the log was cut. A read is invalid if this has changed. */
-  get cuts(): number {
-    return this.#cuts
+  /** A read is invalid if this counter changed during it. */
+  get truncationCount(): number {
+    return this.#truncationCount
   }
 
-  /** How often segments were replaced. Positions are invalid if this has changed. */
-  get replacements(): number {
-    return this.#replacements
+  /** Counts segment swaps by compaction, each of which invalidates file positions. */
+  get replacementCount(): number {
+    return this.#replacementCount
   }
 
   /** First offset that may be read. */
@@ -140,12 +144,15 @@ export class Log {
     return this.#logEndOffset
   }
 
-  /** End of what may be acknowledged: durable or written, by the log's flush mode. */
+  /**
+   * Exclusive end of the records that may be acknowledged: durable or written, depending on the
+   * flush mode.
+   */
   get confirmedOffset(): bigint {
     return this.#written.endOffset
   }
 
-  /** Where the written part ends on disk. */
+  /** The physical location of `confirmedOffset`. */
   get writtenEnd(): LogEnd {
     return this.#written
   }
@@ -164,12 +171,11 @@ export class Log {
     return this.#derived !== undefined
   }
 
-  /** Attaches the loaded derived state. */
   attach(derived: DerivedState): void {
     this.#derived = derived
   }
 
-  /** Drops the derived state, which no longer fits the log. */
+  /** Drops derived state that no longer matches the log. */
   detach(): void {
     this.#derived = undefined
   }
@@ -178,13 +184,16 @@ export class Log {
     return this.#derived
   }
 
-  /** Appends one validated batch whose offsets continue the log. `batch` must not change until it is confirmed. */
+  /**
+   * Appends one validated batch whose offsets continue the log. `batch` must not change until it is
+   * confirmed.
+   */
   append(batch: Buffer, header: BatchHeader): void {
     assert(this.#derived !== undefined, `Log ${this.name} is not loaded`)
-    assert(this.#truncationsUnderWay === 0, `Log ${this.name} is being truncated`)
+    assert(this.#truncationsInFlight === 0, `Log ${this.name} is being truncated`)
     assert(
       header.baseOffset === this.#logEndOffset,
-      `Batch at ${header.baseOffset} does not continue ${this.name} at ${this.#logEndOffset}`,
+      `Non-contiguous append to ${this.name}: expected offset ${this.#logEndOffset}, got ${header.baseOffset}`,
     )
     const segment = this.#segmentFor(header)
     segment.firstAppendMs ??= this.storage.clock.now()
@@ -194,18 +203,21 @@ export class Log {
     this.#onPending(this)
   }
 
-  /** Batches from `offset` on; see {@link readBatches}. */
+  /** See {@link readBatches}. */
   read(request: ReadRequest): Promise<Buffer> {
     return readBatches(this, request)
   }
 
-  /** The round of `run` is complete, and so are all before it. */
+  /** Applies `run` once its round and all earlier rounds are complete. */
   confirm(run: LogRun): void {
     if (run.kind === 'truncate') {
-      this.cut({ ...run, endOffset: run.nextOffset })
+      this.truncateTo({ ...run, endOffset: run.nextOffset })
       return
     }
-    assert(run.baseOffset === this.#written.endOffset, `Round of ${this.name} leaves a gap`)
+    assert(
+      run.baseOffset === this.#written.endOffset,
+      `Confirmed write to ${this.name} does not start at the confirmed offset`,
+    )
     this.#written = {
       endOffset: run.nextOffset,
       segmentBaseOffset: run.segmentBaseOffset,
@@ -222,13 +234,13 @@ export class Log {
 
   /** Appended bytes that have yet to reach the segment files. */
   get unwrittenBytes(): number {
-    if (this.storage.isForgotten(this)) return 0
+    if (this.storage.isDetached(this)) return 0
     const { segmentBaseOffset } = this.#written
     const first =
       this.#segments.findLastIndex(({ baseOffset }) => baseOffset < segmentBaseOffset) + 1
     return this.#segments
       .slice(first)
-      .reduce((sum, each) => sum + each.sizeBytes - this.readableBytes(each), 0)
+      .reduce((sum, segment) => sum + segment.sizeBytes - this.readableBytes(segment), 0)
   }
 
   /** The segment that holds `offset`: the last one that begins at or below it. */
@@ -258,7 +270,9 @@ export class Log {
     return this.#segments.at(-1) as Segment
   }
 
-  /** Closes the active segment, so that retention may remove it. Does nothing if it is empty or is being cut. */
+  /**
+   * Rolls a new active segment. No-op if the current one is empty or the log is being truncated.
+   */
   roll(): void {
     const sealed = this.activeSegment
     if (sealed.sizeBytes === 0 || this.isTruncating) return
@@ -273,21 +287,27 @@ export class Log {
     this.#written = { endOffset, segmentBaseOffset: endOffset, position: 0 }
   }
 
-  /** Its first segment has nothing to read. A start keeps such ones when the checkpoint ends there. */
+  /**
+   * Whether the first segment is entirely below the log start offset. Recovery retains such a
+   * segment if it holds the recovery point.
+   */
   get hasSegmentBelowStart(): boolean {
     const next = this.#segments[1]
     return next !== undefined && next.baseOffset <= this.#logStartOffset
   }
 
-  /** Moves the start of the log up. The caller makes that durable with a checkpoint. */
-  moveStart(offset: bigint): void {
-    assert(offset <= this.#logEndOffset, `Log start ${offset} is beyond the end of ${this.name}`)
+  /** Advances the log start offset in memory. The caller persists it with a checkpoint. */
+  advanceStartOffset(offset: bigint): void {
+    assert(
+      offset <= this.#logEndOffset,
+      `Log start offset of ${this.name} must be <= ${this.#logEndOffset}, got ${offset}`,
+    )
     if (offset > this.#logStartOffset) this.#logStartOffset = offset
   }
 
   /**
-   * Drops the segments below the start of the log and below `checkpointedSegment`, the segment with the checkpointed end. The caller
-   * removes their files.
+   * Drops the segments below both the log start offset and `checkpointedSegment`, which holds the
+   * recovery point. The caller deletes their files.
    */
   dropSegmentsBelowStart(checkpointedSegment: bigint): Segment[] {
     let count = 0
@@ -299,34 +319,43 @@ export class Log {
     return this.#segments.splice(0, count)
   }
 
-  /** Replaces neighbouring segments by their compacted one. */
-  replace(old: readonly Segment[], by: Segment): void {
-    const at = this.#segments.indexOf(old[0] as Segment)
-    assert(at >= 0 && !old.includes(this.activeSegment), `${this.name} has no such segments`)
-    this.#replacements++
-    this.#segments = this.#segments.toSpliced(at, old.length, by)
+  /** Replaces adjacent segments with their compacted segment. */
+  replaceSegments(oldSegments: readonly Segment[], replacement: Segment): void {
+    const index = this.#segments.indexOf(oldSegments[0] as Segment)
+    assert(
+      index >= 0 && !oldSegments.includes(this.activeSegment),
+      `Cannot replace segments of ${this.name} from ${oldSegments[0]?.baseOffset}: not closed segments of the log`,
+    )
+    this.#replacementCount++
+    this.#segments = this.#segments.toSpliced(index, oldSegments.length, replacement)
   }
 
   beginTruncation(): void {
-    this.#truncationsUnderWay++
+    this.#truncationsInFlight++
   }
 
   endTruncation(): void {
-    this.#truncationsUnderWay--
+    this.#truncationsInFlight--
   }
 
-  /** Adds a truncation to the next round. No append may be under way. */
-  planTruncation(end: LogEnd): void {
+  /** Queues a truncation for the next round. No append may be in flight. */
+  enqueueTruncation(end: LogEnd): void {
     assert(this.pending.isEmpty, `Cannot truncate ${this.name} while appends are pending`)
     this.pending.addTruncation(this.#logId, this.segmentOf(end.segmentBaseOffset), end)
     this.#onPending(this)
   }
 
-  /** Cuts the log in memory. The caller cuts its files. The last segment becomes a new object, so that notes about the old one are void. */
-  cut(end: LogEnd): void {
+  /**
+   * Truncates the log in memory; the caller truncates the files. The active segment becomes a new
+   * object, which invalidates state cached for the old one.
+   */
+  truncateTo(end: LogEnd): void {
     const { endOffset, segmentBaseOffset, position } = end
-    assert(endOffset <= this.#logEndOffset, `${this.name} ends below ${endOffset}`)
-    this.#cuts++
+    assert(
+      endOffset <= this.#logEndOffset,
+      `Truncation offset of ${this.name} must be <= ${this.#logEndOffset}, got ${endOffset}`,
+    )
+    this.#truncationCount++
     this.#segments = this.#segments.filter((segment) => segment.baseOffset < segmentBaseOffset)
     const last = { directory: this.path, baseOffset: segmentBaseOffset, sizeBytes: position }
     this.#segments.push(new Segment({ ...last, isNew: false }))
@@ -337,9 +366,12 @@ export class Log {
     if (this.compactedOffset > endOffset) this.compactedOffset = endOffset
   }
 
-  /** Becomes an empty log that begins at `offset`, with a new id. Its files exist already. */
-  beginAnew(logId: Buffer, offset: bigint): void {
-    this.#cuts++
+  /**
+   * Resets the in-memory state to an empty log at `offset` with a new id. The files are already
+   * reset.
+   */
+  reset(logId: Buffer, offset: bigint): void {
+    this.#truncationCount++
     this.#logId = logId
     this.#segments = [this.#newSegment(offset)]
     this.#written = { endOffset: offset, segmentBaseOffset: offset, position: 0 }

@@ -1,6 +1,6 @@
 /**
- * The sparse index of a segment, offset to position, in the bytes of Kafka's `.index` file: entries of eight bytes, relative
- * offset and position, both int32. An entry names a batch by its last offset and says where it begins.
+ * The sparse offset index of a segment, in Kafka's `.index` format. Each 8-byte entry holds a
+ * batch's relative last offset and its file position, both int32.
  */
 import { IndexEntries } from './index-entries.ts'
 
@@ -25,13 +25,13 @@ export class OffsetIndex {
     entry.writeInt32BE(position, 4)
   }
 
-  /** Position of the last entry at or below `relativeOffset`, or 0: where a search begins. */
+  /** Returns the position of the last entry at or below `relativeOffset`, or 0 if there is none. */
   floorPosition(relativeOffset: number): number {
     const floor = this.#floor(relativeOffset)
     return floor < 0 ? 0 : this.#entries.at(floor).readInt32BE(4)
   }
 
-  /** Relative offset of that entry: the last one of its batch. Undefined without such an entry. */
+  /** Returns the relative offset of the last entry at or below `relativeOffset`, if any. */
   floorOffset(relativeOffset: number): number | undefined {
     const floor = this.#floor(relativeOffset)
     return floor < 0 ? undefined : this.#entries.at(floor).readInt32BE()
@@ -39,7 +39,7 @@ export class OffsetIndex {
 
   /** Drops the entries at or above `relativeOffset`. */
   truncate(relativeOffset: number): void {
-    this.#entries.keep(this.#floor(relativeOffset - 1) + 1)
+    this.#entries.truncateTo(this.#floor(relativeOffset - 1) + 1)
   }
 
   #floor(relativeOffset: number): number {

@@ -4,17 +4,17 @@ import { OpenFiles } from './open-files.ts'
 
 const limit = 10
 
-let openNow: Set<string>
-let mostOpen: number
+let openPaths: Set<string>
+let peakOpenCount: number
 let files: OpenFiles
 
 beforeEach(() => {
-  openNow = new Set()
-  mostOpen = 0
+  openPaths = new Set()
+  peakOpenCount = 0
   const open = async (path: string) => {
-    openNow.add(path)
-    mostOpen = Math.max(mostOpen, openNow.size)
-    const close = async () => void openNow.delete(path)
+    openPaths.add(path)
+    peakOpenCount = Math.max(peakOpenCount, openPaths.size)
+    const close = async () => void openPaths.delete(path)
     return { close } as File
   }
   files = new OpenFiles({ open } as Pick<FileSystem, 'open'> as FileSystem, limit)
@@ -25,23 +25,23 @@ async function use(path: string): Promise<void> {
   lease.release()
 }
 
-it('has no more files open than it may, also when many are opened at once', async () => {
+it('stays within the descriptor limit under concurrent opens', async () => {
   for (let index = 0; index < limit; index++) await use(`/data/a-${index}/0.log`)
   await Promise.all(Array.from({ length: limit }, (_, index) => use(`/data/b-${index}/0.log`)))
-  expect(mostOpen).toBeLessThanOrEqual(limit)
+  expect(peakOpenCount).toBeLessThanOrEqual(limit)
 })
 
-it('closes the files of a directory, and of no other', async () => {
+it('evicts only the files of the given directory', async () => {
   for (const path of ['/data/a-1/0.log', '/data/a-1/9.log', '/data/a-10/0.log']) await use(path)
-  await files.forgetDirectory('/data/a-1')
-  expect([...openNow]).toEqual(['/data/a-10/0.log'])
+  await files.evictDirectory('/data/a-1')
+  expect([...openPaths]).toEqual(['/data/a-10/0.log'])
 })
 
-it('keeps open what is used again and again', async () => {
+it('keeps frequently used files open', async () => {
   for (let index = 0; index < 5 * limit; index++) {
     await use('/data/busy-1/0.log')
     await use(`/data/a-${index}/0.log`)
-    expect(openNow).toContain('/data/busy-1/0.log')
+    expect(openPaths).toContain('/data/busy-1/0.log')
   }
 })
 
@@ -49,11 +49,11 @@ it('queues opens while every descriptor is pinned', async () => {
   const hold = async (path: string) => {
     const lease = await files.open(path, { create: true })
     await new Promise(setImmediate)
-    expect(openNow).toContain(path)
+    expect(openPaths).toContain(path)
     lease.release()
   }
   await Promise.all(Array.from({ length: 200 }, (_, index) => hold(`/data/a-${index % 70}/0.log`)))
-  expect(mostOpen).toBe(limit)
+  expect(peakOpenCount).toBe(limit)
 })
 
 it('returns the descriptor of a failed open', async () => {

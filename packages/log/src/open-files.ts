@@ -18,9 +18,9 @@ interface Entry {
   lease?: Lease | undefined
   /** Includes callers that wait for the file to open. */
   pins: number
-  /** Since it was last considered for eviction. */
+  /** The reference bit: set on use, cleared by the eviction scan. */
   wasUsed: boolean
-  isForgotten: boolean
+  isEvicted: boolean
 }
 
 /**
@@ -50,10 +50,12 @@ export class OpenFiles {
     return entry.lease
   }
 
-  /** Opens for reading and writing; `create` makes an absent file, otherwise absence is an error. */
+  /**
+   * Opens for reading and writing; `create` makes an absent file, otherwise absence is an error.
+   */
   async open(path: string, { create }: { create: boolean }): Promise<Lease> {
-    const present = this.lease(path)
-    if (present !== undefined) return present
+    const existing = this.lease(path)
+    if (existing !== undefined) return existing
     const entry = this.#entries.get(path) ?? this.#add(path)
     entry.pins++
     if (create && entry.opening !== undefined) {
@@ -64,23 +66,25 @@ export class OpenFiles {
     return entry.opening
   }
 
-  /** Forgets an open or opening file, since its path may be reused. It closes once unpinned. */
-  async forget(path: string): Promise<void> {
+  /**
+   * Evicts an open or opening file, because its path may be reused. The file closes once unpinned.
+   */
+  async evict(path: string): Promise<void> {
     const entry = this.#entries.get(path)
     if (entry === undefined) return
     this.#drop(entry)
     if (entry.pins === 0) await this.#close(entry)
   }
 
-  /** Forgets the files in a directory. */
-  async forgetDirectory(directory: string): Promise<void> {
+  /** Evicts all files in a directory. */
+  async evictDirectory(directory: string): Promise<void> {
     const paths = this.#byDirectory.get(directory) ?? []
-    await Promise.all([...paths].map((path) => this.forget(path)))
+    await Promise.all([...paths].map((path) => this.evict(path)))
   }
 
   /** Closes all files, pinned ones when they are released. */
   async closeAll(): Promise<void> {
-    await Promise.all([...this.#entries.keys()].map((path) => this.forget(path)))
+    await Promise.all([...this.#entries.keys()].map((path) => this.evict(path)))
   }
 
   /** Waiting opens that no close in flight will satisfy. If there are any, all files are pinned. */
@@ -105,7 +109,7 @@ export class OpenFiles {
 
   #unpin(entry: Entry): void {
     entry.pins--
-    if (entry.pins === 0 && (entry.isForgotten || this.#shortfall > 0)) this.#evict(entry)
+    if (entry.pins === 0 && (entry.isEvicted || this.#shortfall > 0)) this.#evictEntry(entry)
   }
 
   #evictIdle(): void {
@@ -113,7 +117,7 @@ export class OpenFiles {
     for (const [path, entry] of this.#entries) {
       if (entry.pins > 0) continue
       if (!entry.wasUsed || chances-- === 0) {
-        this.#evict(entry)
+        this.#evictEntry(entry)
         return
       }
       entry.wasUsed = false
@@ -122,7 +126,7 @@ export class OpenFiles {
     }
   }
 
-  #evict(entry: Entry): void {
+  #evictEntry(entry: Entry): void {
     this.#drop(entry)
     // Durability rests on the later fsync of the segment, not on close.
     this.#close(entry).catch(() => {})
@@ -139,7 +143,7 @@ export class OpenFiles {
   }
 
   #add(path: string): Entry {
-    const entry = { path, lease: undefined, pins: 0, wasUsed: false, isForgotten: false }
+    const entry = { path, lease: undefined, pins: 0, wasUsed: false, isEvicted: false }
     this.#entries.set(path, entry)
     const directory = dirname(path)
     this.#byDirectory.set(
@@ -150,8 +154,8 @@ export class OpenFiles {
   }
 
   #drop(entry: Entry): void {
-    if (entry.isForgotten) return
-    entry.isForgotten = true
+    if (entry.isEvicted) return
+    entry.isEvicted = true
     this.#entries.delete(entry.path)
     const directory = dirname(entry.path)
     const siblings = this.#byDirectory.get(directory)

@@ -1,4 +1,4 @@
-/** Paths of the disk port are absolute and use slashes. */
+/** `FileSystem` paths are absolute and slash-separated. */
 export function join(directory: string, name: string): string {
   return `${directory}/${name}`
 }

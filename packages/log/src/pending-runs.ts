@@ -7,20 +7,20 @@ import type { Segment } from './segment.ts'
 /** Bounds a run, because a round never splits one. */
 const maxRunBytes = 4 << 20
 
-/** Contiguous batches in one segment that wait for the next round, or a truncation. */
+/** A unit of group commit: contiguous batches in one segment, or a truncation. */
 export interface LogRun extends PlannedEntry {
   readonly segment: Segment
 }
 
-interface GrowingRun extends LogRun {
+interface MutableRun extends LogRun {
   nextOffset: bigint
   lengthBytes: number
   buffers: Buffer[]
 }
 
-/** The write queue of one log: appends and truncations that no round has taken yet. */
+/** The write queue of one log: appends and truncations not yet assigned to a round. */
 export class PendingRuns {
-  readonly #runs: GrowingRun[] = []
+  readonly #runs: MutableRun[] = []
 
   get isEmpty(): boolean {
     return this.#runs.length === 0
@@ -36,11 +36,11 @@ export class PendingRuns {
   addBatch(logId: Buffer, segment: Segment, batch: Buffer, header: BatchHeader): void {
     assert(
       baseOffsetAt(batch, 0) === header.baseOffset && batchSizeAt(batch, 0) === batch.length,
-      'Batch and header differ',
+      'Batch base offset or size does not match its header',
     )
     const last = this.#runs.at(-1)
-    const isContinued = last?.segment === segment && last.leaderEpoch === header.leaderEpoch
-    if (last !== undefined && isContinued && last.lengthBytes + batch.length <= maxRunBytes) {
+    const extendsLastRun = last?.segment === segment && last.leaderEpoch === header.leaderEpoch
+    if (last !== undefined && extendsLastRun && last.lengthBytes + batch.length <= maxRunBytes) {
       last.buffers.push(batch)
       last.lengthBytes += batch.length
       last.nextOffset = header.lastOffset + 1n
@@ -76,21 +76,21 @@ export class PendingRuns {
     })
   }
 
-  /** Takes what waits for a round, at least one run and then up to `maxBytes`. */
+  /** Dequeues runs up to `maxBytes`. The first run is returned even if it is larger. */
   take(maxBytes: number): LogRun[] {
-    const taken: GrowingRun[] = []
+    const runs: MutableRun[] = []
     let bytes = 0
     while (this.#runs.length > 0) {
-      const run = this.#runs[0] as GrowingRun
-      if (taken.length > 0 && bytes + run.lengthBytes > maxBytes) break
-      taken.push(run)
+      const run = this.#runs[0] as MutableRun
+      if (runs.length > 0 && bytes + run.lengthBytes > maxBytes) break
+      runs.push(run)
       this.#runs.shift()
       bytes += run.lengthBytes
     }
-    return taken
+    return runs
   }
 
-  /** Drops waiting batches from `endOffset` on. */
+  /** Drops the pending batches that extend beyond `endOffset`. */
   dropFrom(endOffset: bigint): void {
     for (let run = this.#runs.at(-1); run?.kind === 'append'; run = this.#runs.at(-1)) {
       while (run.nextOffset > endOffset && run.buffers.length > 0) {

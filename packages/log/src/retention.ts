@@ -4,7 +4,7 @@ export interface RetainedSegment {
   readonly baseOffset: bigint
   readonly sizeBytes: number
   /** Largest record timestamp, else the file's modification time. Undefined while empty. */
-  readonly newestMs: number | undefined
+  readonly largestTimestampMs: number | undefined
 }
 
 export interface RetentionPolicy {
@@ -15,8 +15,9 @@ export interface RetentionPolicy {
 }
 
 /**
- * How many of the first segments have expired. By time: all records are older than `retentionMs`. By size: the rest is still at least
- * `retentionBytes` large. Segments that reach the high watermark, and the last one, stay.
+ * Returns the number of leading segments that breach retention: all their records are older than
+ * `retentionMs`, or the remaining log still has `retentionBytes`. The active segment and segments
+ * that extend past the high watermark never expire.
  */
 export function expiredSegments(
   segments: readonly RetainedSegment[],
@@ -30,20 +31,20 @@ export function expiredSegments(
     const segment = segments[count] as RetainedSegment
     const next = segments[count + 1] as RetainedSegment
     if (next.baseOffset > highWatermark) break
-    const isOld =
+    const breachesTime =
       policy.retentionMs >= 0 &&
-      segment.newestMs !== undefined &&
-      nowMs - segment.newestMs > policy.retentionMs
-    const isSurplus =
+      segment.largestTimestampMs !== undefined &&
+      nowMs - segment.largestTimestampMs > policy.retentionMs
+    const breachesSize =
       policy.retentionBytes >= 0 && totalBytes - segment.sizeBytes >= policy.retentionBytes
-    if (!isOld && !isSurplus) break
+    if (!breachesTime && !breachesSize) break
     totalBytes -= segment.sizeBytes
     count++
   }
   return count
 }
 
-/** Whether all records of the active segment have expired, so that it has to be closed. */
+/** Whether all records of the active segment have expired, so that the log must roll. */
 export function isActiveSegmentExpired(
   segment: RetainedSegment,
   policy: RetentionPolicy,
@@ -52,7 +53,7 @@ export function isActiveSegmentExpired(
   return (
     policy.retentionMs >= 0 &&
     segment.sizeBytes > 0 &&
-    segment.newestMs !== undefined &&
-    nowMs - segment.newestMs > policy.retentionMs
+    segment.largestTimestampMs !== undefined &&
+    nowMs - segment.largestTimestampMs > policy.retentionMs
   )
 }

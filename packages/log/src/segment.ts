@@ -7,12 +7,12 @@ import { TimeIndex } from './time-index.ts'
 
 /** The largest position that fits an index entry (int32). */
 const segmentBytesLimit = 2 ** 31 - 1
-const readEndsMax = 16
+const maxReadEnds = 16
 
 /** One segment in memory, with its indexes when they are loaded. Does no I/O. */
 export class Segment {
   readonly baseOffset: bigint
-  /** Changes while it takes the place of others. */
+  /** Changes during a compaction swap. */
   path: string
   /** Position after the last appended batch. The file may still be shorter. */
   sizeBytes: number
@@ -21,17 +21,17 @@ export class Segment {
   maxTimestamp = noTimestamp
   /** Last offset of the batch that holds `maxTimestamp`. */
   maxTimestampOffset: bigint
-  /** Timestamp of the first batch: what `segment.ms` counts from. */
+  /** Timestamp of the first batch, the base time for `segment.ms`. */
   firstTimestamp: bigint | undefined
   /**
    * Wall-clock time of the first append, which dates records without timestamps. After a restart
    * it is the file's modification time.
    */
   firstAppendMs: number | undefined
-  /** Its stored indexes were read at least once, so `maxTimestamp` is known. */
+  /** Whether the stored indexes were ever loaded, so that `maxTimestamp` is known. */
   wasLoaded = false
   #bytesSinceIndexEntry = 0
-  /** Where recent reads ended, so that the next fetch of a consumer needs no look-up. */
+  /** End positions of recent reads, so that a sequential fetch needs no index lookup. */
   readonly #readEnds: { readonly nextOffset: bigint; readonly position: number }[] = []
 
   constructor(options: {
@@ -47,14 +47,14 @@ export class Segment {
     if (options.isNew) this.indexes = { offset: new OffsetIndex(), time: new TimeIndex() }
   }
 
-  /** Whether a batch that ends at `lastOffset` still fits the four bytes of a relative offset and position. */
+  /** Whether the relative offset and position of another batch would still fit in int32. */
   canHold(lastOffset: bigint, bytes: number): boolean {
     return (
       lastOffset - this.baseOffset <= 0x7fffffffn && this.sizeBytes + bytes <= segmentBytesLimit
     )
   }
 
-  /** Notes a batch at position `sizeBytes`. The caller writes it there. */
+  /** Indexes a batch at position `sizeBytes`. The caller writes the bytes. */
   append(header: BatchHeader, indexIntervalBytes: number): void {
     const { indexes } = this
     assert(indexes !== undefined, `Segment ${this.path} has no indexes loaded`)
@@ -75,7 +75,7 @@ export class Segment {
     this.sizeBytes += header.sizeBytes
   }
 
-  /** Takes over stored indexes. The last entry of the time index has the largest timestamp. */
+  /** Installs stored indexes. The last time index entry holds the largest timestamp. */
   load(indexes: { offset: OffsetIndex; time: TimeIndex }): void {
     this.indexes = indexes
     this.wasLoaded = true
@@ -90,15 +90,15 @@ export class Segment {
     if (this.maxTimestamp !== noTimestamp) this.#appendTime()
   }
 
-  /** The position of the batch that begins at `offset`, when a read ended there lately. */
-  positionOfNext(offset: bigint): number | undefined {
+  /** Returns the position of the batch at `offset`, if a recent read ended there. */
+  cachedPosition(offset: bigint): number | undefined {
     return this.#readEnds.find(({ nextOffset }) => nextOffset === offset)?.position
   }
 
-  notePositionOfNext(nextOffset: bigint, position: number): void {
-    if (this.positionOfNext(nextOffset) !== undefined) return
+  cachePosition(nextOffset: bigint, position: number): void {
+    if (this.cachedPosition(nextOffset) !== undefined) return
     this.#readEnds.push({ nextOffset, position })
-    if (this.#readEnds.length > readEndsMax) this.#readEnds.shift()
+    if (this.#readEnds.length > maxReadEnds) this.#readEnds.shift()
   }
 
   #appendTime(): void {

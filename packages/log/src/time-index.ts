@@ -1,6 +1,7 @@
 /**
- * The sparse index of a segment, timestamp to offset, in the bytes of Kafka's `.timeindex` file: entries of twelve bytes,
- * the largest timestamp so far (int64) and the relative last offset of the batch that holds it (int32). Timestamps rise strictly.
+ * The sparse time index of a segment, in Kafka's `.timeindex` format. Each 12-byte entry holds the
+ * largest timestamp so far (int64) and the relative last offset of its batch (int32). Timestamps
+ * are strictly increasing.
  */
 import { readInt64BE, writeInt64BE } from '@naru/base'
 import { IndexEntries } from './index-entries.ts'
@@ -29,7 +30,7 @@ export class TimeIndex {
     return this.#entry(this.#entries.count - 1)
   }
 
-  /** Adds an entry unless its timestamp does not rise. */
+  /** Appends an entry only if its timestamp exceeds the last one. */
   append(timestamp: bigint, relativeOffset: number): void {
     const { last } = this
     if (last !== undefined && timestamp <= last.timestamp) return
@@ -38,14 +39,19 @@ export class TimeIndex {
     entry.writeInt32BE(relativeOffset, 8)
   }
 
-  /** The last entry below `timestamp`. All batches up to its offset are older, so a search begins there. */
+  /**
+   * The last entry below `timestamp`. All batches up to its offset are older, so a search begins
+   * there.
+   */
   lowerEntry(timestamp: bigint): TimeIndexEntry | undefined {
     return this.#entry(this.#entries.findLast((entry) => readInt64BE(entry, 0) < timestamp))
   }
 
   /** Drops the entries whose batch ends at or above `relativeOffset`. */
   truncate(relativeOffset: number): void {
-    this.#entries.keep(this.#entries.findLast((entry) => entry.readInt32BE(8) < relativeOffset) + 1)
+    this.#entries.truncateTo(
+      this.#entries.findLast((entry) => entry.readInt32BE(8) < relativeOffset) + 1,
+    )
   }
 
   #entry(index: number): TimeIndexEntry | undefined {

@@ -1,6 +1,7 @@
 /**
- * Cuts the end of a log, or begins it anew, when a follower's log differs from its leader's (KIP-101). After a crash at any step a start
- * finds the old log, a shorter one or the new one, but never a cut batch after a new one. See docs/JOURNAL.md.
+ * Truncates or resets a follower's log when it diverges from the leader's (KIP-101). After a crash
+ * at any step, recovery finds the old log, a prefix of it, or the new log, but never a truncated
+ * batch after a new one. See docs/JOURNAL.md.
  */
 import { assert } from '@naru/base'
 import { replaceIdentity } from './directories/log-creation.ts'
@@ -17,67 +18,71 @@ import type { Segment } from './segment.ts'
 
 export interface TruncationOptions {
   readonly storage: LogStorage
-  readonly rounds: GroupCommit
+  readonly groupCommit: GroupCommit
   readonly flusher: Flusher
-  /** Makes a checkpoint durable that includes everything up to the call. */
+  /** Writes a durable checkpoint that reflects all changes made before the call. */
   readonly checkpoint: () => Promise<void>
 }
 
 export class Truncation {
   readonly #options: TruncationOptions
-  /** New states of logs that are beginning anew. They count once the identity file is replaced. */
+  /**
+   * Post-reset states of logs being reset. Each takes effect when the identity file is replaced.
+   */
   readonly #successors = new Map<Log, LogCheckpoint>()
 
   constructor(options: TruncationOptions) {
     this.#options = options
   }
 
-  /** Further entries for checkpoints, by log. */
+  /** Additional checkpoint entries for logs being reset. */
   get successors(): ReadonlyMap<Log, LogCheckpoint> {
     return this.#successors
   }
 
   /**
-   * Cuts the log durably at the last batch boundary at or below `endOffset`. If nothing readable or reliable would remain, cuts nothing and
-   * returns the offset at which the log has to begin anew.
+   * Durably truncates the log to the last batch boundary at or below `endOffset`. If no usable
+   * records would remain, leaves the log unchanged and returns the offset at which the caller must
+   * reset it.
    */
   async truncate(log: Log, endOffset: bigint): Promise<bigint | undefined> {
     assert(log.derived !== undefined, `Log ${log.name} is not loaded`)
-    await this.#settle(log)
+    await this.#waitForWrites(log)
     if (endOffset < log.logStartOffset) return endOffset
-    // The cut goes below what was compacted, where records are missing already. The log has to begin anew.
+    // Truncating into the compacted range could drop the only record of a key, so reset instead.
     if (endOffset < log.compactedOffset) return log.logStartOffset
     const end = await batchBoundary(log, endOffset)
     if (end.endOffset < log.logStartOffset) return end.endOffset
-    // Also without records after it: a leader notes its epoch at the end of its log, and that may have to go.
+    // No records to remove, but the epoch cache may have an entry at the log end offset.
     if (end.endOffset === log.logEndOffset) {
       log.derived.truncateEnd(end.endOffset)
       return undefined
     }
-    await this.#cut(log, end)
+    await this.#truncateTo(log, end)
     await reloadLog(log)
     return undefined
   }
 
   /**
-   * Empties the log, which then begins at `offset` under a new id. The rename of the identity file makes all of this happen at once: from
-   * then on the journal entries of the old log do not count.
+   * Empties the log and restarts it at `offset` under a new id. Renaming the identity file is the
+   * commit point: after it, recovery ignores the journal entries of the old id.
    */
-  async beginAnew(
+  async resetLog(
     log: Log,
     { offset, logId, topicId }: { offset: bigint; logId: Buffer; topicId: string },
   ): Promise<void> {
     const { storage, flusher, checkpoint } = this.#options
     const first = (log.segments[0] as Segment).baseOffset
-    await this.#settle(log)
-    const { flushMode, isDamaged } = log
-    // A log that is emptied in part could reuse offsets, or lack compacted records. It is marked as damaged until this is done.
+    await this.#waitForWrites(log)
+    const { flushMode, isCorrupt } = log
+    // A partially reset log could reuse offsets or miss compacted records, so mark it corrupt until
+    // the reset completes.
     if (log.logStartOffset > first || log.compactedOffset > first) {
-      log.isDamaged = true
+      log.isCorrupt = true
       await checkpoint()
     }
     if (log.logEndOffset > first) {
-      await this.#cut(log, { endOffset: first, segmentBaseOffset: first, position: 0 })
+      await this.#truncateTo(log, { endOffset: first, segmentBaseOffset: first, position: 0 })
     }
     const end = { endOffset: offset, segmentBaseOffset: offset, position: 0 }
     const successor = {
@@ -88,8 +93,8 @@ export class Truncation {
       cleanOffset: offset,
       compactedOffset: offset,
       flushMode,
-      isDamaged,
-      isBeginningAnew: true,
+      isCorrupt,
+      isResetting: true,
     }
     const identity = {
       topicId,
@@ -98,57 +103,57 @@ export class Truncation {
       flushMode,
       name: log.name,
     }
-    await flusher.inPlaceOfFlush(log, async () => {
+    await flusher.withFlushLock(log, async () => {
       await storage.removeAll(log)
       this.#successors.set(log, successor)
-      // Keeps the damage mark and the flush mode beyond the change of the identity.
+      // Preserves the corruption flag and the flush mode across the identity change.
       await checkpoint()
       await replaceIdentity(storage.fileSystem, log.path, identity)
-      log.beginAnew(logId, offset)
-      log.isDamaged = isDamaged
-      flusher.noteCut(log)
+      log.reset(logId, offset)
+      log.isCorrupt = isCorrupt
+      flusher.recordTruncation(log)
       this.#successors.delete(log)
     })
   }
 
-  /** Resolves when nothing of the log is being written. */
-  async #settle(log: Log): Promise<void> {
-    const { rounds, storage } = this.#options
-    await rounds.settled(log)
+  /** Resolves when the log has no writes in flight. */
+  async #waitForWrites(log: Log): Promise<void> {
+    const { groupCommit, storage } = this.#options
+    await groupCommit.waitForIdle(log)
     this.#assertRunning(log)
-    await storage.settled(log)
+    await storage.waitForIdle(log)
   }
 
-  async #cut(log: Log, end: LogEnd): Promise<void> {
-    const { rounds, flusher, checkpoint } = this.#options
+  async #truncateTo(log: Log, end: LogEnd): Promise<void> {
+    const { groupCommit, flusher, checkpoint } = this.#options
     if (log.flushMode === 'ack') {
-      log.planTruncation(end)
-      await rounds.settled(log)
+      log.enqueueTruncation(end)
+      await groupCommit.waitForIdle(log)
       this.#assertRunning(log)
-      await flusher.inPlaceOfFlush(log, (dirty) => this.#cutFiles(log, end, dirty))
+      await flusher.withFlushLock(log, (dirty) => this.#truncateFiles(log, end, dirty))
       return
     }
-    await flusher.inPlaceOfFlush(log, async (dirty) => {
-      log.cut(end)
-      if (flusher.lower(log, end)) await checkpoint()
-      await this.#cutFiles(log, end, dirty)
+    await flusher.withFlushLock(log, async (dirty) => {
+      log.truncateTo(end)
+      if (flusher.lowerRecoveryPoint(log, end)) await checkpoint()
+      await this.#truncateFiles(log, end, dirty)
     })
   }
 
-  async #cutFiles(log: Log, end: LogEnd, dirty: readonly Segment[]): Promise<void> {
+  async #truncateFiles(log: Log, end: LogEnd, dirty: readonly Segment[]): Promise<void> {
     const { storage, flusher } = this.#options
     await storage.removeAbove(log, end)
-    await storage.cutSegment(log.activeSegment)
+    await storage.truncateSegment(log.activeSegment)
     for (const segment of dirty) {
       if (segment.baseOffset < end.segmentBaseOffset) await flusher.syncSegment(segment)
     }
     await storage.fileSystem.syncDirectory(log.path)
-    flusher.noteCut(log)
+    flusher.recordTruncation(log)
   }
 
-  /** After rounds were stopped the log settles without being written. */
+  /** Once group commit has stopped, `waitForIdle` resolves even if writes are outstanding. */
   #assertRunning(log: Log): void {
-    if (!this.#options.rounds.isStopped) return
+    if (!this.#options.groupCommit.isStopped) return
     const directory = dirname(log.path)
     const message = `Cannot truncate ${log.name}: log directory ${directory} is closed`
     throw new LogDirectoryError('LOG_DIRECTORY_OFFLINE', directory, message)

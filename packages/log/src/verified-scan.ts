@@ -55,13 +55,13 @@ export async function scanIntactBatches(
 }
 
 function bytesBeforeHeader(bytes: Buffer, minOffset: bigint, endOffset: bigint): number {
-  let at = 0
-  for (; at + batchHeaderBytes <= bytes.length; at++) {
-    if (magicAt(bytes, at) !== 2) continue
-    const baseOffset = baseOffsetAt(bytes, at)
+  let position = 0
+  for (; position + batchHeaderBytes <= bytes.length; position++) {
+    if (magicAt(bytes, position) !== 2) continue
+    const baseOffset = baseOffsetAt(bytes, position)
     if (baseOffset >= minOffset && baseOffset < endOffset) break
   }
-  return at
+  return position
 }
 
 async function isIntact(

@@ -1,18 +1,18 @@
-import { defaultDirtyBytesMax, Flusher } from './flusher.ts'
+import { defaultMaxDirtyBytes, Flusher } from './flusher.ts'
 import type { LogCheckpoint } from './journal/checkpoint.ts'
-import { Checkpoints, defaultCheckpointBytes } from './journal/checkpoints.ts'
+import { Checkpointer, defaultCheckpointBytes } from './journal/checkpointer.ts'
 import { GroupCommit } from './journal/group-commit.ts'
-import { defaultInPlaceBytesMin } from './journal/in-place-writes.ts'
+import { defaultMinInPlaceBytes } from './journal/in-place-writes.ts'
 import type { Journal } from './journal/journal.ts'
 import type { Log } from './log.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
 import { LogStorage } from './log-storage.ts'
 import { Truncation } from './truncation.ts'
 
-/** What the pipeline needs from its log directory. */
+/** The dependencies that the log directory provides. */
 export interface PipelineOwner {
   readonly logs: ReadonlyMap<string, Log>
-  readonly lacksLogs: () => boolean
+  readonly hasMissingLogs: () => boolean
   readonly isOffline: () => boolean
   /** Makes a checkpoint durable. Rejects when the directory is offline. */
   readonly checkpoint: () => Promise<void>
@@ -23,88 +23,92 @@ export interface PipelineOwner {
 export class WritePipeline {
   readonly journal: Journal
   readonly storage: LogStorage
-  readonly rounds: GroupCommit
+  readonly groupCommit: GroupCommit
   readonly flusher: Flusher
-  readonly checkpoints: Checkpoints
+  readonly checkpointer: Checkpointer
   readonly truncation: Truncation
   readonly #logs: ReadonlyMap<string, Log>
 
   constructor(options: LogDirectoryOptions, journal: Journal, owner: PipelineOwner) {
     const { fileSystem, openFiles, logger, clock } = options
-    const { lacksLogs, isOffline, checkpoint, onError } = owner
+    const { hasMissingLogs, isOffline, checkpoint, onError } = owner
     this.#logs = owner.logs
     this.journal = journal
     this.storage = new LogStorage({ clock, fileSystem, openFiles, logger, onError })
-    this.rounds = new GroupCommit({
+    this.groupCommit = new GroupCommit({
       clock,
       journal,
       storage: this.storage,
       inPlace: {
-        bytesMin: options.inPlaceBytesMin ?? defaultInPlaceBytesMin,
+        minBytes: options.minInPlaceBytes ?? defaultMinInPlaceBytes,
         syncSegment: (segment) => this.flusher.syncSegment(segment),
-        cover: async (log) => {
+        checkpointLog: async (log) => {
           await this.flusher.flush(log)
           await checkpoint()
         },
       },
       onWritten: (runs, lsn) => {
-        this.flusher.noteWritten(runs, lsn)
-        this.checkpoints.noteWritten(runs)
+        this.flusher.recordWritten(runs, lsn)
+        this.checkpointer.recordWritten(runs)
       },
-      onFull: () => void this.checkpoints.makeRoom(),
+      onFull: () => void this.checkpointer.reclaimJournalSpace(),
       onError,
     })
     this.flusher = new Flusher({
       storage: this.storage,
-      completedLsn: () => this.rounds.completedLsn,
-      dirtyBytesMax: options.dirtyBytesMax ?? defaultDirtyBytesMax,
-      turnBytesMax: () => journal.limits.turnBytesMax,
+      completedLsn: () => this.groupCommit.completedLsn,
+      maxDirtyBytes: options.maxDirtyBytes ?? defaultMaxDirtyBytes,
+      maxCycleBytes: () => journal.limits.maxCycleBytes,
       onError,
     })
-    this.checkpoints = new Checkpoints({
+    this.checkpointer = new Checkpointer({
       ...options,
       checkpointBytes: options.journal.checkpointBytes ?? defaultCheckpointBytes,
       journal,
-      rounds: this.rounds,
+      groupCommit: this.groupCommit,
       flusher: this.flusher,
-      logs: () => this.#logsOfCheckpoint(),
+      logs: () => this.#logCheckpoints(),
       logCount: () => this.#logs.size,
-      lacksLogs,
+      hasMissingLogs,
       isOffline,
       onError,
     })
     this.truncation = new Truncation({
       storage: this.storage,
-      rounds: this.rounds,
+      groupCommit: this.groupCommit,
       flusher: this.flusher,
       checkpoint,
     })
   }
 
-  /** Writes and flushes everything, then writes the final checkpoint. Derived state only speeds up loading. */
+  /**
+   * Writes and flushes everything, then writes the final checkpoint. Derived state only speeds up
+   * loading.
+   */
   async drain({ storeDerived }: { storeDerived: boolean }): Promise<void> {
-    for (const log of this.#logs.values()) await this.rounds.settled(log)
-    await this.checkpoints.settled()
-    // Nothing may be acknowledged after this: the next start trusts the clean checkpoint.
-    this.rounds.stop()
+    for (const log of this.#logs.values()) await this.groupCommit.waitForIdle(log)
+    await this.checkpointer.waitForIdle()
+    // Nothing may be acknowledged after this point: recovery trusts the clean checkpoint.
+    this.groupCommit.stop()
     await this.flusher.flushAll()
-    let isClean = !this.rounds.isInFlight
+    let isClean = !this.groupCommit.isInFlight
     for (const log of this.#logs.values()) {
       const derived = storeDerived ? log.derived : undefined
-      const isWhole = log.confirmedOffset === log.logEndOffset && !log.isTruncating
-      isClean &&= isWhole
-      if (derived !== undefined && isWhole && log.derivedOffset !== log.logEndOffset) {
+      const isFullyWritten = log.confirmedOffset === log.logEndOffset && !log.isTruncating
+      isClean &&= isFullyWritten
+      if (derived !== undefined && isFullyWritten && log.derivedOffset !== log.logEndOffset) {
         this.storage.persistDerived(log, log.activeSegment, derived.capture())
       }
-      await this.storage.settled(log)
+      await this.storage.waitForIdle(log)
     }
-    await this.checkpoints.writeLast({ isClean })
+    await this.checkpointer.writeFinal({ isClean })
   }
 
-  #logsOfCheckpoint(): LogCheckpoint[] {
+  #logCheckpoints(): LogCheckpoint[] {
     const { successors } = this.truncation
     const logs = [...this.#logs.values()].map((log) => {
-      const { endOffset, segmentBaseOffset, position, coveredLsn } = this.flusher.flushedOf(log)
+      const { endOffset, segmentBaseOffset, position, coveredLsn } =
+        this.flusher.recoveryPointOf(log)
       return {
         logId: log.logId,
         endOffset,
@@ -115,8 +119,8 @@ export class WritePipeline {
         cleanOffset: log.cleanOffset,
         compactedOffset: log.compactedOffset,
         flushMode: log.flushMode,
-        isDamaged: log.isDamaged,
-        isBeginningAnew: successors.has(log),
+        isCorrupt: log.isCorrupt,
+        isResetting: successors.has(log),
       }
     })
     return [...logs, ...successors.values()]

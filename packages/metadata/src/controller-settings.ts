@@ -5,31 +5,31 @@ import type { SupportedFeature } from './settings/feature-levels.ts'
 export interface TopicDefaults {
   readonly partitions: number
   readonly replicationFactor: number
-  /** Whether the replication factor is configured. The default is lowered to the number of brokers. */
+  /** If false, the default replication factor is capped at the number of brokers. */
   readonly isReplicationFactorSet: boolean
 }
 
-/** Takes about ten milliseconds to decide, and less to replay. */
-export const changesPerBatchDefault = 4_096
+/** A batch of this size takes about 10 ms to compute, and less to replay. */
+export const defaultChangesPerBatch = 4_096
 
-/** Settings of the controller's broker that decisions use. */
+/** The broker configs that controller commands depend on. */
 export interface ControllerSettings {
-  /** Its settings that were changed while it ran apply to all topics. */
+  /** The controller's node. Its dynamic broker configs supply the defaults for all topics. */
   readonly nodeId: NodeId
   readonly defaults: TopicDefaults
   readonly isDeletionEnabled: boolean
-  /** Most partitions that one batch changes. Larger changes take several, so that other requests are served in between. */
+  /** Maximum partition changes per batch. Larger changes are split so other requests interleave. */
   readonly changesPerBatch: number
-  /** The default of a topic key: from the controller's configuration, else Kafka's. */
+  /** A topic config's default: the controller's static value, otherwise Kafka's. */
   configDefault(name: string): string
 }
 
-/** Further inputs of decisions. With the same image, command and context the result is always the same. */
+/** Additional command inputs. The same image, command and context always give the same result. */
 export interface DecideContext {
-  /** Of the log entry that the records will become. */
+  /** Index of the log entry that will hold the records. */
   readonly index: bigint
   readonly nowMs: number
   readonly settings: ControllerSettings
-  /** What the controller's program supports. */
+  /** Feature levels that the controller's build supports. */
   readonly features: readonly SupportedFeature[]
 }

@@ -1,29 +1,28 @@
 import type { KafkaError } from '@naru/model'
 import type { MetadataRecord } from './records/records.ts'
 
-/** The result of a command: records to append, and the answer when they are durable. */
+/** A command's result: the records to append, and the response to send once they commit. */
 export interface Decision<R> {
   readonly records: readonly MetadataRecord[]
   readonly response: R
-  /** The command has to be decided again after these records, and only the last answer counts. */
-  readonly isPart?: boolean
+  /** The command must be re-evaluated after these records. Only the final response is sent. */
+  readonly isPartial?: boolean
 }
 
-/** An expected refusal, with a message for people. */
-export interface Refusal {
+/** An expected failure, with a human-readable message. */
+export interface Rejection {
   readonly error: KafkaError
   readonly message: string
 }
 
-export function refusal(error: KafkaError, message: string): Refusal {
+export function rejectWith(error: KafkaError, message: string): Rejection {
   return { error, message }
 }
 
-export function isRefusal(value: object): value is Refusal {
+export function isRejection(value: object): value is Rejection {
   return 'error' in value
 }
 
-/** The refusal in an answer, if it is one. */
-export function refusalIn(answer: object): Refusal | undefined {
-  return isRefusal(answer) ? answer : undefined
+export function asRejection(response: object): Rejection | undefined {
+  return isRejection(response) ? response : undefined
 }

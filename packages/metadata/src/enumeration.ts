@@ -1,20 +1,21 @@
 import { assert, DecodeError } from '@naru/base'
 import type { Type } from '@naru/protocol'
 
-/** One of a few names, as its position in one byte: append to the names, never reorder them. */
+/** An enum encoded as a one-byte ordinal. Append new names; never reorder them. */
 export function enumeration<const N extends string>(names: readonly N[]): Type<N> {
   return {
     resolve: () => ({
       read(reader) {
-        const position = reader.int8()
-        const name = names[position]
-        if (name === undefined) throw new DecodeError(`${position} is none of ${names.join(', ')}`)
+        const ordinal = reader.int8()
+        const name = names[ordinal]
+        if (name === undefined)
+          throw new DecodeError(`Invalid ordinal ${ordinal} for enum ${names.join(', ')}`)
         return name
       },
       write(writer, value) {
-        const position = names.indexOf(value)
-        assert(position >= 0, `${value} is none of ${names.join(', ')}`)
-        writer.int8(position)
+        const ordinal = names.indexOf(value)
+        assert(ordinal >= 0, `Enum value must be one of ${names.join(', ')}, got ${value}`)
+        writer.int8(ordinal)
       },
     }),
   }

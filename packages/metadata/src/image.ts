@@ -10,24 +10,30 @@ export type BrokerImage = Registration & BrokerState
 export interface PartitionImage {
   readonly topicId: TopicId
   readonly partition: number
-  /** In order of preference. During a reassignment with those that are added and removed. */
+  /** In preference order. Includes adding and removing replicas during a reassignment. */
   readonly replicas: readonly NodeId[]
   readonly directories: readonly string[]
-  /** In sync; may be empty. */
+  /** May be empty (KIP-966). */
   readonly isr: readonly NodeId[]
   /** -1 when there is none. */
   readonly leader: NodeId
   readonly leaderEpoch: number
   readonly partitionEpoch: number
-  /** Eligible leader replicas (KIP-966): not in the ISR but complete, since nothing is committed below `minIsr`. */
+  /**
+   * Eligible leader replicas (KIP-966). They are outside the ISR but hold all committed records,
+   * because the high watermark does not advance below `minIsr`.
+   */
   readonly elr: readonly NodeId[]
-  /** Were eligible until their machine lost data. Preferred in an unclean election. */
+  /** Replicas that were eligible until an unclean shutdown. Preferred in an unclean election. */
   readonly lastKnownElr: readonly NodeId[]
-  /** `min.insync.replicas`, at most the number of replicas. Part of the state, so that leader and controller always agree on it. */
+  /**
+   * `min.insync.replicas`, capped at the replica count. It is part of the partition state so that
+   * the leader and the controller always agree on it.
+   */
   readonly minIsr: number
-  /** Acknowledged records are on disks, and survive a loss of power. */
+  /** Acknowledged records are fsynced and survive power loss. */
   readonly isFlushed: boolean
-  /** After an unclean election followers may have to cut committed records. */
+  /** Set after an unclean election, when followers may have to truncate committed records. */
   readonly isRecovering: boolean
   readonly addingReplicas: readonly NodeId[]
   readonly removingReplicas: readonly NodeId[]
@@ -35,13 +41,13 @@ export interface PartitionImage {
   readonly removedReplicas: readonly NodeId[]
 }
 
-/** The part of a partition that elections and the ISR change. */
+/** The fields that elections and ISR changes modify. */
 export type PartitionState = Pick<
   PartitionImage,
   'partition' | 'leader' | 'leaderEpoch' | 'partitionEpoch' | 'isr' | 'elr' | 'lastKnownElr'
 >
 
-/** A partition with another state. Built field by field, which is three times as fast as changing a copy. */
+/** Copies a partition with a new state. Listing the fields is 3x faster than a spread. */
 export function partitionWith(
   partition: Omit<PartitionImage, keyof PartitionState>,
   state: PartitionState,
@@ -80,17 +86,20 @@ export interface DeletedTopic {
   readonly holders: readonly NodeId[]
 }
 
-/** The cluster's metadata. Everybody reads it; only replay changes it. */
+/** The cluster metadata. Only `replay` may mutate it. */
 export interface MetadataImage {
   clusterId: string
   readonly brokers: Map<NodeId, BrokerImage>
   readonly topics: Map<string, TopicImage>
   readonly topicsById: Map<TopicId, TopicImage>
-  /** By {@link configKey}; a resource without settings is absent. */
+  /** Keyed by {@link configKey}. Resources without overrides are absent. */
   readonly configs: Map<string, Map<string, string>>
-  /** Deleted topics, until every holder of a replica has confirmed. A topic that is only absent is never deleted from disks. */
+  /**
+   * Tombstones, kept until every replica has confirmed the deletion. A topic that is merely absent
+   * from the image is never deleted from disk.
+   */
   readonly deletedTopics: Map<TopicId, DeletedTopic>
-  /** Ids of the last deleted topics, in order, so that a repeated creation does not create the topic again. */
+  /** Recently deleted topic ids, oldest first. Stops a retried createTopic from recreating one. */
   readonly deletedIds: Set<TopicId>
   nextProducerId: bigint
   readonly features: Map<string, number>
@@ -110,7 +119,7 @@ export function emptyImage(): MetadataImage {
   }
 }
 
-/** An independent copy for replay. Shares decoded values, which never change. */
+/** Returns an independently replayable copy. Immutable decoded values are shared. */
 export function cloneImage(image: MetadataImage): MetadataImage {
   const topics = [...image.topics.values()].map((topic) => ({
     ...topic,

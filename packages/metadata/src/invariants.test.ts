@@ -1,9 +1,9 @@
-// Whatever is asked of the controller in whatever order, its image keeps its promises.
+// Property tests: the image invariants hold for any sequence of controller commands.
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { cleanlinesses } from './brokers/registration.ts'
+import { shutdownKinds } from './brokers/registration.ts'
 import type { Command } from './commands/commands.ts'
-import { isRefusal } from './decision.ts'
+import { isRejection } from './decision.ts'
 import { cloneImage, emptyImage, type MetadataImage, type PartitionImage } from './image.ts'
 import { imageRecords, restoreImage } from './records/image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from './records/records.ts'
@@ -13,7 +13,7 @@ import { directoryOfBroker, idOf, TestCluster } from './testing/cluster.ts'
 const brokers = [1, 2, 3, 4]
 const topics = ['a', 'b']
 
-/** What a step does with its numbers is up to the kind of step. */
+/** Repeated entries act as weights. Each kind interprets the step's parameters differently. */
 const kinds = [
   'start',
   'start',
@@ -35,9 +35,9 @@ const kinds = [
   'propose',
   'propose',
   'repeat',
-  'prefer',
-  'rescue',
-  'move',
+  'electPreferred',
+  'electUnclean',
+  'reassign',
   'cancel',
   'fail',
   'unregister',
@@ -60,18 +60,18 @@ const steps = fc.array(
   { minLength: 20, maxLength: 80 },
 )
 
-class Walk {
+class Simulation {
   readonly cluster = new TestCluster(...brokers)
   readonly #sent: Command[] = []
   #topics = 0
 
-  /** The command of a step; undefined when it makes no sense now. */
+  /** Returns the step's command, or undefined if it does not apply in the current state. */
   commandOf({ kind, broker: nodeId, topic, pick }: Step): Command | undefined {
     const { cluster } = this
     const { image } = cluster
     const key = cluster.key(nodeId)
     const partition = this.#partition(topic, pick)
-    const at = { topicId: partition?.topicId ?? idOf(0), partition: partition?.partition ?? 0 }
+    const target = { topicId: partition?.topicId ?? idOf(0), partition: partition?.partition ?? 0 }
     const setting = (name: string, value: string): Command => ({
       type: 'alterTopicConfig',
       topic,
@@ -80,7 +80,7 @@ class Walk {
     })
     switch (kind) {
       case 'start': {
-        const cleanliness = cleanlinesses[pick % 4] ?? 'unknown'
+        const cleanliness = shutdownKinds[pick % 4] ?? 'unknown'
         const metadataDirectory = pick % 16 === 0 ? idOf(77) : directoryOfBroker(nodeId)
         const directories = [cluster.directory(nodeId, { cleanliness })]
         const registration = cluster.registration(nodeId, { directories, metadataDirectory })
@@ -122,39 +122,39 @@ class Walk {
         return this.#propose(partition, pick)
       case 'repeat':
         return this.#sent[pick % Math.max(1, this.#sent.length)]
-      case 'prefer':
+      case 'electPreferred':
         return {
           type: 'electLeaders',
           kind: 'preferred',
-          isCommanded: true,
-          partitions: [{ ...at, candidates: [] }],
+          isManual: true,
+          partitions: [{ ...target, candidates: [] }],
         }
-      case 'rescue': {
+      case 'electUnclean': {
         const candidates = brokers.map((id) => ({
           ...cluster.key(id),
           lastEpoch: pick % 3,
           logEndOffset: BigInt((pick * id) % 7),
         }))
-        const isCommanded = pick % 2 === 0
+        const isManual = pick % 2 === 0
         return {
           type: 'electLeaders',
           kind: 'unclean',
-          isCommanded,
-          partitions: [{ ...at, candidates }],
+          isManual,
+          partitions: [{ ...target, candidates }],
         }
       }
-      case 'move':
+      case 'reassign':
         return {
           type: 'reassignPartitions',
-          allowsOtherFactor: true,
-          partitions: [{ ...at, replicas: subset(brokers, pick) }],
+          allowReplicationFactorChange: true,
+          partitions: [{ ...target, replicas: subset(brokers, pick) }],
         }
       case 'cancel':
         return image.topics.has(topic)
           ? {
               type: 'reassignPartitions',
-              allowsOtherFactor: true,
-              partitions: [{ ...at, replicas: null }],
+              allowReplicationFactorChange: true,
+              partitions: [{ ...target, replicas: null }],
             }
           : undefined
     }
@@ -201,8 +201,8 @@ class Walk {
   }
 }
 
-function subset(of: readonly number[], pick: number): number[] {
-  const chosen = of.filter((_, at) => (pick >> at) & 1)
+function subset(ids: readonly number[], pick: number): number[] {
+  const chosen = ids.filter((_, position) => (pick >> position) & 1)
   return pick % 2 === 0 ? chosen : chosen.reverse()
 }
 
@@ -212,7 +212,7 @@ function* partitionsOf(image: MetadataImage): Generator<PartitionImage> {
 
 const nameOf = ({ topicId, partition }: PartitionImage) => `${topicId}-${partition}`
 
-/** The leader is in sync and takes part; who is eligible is not in sync; nobody fenced is in sync. */
+/** The leader is in the ISR, the ISR and ELR are disjoint, and no ISR member is fenced. */
 function checkState(image: MetadataImage): void {
   for (const partition of partitionsOf(image)) {
     const { leader, isr, elr, lastKnownElr, replicas, minIsr } = partition
@@ -231,8 +231,8 @@ function checkState(image: MetadataImage): void {
   }
 }
 
-/** Epochs only rise, and an epoch of a partition has one leader ever. */
-class Epochs {
+/** Epochs are monotonic, and each leader epoch has at most one leader. */
+class EpochChecker {
   readonly #leaders = new Map<string, number>()
   readonly #seen = new Set<bigint>()
 
@@ -245,85 +245,88 @@ class Epochs {
       this.#seen.add(epoch)
       if (old !== undefined) expect(epoch).toBeGreaterThan(old)
     }
-    for (const now of partitionsOf(after)) {
-      const key = `${nameOf(now)}@${now.leaderEpoch}`
-      expect(this.#leaders.get(key) ?? now.leader).toBe(now.leader)
-      this.#leaders.set(key, now.leader)
-      const old = before.topicsById.get(now.topicId)?.partitions[now.partition]
+    for (const current of partitionsOf(after)) {
+      const key = `${nameOf(current)}@${current.leaderEpoch}`
+      expect(this.#leaders.get(key) ?? current.leader).toBe(current.leader)
+      this.#leaders.set(key, current.leader)
+      const old = before.topicsById.get(current.topicId)?.partitions[current.partition]
       if (old === undefined) continue
       const { removedReplicas: a, ...oldState } = old
-      const { removedReplicas: b, ...state } = now
-      if (now.partitionEpoch === old.partitionEpoch) expect(state).toEqual(oldState)
-      expect(now.partitionEpoch).toBeGreaterThanOrEqual(old.partitionEpoch)
-      expect(now.leaderEpoch).toBeGreaterThanOrEqual(old.leaderEpoch)
+      const { removedReplicas: b, ...state } = current
+      if (current.partitionEpoch === old.partitionEpoch) expect(state).toEqual(oldState)
+      expect(current.partitionEpoch).toBeGreaterThanOrEqual(old.partitionEpoch)
+      expect(current.leaderEpoch).toBeGreaterThanOrEqual(old.leaderEpoch)
     }
   }
 }
 
-/** Only complete replicas lead, unless an election says otherwise and was allowed to; reassignments keep enough in sync. */
+/**
+ * Only complete replicas lead, barring a permitted unclean election. Reassignments keep min ISR.
+ */
 function checkChanges(
   before: MetadataImage,
   cluster: TestCluster,
-  ghosts: Map<string, Ghost>,
+  models: Map<string, ReplicaModel>,
 ): void {
-  for (const now of partitionsOf(cluster.image)) {
-    const old = before.topicsById.get(now.topicId)?.partitions[now.partition]
+  for (const current of partitionsOf(cluster.image)) {
+    const old = before.topicsById.get(current.topicId)?.partitions[current.partition]
     if (old === undefined) continue
     const unclean = cluster.records.find(
       (record) =>
         record.type === 'uncleanElection' &&
-        record.topicId === now.topicId &&
-        record.partition === now.partition,
+        record.topicId === current.topicId &&
+        record.partition === current.partition,
     )
-    const joined = now.isr.filter((id) => !old.isr.includes(id))
-    if (now.leader !== old.leader && now.leader !== -1 && unclean === undefined) {
-      const isProposed = cluster.records[0]?.type === 'change' && joined.includes(now.leader)
-      const wasComplete = [...old.isr, ...old.elr].includes(now.leader)
+    const joined = current.isr.filter((id) => !old.isr.includes(id))
+    if (current.leader !== old.leader && current.leader !== -1 && unclean === undefined) {
+      const isProposed = cluster.records[0]?.type === 'change' && joined.includes(current.leader)
+      const wasComplete = [...old.isr, ...old.elr].includes(current.leader)
       if (!isProposed) expect(wasComplete).toBe(true)
     }
-    if (unclean?.type === 'uncleanElection' && !unclean.isCommanded) {
-      const topic = cluster.image.topicsById.get(now.topicId)?.name
-      const own = before.configs.get(`2:${topic}`)?.get('unclean.leader.election.enable')
-      expect(own).toBe('true')
+    if (unclean?.type === 'uncleanElection' && !unclean.isManual) {
+      const topic = cluster.image.topicsById.get(current.topicId)?.name
+      const uncleanEnabled = before.configs.get(`2:${topic}`)?.get('unclean.leader.election.enable')
+      expect(uncleanEnabled).toBe('true')
     }
     const left = old.replicas.filter(
-      (id) => !now.replicas.includes(id) && cluster.image.brokers.has(id),
+      (id) => !current.replicas.includes(id) && cluster.image.brokers.has(id),
     )
-    expect(now.removedReplicas).toEqual(expect.arrayContaining(left))
+    expect(current.removedReplicas).toEqual(expect.arrayContaining(left))
     if (left.length > 0 && old.isr.length >= old.minIsr) {
-      expect(now.isr.length).toBeGreaterThanOrEqual(now.minIsr)
+      expect(current.isr.length).toBeGreaterThanOrEqual(current.minIsr)
     }
-    ghosts.get(nameOf(now))?.elected(unclean !== undefined ? now.leader : undefined)
+    models.get(nameOf(current))?.onElection(unclean !== undefined ? current.leader : undefined)
   }
 }
 
-/** What the replicas of a partition really hold, for the worst case: something is committed whenever it can be. */
-class Ghost {
-  /** Hold everything that was ever committed. */
+/** Models the data on each replica, assuming that records commit whenever possible. */
+class ReplicaModel {
+  /** Replicas that hold every committed record. */
   readonly complete = new Set<number>()
-  /** Hold some of it in memory only. */
+  /** Replicas with unflushed committed records. */
   readonly dirty = new Set<number>()
 
-  elected(uncleanLeader: number | undefined): void {
+  onElection(uncleanLeader: number | undefined): void {
     if (uncleanLeader !== undefined) this.complete.add(uncleanLeader)
   }
 
-  follow(old: PartitionImage | undefined, now: PartitionImage): void {
-    // Who joins holds it all, on disk where that is the rule.
-    for (const id of now.isr) {
+  onChange(old: PartitionImage | undefined, current: PartitionImage): void {
+    // A replica that joins the ISR has all records, flushed if the partition requires it.
+    for (const id of current.isr) {
       if (old?.isr.includes(id)) continue
-      if (now.isFlushed && !old?.elr.includes(id)) this.dirty.delete(id)
+      if (current.isFlushed && !old?.elr.includes(id)) this.dirty.delete(id)
       this.complete.add(id)
     }
-    if (now.isFlushed && old?.isFlushed === false) for (const id of now.isr) this.dirty.delete(id)
-    if (now.isr.length < now.minIsr) return
-    for (const id of this.complete) if (!now.isr.includes(id)) this.complete.delete(id)
-    if (!now.isFlushed) for (const id of now.isr) this.dirty.add(id)
+    if (current.isFlushed && old?.isFlushed === false)
+      for (const id of current.isr) this.dirty.delete(id)
+    if (current.isr.length < current.minIsr) return
+    for (const id of this.complete) if (!current.isr.includes(id)) this.complete.delete(id)
+    if (!current.isFlushed) for (const id of current.isr) this.dirty.add(id)
   }
 
-  started(nodeId: number, cleanliness: string): void {
-    const mayLack = cleanliness === 'os-crash' && this.dirty.has(nodeId)
-    if (cleanliness === 'unknown' || mayLack) this.complete.delete(nodeId)
+  onRestart(nodeId: number, cleanliness: string): void {
+    const mayHaveLostData = cleanliness === 'os-crash' && this.dirty.has(nodeId)
+    if (cleanliness === 'unknown' || mayHaveLostData) this.complete.delete(nodeId)
     this.dirty.delete(nodeId)
   }
 
@@ -332,11 +335,11 @@ class Ghost {
   }
 }
 
-/** Holds an image to all of it, batch after batch. */
-class Promises {
+/** Checks all invariants after each batch. */
+class InvariantChecker {
   readonly #cluster: TestCluster
-  readonly #epochs = new Epochs()
-  readonly #ghosts = new Map<string, Ghost>()
+  readonly #epochs = new EpochChecker()
+  readonly #models = new Map<string, ReplicaModel>()
   #before: MetadataImage
 
   constructor(cluster: TestCluster) {
@@ -344,11 +347,11 @@ class Promises {
     this.#before = cloneImage(cluster.image)
   }
 
-  /** A process has taken the place of the one before, if there was one. */
-  started(nodeId: number, cleanliness: string): void {
+  /** Records that a new incarnation has registered. */
+  onRestart(nodeId: number, cleanliness: string): void {
     const isKnown = this.#before.brokers.has(nodeId)
-    for (const ghost of this.#ghosts.values()) {
-      ghost.started(nodeId, isKnown ? cleanliness : 'unknown')
+    for (const model of this.#models.values()) {
+      model.onRestart(nodeId, isKnown ? cleanliness : 'unknown')
     }
   }
 
@@ -357,42 +360,42 @@ class Promises {
     const before = this.#before
     checkState(cluster.image)
     this.#epochs.check(before, cluster.image)
-    checkChanges(before, cluster, this.#ghosts)
-    for (const now of partitionsOf(cluster.image)) {
-      const ghost = this.#ghosts.get(nameOf(now)) ?? new Ghost()
-      this.#ghosts.set(nameOf(now), ghost)
-      const old = before.topicsById.get(now.topicId)?.partitions[now.partition]
-      ghost.follow(old, now)
-      ghost.check(now)
+    checkChanges(before, cluster, this.#models)
+    for (const current of partitionsOf(cluster.image)) {
+      const model = this.#models.get(nameOf(current)) ?? new ReplicaModel()
+      this.#models.set(nameOf(current), model)
+      const old = before.topicsById.get(current.topicId)?.partitions[current.partition]
+      model.onChange(old, current)
+      model.check(current)
     }
     this.#before = cloneImage(cluster.image)
   }
 }
 
-it('keeps the promises about partitions and brokers in every order of commands', {
+it('partition and broker invariants hold for any command sequence', {
   timeout: 30_000,
 }, () => {
   let accepted = 0
-  let parts = 0
+  let partialBatches = 0
   fc.assert(
-    fc.property(steps, fc.constantFrom(1, 1, 2, 100), (walk, changesPerBatch) => {
-      const world = new Walk()
-      const { cluster } = world
+    fc.property(steps, fc.constantFrom(1, 1, 2, 100), (sequence, changesPerBatch) => {
+      const simulation = new Simulation()
+      const { cluster } = simulation
       cluster.settings = { ...cluster.settings, changesPerBatch }
-      const promises = new Promises(cluster)
-      cluster.onPart = () => {
-        parts++
-        promises.check()
+      const invariants = new InvariantChecker(cluster)
+      cluster.onPartialBatch = () => {
+        partialBatches++
+        invariants.check()
       }
-      for (const step of walk) {
-        const command = world.commandOf(step)
+      for (const step of sequence) {
+        const command = simulation.commandOf(step)
         if (command === undefined) continue
         const response = cluster.run(command)
-        if (!isRefusal(response)) accepted++
-        if (command.type === 'registerBroker' && !isRefusal(response)) {
-          promises.started(command.nodeId, command.directories[0]?.cleanliness ?? 'unknown')
+        if (!isRejection(response)) accepted++
+        if (command.type === 'registerBroker' && !isRejection(response)) {
+          invariants.onRestart(command.nodeId, command.directories[0]?.cleanliness ?? 'unknown')
         }
-        promises.check()
+        invariants.check()
       }
       const restored = emptyImage()
       restoreImage(
@@ -404,24 +407,24 @@ it('keeps the promises about partitions and brokers in every order of commands',
     { numRuns: 200 },
   )
   expect(accepted).toBeGreaterThan(1_000)
-  expect(parts).toBeGreaterThan(5)
+  expect(partialBatches).toBeGreaterThan(5)
 })
 
-it('what is replayed on a clone never shows in the original', () => {
+it('replaying on a clone never affects the original', () => {
   fc.assert(
-    fc.property(steps, fc.nat(79), (walk, at) => {
-      const world = new Walk()
-      const { cluster } = world
+    fc.property(steps, fc.nat(79), (sequence, position) => {
+      const simulation = new Simulation()
+      const { cluster } = simulation
       let original: MetadataImage | undefined
       let bytes: Buffer | undefined
-      for (const [index, step] of walk.entries()) {
-        if (index === at) {
+      for (const [index, step] of sequence.entries()) {
+        if (index === position) {
           original = cluster.image
           bytes = encodeMetadataRecords(imageRecords(original))
           cluster.image = cloneImage(original)
           expect(cluster.image).toEqual(original)
         }
-        const command = world.commandOf(step)
+        const command = simulation.commandOf(step)
         if (command !== undefined) cluster.run(command)
       }
       if (original === undefined || bytes === undefined) return

@@ -1,7 +1,7 @@
 import { kafkaErrors } from '@naru/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { isRefusal } from './decision.ts'
+import { isRejection } from './decision.ts'
 import { emptyImage, type MetadataImage } from './image.ts'
 import { imageRecords } from './records/image-records.ts'
 import {
@@ -31,18 +31,18 @@ const topic = (changes: Partial<NewTopic> = {}): NewTopic => ({
   ...changes,
 })
 
-function created(image: MetadataImage, changes: Partial<NewTopic> = {}) {
-  const decided = decideCreateTopic(image, topic(changes), options)
-  if (!isRefusal(decided)) for (const record of decided.records) replay(image, record)
-  return decided
+function createTopic(image: MetadataImage, changes: Partial<NewTopic> = {}) {
+  const result = decideCreateTopic(image, topic(changes), options)
+  if (!isRejection(result)) for (const record of result.records) replay(image, record)
+  return result
 }
 
-const errorOf = (decided: object) => (isRefusal(decided) ? decided.error.name : undefined)
+const errorOf = (result: object) => (isRejection(result) ? result.error.name : undefined)
 
 describe('decideCreateTopic()', () => {
-  it('takes the defaults for -1', () => {
+  it('uses the defaults for -1', () => {
     const image = imageWith(1)
-    expect(created(image, { partitions: -1, replicationFactor: -1 })).toMatchObject({
+    expect(createTopic(image, { partitions: -1, replicationFactor: -1 })).toMatchObject({
       partitions: 2,
     })
     expect(image.topics.get('orders')?.partitions).toHaveLength(2)
@@ -62,39 +62,39 @@ describe('decideCreateTopic()', () => {
     ['INVALID_CONFIG', { configs: [{ name: 'remote.storage.enable', value: 'true' }] }],
     ['INVALID_CONFIG', { configs: [{ name: 'segment.bytes', value: 'big' }] }],
     ['INVALID_REQUEST', { assignments: [{ partition: 0, replicas: [1] }] }],
-  ])('refuses with %s: %j', (name, changes) => {
-    expect(errorOf(created(imageWith(1), changes))).toBe(name)
+  ])('rejects with %s: %j', (name, changes) => {
+    expect(errorOf(createTopic(imageWith(1), changes))).toBe(name)
   })
 
-  it('refuses a name that exists, and one that collides with it', () => {
+  it('rejects an existing or colliding name', () => {
     const image = imageWith(1)
-    created(image, { name: 'a.b' })
-    expect(errorOf(created(image, { name: 'a.b' }))).toBe('TOPIC_ALREADY_EXISTS')
-    expect(errorOf(created(image, { name: 'a_b' }))).toBe('INVALID_TOPIC_EXCEPTION')
+    createTopic(image, { name: 'a.b' })
+    expect(errorOf(createTopic(image, { name: 'a.b' }))).toBe('TOPIC_ALREADY_EXISTS')
+    expect(errorOf(createTopic(image, { name: 'a_b' }))).toBe('INVALID_TOPIC_EXCEPTION')
   })
 
-  it('refuses assignments with gaps, twins or strangers', () => {
-    const given = (...assignments: NewTopic['assignments']) =>
-      errorOf(created(imageWith(1, 2), { partitions: -1, replicationFactor: -1, assignments }))
-    expect(given({ partition: 1, replicas: [1] })).toBe('INVALID_REPLICA_ASSIGNMENT')
-    expect(given({ partition: 0, replicas: [1, 1] })).toBe('INVALID_REPLICA_ASSIGNMENT')
-    expect(given({ partition: 0, replicas: [9] })).toBe('INVALID_REPLICA_ASSIGNMENT')
-    expect(given({ partition: 0, replicas: [2, 1] })).toBeUndefined()
+  it('rejects assignments with gaps, duplicates or unknown brokers', () => {
+    const errorFor = (...assignments: NewTopic['assignments']) =>
+      errorOf(createTopic(imageWith(1, 2), { partitions: -1, replicationFactor: -1, assignments }))
+    expect(errorFor({ partition: 1, replicas: [1] })).toBe('INVALID_REPLICA_ASSIGNMENT')
+    expect(errorFor({ partition: 0, replicas: [1, 1] })).toBe('INVALID_REPLICA_ASSIGNMENT')
+    expect(errorFor({ partition: 0, replicas: [9] })).toBe('INVALID_REPLICA_ASSIGNMENT')
+    expect(errorFor({ partition: 0, replicas: [2, 1] })).toBeUndefined()
   })
 })
 
-it('decideCreatePartitions() only grows', () => {
+it('decideCreatePartitions() only increases the partition count', () => {
   const image = imageWith(1)
-  created(image)
+  createTopic(image)
   const grow = (count: number) =>
     decideCreatePartitions(image, { name: 'orders', count, assignments: null }, settings)
   expect(errorOf(grow(3))).toBe('INVALID_PARTITIONS')
   expect(grow(5)).toHaveLength(2)
 })
 
-it('decideTopicConfig() appends to and subtracts from lists, and nothing else', () => {
+it('decideTopicConfig() allows append and subtract only on lists', () => {
   const image = imageWith(1)
-  created(image)
+  createTopic(image)
   const change = (name: string, operation: 'append' | 'subtract' | 'set', value: string) =>
     decideTopicConfig(image, { topic: 'orders', changes: [{ name, operation, value }] }, settings)
   expect(change('cleanup.policy', 'subtract', 'delete')).toMatchObject([{ value: '' }])
@@ -102,9 +102,9 @@ it('decideTopicConfig() appends to and subtracts from lists, and nothing else', 
   expect(change('retention.ms', 'set', '1')).toMatchObject([{ value: '1' }])
 })
 
-it('decideTopicConfig() keeps values in their canonical form, and lets go of what cannot be there', () => {
+it('decideTopicConfig() canonicalizes values and ignores deletion of unknown keys', () => {
   const image = imageWith(1)
-  created(image, { configs: [{ name: 'retention.ms', value: ' +7' }] })
+  createTopic(image, { configs: [{ name: 'retention.ms', value: ' +7' }] })
   expect(image.configs.get('2:orders')?.get('retention.ms')).toBe('7')
   const change = (topicName: string, name: string, value: string | null) =>
     decideTopicConfig(
@@ -123,7 +123,7 @@ it('decideTopicConfig() keeps values in their canonical form, and lets go of wha
   expect(errorOf(change('', 'retention.ms', '1'))).toBe('INVALID_REQUEST')
 })
 
-it('placeReplicas() spreads leaders evenly and neighbours over racks', () => {
+it('placeReplicas() spreads leaders evenly and replicas across racks', () => {
   const brokers = [1, 2, 3, 4].map((nodeId) => ({ nodeId, rack: nodeId < 3 ? 'a' : 'b' }))
   const placed = placeReplicas(brokers, {
     firstPartition: 0,
@@ -136,11 +136,10 @@ it('placeReplicas() spreads leaders evenly and neighbours over racks', () => {
     expect(rackOf(first)).not.toBe(rackOf(second))
   }
   const leaders = placed.map(([leader]) => leader)
-  for (const nodeId of [1, 2, 3, 4])
-    expect(leaders.filter((each) => each === nodeId)).toHaveLength(2)
+  for (const nodeId of [1, 2, 3, 4]) expect(leaders.filter((id) => id === nodeId)).toHaveLength(2)
 })
 
-it('records replayed from their bytes give the same image, whatever happened', () => {
+it('replaying encoded records reproduces the image for any command sequence', () => {
   const names = fc.constantFrom('a', 'b', 'c')
   const command = fc.record({
     name: names,
@@ -155,10 +154,10 @@ it('records replayed from their bytes give the same image, whatever happened', (
         log.push(encodeMetadataRecords(records))
         for (const record of records) replay(live, record)
       }
-      const again = emptyImage()
+      const replayed = emptyImage()
       for (const bytes of log)
-        for (const record of decodeMetadataRecords(bytes)) replay(again, record)
-      expect(again).toEqual(live)
+        for (const record of decodeMetadataRecords(bytes)) replay(replayed, record)
+      expect(replayed).toEqual(live)
     }),
   )
 })
@@ -169,20 +168,20 @@ function recordsFor(
   kind: string,
   index: number,
 ): readonly MetadataRecord[] {
-  const known = image.topics.get(name)
+  const existing = image.topics.get(name)
   if (kind === 'create') {
     const topicId = Buffer.alloc(16, index + 1).toString('base64url')
-    const decided = decideCreateTopic(image, topic({ name }), { ...options, topicId })
-    return isRefusal(decided) ? [] : decided.records
+    const result = decideCreateTopic(image, topic({ name }), { ...options, topicId })
+    return isRejection(result) ? [] : result.records
   }
-  if (known === undefined) return []
-  if (kind === 'remove') return [{ type: 'removeTopic', topicId: known.topicId, holders: null }]
+  if (existing === undefined) return []
+  if (kind === 'remove') return [{ type: 'removeTopic', topicId: existing.topicId, holders: null }]
   if (kind === 'grow') {
-    const count = known.partitions.length + 1
-    const decided = decideCreatePartitions(image, { name, count, assignments: null }, settings)
-    return 'error' in decided ? [] : decided
+    const count = existing.partitions.length + 1
+    const result = decideCreatePartitions(image, { name, count, assignments: null }, settings)
+    return 'error' in result ? [] : result
   }
   const changes = [{ name: 'retention.ms', operation: 'set', value: String(index) }] as const
-  const decided = decideTopicConfig(image, { topic: name, changes }, settings)
-  return 'error' in decided ? [] : decided
+  const result = decideTopicConfig(image, { topic: name, changes }, settings)
+  return 'error' in result ? [] : result
 }

@@ -1,4 +1,4 @@
-/** Decoded values are shared between images, so nobody may write to them. */
+/** Decoded values are shared between images and must be immutable. */
 export type ReadonlyDeep<T> = T extends readonly (infer E)[]
   ? readonly ReadonlyDeep<E>[]
   : T extends object

@@ -1,4 +1,4 @@
-/** A configuration with which the broker must not start. */
+/** An invalid configuration that prevents startup. */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError'
   readonly code: 'NARU-CFG-001' | 'NARU-CFG-002' | 'NARU-CFG-003'

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { type ConfigKey, canonicalValue, invalidValue } from './config-key.ts'
-import { checkedTopicConfig } from './topic-config.ts'
+import { validateTopicConfig } from './topic-config.ts'
 
-function key(type: ConfigKey['type'], more: Partial<ConfigKey> = {}): ConfigKey {
-  return { name: 'k', type, default: '', effect: 'works', documentation: '', ...more }
+function key(type: ConfigKey['type'], overrides: Partial<ConfigKey> = {}): ConfigKey {
+  return { name: 'k', type, default: '', effect: 'works', documentation: '', ...overrides }
 }
 
 describe('canonicalValue()', () => {
@@ -15,8 +15,8 @@ describe('canonicalValue()', () => {
     ['int', 'many', 'many'],
     ['int', '9'.repeat(40), '9'.repeat(40)],
     ['double', '1e-1', '1e-1'],
-  ])('%s %j is %j', (type, given, canonical) => {
-    expect(canonicalValue(key(type), given)).toBe(canonical)
+  ])('%s %j is %j', (type, raw, canonical) => {
+    expect(canonicalValue(key(type), raw)).toBe(canonical)
   })
 })
 
@@ -30,33 +30,30 @@ describe('invalidValue()', () => {
     [key('double', { min: 0 }), ['0', '.5', '1.', '1e-1'], ['-0.1', '', '1e', 'NaN', '0x1']],
     [key('boolean'), ['true', 'false'], ['yes', '']],
     [key('list', { oneOf: ['a', 'b'] }), ['', 'a', 'b, a'], ['a,', 'c', ',']],
-    [key('string', { form: { pattern: /^x/, words: 'an x' } }), ['x'], ['y', '']],
-  ])('%j', (of, good, bad) => {
-    expect(good.map((value) => invalidValue(of, value))).toEqual(good.map(() => undefined))
-    for (const value of bad) expect(invalidValue(of, value), value).toBeTypeOf('string')
+    [key('string', { format: { pattern: /^x/, description: 'an x' } }), ['x'], ['y', '']],
+  ])('%j', (configKey, valid, invalid) => {
+    expect(valid.map((value) => invalidValue(configKey, value))).toEqual(valid.map(() => undefined))
+    for (const value of invalid) expect(invalidValue(configKey, value), value).toBeTypeOf('string')
   })
 })
 
-describe('checkedTopicConfig()', () => {
-  it('gives the value that is kept, or the reason', () => {
-    expect(checkedTopicConfig('retention.ms', ' +5')).toEqual({ value: '5' })
-    expect(checkedTopicConfig('retention.ms', '1d12h')).toEqual({ value: '129600000' })
-    expect(checkedTopicConfig('segment.bytes', '64MiB')).toEqual({ value: '67108864' })
-    expect(checkedTopicConfig('retention.bytes', '7d').problem).toContain('whole number')
-    expect(checkedTopicConfig('preallocate', 'TRUE')).toEqual({ value: 'true' })
-    expect(checkedTopicConfig('retention.mss', '5').problem).toContain('retention.ms')
-    expect(checkedTopicConfig('remote.storage.enable', 'true').problem).toContain('tiered')
+describe('validateTopicConfig()', () => {
+  it('returns the canonical value or a validation error', () => {
+    expect(validateTopicConfig('retention.ms', ' +5')).toEqual({ value: '5' })
+    expect(validateTopicConfig('retention.ms', '1d12h')).toEqual({ value: '129600000' })
+    expect(validateTopicConfig('segment.bytes', '64MiB')).toEqual({ value: '67108864' })
+    expect(validateTopicConfig('retention.bytes', '7d').problem).toContain('an integer')
+    expect(validateTopicConfig('preallocate', 'TRUE')).toEqual({ value: 'true' })
+    expect(validateTopicConfig('retention.mss', '5').problem).toContain('retention.ms')
+    expect(validateTopicConfig('remote.storage.enable', 'true').problem).toContain('tiered')
   })
 
-  it.each(['leader', 'follower'])(
-    'takes lists of replicas for those that the %s throttles',
-    (side) => {
-      const problemOf = (value: string) =>
-        checkedTopicConfig(`${side}.replication.throttled.replicas`, value).problem
-      for (const value of ['', '*', '0:1', '0:1, 1:2', '0:1,'])
-        expect(problemOf(value)).toBeUndefined()
-      for (const value of ['1', '*,0:1', 'none', '0:1;1:2'])
-        expect(problemOf(value)).toBeTypeOf('string')
-    },
-  )
+  it.each(['leader', 'follower'])('validates the %s throttled replica list', (side) => {
+    const problemOf = (value: string) =>
+      validateTopicConfig(`${side}.replication.throttled.replicas`, value).problem
+    for (const value of ['', '*', '0:1', '0:1, 1:2', '0:1,'])
+      expect(problemOf(value)).toBeUndefined()
+    for (const value of ['1', '*,0:1', 'none', '0:1;1:2'])
+      expect(problemOf(value)).toBeTypeOf('string')
+  })
 })

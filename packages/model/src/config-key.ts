@@ -1,46 +1,49 @@
-import { maxStringBytes } from './protocol-numbers.ts'
+import { maxStringBytes } from './protocol-constants.ts'
 import { parseDuration, parseSize } from './units.ts'
 
-/** One configuration key, declared once: parsing, validation, DescribeConfigs and the documentation derive from it. */
+/**
+ * One configuration key, declared once: parsing, validation, DescribeConfigs and the documentation
+ * derive from it.
+ */
 export interface ConfigKey {
   readonly name: string
   readonly type: 'boolean' | 'short' | 'int' | 'long' | 'double' | 'string' | 'list'
   readonly default: string
   readonly min?: number
   readonly max?: number
-  /** Allowed values of a string or whole number, or of each element of a list. */
+  /** Allowed values of a string, an integer or each list element. */
   readonly oneOf?: readonly string[]
-  /** What the text of a string, list or whole number must look like. */
-  readonly form?: { readonly pattern: RegExp; readonly words: string }
+  /** The pattern that a string, list or integer must match. */
+  readonly format?: { readonly pattern: RegExp; readonly description: string }
   /** Values are lowercased before validation. */
   readonly isCaseInsensitive?: true
   /** Narrows Kafka's valid values to those that are honored. `documentation` gives the reason. */
   readonly supported?:
     | { readonly values: string; test(value: string, key: ConfigKey): boolean }
     | undefined
-  /** `accepted`: stored and shown, without effect. */
+  /** An `accepted` key is stored and described but has no effect. */
   readonly effect: 'works' | 'accepted'
   readonly documentation: string
 }
 
 /**
- * The one form of a value that means the same: without the space around it, numbers without units (`7d` for a key in milliseconds,
- * `1GiB` for one in bytes), a plus or leading zeros, booleans in small letters. A value that means nothing is only trimmed.
+ * Normalizes a value: trims whitespace, expands units (`7d`, `1GiB`), strips a plus sign and
+ * leading zeros, and lowercases booleans. An unparsable value is only trimmed.
  */
 export function canonicalValue(key: ConfigKey, value: string): string {
-  const text = withoutUnit(key, value.trim())
+  const text = expandUnit(key, value.trim())
   if (key.type === 'boolean' || key.isCaseInsensitive) return text.toLowerCase()
   return key.type in limits && /^[+-]?\d{1,30}$/.test(text)
     ? String(BigInt(text.replace('+', '')))
     : text
 }
 
-function withoutUnit({ name }: ConfigKey, text: string): string {
+function expandUnit({ name }: ConfigKey, text: string): string {
   if (name.endsWith('.ms')) return String(parseDuration(text) ?? text)
   return name.endsWith('bytes') ? String(parseSize(text) ?? text) : text
 }
 
-/** Why `value`, in its canonical form, cannot be the value of `key`; undefined when it can. */
+/** Returns the validation error for a canonical value, or undefined if it is valid. */
 export function invalidValue(key: ConfigKey, value: string): string | undefined {
   switch (key.type) {
     case 'boolean':
@@ -48,11 +51,11 @@ export function invalidValue(key: ConfigKey, value: string): string | undefined 
     case 'short':
     case 'int':
     case 'long':
-      return wholeNumber.test(value)
+      return integerPattern.test(value)
         ? (invalidNumber(key, value) ?? invalidText(key, value) ?? invalidChoice(key, [value]))
-        : 'must be a whole number'
+        : 'must be an integer'
     case 'double':
-      return realNumber.test(value) ? invalidNumber(key, value) : 'must be a number'
+      return decimalPattern.test(value) ? invalidNumber(key, value) : 'must be a number'
     case 'string':
       return invalidText(key, value) ?? invalidChoice(key, [value])
     case 'list':
@@ -60,25 +63,25 @@ export function invalidValue(key: ConfigKey, value: string): string | undefined 
   }
 }
 
-/** A value in its canonical form, or why it cannot be taken, in words for a person. */
-export type CheckedValue =
+/** A canonical value, or a human-readable validation error. */
+export type ValidatedValue =
   | { readonly value: string; readonly problem?: undefined }
   | { readonly value?: undefined; readonly problem: string }
 
-export function checkedValue(key: ConfigKey, given: string): CheckedValue {
+export function validateConfigValue(key: ConfigKey, raw: string): ValidatedValue {
   // DescribeConfigs could not return a longer value.
-  const size = Buffer.byteLength(given)
+  const size = Buffer.byteLength(raw)
   if (size > maxStringBytes) {
     return { problem: `${key.name} must be at most ${maxStringBytes} bytes, got ${size}` }
   }
-  const value = canonicalValue(key, given)
+  const value = canonicalValue(key, raw)
   const problem = invalidValue(key, value)
   if (problem !== undefined)
-    return { problem: `Invalid value ${given} for ${key.name}: it ${problem}` }
+    return { problem: `Invalid value ${raw} for ${key.name}: it ${problem}` }
   const { name, supported, documentation } = key
   if (supported === undefined || supported.test(value, key)) return { value }
   return {
-    problem: `Unsupported value ${given} for ${name}: it must be ${supported.values}. ${documentation}`,
+    problem: `Unsupported value ${raw} for ${name}: it must be ${supported.values}. ${documentation}`,
   }
 }
 
@@ -86,9 +89,9 @@ export function listOf(value: string): string[] {
   return elementsOf(value).filter((element) => element !== '')
 }
 
-const wholeNumber = /^-?\d{1,30}$/
-const realNumber = /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/
-/** Largest value of the types of whole numbers. */
+const integerPattern = /^-?\d{1,30}$/
+const decimalPattern = /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/
+/** Maximum value of each integer type. */
 const limits: Readonly<Record<string, bigint>> = {
   short: 2n ** 15n - 1n,
   int: 2n ** 31n - 1n,
@@ -105,37 +108,39 @@ function invalidNumber(key: ConfigKey, value: string): string | undefined {
   if (key.max !== undefined && number > key.max) return `must be at most ${key.max}`
   const limit = limits[key.type]
   if (limit === undefined) return undefined
-  const whole = BigInt(value)
-  if (whole < -limit - 1n) return `must be at least ${-limit - 1n}`
-  return whole > limit ? `must be at most ${limit}` : undefined
+  const integer = BigInt(value)
+  if (integer < -limit - 1n) return `must be at least ${-limit - 1n}`
+  return integer > limit ? `must be at most ${limit}` : undefined
 }
 
 function invalidText(key: ConfigKey, value: string): string | undefined {
-  const { form } = key
-  return form === undefined || form.pattern.test(value) ? undefined : `must be ${form.words}`
+  const { format } = key
+  return format === undefined || format.pattern.test(value)
+    ? undefined
+    : `must be ${format.description}`
 }
 
 function invalidChoice(key: ConfigKey, values: readonly string[]): string | undefined {
   const { oneOf } = key
   if (oneOf === undefined) return undefined
-  const stranger = values.find((value) => !oneOf.includes(value))
-  return stranger === undefined ? undefined : `must be one of ${oneOf.join(', ')}`
+  const unknownValue = values.find((value) => !oneOf.includes(value))
+  return unknownValue === undefined ? undefined : `must be one of ${oneOf.join(', ')}`
 }
 
-/** The name of `names` that is closest to a mistyped one, when any is close. */
+/** Returns the closest match for a misspelled name within `maxDistance` edits. */
 export function nearestName(
   mistyped: string,
   names: Iterable<string>,
   maxDistance = Math.max(2, Math.floor(mistyped.length / 3)),
 ): string | undefined {
   let nearest: string | undefined
-  let least = maxDistance + 1
+  let minDistance = maxDistance + 1
   for (const name of names) {
     // The distance is at least the difference in length, which a client controls.
-    if (Math.abs(mistyped.length - name.length) >= least) continue
+    if (Math.abs(mistyped.length - name.length) >= minDistance) continue
     const distance = editDistance(mistyped, name)
-    if (distance < least) {
-      least = distance
+    if (distance < minDistance) {
+      minDistance = distance
       nearest = name
     }
   }

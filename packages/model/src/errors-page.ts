@@ -1,7 +1,7 @@
 import { type KafkaError, kafkaErrors } from './errors.ts'
 import { type NaruErrorEntry, naruErrors } from './naru-errors.ts'
 
-/** `docs/ERRORS.md`. */
+/** Renders `docs/ERRORS.md`. */
 export function errorsPage(): string {
   const kafka = Object.values<KafkaError>(kafkaErrors)
     .sort((a, b) => a.code - b.code)
@@ -13,19 +13,19 @@ export function errorsPage(): string {
     '# Errors',
     '',
     'Generated from `packages/model/src/errors.ts` and `packages/model/src/naru-errors.ts` by `npm run docs`.',
-    '`naru errors CODE` looks one up.',
+    'Look up an error with `naru errors CODE`.',
     '',
-    "## Naru's own",
+    '## Naru errors',
     '',
-    'What programs and brokers of Naru say outside the Kafka protocol.',
+    'Errors that the broker, client and CLI report outside the Kafka protocol.',
     '',
     '| Code | Name | Meaning | What to do |',
     '| --- | --- | --- | --- |',
     ...naru,
     '',
-    '## The Kafka protocol',
+    '## Kafka protocol errors',
     '',
-    'The command line names them `KAFKA-` and the code.',
+    'The CLI reports these as `KAFKA-<code>`.',
     '',
     '| Code | Name | Retriable | Meaning |',
     '| --- | --- | --- | --- |',

@@ -9,7 +9,7 @@ test('kafkaErrors has every code from -1 to 133 once', () => {
   expect(codes).toEqual(Array.from({ length: 135 }, (_, i) => i - 1))
 })
 
-test('kafkaErrors agrees with Kafka on what a client may retry', () => {
+test('kafkaErrors marks the same errors retriable as Kafka', () => {
   const retriable = all.filter((error) => error.retriable).map((error) => error.code)
   expect(retriable.sort((a, b) => a - b)).toEqual([
     2, 3, 5, 6, 7, 9, 13, 14, 15, 16, 19, 20, 41, 51, 56, 70, 71, 72, 74, 75, 78, 80, 83, 84, 88,
@@ -22,7 +22,7 @@ test('kafkaErrorByCode() finds an entry by its code', () => {
   expect(kafkaErrorByCode(0)).toBe(kafkaErrors.NONE)
 })
 
-test('kafkaErrorByCode() takes an unknown code for UNKNOWN_SERVER_ERROR', () => {
+test('kafkaErrorByCode() maps an unknown code to UNKNOWN_SERVER_ERROR', () => {
   expect(kafkaErrorByCode(134)).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
   expect(kafkaErrorByCode(-2)).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
 })

@@ -1,18 +1,24 @@
-/** Settings that a group may have for itself (KIP-848): they are part of the metadata, and hold within the bounds that brokers set. */
-import { type CheckedValue, type ConfigKey, checkedValue } from './config-key.ts'
+/** Group-level configs (KIP-848), stored in the metadata and bounded by broker configs. */
+import { type ConfigKey, type ValidatedValue, validateConfigValue } from './config-key.ts'
 
 export interface GroupConfigKey extends ConfigKey {
-  /** What groups have that do not set it, and its bounds: keys of brokers. */
-  readonly ofBroker: { readonly default: string; readonly min: string; readonly max: string }
+  /** The broker keys that supply the default and the bounds. */
+  readonly brokerKeys: { readonly default: string; readonly min: string; readonly max: string }
 }
 
-const key = (what: string, [standard, min]: [string, number], documentation: string) => ({
-  ...({ name: `consumer.${what}`, type: 'int', effect: 'works', default: standard, min } as const),
+const key = (suffix: string, [defaultValue, min]: [string, number], documentation: string) => ({
+  ...({
+    name: `consumer.${suffix}`,
+    type: 'int',
+    effect: 'works',
+    default: defaultValue,
+    min,
+  } as const),
   documentation,
-  ofBroker: {
-    default: `group.consumer.${what}`,
-    min: `group.consumer.min.${what}`,
-    max: `group.consumer.max.${what}`,
+  brokerKeys: {
+    default: `group.consumer.${suffix}`,
+    min: `group.consumer.min.${suffix}`,
+    max: `group.consumer.max.${suffix}`,
   },
 })
 
@@ -20,19 +26,19 @@ export const groupConfigKeys: readonly GroupConfigKey[] = [
   key(
     'assignment.interval.ms',
     ['1000', 0],
-    'Partitions of the group are shared out at most so often.',
+    'Minimum interval between target assignment computations.',
   ),
-  key('heartbeat.interval.ms', ['5000', 1], 'How often its members say that they are there.'),
+  key('heartbeat.interval.ms', ['5000', 1], 'Heartbeat interval of the group members.'),
   key(
     'session.timeout.ms',
     ['45000', 1],
-    'How long a member may be silent before others get its partitions.',
+    'Time without a heartbeat after which a member is removed from the group.',
   ),
 ]
 
-export function checkedGroupConfig(name: string, given: string): CheckedValue {
-  const known = groupConfigKeys.find((each) => each.name === name)
-  return known === undefined
-    ? { problem: `Groups have no setting ${name}` }
-    : checkedValue(known, given)
+export function validateGroupConfig(name: string, raw: string): ValidatedValue {
+  const configKey = groupConfigKeys.find((entry) => entry.name === name)
+  return configKey === undefined
+    ? { problem: `Unknown group configuration ${name}` }
+    : validateConfigValue(configKey, raw)
 }

@@ -1,18 +1,17 @@
 /** Broker or controller id (`node.id`), 0 or greater. */
 export type NodeId = number
 
-/** A topic's incarnation (KIP-516): a UUID as 22 characters of base64url, Kafka's text form. On the wire it is 16 bytes. */
+/** A topic UUID (KIP-516) in Kafka's text form, 22 base64url characters. 16 bytes on the wire. */
 export type TopicId = string
 
 export const zeroTopicId: TopicId = 'AAAAAAAAAAAAAAAAAAAAAA'
 
-/** A partition by the name of its topic. */
-export interface NamedPartition {
+export interface TopicPartition {
   readonly topic: string
   readonly partition: number
 }
 
-/** The key of maps, and the name of the directory: `orders-3`. */
+/** Formats a partition as a map key or directory name: `orders-3`. */
 export function topicPartitionKey(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }

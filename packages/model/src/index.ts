@@ -1,34 +1,34 @@
 export { acceptedKeyGroups, acceptedKeys } from './broker-keys/accepted-keys.ts'
 export { brokerConfigKeys, replicaSelectors } from './broker-keys/config-keys.ts'
 export { parseConnectionOverrides } from './broker-keys/connection-overrides.ts'
-export {
-  brokerKeyFallbacks,
-  brokerSettingKey,
-  brokerSettingKeys,
-  rateOf,
-} from './broker-settings.ts'
 export { ConfigError } from './config-error.ts'
 export type { ConfigKey } from './config-key.ts'
-export { checkedValue, listOf, nearestName } from './config-key.ts'
+export { listOf, nearestName, validateConfigValue } from './config-key.ts'
+export {
+  brokerKeyFallbacks,
+  dynamicBrokerConfigKey,
+  dynamicBrokerConfigKeys,
+  parseThrottleRate,
+} from './dynamic-broker-config.ts'
 export type { KafkaError } from './errors.ts'
 export { kafkaErrorByCode, kafkaErrors } from './errors.ts'
 export { errorsPage } from './errors-page.ts'
 export type { GroupConfigKey } from './group-config.ts'
-export { checkedGroupConfig, groupConfigKeys } from './group-config.ts'
-export type { NamedPartition, NodeId, TopicId } from './ids.ts'
+export { groupConfigKeys, validateGroupConfig } from './group-config.ts'
+export type { NodeId, TopicId, TopicPartition } from './ids.ts'
 export { topicIdFromBytes, topicIdToBytes, topicPartitionKey, zeroTopicId } from './ids.ts'
 export { maxBatchBytes } from './limits.ts'
 export type { NaruErrorEntry, NaruErrorName } from './naru-errors.ts'
 export { naruErrors } from './naru-errors.ts'
 export type { Setting } from './properties.ts'
 export { parseProperties } from './properties.ts'
-export { configSources, maxStringBytes, resourceTypes, upgradeTypes } from './protocol-numbers.ts'
+export { configSources, maxStringBytes, resourceTypes, upgradeTypes } from './protocol-constants.ts'
 export type { CompactionConfig, TopicConfig, TopicConfigKey } from './topic-config.ts'
 export {
-  checkedTopicConfig,
   parseTopicConfig,
   topicConfigKey,
   topicConfigKeys,
+  validateTopicConfig,
 } from './topic-config.ts'
 export {
   invalidTopicName,
@@ -38,4 +38,4 @@ export {
   topicNamesCollide,
 } from './topic-name.ts'
 export { parseDuration } from './units.ts'
-export { isCaughtUp } from './voter-contact.ts'
+export { isCaughtUp } from './voter-health.ts'

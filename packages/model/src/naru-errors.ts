@@ -1,97 +1,97 @@
-/** A failure that is no answer of the Kafka protocol: looked up by `naru errors CODE` and listed in docs/ERRORS.md. */
+/** An error outside the Kafka protocol, listed by `naru errors CODE` and in docs/ERRORS.md. */
 export interface NaruErrorEntry {
   readonly code: string
   readonly name: string
   readonly meaning: string
-  /** What to do about it; the hint of an error that has none of its own. */
+  /** The suggested fix, used as the default hint. */
   readonly remedy: string
 }
 
-/** Code, meaning, what to do. Codes stay: scripts and people look for them. */
+/** Entries are [code, meaning, remedy]. Codes are stable because scripts depend on them. */
 const table = {
   UNKNOWN_KEY: [
     'NARU-CFG-001',
-    'A configuration key is not known',
+    'Unknown configuration key',
     'Correct the name: docs/CONFIG.md lists every key',
   ],
-  NOT_HONOURED: [
+  UNSUPPORTED_CONFIG: [
     'NARU-CFG-002',
-    'The configuration asks for something that this version does not have',
-    'Take the setting away: doing nothing about it silently would be worse',
+    'The configuration requires a feature that this version does not support',
+    'Remove the setting; it cannot be ignored safely',
   ],
   INVALID_SETTING: [
     'NARU-CFG-003',
-    'A configuration value, or a line of the file, cannot be read',
-    'Correct the value: docs/CONFIG.md says what each key takes',
+    'A configuration value or properties line is invalid',
+    'Correct the value: docs/CONFIG.md lists the valid values',
   ],
   UNREADABLE_CONFIGURATION: [
     'NARU-CFG-004',
     'The configuration file cannot be read',
-    'Give a file in the form of server.properties with -c',
+    'Pass a readable server.properties file with -c',
   ],
   USAGE: [
     'NARU-CLI-001',
-    'The command line cannot be understood; nothing was sent',
-    '--help of the command shows what it takes',
+    'Invalid command-line arguments; no request was sent',
+    'Run the command with --help for usage',
   ],
   NOT_CONFIRMED: [
     'NARU-CLI-002',
-    'A command that loses data, or disturbs the cluster, was not confirmed; nothing was done',
+    'A destructive or disruptive command was not confirmed; nothing was changed',
     'Confirm it on a terminal, or add --yes',
   ],
   INVALID_LINE: [
     'NARU-CLI-003',
-    'A line of the input cannot be a record',
+    'An input line cannot be parsed as a record',
     'Correct the line; the lines before it were sent',
   ],
   UNREADABLE_INPUT: [
     'NARU-CLI-004',
     'The input cannot be read',
-    'Name a file that exists, or - for standard input',
+    'Specify an existing file, or - for standard input',
   ],
   INTERRUPTED: [
     'NARU-CLI-005',
-    'The command was interrupted before it was done',
-    'What it reports as written is written; run it again for the rest',
+    'The command was interrupted before it completed',
+    'Records reported as written were acknowledged; rerun the command for the rest',
   ],
-  BROKER_ENDED: [
+  BROKER_EXITED: [
     'NARU-DEV-001',
-    'The broker that `naru dev` runs has ended by itself',
-    'Its last lines say why',
+    'A broker started by `naru dev` exited unexpectedly',
+    'Check the end of the broker log for the cause',
   ],
   FEWER_BROKERS: [
     'NARU-DEV-003',
-    'Fewer brokers were asked for than the directory has',
-    'Run all of them, or begin another cluster with --directory',
+    'The data directory contains more brokers than were requested',
+    'Start all brokers, or create a new cluster with --directory',
   ],
   BROKER_KILLED: [
     'NARU-DEV-004',
-    'A broker did not stop in time, and `naru dev` has killed it',
-    'What it has acknowledged is on the disk; its next start takes it up',
+    'A broker did not shut down in time and was killed by `naru dev`',
+    'Acknowledged records are on disk and are recovered at the next startup',
   ],
-  PROMISE_BROKEN: [
+  GUARANTEE_VIOLATED: [
     'NARU-DEM-001',
-    'In a demonstration a record was lost, doubled, out of order or not taken by the cluster',
-    'Report it with what was printed: nothing that people do to brokers one at a time may cause it',
+    'A demo detected a lost, duplicated, reordered or rejected record',
+    'Report a bug with the output: a single broker failure must never cause this',
   ],
   NO_RECOVERY: [
     'NARU-DEM-002',
-    'A demonstration could not begin, or the cluster did not recover from it in time',
-    '`naru cluster health` shows what is wrong, `naru events` what happened',
+    'A demo could not start, or the cluster did not recover in time',
+    'Diagnose with `naru cluster health` and `naru events`',
   ],
-  BROKERS_ELSEWHERE: [
+  BROKERS_NOT_LOCAL: [
     'NARU-DEM-003',
-    'The brokers cannot be killed from here',
-    'Run it on their machine, with --compose for containers, or without an address for a cluster of its own',
+    'The demo cannot kill brokers that are not local processes',
+    'Run the demo on the broker host, with --compose for containers, or without an address to start a temporary cluster',
   ],
   DIRECTORY_LOCKED: [
     'NARU-DIR-001',
-    'Another process uses the directory',
+    'The directory is locked by another process',
     'Stop the other broker, or use another directory',
   ],
   METADATA_CORRUPT: [
     'NARU-DIR-002',
-    'The metadata on the disk is damaged',
+    'The metadata on disk is corrupt',
     'Restore the directory from a backup, or start with an empty one',
   ],
   IDENTITY_MISMATCH: [
@@ -102,12 +102,12 @@ const table = {
   APPEND_FAILED: [
     'NARU-DIR-004',
     'The metadata cannot be written',
-    'See to the disk: room, permissions, errors in the kernel log',
+    'Check free disk space, permissions and the kernel log',
   ],
   UNUSABLE_DIRECTORY: [
     'NARU-DIR-005',
-    'A directory cannot be made, read or written',
-    'Use a directory that this user may write, on a disk that is well',
+    'A directory cannot be created, read or written',
+    'Use a writable directory on a healthy disk',
   ],
   UNSUPPORTED_DIRECTORY: [
     'NARU-DIR-006',
@@ -126,18 +126,18 @@ const table = {
   ],
   ADDRESS_IN_USE: [
     'NARU-NET-001',
-    'Another program listens on the address',
-    'Stop it, or choose another port: naru dev --port, naru start --set listeners=…',
+    'The address is already in use',
+    'Stop the other process, or choose another port: naru dev --port, naru start --set listeners=…',
   ],
   CONNECTION_REFUSED: [
     'NARU-NET-002',
-    'Nothing listens on the address',
+    'No process is listening on the address',
     'Start the broker, or correct the address',
   ],
   UNKNOWN_HOST: [
     'NARU-NET-003',
-    'The name of the host cannot be resolved',
-    'Correct the name, or the DNS of this machine',
+    'The host name cannot be resolved',
+    'Check the host name and the DNS configuration',
   ],
   TLS_ON_PORT: [
     'NARU-NET-004',
@@ -157,64 +157,64 @@ const table = {
   NO_ROUTE: [
     'NARU-NET-007',
     'The address cannot be reached over the network',
-    'See to network, firewall and address',
+    'Check the address, network and firewall',
   ],
-  CLOSED_WITHOUT_ANSWER: [
+  CLOSED_WITHOUT_RESPONSE: [
     'NARU-NET-008',
-    'The connection was taken and closed again without an answer',
-    'Is this the plaintext port of a Kafka broker? The log of the broker may say more',
+    'The server accepted the connection and closed it without a response',
+    'Verify that the port is a plaintext Kafka listener, and check the broker log',
   ],
   ADVERTISED_ADDRESS: [
     'NARU-NET-009',
-    'A broker tells its clients to connect to an address that does not work from here',
+    'A broker advertises an address that this client cannot reach',
     'Set advertised.listeners of the broker to an address that its clients can reach',
   ],
   REQUEST_TIMEOUT: [
     'NARU-NET-010',
-    'A request was not answered in its time: whether it was done is not known',
-    'See whether the cluster is well (naru cluster health), or give it longer with --timeout',
+    'The request timed out; its outcome is unknown',
+    'Check the cluster (naru cluster health), or increase --timeout',
   ],
   INVALID_ADDRESS: [
     'NARU-NET-011',
-    'An address cannot be read',
-    'Write host:port, several with commas between them',
+    'An address is malformed',
+    'Use a comma-separated list of host:port',
   ],
   CONNECTION_LOST: [
     'NARU-NET-012',
-    'The connection ended before the answer came: whether the request was done is not known',
-    'See whether the broker is well, then look before you repeat the request',
+    'The connection closed before the response arrived; the outcome of the request is unknown',
+    'Check the broker, and verify whether the request took effect before retrying',
   ],
-  UNREADABLE_ANSWER: [
+  MALFORMED_RESPONSE: [
     'NARU-NET-013',
-    'A broker answered with bytes that do not make sense',
-    'Report it, with the kind and version of the broker',
+    'A broker sent a malformed response',
+    'Report a bug with the broker implementation and version',
   ],
   UNUSABLE_ADDRESS: [
     'NARU-NET-014',
     'The broker cannot listen on the address',
-    'Listen on an address of this machine, on a port that this user may use',
+    'Use a local address and a port that this user may bind',
   ],
   UNSUPPORTED_API: [
     'NARU-API-001',
-    'The broker does not offer what the command needs',
+    'The broker does not support an API that the command requires',
     'Use a newer broker',
   ],
   OVERLOADED: [
     'NARU-API-002',
-    'More waits to be sent than the client keeps',
+    'The producer buffer is full',
     'Await earlier sends, or send smaller records',
   ],
-  CLOSED: ['NARU-API-003', 'The client was closed', 'Use it before it is closed'],
+  CLOSED: ['NARU-API-003', 'The client was closed', 'Create a new client'],
   NO_GRPC: [
     'NARU-API-004',
-    'No broker that answers offers gRPC, which the command needs',
-    'Set naru.grpc.listeners of a broker, as naru dev does: docs/CONFIG.md',
+    'The command requires gRPC, but no reachable broker has a gRPC listener',
+    'Set naru.grpc.listeners on a broker; see docs/CONFIG.md',
   ],
 } as const
 
 export type NaruErrorName = keyof typeof table
 
-/** Every failure that has a code of ours. */
+/** All Naru-specific errors by name. */
 export const naruErrors = Object.fromEntries(
   Object.entries(table).map(([name, [code, meaning, remedy]]) => [
     name,

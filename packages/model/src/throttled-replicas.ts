@@ -1,4 +1,4 @@
-/** The replicas of a topic whose catching up is throttled (KIP-73): `*`, or pairs of partition and broker like `0:1,1:2`. */
+/** The throttled replicas of a topic (KIP-73): `*`, or partition:broker pairs like `0:1,1:2`. */
 import { listOf } from './config-key.ts'
 import type { NodeId } from './ids.ts'
 
@@ -9,7 +9,7 @@ export interface ThrottledReplicas {
 const all: ThrottledReplicas = { has: () => true }
 const none: ThrottledReplicas = { has: () => false }
 
-/** `value` has passed the check of its key. */
+/** `value` must already be validated. */
 export function parseThrottledReplicas(value: string): ThrottledReplicas {
   const elements = listOf(value)
   if (elements.length === 0) return none

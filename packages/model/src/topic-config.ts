@@ -1,26 +1,26 @@
-/** Every topic configuration key of Kafka 4.2, and ours. The default is the broker's value of `synonym` where it has one. */
+/** A topic config of Kafka 4.2 or Naru. The broker's value of `synonym`, if set, is its default. */
 import {
-  type CheckedValue,
   type ConfigKey,
-  checkedValue,
   listOf,
   nearestName,
+  type ValidatedValue,
+  validateConfigValue,
 } from './config-key.ts'
 import { maxBatchBytes } from './limits.ts'
 import { parseThrottledReplicas, type ThrottledReplicas } from './throttled-replicas.ts'
 
 export interface TopicConfigKey extends ConfigKey {
-  /** The broker key that gives the default of all topics; empty when there is none. */
+  /** The broker key that supplies the default; empty if there is none. */
   readonly synonym: string
-  /** The broker key has no default: what it leaves open is decided by another one, as hours stand in for milliseconds. */
+  /** The synonym has no default and falls back to another key, such as `log.retention.hours`. */
   readonly isSynonymUnset?: true
 }
 
-const forever = '9223372036854775807'
+const maxLong = '9223372036854775807'
 const gzipLevels = ['-1', '1', '2', '3', '4', '5', '6', '7', '8', '9']
-const replicas = {
+const replicaListFormat = {
   pattern: /^(\*|(\d+:\d+)?(\s*,\s*(\d+:\d+)?)*)$/,
-  words: 'pairs of partition and broker like 0:1,1:2, or *',
+  description: 'partition:broker pairs like 0:1,1:2, or *',
 }
 
 export const topicConfigKeys: readonly TopicConfigKey[] = [
@@ -32,7 +32,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     oneOf: ['delete', 'compact'],
     effect: 'works',
     documentation:
-      'What happens to closed segments: `delete` removes those that retention does not ask for, `compact` keeps the newest record of each key; an empty list keeps everything.',
+      'Cleanup policy: `delete` removes segments past retention, `compact` retains the latest record per key. An empty list retains everything.',
   },
   {
     name: 'compression.gzip.level',
@@ -60,7 +60,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'compression.type',
     oneOf: ['uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer'],
     effect: 'works',
-    documentation: 'Codec in which batches are stored; `producer` keeps them as they came.',
+    documentation: 'Compression codec of stored batches; `producer` retains the original codec.',
   },
   {
     name: 'compression.zstd.level',
@@ -80,7 +80,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     min: 0,
     effect: 'works',
     documentation:
-      'How long tombstones stay in a compacted topic, from when compaction first meets them.',
+      'Retention time of tombstones, counted from the first compaction that processes them.',
   },
   {
     name: 'file.delete.delay.ms',
@@ -90,12 +90,12 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     min: 0,
     effect: 'works',
     documentation:
-      'How long a removed segment stays on the disk for readers that are in the middle of it.',
+      'Delay before the files of a deleted segment are removed, so that in-flight reads can finish.',
   },
   {
     name: 'flush.messages',
     type: 'long',
-    default: forever,
+    default: maxLong,
     synonym: 'log.flush.interval.messages',
     min: 1,
     effect: 'works',
@@ -105,7 +105,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
   {
     name: 'flush.ms',
     type: 'long',
-    default: forever,
+    default: maxLong,
     synonym: 'log.flush.interval.ms',
     isSynonymUnset: true,
     min: 0,
@@ -118,10 +118,10 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     type: 'list',
     default: '',
     synonym: '',
-    form: replicas,
+    format: replicaListFormat,
     effect: 'works',
     documentation:
-      'Replicas, as pairs of partition and broker or `*`, whose catching up is throttled on the broker of the follower (`follower.replication.throttled.rate`).',
+      'Replicas throttled on the follower side by `follower.replication.throttled.rate`, as partition:broker pairs or `*`.',
   },
   {
     name: 'index.interval.bytes',
@@ -130,17 +130,17 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.index.interval.bytes',
     min: 0,
     effect: 'works',
-    documentation: "Bytes of records between two entries of a segment's indexes.",
+    documentation: 'Bytes of records between index entries.',
   },
   {
     name: 'leader.replication.throttled.replicas',
     type: 'list',
     default: '',
     synonym: '',
-    form: replicas,
+    format: replicaListFormat,
     effect: 'works',
     documentation:
-      'Replicas, as pairs of partition and broker or `*`, whose catching up is throttled on the broker of the leader (`leader.replication.throttled.rate`).',
+      'Replicas throttled on the leader side by `leader.replication.throttled.rate`, as partition:broker pairs or `*`.',
   },
   {
     name: 'local.retention.bytes',
@@ -163,11 +163,11 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
   {
     name: 'max.compaction.lag.ms',
     type: 'long',
-    default: forever,
+    default: maxLong,
     synonym: 'log.cleaner.max.compaction.lag.ms',
     min: 1,
     effect: 'works',
-    documentation: 'Longest time that a record of a compacted topic may stay uncompacted.',
+    documentation: 'Maximum time that a record remains ineligible for compaction.',
   },
   {
     name: 'max.message.bytes',
@@ -191,7 +191,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
   {
     name: 'message.timestamp.before.max.ms',
     type: 'long',
-    default: forever,
+    default: maxLong,
     synonym: 'log.message.timestamp.before.max.ms',
     min: 0,
     effect: 'works',
@@ -204,7 +204,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.message.timestamp.type',
     oneOf: ['CreateTime', 'LogAppendTime'],
     effect: 'works',
-    documentation: "Whether records keep the producer's timestamp or take the broker's.",
+    documentation: 'Whether record timestamps are the create time or the log append time.',
   },
   {
     name: 'min.cleanable.dirty.ratio',
@@ -214,7 +214,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     min: 0,
     max: 1,
     effect: 'works',
-    documentation: 'Share of a log that must be uncompacted before it is compacted.',
+    documentation: 'Minimum dirty ratio at which a log is eligible for compaction.',
   },
   {
     name: 'min.compaction.lag.ms',
@@ -223,7 +223,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.cleaner.min.compaction.lag.ms',
     min: 0,
     effect: 'works',
-    documentation: 'Shortest time that a record of a compacted topic stays uncompacted.',
+    documentation: 'Minimum time that a record remains uncompacted.',
   },
   {
     name: 'min.insync.replicas',
@@ -232,8 +232,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'min.insync.replicas',
     min: 1,
     effect: 'works',
-    documentation:
-      'In-sync replicas that acks=all needs; counted as at most the number of replicas.',
+    documentation: 'Minimum ISR size for writes with acks=all, capped at the replication factor.',
   },
   {
     name: 'naru.flush',
@@ -243,7 +242,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     oneOf: ['ack', 'async', 'never'],
     effect: 'works',
     documentation:
-      'What an acknowledgement waits for: `ack` the disk, `async` and `never` the page cache; `async` reaches the disk within 100 ms.',
+      'When writes are acknowledged: after fsync (`ack`), or once in the page cache (`async`, `never`). `async` flushes within 100 ms.',
   },
   {
     name: 'preallocate',
@@ -275,7 +274,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: 'false',
     synonym: '',
     effect: 'works',
-    documentation: 'Tiered storage; only `false` is taken.',
+    documentation: 'Enables tiered storage. Only `false` is supported.',
   },
   {
     name: 'retention.bytes',
@@ -283,7 +282,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '-1',
     synonym: 'log.retention.bytes',
     effect: 'works',
-    documentation: 'Size that a partition is kept to; -1, or any number below, for no limit.',
+    documentation: 'Retention size per partition; negative for no limit.',
   },
   {
     name: 'retention.ms',
@@ -293,7 +292,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     isSynonymUnset: true,
     min: -1,
     effect: 'works',
-    documentation: 'Time that records are kept; -1 for no limit.',
+    documentation: 'Retention time; -1 for no limit.',
   },
   {
     name: 'segment.bytes',
@@ -302,7 +301,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.segment.bytes',
     min: 1048576,
     effect: 'works',
-    documentation: 'Size at which a segment is closed.',
+    documentation: 'Size at which a segment is rolled.',
   },
   {
     name: 'segment.index.bytes',
@@ -311,7 +310,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.index.size.max.bytes',
     min: 4,
     effect: 'works',
-    documentation: "Size of a segment's offset index at which the segment is closed.",
+    documentation: 'Offset index size at which a segment is rolled.',
   },
   {
     name: 'segment.jitter.ms',
@@ -331,7 +330,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     isSynonymUnset: true,
     min: 1,
     effect: 'works',
-    documentation: 'Age at which a segment is closed.',
+    documentation: 'Age at which a segment is rolled.',
   },
   {
     name: 'unclean.leader.election.enable',
@@ -340,7 +339,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'unclean.leader.election.enable',
     effect: 'works',
     documentation:
-      'Whether a replica that may lack acknowledged records leads where no complete one can: what it lacks is lost. The longest log of those that answer is taken.',
+      'Whether an out-of-sync replica may be elected leader as a last resort, at the risk of data loss. The reachable replica with the longest log is elected.',
   },
 ]
 
@@ -350,22 +349,21 @@ export function topicConfigKey(name: string): TopicConfigKey | undefined {
   return byName.get(name)
 }
 
-export function checkedTopicConfig(name: string, given: string): CheckedValue {
+export function validateTopicConfig(name: string, raw: string): ValidatedValue {
   const key = byName.get(name)
   if (key === undefined) {
     const nearest = nearestName(name, byName.keys())
     const hint = nearest === undefined ? '' : `; did you mean ${nearest}?`
     return { problem: `Unknown topic configuration ${name}${hint}` }
   }
-  const checked = checkedValue(key, given)
-  // Kafka takes it, and here it would silently do nothing.
-  const asksForTiers = name === 'remote.storage.enable' && checked.value === 'true'
-  return asksForTiers
-    ? { problem: `Cannot honour ${name}: this version has no tiered storage` }
-    : checked
+  const validated = validateConfigValue(key, raw)
+  // Valid in Kafka, but accepting it here would silently have no effect.
+  const enablesTieredStorage = name === 'remote.storage.enable' && validated.value === 'true'
+  return enablesTieredStorage
+    ? { problem: `Unsupported value true for ${name}: this version has no tiered storage` }
+    : validated
 }
 
-/** How a log is compacted. */
 export interface CompactionConfig {
   readonly minLagMs: number
   readonly maxLagMs: number
@@ -373,7 +371,7 @@ export interface CompactionConfig {
   readonly deleteRetentionMs: number
 }
 
-/** What the broker reads of a topic's configuration, parsed. */
+/** The parsed topic configs that the broker uses. */
 export interface TopicConfig {
   readonly compressionType: string
   readonly maxMessageBytes: number
@@ -393,7 +391,7 @@ export interface TopicConfig {
   readonly retentionBytes: number
   /** Undefined for a topic that is not compacted. */
   readonly compaction: CompactionConfig | undefined
-  /** Clients may not delete what compaction is to keep. */
+  /** Whether DeleteRecords is allowed; false for compact-only topics. */
   readonly isDeletable: boolean
   readonly fileDeleteDelayMs: number
   readonly throttledLeaders: ThrottledReplicas
@@ -415,7 +413,7 @@ export function parseTopicConfig(setting: (name: string) => string): TopicConfig
     flush: parseFlushMode(setting),
     isFlushGuaranteed: setting('naru.flush') === 'ack',
     segmentBytes: Number(setting('segment.bytes')),
-    // Only what lies in a closed segment is compacted.
+    // The active segment is never compacted, so it must roll within the maximum lag.
     segmentMs: Math.min(Number(setting('segment.ms')), compaction?.maxLagMs ?? Infinity),
     segmentIndexBytes: Number(setting('segment.index.bytes')),
     indexIntervalBytes: Number(setting('index.interval.bytes')),
@@ -434,9 +432,9 @@ const minAsyncFlushMs = 1_000
 
 function parseFlushMode(setting: (name: string) => string): TopicConfig['flush'] {
   const flushMs = setting('flush.ms')
-  if (setting('flush.messages') !== forever || Number(flushMs) < minAsyncFlushMs) return 'ack'
+  if (setting('flush.messages') !== maxLong || Number(flushMs) < minAsyncFlushMs) return 'ack'
   const mode = setting('naru.flush') as TopicConfig['flush']
-  return mode === 'never' && flushMs !== forever ? 'async' : mode
+  return mode === 'never' && flushMs !== maxLong ? 'async' : mode
 }
 
 function parseCompaction(setting: (name: string) => string): CompactionConfig {

@@ -1,4 +1,4 @@
-/** Why a text cannot name a topic; undefined when it can. */
+/** Returns the validation error for a topic name, or undefined if it is valid. */
 export function invalidTopicName(name: string): string | undefined {
   if (name === '') return 'Topic name is empty'
   if (name === '.' || name === '..') return `Topic name cannot be ${name}`
@@ -9,12 +9,12 @@ export function invalidTopicName(name: string): string | undefined {
   return undefined
 }
 
-/** Names that differ only in `.` and `_` collide in metric names, so Kafka refuses the second. */
+/** Names that differ only in `.` and `_` collide in metric names, so Kafka rejects the second. */
 export function topicNamesCollide(a: string, b: string): boolean {
   if (a.length !== b.length) return false
-  // Character by character: almost all names differ early, and a new one is compared with every other.
-  for (let at = 0; at < a.length; at++) {
-    if (a[at] !== b[at] && !(isSeparator(a[at]) && isSeparator(b[at]))) return false
+  // Exit early: a new name is compared with every existing one, and most differ near the start.
+  for (let index = 0; index < a.length; index++) {
+    if (a[index] !== b[index] && !(isSeparator(a[index]) && isSeparator(b[index]))) return false
   }
   return true
 }
@@ -23,17 +23,17 @@ function isSeparator(character: string | undefined): boolean {
   return character === '.' || character === '_'
 }
 
-/** Where groups are kept. */
+/** Stores group metadata and committed offsets. */
 export const offsetsTopic = '__consumer_offsets'
 
 const internalTopics = new Set([offsetsTopic, '__transaction_state', '__share_group_state'])
 
-/** Topics in which brokers keep the state of groups and transactions: clients may read them, not write. */
+/** Internal topics store group and transaction state, and are read-only for clients. */
 export function isInternalTopic(name: string): boolean {
   return internalTopics.has(name)
 }
 
-/** The name of the metadata log, which is no topic. */
+/** The name of the metadata log cannot be used for a topic. */
 export function isReservedTopic(name: string): boolean {
   return name === '__cluster_metadata'
 }

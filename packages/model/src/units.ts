@@ -1,4 +1,4 @@
-/** Numbers with units, as people write them. */
+/** Parses human-readable durations and sizes. */
 
 const unitMs: Readonly<Record<string, number>> = {
   ms: 1,

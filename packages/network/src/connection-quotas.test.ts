@@ -73,6 +73,6 @@ it('max.connections.per.ip spans listeners and address families', () => {
 it('max.connection.creation.rate limits new connections per second', async () => {
   const { clock, kafka } = setUp({ maxCreationRate: 3 })
   expect(flood(kafka)).toBe(3)
-  await clock.drive(clock.pause(1_000))
+  await clock.drive(clock.sleep(1_000))
   expect(flood(kafka)).toBe(3)
 })

@@ -62,7 +62,7 @@ export class ConnectionQuotas {
     const ip = connection.host?.replace(/^::ffff:(?=\d+\.)/, '')
     const isClient = listener.pool === 'client' && ip !== undefined
     const exceeded = isClient ? this.#exceededLimit(ip) : undefined
-    if (exceeded !== undefined || !this.#makeRoom(listener)) {
+    if (exceeded !== undefined || !this.#ensureCapacity(listener)) {
       this.#warn(listener, ip, exceeded ?? 'file descriptors')
       return undefined
     }
@@ -94,16 +94,16 @@ export class ConnectionQuotas {
   }
 
   /** Whether `listener` can take another descriptor, after an eviction if necessary. */
-  #makeRoom(listener: ListenerState): boolean {
+  #ensureCapacity(listener: ListenerState): boolean {
     const listeners = this.#listeners[listener.pool]
     const capacity = this.#options.capacity[listener.pool]
     const guaranteed = Math.floor((capacity * guaranteedShare) / listeners.length)
     if (listener.connections.size < guaranteed) return true
-    let taken = 0
-    for (const { connections } of listeners) taken += Math.max(connections.size, guaranteed)
-    if (taken < capacity) return true
+    let reserved = 0
+    for (const { connections } of listeners) reserved += Math.max(connections.size, guaranteed)
+    if (reserved < capacity) return true
     return listeners
-      .filter((each) => each === listener || each.connections.size > guaranteed)
+      .filter((candidate) => candidate === listener || candidate.connections.size > guaranteed)
       .sort((a, b) => b.unused.size - a.unused.size)
       .some(evictOldestUnused)
   }

@@ -1,4 +1,4 @@
-// Connections over a byte stream in memory: order, bounds, and bytes that no client would send.
+// Tests ordering, limits and malformed input over an in-memory socket.
 import { type ByteSocket, ByteWriter, MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
 import { apis, writeRequestHeader } from '@naru/protocol'
 import { SimulatedClock } from '@naru/simulator'
@@ -17,15 +17,15 @@ class FakeSocket implements ByteSocket {
   readonly queuedBytes = 0
   isPaused = false
   state: 'open' | 'ended' | 'reset' = 'open'
-  /** Of each write: its memory may be used again. */
-  readonly taken: ((() => void) | undefined)[] = []
+  /** The `onFlushed` callback of each write. */
+  readonly flushCallbacks: ((() => void) | undefined)[] = []
 
   handle(events: Events): void {
     this.events = events
   }
 
-  write(buffers: readonly Uint8Array[], onTaken?: () => void): boolean {
-    this.taken.push(onTaken)
+  write(buffers: readonly Uint8Array[], onFlushed?: () => void): boolean {
+    this.flushCallbacks.push(onFlushed)
     for (const buffer of buffers) this.sent.push(Buffer.from(buffer))
     return true
   }
@@ -47,12 +47,12 @@ class FakeSocket implements ByteSocket {
     this.events?.close(undefined)
   }
 
-  /** Correlation ids of the answers, in the order in which they were sent. */
-  get answered(): number[] {
+  /** Correlation ids of the responses, in send order. */
+  get responseIds(): number[] {
     const bytes = Buffer.concat(this.sent)
     const ids: number[] = []
-    for (let at = 0; at < bytes.length; at += 4 + bytes.readInt32BE(at)) {
-      ids.push(bytes.readInt32BE(at + 4))
+    for (let position = 0; position < bytes.length; position += 4 + bytes.readInt32BE(position)) {
+      ids.push(bytes.readInt32BE(position + 4))
     }
     return ids
   }
@@ -82,7 +82,7 @@ function request(
 
 function connect({
   memory = new MemoryPool(256 << 20, new SimulatedClock()),
-  requestBytesMax = 10_000,
+  maxRequestBytes = 10_000,
   responseKiB = 0,
   requestMs = 0,
 } = {}) {
@@ -95,54 +95,55 @@ function connect({
   const started: number[] = []
   let serial = 0
   const sent: number[] = []
-  const later = <R>(answer: R, context: RequestContext) =>
+  const deferResponse = <R>(response: R, context: RequestContext) =>
     new Promise<R>((resolve) => {
       const id = serial++
       contexts.push(context)
       context.attachToResponse(undefined, () => sent.push(id))
       started.push(id)
-      pending.set(id, () => resolve(answer))
+      pending.set(id, () => resolve(response))
     })
   const handlers: Handler[] = [
     defineHandler(
       apis.produce,
-      (_, context) => later({ responses: [], throttleTimeMs: 0, nodeEndpoints: [] }, context),
+      (_, context) =>
+        deferResponse({ responses: [], throttleTimeMs: 0, nodeEndpoints: [] }, context),
       {
         isPipelined: true,
       },
     ) as Handler,
     defineHandler(apis.deleteRecords, (_, context) =>
-      later({ throttleTimeMs: 0, topics }, context),
+      deferResponse({ throttleTimeMs: 0, topics }, context),
     ) as Handler,
   ]
   const dispatcher = new Dispatcher({ handlers, logger: silentLogger })
   const socket = new FakeSocket()
-  /** Whether the socket is read, each time that something is left for the next turn. */
-  const pausedBetweenTurns: boolean[] = []
-  const turn: (() => void)[] = []
+  /** Whether the socket was paused each time work was deferred to the next event-loop tick. */
+  const pausedBetweenTicks: boolean[] = []
+  const immediates: (() => void)[] = []
   let closed = 0
   const connection = new Connection({
     socket,
     dispatcher,
     memory,
     clock: {
-      afterTurn(callback) {
-        pausedBetweenTurns.push(socket.isPaused)
+      setImmediate(callback) {
+        pausedBetweenTicks.push(socket.isPaused)
         queueMicrotask(callback)
       },
     },
     logger: silentLogger,
     slicer: new TimeSlicer({
       monotonic: () => started.length * requestMs,
-      afterTurn: (callback) => turn.push(callback),
+      setImmediate: (callback) => immediates.push(callback),
     }),
     id: 1,
     listener: 'PLAINTEXT',
-    requestBytesMax,
-    inWorkBytesMax: 50_000,
+    maxRequestBytes,
+    maxInFlightBytes: 50_000,
     onClose: () => closed++,
   })
-  const settle = async (id: number) => {
+  const complete = async (id: number) => {
     pending.get(id)?.()
     for (let i = 0; i < 10; i++) await Promise.resolve()
   }
@@ -151,10 +152,10 @@ function connect({
     started,
     contexts,
     sent,
-    pausedBetweenTurns,
-    settle,
-    nextTurn() {
-      for (const callback of turn.splice(0)) callback()
+    pausedBetweenTicks,
+    complete,
+    nextTick() {
+      for (const callback of immediates.splice(0)) callback()
     },
     send: (bytes: Buffer) => socket.events?.data(bytes),
     closed: () => closed,
@@ -164,105 +165,105 @@ function connect({
 }
 
 describe('Connection', () => {
-  it('spreads slow pipelined requests over turns of the event loop', () => {
-    const { started, send, nextTurn } = connect({ requestMs: 15 })
+  it('spreads slow pipelined requests over event-loop ticks', () => {
+    const { started, send, nextTick } = connect({ requestMs: 15 })
     send(Buffer.concat([1, 2, 3, 4, 5].map((id) => request(id, { pipelined: true }))))
     for (const count of [2, 4, 5]) {
       expect(started).toHaveLength(count)
-      nextTurn()
+      nextTick()
     }
   })
 
-  it('answers in the order of the requests, whichever is done first', async () => {
-    const { socket, started, settle, send } = connect()
+  it('responds in request order regardless of completion order', async () => {
+    const { socket, started, complete, send } = connect()
     send(Buffer.concat([1, 2, 3].map((id) => request(id, { pipelined: true }))))
     expect(started).toEqual([0, 1, 2])
-    await settle(2)
-    await settle(1)
-    expect(socket.answered).toEqual([])
-    await settle(0)
-    expect(socket.answered).toEqual([1, 2, 3])
+    await complete(2)
+    await complete(1)
+    expect(socket.responseIds).toEqual([])
+    await complete(0)
+    expect(socket.responseIds).toEqual([1, 2, 3])
   })
 
-  it('tells that an answer is sent when its own write is over', async () => {
-    const { socket, sent, settle, send } = connect()
+  it('calls onSent when the write containing the response is flushed', async () => {
+    const { socket, sent, complete, send } = connect()
     send(Buffer.concat([1, 2, 3].map((id) => request(id, { pipelined: true }))))
-    await settle(1)
-    expect(socket.taken).toEqual([])
-    await settle(0)
-    await settle(2)
-    expect(socket.taken).toHaveLength(2)
+    await complete(1)
+    expect(socket.flushCallbacks).toEqual([])
+    await complete(0)
+    await complete(2)
+    expect(socket.flushCallbacks).toHaveLength(2)
     expect(sent).toEqual([])
-    socket.taken[0]?.()
+    socket.flushCallbacks[0]?.()
     expect(sent).toEqual([0, 1])
-    socket.taken[1]?.()
+    socket.flushCallbacks[1]?.()
     expect(sent).toEqual([0, 1, 2])
   })
 
-  it('starts a request that is not pipelined only when all before it are answered', async () => {
-    const { started, settle, send } = connect()
+  it('starts a non-pipelined request only after all earlier requests complete', async () => {
+    const { started, complete, send } = connect()
     send(
       Buffer.concat([request(1, { pipelined: true }), request(2), request(3, { pipelined: true })]),
     )
     expect(started).toEqual([0])
-    await settle(0)
+    await complete(0)
     expect(started).toEqual([0, 1])
-    await settle(1)
+    await complete(1)
     expect(started).toEqual([0, 1, 2])
   })
 
-  it('lets answers overtake others where the client wants that, and nothing wait for them', async () => {
-    const { socket, started, settle, send } = connect()
+  it('responds to unordered requests out of order without blocking others', async () => {
+    const { socket, started, complete, send } = connect()
     const unordered = { pipelined: true, isUnordered: true }
     send(Buffer.concat([request(1, unordered), request(2), request(3), request(4, unordered)]))
     expect(started).toEqual([0, 1, 2])
-    await settle(1)
-    await settle(2)
-    expect(socket.answered).toEqual([4, 2])
-    await settle(3)
-    await settle(0)
-    expect(socket.answered).toEqual([4, 2, 3, 1])
+    await complete(1)
+    await complete(2)
+    expect(socket.responseIds).toEqual([4, 2])
+    await complete(3)
+    await complete(0)
+    expect(socket.responseIds).toEqual([4, 2, 3, 1])
   })
 
-  it('answers all of them before it ends', async () => {
-    const { socket, settle, send, end } = connect()
+  it('responds to in-flight unordered requests before closing', async () => {
+    const { socket, complete, send, end } = connect()
     send(request(1, { pipelined: true, isUnordered: true }))
     end()
     expect(socket.state).toBe('open')
-    await settle(0)
-    expect(socket.answered).toEqual([1])
+    await complete(0)
+    expect(socket.responseIds).toEqual([1])
     expect(socket.state).toBe('ended')
   })
 
-  it('takes a request that arrives byte by byte', async () => {
-    const { socket, settle, send } = connect()
+  it('reassembles a request that arrives byte by byte', async () => {
+    const { socket, complete, send } = connect()
     for (const byte of request(7)) send(Buffer.from([byte]))
-    await settle(0)
-    expect(socket.answered).toEqual([7])
+    await complete(0)
+    expect(socket.responseIds).toEqual([7])
   })
 
-  it('stops reading when too many requests or bytes are in work, and reads on later', async () => {
-    const { socket, settle, send } = connect()
+  it('pauses reading at the in-flight limit and resumes afterwards', async () => {
+    const { socket, complete, send } = connect()
     for (let id = 0; id < 8; id++) send(request(id, { pipelined: true, bytes: 9_000 }))
     expect(socket.isPaused).toBe(true)
-    for (let id = 0; id < 8; id++) await settle(id)
+    for (let id = 0; id < 8; id++) await complete(id)
     expect(socket.isPaused).toBe(false)
   })
 
-  it('takes no more requests of one chunk than may be in work', async () => {
-    const { socket, started, pausedBetweenTurns, settle, send } = connect()
+  it('applies the in-flight limit to requests within a single chunk', async () => {
+    const { socket, started, pausedBetweenTicks, complete, send } = connect()
     send(Buffer.concat(Array.from({ length: 300 }, (_, id) => request(id, { pipelined: true }))))
     expect(started).toHaveLength(128)
-    for (let id = 0; id < 300; id++) await settle(id)
-    // Nothing more is read while there is something left of what was.
-    expect(pausedBetweenTurns.length).toBeGreaterThan(0)
-    expect(pausedBetweenTurns).not.toContain(false)
+    for (let id = 0; id < 300; id++) await complete(id)
+    // The socket stays paused while there is a backlog.
+    expect(pausedBetweenTicks.length).toBeGreaterThan(0)
+    expect(pausedBetweenTicks).not.toContain(false)
     expect(started).toHaveLength(300)
-    expect(socket.answered).toEqual(Array.from({ length: 300 }, (_, id) => id))
+    expect(socket.responseIds).toEqual(Array.from({ length: 300 }, (_, id) => id))
     expect(socket.isPaused).toBe(false)
   })
 
-  it('starts the writes that a client has sent before it left, and nothing else', () => {
+  it('starts only the buffered Produce requests after a client disconnects', () => {
     const { socket, started, send } = connect()
     const requests = Array.from({ length: 300 }, (_, id) => request(id, { pipelined: id !== 5 }))
     send(Buffer.concat(requests))
@@ -271,37 +272,37 @@ describe('Connection', () => {
     expect(started).toHaveLength(299)
   })
 
-  it('starts nothing after it was reset', () => {
+  it('starts no requests after a reset', () => {
     const { started, send, reset } = connect()
     send(Buffer.concat([request(1), request(2, { pipelined: true })]))
     reset()
     expect(started).toEqual([0])
   })
 
-  it('starts nothing more for a client that does not read its answers', async () => {
-    const { socket, started, settle, send } = connect({ responseKiB: 5 << 10 })
+  it('starts no requests while the client does not read its responses', async () => {
+    const { socket, started, complete, send } = connect({ responseKiB: 5 << 10 })
     send(request(1))
-    await settle(0)
+    await complete(0)
     send(request(2, { pipelined: true }))
     expect(started).toEqual([0])
     expect(socket.isPaused).toBe(true)
-    for (const onTaken of socket.taken) {
-      onTaken?.()
-      await settle(0)
+    for (const onFlushed of socket.flushCallbacks) {
+      onFlushed?.()
+      await complete(0)
     }
-    expect(socket.answered).toEqual([1])
+    expect(socket.responseIds).toEqual([1])
     expect(started).toEqual([0, 1])
   })
 
-  it('answers what came before bytes that make no sense, then closes', async () => {
-    const { socket, started, settle, send } = connect()
+  it('responds to the requests before a malformed one, then closes', async () => {
+    const { socket, started, complete, send } = connect()
     const unknownApi = Buffer.from([0, 0, 0, 10, 0x03, 0xe7, 0, 0, 0, 0, 0, 2, 0xff, 0xff])
     send(Buffer.concat([request(1, { pipelined: true }), unknownApi]))
     send(request(3, { pipelined: true }))
     expect(started).toEqual([0])
     expect(socket.state).toBe('open')
-    await settle(0)
-    expect(socket.answered).toEqual([1])
+    await complete(0)
+    expect(socket.responseIds).toEqual([1])
     expect(socket.state).toBe('ended')
   })
 
@@ -311,12 +312,9 @@ describe('Connection', () => {
     ['HTTP', Buffer.from('GET / HTTP/1.1\r\nHost: x\r\n\r\n')],
     ['TLS', Buffer.from([0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03])],
     ['an unknown API', Buffer.from([0, 0, 0, 10, 0x03, 0xe7, 0, 0, 0, 0, 0, 1, 0xff, 0xff])],
+    ['an unsupported version', Buffer.from([0, 0, 0, 10, 0, 21, 0, 99, 0, 0, 0, 1, 0xff, 0xff])],
     [
-      'a version that is not offered',
-      Buffer.from([0, 0, 0, 10, 0, 21, 0, 99, 0, 0, 0, 1, 0xff, 0xff]),
-    ],
-    [
-      'a header with garbage behind it',
+      'a valid header followed by garbage',
       Buffer.from([0, 0, 0, 14, 0, 21, 0, 0, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff]),
     ],
     ['an empty frame', Buffer.from([0, 0, 0, 0])],
@@ -332,8 +330,8 @@ describe('Connection memory', () => {
   function createPool() {
     const clock = new SimulatedClock()
     const memory = new MemoryPool(16 << 20, clock)
-    const open = (responseKiB = 0) => connect({ memory, requestBytesMax: 100 << 20, responseKiB })
-    return { memory, open, elapse: () => clock.drive(clock.pause(2_000)) }
+    const open = (responseKiB = 0) => connect({ memory, maxRequestBytes: 100 << 20, responseKiB })
+    return { memory, open, elapse: () => clock.drive(clock.sleep(2_000)) }
   }
   const largeWrite = request(1, { pipelined: true, padding: 8 << 20 })
 
@@ -358,9 +356,9 @@ describe('Connection memory', () => {
     expect(other.socket.isPaused).toBe(true)
     await elapse()
     expect(slow.socket.state).toBe('reset')
-    await other.settle(0)
-    expect(other.socket.answered).toEqual([1])
-    other.socket.taken[0]?.()
+    await other.complete(0)
+    expect(other.socket.responseIds).toEqual([1])
+    other.socket.flushCallbacks[0]?.()
     expect(memory.usedBytes).toBe(0)
   })
 
@@ -374,10 +372,10 @@ describe('Connection memory', () => {
 
   it('holds a retained write beyond its response and its connection', async () => {
     const { memory, open } = createPool()
-    const { send, contexts, settle, reset } = open()
+    const { send, contexts, complete, reset } = open()
     send(largeWrite)
     const release = contexts[0]!.retainRequest()
-    await settle(0)
+    await complete(0)
     reset()
     expect(memory.usedBytes).toBeGreaterThan(8 << 20)
     release()
@@ -387,18 +385,18 @@ describe('Connection memory', () => {
   it('serves small requests while the pool is overdrawn', async () => {
     const { memory, open } = createPool()
     for (const kind of ['request', 'response'] as const) memory.charge(kind, 32 << 20)
-    const { send, settle, socket } = open()
+    const { send, complete, socket } = open()
     send(request(1))
-    await settle(0)
-    expect(socket.answered).toEqual([1])
+    await complete(0)
+    expect(socket.responseIds).toEqual([1])
   })
 
   it('bounds unread responses and evicts their clients', async () => {
     const { memory, open, elapse } = createPool()
     for (let count = 0; count < 10; count++) {
-      const { send, settle } = open(3 << 10)
+      const { send, complete } = open(3 << 10)
       send(request(1))
-      await settle(0)
+      await complete(0)
     }
     expect(memory.usedBytes).toBeGreaterThan(8 << 20)
     expect(memory.usedBytes).toBeLessThan(memory.capacityBytes)
@@ -407,10 +405,10 @@ describe('Connection memory', () => {
   })
 })
 
-it('an unknown version of ApiVersions is answered in version 0 with the range (KIP-511)', () => {
+it('responds to an unsupported ApiVersions version with the supported range in v0 (KIP-511)', () => {
   const handlers = [
     defineHandler(apis.apiVersions, () => {
-      throw new Error('must not be asked')
+      throw new Error('Handler must not be called')
     }) as Handler,
   ]
   const dispatcher = new Dispatcher({ handlers, logger: silentLogger })
@@ -423,8 +421,8 @@ it('an unknown version of ApiVersions is answered in version 0 with the range (K
     attachToResponse() {},
     retainRequest: () => () => {},
   }
-  const answer = Buffer.concat(dispatcher.prepare(frame).start(context) as Buffer[])
-  expect(answer.readInt32BE(4)).toBe(5)
-  expect(answer.readInt16BE(8)).toBe(35)
-  expect([...answer.subarray(10)]).toEqual([0, 0, 0, 1, 0, 18, 0, 0, 0, 4])
+  const response = Buffer.concat(dispatcher.prepare(frame).start(context) as Buffer[])
+  expect(response.readInt32BE(4)).toBe(5)
+  expect(response.readInt16BE(8)).toBe(35)
+  expect([...response.subarray(10)]).toEqual([0, 0, 0, 1, 0, 18, 0, 0, 0, 4])
 })

@@ -18,15 +18,15 @@ export interface ConnectionOptions {
   readonly socket: ByteSocket
   readonly dispatcher: Dispatcher
   readonly memory: MemoryPool
-  readonly clock: Pick<Clock, 'afterTurn'>
+  readonly clock: Pick<Clock, 'setImmediate'>
   /** Shared by the connections of a listener. */
   readonly slicer: TimeSlicer
   readonly logger: Logger
   readonly id: number
   readonly listener: string
-  readonly requestBytesMax: number
+  readonly maxRequestBytes: number
   /** Bytes of in-flight requests that this connection may hold. */
-  readonly inWorkBytesMax: number
+  readonly maxInFlightBytes: number
   readonly onClose: () => void
 }
 
@@ -54,21 +54,21 @@ export class Connection implements MemoryHolder<MemoryKind> {
     this.#options = options
     this.#reader = new RequestReader({
       memory,
-      maxRequestBytes: options.requestBytesMax,
+      maxRequestBytes: options.maxRequestBytes,
       onReady: () => this.#read(),
     })
     this.#pipeline = new RequestPipeline({
       origin: { connectionId: id, listener, clientHost: socket.remote.host },
-      maxInFlightBytes: options.inWorkBytesMax,
+      maxInFlightBytes: options.maxInFlightBytes,
       onOutcome: (outcome, resources) => this.#respond(outcome, resources),
-      onRoom: () => this.#scheduleFlush(),
+      onCapacity: () => this.#scheduleFlush(),
     })
     this.#writer = new ResponseWriter(socket, memory, () => this.#scheduleFlush())
     this.#unwatch = memory.watch(this)
     socket.handle({
       data: (chunk) => this.#receive(chunk),
       drain() {},
-      close: () => this.#closed(),
+      close: () => this.#handleClose(),
     })
   }
 
@@ -127,7 +127,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
     this.#updatePause()
   }
 
-  /** Once requests have used up this turn's time slice, queues the connection for a later turn. */
+  /** Once this event-loop tick's time slice is used up, defers the connection to a later tick. */
   #hasTime(): boolean {
     const { slicer } = this.#options
     if (!this.#isDeferred && slicer.shouldYield()) {
@@ -158,7 +158,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
 
   /** Like Kafka, responds to the requests before a malformed one and then closes. */
   #reject(error: DecodeError): void {
-    this.#warn('connection-refused', error.message)
+    this.#warn('invalid-request', error.message)
     if (this.#state !== 'open') return
     if (this.#pipeline.isEmpty && this.#writer.isFlushed) this.reset()
     else this.end()
@@ -206,11 +206,11 @@ export class Connection implements MemoryHolder<MemoryKind> {
     if (this.#state === 'closing' && this.#writer.isFlushed) this.#options.socket.end()
   }
 
-  /** The backlog waits for the next turn of the event loop, so that other connections get theirs. */
+  /** Defers the backlog to the next event-loop tick, for fairness to other connections. */
   #scheduleRead(): void {
     if (this.#isReadScheduled) return
     this.#isReadScheduled = true
-    this.#options.clock.afterTurn(() => {
+    this.#options.clock.setImmediate(() => {
       this.#isReadScheduled = false
       this.#read()
     })
@@ -232,13 +232,13 @@ export class Connection implements MemoryHolder<MemoryKind> {
     else this.#options.socket.resume()
   }
 
-  #closed(): void {
+  #handleClose(): void {
     if (this.#state === 'open') this.#startLastWrites()
     this.#close()
     this.#options.onClose()
   }
 
-  /** A producer with acks=0 may disconnect while its requests are still waiting for their turn. */
+  /** A producer with acks=0 may disconnect while its requests are still queued. */
   #startLastWrites(): void {
     this.#state = 'closing'
     this.#pipeline.interrupt()

@@ -1,4 +1,6 @@
-/** From a frame to the chunks of its answer: header, version, decode, handle, encode. The same for every API. */
+/**
+ * The request path shared by all APIs: parse the header, check the version, decode, handle, encode.
+ */
 import { ByteWriter, DecodeError, type Logger } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import {
@@ -10,21 +12,23 @@ import {
   skipHeaderTags,
 } from '@naru/protocol'
 import {
-  type Answer,
   closeConnection,
   type Handler,
+  type HandlerResult,
   noResponse,
   type RequestContext,
   RequestLimitError,
 } from './handler.ts'
 
-/** The chunks of a framed answer; undefined when the request has none; `close` ends the connection. */
+/** The chunks of a framed response, undefined for no response, or `closeConnection`. */
 export type Outcome = Buffer[] | undefined | typeof closeConnection
 
 export interface Dispatch {
-  /** Whether it may be started before earlier requests are answered. */
+  /** Whether the request may start before earlier requests have completed. */
   readonly isPipelined: boolean
-  /** Whether its answer may overtake others, and holds up none: the client wants that, and the API allows it. */
+  /**
+   * Whether the response may be sent out of order. Requires a client opt-in and a pipelined API.
+   */
   readonly isUnordered: boolean
   start(context: Omit<RequestContext, 'apiVersion' | 'clientId'>): Outcome | Promise<Outcome>
 }
@@ -41,16 +45,20 @@ export class Dispatcher {
     this.#logger = options.logger
   }
 
-  /** Reads a frame's header. Throws DecodeError when there is no answering it but by closing the connection. */
+  /**
+   * Decodes a request. Throws DecodeError if the only valid reaction is to close the connection.
+   */
   prepare(frame: Buffer): Dispatch {
     const reader = new BoundedReader(frame)
     const header = readRequestHeader(reader)
     const handler = this.#handlers.get(header.apiKey)
-    if (handler === undefined) throw new DecodeError(`API key ${header.apiKey} is not offered`)
+    if (handler === undefined) throw new DecodeError(`Unsupported API key ${header.apiKey}`)
     if (!handler.api.has(header.apiVersion)) {
       if (handler.api.key === apis.apiVersions.key) return unsupportedApiVersions(header)
       const version = `${handler.api.name} version ${header.apiVersion}`
-      throw new DecodeError(`${version} is not offered`)
+      throw new DecodeError(
+        `${version} is not supported, expected ${handler.api.minVersion} to ${handler.api.maxVersion}`,
+      )
     }
     const { isPipelined } = handler
     const isUnordered =
@@ -77,18 +85,18 @@ export class Dispatcher {
       clientId: header.clientId ?? '',
     }
     try {
-      const answer = handler.handle(request, context)
-      if (!(answer instanceof Promise)) return encode(handler, header, answer)
-      return answer
+      const response = handler.handle(request, context)
+      if (!(response instanceof Promise)) return encode(handler, header, response)
+      return response
         .then((value) => encode(handler, header, value))
-        .catch((error: unknown) => this.#failed(handler, header, error))
+        .catch((error: unknown) => this.#handleError(handler, header, error))
     } catch (error) {
-      return this.#failed(handler, header, error)
+      return this.#handleError(handler, header, error)
     }
   }
 
-  /** The one place where a stray error becomes what the client sees: its connection ends, and it tries again. */
-  #failed(handler: Handler, header: RequestHeader, error: unknown): Outcome {
+  /** Logs an uncaught handler error and closes the connection, which makes the client retry. */
+  #handleError(handler: Handler, header: RequestHeader, error: unknown): Outcome {
     const level = error instanceof RequestLimitError ? 'warn' : 'error'
     this.#logger[level]('request-failed', {
       api: handler.api.name,
@@ -100,13 +108,17 @@ export class Dispatcher {
   }
 }
 
-function encode(handler: Handler, header: RequestHeader, answer: Answer<unknown>): Outcome {
-  if (answer === noResponse) return undefined
-  if (answer === closeConnection) return closeConnection
+function encode(
+  handler: Handler,
+  header: RequestHeader,
+  response: HandlerResult<unknown>,
+): Outcome {
+  if (response === noResponse) return undefined
+  if (response === closeConnection) return closeConnection
   const writer = new ByteWriter(256)
   writer.int32(header.correlationId)
   if (hasResponseHeaderTags(handler.api, header.apiVersion)) writer.unsignedVarint(0)
-  handler.api.encodeResponse(writer, header.apiVersion, answer)
+  handler.api.encodeResponse(writer, header.apiVersion, response)
   return frame(writer)
 }
 
@@ -116,7 +128,10 @@ function frame(writer: ByteWriter): Buffer[] {
   return [length, ...writer.finishChunks()]
 }
 
-/** A version that we do not know: answered in version 0, which every client can read, with the range that we have (KIP-511). */
+/**
+ * Responds to an unsupported ApiVersions version with the supported range, in v0, which every
+ * client can decode (KIP-511).
+ */
 function unsupportedApiVersions(header: RequestHeader): Dispatch {
   const api = apis.apiVersions
   const writer = new ByteWriter(64)

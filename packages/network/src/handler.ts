@@ -1,18 +1,23 @@
 import type { MemoryLease } from '@naru/base'
 import type { Api } from '@naru/protocol'
 
-/** What a handler may know of where a request came from. */
+/** Per-request information and hooks available to a handler. */
 export interface RequestContext {
   readonly apiVersion: number
   readonly clientId: string
   readonly clientHost: string
-  /** Name of the listener that took the connection: answers name addresses of the same listener. */
+  /**
+   * The listener that accepted the connection. Responses advertise endpoints of the same listener.
+   */
   readonly listener: string
   readonly connectionId: number
-  /** Calls back once when the connection ends, or is about to, before the answer: a long poll gives up then. */
+  /**
+   * Calls back once if the connection starts closing before the response, so that long polls can
+   * complete early.
+   */
   onClose(callback: () => void): void
   /**
-   * Hands over memory that was reserved for the response; the connection always releases it.
+   * Transfers ownership of the response's memory lease to the connection, which always releases it.
    * `onSent` is called when the buffers may be reused, and never if the connection closes first.
    */
   attachToResponse(lease: MemoryLease | undefined, onSent: () => void): void
@@ -20,24 +25,29 @@ export interface RequestContext {
   retainRequest(): () => void
 }
 
-/** Returned instead of an answer where the protocol has none: Produce with acks=0. */
+/** Handler result for requests that have no response: Produce with acks=0. */
 export const noResponse = Symbol('no response')
-/** Ends the connection: the only way to report a failure where the protocol has no answer. */
+/**
+ * Handler result that closes the connection: the only way to report an error without a response.
+ */
 export const closeConnection = Symbol('close connection')
 
-export type Answer<R> = R | typeof noResponse | typeof closeConnection
+export type HandlerResult<R> = R | typeof noResponse | typeof closeConnection
 
 export interface Handler<Q = unknown, R = unknown> {
   readonly api: Api<Q, R>
-  /** May be started before earlier requests of the connection are answered; answers still leave in order. */
+  /**
+   * Whether a request may start before earlier ones on its connection complete. Responses stay in
+   * order.
+   */
   readonly isPipelined: boolean
-  handle(request: Q, context: RequestContext): Answer<R> | Promise<Answer<R>>
+  handle(request: Q, context: RequestContext): HandlerResult<R> | Promise<HandlerResult<R>>
 }
 
-/** A handler translates between the wire and a service; it never decides. */
+/** Handlers translate between the wire protocol and a service, and contain no business logic. */
 export function defineHandler<Q, R>(
   api: Api<Q, R>,
-  handle: (request: Q, context: RequestContext) => Answer<R> | Promise<Answer<R>>,
+  handle: (request: Q, context: RequestContext) => HandlerResult<R> | Promise<HandlerResult<R>>,
   { isPipelined = false }: { isPipelined?: boolean } = {},
 ): Handler<Q, R> {
   return { api, handle, isPipelined }

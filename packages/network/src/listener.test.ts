@@ -1,4 +1,4 @@
-// Listeners over sockets in memory and virtual time: who is let in, who is shown out, and how it ends.
+// Tests admission, eviction and shutdown with in-memory sockets and a simulated clock.
 import {
   type ByteServer,
   type ByteSocket,
@@ -12,7 +12,7 @@ import { type ClientConnectionLimits, ConnectionQuotas } from './connection-quot
 import { Dispatcher } from './dispatcher.ts'
 import { Listener } from './listener.ts'
 
-class QuietSocket implements ByteSocket {
+class FakeSocket implements ByteSocket {
   readonly remote: { host: string; port: number }
   readonly local = { host: 'broker', port: 9092 }
   readonly queuedBytes = 0
@@ -27,7 +27,7 @@ class QuietSocket implements ByteSocket {
     this.#events = events
   }
 
-  /** A part of a frame: the client is there, and slow. */
+  /** Sends a partial frame, like a slow but active client. */
   sendByte(): void {
     this.#events?.data(Buffer.of(0))
   }
@@ -55,7 +55,7 @@ class QuietSocket implements ByteSocket {
   }
 }
 
-async function listening(limits: Partial<ClientConnectionLimits> = {}) {
+async function startListener(limits: Partial<ClientConnectionLimits> = {}) {
   const clock = new SimulatedClock()
   let accept: ((socket: ByteSocket) => void) | undefined
   let isListening = true
@@ -70,7 +70,7 @@ async function listening(limits: Partial<ClientConnectionLimits> = {}) {
       accept = onSocket
       return server
     },
-    connect: () => Promise.reject(new Error('nobody connects')),
+    connect: () => Promise.reject(new Error('Unexpected outbound connection')),
   }
   const quotas = new ConnectionQuotas({
     clock,
@@ -89,25 +89,25 @@ async function listening(limits: Partial<ClientConnectionLimits> = {}) {
     quota: quotas.addListener('PLAINTEXT', 'client'),
     limits: {
       idleMs: 10_000,
-      requestBytesMax: 1_000,
-      inWorkBytesMax: 1_000,
+      maxRequestBytes: 1_000,
+      maxInFlightBytes: 1_000,
     },
   })
   await listener.start()
-  const join = (host = 'client') => {
-    const socket = new QuietSocket(host)
+  const connect = (host = 'client') => {
+    const socket = new FakeSocket(host)
     accept?.(socket)
     return socket
   }
-  return { listener, clock, join, isListening: () => isListening }
+  return { listener, clock, connect, isListening: () => isListening }
 }
 
-it('closes a connection on which nothing comes, and no other', async () => {
-  const { listener, clock, join } = await listening()
-  const idle = join()
-  const slow = join()
+it('closes only idle connections', async () => {
+  const { listener, clock, connect } = await startListener()
+  const idle = connect()
+  const slow = connect()
   for (let second = 0; second < 15; second++) {
-    await clock.drive(clock.pause(1_000))
+    await clock.drive(clock.sleep(1_000))
     if (second % 5 === 0 && second < 4) slow.sendByte()
     if (second === 8) slow.sendByte()
   }
@@ -116,30 +116,30 @@ it('closes a connection on which nothing comes, and no other', async () => {
   expect(listener.connectionCount).toBe(1)
 })
 
-it('lets in as many connections as may be, in all and from one address', async () => {
-  const { join } = await listening({ maxConnections: 3, maxConnectionsPerIp: 2 })
-  const states = ['a', 'a', 'a', 'b', 'c'].map((host) => join(host)).map(({ state }) => state)
+it('enforces the total and per-IP connection limits', async () => {
+  const { connect } = await startListener({ maxConnections: 3, maxConnectionsPerIp: 2 })
+  const states = ['a', 'a', 'a', 'b', 'c'].map((host) => connect(host)).map(({ state }) => state)
   expect(states).toEqual(['open', 'open', 'reset', 'open', 'reset'])
 })
 
-it('takes the place of a connection that was closed', async () => {
-  const { join } = await listening({ maxConnections: 1 })
-  const first = join()
+it('frees the slot of a closed connection', async () => {
+  const { connect } = await startListener({ maxConnections: 1 })
+  const first = connect()
   first.reset()
-  expect(join().state).toBe('open')
+  expect(connect().state).toBe('open')
 })
 
 it('evicts the oldest unused connection when descriptors run out', async () => {
-  const { join } = await listening()
-  const sockets = [join(), join(), join(), join()]
+  const { connect } = await startListener()
+  const sockets = [connect(), connect(), connect(), connect()]
   sockets[0]?.sendByte()
-  sockets.push(join())
+  sockets.push(connect())
   expect(sockets.map(({ state }) => state)).toEqual(['open', 'reset', 'open', 'open', 'open'])
 })
 
-it('stops without waiting for clients that want nothing', async () => {
-  const { listener, join, isListening } = await listening()
-  const socket = join()
+it('shuts down without waiting for idle clients', async () => {
+  const { listener, connect, isListening } = await startListener()
+  const socket = connect()
   await listener.stop()
   expect(isListening()).toBe(false)
   expect(socket.state).toBe('ended')

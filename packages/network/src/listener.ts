@@ -18,9 +18,9 @@ export interface ListenerLimits {
   /** `connections.max.idle.ms` */
   readonly idleMs: number
   /** `socket.request.max.bytes` */
-  readonly requestBytesMax: number
-  /** Bytes of requests in work for each connection. */
-  readonly inWorkBytesMax: number
+  readonly maxRequestBytes: number
+  /** Limit on in-flight request bytes per connection. */
+  readonly maxInFlightBytes: number
 }
 
 export interface ListenerOptions {
@@ -36,11 +36,11 @@ export interface ListenerOptions {
   readonly quota?: ConnectionQuota | undefined
 }
 
-/** How long a client may leave its answers unread before its connection is closed. */
-const stalledMs = 60_000
-const drainMs = 5_000
+/** How long a client may leave responses unread before its connection is closed. */
+const stallTimeoutMs = 60_000
+const drainTimeoutMs = 5_000
 
-/** One listener of the Kafka protocol: accepts connections within limits, and closes those that do nothing. */
+/** A Kafka protocol listener. Accepts connections within the quota and closes idle ones. */
 export class Listener {
   readonly #options: ListenerOptions
   readonly #slicer: TimeSlicer
@@ -63,7 +63,7 @@ export class Listener {
     return this.#connections.size
   }
 
-  /** Starts to accept; resolves with the address, whose port is the real one when 0 was asked for. */
+  /** Starts listening and resolves with the bound address. */
   async start(): Promise<Address> {
     const { transport, address } = this.#options
     this.#server = await transport.listen(address, (socket) => this.#accept(socket))
@@ -71,7 +71,10 @@ export class Listener {
     return this.#server.address
   }
 
-  /** Stops to accept, lets requests in work be answered for a few seconds, then closes. */
+  /**
+   * Stops accepting, gives in-flight requests a few seconds to complete, then closes all
+   * connections.
+   */
   async stop(): Promise<void> {
     this.#sweep?.cancel()
     const closing = this.#server?.close()
@@ -83,7 +86,7 @@ export class Listener {
 
   async #drain(): Promise<void> {
     await new Promise<void>((resolve) => {
-      const timer = this.#options.clock.setTimer(drainMs, resolve)
+      const timer = this.#options.clock.setTimer(drainTimeoutMs, resolve)
       this.#onDrained = () => {
         timer.cancel()
         resolve()
@@ -112,8 +115,8 @@ export class Listener {
       slicer: this.#slicer,
       id: this.#nextId++,
       listener: name,
-      requestBytesMax: limits.requestBytesMax,
-      inWorkBytesMax: limits.inWorkBytesMax,
+      maxRequestBytes: limits.maxRequestBytes,
+      maxInFlightBytes: limits.maxInFlightBytes,
       onClose: () => {
         release()
         this.#connections.delete(connection)
@@ -123,22 +126,22 @@ export class Listener {
     this.#connections.set(connection, { activity: 0, sinceMs: clock.monotonic() })
   }
 
-  /** One timer for all connections: closes those that were idle, or left answers unread, for too long. */
+  /** A single timer closes all idle and stalled connections. */
   #armSweep(): void {
     const { clock, limits } = this.#options
-    const intervalMs = Math.max(100, Math.min(limits.idleMs, stalledMs) / 4)
+    const intervalMs = Math.max(100, Math.min(limits.idleMs, stallTimeoutMs) / 4)
     this.#sweep = clock.setTimer(intervalMs, () => {
       const now = clock.monotonic()
-      for (const [connection, seen] of this.#connections) {
+      for (const [connection, lastSeen] of this.#connections) {
         if (
-          connection.transferredBytes !== seen.activity ||
+          connection.transferredBytes !== lastSeen.activity ||
           (connection.isBusy && !connection.isStalled)
         ) {
-          seen.activity = connection.transferredBytes
-          seen.sinceMs = now
+          lastSeen.activity = connection.transferredBytes
+          lastSeen.sinceMs = now
         }
-        const limitMs = connection.isStalled ? stalledMs : limits.idleMs
-        if (now - seen.sinceMs > limitMs) connection.reset()
+        const limitMs = connection.isStalled ? stallTimeoutMs : limits.idleMs
+        if (now - lastSeen.sinceMs > limitMs) connection.reset()
       }
       this.#armSweep()
     })

@@ -24,8 +24,8 @@ export interface RequestPipelineOptions {
   readonly maxInFlightBytes: number
   /** Called once for each started request, in response order. Takes over the resources. */
   readonly onOutcome: (outcome: Outcome, resources: ResponseResources) => void
-  /** Called when there is room for more requests. */
-  readonly onRoom: () => void
+  /** Called when there is capacity for more requests. */
+  readonly onCapacity: () => void
 }
 
 /**
@@ -81,7 +81,7 @@ export class RequestPipeline {
     else this.#waiting.push(request)
   }
 
-  /** Starts the next request if its turn has come. */
+  /** Starts the next request if ordering allows. */
   startNext(): boolean {
     const next = this.#waiting[0]
     const running = this.#started[0]
@@ -100,7 +100,7 @@ export class RequestPipeline {
     for (const callback of callbacks) callback()
   }
 
-  /** Gives up all requests but writes, which keep their memory until they complete. */
+  /** Drops all requests except writes, which keep their memory until they complete. */
   abandon({ startWrites }: { startWrites: boolean }): void {
     // A JoinGroup may stay parked for minutes after its connection is gone.
     if (this.#started[0]?.dispatch.isPipelined === false) {
@@ -162,6 +162,6 @@ export class RequestPipeline {
     if (--request.references > 0) return
     this.#inFlightBytes -= request.reservation.frameBytes
     request.reservation.release()
-    this.#options.onRoom()
+    this.#options.onCapacity()
   }
 }

@@ -7,7 +7,7 @@ const writeWindowBytes = 2 << 20
 /** Responses up to this size are sent even while the pool is overdrawn. */
 const smallResponseBytes = 64 << 10
 
-/** What a handler has attached to its response. */
+/** Resources that a handler attached to its response. */
 export interface ResponseResources {
   readonly lease: MemoryLease | undefined
   readonly onSent: (() => void) | undefined
@@ -15,7 +15,7 @@ export interface ResponseResources {
 
 interface Unsent extends ResponseResources {
   readonly lease: MemoryLease
-  /** Position of its end in the output stream. */
+  /** End position of the response in the output stream. */
   readonly end: number
 }
 
@@ -73,7 +73,7 @@ export class ResponseWriter {
     if (end === this.#writtenBytes) return
     const slice = takeBytes(this.#chunks, end - this.#writtenBytes)
     this.#writtenBytes = end
-    this.#socket.write(slice, () => this.#sent(end))
+    this.#socket.write(slice, () => this.#handleSent(end))
   }
 
   /** Does not call `onSent`: the kernel may still refer to the buffers. */
@@ -82,7 +82,7 @@ export class ResponseWriter {
     for (const { lease } of this.#unsent.splice(0)) lease.release()
   }
 
-  #sent(end: number): void {
+  #handleSent(end: number): void {
     this.sentBytes = end
     while (this.#unsent[0] !== undefined && this.#unsent[0].end <= end) {
       const { lease, onSent } = this.#unsent.shift() as Unsent

@@ -2,11 +2,11 @@ import type { Address, ByteSocket, Clock } from '@naru/base'
 
 type Events = Parameters<ByteSocket['handle']>[0]
 
-const queuedBytesMax = 1 << 20
+const maxQueuedBytes = 1 << 20
 
-/** A connection inside of one process: what one end writes, the other has when the turn of the event loop is over. */
+/** An in-process connection. Writes reach the other end after the current event-loop tick. */
 export function socketPair(
-  clock: Pick<Clock, 'afterTurn'>,
+  clock: Pick<Clock, 'setImmediate'>,
   address: Address,
 ): readonly [ByteSocket, ByteSocket] {
   const ends = [new SocketEnd(clock, address), new SocketEnd(clock, address)] as const
@@ -18,42 +18,42 @@ export function socketPair(
 class SocketEnd implements ByteSocket {
   readonly remote: Address
   readonly local: Address
-  /** Set before anybody has the socket. */
+  /** Set by `socketPair` before it returns. */
   peer!: SocketEnd
-  readonly #clock: Pick<Clock, 'afterTurn'>
+  readonly #clock: Pick<Clock, 'setImmediate'>
   #events: Events | undefined
-  /** What the peer has written. */
-  readonly #come: { chunk: Buffer; onTaken: (() => void) | undefined }[] = []
-  #comeBytes = 0
-  #isTaking = false
+  /** Data written by the peer and not yet delivered. */
+  readonly #inbound: { chunk: Buffer; onFlushed: (() => void) | undefined }[] = []
+  #inboundBytes = 0
+  #isDeliveryScheduled = false
   #isPaused = false
   #needsDrain = false
   #isEnding = false
   #isClosed = false
 
-  constructor(clock: Pick<Clock, 'afterTurn'>, address: Address) {
+  constructor(clock: Pick<Clock, 'setImmediate'>, address: Address) {
     this.#clock = clock
     this.remote = address
     this.local = address
   }
 
   get queuedBytes(): number {
-    return this.peer.#comeBytes
+    return this.peer.#inboundBytes
   }
 
   handle(events: Events): void {
     this.#events = events
   }
 
-  write(buffers: readonly Uint8Array[], onTaken?: () => void): boolean {
+  write(buffers: readonly Uint8Array[], onFlushed?: () => void): boolean {
     if (this.#isClosed || this.#isEnding) return false
     const { peer } = this
-    // One chunk: who cuts it into frames needs no other copy.
+    // A single chunk spares the frame splitter another copy.
     const chunk = Buffer.concat(buffers)
-    peer.#come.push({ chunk, onTaken })
-    peer.#comeBytes += chunk.length
-    peer.#takeSoon()
-    this.#needsDrain ||= peer.#comeBytes > queuedBytesMax
+    peer.#inbound.push({ chunk, onFlushed })
+    peer.#inboundBytes += chunk.length
+    peer.#scheduleDelivery()
+    this.#needsDrain ||= peer.#inboundBytes > maxQueuedBytes
     return !this.#needsDrain
   }
 
@@ -63,12 +63,12 @@ class SocketEnd implements ByteSocket {
 
   resume(): void {
     this.#isPaused = false
-    this.#takeSoon()
+    this.#scheduleDelivery()
   }
 
   end(): void {
     this.#isEnding = true
-    this.peer.#takeSoon()
+    this.peer.#scheduleDelivery()
   }
 
   reset(): void {
@@ -76,28 +76,28 @@ class SocketEnd implements ByteSocket {
     this.peer.#close()
   }
 
-  #takeSoon(): void {
-    if (this.#isTaking) return
-    this.#isTaking = true
-    this.#clock.afterTurn(() => {
-      this.#isTaking = false
-      this.#take()
+  #scheduleDelivery(): void {
+    if (this.#isDeliveryScheduled) return
+    this.#isDeliveryScheduled = true
+    this.#clock.setImmediate(() => {
+      this.#isDeliveryScheduled = false
+      this.#deliver()
     })
   }
 
-  #take(): void {
+  #deliver(): void {
     while (!this.#isPaused && !this.#isClosed) {
-      const next = this.#come.shift()
+      const next = this.#inbound.shift()
       if (next === undefined) break
-      this.#comeBytes -= next.chunk.length
+      this.#inboundBytes -= next.chunk.length
       this.#events?.data(next.chunk)
-      next.onTaken?.()
+      next.onFlushed?.()
     }
-    if (this.#come.length === 0) this.peer.#taken()
+    if (this.#inbound.length === 0) this.peer.#handleFlushed()
   }
 
-  /** The other end has all that was written. */
-  #taken(): void {
+  /** Called when the peer has received all written data. */
+  #handleFlushed(): void {
     if (this.#isEnding) this.reset()
     if (!this.#needsDrain || this.#isClosed) return
     this.#needsDrain = false
@@ -107,9 +107,9 @@ class SocketEnd implements ByteSocket {
   #close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#come.length = 0
-    this.#comeBytes = 0
-    // Not before: who has just been given the socket hears of it only then.
-    this.#clock.afterTurn(() => this.#events?.close(undefined))
+    this.#inbound.length = 0
+    this.#inboundBytes = 0
+    // Deferred, because the owner may not have registered its handlers yet.
+    this.#clock.setImmediate(() => this.#events?.close(undefined))
   }
 }

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { FollowerProgress } from './follower-progress.ts'
 import { offsets } from './testing/leader.ts'
 
-const lagMsMax = 100
+const maxLagMs = 100
 
 const end = (offset: bigint, isFlushed = true) => ({ offset, isFlushed })
 
@@ -18,17 +18,17 @@ function follower(logEndOffset: bigint, leaderEndOffset: bigint, caughtUpMs = 0)
   })
 }
 
-it('a follower has caught up as of the time whose end of the leader’s log it has reached (D12)', () => {
+it('caughtUpMs is the time at which the leader had the end offset now reached (D12)', () => {
   const progress = follower(0n, 10n, -50)
   expect(progress.caughtUpMs).toBe(-50)
-  progress.acknowledged(offsets(9n), end(20n), 30)
-  expect(progress.caughtUpMs, 'the end at 0 ms is not reached').toBe(-50)
-  progress.acknowledged(offsets(10n), end(20n), 40)
-  expect(progress.caughtUpMs, 'that of 0 ms is').toBe(0)
-  progress.acknowledged(offsets(20n), end(30n), 70)
-  expect(progress.caughtUpMs, 'that of 40 ms is').toBe(40)
-  progress.acknowledged(offsets(30n), end(30n), 80)
-  expect(progress.caughtUpMs, 'there is no more').toBe(80)
+  progress.update(offsets(9n), end(20n), 30)
+  expect(progress.caughtUpMs, 'has not reached the end offset sampled at 0 ms').toBe(-50)
+  progress.update(offsets(10n), end(20n), 40)
+  expect(progress.caughtUpMs, 'reached the end offset sampled at 0 ms').toBe(0)
+  progress.update(offsets(20n), end(30n), 70)
+  expect(progress.caughtUpMs, 'reached the end offset sampled at 40 ms').toBe(40)
+  progress.update(offsets(30n), end(30n), 80)
+  expect(progress.caughtUpMs, 'reached the current end offset').toBe(80)
 })
 
 it('a follower that is always a little behind does not lag (KAFKA testShouldNotShrinkIsrIfPreviousFetchIsCaughtUp)', () => {
@@ -36,35 +36,35 @@ it('a follower that is always a little behind does not lag (KAFKA testShouldNotS
   for (let round = 1n; round <= 100n; round++) {
     const nowMs = Number(round) * 60
     const leaderEnd = end((round + 1n) * 10n)
-    progress.acknowledged(offsets(round * 10n), leaderEnd, nowMs)
+    progress.update(offsets(round * 10n), leaderEnd, nowMs)
     progress.observe(leaderEnd, nowMs)
-    expect(progress.isLagging(leaderEnd, nowMs, lagMsMax)).toBe(false)
+    expect(progress.isLagging(leaderEnd, nowMs, maxLagMs)).toBe(false)
   }
 })
 
-it('a follower that gets slower than the leader lags at last, however often somebody looks', () => {
+it('a follower slower than the leader eventually lags, regardless of how often it is checked', () => {
   const progress = follower(0n, 10n)
-  progress.acknowledged(offsets(5n), end(100n), 60)
+  progress.update(offsets(5n), end(100n), 60)
   progress.observe(end(100n), 100)
-  expect(progress.isLagging(end(100n), 100, lagMsMax)).toBe(false)
-  progress.acknowledged(offsets(9n), end(200n), 101)
+  expect(progress.isLagging(end(100n), 100, maxLagMs)).toBe(false)
+  progress.update(offsets(9n), end(200n), 101)
   progress.observe(end(200n), 101)
-  expect(progress.isLagging(end(200n), 101, lagMsMax)).toBe(true)
+  expect(progress.isLagging(end(200n), 101, maxLagMs)).toBe(true)
 })
 
-it('a follower that had everything is not to blame for a silence in which nothing came', () => {
+it('idle time does not count as lag for a caught-up follower', () => {
   const progress = follower(10n, 10n)
   progress.observe(end(10n), 1_000_000)
-  expect(progress.isLagging(end(10n), 1_000_000, lagMsMax)).toBe(false)
+  expect(progress.isLagging(end(10n), 1_000_000, maxLagMs)).toBe(false)
   progress.observe(end(11n), 2_000_000)
-  expect(progress.isLagging(end(11n), 2_000_000, lagMsMax)).toBe(false)
+  expect(progress.isLagging(end(11n), 2_000_000, maxLagMs)).toBe(false)
   progress.observe(end(12n), 2_000_101)
-  expect(progress.isLagging(end(12n), 2_000_101, lagMsMax)).toBe(true)
+  expect(progress.isLagging(end(12n), 2_000_101, maxLagMs)).toBe(true)
 })
 
-it('a follower whose disk hangs lags where acknowledged means flushed', () => {
+it('a follower with a stalled disk lags only if acknowledgements require a flush', () => {
   const progress = follower(10n, 10n)
-  progress.acknowledged(offsets(20n, 10n), end(20n), 50)
-  expect(progress.isLagging(end(20n), 101, lagMsMax)).toBe(true)
-  expect(progress.isLagging(end(20n, false), 101, lagMsMax)).toBe(false)
+  progress.update(offsets(20n, 10n), end(20n), 50)
+  expect(progress.isLagging(end(20n), 101, maxLagMs)).toBe(true)
+  expect(progress.isLagging(end(20n, false), 101, maxLagMs)).toBe(false)
 })

@@ -1,6 +1,6 @@
 import type { NodeId } from '@naru/model'
 
-/** Where the log of a replica ends, and up to where it is on the disk. */
+/** A replica's log end offset and durable offset. */
 export interface ReplicaOffsets {
   readonly logEndOffset: bigint
   readonly flushedOffset: bigint
@@ -9,22 +9,28 @@ export interface ReplicaOffsets {
 /** The end of the leader's log. */
 export interface LeaderEnd {
   readonly offset: bigint
-  /** Whether a follower has to have it on the disk. */
+  /** Whether followers must flush up to the offset to count as caught up. */
   readonly isFlushed: boolean
 }
 
-/** How far a follower has come in one subscription. Its log is a prefix of the leader's. Offsets of earlier subscriptions do not count. */
+/**
+ * A follower's progress within one subscription, during which its log is a prefix of the leader's.
+ * Offsets from earlier subscriptions are ignored.
+ */
 export class FollowerProgress {
   readonly nodeId: NodeId
-  /** Of the process that subscribed (KIP-903). */
+  /** Broker epoch of the subscribing incarnation (KIP-903). */
   readonly brokerEpoch: bigint
-  /** Where its log began when it subscribed. Undefined: an older version, which does not tell and does not serve readers. */
+  /**
+   * The follower's log start offset when it subscribed. Undefined for older versions, which do not
+   * support follower fetching.
+   */
   readonly logStartOffset: bigint | undefined
   #logEndOffset: bigint
   #flushedOffset: bigint
-  /** The last time at which it had all that the leader had. */
+  /** The last time the follower was caught up with the leader's log end offset. */
   #caughtUpMs: number
-  /** The leader's end at some time, which the follower has not reached yet. */
+  /** A sampled leader end offset that the follower has yet to reach. */
   #sample: { readonly offset: bigint; readonly atMs: number }
   #hasEnded = false
 
@@ -44,14 +50,14 @@ export class FollowerProgress {
     this.#flushedOffset = options.offsets.flushedOffset
     this.#caughtUpMs = options.caughtUpMs
     this.#sample = { offset: options.leaderEnd.offset, atMs: options.nowMs }
-    this.#noteCaughtUp(options.leaderEnd, options.nowMs)
+    this.#updateCaughtUp(options.leaderEnd, options.nowMs)
   }
 
   get caughtUpMs(): number {
     return this.#caughtUpMs
   }
 
-  /** Its stream has ended. What it has acknowledged stays on its disk. */
+  /** Whether the stream has closed. Offsets already acknowledged remain valid. */
   get hasEnded(): boolean {
     return this.#hasEnded
   }
@@ -64,35 +70,38 @@ export class FollowerProgress {
     return this.#flushedOffset
   }
 
-  /** Up to where it counts for acknowledgements: the flushed offset if `isFlushed`, else the end of its log. */
+  /** The offset that counts toward the high watermark. */
   offset(isFlushed: boolean): bigint {
     return isFlushed ? this.#flushedOffset : this.#logEndOffset
   }
 
-  ended(): void {
+  markEnded(): void {
     this.#hasEnded = true
   }
 
-  acknowledged(offsets: ReplicaOffsets, leaderEnd: LeaderEnd, nowMs: number): void {
+  update(offsets: ReplicaOffsets, leaderEnd: LeaderEnd, nowMs: number): void {
     this.#logEndOffset = offsets.logEndOffset
     this.#flushedOffset = offsets.flushedOffset
-    this.#noteCaughtUp(leaderEnd, nowMs)
+    this.#updateCaughtUp(leaderEnd, nowMs)
   }
 
-  /** A follower that has everything sends no acknowledgements, so its lag is counted from when it is first seen. */
+  /**
+   * A caught-up follower sends no acknowledgements, so lag is measured from when it is first
+   * observed.
+   */
   observe(leaderEnd: LeaderEnd, nowMs: number): void {
     if (this.offset(leaderEnd.isFlushed) < this.#sample.offset) return
     this.#caughtUpMs = nowMs
     this.#sample = { offset: leaderEnd.offset, atMs: nowMs }
   }
 
-  /** Whether it has been behind for longer than `replica.lag.time.max.ms`. */
-  isLagging(leaderEnd: LeaderEnd, nowMs: number, lagMsMax: number): boolean {
+  /** Whether the follower has been behind for longer than `replica.lag.time.max.ms`. */
+  isLagging(leaderEnd: LeaderEnd, nowMs: number, maxLagMs: number): boolean {
     const isBehind = this.offset(leaderEnd.isFlushed) < leaderEnd.offset
-    return isBehind && nowMs - this.#caughtUpMs > lagMsMax
+    return isBehind && nowMs - this.#caughtUpMs > maxLagMs
   }
 
-  #noteCaughtUp(leaderEnd: LeaderEnd, nowMs: number): void {
+  #updateCaughtUp(leaderEnd: LeaderEnd, nowMs: number): void {
     const offset = this.offset(leaderEnd.isFlushed)
     if (offset >= leaderEnd.offset) this.#caughtUpMs = nowMs
     if (offset < this.#sample.offset) return

@@ -1,7 +1,7 @@
 export type { ReplicaOffsets } from './follower-progress.ts'
 export { FollowerProgress } from './follower-progress.ts'
-export type { IsrProposal } from './in-sync-set.ts'
-export { InSyncSet } from './in-sync-set.ts'
+export type { IsrProposal } from './isr-state.ts'
+export { IsrState } from './isr-state.ts'
 export { identityOfKey, isKeyed } from './keyed-batches.ts'
 export { decodeLeaderEpochs, encodeLeaderEpochs, LeaderEpochs } from './leader-epochs.ts'
 export type { ServingFollower } from './nearest-replica.ts'
@@ -10,8 +10,8 @@ export { PartitionFollower } from './partition-follower.ts'
 export type {
   BrokersView,
   PartitionRegistration,
-  SubscriptionAnswer,
   SubscriptionRequest,
+  SubscriptionResult,
 } from './partition-leader.ts'
 export { PartitionLeader } from './partition-leader.ts'
 export { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { kafkaErrors } from '@naru/model'
 import { encodeBatch, readBatchHeader } from '@naru/records'
 import { expect, it } from 'vitest'
-import { identityOfKey, isKeyed, keyedBatches, keyedBatchMs } from './keyed-batches.ts'
+import { identityOfKey, isKeyed, keyRetentionMs, keysPerGeneration } from './keyed-batches.ts'
 import { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
 import { ProducerState } from './producer-state.ts'
 
@@ -15,50 +15,50 @@ function batch(key: string, { timestamp = 1n, count = 1, baseOffset = 0n } = {})
 
 const kindOf = (state: ProducerState, key: string) => state.check(batch(key)).kind
 
-it('a key has an id that no producer is given', () => {
+it('an idempotency key maps to a producer ID outside the allocated range', () => {
   expect(isKeyed(batch('a').producerId)).toBe(true)
   expect(isKeyed(0xffffffffffn)).toBe(false)
   expect(batch('a').producerId).not.toBe(batch('b').producerId)
 })
 
-it('a batch with a key is written once, whatever comes in between', () => {
+it('a keyed batch is deduplicated despite intervening batches', () => {
   const state = new ProducerState()
   state.append(batch('a', { baseOffset: 7n }))
   state.append(batch('b'))
-  const verdict = state.check(batch('a'))
-  expect(verdict.kind === 'duplicate' && verdict.of.baseOffset).toBe(7n)
+  const result = state.check(batch('a'))
+  expect(result.kind === 'duplicate' && result.original.baseOffset).toBe(7n)
   const other = state.check(batch('a', { count: 2 }))
-  expect(other.kind === 'refuse' && other.error).toBe(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
+  expect(other.kind === 'reject' && other.error).toBe(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
   expect(state.size).toBe(0)
 })
 
-it('keys are remembered for two minutes of the clock, whatever time the records say', () => {
+it('keys are retained for two minutes of broker time, regardless of record timestamps', () => {
   const state = new ProducerState()
   state.expire(1_000_000n, 1n)
   state.append(batch('old', { timestamp: 1n }))
   state.append(batch('late', { timestamp: 1n << 50n }))
-  state.expire(1_000_000n + keyedBatchMs, 1n)
+  state.expire(1_000_000n + keyRetentionMs, 1n)
   expect([kindOf(state, 'old'), kindOf(state, 'late')]).toEqual(['duplicate', 'duplicate'])
-  state.expire(1_000_000n + 2n * keyedBatchMs - 1n, 1n)
+  state.expire(1_000_000n + 2n * keyRetentionMs - 1n, 1n)
   expect(kindOf(state, 'old')).toBe('duplicate')
-  state.expire(1_000_000n + 2n * keyedBatchMs, 1n)
+  state.expire(1_000_000n + 2n * keyRetentionMs, 1n)
   expect([kindOf(state, 'old'), kindOf(state, 'late')]).toEqual(['append', 'append'])
 })
 
-it('a bounded number of keys is remembered, the newest ones', () => {
+it('the number of retained keys is bounded, and the oldest are evicted', () => {
   const state = new ProducerState()
   const template = batch('a')
   const first = template.producerId
-  for (let n = 0; n < 2 * keyedBatches + 1; n++) {
+  for (let n = 0; n < 2 * keysPerGeneration + 1; n++) {
     state.append({ ...template, producerId: first + BigInt(n) })
   }
-  expect([...state.entries()].length).toBe(keyedBatches + 1)
+  expect([...state.entries()].length).toBe(keysPerGeneration + 1)
   expect(state.check(template).kind).toBe('append')
-  const producerId = first + BigInt(keyedBatches)
+  const producerId = first + BigInt(keysPerGeneration)
   expect(state.check({ ...template, producerId }).kind).toBe('duplicate')
 })
 
-it('a snapshot brings keys back', () => {
+it('keys are restored from a snapshot', () => {
   const state = new ProducerState()
   for (const key of ['a', 'b']) state.append(batch(key, { count: 3 }))
   const restored = new ProducerState()

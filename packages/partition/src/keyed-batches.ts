@@ -1,38 +1,41 @@
 /**
- * Batches with an idempotency key: sent again, also through another broker, they are written once. Each is the only batch of a producer
- * whose id is derived from the key. Such ids fill the upper half, those of other producers begin at 0. They are remembered for a short
- * time, and in a bounded number.
+ * Deduplicates batches by idempotency key, even when retried through another broker. Each batch is
+ * the only one of a synthetic producer whose ID is derived from the key. These IDs occupy the upper
+ * half of the ID space; allocated IDs start at 0. Retention is bounded by time and count.
  */
 import type { ProducerEntry } from './producer-state.ts'
 
-const firstId = 1n << 62n
-/** By the broker's clock, since records may have any timestamp. */
-export const keyedBatchMs = 120_000n
-/** At least so many, and at most twice as many. */
-export const keyedBatches = 50_000
+const firstKeyedId = 1n << 62n
+/** Measured on the broker's clock, because record timestamps are arbitrary. */
+export const keyRetentionMs = 120_000n
+/** Keys per generation. Up to two generations are retained. */
+export const keysPerGeneration = 50_000
 
 export function isKeyed(producerId: bigint): boolean {
-  return producerId >= firstId
+  return producerId >= firstKeyedId
 }
 
-/** `digest`: at least 12 bytes of a cryptographic hash of the key. The sequence distinguishes keys that happen to share an id. */
+/**
+ * `digest`: at least 12 bytes of a cryptographic hash of the key. The sequence distinguishes keys
+ * that happen to share an id.
+ */
 export function identityOfKey(digest: Buffer): {
   readonly producerId: bigint
   readonly producerEpoch: number
   readonly baseSequence: number
 } {
   return {
-    producerId: firstId | (digest.readBigUInt64BE(0) >> 2n),
+    producerId: firstKeyedId | (digest.readBigUInt64BE(0) >> 2n),
     producerEpoch: 0,
     baseSequence: digest.readUInt32BE(8) >>> 1,
   }
 }
 
-/** Kept in two generations. The older one is dropped as a whole. */
+/** A two-generation cache: rotation evicts the entire older generation. */
 export class KeyedBatches {
   #older = new Map<bigint, ProducerEntry>()
   #newer = new Map<bigint, ProducerEntry>()
-  #turnedMs = 0n
+  #rotatedMs = 0n
 
   get(producerId: bigint): ProducerEntry | undefined {
     return this.#newer.get(producerId) ?? this.#older.get(producerId)
@@ -44,15 +47,15 @@ export class KeyedBatches {
   }
 
   add(entry: ProducerEntry): void {
-    if (this.#newer.size >= keyedBatches) this.#turn()
+    if (this.#newer.size >= keysPerGeneration) this.#rotate()
     this.#newer.set(entry.producerId, entry)
   }
 
   /** Drops the older generation when it is due. */
   expire(nowMs: bigint): void {
-    if (nowMs - this.#turnedMs < keyedBatchMs) return
-    this.#turnedMs = nowMs
-    this.#turn()
+    if (nowMs - this.#rotatedMs < keyRetentionMs) return
+    this.#rotatedMs = nowMs
+    this.#rotate()
   }
 
   clear(): void {
@@ -60,7 +63,7 @@ export class KeyedBatches {
     this.#newer.clear()
   }
 
-  #turn(): void {
+  #rotate(): void {
     this.#older = this.#newer
     this.#newer = new Map()
   }

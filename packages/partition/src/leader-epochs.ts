@@ -1,4 +1,6 @@
-/** Where each leader epoch of a log begins (KIP-101). With these, two logs find the offset up to which they agree. */
+/**
+ * The leader epoch cache: the start offset of each epoch, used to detect log divergence (KIP-101).
+ */
 import { assert, min } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 
@@ -8,7 +10,7 @@ export interface EpochStart {
 }
 
 export class LeaderEpochs {
-  /** Both epochs and offsets rise. */
+  /** Strictly increasing in both epoch and offset. */
   #entries: EpochStart[] = []
 
   get entries(): readonly EpochStart[] {
@@ -24,15 +26,20 @@ export class LeaderEpochs {
     const last = this.#entries.at(-1)
     if (last?.epoch === epoch) return
     if (last !== undefined && epoch < last.epoch && last.startOffset < startOffset) return
-    assert(startOffset >= 0n, `Leader epoch ${epoch} begins at ${startOffset}`)
-    // Drops epochs without records. A follower may have led one, and only now get the end of an earlier epoch.
+    assert(
+      startOffset >= 0n,
+      `Start offset of leader epoch ${epoch} must be >= 0, got ${startOffset}`,
+    )
+    // Drop epochs without records. A follower may have led such an epoch and only now receive the
+    // rest of an earlier one.
     this.#entries = this.#entries.filter((entry) => entry.startOffset < startOffset)
     if (epoch > (this.latest ?? -1)) this.#entries.push({ epoch, startOffset })
   }
 
   /**
-   * The largest known epoch at or below `epoch`, with its exclusive end (KIP-279). An epoch before all known ones ends where these begin.
-   * Undefined for a later epoch than all known ones.
+   * The largest known epoch at or below `epoch`, with its exclusive end offset (KIP-279). An epoch
+   * older than the cache ends at the first cached start offset. Undefined for an epoch newer than
+   * the cache.
    */
   endOffsetOf(
     epoch: number,
@@ -61,15 +68,17 @@ export class LeaderEpochs {
 
   /** Drops the epochs that end at or before the new start of the log. */
   truncateStart(startOffset: bigint): void {
-    const kept = this.#entries.filter((entry) => entry.startOffset > startOffset)
-    const holder = this.#entries.findLast((entry) => entry.startOffset <= startOffset)
-    this.#entries = holder === undefined ? kept : [{ ...holder, startOffset }, ...kept]
+    const retained = this.#entries.filter((entry) => entry.startOffset > startOffset)
+    const containing = this.#entries.findLast((entry) => entry.startOffset <= startOffset)
+    this.#entries =
+      containing === undefined ? retained : [{ ...containing, startOffset }, ...retained]
   }
 }
 
 /**
- * Up to where a follower's log may agree with the leader's: the largest epoch that both may have, and its end in the leader's log.
- * Undefined when the follower's log is a prefix of the leader's (rule D3). An equal end alone proves nothing.
+ * The diverging epoch: the largest epoch that both logs may share, with its end offset on the
+ * leader. Undefined if the follower's log is a prefix of the leader's (rule D3). Equal end offsets
+ * alone do not imply matching logs.
  */
 export function divergence(
   leader: LeaderEpochs,
@@ -84,31 +93,35 @@ export function divergence(
   return end.epoch === lastEpoch && logEndOffset <= end.endOffset ? undefined : end
 }
 
-/** Where the follower has to cut its log after the leader has answered with `end` (rule D4). */
-export function agreedEnd(
+/**
+ * The follower's truncation offset for the diverging epoch `end` returned by the leader (rule D4).
+ */
+export function truncationOffset(
   follower: LeaderEpochs,
   logEndOffset: bigint,
   end: { epoch: number; endOffset: bigint },
 ): bigint {
-  const own = follower.endOffsetOf(end.epoch, logEndOffset)
-  if (own === undefined) return min(end.endOffset, logEndOffset)
-  if (own.epoch !== end.epoch) return own.endOffset
-  return min(own.endOffset, end.endOffset)
+  const local = follower.endOffsetOf(end.epoch, logEndOffset)
+  if (local === undefined) return min(end.endOffset, logEndOffset)
+  if (local.epoch !== end.epoch) return local.endOffset
+  return min(local.endOffset, end.endOffset)
 }
 
-/** The error for a client whose leader epoch differs from the replica's, `known` (KIP-320). -1: no check. */
-export function epochError(known: number, current: number): KafkaError | undefined {
-  if (current === -1 || current === known) return undefined
-  return current < known ? kafkaErrors.FENCED_LEADER_EPOCH : kafkaErrors.UNKNOWN_LEADER_EPOCH
+/** Validates a request's leader epoch against the local one (KIP-320). -1 skips the check. */
+export function epochError(localEpoch: number, requestEpoch: number): KafkaError | undefined {
+  if (requestEpoch === -1 || requestEpoch === localEpoch) return undefined
+  return requestEpoch < localEpoch
+    ? kafkaErrors.FENCED_LEADER_EPOCH
+    : kafkaErrors.UNKNOWN_LEADER_EPOCH
 }
 
-/** The text of `leader-epoch-checkpoint`: a version, a count, then epoch and start offset a line. */
+/** Encodes `leader-epoch-checkpoint`: version, count, then one epoch and start offset per line. */
 export function encodeLeaderEpochs(entries: readonly EpochStart[]): Buffer {
   const lines = entries.map((entry) => `${entry.epoch} ${entry.startOffset}\n`)
   return Buffer.from(`0\n${entries.length}\n${lines.join('')}`)
 }
 
-/** Undefined when the text is not a whole checkpoint. */
+/** Undefined if the checkpoint is truncated or malformed. */
 export function decodeLeaderEpochs(bytes: Buffer): EpochStart[] | undefined {
   const lines = bytes.toString('utf8').split('\n')
   const count = Number(lines[1])

@@ -1,28 +1,30 @@
 /**
- * What a follower decides in one leader epoch: which messages of the leader count, where to cut its log, and what is committed. A new epoch
- * has a new object.
+ * Follower state for one leader epoch: validates the leader's messages, computes truncation offsets
+ * and tracks the high watermark. Each epoch gets a new instance.
  */
 import { min } from '@naru/base'
 import type { KafkaError, NodeId } from '@naru/model'
-import { agreedEnd, epochError, type LeaderEpochs } from './leader-epochs.ts'
+import { epochError, type LeaderEpochs, truncationOffset } from './leader-epochs.ts'
 
 export interface PartitionFollowerOptions {
   readonly leader: NodeId
   readonly leaderEpoch: number
   readonly highWatermark: bigint
-  /** After an unclean election committed records may have to be cut. */
+  /** Whether the leader was elected uncleanly, which permits truncating committed records. */
   readonly isRecovering: boolean
 }
 
 /**
- * `duplicate`: it is in the log already. `gap`: a batch before it is missing. `stale`: it belongs to an earlier subscription. `within`: the
- * log is empty and begins within the batch.
+ * `duplicate`: the batch is already in the log. `gap`: a preceding batch is missing. `stale`: the
+ * batch belongs to an earlier subscription. `within`: the log is empty and starts inside the batch.
  */
-export type BatchVerdict = 'append' | 'duplicate' | 'gap' | 'stale' | 'within'
+export type BatchValidation = 'append' | 'duplicate' | 'gap' | 'stale' | 'within'
 
 export type Truncation =
-  | { readonly kind: 'cut'; readonly endOffset: bigint }
-  /** The cut would destroy committed records (rule D5). The protocol cannot repair this. */
+  | { readonly kind: 'truncate'; readonly endOffset: bigint }
+  /**
+   * Truncation would destroy committed records (rule D5). The protocol cannot recover from this.
+   */
   | { readonly kind: 'fatal'; readonly endOffset: bigint }
   | { readonly kind: 'stale' }
 
@@ -33,112 +35,120 @@ export class PartitionFollower {
   #highWatermark: bigint
   #subscriptionId: number | undefined
   #isAccepted = false
-  /** Below the high watermark the log is known to equal the leader's. */
-  #isAgreed: boolean
+  /** Whether the log is known to match the leader's below the high watermark. */
+  #matchesLeader: boolean
 
   constructor(options: PartitionFollowerOptions) {
     this.leader = options.leader
     this.leaderEpoch = options.leaderEpoch
     this.#isRecovering = options.isRecovering
     this.#highWatermark = options.highWatermark
-    this.#isAgreed = !options.isRecovering
+    this.#matchesLeader = !options.isRecovering
   }
 
   get highWatermark(): bigint {
     return this.#highWatermark
   }
 
-  /** The leader has accepted the subscription, and sends batches. */
+  /** Whether the leader has accepted the current subscription. */
   get isAccepted(): boolean {
     return this.#isAccepted
   }
 
   /**
-   * Exclusive end of what readers may see of a log that is written up to `writtenOffset`. Undefined: nothing, since the log may differ from
-   * the leader's after an unclean election.
+   * Exclusive upper bound for consumer reads of a log written up to `writtenOffset`. Undefined
+   * while the log may diverge from the leader's, as after an unclean election.
    */
   readableEnd(writtenOffset: bigint): bigint | undefined {
-    if (!this.#isAgreed) return undefined
+    if (!this.#matchesLeader) return undefined
     return min(this.#highWatermark, writtenOffset)
   }
 
-  /** The error for a client that knows another leader epoch. */
+  /** Validates the leader epoch of a client request (KIP-320). */
   checkEpoch(currentLeaderEpoch: number): KafkaError | undefined {
     return epochError(this.leaderEpoch, currentLeaderEpoch)
   }
 
   /** Begins a new subscription. Messages of earlier ones are ignored from now on. */
-  subscribed(id: number): void {
+  onSubscribed(id: number): void {
     this.#subscriptionId = id
     this.#isAccepted = false
   }
 
-  /** The subscription is over, or its stream is. */
-  unsubscribed(): void {
+  /** Called when the subscription or its stream ends. */
+  onUnsubscribed(): void {
     this.#subscriptionId = undefined
     this.#isAccepted = false
   }
 
-  /** The leader has found this log to be a prefix of its own. */
-  accepted(id: number): boolean {
+  /** Called when the leader confirms that this log is a prefix of its own. */
+  onAccepted(id: number): boolean {
     if (id !== this.#subscriptionId) return false
     this.#isAccepted = true
-    this.#isAgreed = true
+    this.#matchesLeader = true
     return true
   }
 
-  /** Rules D4 and D5: where to cut before the next subscription. */
-  diverging(
+  /** Rules D4 and D5: computes the truncation required before resubscribing. */
+  handleDivergence(
     id: number,
     end: { readonly epoch: number; readonly endOffset: bigint },
     log: { readonly epochs: LeaderEpochs; readonly logEndOffset: bigint },
   ): Truncation {
     if (id !== this.#subscriptionId) return { kind: 'stale' }
-    this.unsubscribed()
-    const endOffset = agreedEnd(log.epochs, log.logEndOffset, end)
-    if (endOffset >= this.#highWatermark) return { kind: 'cut', endOffset }
-    return this.#uncommitted(endOffset)
+    this.onUnsubscribed()
+    const endOffset = truncationOffset(log.epochs, log.logEndOffset, end)
+    if (endOffset >= this.#highWatermark) return { kind: 'truncate', endOffset }
+    return this.#truncateCommitted(endOffset)
   }
 
-  /** Rule D16: this log cannot be compared with the leader's, which begins at `startOffset`, and begins anew there. */
-  outOfRange(id: number, startOffset: bigint): Truncation {
+  /**
+   * Rule D16: the logs cannot be compared, so this one is fully truncated and restarts at the
+   * leader's `startOffset`.
+   */
+  handleOutOfRange(id: number, startOffset: bigint): Truncation {
     if (id !== this.#subscriptionId) return { kind: 'stale' }
-    this.unsubscribed()
-    if (startOffset < this.#highWatermark) return this.#uncommitted(startOffset)
-    // What lies below that may never have been committed. It stays where the process stops before the log is changed.
-    this.#isAgreed = false
+    this.onUnsubscribed()
+    if (startOffset < this.#highWatermark) return this.#truncateCommitted(startOffset)
+    // Local records below `startOffset` may never have been committed, and they remain if the
+    // process stops before the truncation.
+    this.#matchesLeader = false
     this.#highWatermark = startOffset
-    return { kind: 'cut', endOffset: startOffset }
+    return { kind: 'truncate', endOffset: startOffset }
   }
 
-  /** Rule D6, for one batch that ends before `nextOffset`. */
-  judge(
+  /** Rule D6: validates one replicated batch. `nextOffset` is its exclusive end. */
+  validateBatch(
     id: number,
     batch: { readonly baseOffset: bigint; readonly nextOffset: bigint },
     { logStartOffset, logEndOffset }: { logStartOffset: bigint; logEndOffset: bigint },
-  ): BatchVerdict {
+  ): BatchValidation {
     if (id !== this.#subscriptionId || !this.#isAccepted) return 'stale'
     if (batch.baseOffset === logEndOffset) return 'append'
     if (batch.nextOffset <= logEndOffset) return 'duplicate'
-    // Rule D16: deletion may end within a batch, which a log that begins anew there has to take whole (KAFKA-6975).
+    // Rule D16: the log start offset may fall inside a batch, which a log that was reset to it must
+    // accept whole (KAFKA-6975).
     const isWithin = batch.baseOffset < logEndOffset && logStartOffset === logEndOffset
     return isWithin ? 'within' : 'gap'
   }
 
-  /** Rule D7: takes over the leader's high watermark, up to the end of this log. True when it moved. */
-  committed(id: number, highWatermark: bigint, logEndOffset: bigint): boolean {
+  /**
+   * Rule D7: applies the leader's high watermark, capped at the log end offset. Returns true if it
+   * advanced.
+   */
+  updateHighWatermark(id: number, highWatermark: bigint, logEndOffset: bigint): boolean {
     if (id !== this.#subscriptionId || !this.#isAccepted) return false
-    const reached = min(highWatermark, logEndOffset)
-    if (reached <= this.#highWatermark) return false
-    this.#highWatermark = reached
+    const capped = min(highWatermark, logEndOffset)
+    if (capped <= this.#highWatermark) return false
+    this.#highWatermark = capped
     return true
   }
 
-  /** Cuts committed records, which is allowed only after an unclean election. */
-  #uncommitted(endOffset: bigint): Truncation {
-    this.#isAgreed = false
+  /** Truncating committed records is allowed only after an unclean election. */
+  #truncateCommitted(endOffset: bigint): Truncation {
+    this.#matchesLeader = false
     if (!this.#isRecovering) return { kind: 'fatal', endOffset }
     this.#highWatermark = endOffset
-    return { kind: 'cut', endOffset }
+    return { kind: 'truncate', endOffset }
   }
 }

@@ -1,31 +1,34 @@
 /**
- * What the leader of a partition decides in one leader epoch: what is committed, and which followers are in sync. A new epoch has a new
- * object, which knows nothing of the followers (rule D14). Invariant: logStartOffset <= lastStableOffset <= highWatermark <= logEndOffset.
+ * Leader state for one leader epoch: the high watermark and ISR changes. Each epoch gets a new
+ * instance with no follower state (rule D14).
+ * Invariant: logStartOffset <= lastStableOffset <= highWatermark <= logEndOffset.
  */
 import { assert, max } from '@naru/base'
 import { type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
 import { FollowerProgress, type LeaderEnd, type ReplicaOffsets } from './follower-progress.ts'
-import { InSyncSet, type IsrProposal } from './in-sync-set.ts'
+import { type IsrProposal, IsrState } from './isr-state.ts'
 import { divergence, epochError, type LeaderEpochs } from './leader-epochs.ts'
 
-/** What the metadata says of a partition. */
+/** The partition's state in the cluster metadata. */
 export interface PartitionRegistration {
   readonly replicas: readonly NodeId[]
   readonly isr: readonly NodeId[]
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   readonly minIsr: number
-  /** Acknowledged means flushed. */
+  /** Whether replicas must flush records before they are acknowledged. */
   readonly isFlushed: boolean
-  /** After an unclean election followers may have to cut committed records. */
+  /**
+   * Whether the leader was elected uncleanly, so followers may have to truncate committed records.
+   */
   readonly isRecovering: boolean
 }
 
-/** What the metadata says of brokers. */
+/** Broker state from the cluster metadata. */
 export interface BrokersView {
-  /** Epoch of its registration. Undefined for an unknown broker. */
+  /** The registered broker epoch. Undefined for an unknown broker. */
   epochOf(nodeId: NodeId): bigint | undefined
-  /** Neither fenced nor about to stop. */
+  /** Whether the broker is neither fenced nor in controlled shutdown. */
   isActive(nodeId: NodeId): boolean
 }
 
@@ -41,7 +44,7 @@ export interface PartitionLeaderOptions {
   readonly offsets: LeaderOffsets
   readonly brokers: BrokersView
   /** `replica.lag.time.max.ms` */
-  readonly lagMsMax: number
+  readonly maxLagMs: number
   readonly nowMs: number
 }
 
@@ -50,40 +53,43 @@ export interface SubscriptionRequest extends ReplicaOffsets {
   readonly nodeId: NodeId
   readonly brokerEpoch: bigint
   readonly leaderEpoch: number
-  /** Of the last batch; -1 for an empty log. */
+  /** Leader epoch of the follower's last batch; -1 for an empty log. */
   readonly lastEpoch: number
-  /** Undefined where the follower does not say. */
+  /** Undefined if the follower does not report it. */
   readonly logStartOffset?: bigint | undefined
 }
 
-export type SubscriptionAnswer =
+export type SubscriptionResult =
   | { readonly kind: 'accepted'; readonly progress: FollowerProgress }
-  /** The follower's log leaves the leader's at or before `endOffset`, where `epoch` ends. */
+  /** The follower's log diverges at or before `endOffset`, the leader's end offset for `epoch`. */
   | { readonly kind: 'diverging'; readonly epoch: number; readonly endOffset: bigint }
-  | { readonly kind: 'refused'; readonly error: KafkaError }
+  | { readonly kind: 'rejected'; readonly error: KafkaError }
   /** The follower has newer metadata than this leader. */
   | { readonly kind: 'early' }
 
 export class PartitionLeader {
   readonly leaderEpoch: number
-  /** Where the log ended when the epoch began. */
+  /** The log end offset at the start of this epoch. */
   readonly epochStartOffset: bigint
   readonly #nodeId: NodeId
   readonly #brokers: BrokersView
-  readonly #lagMsMax: number
+  readonly #maxLagMs: number
   readonly #startedMs: number
-  readonly #inSync: InSyncSet
+  readonly #isr: IsrState
   readonly #followers = new Map<NodeId, FollowerProgress>()
-  /** Nearly in sync. The high watermark waits for them, or they would never catch up with it. */
+  /**
+   * Nearly caught-up followers outside the ISR. The high watermark waits for them; otherwise they
+   * could never reach it under load.
+   */
   readonly #joining = new Set<FollowerProgress>()
-  /** Have lost their stream and not returned. */
-  readonly #absent = new Set<NodeId>()
+  /** ISR members that lost their stream and have not reconnected. */
+  readonly #disconnected = new Set<NodeId>()
   #registration: PartitionRegistration
   #logStartOffset: bigint
   #highWatermark: bigint
   #logEndOffset: bigint
-  #ownOffsets: ReplicaOffsets
-  /** Once all members have flushed this much, the partition may count as flushed. */
+  #localOffsets: ReplicaOffsets
+  /** The offset that all ISR members must flush before the partition can be marked as flushed. */
   #flushTarget: bigint | undefined
   #isProposalDue = false
 
@@ -92,15 +98,15 @@ export class PartitionLeader {
     this.leaderEpoch = registration.leaderEpoch
     this.#nodeId = options.nodeId
     this.#brokers = options.brokers
-    this.#lagMsMax = options.lagMsMax
+    this.#maxLagMs = options.maxLagMs
     this.#startedMs = options.nowMs
     this.#registration = registration
-    this.#inSync = new InSyncSet(registration)
+    this.#isr = new IsrState(registration)
     this.#logStartOffset = offsets.logStartOffset
     this.#highWatermark = offsets.highWatermark
     this.#logEndOffset = offsets.logEndOffset
     this.epochStartOffset = offsets.logEndOffset
-    this.#ownOffsets = { logEndOffset: offsets.highWatermark, flushedOffset: 0n }
+    this.#localOffsets = { logEndOffset: offsets.highWatermark, flushedOffset: 0n }
     this.#assertOrder()
   }
 
@@ -108,7 +114,7 @@ export class PartitionLeader {
     return this.#logStartOffset
   }
 
-  /** Exclusive end of what every in-sync replica has, and of what readers see. */
+  /** Exclusive end of the records that the whole ISR has replicated and consumers can read. */
   get highWatermark(): bigint {
     return this.#highWatermark
   }
@@ -122,14 +128,14 @@ export class PartitionLeader {
     return this.#logEndOffset
   }
 
-  /** Until then earlier leaders may have committed more than this one knows (rule D13). */
+  /** While false, a previous leader may have exposed a greater high watermark (rule D13). */
   get isHighWatermarkCurrent(): boolean {
     return this.#highWatermark >= this.epochStartOffset
   }
 
   /** Whether acks=all is possible. */
-  get hasEnoughInSync(): boolean {
-    return this.#inSync.members.length >= this.#registration.minIsr
+  get hasMinIsr(): boolean {
+    return this.#isr.members.length >= this.#registration.minIsr
   }
 
   get isReplicated(): boolean {
@@ -138,58 +144,68 @@ export class PartitionLeader {
 
   /** `replica.lag.time.max.ms` */
   get maxLagMs(): number {
-    return this.#lagMsMax
+    return this.#maxLagMs
   }
 
   get registration(): PartitionRegistration {
     return this.#registration
   }
 
-  get inSync(): Pick<InSyncSet, 'members' | 'maximal' | 'partitionEpoch' | 'isPending'> {
-    return this.#inSync
+  get isr(): Pick<IsrState, 'members' | 'maximal' | 'partitionEpoch' | 'isPending'> {
+    return this.#isr
   }
 
   get followers(): ReadonlyMap<NodeId, FollowerProgress> {
     return this.#followers
   }
 
-  /** Whether nothing is acknowledged without this follower. */
+  /** Whether the high watermark waits for this follower. */
   isAwaited(progress: FollowerProgress): boolean {
-    return this.#inSync.maximal.includes(progress.nodeId) || this.#joining.has(progress)
+    return this.#isr.maximal.includes(progress.nodeId) || this.#joining.has(progress)
   }
 
-  /** `takeProposal` has something for the controller. */
+  /** Whether `takeProposal` may return an ISR change. */
   get isProposalDue(): boolean {
-    return this.#isProposalDue && !this.#inSync.isPending
+    return this.#isProposalDue && !this.#isr.isPending
   }
 
-  /** A batch was appended that ends before `endOffset`. */
-  appended(endOffset: bigint): void {
-    assert(endOffset > this.#logEndOffset, `Append ends at ${endOffset}`)
+  /** Called after an append. `endOffset` is the new log end offset. */
+  onAppend(endOffset: bigint): void {
+    assert(
+      endOffset > this.#logEndOffset,
+      `End offset of an append must be > ${this.#logEndOffset}, got ${endOffset}`,
+    )
     this.#logEndOffset = endOffset
-    if (this.#absent.size > 0) this.#isProposalDue = true
+    if (this.#disconnected.size > 0) this.#isProposalDue = true
   }
 
-  /** The leader's own log has come to `offsets`. True when the high watermark moved. */
-  confirmed(offsets: ReplicaOffsets): boolean {
-    this.#ownOffsets = offsets
-    this.#noteFlushed()
-    return this.#advance()
+  /**
+   * Updates the leader's own written and flushed offsets. Returns true if the high watermark
+   * advanced.
+   */
+  updateLocalOffsets(offsets: ReplicaOffsets): boolean {
+    this.#localOffsets = offsets
+    this.#maybeProposeFlushed()
+    return this.#maybeAdvanceHighWatermark()
   }
 
-  /** Rules D2 and D3: accepts a follower, or tells what it has to do first. `epochs`: of the leader's log. */
-  subscribe(request: SubscriptionRequest, epochs: LeaderEpochs, nowMs: number): SubscriptionAnswer {
+  /**
+   * Rules D2 and D3: validates a follower's subscription against `epochs`, the leader's epoch
+   * cache.
+   */
+  subscribe(request: SubscriptionRequest, epochs: LeaderEpochs, nowMs: number): SubscriptionResult {
     const { nodeId, brokerEpoch } = request
-    if (request.leaderEpoch < this.leaderEpoch) return refused(kafkaErrors.FENCED_LEADER_EPOCH)
+    if (request.leaderEpoch < this.leaderEpoch) return rejected(kafkaErrors.FENCED_LEADER_EPOCH)
     if (request.leaderEpoch > this.leaderEpoch) return { kind: 'early' }
     if (!this.#registration.replicas.includes(nodeId)) return { kind: 'early' }
     if (brokerEpoch < this.#newestEpochOf(nodeId)) {
-      return refused(kafkaErrors.STALE_BROKER_EPOCH)
+      return rejected(kafkaErrors.STALE_BROKER_EPOCH)
     }
-    if (this.#isBeforeStart(request, epochs)) return refused(kafkaErrors.OFFSET_OUT_OF_RANGE)
+    if (this.#isBeforeStart(request, epochs)) return rejected(kafkaErrors.OFFSET_OUT_OF_RANGE)
     const end = divergence(epochs, this.#logEndOffset, request)
     if (end !== undefined) return { kind: 'diverging', ...end }
-    // The end of its log may be in memory only. The follower acknowledges what it has written as soon as it is accepted.
+    // The tail of the follower's log may be in memory only. The follower acknowledges its written
+    // offset as soon as it is accepted.
     const { flushedOffset } = request
     const progress = new FollowerProgress({
       nodeId,
@@ -202,126 +218,145 @@ export class PartitionLeader {
     })
     this.#joining.delete(this.#followers.get(nodeId) as FollowerProgress)
     this.#followers.set(nodeId, progress)
-    this.#absent.delete(nodeId)
-    this.#counted(progress, nowMs)
+    this.#disconnected.delete(nodeId)
+    this.#onFollowerProgress(progress, nowMs)
     return { kind: 'accepted', progress }
   }
 
-  /** Rule D8: ignores subscriptions that were replaced. True when the high watermark moved. */
-  acknowledged(progress: FollowerProgress, offsets: ReplicaOffsets, nowMs: number): boolean {
+  /** Rule D8: ignores replaced subscriptions. Returns true if the high watermark advanced. */
+  updateFollowerOffsets(
+    progress: FollowerProgress,
+    offsets: ReplicaOffsets,
+    nowMs: number,
+  ): boolean {
     if (this.#followers.get(progress.nodeId) !== progress) return false
-    progress.acknowledged(offsets, this.#end, nowMs)
-    return this.#counted(progress, nowMs)
+    progress.update(offsets, this.#end, nowMs)
+    return this.#onFollowerProgress(progress, nowMs)
   }
 
-  /** The stream of a subscription has ended. What it has acknowledged still counts. */
-  unsubscribed(progress: FollowerProgress): void {
-    progress.ended()
+  /** Called when a subscription's stream closes. Its acknowledged offsets remain valid. */
+  onUnsubscribed(progress: FollowerProgress): void {
+    progress.markEnded()
     this.#joining.delete(progress)
   }
 
-  /** A follower has not returned after its stream broke. It leaves the in-sync set, or acknowledgements would wait for it (rule D12). */
-  missing(nodeId: NodeId): void {
-    if (!this.#inSync.members.includes(nodeId)) return
-    this.#absent.add(nodeId)
+  /**
+   * Marks a follower that has not reconnected for removal from the ISR, so that it does not block
+   * acknowledgements (rule D12).
+   */
+  markDisconnected(nodeId: NodeId): void {
+    if (!this.#isr.members.includes(nodeId)) return
+    this.#disconnected.add(nodeId)
     if (this.#highWatermark < this.#logEndOffset) this.#isProposalDue = true
   }
 
-  /** Looks for members that are behind for too long. True when the high watermark moved. */
+  /** Checks for lagging ISR members. Returns true if the high watermark advanced. */
   tick(nowMs: number): boolean {
-    if (this.#inSync.members.some((id) => this.#isLagging(id, nowMs))) this.#isProposalDue = true
-    if (this.#inSync.isUnsettled) this.#isProposalDue = true
+    if (this.#isr.members.some((id) => this.#isLagging(id, nowMs))) this.#isProposalDue = true
+    if (this.#isr.hasUncommittedMembers) this.#isProposalDue = true
     for (const progress of this.#joining) {
       if (this.#hasLagged(progress, nowMs)) this.#joining.delete(progress)
     }
-    return this.#advance()
+    return this.#maybeAdvanceHighWatermark()
   }
 
-  /** Brokers have come or gone, so other followers may be eligible now. */
+  /** Re-evaluates ISR eligibility after a change of broker state. */
   brokersChanged(nowMs: number): boolean {
-    this.#considerAll(nowMs)
-    return this.#advance()
+    this.#reevaluateFollowers(nowMs)
+    return this.#maybeAdvanceHighWatermark()
   }
 
-  /** Takes over a registration from the metadata or from the answer to a proposal. True when the high watermark moved. */
-  adopt(registration: PartitionRegistration, nowMs: number): boolean {
-    assert(registration.leaderEpoch === this.leaderEpoch, 'Another epoch has another leader')
-    if (!this.#inSync.adopt(registration)) return false
+  /**
+   * Applies a registration from the metadata log or a proposal response. Returns true if the high
+   * watermark advanced.
+   */
+  updateRegistration(registration: PartitionRegistration, nowMs: number): boolean {
+    assert(
+      registration.leaderEpoch === this.leaderEpoch,
+      `Expected leader epoch ${this.leaderEpoch}, got ${registration.leaderEpoch}`,
+    )
+    if (!this.#isr.update(registration)) return false
     this.#registration = registration
     for (const [nodeId, progress] of this.#followers) {
       if (!registration.replicas.includes(nodeId)) this.#followers.delete(nodeId)
-      const isGone = !registration.replicas.includes(nodeId) || registration.isr.includes(nodeId)
-      if (isGone) this.#joining.delete(progress)
+      const isNoLongerJoining =
+        !registration.replicas.includes(nodeId) || registration.isr.includes(nodeId)
+      if (isNoLongerJoining) this.#joining.delete(progress)
     }
-    for (const id of this.#absent) if (!registration.isr.includes(id)) this.#absent.delete(id)
+    for (const id of this.#disconnected)
+      if (!registration.isr.includes(id)) this.#disconnected.delete(id)
     if (registration.isFlushed) this.#flushTarget = undefined
-    this.#considerAll(nowMs)
-    return this.#advance()
+    this.#reevaluateFollowers(nowMs)
+    return this.#maybeAdvanceHighWatermark()
   }
 
-  /** The topic has `naru.flush=ack` now. The partition counts as flushed once its whole log is. */
-  wantFlushed(): void {
+  /**
+   * Called when `naru.flush=ack` is set. The partition is marked as flushed once the ISR has
+   * flushed the existing log.
+   */
+  enableFlushOnAck(): void {
     if (this.#registration.isFlushed) return
     this.#flushTarget = this.#logEndOffset
-    this.#noteFlushed()
+    this.#maybeProposeFlushed()
   }
 
-  /** The topic no longer has `naru.flush=ack`. */
-  wantUnflushed(): void {
+  /** Called when `naru.flush=ack` is unset. */
+  disableFlushOnAck(): void {
     this.#flushTarget = undefined
   }
 
-  /** A proposal for the in-sync set, if it should change (rules D11, D12). */
+  /** The ISR change to propose, if any (rules D11, D12). */
   takeProposal(nowMs: number): IsrProposal | undefined {
     if (!this.isProposalDue) return undefined
     this.#isProposalDue = false
-    const { members } = this.#inSync
-    const staying = this.#staying(nowMs)
-    // A follower that would have to leave at once does not join, or it would join and leave for ever.
+    const { members } = this.#isr
+    const retained = this.#retainedMembers(nowMs)
+    // A lagging follower is not added; it would be removed again immediately and the ISR would
+    // flap.
     const joining = [...this.#followers.values()]
       .filter((progress) => !members.includes(progress.nodeId) && this.#mayJoin(progress))
       .map(({ nodeId }) => nodeId)
       .filter((id) => !this.#isLagging(id, nowMs))
-    return this.#inSync.propose([...staying, ...joining], this.#hasFlushed)
+    return this.#isr.propose([...retained, ...joining], this.#hasFlushed)
   }
 
-  /** The proposal was refused or not answered. The next one repeats or voids it. */
-  unanswered(proposal: IsrProposal): void {
-    if (this.#inSync.unanswered(proposal)) this.#isProposalDue = true
+  /** Called after a rejection or timeout. The next proposal repeats or fences this one. */
+  onProposalFailed(proposal: IsrProposal): void {
+    if (this.#isr.onProposalFailed(proposal)) this.#isProposalDue = true
   }
 
   /** Broker epoch of a follower that a proposal adds (KIP-903). */
   brokerEpochOf(nodeId: NodeId): bigint {
-    if (this.#inSync.members.includes(nodeId)) return -1n
+    if (this.#isr.members.includes(nodeId)) return -1n
     return this.#followers.get(nodeId)?.brokerEpoch ?? -1n
   }
 
-  /** Whether every replica follows. Then the recovery from an unclean election is over. */
+  /** Whether every replica has subscribed, which completes recovery from an unclean election. */
   get isRecovered(): boolean {
     const { replicas } = this.#registration
     return replicas.every((id) => id === this.#nodeId || this.#followers.has(id))
   }
 
-  /** The new start of the log for a deletion of records (KIP-107). -1 means the high watermark. */
+  /** The new log start offset for DeleteRecords (KIP-107). -1 means the high watermark. */
   deletionTarget(offset: bigint): bigint | KafkaError {
     const target = offset === -1n ? this.#highWatermark : offset
     if (target < 0n || target > this.#highWatermark) return kafkaErrors.OFFSET_OUT_OF_RANGE
     return target
   }
 
-  startMoved(offset: bigint): void {
+  advanceLogStartOffset(offset: bigint): void {
     if (offset > this.#logStartOffset) this.#logStartOffset = offset
     this.#assertOrder()
   }
 
-  /** Whether a client's idea of the leadership is ours. */
+  /** Validates the leader epoch of a client request (KIP-320). */
   checkEpoch(currentLeaderEpoch: number): KafkaError | undefined {
     return epochError(this.leaderEpoch, currentLeaderEpoch)
   }
 
   /**
-   * Rule D16: whether the follower has to begin anew at this log's start. That is also so when its last epoch is older than all in this
-   * log: then nothing tells whether the logs agree.
+   * Rule D16: whether the follower must restart at this log's start offset. This includes a
+   * follower whose last epoch predates the epoch cache, because divergence cannot be checked then.
    */
   #isBeforeStart({ lastEpoch, logEndOffset }: SubscriptionRequest, epochs: LeaderEpochs): boolean {
     if (logEndOffset < this.#logStartOffset) return true
@@ -329,19 +364,19 @@ export class PartitionLeader {
     return this.#logStartOffset > 0n && lastEpoch !== -1 && lastEpoch < first
   }
 
-  #counted(progress: FollowerProgress, nowMs: number): boolean {
-    if (!this.#inSync.members.includes(progress.nodeId)) this.#consider(progress, nowMs)
-    this.#noteFlushed()
-    return this.#advance()
+  #onFollowerProgress(progress: FollowerProgress, nowMs: number): boolean {
+    if (!this.#isr.members.includes(progress.nodeId)) this.#maybeExpandIsr(progress, nowMs)
+    this.#maybeProposeFlushed()
+    return this.#maybeAdvanceHighWatermark()
   }
 
-  /** Rule D9: needs `minIsr` members, and counts everybody who may be one. */
-  #advance(): boolean {
-    if (!this.hasEnoughInSync) return false
-    const isFlushed = this.#countsFlushed
-    const own = this.#ownOffsets
-    let target = isFlushed ? own.flushedOffset : own.logEndOffset
-    for (const id of this.#inSync.maximal) {
+  /** Rule D9: requires `minIsr` committed members, and waits for the maximal ISR. */
+  #maybeAdvanceHighWatermark(): boolean {
+    if (!this.hasMinIsr) return false
+    const isFlushed = this.#requiresFlush
+    const local = this.#localOffsets
+    let target = isFlushed ? local.flushedOffset : local.logEndOffset
+    for (const id of this.#isr.maximal) {
       if (id === this.#nodeId) continue
       const offset = this.#followers.get(id)?.offset(isFlushed) ?? 0n
       if (offset < target) target = offset
@@ -356,27 +391,27 @@ export class PartitionLeader {
     return true
   }
 
-  #considerAll(nowMs: number): void {
+  #reevaluateFollowers(nowMs: number): void {
     for (const progress of this.#followers.values()) {
-      if (!this.#inSync.members.includes(progress.nodeId)) this.#consider(progress, nowMs)
+      if (!this.#isr.members.includes(progress.nodeId)) this.#maybeExpandIsr(progress, nowMs)
     }
   }
 
-  #consider(progress: FollowerProgress, nowMs: number): void {
-    const isNear = this.#isEligible(progress) && !this.#hasLagged(progress, nowMs)
-    if (isNear) this.#joining.add(progress)
+  #maybeExpandIsr(progress: FollowerProgress, nowMs: number): void {
+    const isCatchingUp = this.#isEligible(progress) && !this.#hasLagged(progress, nowMs)
+    if (isCatchingUp) this.#joining.add(progress)
     else this.#joining.delete(progress)
     if (this.#mayJoin(progress)) this.#isProposalDue = true
   }
 
   /** Rule D11. */
   #mayJoin(progress: FollowerProgress): boolean {
-    const offset = progress.offset(this.#countsFlushed)
-    const isComplete = offset >= this.#highWatermark && offset >= this.epochStartOffset
-    return isComplete && this.#isEligible(progress)
+    const offset = progress.offset(this.#requiresFlush)
+    const isCaughtUp = offset >= this.#highWatermark && offset >= this.epochStartOffset
+    return isCaughtUp && this.#isEligible(progress)
   }
 
-  /** From the metadata, or from a subscription that was faster. */
+  /** The latest broker epoch, from the metadata or from a subscription that arrived ahead of it. */
   #newestEpochOf(nodeId: NodeId): bigint {
     const registered = this.#brokers.epochOf(nodeId) ?? 0n
     const subscribed = this.#followers.get(nodeId)?.brokerEpoch ?? 0n
@@ -388,64 +423,67 @@ export class PartitionLeader {
     return this.#brokers.isActive(nodeId) && this.#brokers.epochOf(nodeId) === brokerEpoch
   }
 
-  /** Members that are behind always leave. Those that are only absent leave if enough others remain. */
-  #staying(nowMs: number): NodeId[] {
-    const following = this.#inSync.members.filter((id) => !this.#isLagging(id, nowMs))
-    const present = following.filter((id) => !this.#absent.has(id))
-    return present.length >= this.#registration.minIsr ? present : following
+  /** Lagging members are always removed; disconnected members only if `minIsr` others remain. */
+  #retainedMembers(nowMs: number): NodeId[] {
+    const caughtUp = this.#isr.members.filter((id) => !this.#isLagging(id, nowMs))
+    const connected = caughtUp.filter((id) => !this.#disconnected.has(id))
+    return connected.length >= this.#registration.minIsr ? connected : caughtUp
   }
 
-  /** Members had everything when the epoch began. Of others nothing is known. */
+  /**
+   * ISR members count as caught up at the start of the epoch; other replicas as never caught up.
+   */
   #caughtUpMsOf(nodeId: NodeId): number {
-    const known = this.#followers.get(nodeId)?.caughtUpMs
-    if (known !== undefined) return known
-    return this.#inSync.members.includes(nodeId) ? this.#startedMs : Number.NEGATIVE_INFINITY
+    const caughtUpMs = this.#followers.get(nodeId)?.caughtUpMs
+    if (caughtUpMs !== undefined) return caughtUpMs
+    return this.#isr.members.includes(nodeId) ? this.#startedMs : Number.NEGATIVE_INFINITY
   }
 
   #isLagging(nodeId: NodeId, nowMs: number): boolean {
     if (nodeId === this.#nodeId) return false
     const progress = this.#followers.get(nodeId)
-    if (progress === undefined) return nowMs - this.#startedMs > this.#lagMsMax
+    if (progress === undefined) return nowMs - this.#startedMs > this.#maxLagMs
     return this.#hasLagged(progress, nowMs)
   }
 
   #hasLagged(progress: FollowerProgress, nowMs: number): boolean {
     progress.observe(this.#end, nowMs)
-    return progress.isLagging(this.#end, nowMs, this.#lagMsMax)
+    return progress.isLagging(this.#end, nowMs, this.#maxLagMs)
   }
 
   get #end(): LeaderEnd {
-    return { offset: this.#logEndOffset, isFlushed: this.#countsFlushed }
+    return { offset: this.#logEndOffset, isFlushed: this.#requiresFlush }
   }
 
   /**
-   * True as soon as it is wanted, before the controller knows: what is acknowledged after the proposal has to be flushed too, or the
-   * controller would rely on disks that lack it.
+   * True as soon as flushing is requested, before the controller commits the change. Records
+   * acknowledged after the proposal must be flushed too, because the controller assumes they are
+   * durable.
    */
-  get #countsFlushed(): boolean {
+  get #requiresFlush(): boolean {
     return this.#registration.isFlushed || this.#flushTarget !== undefined
   }
 
   get #hasFlushed(): boolean {
     const target = this.#flushTarget
-    if (target === undefined || this.#ownOffsets.flushedOffset < target) return false
-    return this.#inSync.members.every(
+    if (target === undefined || this.#localOffsets.flushedOffset < target) return false
+    return this.#isr.members.every(
       (id) => id === this.#nodeId || (this.#followers.get(id)?.flushedOffset ?? 0n) >= target,
     )
   }
 
-  #noteFlushed(): void {
+  #maybeProposeFlushed(): void {
     if (this.#flushTarget !== undefined && this.#hasFlushed) this.#isProposalDue = true
   }
 
   #assertOrder(): void {
     assert(
       this.#logStartOffset <= this.#highWatermark && this.#highWatermark <= this.#logEndOffset,
-      `Offsets are out of order: ${this.#logStartOffset}, ${this.#highWatermark}, ${this.#logEndOffset}`,
+      `Offsets are out of order: expected logStartOffset ${this.#logStartOffset} <= highWatermark ${this.#highWatermark} <= logEndOffset ${this.#logEndOffset}`,
     )
   }
 }
 
-function refused(error: KafkaError): SubscriptionAnswer {
-  return { kind: 'refused', error }
+function rejected(error: KafkaError): SubscriptionResult {
+  return { kind: 'rejected', error }
 }

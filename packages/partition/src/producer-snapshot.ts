@@ -1,11 +1,14 @@
 /**
- * The `.snapshot` file: Kafka's format, version 1. A version, a CRC-32C of what follows it, a count, then for each producer its
- * id, epoch, last sequence, last offset, offset delta, timestamp, coordinator epoch and first offset of an open transaction.
- * That is the last batch of each producer only. The batches before it follow, where Kafka reads no more: a producer that has several in
- * flight may repeat any of them to a leader that has just started, and has to hear that they are there.
+ * The producer `.snapshot` file in Kafka's format, version 1: version, CRC-32C of the remainder,
+ * count, then per producer its ID, epoch, last sequence, last offset, offset delta, timestamp,
+ * coordinator epoch and first offset of the open transaction.
+ *
+ * That covers only each producer's last batch. Earlier batches follow in a trailer that Kafka
+ * ignores: a producer may retry any in-flight batch against a restarted leader, which must
+ * recognize it as a duplicate.
  */
 import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
-import { type AppendedBatch, type ProducerEntry, rememberedBatches } from './producer-state.ts'
+import { type AppendedBatch, type ProducerEntry, retainedBatches } from './producer-state.ts'
 
 const version = 1
 const headerBytes = 6
@@ -13,7 +16,7 @@ const entryBytes = 46
 
 export function encodeProducerSnapshot(producers: Iterable<ProducerEntry>): Buffer {
   const body = new ByteWriter(64)
-  const earlier = new ByteWriter(64)
+  const trailer = new ByteWriter(64)
   let count = 0
   for (const entry of producers) {
     count++
@@ -26,34 +29,38 @@ export function encodeProducerSnapshot(producers: Iterable<ProducerEntry>): Buff
     body.int64(entry.lastTimestamp)
     body.int32(-1)
     body.int64(-1n)
-    writeBatches(earlier, entry.batches.slice(0, -1))
+    writeBatches(trailer, entry.batches.slice(0, -1))
   }
-  const head = Buffer.alloc(headerBytes + 4)
-  head.writeInt16BE(version, 0)
-  head.writeInt32BE(count, headerBytes)
-  const bytes = Buffer.concat([head, body.finish(), earlier.finish()])
+  const header = Buffer.alloc(headerBytes + 4)
+  header.writeInt16BE(version, 0)
+  header.writeInt32BE(count, headerBytes)
+  const bytes = Buffer.concat([header, body.finish(), trailer.finish()])
   bytes.writeUInt32BE(crc32c(bytes.subarray(headerBytes)), 2)
   return bytes
 }
 
-/** Throws DecodeError when the bytes are not an undamaged snapshot. */
+/** Throws DecodeError if the snapshot is corrupt. */
 export function decodeProducerSnapshot(bytes: Buffer): ProducerEntry[] {
   const reader = new ByteReader(bytes)
-  const found = reader.int16()
-  if (found !== version) throw new DecodeError(`Producer snapshot has version ${found}`)
+  const storedVersion = reader.int16()
+  if (storedVersion !== version)
+    throw new DecodeError(`Producer snapshot version must be ${version}, got ${storedVersion}`)
   if (reader.uint32() !== crc32c(bytes.subarray(headerBytes))) {
-    throw new DecodeError('The checksum of the producer snapshot is wrong')
+    throw new DecodeError('Producer snapshot checksum mismatch')
   }
   const count = reader.int32()
   if (count < 0 || count * entryBytes > reader.remaining) {
-    throw new DecodeError(`Producer snapshot does not hold ${count} producers`)
+    throw new DecodeError(
+      `Producer snapshot declares ${count} producers, but has ${reader.remaining} bytes left`,
+    )
   }
   const entries: ProducerEntry[] = []
   for (let i = 0; i < count; i++) entries.push(readEntry(reader))
-  // Kafka and earlier versions end here.
+  // Snapshots written by Kafka or by older versions have no trailer.
   if (reader.remaining === 0) return entries
   for (const entry of entries) entry.batches.unshift(...readBatches(reader))
-  if (reader.remaining > 0) throw new DecodeError('Something follows the producer snapshot')
+  if (reader.remaining > 0)
+    throw new DecodeError(`Producer snapshot has ${reader.remaining} unexpected trailing bytes`)
   return entries
 }
 
@@ -70,8 +77,10 @@ function writeBatches(writer: ByteWriter, batches: readonly AppendedBatch[]): vo
 
 function readBatches(reader: ByteReader): AppendedBatch[] {
   const count = reader.int8()
-  if (count < 0 || count >= rememberedBatches) {
-    throw new DecodeError(`A producer has ${count} earlier batches`)
+  if (count < 0 || count >= retainedBatches) {
+    throw new DecodeError(
+      `Batch count in the producer snapshot trailer must be in [0, ${retainedBatches}), got ${count}`,
+    )
   }
   return Array.from({ length: count }, () => ({
     baseSequence: reader.int32(),

@@ -20,26 +20,26 @@ function stateAfter(...sequences: number[]): ProducerState {
   return state
 }
 
-const errorOf = (verdict: ReturnType<ProducerState['check']>) =>
-  verdict.kind === 'refuse' ? verdict.error : verdict.kind
+const errorOf = (result: ReturnType<ProducerState['check']>) =>
+  result.kind === 'reject' ? result.error : result.kind
 
 describe('ProducerState.check()', () => {
-  it('takes the next sequence and refuses a gap (KIP-98)', () => {
+  it('accepts the next sequence and rejects a gap (KIP-98)', () => {
     const state = stateAfter(0, 1, 2)
     expect(errorOf(state.check(batch(3)))).toBe('append')
     expect(errorOf(state.check(batch(4)))).toBe(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
   })
 
-  it('answers a retry of one of the last five batches with its offset', () => {
+  it('returns the original offset for a retry of one of the last five batches', () => {
     const state = stateAfter(0, 1, 2, 3, 4, 5)
     for (const sequence of [1, 2, 3, 4, 5]) {
-      const verdict = state.check(batch(sequence))
-      expect(verdict.kind === 'duplicate' && verdict.of.baseOffset).toBe(BigInt(sequence))
+      const result = state.check(batch(sequence))
+      expect(result.kind === 'duplicate' && result.original.baseOffset).toBe(BigInt(sequence))
     }
     expect(errorOf(state.check(batch(0)))).toBe(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
   })
 
-  it('judges the epoch before the sequence (KIP-360)', () => {
+  it('validates the epoch before the sequence (KIP-360)', () => {
     const state = new ProducerState()
     state.append(batch(0, { producerEpoch: 3 }))
     expect(errorOf(state.check(batch(0, { producerEpoch: 2 })))).toBe(
@@ -51,7 +51,7 @@ describe('ProducerState.check()', () => {
     )
   })
 
-  it('takes any first sequence of a producer that it does not know', () => {
+  it('accepts any first sequence from an unknown producer', () => {
     expect(errorOf(new ProducerState().check(batch(500)))).toBe('append')
   })
 
@@ -64,7 +64,7 @@ describe('ProducerState.check()', () => {
     expect(errorOf(spanning.check(batch(1)))).toBe(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
   })
 
-  it('forgets producers that were silent for too long', () => {
+  it('expires idle producers', () => {
     const state = stateAfter(0)
     state.expire(100n, 98n)
     expect(state.size).toBe(0)
@@ -72,14 +72,14 @@ describe('ProducerState.check()', () => {
 })
 
 it('a log written through check() has each sequence once and in order, whatever is retried', () => {
-  const tries = fc.array(
+  const attempts = fc.array(
     fc.record({ sequence: fc.nat(12), count: fc.integer({ min: 1, max: 3 }) }),
     {
       maxLength: 60,
     },
   )
   fc.assert(
-    fc.property(tries, (list) => {
+    fc.property(attempts, (list) => {
       const state = new ProducerState()
       let end = 0
       for (const { sequence, count } of list) {
@@ -94,7 +94,7 @@ it('a log written through check() has each sequence once and in order, whatever 
   )
 })
 
-it('a snapshot brings back what each producer may repeat', () => {
+it('duplicate detection survives a snapshot round trip', () => {
   const state = stateAfter(0, 1, 2)
   const restored = new ProducerState()
   for (const entry of decodeProducerSnapshot(encodeProducerSnapshot(state.entries()))) {
@@ -105,7 +105,7 @@ it('a snapshot brings back what each producer may repeat', () => {
     expect(restored.check(batch(sequence)).kind).toBe('duplicate')
   }
   expect(restored.check(batch(3)).kind).toBe('append')
-  const damaged = encodeProducerSnapshot(state.entries())
-  damaged[12] = (damaged[12] as number) ^ 1
-  expect(() => decodeProducerSnapshot(damaged)).toThrow('checksum')
+  const corrupt = encodeProducerSnapshot(state.entries())
+  corrupt[12] = (corrupt[12] as number) ^ 1
+  expect(() => decodeProducerSnapshot(corrupt)).toThrow('checksum')
 })

@@ -1,14 +1,15 @@
 /**
- * The last batches of each idempotent producer of a partition (KIP-98). A repeated batch gets the offset of the first try; a gap or an old
- * epoch is refused. Follows from the batches in the log alone.
+ * The most recent batches of each idempotent producer of a partition (KIP-98). A duplicate gets its
+ * original offset; a sequence gap or stale epoch is rejected. The state is derived entirely from
+ * the log.
  */
 import { assert } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { type BatchHeader, noProducerId } from '@naru/records'
 import { isKeyed, KeyedBatches } from './keyed-batches.ts'
 
-/** Batches remembered for each producer: as many as a client may have in flight. */
-export const rememberedBatches = 5
+/** Batches retained per producer: the maximum that a client may have in flight. */
+export const retainedBatches = 5
 
 export interface AppendedBatch {
   readonly baseSequence: number
@@ -23,22 +24,22 @@ export interface ProducerEntry {
   epoch: number
   /** Oldest first. Empty after a new epoch until its first batch. */
   batches: AppendedBatch[]
-  /** Of the newest batch, in the wall clock of the records. */
+  /** Maximum record timestamp of the latest batch. */
   lastTimestamp: bigint
 }
 
-export type Verdict =
+export type SequenceCheck =
   | { kind: 'append' }
-  | { kind: 'duplicate'; of: AppendedBatch }
-  | { kind: 'refuse'; error: KafkaError; message: string }
+  | { kind: 'duplicate'; original: AppendedBatch }
+  | { kind: 'reject'; error: KafkaError; message: string }
 
-const append: Verdict = { kind: 'append' }
+const append: SequenceCheck = { kind: 'append' }
 
 export class ProducerState {
   readonly #producers = new Map<bigint, ProducerEntry>()
   readonly #keyed = new KeyedBatches()
 
-  /** Of producers that count their batches. */
+  /** Number of idempotent producers, excluding idempotency keys. */
   get size(): number {
     return this.#producers.size
   }
@@ -48,15 +49,15 @@ export class ProducerState {
     yield* this.#keyed.entries()
   }
 
-  /** Judges a new batch, by its epoch and then by its sequence (KIP-360). */
-  check(header: BatchHeader): Verdict {
+  /** Validates a batch's producer epoch, then its sequence (KIP-360). */
+  check(header: BatchHeader): SequenceCheck {
     if (header.producerId === noProducerId) return append
-    const entry = this.#of(header.producerId)
+    const entry = this.#lookup(header.producerId)
     // An unknown producer may begin with any sequence, as its older batches may have expired.
     if (entry === undefined) return append
     if (header.producerEpoch < entry.epoch) {
-      const epochs = `epoch ${header.producerEpoch}, the newest is ${entry.epoch}`
-      return refuse(
+      const epochs = `epoch ${header.producerEpoch}, expected >= ${entry.epoch}`
+      return reject(
         kafkaErrors.INVALID_PRODUCER_EPOCH,
         `Producer ${entry.producerId} has ${epochs}`,
       )
@@ -69,17 +70,17 @@ export class ProducerState {
     const duplicate = entry.batches.find(
       (batch) => batch.baseSequence === baseSequence && batch.lastSequence === lastSequence,
     )
-    if (duplicate !== undefined) return { kind: 'duplicate', of: duplicate }
+    if (duplicate !== undefined) return { kind: 'duplicate', original: duplicate }
     const expected = nextSequence(last.lastSequence)
     if (baseSequence === expected) return append
-    const message = `Sequence ${baseSequence} of producer ${entry.producerId} does not follow ${last.lastSequence}`
-    return refuse(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER, message)
+    const message = `Out of order sequence for producer ${entry.producerId}: expected ${expected}, got ${baseSequence}`
+    return reject(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER, message)
   }
 
-  /** Notes a batch of the log, after its append or during a replay. */
+  /** Records a batch after it is appended or replayed. */
   append(header: BatchHeader): void {
     if (header.producerId === noProducerId) return
-    let entry = this.#of(header.producerId)
+    let entry = this.#lookup(header.producerId)
     if (entry === undefined) {
       const { producerId, producerEpoch: epoch } = header
       entry = { producerId, epoch, batches: [], lastTimestamp: header.maxTimestamp }
@@ -97,16 +98,19 @@ export class ProducerState {
       lastOffset: header.lastOffset,
       timestamp: header.maxTimestamp,
     })
-    if (entry.batches.length > rememberedBatches) entry.batches.shift()
+    if (entry.batches.length > retainedBatches) entry.batches.shift()
   }
 
-  /** Puts back an entry of a snapshot. */
+  /** Restores an entry from a snapshot. */
   restore(entry: ProducerEntry): void {
-    assert(this.#of(entry.producerId) === undefined, `Producer ${entry.producerId} stands twice`)
+    assert(
+      this.#lookup(entry.producerId) === undefined,
+      `Duplicate producer ${entry.producerId} in snapshot`,
+    )
     this.#add(entry)
   }
 
-  /** Forgets producers that appended nothing for `expirationMs` (`producer.id.expiration.ms`). */
+  /** Removes producers that have been idle for `expirationMs` (`producer.id.expiration.ms`). */
   expire(nowMs: bigint, expirationMs: bigint): void {
     for (const [producerId, entry] of this.#producers) {
       if (nowMs - entry.lastTimestamp > expirationMs) this.#producers.delete(producerId)
@@ -119,7 +123,7 @@ export class ProducerState {
     this.#keyed.clear()
   }
 
-  #of(producerId: bigint): ProducerEntry | undefined {
+  #lookup(producerId: bigint): ProducerEntry | undefined {
     return isKeyed(producerId) ? this.#keyed.get(producerId) : this.#producers.get(producerId)
   }
 
@@ -129,16 +133,16 @@ export class ProducerState {
   }
 }
 
-function refuse(error: KafkaError, message: string): Verdict {
-  return { kind: 'refuse', error, message }
+function reject(error: KafkaError, message: string): SequenceCheck {
+  return { kind: 'reject', error, message }
 }
 
 /** A new epoch begins with sequence 0. */
-function checkFirst(header: BatchHeader): Verdict {
+function checkFirst(header: BatchHeader): SequenceCheck {
   if (header.baseSequence === 0) return append
   const { producerEpoch, baseSequence, producerId } = header
-  const message = `Epoch ${producerEpoch} of producer ${producerId} begins with sequence ${baseSequence}`
-  return refuse(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER, message)
+  const message = `Epoch ${producerEpoch} of producer ${producerId} must start at sequence 0, got ${baseSequence}`
+  return reject(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER, message)
 }
 
 /** Sequences wrap from 2147483647 to 0. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 
-/** Names one run of the kernel, also from within a container; empty where the system does not tell. */
+/** The kernel's boot id, which is also visible in containers. Empty if the platform has none. */
 export function bootId(): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()

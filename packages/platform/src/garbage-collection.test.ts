@@ -1,7 +1,10 @@
 import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 
-/** Runs `work`, and gives the number that it prints: with `end`, how many full collections there were since `begin`. */
+/**
+ * Runs `work` in a child process and returns the number it prints. `end()` prints the count of full
+ * GCs since `begin()`.
+ */
 function outputOf(work: string, isTuned: boolean): number {
   const program = `
     import { createConnection, createServer } from 'node:net'
@@ -20,7 +23,7 @@ function outputOf(work: string, isTuned: boolean): number {
   return Number(output.toString())
 }
 
-/** Sends 600 MB to itself, which comes in buffers that Node makes for each read. */
+/** Sends 600 MB over loopback; Node allocates a buffer for each read. */
 const receiving = `
   begin()
   const server = createServer((socket) => socket.resume()).listen(0, () => {
@@ -35,11 +38,14 @@ const receiving = `
   })
 `
 
-test('buffers that die young do not have the whole heap collected', () => {
+test('short-lived buffers trigger fewer full GCs', () => {
   expect(outputOf(receiving, true)).toBeLessThan(outputOf(receiving, false))
 }, 60_000)
 
-/** Keeps 200 MB, then makes 800 MB of what lives for a while: a heap that is small when it starts may not grow by a multiple of that. */
+/**
+ * Retains 200 MB, then allocates 800 MB of medium-lived objects. The growth factor chosen for the
+ * small initial heap must no longer apply.
+ */
 const aging = `
   const megabyte = () => new Array(1 << 17).fill(0.5)
   const kept = Array.from({ length: 200 }, megabyte)
@@ -54,11 +60,11 @@ const aging = `
   end(kept)
 `
 
-test('a large heap is collected before it is a multiple of what is alive', () => {
+test('a large heap is collected before it reaches a multiple of its live size', () => {
   expect(outputOf(aging, true)).toBeGreaterThan(0)
 }, 60_000)
 
-/** Lets go of 40 MB of buffers that have survived young collections, while others come and go. */
+/** Releases 40 MB of promoted buffers while short-lived allocation continues. */
 const released = `
   const megabyte = () => {
     for (let k = 0; k < 1_000; k++) new Array(128).fill(0.5)
@@ -79,55 +85,58 @@ test('buffers that have outlived young collections are collected', () => {
   expect(outputOf(released, true)).toBeGreaterThan(0)
 }, 60_000)
 
-/** Has 20 MB alive at a time, for long enough to survive young collections, and counts the largest size of their generation. */
-const waiting = `
+/** Keeps a 20 MB working set alive across young GCs and prints the peak young generation size. */
+const workingSet = `
   const { getHeapSpaceStatistics } = await import('node:v8')
   const recent = []
-  let most = 0
+  let peak = 0
   for (let i = 0; i < 400_000; i++) {
     recent[i % 20_000] = new Array(128).fill(0.5)
     if (i % 100 !== 0) continue
     await new Promise(setImmediate)
-    most = Math.max(most, getHeapSpaceStatistics().find((space) => space.space_name === 'new_space').space_size)
+    peak = Math.max(peak, getHeapSpaceStatistics().find((space) => space.space_name === 'new_space').space_size)
   }
-  console.log(Math.round(most / 2 ** 20))
+  console.log(Math.round(peak / 2 ** 20))
 `
 
-test('the young generation does not grow with what waits', () => {
-  expect(outputOf(waiting, false)).toBeGreaterThan(40)
-  expect(outputOf(waiting, true)).toBeLessThan(40)
+test('the young generation does not grow with the working set', () => {
+  expect(outputOf(workingSet, false)).toBeGreaterThan(40)
+  expect(outputOf(workingSet, true)).toBeLessThan(40)
 }, 60_000)
 
-/** Makes a quarter of a megabyte each millisecond and lets go of it, and gives the most that there was. */
-const dying = `
-  let most = 0
+/** Allocates a short-lived 256 KiB buffer every millisecond and prints peak external memory. */
+const shortLived = `
+  let peak = 0
   for (let i = 0; i < 1_500; i++) {
     Buffer.allocUnsafeSlow(256 << 10)
     await new Promise((resolve) => setTimeout(resolve, 1))
-    most = Math.max(most, process.memoryUsage().external)
+    peak = Math.max(peak, process.memoryUsage().external)
   }
-  console.log(Math.round(most / 2 ** 20))
+  console.log(Math.round(peak / 2 ** 20))
 `
 
-test('large buffers that die young do not pile up', () => {
-  expect(outputOf(dying, true)).toBeLessThan(90)
+test('large short-lived buffers do not accumulate', () => {
+  expect(outputOf(shortLived, true)).toBeLessThan(90)
 }, 60_000)
 
-/** The same, but each lives on for 12 MB of others, and through young collections: like batches that wait for a slow disk. */
-const lingering = `
-  // V8 does not collect a heap of less than 8 MB beside the other work. A broker has more.
+/**
+ * As above, but each buffer survives 12 MB of allocation and is promoted, like batches queued for a
+ * slow disk.
+ */
+const promoted = `
+  // V8 does not collect a heap of less than 8 MB incrementally. A broker has more.
   globalThis.kept = Array.from({ length: 20 }, () => new Array(1 << 17).fill(0.5))
   const recent = []
-  let most = 0
+  let peak = 0
   for (let i = 0; i < 1_000; i++) {
     recent[i % 48] = Buffer.allocUnsafeSlow(256 << 10)
     for (let k = 0; k < 800; k++) globalThis.garbage = new Array(128).fill(0.5)
     await new Promise((resolve) => setTimeout(resolve, 3))
-    most = Math.max(most, process.memoryUsage().external)
+    peak = Math.max(peak, process.memoryUsage().external)
   }
-  console.log(Math.round(most / 2 ** 20))
+  console.log(Math.round(peak / 2 ** 20))
 `
 
-test('buffers that die old do not pile up', () => {
-  expect(outputOf(lingering, true)).toBeLessThan(110)
+test('promoted buffers do not accumulate', () => {
+  expect(outputOf(promoted, true)).toBeLessThan(110)
 }, 60_000)

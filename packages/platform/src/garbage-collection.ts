@@ -10,14 +10,18 @@ import { runInNewContext } from 'node:vm'
 import { MemoryBudget, type MemoryUse } from './memory-budget.ts'
 
 /**
- * What may be allocated from one full collection to the next, buffers included. A broker that moves 300 MB/s makes 115 MB of buffers from
- * one young collection to the next. With less room than that V8 collects the whole heap several times a second, 40 ms each on two cores.
+ * Allocation allowed between full GCs, including buffers. At 300 MB/s a broker allocates 115 MB of
+ * buffers between young GCs. With less headroom, V8 runs several full GCs per second, at 40 ms each
+ * on two cores.
  */
 const headroomBytes = 256 << 20
-/** V8 doubles the young generation, up to 128 MB, whenever much waits for the disk, and seldom gives it back. */
-const youngBytesMax = 16 << 20
+/**
+ * V8 doubles the young generation, up to 128 MB, when many requests wait for the disk, and rarely
+ * shrinks it.
+ */
+const maxYoungBytes = 16 << 20
 
-/** How often a busy process counts its buffers. */
+/** How often a busy process samples its buffer usage. */
 const checkMs = 10
 
 /** See {@link keepTickShape}. */
@@ -28,35 +32,41 @@ interface CollectionEntry extends PerformanceEntry {
 }
 
 /**
- * For a process that moves bytes through short-lived buffers. V8 collects the whole heap whenever 32 MB of them were made since the last
- * time, dead or alive; a broker under load did so up to twenty times a second, and spent two thirds of its CPU on it. With this they count
- * like the heap itself: those that are dead already go with the young generation, which costs next to nothing.
+ * Tunes V8 for workloads with many short-lived buffers. By default, every 32 MB of buffer
+ * allocation triggers a full GC, which under load meant up to twenty per second and two thirds of
+ * the broker's CPU. With these flags, buffers count like heap memory, and cheap young GCs reclaim
+ * the dead ones.
  */
 export function collectForThroughput(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
-  // Else dead buffers count until a thread has freed them, and nobody knows how many have survived.
+  // With concurrent sweeping, dead buffers count until a background thread frees them, which hides
+  // the live size.
   setFlagsFromString('--no-concurrent-array-buffer-sweeping')
   keepTickShape()
-  const atStart = memoryUse()
-  const budget = new MemoryBudget(atStart)
-  adapt(atStart, false)
+  const initialUse = memoryUse()
+  const budget = new MemoryBudget(initialUse)
+  tuneFlags(initialUse, false)
   const observer = new PerformanceObserver((list) => {
     const entries = list.getEntries() as CollectionEntry[]
     const used = memoryUse()
-    budget.collected({ used, isFull: entries.some(isFull), atMs: performance.now() })
-    adapt(used, budget.isFullCollectionDue)
+    budget.onCollection({ used, isFull: entries.some(isFull), atMs: performance.now() })
+    tuneFlags(used, budget.isFullCollectionDue)
   })
   observer.observe({ entryTypes: ['gc'] })
   collectYoungWithin(budget)
 }
 
-/** V8 begins a young collection after so many objects, however large their buffers: of batches of 256 KB it let 150 MB wait, nearly all dead. */
+/**
+ * V8 triggers young GCs by heap allocation and ignores buffer sizes: with 256 KB batches, 150 MB of
+ * garbage accumulated.
+ */
 function collectYoungWithin(budget: MemoryBudget): void {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as (options: { type: 'minor' }) => void
   let dueMs = 0
   const check = () => {
-    // At the end of the next turn of the loop, without causing one. A timer would wake an idle process, or be late for a sudden load.
+    // An unref'd immediate runs only when the event loop is active anyway. A timer would wake an
+    // idle process, or fire too late for a burst.
     setImmediate(check).unref()
     const nowMs = performance.now()
     if (nowMs < dueMs) return
@@ -67,21 +77,23 @@ function collectYoungWithin(budget: MemoryBudget): void {
 }
 
 /**
- * Node makes an object for each `process.nextTick`, several for a request. When a full collection finds none of them alive, V8 forgets their
- * hidden class, and from then on each call takes 600 ns in place of 140. So one of them lives on.
+ * Node allocates an object per `process.nextTick`, several per request. If none survives a full GC,
+ * V8 drops their hidden class and each later call takes 600 ns instead of 140. Retaining one
+ * prevents that.
  */
 function keepTickShape(): void {
   process.nextTick(() => keptTicks.push(executionAsyncResource()))
 }
 
-/** After each collection. V8 reads these options whenever it needs them. */
-function adapt({ heap, buffers }: MemoryUse, isFullCollectionDue: boolean): void {
-  // A share of what is alive. Not only after full collections, since the heap may have grown much before the next one.
+/** Runs after each GC. V8 reads these flags dynamically. */
+function tuneFlags({ heap, buffers }: MemoryUse, isFullCollectionDue: boolean): void {
+  // Relative to the live size. Also updated after young GCs, since the heap may grow substantially
+  // between full GCs.
   const percent = Math.max(100, Math.round((100 * headroomBytes) / (heap + buffers)))
   setFlagsFromString(`--heap-growing-percent=${percent}`)
-  // With 1 V8 begins a full collection beside the other work as soon as a hundredth of the room is used, with 0 it decides itself.
+  // 1 starts incremental marking once 1% of the headroom is used; 0 restores V8's heuristic.
   setFlagsFromString(`--incremental-marking-soft-trigger=${isFullCollectionDue ? 1 : 0}`)
-  setFlagsFromString(`--semi-space-growth-factor=${youngBytes() < youngBytesMax ? 2 : 1}`)
+  setFlagsFromString(`--semi-space-growth-factor=${youngBytes() < maxYoungBytes ? 2 : 1}`)
 }
 
 function memoryUse(): MemoryUse {

@@ -1,7 +1,7 @@
 export { bootId } from './boot-id.ts'
-export { descriptorsMax } from './descriptors-max.ts'
 export { collectForThroughput } from './garbage-collection.ts'
 export { listenOn } from './listening.ts'
+export { maxDescriptors } from './max-descriptors.ts'
 export { MessageSocket } from './message-socket.ts'
 export { nodeFileSystem } from './node-file-system.ts'
 export { createPinoLogger } from './pino-logger.ts'

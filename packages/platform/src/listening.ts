@@ -1,13 +1,16 @@
 import type net from 'node:net'
 import { type Address, TransportError } from '@naru/base'
 
-/** Has a server of Node listen; port 0 picks a free one. Resolves with where it is, rejects with a TransportError. */
+/**
+ * Binds `server` (port 0 picks a free port). Resolves with the bound address or rejects with a
+ * TransportError.
+ */
 export function listenOn(server: net.Server, address: Address): Promise<Address> {
   return new Promise((resolve, reject) => {
     server.once('error', (error) => reject(transportError(error, address)))
     server.listen(address.port, address.host, () => {
       server.removeAllListeners('error')
-      // What fails later is a connection's matter.
+      // Later errors concern individual connections.
       server.on('error', () => {})
       const { address: host, port } = server.address() as net.AddressInfo
       resolve({ host, port })
@@ -20,5 +23,5 @@ export function transportError(
   { host, port }: Address,
 ): TransportError {
   const code = error.code ?? 'EIO'
-  return new TransportError(code, `Cannot use ${host}:${port}: ${code}`, error)
+  return new TransportError(code, `Socket error on ${host}:${port}: ${code}`, error)
 }

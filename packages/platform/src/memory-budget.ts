@@ -1,47 +1,56 @@
 /** Bytes in use. */
 export interface MemoryUse {
-  /** Without buffers. */
+  /** Excludes buffers. */
   readonly heap: number
   readonly buffers: number
 }
 
 export interface Collection {
-  /** What it has left. */
+  /** Memory in use after the collection. */
   readonly used: MemoryUse
   readonly isFull: boolean
   /** Monotonic. */
   readonly atMs: number
 }
 
-/** A quarter where the heap is large. */
+/** Heap growth that triggers a full GC, or 25% of the live heap if that is more. */
 const heapGrowthBytes = 8 << 20
-/** For all buffers, dead or alive, while those that are alive leave `roomBytesMin` of it. */
+/**
+ * Budget for live and dead buffers. Raised as needed to leave `minHeadroomBytes` above the live
+ * ones.
+ */
 const bufferBudgetBytes = 32 << 20
-const roomBytesMin = 16 << 20
+const minHeadroomBytes = 16 << 20
 /** Fewer new buffers are not worth a young collection. */
-const youngBytesMin = 6 << 20
-/** Young collections in quick succession would make all that is in flight old. They rest so long, but for so many new buffers. */
-const youngRestMs = 100
-const youngBytesMax = 32 << 20
-/** A full collection takes about a millisecond of CPU for a MiB of heap. Those for buffers rest ten times as long. */
-const fullRestMsPerByte = 10 / 2 ** 20
+const minYoungBytes = 6 << 20
+/**
+ * Back-to-back young GCs would promote all in-flight buffers, so they are spaced by this interval
+ * unless `maxYoungBytes` were allocated.
+ */
+const youngCooldownMs = 100
+const maxYoungBytes = 32 << 20
+/**
+ * A full GC costs about 1 ms of CPU per MiB of heap. Buffer-triggered ones are spaced by ten times
+ * that.
+ */
+const fullCooldownMsPerByte = 10 / 2 ** 20
 
 /**
- * Tells when to collect. The C library keeps the memory of freed buffers, so the most that there ever were is what the process holds from
- * then on. Hence one budget for young and old ones: when the disk is slow, batches outlive two young collections, and then stay until a full
- * one, long after they are written.
+ * Decides when to trigger GC. The C allocator retains freed memory, so peak buffer usage determines
+ * the RSS. One budget covers young and promoted buffers: with a slow disk, batches survive two
+ * young GCs and then linger until a full GC, long after they are written.
  */
 export class MemoryBudget {
-  /** At the end of the last full collection, or less: what is gone since then was not all alive. */
-  #alive: MemoryUse
+  /** Estimated live size: usage after the last full GC, lowered if later usage is less. */
+  #live: MemoryUse
   /** Buffers after the last collection. */
   #survivedBytes: number
   #collectedMs = 0
-  #fullRestsUntilMs = 0
+  #fullCooldownEndMs = 0
   #isFullDue = false
 
   constructor(used: MemoryUse) {
-    this.#alive = used
+    this.#live = used
     this.#survivedBytes = used.buffers
   }
 
@@ -50,24 +59,24 @@ export class MemoryBudget {
   }
 
   isYoungCollectionDue({ buffers }: MemoryUse, nowMs: number): boolean {
-    const newBytes = nowMs < this.#collectedMs + youngRestMs ? youngBytesMax : youngBytesMin
+    const newBytes = nowMs < this.#collectedMs + youngCooldownMs ? maxYoungBytes : minYoungBytes
     return buffers > Math.max(this.#limitBytes, this.#survivedBytes + newBytes)
   }
 
-  collected({ used, isFull, atMs }: Collection): void {
-    // What only one collection finds may just be in flight.
+  onCollection({ used, isFull, atMs }: Collection): void {
+    // Buffers that survived only one collection may just be in flight.
     const oldBytes = Math.min(this.#survivedBytes, used.buffers)
     this.#survivedBytes = used.buffers
     this.#collectedMs = atMs
-    const { heap, buffers } = isFull ? used : this.#alive
-    this.#alive = { heap, buffers: Math.min(buffers, used.buffers) }
-    if (isFull) this.#fullRestsUntilMs = atMs + heap * fullRestMsPerByte
+    const { heap, buffers } = isFull ? used : this.#live
+    this.#live = { heap, buffers: Math.min(buffers, used.buffers) }
+    if (isFull) this.#fullCooldownEndMs = atMs + heap * fullCooldownMsPerByte
     const hasHeapGrown = used.heap > heap + Math.max(heapGrowthBytes, heap / 4)
-    const isHalfOfRoomOld = oldBytes > (this.#alive.buffers + this.#limitBytes) / 2
-    this.#isFullDue = hasHeapGrown || (isHalfOfRoomOld && atMs >= this.#fullRestsUntilMs)
+    const isHeadroomHalfUsed = oldBytes > (this.#live.buffers + this.#limitBytes) / 2
+    this.#isFullDue = hasHeapGrown || (isHeadroomHalfUsed && atMs >= this.#fullCooldownEndMs)
   }
 
   get #limitBytes(): number {
-    return Math.max(bufferBudgetBytes, this.#alive.buffers + roomBytesMin)
+    return Math.max(bufferBudgetBytes, this.#live.buffers + minHeadroomBytes)
   }
 }

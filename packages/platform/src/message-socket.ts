@@ -2,10 +2,10 @@ import type { Address, ByteSocket, TransportError } from '@naru/base'
 
 type Events = Parameters<ByteSocket['handle']>[0]
 
-/** Either side of a call whose messages hold bytes, as gRPC has them. */
+/** Either side of a gRPC bidi stream whose messages carry raw bytes. */
 export interface ByteMessages {
   on(event: 'data', listener: (message: { readonly data: Buffer }) => void): unknown
-  write(message: { readonly data: Buffer }, onTaken: () => void): unknown
+  write(message: { readonly data: Buffer }, onFlushed: () => void): unknown
   end(): unknown
   pause(): unknown
   resume(): unknown
@@ -15,15 +15,18 @@ export interface MessageSocketOptions {
   readonly messages: ByteMessages
   readonly remote: Address
   readonly local: Address
-  /** Breaks the call off. */
+  /** Cancels the call. */
   reset(): void
 }
 
-/** Many a library takes no message above 4 MiB. */
-const messageBytesMax = 1 << 20
-const queuedBytesMax = 1 << 20
+/** Many gRPC libraries reject messages above 4 MiB by default. */
+const maxMessageBytes = 1 << 20
+const maxQueuedBytes = 1 << 20
 
-/** A stream of bytes over a stream of messages. Whoever has the call says when it is over: `closed`. */
+/**
+ * A byte stream over a message stream. The owner of the call must invoke `handleClose` when it
+ * ends.
+ */
 export class MessageSocket implements ByteSocket {
   readonly remote: Address
   readonly local: Address
@@ -51,15 +54,15 @@ export class MessageSocket implements ByteSocket {
     })
   }
 
-  write(buffers: readonly Uint8Array[], onTaken?: () => void): boolean {
+  write(buffers: readonly Uint8Array[], onFlushed?: () => void): boolean {
     if (this.#isClosed || this.#isEnding) return false
     const bytes = Buffer.concat(buffers)
-    if (bytes.length === 0) onTaken?.()
-    for (let at = 0; at < bytes.length; at += messageBytesMax) {
-      const end = at + messageBytesMax
-      this.#send(bytes.subarray(at, end), end >= bytes.length ? onTaken : undefined)
+    if (bytes.length === 0) onFlushed?.()
+    for (let position = 0; position < bytes.length; position += maxMessageBytes) {
+      const end = position + maxMessageBytes
+      this.#send(bytes.subarray(position, end), end >= bytes.length ? onFlushed : undefined)
     }
-    this.#needsDrain ||= this.#queuedBytes > queuedBytesMax
+    this.#needsDrain ||= this.#queuedBytes > maxQueuedBytes
     return !this.#needsDrain
   }
 
@@ -80,22 +83,22 @@ export class MessageSocket implements ByteSocket {
   reset(): void {
     if (this.#isClosed) return
     this.#options.reset()
-    this.closed(undefined)
+    this.handleClose(undefined)
   }
 
-  /** The call is over; only the first time counts. */
-  closed(error: TransportError | undefined): void {
+  /** Called when the call has ended. Idempotent. */
+  handleClose(error: TransportError | undefined): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    // Not at once: who resets a socket is not called back inside of that.
+    // Deferred to avoid re-entering the caller of `reset`.
     queueMicrotask(() => this.#events?.close(error))
   }
 
-  #send(data: Buffer, onTaken: (() => void) | undefined): void {
+  #send(data: Buffer, onFlushed: (() => void) | undefined): void {
     this.#queuedBytes += data.length
     this.#options.messages.write({ data }, () => {
       this.#queuedBytes -= data.length
-      onTaken?.()
+      onFlushed?.()
       if (!this.#needsDrain || this.#queuedBytes > 0 || this.#isClosed) return
       this.#needsDrain = false
       this.#events?.drain()

@@ -1,5 +1,5 @@
 /**
- * The disk port on Node's file descriptors. Descriptors and callbacks rather than `FileHandle`: its promises cost several times
+ * FileSystem on raw descriptors and callbacks. `FileHandle` promises cost several times as much as
  * the system call.
  */
 import fs from 'node:fs'
@@ -11,7 +11,7 @@ import { isFileLocked } from './file-locks.ts'
 const buffersPerWrite = 1024
 const { O_DIRECT = 0, O_DSYNC, O_RDONLY, O_RDWR, O_CREAT, O_EXCL } = fs.constants
 
-const flagsOf = {
+const openFlags = {
   read: O_RDONLY,
   update: O_RDWR,
   write: O_RDWR | O_CREAT,
@@ -25,12 +25,16 @@ function operate<T>(name: string, path: string, start: (done: Callback<T>) => vo
   return new Promise((resolve, reject) => {
     start((error, value) => {
       if (error === null || error === undefined) resolve(value)
-      else reject(mapped(error, name, path))
+      else reject(toFileSystemError(error, name, path))
     })
   })
 }
 
-function mapped(error: NodeJS.ErrnoException, operation: string, path: string): FileSystemError {
+function toFileSystemError(
+  error: NodeJS.ErrnoException,
+  operation: string,
+  path: string,
+): FileSystemError {
   return new FileSystemError(error.code ?? 'EIO', operation, path, error)
 }
 
@@ -49,7 +53,7 @@ async function ignoring<T>(
 
 export const nodeFileSystem: FileSystem = {
   async open(path, mode) {
-    const fd = await operate<number>('open', path, (done) => fs.open(path, flagsOf[mode], done))
+    const fd = await operate<number>('open', path, (done) => fs.open(path, openFlags[mode], done))
     return new NodeFile(fd, path)
   },
 
@@ -59,7 +63,7 @@ export const nodeFileSystem: FileSystem = {
     try {
       return new NodeDirectFile(await open(O_DIRECT), path)
     } catch (error) {
-      // tmpfs and some network file systems have no direct input/output.
+      // tmpfs and some network file systems do not support direct I/O.
       if (!(error instanceof FileSystemError) || error.code !== 'EINVAL') throw error
       return new NodeDirectFile(await open(0), path)
     }
@@ -137,7 +141,7 @@ export const nodeFileSystem: FileSystem = {
   readFile: async (path) => {
     const fd = await operate<number>('open', path, (done) => fs.open(path, O_RDONLY, done))
     try {
-      return await wholeFile(fd, path)
+      return await readAll(fd, path)
     } finally {
       fs.closeSync(fd)
     }
@@ -150,10 +154,11 @@ export const nodeFileSystem: FileSystem = {
 }
 
 /**
- * The size of an open file and its end as a reader need no disk: they are asked for at once, since a start reads a file for each of
- * thousands of partitions, and the way to another thread and back costs ten times the call.
+ * `fstat` and `close` of a read-only file do not touch the disk, so they run synchronously: startup
+ * reads a file for each of thousands of partitions, and a thread pool hop costs ten times as much
+ * as the call.
  */
-async function wholeFile(fd: number, path: string): Promise<Buffer> {
+async function readAll(fd: number, path: string): Promise<Buffer> {
   const content = Buffer.allocUnsafe(fs.fstatSync(fd).size)
   const size = await new NodeFile(fd, path).read(content, 0)
   return content.subarray(0, size)
@@ -191,34 +196,34 @@ class NodeFile implements File {
       }
       return filled
     } catch (error) {
-      throw mapped(error as NodeJS.ErrnoException, 'read', this.#path)
+      throw toFileSystemError(error as NodeJS.ErrnoException, 'read', this.#path)
     }
   }
 
   async write(buffers: readonly Uint8Array[], position: number): Promise<void> {
     let rest = buffers
-    let at = position
+    let cursor = position
     while (rest.length > 0) {
       const part = rest.slice(0, buffersPerWrite)
       const written = await operate<number>('write', this.#path, (done) =>
-        fs.writev(this.#fd, part, at, done),
+        fs.writev(this.#fd, part, cursor, done),
       )
       rest = unwritten(rest, written)
-      at += written
+      cursor += written
     }
   }
 
   writeSync(buffers: readonly Uint8Array[], position: number): void {
     try {
       let rest = buffers
-      let at = position
+      let cursor = position
       while (rest.length > 0) {
-        const written = fs.writevSync(this.#fd, rest.slice(0, buffersPerWrite), at)
+        const written = fs.writevSync(this.#fd, rest.slice(0, buffersPerWrite), cursor)
         rest = unwritten(rest, written)
-        at += written
+        cursor += written
       }
     } catch (error) {
-      throw mapped(error as NodeJS.ErrnoException, 'write', this.#path)
+      throw toFileSystemError(error as NodeJS.ErrnoException, 'write', this.#path)
     }
   }
 
@@ -255,7 +260,7 @@ class NodeDirectFile implements DirectFile {
     const written = await operate<number>('write', this.#path, (done) =>
       fs.write(this.#fd, buffer, 0, buffer.length, position, done),
     )
-    // A short direct write means a full or failing disk: a rest could not be written aligned.
+    // A short direct write indicates a full or failing disk, and the remainder may not be aligned.
     if (written !== buffer.length) throw new FileSystemError('EIO', 'write', this.#path)
     // On macOS O_DSYNC leaves data in the drive's cache. libuv's fdatasync issues F_FULLFSYNC.
     if (process.platform === 'darwin') await new NodeFile(this.#fd, this.#path).datasync()
@@ -266,7 +271,7 @@ class NodeDirectFile implements DirectFile {
   }
 }
 
-/** What remains of `buffers` after `written` bytes. */
+/** The remainder of `buffers` after `written` bytes. */
 function unwritten(buffers: readonly Uint8Array[], written: number): readonly Uint8Array[] {
   let skipped = written
   let index = 0

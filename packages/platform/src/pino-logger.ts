@@ -3,7 +3,7 @@ import type pino from 'pino'
 
 export interface PinoOptions {
   readonly level: string
-  /** For a person at a terminal; JSON lines otherwise. */
+  /** Human-readable output instead of JSON lines. */
   readonly isPretty: boolean
 }
 
@@ -11,8 +11,8 @@ export interface PinoOptions {
 const maxBufferedBytes = 1 << 20
 
 /**
- * Logs to standard output. Lines are written at once: the last one before an end is the one that matters. Pino is loaded here: what
- * only wants a socket of this package must not wait for it.
+ * Logs to stdout synchronously, so that the last line before a crash is not lost. Pino is imported
+ * lazily, so that other users of this package do not pay for loading it.
  */
 export async function createPinoLogger(options: PinoOptions): Promise<Logger> {
   const { pino } = await import('pino')
@@ -34,7 +34,7 @@ export async function createPinoLogger(options: PinoOptions): Promise<Logger> {
   return new PinoLogger(pino({ ...base, timestamp: pino.stdTimeFunctions.isoTime }, destination))
 }
 
-/** Loaded only when it is wanted: it takes as long to load as everything else of the logger. */
+/** Imported lazily: pino-pretty doubles the logger's load time. */
 async function prettyStream(output: pino.DestinationStream): Promise<pino.DestinationStream> {
   const { prettyFactory } = await import('pino-pretty')
   const format = prettyFactory({

@@ -3,13 +3,13 @@ import net from 'node:net'
 import { expect, it } from 'vitest'
 import { resetSocket } from './reset-socket.ts'
 
-/** More than the kernel takes from one who does not read. */
+/** Exceeds the kernel's socket buffers. */
 const unreadBytes = 50_000_000
 
 it.each<[string, (socket: net.Socket) => unknown]>([
-  ['as it is', () => {}],
-  ['in the moment in which it ends', (socket) => socket.end()],
-  ['while much is to be sent before its end', (socket) => socket.end(Buffer.alloc(unreadBytes))],
+  ['that is idle', () => {}],
+  ['that is shutting down', (socket) => socket.end()],
+  ['that is flushing data after end()', (socket) => socket.end(Buffer.alloc(unreadBytes))],
 ])('closes a connection %s', async (_, before) => {
   const server = net.createServer((socket) => socket.on('error', () => {}).pause())
   await once(server.listen(0, '127.0.0.1'), 'listening')

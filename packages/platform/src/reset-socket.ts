@@ -1,8 +1,9 @@
 import type { Socket } from 'node:net'
 
 /**
- * Breaks a connection, whatever is still to be sent. One that is shutting down at this moment cannot be reset (libuv answers EINVAL), and Node
- * would never close it, nor come to its own end; nothing is left to be sent then, so that closing it does the same.
+ * Aborts a connection, discarding unsent data. Resetting a socket during shutdown fails (libuv
+ * returns EINVAL) and leaks the handle, which keeps the process alive. Such a socket has no unsent
+ * data, so it is destroyed instead.
  */
 export function resetSocket(socket: Socket): void {
   const { writableEnded, writableLength, writableFinished } = socket

@@ -5,12 +5,12 @@ export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   setTimer(delayMs, callback) {
-    // Longer delays would fire at once: setTimeout counts in 31 bits.
+    // setTimeout fires immediately for delays that overflow int32.
     const timer = setTimeout(callback, Math.min(delayMs, 2 ** 31 - 1))
     timer.unref()
     return { cancel: () => clearTimeout(timer) }
   },
-  afterTurn(callback) {
+  setImmediate(callback) {
     setImmediate(callback)
   },
 }

@@ -1,23 +1,25 @@
 import { randomBytes } from 'node:crypto'
 import type { Random } from '@naru/base'
 
-const drawnBytes = 4_096
-let drawn = Buffer.alloc(0)
+const poolBytes = 4_096
+let pool = Buffer.alloc(0)
 let position = 0
 
-/** The kernel's randomness, drawn in advance: a call for a few bytes costs what one for thousands does. */
+/**
+ * Buffered cryptographic randomness: generating a few bytes costs as much as generating thousands.
+ */
 export const systemRandom: Random = {
-  uint32: () => take(4).readUInt32LE(0),
-  bytes: take,
+  uint32: () => nextBytes(4).readUInt32LE(0),
+  bytes: nextBytes,
 }
 
-/** Each byte is given once. */
-function take(length: number): Buffer {
-  if (position + length > drawn.length) {
-    drawn = randomBytes(Math.max(length, drawnBytes))
+/** Never returns the same range of the pool twice. */
+function nextBytes(length: number): Buffer {
+  if (position + length > pool.length) {
+    pool = randomBytes(Math.max(length, poolBytes))
     position = 0
   }
-  const taken = drawn.subarray(position, position + length)
+  const bytes = pool.subarray(position, position + length)
   position += length
-  return taken
+  return bytes
 }

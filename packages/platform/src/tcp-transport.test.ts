@@ -4,7 +4,7 @@ import type { ByteSocket } from '@naru/base'
 import { expect, it, vi } from 'vitest'
 import { tcpTransport } from './tcp-transport.ts'
 
-/** More than the kernel takes from one who does not read. */
+/** Exceeds the kernel's socket buffers. */
 const unreadBytes = 50_000_000
 
 async function pair(): Promise<{ socket: ByteSocket; reader: net.Socket; end(): void }> {
@@ -21,27 +21,27 @@ async function pair(): Promise<{ socket: ByteSocket; reader: net.Socket; end(): 
   return { socket, reader, end }
 }
 
-it('says that memory may be used again when all of a write is taken', async () => {
+it('calls onFlushed once the kernel has accepted the entire write', async () => {
   const { socket, reader, end } = await pair()
-  const taken: string[] = []
-  socket.write([Buffer.of(1), Buffer.of(2)], () => taken.push('small'))
-  socket.write([Buffer.of(3), Buffer.alloc(unreadBytes)], () => taken.push('large'))
-  await vi.waitFor(() => expect(taken).toEqual(['small']))
+  const flushed: string[] = []
+  socket.write([Buffer.of(1), Buffer.of(2)], () => flushed.push('small'))
+  socket.write([Buffer.of(3), Buffer.alloc(unreadBytes)], () => flushed.push('large'))
+  await vi.waitFor(() => expect(flushed).toEqual(['small']))
   expect(socket.queuedBytes).toBeGreaterThan(0)
   reader.resume()
-  await vi.waitFor(() => expect(taken).toEqual(['small', 'large']), 10_000)
+  await vi.waitFor(() => expect(flushed).toEqual(['small', 'large']), 10_000)
   end()
 })
 
-it('says nothing of what a connection that ends has not taken', async () => {
+it('does not call onFlushed if the connection closes first', async () => {
   const { socket, end } = await pair()
-  const taken = vi.fn()
-  socket.write([Buffer.alloc(unreadBytes)], taken)
+  const flushed = vi.fn()
+  socket.write([Buffer.alloc(unreadBytes)], flushed)
   const closed = new Promise<void>((resolve) => {
     socket.handle({ data() {}, drain() {}, close: () => resolve() })
   })
   socket.reset()
   await closed
-  expect(taken).not.toHaveBeenCalled()
+  expect(flushed).not.toHaveBeenCalled()
   end()
 })

@@ -39,7 +39,10 @@ export const tcpTransport: ByteTransport = {
         socket.destroy()
         const { host, port } = address
         reject(
-          new TransportError('ETIMEDOUT', `No connection to ${host}:${port} in ${timeoutMs} ms`),
+          new TransportError(
+            'ETIMEDOUT',
+            `Connection to ${host}:${port} timed out after ${timeoutMs} ms`,
+          ),
         )
       })
       socket.once('error', (error) => reject(transportError(error, address)))
@@ -64,7 +67,7 @@ class TcpSocket implements ByteSocket {
     const host = (socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '')
     this.remote = { host, port: socket.remotePort ?? 0 }
     this.local = { host: socket.localAddress ?? '', port: socket.localPort ?? 0 }
-    // An error before anybody listens must not end the process; `close` follows it.
+    // An error before `handle` is called must not crash the process; `close` follows it.
     socket.on('error', (error) => {
       this.#error = transportError(error, this.remote)
     })
@@ -80,19 +83,19 @@ class TcpSocket implements ByteSocket {
     this.#socket.on('close', () => events.close(this.#error))
   }
 
-  write(buffers: readonly Uint8Array[], onTaken?: () => void): boolean {
+  write(buffers: readonly Uint8Array[], onFlushed?: () => void): boolean {
     const socket = this.#socket
     if (socket.destroyed) return false
-    // With an error the kernel may not be done with them.
-    const written = (error?: Error | null) => (error ? undefined : onTaken?.())
+    // After an error, the kernel may still reference the buffers.
+    const onWritten = (error?: Error | null) => (error ? undefined : onFlushed?.())
     socket.cork()
-    let hasRoom = true
-    for (let at = 0; at < buffers.length; at++) {
-      const isLast = at === buffers.length - 1
-      hasRoom = socket.write(buffers[at] as Uint8Array, isLast ? written : undefined)
+    let isWritable = true
+    for (let index = 0; index < buffers.length; index++) {
+      const isLast = index === buffers.length - 1
+      isWritable = socket.write(buffers[index] as Uint8Array, isLast ? onWritten : undefined)
     }
     socket.uncork()
-    return hasRoom
+    return isWritable
   }
 
   pause(): void {
@@ -104,7 +107,7 @@ class TcpSocket implements ByteSocket {
   }
 
   end(): void {
-    // Not `end`: it would wait for the other side, who may never close.
+    // `socket.end()` would wait for the peer, which may never close.
     if (!this.#socket.writableEnded) this.#socket.destroySoon()
   }
 

@@ -7,9 +7,11 @@ export interface ApiDefinition<Q, R> {
   readonly name: string
   /** Lowest and highest version with a codec. */
   readonly versions: readonly [number, number]
-  /** Lowest version that is advertised where that differs: old clients look for it although it is refused. */
+  /**
+   * Lowest advertised version, if below the supported range. Old clients require it to be listed.
+   */
   readonly advertisedMin?: number
-  /** First version with compact lengths and tagged fields; undefined when none has. */
+  /** First version with compact lengths and tagged fields, if any. */
   readonly flexibleSince?: number
   readonly request: Type<Q>
   readonly response: Type<R>
@@ -54,7 +56,7 @@ export class Api<Q, R> {
     return flexibleSince !== undefined && version >= flexibleSince
   }
 
-  /** What follows the request is left alone: brokers have always done so, and clients came to lean on it. */
+  /** Ignores trailing bytes, as Kafka brokers do. Some clients rely on that. */
   decodeRequest(reader: ByteReader, version: number): Q {
     return this.#request(version).read(reader)
   }
@@ -64,7 +66,7 @@ export class Api<Q, R> {
   }
 
   decodeResponse(reader: ByteReader, version: number): R {
-    return whole(reader, this.#response(version))
+    return readExact(reader, this.#response(version))
   }
 
   encodeResponse(writer: ByteWriter, version: number, response: R): void {
@@ -89,9 +91,9 @@ export class Api<Q, R> {
   }
 }
 
-function whole<T>(reader: ByteReader, codec: Codec<T>): T {
+function readExact<T>(reader: ByteReader, codec: Codec<T>): T {
   const value = codec.read(reader)
-  if (reader.remaining > 0) throw new DecodeError(`${reader.remaining} bytes follow the message`)
+  if (reader.remaining > 0) throw new DecodeError(`Message has ${reader.remaining} trailing bytes`)
   return value
 }
 

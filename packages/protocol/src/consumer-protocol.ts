@@ -1,15 +1,15 @@
-// What members of classic groups with the protocol type `consumer` tell each other through their coordinator, which does not look inside.
-// Versions: 1 owned partitions (KIP-429); 2 generation (KIP-792); 3 rack (KIP-881).
+// The embedded protocol of classic groups with protocol type `consumer`. Versions: 1 owned
+// partitions (KIP-429); 2 generation (KIP-792); 3 rack (KIP-881).
 import * as s from './schema.ts'
 import { VersionedMessage } from './versioned-message.ts'
 
 const topicPartitions = s.array(s.struct({ topic: s.string, partitions: s.array(s.int32) }))
 
-/** What a member wants: its metadata in JoinGroup. */
+/** The member metadata in JoinGroup. */
 export const consumerSubscription = new VersionedMessage({
   name: 'ConsumerProtocolSubscription',
   versions: [0, 3],
-  isOpenEnded: true,
+  isForwardCompatible: true,
   isClientInput: true,
   type: s.struct({
     topics: s.array(s.string),
@@ -20,11 +20,11 @@ export const consumerSubscription = new VersionedMessage({
   }),
 })
 
-/** What a member gets: its assignment in SyncGroup. */
+/** The member assignment in SyncGroup. */
 export const consumerAssignment = new VersionedMessage({
   name: 'ConsumerProtocolAssignment',
   versions: [0, 3],
-  isOpenEnded: true,
+  isForwardCompatible: true,
   isClientInput: true,
   type: s.struct({ assignedPartitions: topicPartitions, userData: s.nullableBytes }),
 })

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import type { Api } from './api.ts'
 import { apis } from './apis/index.ts'
 
-const everyApi = Object.values(apis) as unknown as readonly Api<unknown, unknown>[]
+const allApis = Object.values(apis) as unknown as readonly Api<unknown, unknown>[]
 
 interface Decoder {
   readonly title: string
@@ -14,7 +14,7 @@ interface Decoder {
   readonly sample: Buffer
 }
 
-const decoders: readonly Decoder[] = everyApi.flatMap((api) => {
+const decoders: readonly Decoder[] = allApis.flatMap((api) => {
   const file = `${api.name.replaceAll(/([a-z])([A-Z])/g, '$1-$2').toLowerCase()}.txt`
   const lines = readFileSync(new URL(`../testdata/vectors/${file}`, import.meta.url), 'utf8')
   return lines
@@ -47,7 +47,7 @@ function decodes(decoder: Decoder, bytes: Uint8Array): boolean {
   }
 }
 
-test('every decoder gives a value or a DecodeError for any bytes', () => {
+test('every decoder returns a value or throws DecodeError for arbitrary bytes', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
       for (const decoder of decoders) decodes(decoder, bytes)
@@ -56,9 +56,9 @@ test('every decoder gives a value or a DecodeError for any bytes', () => {
   )
 })
 
-test('every decoder gives a value or a DecodeError for a message with bytes overwritten', () => {
+test('every decoder returns a value or throws DecodeError for a corrupted message', () => {
   const overwritten = fc.record({
-    at: fc.nat({ max: 2000 }),
+    position: fc.nat({ max: 2000 }),
     bytes: fc.oneof(
       fc.uint8Array({ minLength: 1, maxLength: 8 }),
       fc.constantFrom(...['ffffffff', '7fffffff', '80000000', 'ffffffff0f', '00'].map(fromHex)),
@@ -68,7 +68,7 @@ test('every decoder gives a value or a DecodeError for a message with bytes over
     fc.property(fc.array(overwritten, { minLength: 1, maxLength: 3 }), (changes) => {
       for (const decoder of decoders) {
         const message = Buffer.from(decoder.sample)
-        for (const { at, bytes } of changes) message.set(bytesThatFit(message, at, bytes))
+        for (const { position, bytes } of changes) message.set(overwrite(message, position, bytes))
         decodes(decoder, message)
       }
     }),
@@ -80,14 +80,14 @@ function fromHex(hex: string): Uint8Array {
   return Buffer.from(hex, 'hex')
 }
 
-function bytesThatFit(message: Buffer, at: number, bytes: Uint8Array): Uint8Array {
-  const from = at % message.length
+function overwrite(message: Buffer, position: number, bytes: Uint8Array): Uint8Array {
+  const from = position % message.length
   const changed = Buffer.from(message)
   changed.set(bytes.subarray(0, message.length - from), from)
   return changed
 }
 
-test('no decoder takes a message that is cut short', () => {
+test('every decoder rejects a truncated message', () => {
   for (const decoder of decoders) {
     for (let size = 0; size < decoder.sample.length; size += 1 + (size >> 4)) {
       expect(decodes(decoder, decoder.sample.subarray(0, size)), decoder.title).toBe(false)
@@ -105,9 +105,9 @@ describe('round trips', () => {
   const topicId = fc
     .uint8Array({ minLength: 16, maxLength: 16 })
     .map((id) => Buffer.from(id).toString('base64url'))
-  const few = { maxLength: 3 }
+  const shortArray = { maxLength: 3 }
 
-  test('a Produce request comes back as it was', () => {
+  test('Produce request', () => {
     const request = fc.record({
       transactionalId: nullableText,
       acks: int16,
@@ -116,9 +116,12 @@ describe('round trips', () => {
         fc.record({
           name: fc.constant(''),
           topicId,
-          partitionData: fc.array(fc.record({ index: int32, records: fc.option(bytes) }), few),
+          partitionData: fc.array(
+            fc.record({ index: int32, records: fc.option(bytes) }),
+            shortArray,
+          ),
         }),
-        few,
+        shortArray,
       ),
     })
     fc.assert(
@@ -131,7 +134,7 @@ describe('round trips', () => {
     )
   })
 
-  test('a CreateTopics request comes back as it was in every version', () => {
+  test('CreateTopics request, in every version', () => {
     const request = fc.record({
       topics: fc.array(
         fc.record({
@@ -139,12 +142,12 @@ describe('round trips', () => {
           numPartitions: int32,
           replicationFactor: int16,
           assignments: fc.array(
-            fc.record({ partitionIndex: int32, brokerIds: fc.array(int32, few) }),
-            few,
+            fc.record({ partitionIndex: int32, brokerIds: fc.array(int32, shortArray) }),
+            shortArray,
           ),
-          configs: fc.array(fc.record({ name: text, value: nullableText }), few),
+          configs: fc.array(fc.record({ name: text, value: nullableText }), shortArray),
         }),
-        few,
+        shortArray,
       ),
       timeoutMs: int32,
       validateOnly: fc.boolean(),
@@ -159,7 +162,7 @@ describe('round trips', () => {
     )
   })
 
-  test('an InitProducerId response comes back as it was in every version', () => {
+  test('InitProducerId response, in every version', () => {
     const response = fc.record({
       throttleTimeMs: int32,
       errorCode: int16,

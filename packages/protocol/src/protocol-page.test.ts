@@ -12,6 +12,6 @@ test('protocolPage() has a row for every API in the order of the keys', () => {
       .map((api) => api.key)
       .sort((a, b) => a - b),
   )
-  expect(rows[0]).toBe('| 0 | Produce | 0-13 (0 to 2 are refused) | 9+ |')
+  expect(rows[0]).toBe('| 0 | Produce | 0-13 (0 to 2 are rejected) | 9+ |')
   expect(rows[1]).toBe('| 1 | Fetch | 4-18 | 12+ |')
 })

@@ -24,7 +24,7 @@ test.each([
 })
 
 test.each(['', '00', 'fffe', '0005616263', '7fff'])(
-  'readRequestHeader() refuses a client id that is cut off or negative: %s',
+  'readRequestHeader() rejects a truncated client id or a negative length: %s',
   (hex) => {
     const reader = new ByteReader(Buffer.from(start + hex, 'hex'))
     expect(() => readRequestHeader(reader)).toThrow(DecodeError)
@@ -37,7 +37,7 @@ test('skipHeaderTags() leaves the reader at the body', () => {
   expect(reader.int8()).toBe(0x63)
 })
 
-test('skipHeaderTags() refuses tags that are cut off', () => {
+test('skipHeaderTags() rejects truncated tags', () => {
   for (const hex of ['', '01', '0105', '010502', '01050201', 'ffffffff0f']) {
     expect(() => skipHeaderTags(new ByteReader(Buffer.from(hex, 'hex')))).toThrow(DecodeError)
   }
@@ -53,16 +53,16 @@ test('writeRequestHeader() ends flexible versions with an empty tag section (KIP
   expect(hexOf(8)).toBe('00030008fffffff90002c3bc')
 })
 
-test('skipHeaderTags() tells whether the answer is wanted in whatever order', () => {
+test('skipHeaderTags() reports whether the response may be sent out of order', () => {
   const isUnordered = (header: { isUnordered?: boolean }) => {
     const writer = new ByteWriter()
     const rest = { apiVersion: 12, correlationId: 1, clientId: 'a' }
     writeRequestHeader(writer, apis.metadata, { ...rest, ...header })
     const reader = new ByteReader(writer.finish())
     readRequestHeader(reader)
-    const given = skipHeaderTags(reader)
+    const result = skipHeaderTags(reader)
     expect(reader.remaining).toBe(0)
-    return given
+    return result
   }
   expect(isUnordered({ isUnordered: true })).toBe(true)
   expect(isUnordered({})).toBe(false)

@@ -4,7 +4,10 @@ import { BoundedReader } from './bounded-reader.ts'
 import { readClientString } from './schema.ts'
 
 const apiVersionsKey = 18
-/** A field that only brokers of Naru know: the answer may overtake others, and holds up none. Everybody else skips it, and answers in order. */
+/**
+ * A Naru extension: the response may be sent out of order and does not block later responses. Other
+ * brokers skip the tag and respond in order.
+ */
 const unorderedTag = 0x6e61
 
 export interface RequestHeader {
@@ -14,26 +17,26 @@ export interface RequestHeader {
   readonly clientId: string | null
 }
 
-/** The part that every version has; what follows depends on whether the API's version is flexible. */
+/** Reads the fields common to all header versions. Tagged fields follow in flexible versions. */
 export function readRequestHeader(reader: ByteReader): RequestHeader {
   const apiKey = reader.int16()
   const apiVersion = reader.int16()
   const correlationId = reader.int32()
   // An int16 length even in flexible versions (KIP-482): old brokers must be able to read it.
   const length = reader.int16()
-  if (length < -1) throw new DecodeError(`Client id of ${length} bytes`)
+  if (length < -1) throw new DecodeError(`Client id length must be >= -1, got ${length}`)
   const clientId = length < 0 ? null : readClientString(reader, length)
   return { apiKey, apiVersion, correlationId, clientId }
 }
 
-/** Moves past the tagged fields of header version 2; gives whether the answer is wanted as soon as it is there, in whatever order. */
+/** Skips the tagged fields of header v2. Returns whether the response may be sent out of order. */
 export function skipHeaderTags(reader: ByteReader): boolean {
   let isUnordered = false
   const count = reader.unsignedVarint()
   BoundedReader.countElements(reader, count)
   for (let i = 0; i < count; i++) {
     if (reader.unsignedVarint() === unorderedTag) isUnordered = true
-    reader.take(reader.unsignedVarint())
+    reader.advance(reader.unsignedVarint())
   }
   return isUnordered
 }
@@ -53,11 +56,14 @@ export function writeRequestHeader<Q, R>(
     writer.unsignedVarint(1)
     writer.unsignedVarint(unorderedTag)
   }
-  // Of no fields, or of no bytes in the one that there is.
+  // Either the tag count, or the size of the unordered tag's empty payload.
   writer.unsignedVarint(0)
 }
 
-/** Whether the response header ends with tagged fields. ApiVersions never has them: its client may not know the version yet. */
+/**
+ * Whether the response header has tagged fields. ApiVersions never does, because the client must
+ * parse it before versions are negotiated.
+ */
 export function hasResponseHeaderTags<Q, R>(api: Api<Q, R>, version: number): boolean {
   return api.key !== apiVersionsKey && api.isFlexible(version)
 }

@@ -49,7 +49,7 @@ describe('lengths', () => {
     [s.nullableString, 'fffe', 'ffffffff1f'],
     [s.nullableArray(s.int8), '80000000', 'ffffffff0f'],
   ] as [s.Type<unknown>, string, string][])(
-    'read() refuses null where it is not allowed, and lengths below it: %#',
+    'read() rejects null in non-nullable types and invalid lengths: %#',
     (type, plain, compact) => {
       expect(() => decoded(type, classic, plain)).toThrow(DecodeError)
       expect(() => decoded(type, flexible, compact)).toThrow(DecodeError)
@@ -58,7 +58,7 @@ describe('lengths', () => {
 })
 
 describe('array()', () => {
-  test('read() refuses a count beyond the bytes that remain before it reads an element', () => {
+  test('read() rejects a count above the remaining bytes before reading any element', () => {
     let reads = 0
     const counting: s.Type<number> = {
       resolve: () => ({ read: (reader) => ++reads + reader.int8(), write: () => undefined }),
@@ -77,22 +77,22 @@ describe('struct()', () => {
     big: s.tagged(9, 3, s.int64, -1n),
     peer: s.taggedOptional(1, 2, s.struct({ port: s.int16 })),
   })
-  const nothing = { id: 5, first: [], second: 'none', big: -1n, peer: null }
+  const defaults = { id: 5, first: [], second: 'none', big: -1n, peer: null }
 
-  test('write() leaves tagged fields with their default value out', () => {
-    expect(encoded(type, flexible, nothing)).toBe('0000000500')
-    expect(decoded(type, flexible, '0000000500')).toEqual(nothing)
+  test('write() omits tagged fields that have their default value', () => {
+    expect(encoded(type, flexible, defaults)).toBe('0000000500')
+    expect(decoded(type, flexible, '0000000500')).toEqual(defaults)
   })
 
-  test('write() puts tagged fields in ascending order whatever the order of declaration', () => {
-    const value = { ...nothing, second: 'x', first: [4], peer: { port: 80 } }
+  test('write() sorts tagged fields by tag regardless of declaration order', () => {
+    const value = { ...defaults, second: 'x', first: [4], peer: { port: 80 } }
     const hex = `00000005 03 00020204 0103005000 03020278`.replaceAll(' ', '')
     expect(encoded(type, flexible, value)).toBe(hex)
     expect(decoded(type, flexible, hex)).toEqual(value)
   })
 
-  test('write() leaves tagged fields out of versions before theirs and of versions that are not flexible', () => {
-    const value = { ...nothing, big: 8n, second: 'x' }
+  test('write() omits tagged fields in earlier and non-flexible versions', () => {
+    const value = { ...defaults, big: 8n, second: 'x' }
     expect(encoded(type, flexible, value)).toBe('000000050103020278')
     expect(encoded(type, classic, value)).toBe('00000005')
     expect(encoded(type, { version: 3, isFlexible: true }, value)).toBe(
@@ -100,24 +100,24 @@ describe('struct()', () => {
     )
   })
 
-  test('read() takes a tagged field of a later version for unknown', () => {
+  test('read() treats a tagged field of a later version as unknown', () => {
     expect(decoded(type, flexible, `0000000501 0908 0000000000000008`.replaceAll(' ', ''))).toEqual(
-      nothing,
+      defaults,
     )
   })
 
   test.each([
     ['descending tags', '0000000502 0302 0278 0002 0204'],
-    ['the same tag twice', '0000000502 0302 0278 0302 0278'],
+    ['a duplicate tag', '0000000502 0302 0278 0302 0278'],
     ['a size larger than the field', '0000000501 0303 027800'],
     ['a size smaller than the field', '0000000501 0301 0278'],
-    ['an unknown tag that is cut off', '0000000501 6305 0000'],
-    ['fewer tags than announced', '0000000502 0302 0278'],
-  ])('read() refuses %s', (_what, hex) => {
+    ['a truncated unknown tag', '0000000501 6305 0000'],
+    ['fewer tags than declared', '0000000502 0302 0278'],
+  ])('read() rejects %s', (_title, hex) => {
     expect(() => decoded(type, flexible, hex.replaceAll(' ', ''))).toThrow(DecodeError)
   })
 
-  test('read() gives absent fields a value that nobody can change for everybody', () => {
+  test('read() returns frozen defaults for absent fields', () => {
     const value = decoded(type, flexible, '0000000500')
     expect(() => value.first.push(1)).toThrow(TypeError)
   })
@@ -141,7 +141,7 @@ describe('struct()', () => {
 })
 
 describe('nullableSince()', () => {
-  test('read() refuses null before the version', () => {
+  test('read() rejects null in earlier versions', () => {
     const type = s.nullableSince(2, s.nullableString)
     expect(() => decoded(type, classic, 'ffff')).toThrow(DecodeError)
     expect(decoded(type, { version: 2, isFlexible: false }, 'ffff')).toBeNull()
@@ -149,7 +149,7 @@ describe('nullableSince()', () => {
 })
 
 describe('nullableStruct()', () => {
-  test('is a byte, then the struct when there is one', () => {
+  test('encodes a presence byte followed by the struct', () => {
     const type = s.nullableStruct(s.struct({ a: s.int8 }))
     expect(encoded(type, flexible, null)).toBe('ff')
     expect(encoded(type, flexible, { a: 5 })).toBe('010500')
@@ -175,13 +175,13 @@ describe('scalars', () => {
     expect(decoded(type, classic, hex)).toEqual(value)
   })
 
-  test('boolean takes every byte but zero for true', () => {
+  test('boolean decodes any nonzero byte as true', () => {
     expect(decoded(s.boolean, classic, '02')).toBe(true)
     expect(decoded(s.boolean, classic, 'ff')).toBe(true)
     expect(decoded(s.boolean, classic, '00')).toBe(false)
   })
 
-  test('uuid write() stops a text that is not a topic id', () => {
+  test('uuid write() rejects an invalid topic id', () => {
     expect(() => encoded(s.uuid, classic, 'orders')).toThrow('not 16 bytes')
   })
 

@@ -1,6 +1,7 @@
 /**
- * The Kafka wire format as data. A type is declared once for all versions of an API and resolved per version into a codec, so
- * that decoding meets no version checks. Flexible versions (KIP-482) use compact lengths and tagged fields.
+ * Declarative schemas for the Kafka wire format. A type is declared once for all versions of an API
+ * and resolved into one codec per version, so decoding needs no version checks. Flexible versions
+ * (KIP-482) use compact lengths and tagged fields.
  */
 import { assert, type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
 import { maxStringBytes, type TopicId, topicIdFromBytes, topicIdToBytes } from '@naru/model'
@@ -29,7 +30,7 @@ export interface Version {
   readonly isClientInput?: boolean
 }
 
-/** `resolve` gives the codec of one version, or what to take for the value where the version does not carry it. */
+/** `resolve` returns a version's codec, or the default value if that version lacks the field. */
 export interface Type<T> {
   resolve(version: Version): Codec<T> | { readonly absent: T }
   /** Set for a tagged field. */
@@ -39,32 +40,41 @@ export interface Type<T> {
 /** The TypeScript type of a wire type's values. */
 export type ValueOf<Y> = Y extends Type<infer T> ? T : never
 
-function plain<T>(kind: Scalar, { read, write }: Codec<T>): Type<T> {
+function scalar<T>(kind: Scalar, { read, write }: Codec<T>): Type<T> {
   const codec = { shape: { kind }, read, write }
   return { resolve: () => codec }
 }
 
-export const int8 = plain<number>('int8', { read: (r) => r.int8(), write: (w, v) => w.int8(v) })
-export const int16 = plain<number>('int16', { read: (r) => r.int16(), write: (w, v) => w.int16(v) })
-export const uint16 = plain<number>('uint16', {
+export const int8 = scalar<number>('int8', { read: (r) => r.int8(), write: (w, v) => w.int8(v) })
+export const int16 = scalar<number>('int16', {
+  read: (r) => r.int16(),
+  write: (w, v) => w.int16(v),
+})
+export const uint16 = scalar<number>('uint16', {
   read: (r) => r.uint16(),
   write: (w, v) => w.uint16(v),
 })
-export const int32 = plain<number>('int32', { read: (r) => r.int32(), write: (w, v) => w.int32(v) })
-export const uint32 = plain<number>('uint32', {
+export const int32 = scalar<number>('int32', {
+  read: (r) => r.int32(),
+  write: (w, v) => w.int32(v),
+})
+export const uint32 = scalar<number>('uint32', {
   read: (r) => r.uint32(),
   write: (w, v) => w.uint32(v),
 })
-export const int64 = plain<bigint>('int64', { read: (r) => r.int64(), write: (w, v) => w.int64(v) })
-export const float64 = plain<number>('float64', {
+export const int64 = scalar<bigint>('int64', {
+  read: (r) => r.int64(),
+  write: (w, v) => w.int64(v),
+})
+export const float64 = scalar<number>('float64', {
   read: (r) => r.float64(),
   write: (w, v) => w.float64(v),
 })
-export const boolean = plain<boolean>('boolean', {
+export const boolean = scalar<boolean>('boolean', {
   read: (r) => r.int8() !== 0,
   write: (w, v) => w.int8(v ? 1 : 0),
 })
-export const uuid = plain<TopicId>('uuid', {
+export const uuid = scalar<TopicId>('uuid', {
   read: (r) => topicIdFromBytes(r.bytes(16)),
   write(w, v) {
     const id = topicIdToBytes(v)
@@ -73,14 +83,14 @@ export const uuid = plain<TopicId>('uuid', {
   },
 })
 
-/** Length of a value that may be null: -1 for null. Compact lengths are one more than the size, zero for null. */
+/** Returns -1 for null. Compact lengths are encoded as size + 1, with 0 for null. */
 function readLength(reader: ByteReader, isFlexible: boolean, isShort: boolean): number {
   const length = isFlexible
     ? reader.unsignedVarint() - 1
     : isShort
       ? reader.int16()
       : reader.int32()
-  if (length < -1) throw new DecodeError(`Length ${length} is negative`)
+  if (length < -1) throw new DecodeError(`Length must be >= -1, got ${length}`)
   return length
 }
 
@@ -132,7 +142,7 @@ const maxErrorMessageLength = 2_048
 /** Truncated when written: a message may quote client input that fills a string on its own. */
 export const errorMessage: Type<string | null> = {
   resolve(version) {
-    const codec = present(nullableString, version)
+    const codec = requireCodec(nullableString, version)
     return {
       ...codec,
       write: (writer, value) => codec.write(writer, value?.slice(0, maxErrorMessageLength) ?? null),
@@ -154,24 +164,27 @@ export const nullableBytes: Type<Buffer | null> = {
   }),
 }
 
-/** Record batches as they lie in the log. */
+/** Record batches in their on-disk format. */
 export const records = nullableBytes
 
 export const string: Type<string> = notNull(nullableString)
 export const bytes: Type<Buffer> = notNull(nullableBytes)
 
-export function nullableArray<T>(of: Type<T>): Type<T[] | null> {
+export function nullableArray<T>(inner: Type<T>): Type<T[] | null> {
   return {
     resolve(version) {
       const { isFlexible } = version
-      const element = present(of, version)
+      const element = requireCodec(inner, version)
       return {
         shape: { kind: 'array', element, isNullable: true },
         read(reader) {
           const length = readLength(reader, isFlexible, false)
           if (length < 0) return null
-          // Every element takes at least a byte: a count beyond that would only allocate.
-          if (length > reader.remaining) throw new DecodeError(`Array of ${length} is cut off`)
+          // Every element takes at least one byte, so reject a larger count before allocating.
+          if (length > reader.remaining)
+            throw new DecodeError(
+              `Array of ${length} elements exceeds the ${reader.remaining} remaining bytes`,
+            )
           BoundedReader.countElements(reader, length)
           const values: T[] = []
           for (let i = 0; i < length; i++) values.push(element.read(reader))
@@ -186,19 +199,19 @@ export function nullableArray<T>(of: Type<T>): Type<T[] | null> {
   }
 }
 
-export function array<T>(of: Type<T>): Type<T[]> {
-  return notNull(nullableArray(of))
+export function array<T>(inner: Type<T>): Type<T[]> {
+  return notNull(nullableArray(inner))
 }
 
 function notNull<T>(type: Type<T | null>): Type<T> {
   return {
     resolve(version) {
-      const codec = present(type, version)
+      const codec = requireCodec(type, version)
       return {
         shape: codec.shape && { ...codec.shape, isNullable: false },
         read(reader) {
           const value = codec.read(reader)
-          if (value === null) throw new DecodeError('Null where a value must be')
+          if (value === null) throw new DecodeError('Non-nullable field was serialized as null')
           return value
         },
         write: (writer, value) => codec.write(writer, value),
@@ -215,18 +228,18 @@ export function nullableSince<T>(from: number, type: Type<T | null>): Type<T | n
 
 /** The field exists from version `from` on; before, its value is `absent`. */
 export function since<T>(from: number, type: Type<T>, absent: T): Type<T> {
-  frozen(absent)
+  freezeDefault(absent)
   return { resolve: (version) => (version.version >= from ? type.resolve(version) : { absent }) }
 }
 
 /** The field exists up to version `to`. */
 export function until<T>(to: number, type: Type<T>, absent: T): Type<T> {
-  frozen(absent)
+  freezeDefault(absent)
   return { resolve: (version) => (version.version <= to ? type.resolve(version) : { absent }) }
 }
 
-/** All messages share the value of an absent field: nobody may write to it. */
-function frozen(absent: unknown): void {
+/** Default values are shared between messages and must be immutable. */
+function freezeDefault(absent: unknown): void {
   if (Array.isArray(absent)) Object.freeze(absent)
 }
 
@@ -235,21 +248,21 @@ export function between<T>(from: number, to: number, type: Type<T>, absent: T): 
   return since(from, until(to, type, absent), absent)
 }
 
-/** A tagged field whose value is null when it is not there: for structs, which have no default value. */
+/** A tagged field that decodes as null when absent. Used for structs, which have no default. */
 export function taggedOptional<T>(tag: number, from: number, type: Type<T>): Type<T | null> {
   return tagged<T | null>(tag, from, type as Type<T | null>, null)
 }
 
-/** A tagged field from version `from` on: left out when it has its default value. */
+/** A tagged field since version `from`. It is omitted when it has its default value. */
 export function tagged<T>(tag: number, from: number, type: Type<T>, absent: T): Type<T> {
   return { tag, ...since(from, type, absent) }
 }
 
-/** For unions that are written as an object or nothing: a leading byte, -1 for null. */
-export function nullableStruct<T>(of: Type<T>): Type<T | null> {
+/** A struct preceded by a presence byte, which is -1 for null. */
+export function nullableStruct<T>(inner: Type<T>): Type<T | null> {
   return {
     resolve(version) {
-      const codec = present(of, version)
+      const codec = requireCodec(inner, version)
       return {
         shape: codec.shape && { ...codec.shape, isNullable: true },
         read: (reader) => (reader.int8() < 0 ? null : codec.read(reader)),
@@ -262,7 +275,7 @@ export function nullableStruct<T>(of: Type<T>): Type<T | null> {
   }
 }
 
-function present<T>(type: Type<T>, version: Version): Codec<T> {
+function requireCodec<T>(type: Type<T>, version: Version): Codec<T> {
   const resolved = type.resolve(version)
   if ('absent' in resolved) throw new TypeError('Only a field of a struct can be absent')
   return resolved
@@ -276,7 +289,7 @@ interface Field {
   readonly codec: Codec<unknown>
 }
 
-/** Has a value that does not come from the wire, at least at first. */
+/** A field that is initialized with its default instead of being read from the wire. */
 interface AbsentField {
   readonly name: string
   readonly absent: unknown
@@ -298,7 +311,7 @@ export function struct<F extends Fields>(fields: F): Type<StructOf<F>> {
         if ('absent' in resolved) absentFields.push({ name, absent: resolved.absent })
         else if (type.tag === undefined) plainFields.push({ name, codec: resolved })
         else {
-          const absent = absentOf(type)
+          const absent = defaultOf(type)
           absentFields.push({ name, absent })
           taggedFields.push({ name, codec: resolved, tag: type.tag, absent })
         }
@@ -310,7 +323,7 @@ export function struct<F extends Fields>(fields: F): Type<StructOf<F>> {
   }
 }
 
-function absentOf(type: Type<unknown>): unknown {
+function defaultOf(type: Type<unknown>): unknown {
   const resolved = type.resolve({ version: -1, isFlexible: true })
   return 'absent' in resolved ? resolved.absent : undefined
 }
@@ -327,7 +340,7 @@ function structCodec(
   return {
     shape: { kind: 'struct', fields: [...plainFields, ...taggedFields] },
     read(reader) {
-      // Not a copy of a template: adding field by field takes two thirds of the time.
+      // Assigning field by field takes two thirds of the time of copying a template.
       const value: Record<string, unknown> = {}
       for (const field of plainFields) value[field.name] = field.codec.read(reader)
       for (const field of absentFields) value[field.name] = field.absent
@@ -348,17 +361,19 @@ function readTagged(
 ): void {
   const count = reader.unsignedVarint()
   BoundedReader.countElements(reader, count)
-  let before = -1
+  let previousTag = -1
   for (let i = 0; i < count; i++) {
     const tag = reader.unsignedVarint()
-    if (tag <= before) throw new DecodeError(`Tag ${tag} follows tag ${before}`)
-    before = tag
+    if (tag <= previousTag)
+      throw new DecodeError(`Tags must be in ascending order, got ${tag} after ${previousTag}`)
+    previousTag = tag
     const size = reader.unsignedVarint()
     const end = reader.position + size
     const field = fields.find((candidate) => candidate.tag === tag)
-    if (field === undefined) reader.take(size)
+    if (field === undefined) reader.advance(size)
     else value[field.name] = field.codec.read(reader)
-    if (reader.position !== end) throw new DecodeError(`Tagged field ${tag} has another size`)
+    if (reader.position !== end)
+      throw new DecodeError(`Tagged field ${tag} does not match its declared size of ${size} bytes`)
   }
 }
 
@@ -371,9 +386,9 @@ function writeTagged(
     writer.unsignedVarint(0)
     return
   }
-  const set = fields.filter((field) => !isDefault(value[field.name], field.absent))
-  writer.unsignedVarint(set.length)
-  for (const field of set) {
+  const nonDefault = fields.filter((field) => !isDefault(value[field.name], field.absent))
+  writer.unsignedVarint(nonDefault.length)
+  for (const field of nonDefault) {
     const content = writer.nested()
     field.codec.write(content, value[field.name])
     const encoded = content.finish()

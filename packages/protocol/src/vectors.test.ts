@@ -4,20 +4,20 @@ import { describe, expect, test } from 'vitest'
 import type { Api } from './api.ts'
 import { apis } from './apis/index.ts'
 
-const folder = new URL('../testdata/vectors/', import.meta.url)
-const everyApi = Object.values(apis) as unknown as readonly Api<unknown, unknown>[]
+const directory = new URL('../testdata/vectors/', import.meta.url)
+const allApis = Object.values(apis) as unknown as readonly Api<unknown, unknown>[]
 
 interface Vector {
   readonly kind: 'request' | 'response'
   readonly version: number
   readonly variant: string
   readonly bytes: Buffer
-  /** What Kafka says that it wrote: every field that the version carries. */
+  /** Kafka's JSON for the message, with every field of that version. */
   readonly json: unknown
 }
 
 function vectorsOf(api: Api<unknown, unknown>): Vector[] {
-  const lines = readFileSync(new URL(fileOf(api), folder), 'utf8')
+  const lines = readFileSync(new URL(fileOf(api), directory), 'utf8')
     .trimEnd()
     .split('\n')
   return lines.map((line) => {
@@ -51,20 +51,22 @@ function encode(api: Api<unknown, unknown>, vector: Vector, value: unknown): Byt
 }
 
 /** The decoded value in the form of Kafka's JSON, which leaves out records. */
-function plain(value: unknown): unknown {
+function toKafkaJson(value: unknown): unknown {
   if (typeof value === 'bigint') return Number(value)
   if (Buffer.isBuffer(value)) return value.toString('base64')
-  if (Array.isArray(value)) return value.map(plain)
+  if (Array.isArray(value)) return value.map(toKafkaJson)
   if (typeof value !== 'object' || value === null) return value
   const fields = Object.entries(value)
-  return Object.fromEntries(fields.map(([name, f]) => [name, name === 'records' ? '' : plain(f)]))
+  return Object.fromEntries(
+    fields.map(([name, f]) => [name, name === 'records' ? '' : toKafkaJson(f)]),
+  )
 }
 
-test('every API has vectors and every vector an API', () => {
-  expect(readdirSync(folder).sort()).toEqual(everyApi.map(fileOf).sort())
+test('APIs and vector files correspond one to one', () => {
+  expect(readdirSync(directory).sort()).toEqual(allApis.map(fileOf).sort())
 })
 
-describe.each(everyApi.map((api) => [api.name, api] as const))('%s', (_name, api) => {
+describe.each(allApis.map((api) => [api.name, api] as const))('%s', (_name, api) => {
   const vectors = vectorsOf(api)
 
   test('has vectors for every version', () => {
@@ -79,14 +81,14 @@ describe.each(everyApi.map((api) => [api.name, api] as const))('%s', (_name, api
   })
 
   test.each(vectors.filter((v) => v.json !== undefined))(
-    'decode() gives the values that Kafka wrote for $kind $version',
+    'decode() returns the values that Kafka wrote for $kind $version',
     (vector) => {
-      expect(plain(decode(api, vector))).toMatchObject(vector.json as object)
+      expect(toKafkaJson(decode(api, vector))).toMatchObject(vector.json as object)
     },
   )
 
   test.each(vectors.filter((v) => v.variant !== 'unknown'))(
-    'encode() gives the bytes that Kafka wrote for $kind $version $variant',
+    'encode() returns the bytes that Kafka wrote for $kind $version $variant',
     (vector) => {
       const writer = encode(api, vector, decode(api, vector))
       expect(writer.position).toBe(vector.bytes.length)
@@ -98,7 +100,7 @@ describe.each(everyApi.map((api) => [api.name, api] as const))('%s', (_name, api
 
   const withUnknown = vectors.filter((v) => v.variant === 'unknown')
   test.runIf(withUnknown.length > 0).each(withUnknown)(
-    'decode() skips tagged fields that it does not know for $kind $version (KIP-482)',
+    'decode() skips unknown tagged fields for $kind $version (KIP-482)',
     (vector) => {
       const value = decode(api, vector)
       const writer = encode(api, vector, value)

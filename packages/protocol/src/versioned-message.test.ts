@@ -10,7 +10,7 @@ import {
 } from './group-records/index.ts'
 import type { VersionedMessage } from './versioned-message.ts'
 
-const folder = new URL('../testdata/versioned/', import.meta.url)
+const directory = new URL('../testdata/versioned/', import.meta.url)
 const messages = [
   consumerSubscription,
   consumerAssignment,
@@ -18,7 +18,7 @@ const messages = [
 ] as readonly VersionedMessage<unknown>[]
 
 function vectorsOf(message: VersionedMessage<unknown>) {
-  const text = readFileSync(new URL(fileOf(message), folder), 'utf8')
+  const text = readFileSync(new URL(fileOf(message), directory), 'utf8')
   return text
     .trimEnd()
     .split('\n')
@@ -38,16 +38,18 @@ function fileOf({ definition }: VersionedMessage<unknown>): string {
 }
 
 /** The decoded value in the form of Kafka's JSON. */
-function plain(value: unknown): unknown {
+function toKafkaJson(value: unknown): unknown {
   if (typeof value === 'bigint') return Number(value)
   if (Buffer.isBuffer(value)) return value.toString('base64')
-  if (Array.isArray(value)) return value.map(plain)
+  if (Array.isArray(value)) return value.map(toKafkaJson)
   if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, plain(field)]))
+  return Object.fromEntries(
+    Object.entries(value).map(([name, field]) => [name, toKafkaJson(field)]),
+  )
 }
 
-test('every message has vectors and all vectors a message', () => {
-  expect(readdirSync(folder).sort()).toEqual(messages.map(fileOf).sort())
+test('messages and vector files correspond one to one', () => {
+  expect(readdirSync(directory).sort()).toEqual(messages.map(fileOf).sort())
 })
 
 describe.each(messages.map((message) => [message.definition.name, message] as const))(
@@ -62,14 +64,14 @@ describe.each(messages.map((message) => [message.definition.name, message] as co
     })
 
     test.each(vectors.filter(({ json }) => json !== undefined))(
-      'decode() gives the values that Kafka wrote in version $version',
+      'decode() returns the values that Kafka wrote in version $version',
       ({ bytes, json }) => {
-        expect(plain(message.decode(bytes))).toMatchObject(json as object)
+        expect(toKafkaJson(message.decode(bytes))).toMatchObject(json as object)
       },
     )
 
     test.each(vectors.filter(({ variant }) => variant !== 'unknown'))(
-      'encode() gives the bytes that Kafka wrote in version $version $variant',
+      'encode() returns the bytes that Kafka wrote in version $version $variant',
       ({ version, bytes }) => {
         const encoded = message.encode(version, message.decode(bytes))
         expect(encoded.toString('hex')).toBe(bytes.toString('hex'))
@@ -78,14 +80,14 @@ describe.each(messages.map((message) => [message.definition.name, message] as co
 
     const withUnknown = vectors.filter(({ variant }) => variant === 'unknown')
     test.runIf(withUnknown.length > 0).each(withUnknown)(
-      'decode() skips tagged fields that it does not know in version $version (KIP-482)',
+      'decode() skips unknown tagged fields in version $version (KIP-482)',
       ({ version, bytes }) => {
-        const known = vectors.find((v) => v.version === version && v.variant === 'full')
-        expect(message.decode(bytes)).toEqual(message.decode(known?.bytes as Buffer))
+        const full = vectors.find((v) => v.version === version && v.variant === 'full')
+        expect(message.decode(bytes)).toEqual(message.decode(full?.bytes as Buffer))
       },
     )
 
-    test('no message that is cut short is taken', () => {
+    test('decode() rejects a truncated message', () => {
       for (const { bytes } of vectors.filter(({ variant }) => variant === 'full')) {
         for (let size = 0; size < bytes.length; size++) {
           expect(() => message.decode(bytes.subarray(0, size))).toThrow(DecodeError)
@@ -95,14 +97,14 @@ describe.each(messages.map((message) => [message.definition.name, message] as co
   },
 )
 
-test('a subscription of a newer client is read as far as it is known', () => {
+test('decodes the known fields of a newer subscription version', () => {
   const value = { topics: ['a'], userData: null, ownedPartitions: [], generationId: 1, rackId: 'r' }
   const newer = Buffer.concat([consumerSubscription.encode(3, value), Buffer.from('more')])
   newer.writeInt16BE(4)
   expect(consumerSubscription.decode(newer)).toEqual(value)
 })
 
-describe('records of groups', () => {
+describe('group records', () => {
   const offset: StoredGroupRecord = {
     type: 'offsetCommit',
     key: { group: 'g', topic: 't', partition: 3 },
@@ -116,11 +118,11 @@ describe('records of groups', () => {
     },
   }
 
-  test('come back as they were', () => {
+  test('round-trip', () => {
     expect(decodeGroupRecord(encodeGroupRecord(offset))).toEqual(offset)
   })
 
-  test('may take back what was said before', () => {
+  test('round-trip as tombstones', () => {
     const tombstone = { ...offset, value: null }
     expect(encodeGroupRecord(tombstone).value).toBeNull()
     expect(decodeGroupRecord(encodeGroupRecord(tombstone))).toEqual(tombstone)
@@ -133,7 +135,7 @@ describe('records of groups', () => {
     expect(encodeGroupRecord(expiring as StoredGroupRecord).value?.readInt16BE()).toBe(1)
   })
 
-  test('of other kinds are left to others', () => {
+  test('of unsupported types are skipped', () => {
     const shareGroup = Buffer.from('000b00016700016d', 'hex')
     expect(decodeGroupRecord({ key: shareGroup, value: null })).toBeUndefined()
   })

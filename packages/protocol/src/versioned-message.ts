@@ -3,18 +3,18 @@ import { BoundedReader } from './bounded-reader.ts'
 import type { Codec, Type } from './schema.ts'
 
 export interface VersionedDefinition<T> {
-  /** As Kafka names it. */
+  /** Kafka's name for the message. */
   readonly name: string
   readonly versions: readonly [number, number]
   readonly flexibleSince?: number
-  /** Newer versions only add to the end: what is known of them is read, and the rest left alone. */
-  readonly isOpenEnded?: boolean
+  /** Newer versions only append fields, so the known prefix is decoded and the rest ignored. */
+  readonly isForwardCompatible?: boolean
   /** Written by clients: see `Version.isClientInput`. */
   readonly isClientInput?: boolean
   readonly type: Type<T>
 }
 
-/** A struct that is kept or handed on as bytes of its own, behind its version as an int16. */
+/** A standalone struct prefixed with its version as an int16. */
 export class VersionedMessage<T> {
   readonly definition: VersionedDefinition<T>
   readonly #codecs: Codec<T>[] = []
@@ -25,7 +25,8 @@ export class VersionedMessage<T> {
 
   encode(version: number, value: T): Buffer {
     const codec = this.#codec(version)
-    if (codec === undefined) throw new RangeError(`${this.definition.name} has no ${version}`)
+    if (codec === undefined)
+      throw new RangeError(`${this.definition.name} has no version ${version}`)
     const writer = new ByteWriter()
     writer.int16(version)
     codec.write(writer, value)
@@ -33,14 +34,14 @@ export class VersionedMessage<T> {
   }
 
   decode(bytes: Buffer): T {
-    const { name, versions, isOpenEnded = false } = this.definition
+    const { name, versions, isForwardCompatible = false } = this.definition
     const reader = this.definition.isClientInput ? new BoundedReader(bytes) : new ByteReader(bytes)
     const version = reader.int16()
-    const codec = this.#codec(isOpenEnded ? Math.min(version, versions[1]) : version)
-    if (codec === undefined) throw new DecodeError(`${name} of unknown version ${version}`)
+    const codec = this.#codec(isForwardCompatible ? Math.min(version, versions[1]) : version)
+    if (codec === undefined) throw new DecodeError(`${name} has unsupported version ${version}`)
     const value = codec.read(reader)
-    if (reader.remaining > 0 && !isOpenEnded) {
-      throw new DecodeError(`${reader.remaining} bytes follow ${name}`)
+    if (reader.remaining > 0 && !isForwardCompatible) {
+      throw new DecodeError(`${name} has ${reader.remaining} trailing bytes`)
     }
     return value
   }
@@ -58,8 +59,8 @@ export class VersionedMessage<T> {
   #codec(version: number): Codec<T> | undefined {
     const { name, versions, flexibleSince = Number.POSITIVE_INFINITY, type } = this.definition
     if (version < versions[0] || version > versions[1]) return undefined
-    const known = this.#codecs[version]
-    if (known !== undefined) return known
+    const cached = this.#codecs[version]
+    if (cached !== undefined) return cached
     const { isClientInput = false } = this.definition
     const codec = type.resolve({ version, isFlexible: version >= flexibleSince, isClientInput })
     if ('absent' in codec) throw new TypeError(`${name} has no body in version ${version}`)

@@ -1,17 +1,19 @@
-/** Random timeouts, so that few elections are contested (Raft §5.2). */
+/** Randomized timeouts, which make split votes rare (Raft §5.2). */
 import type { Random } from '@naru/base'
 
-/** After this silence a follower campaigns: uniform in [base, 2 base). */
+/** Uniform in [base, 2 * base). */
 export function electionTimeoutMs(random: Random, baseMs: number): number {
   return baseMs + (random.uint32() % baseMs)
 }
 
-/** Pause before a failed pre-vote is repeated. May be short, as pre-votes disturb nobody. */
+/**
+ * Backoff before retrying a failed pre-vote. It can be short, because pre-votes are not disruptive.
+ */
 export function preVoteTimeoutMs(random: Random, baseMs: number): number {
   return electionTimeoutMs(random, Math.max(1, Math.floor(baseMs / 4)))
 }
 
-/** A delay by rank among the voters, so that those that saw the leader die do not campaign together. */
+/** Staggers campaigns by voter rank when several voters detect the leader's exit simultaneously. */
 export function rankDelayMs(random: Random, rank: number): number {
   return rank * 15 + (random.uint32() % 10)
 }

@@ -1,175 +1,176 @@
-// Elections beyond the paper's sentences: pre-votes, stickiness, votes that wait for the disk, and who may not campaign (R1, R2, R6).
+// Election behavior beyond the paper: pre-vote, leader stickiness, vote durability and eligibility
+// (R1, R2, R6).
 import { describe, expect, it } from 'vitest'
-import type { Draft } from './messages.ts'
+import type { MessageBody } from './messages.ts'
 import {
-  appends,
+  appendRequest,
   electionBaseMs,
   entriesOf,
   exchange,
   heartbeatMs,
   ofType,
-  type SoloOptions,
-  SoloReplica,
-} from './testing/solo-replica.ts'
+  TestReplica,
+  type TestReplicaOptions,
+} from './testing/test-replica.ts'
 
 const roles = ['follower', 'candidate', 'leader'] as const
 const emptyLog = { lastIndex: 0n, lastTerm: 0n }
-const heartbeat: Draft = { type: 'heartbeat', commitIndex: 0n, round: 0 }
+const heartbeat: MessageBody = { type: 'heartbeat', commitIndex: 0n, round: 0 }
 
-function inRole(role: (typeof roles)[number], options: SoloOptions = {}): SoloReplica {
-  const replica = new SoloReplica({ term: 1n, ...options })
+function inRole(role: (typeof roles)[number], options: TestReplicaOptions = {}): TestReplica {
+  const replica = new TestReplica({ term: 1n, ...options })
   if (role === 'candidate') replica.campaign()
-  if (role === 'leader') replica.lead()
+  if (role === 'leader') replica.becomeLeader()
   replica.run()
   return replica
 }
 
-function grantsOf(replica: SoloReplica): boolean[] {
+function grantsOf(replica: TestReplica): boolean[] {
   return replica
     .run()
     .messages.flatMap((message) => ('granted' in message ? [message.granted] : []))
 }
 
-/** A cluster of these replicas, all of which know each other. */
-function cluster(size: number, options: (position: number) => SoloOptions): SoloReplica[] {
+/** Replicas 1..size, all of them voters. */
+function cluster(size: number, options: (position: number) => TestReplicaOptions): TestReplica[] {
   const voters = Array.from({ length: size }, (_, position) => `${position + 1}`)
-  return voters.map((self, position) => new SoloReplica({ self, voters, ...options(position) }))
+  return voters.map((self, position) => new TestReplica({ self, voters, ...options(position) }))
 }
 
 describe('votes', () => {
-  it.each(roles)('a %s votes for who asks in a newer term, and follows', (role) => {
+  it.each(roles)('a %s grants a vote in a higher term and becomes a follower', (role) => {
     const replica = inRole(role)
-    replica.hear('2', { type: 'vote', lastIndex: 9n, lastTerm: 9n }, 7n)
+    replica.receive('2', { type: 'vote', lastIndex: 9n, lastTerm: 9n }, 7n)
     expect(grantsOf(replica)).toEqual([true])
     expect(replica.raft.role).toBe('follower')
     expect(replica.stored.hardState).toEqual({ term: 7n, vote: '2' })
   })
 
-  it('adopts the newer term of a candidate that it does not vote for', () => {
-    const replica = new SoloReplica({ term: 1n, log: [1n] })
-    replica.hear('2', { type: 'vote', ...emptyLog }, 7n)
+  it('adopts the higher term of a rejected candidate', () => {
+    const replica = new TestReplica({ term: 1n, log: [1n] })
+    replica.receive('2', { type: 'vote', ...emptyLog }, 7n)
     expect(grantsOf(replica)).toEqual([false])
     expect(replica.stored.hardState).toEqual({ term: 7n, vote: undefined })
   })
 
-  it('votes for nobody else in the term of a leader that it knows', () => {
-    const replica = new SoloReplica({ term: 3n })
-    replica.hear('2', heartbeat)
+  it('rejects a vote request in a term with a known leader', () => {
+    const replica = new TestReplica({ term: 3n })
+    replica.receive('2', heartbeat)
     replica.run()
-    replica.hear('3', { type: 'vote', ...emptyLog })
+    replica.receive('3', { type: 'vote', ...emptyLog })
     expect(grantsOf(replica)).toEqual([false])
   })
 
-  it('gives voters that are slow more time with each election, until there is a leader', () => {
-    const replica = new SoloReplica({ term: 1n })
-    const given: number[] = []
+  it('backs off the election timeout until a leader is found', () => {
+    const replica = new TestReplica({ term: 1n })
+    const multipliers: number[] = []
     for (let election = 0; election < 5; election++) {
       replica.timeOut()
       replica.run()
-      replica.hear('2', { type: 'preVoteReply', granted: true }, replica.raft.term + 1n)
-      given.push(Math.floor((replica.raft.deadlineMs - replica.nowMs) / electionBaseMs))
+      replica.receive('2', { type: 'preVoteReply', granted: true }, replica.raft.term + 1n)
+      multipliers.push(Math.floor((replica.raft.deadlineMs - replica.nowMs) / electionBaseMs))
     }
-    const [first, second, third, ...more] = given
+    const [first, second, third, ...more] = multipliers
     expect(first).toBe(1)
     expect([2, 3]).toContain(second)
-    for (const each of [third, ...more]) expect([4, 5, 6, 7]).toContain(each)
-    replica.hear('2', heartbeat, replica.raft.term)
+    for (const multiplier of [third, ...more]) expect([4, 5, 6, 7]).toContain(multiplier)
+    replica.receive('2', heartbeat, replica.raft.term)
     expect(replica.raft.deadlineMs - replica.nowMs).toBeLessThan(2 * electionBaseMs)
   })
 
-  it('gives whom it voted for the time to win', () => {
-    const patient = new SoloReplica({ term: 2n })
-    patient.nowMs = patient.raft.deadlineMs - 1
-    patient.hear('2', { type: 'vote', ...emptyLog })
-    expect(patient.raft.deadlineMs - patient.nowMs).toBeGreaterThanOrEqual(electionBaseMs)
-    patient.hear('3', { type: 'vote', ...emptyLog })
-    expect(grantsOf(patient)).toEqual([true, false])
+  it('resets the election timeout after granting a vote', () => {
+    const voter = new TestReplica({ term: 2n })
+    voter.nowMs = voter.raft.deadlineMs - 1
+    voter.receive('2', { type: 'vote', ...emptyLog })
+    expect(voter.raft.deadlineMs - voter.nowMs).toBeGreaterThanOrEqual(electionBaseMs)
+    voter.receive('3', { type: 'vote', ...emptyLog })
+    expect(grantsOf(voter)).toEqual([true, false])
   })
 
-  it('says nothing of a vote before the disk has it (R1)', () => {
-    const replica = new SoloReplica({ term: 1n })
-    replica.hear('2', { type: 'vote', ...emptyLog }, 2n)
-    expect(replica.look().messages).toEqual([])
+  it('withholds the response until the vote is durable (R1)', () => {
+    const replica = new TestReplica({ term: 1n })
+    replica.receive('2', { type: 'vote', ...emptyLog }, 2n)
+    expect(replica.poll().messages).toEqual([])
     expect(replica.isWriting).toBe(true)
-    replica.write()
+    replica.completeWrite()
     expect(grantsOf(replica)).toEqual([true])
   })
 
-  it('says nothing of a vote while an older write is still under way (R1)', () => {
-    const replica = new SoloReplica({ term: 1n })
-    replica.hear('2', heartbeat, 2n)
-    replica.look()
-    replica.hear('3', { type: 'vote', ...emptyLog }, 3n)
-    replica.write()
-    expect(replica.look().messages).toEqual([])
-    replica.write()
+  it('withholds the response when only an earlier write has completed (R1)', () => {
+    const replica = new TestReplica({ term: 1n })
+    replica.receive('2', heartbeat, 2n)
+    replica.poll()
+    replica.receive('3', { type: 'vote', ...emptyLog }, 3n)
+    replica.completeWrite()
+    expect(replica.poll().messages).toEqual([])
+    replica.completeWrite()
     expect(grantsOf(replica)).toEqual([true])
   })
 
-  it('says nothing of a vote while it is being written, whoever asks again (R1)', () => {
-    const replica = new SoloReplica({ term: 1n })
-    replica.hear('2', { type: 'vote', ...emptyLog }, 2n)
-    replica.look()
-    replica.hear('2', { type: 'vote', ...emptyLog }, 2n)
-    expect(replica.look().messages).toEqual([])
-    replica.write()
+  it('withholds the response to a duplicate request while the vote is being written (R1)', () => {
+    const replica = new TestReplica({ term: 1n })
+    replica.receive('2', { type: 'vote', ...emptyLog }, 2n)
+    replica.poll()
+    replica.receive('2', { type: 'vote', ...emptyLog }, 2n)
+    expect(replica.poll().messages).toEqual([])
+    replica.completeWrite()
     expect(grantsOf(replica)).toEqual([true, true])
   })
 
-  it('asks for no votes before its own is on the disk (R1)', () => {
-    const replica = new SoloReplica({ term: 1n })
+  it('requests no votes until its own vote is durable (R1)', () => {
+    const replica = new TestReplica({ term: 1n })
     replica.timeOut()
-    replica.hear('2', { type: 'preVoteReply', granted: true }, 2n)
-    expect(ofType(replica.look(), 'vote')).toEqual([])
-    replica.write()
-    expect(ofType(replica.look(), 'vote')).toHaveLength(2)
+    replica.receive('2', { type: 'preVoteReply', granted: true }, 2n)
+    expect(ofType(replica.poll(), 'vote')).toEqual([])
+    replica.completeWrite()
+    expect(ofType(replica.poll(), 'vote')).toHaveLength(2)
   })
 
-  it('the only voter leads when its vote is on the disk, and not before', () => {
-    const replica = new SoloReplica({ voters: ['1'] })
+  it('a single voter becomes leader only once its vote is durable', () => {
+    const replica = new TestReplica({ voters: ['1'] })
     replica.timeOut()
-    replica.look()
+    replica.poll()
     expect(replica.raft.role).toBe('candidate')
-    replica.write()
+    replica.completeWrite()
     expect(replica.raft.role).toBe('leader')
     expect(replica.run().messages).toEqual([])
   })
 
-  it('the only voter does not lead when something else is on the disk than its vote', () => {
-    const replica = new SoloReplica({ voters: ['1'] })
-    replica.hear('9', heartbeat, 5n)
-    replica.look()
+  it('a single voter does not become leader when an earlier hard state write completes', () => {
+    const replica = new TestReplica({ voters: ['1'] })
+    replica.receive('9', heartbeat, 5n)
+    replica.poll()
     replica.timeOut()
     expect(replica.raft.term).toBe(6n)
-    replica.write()
+    replica.completeWrite()
     expect(replica.stored.hardState.term).toBe(5n)
     expect(replica.raft.role).toBe('candidate')
     replica.run()
     expect(replica.raft.role).toBe('leader')
   })
 
-  it('does not count its own vote when it has lost before the disk had it', () => {
-    const replica = new SoloReplica({ term: 1n })
+  it('ignores its own vote if it lost the election before the vote was durable', () => {
+    const replica = new TestReplica({ term: 1n })
     replica.timeOut()
-    replica.hear('2', { type: 'preVoteReply', granted: true }, 2n)
-    replica.look()
-    replica.hear('3', heartbeat, 2n)
-    replica.write()
+    replica.receive('2', { type: 'preVoteReply', granted: true }, 2n)
+    replica.poll()
+    replica.receive('3', heartbeat, 2n)
+    replica.completeWrite()
     replica.run()
     expect(replica.raft.role).toBe('follower')
     expect(replica.raft.leader).toBe('3')
     expect(replica.stored.hardState).toEqual({ term: 2n, vote: '1' })
   })
 
-  it('votes of an older term, or that come when the election is over, count for nothing', () => {
+  it('ignores votes from an older term or a finished election', () => {
     const late = inRole('candidate')
-    late.hear('2', { type: 'voteReply', granted: true }, 1n)
+    late.receive('2', { type: 'voteReply', granted: true }, 1n)
     expect(late.raft.role).toBe('candidate')
-    late.hear('2', { type: 'voteReply', granted: false })
-    late.hear('3', { type: 'voteReply', granted: false })
+    late.receive('2', { type: 'voteReply', granted: false })
+    late.receive('3', { type: 'voteReply', granted: false })
     expect(late.raft.role).toBe('follower')
-    late.hear('2', { type: 'voteReply', granted: true })
-    late.hear('3', { type: 'voteReply', granted: true })
+    late.receive('2', { type: 'voteReply', granted: true })
+    late.receive('3', { type: 'voteReply', granted: true })
     expect(late.raft.role).toBe('follower')
   })
 })
@@ -179,10 +180,10 @@ describe('pre-votes (R2)', () => {
     ['follower', true],
     ['candidate', true],
     ['leader', false],
-  ] as const)('a %s says whether it would vote, and stays what it is (%s)', (role, granted) => {
+  ] as const)('a %s responds without changing its state (granted: %s)', (role, granted) => {
     const replica = inRole(role)
     const { term, vote } = replica.raft
-    replica.hear('2', { type: 'preVote', lastIndex: 9n, lastTerm: 9n }, 7n)
+    replica.receive('2', { type: 'preVote', lastIndex: 9n, lastTerm: 9n }, 7n)
     expect(grantsOf(replica)).toEqual([granted])
     expect({ role: replica.raft.role, term, vote }).toEqual({
       role,
@@ -191,34 +192,34 @@ describe('pre-votes (R2)', () => {
     })
   })
 
-  it('grants only terms that would be new to it', () => {
-    const replica = new SoloReplica({ term: 5n })
-    for (const term of [4n, 5n, 6n]) replica.hear('2', { type: 'preVote', ...emptyLog }, term)
+  it('are granted only for a higher term', () => {
+    const replica = new TestReplica({ term: 5n })
+    for (const term of [4n, 5n, 6n]) replica.receive('2', { type: 'preVote', ...emptyLog }, term)
     expect(grantsOf(replica)).toEqual([false, false, true])
   })
 
-  it('a refusal of a newer term is adopted, and ends the campaign', () => {
-    const replica = new SoloReplica({ term: 1n })
+  it('a rejection with a higher term updates the term and ends the campaign', () => {
+    const replica = new TestReplica({ term: 1n })
     replica.timeOut()
-    replica.hear('2', { type: 'preVoteReply', granted: false }, 8n)
+    replica.receive('2', { type: 'preVoteReply', granted: false }, 8n)
     expect(replica.raft.role).toBe('follower')
     expect(replica.raft.term).toBe(8n)
   })
 
-  it('a promise for an election that is over counts for nothing in the next', () => {
-    const replica = new SoloReplica({ term: 1n })
+  it('a pre-vote granted for a previous election is ignored', () => {
+    const replica = new TestReplica({ term: 1n })
     replica.campaign()
     replica.timeOut()
     expect(ofType(replica.run(), 'preVote').map(({ term }) => term)).toEqual([3n, 3n])
-    replica.hear('2', { type: 'preVoteReply', granted: true }, 2n)
+    replica.receive('2', { type: 'preVoteReply', granted: true }, 2n)
     expect(replica.raft.term).toBe(2n)
-    replica.hear('2', { type: 'preVoteReply', granted: true }, 3n)
+    replica.receive('2', { type: 'preVoteReply', granted: true }, 3n)
     expect(replica.raft.term).toBe(3n)
   })
 
-  it('is tried again soon: it disturbs nobody', () => {
-    const replica = new SoloReplica({ term: 1n })
-    for (let again = 0; again < 20; again++) {
+  it('are retried after a short timeout without increasing the term', () => {
+    const replica = new TestReplica({ term: 1n })
+    for (let attempt = 0; attempt < 20; attempt++) {
       replica.timeOut()
       expect(ofType(replica.run(), 'preVote')).toHaveLength(2)
       expect(replica.raft.deadlineMs - replica.nowMs).toBeLessThan(electionBaseMs / 2)
@@ -227,47 +228,47 @@ describe('pre-votes (R2)', () => {
     expect(replica.raft.term).toBe(1n)
   })
 
-  it('two that campaign at once: the one with less is denied, the other leads in the next term', () => {
+  it('of two concurrent candidates, the one with the longer log wins the next term', () => {
     const replicas = cluster(3, (position) => ({ term: 1n, log: position === 2 ? [1n] : [1n, 1n] }))
-    const [one, , three] = replicas as [SoloReplica, SoloReplica, SoloReplica]
+    const [one, , three] = replicas as [TestReplica, TestReplica, TestReplica]
     one.timeOut()
     three.timeOut()
-    const carried = exchange(
+    const delivered = exchange(
       replicas,
       ({ from, to }) => `${from}${to}` !== '13' && `${from}${to}` !== '31',
     )
     expect(one.raft.role).toBe('leader')
     expect(three.raft.role).toBe('candidate')
-    expect(carried.filter(({ type, from }) => type === 'vote' && from === '3')).toEqual([])
+    expect(delivered.filter(({ type, from }) => type === 'vote' && from === '3')).toEqual([])
     exchange(replicas)
-    one.pass(heartbeatMs)
+    one.advance(heartbeatMs)
     exchange(replicas)
     expect(replicas.map(({ raft }) => [raft.term, raft.leader])).toEqual(Array(3).fill([2n, '1']))
     expect(three.terms()).toEqual([1n, 1n, 2n])
   })
 
-  it('who was alone for long has raised no term, and joins again without an election', () => {
+  it('a partitioned replica keeps its term and rejoins without an election', () => {
     const replicas = cluster(3, () => ({}))
-    const [one, , three] = replicas as [SoloReplica, SoloReplica, SoloReplica]
+    const [one, , three] = replicas as [TestReplica, TestReplica, TestReplica]
     one.timeOut()
     exchange(replicas)
-    for (let passed = 0; passed < 10 * electionBaseMs; passed += heartbeatMs) {
+    for (let elapsedMs = 0; elapsedMs < 10 * electionBaseMs; elapsedMs += heartbeatMs) {
       for (const replica of replicas) {
         replica.nowMs += heartbeatMs
-        if (replica.raft.deadlineMs <= replica.nowMs) replica.raft.elapsed(replica.nowMs)
+        if (replica.raft.deadlineMs <= replica.nowMs) replica.raft.tick(replica.nowMs)
       }
       exchange(replicas, ({ from, to }) => from !== '3' && to !== '3')
     }
     expect(three.raft.role).toBe('candidate')
     expect(three.raft.term).toBe(1n)
-    one.pass(heartbeatMs)
+    one.advance(heartbeatMs)
     exchange(replicas)
     expect(replicas.map(({ raft }) => [raft.term, raft.leader])).toEqual(Array(3).fill([1n, '1']))
   })
 
-  it('a replica of a newer term than the leader frees itself: the leader follows, and one election brings all together', () => {
+  it('a replica with a higher term makes the leader step down and rejoins after one election', () => {
     const replicas = cluster(3, () => ({}))
-    const [one, two, three] = replicas as [SoloReplica, SoloReplica, SoloReplica]
+    const [one, two, three] = replicas as [TestReplica, TestReplica, TestReplica]
     one.timeOut()
     exchange([one, two])
     three.raft.step(
@@ -275,7 +276,7 @@ describe('pre-votes (R2)', () => {
       three.nowMs,
     )
     three.run()
-    one.pass(heartbeatMs)
+    one.advance(heartbeatMs)
     exchange(replicas)
     expect(one.raft.role).toBe('follower')
     expect(one.raft.term).toBe(6n)
@@ -286,18 +287,19 @@ describe('pre-votes (R2)', () => {
   })
 })
 
-it('a new leader overwrites entries of newer terms than its followers voted in', () => {
-  // Of term 1 in 1, 2 and 4; then 3 led term 2 alone, and 4 and 5 only voted in it.
+it('a new leader overwrites uncommitted entries of a higher term than its last entry', () => {
+  // Replicas 1, 2 and 4 have an entry of term 1. Replica 3 won term 2 with votes from 4 and 5, but
+  // replicated nothing.
   const logs = [[1n], [1n], [2n], [1n], []]
   const replicas = cluster(5, (position) => ({
     term: position > 1 ? 2n : 1n,
     log: logs[position] as bigint[],
     ...(position > 1 ? { vote: '3' } : {}),
   }))
-  const one = replicas[0] as SoloReplica
+  const one = replicas[0] as TestReplica
   one.timeOut()
   exchange(replicas)
-  // Refused: the majority is of term 2 by now, and so is it.
+  // Rejected: the majority is in term 2, which replica 1 now adopts.
   expect(one.raft.role).toBe('follower')
   expect(one.raft.term).toBe(2n)
   one.timeOut()
@@ -306,85 +308,85 @@ it('a new leader overwrites entries of newer terms than its followers voted in',
   for (const replica of replicas) expect(replica.terms()).toEqual([1n, 3n])
 })
 
-describe('who may not campaign', () => {
-  it('a replica that is no voter looks for the leader instead', () => {
-    const replica = new SoloReplica({ self: '9', term: 1n })
-    for (let again = 0; again < 4; again++) {
+describe('election eligibility', () => {
+  it('an observer searches for the leader instead of campaigning', () => {
+    const replica = new TestReplica({ self: '9', term: 1n })
+    for (let attempt = 0; attempt < 4; attempt++) {
       replica.timeOut()
       const { messages } = replica.run()
       expect(messages.map(({ type, to }) => `${type} ${to}`)).toEqual([
-        `observe ${(again % 3) + 1}`,
+        `observe ${(attempt % 3) + 1}`,
       ])
     }
     expect(replica.raft.role).toBe('follower')
   })
 
   it.each([
-    ['no voter', { self: '9' }],
+    ['an observer', { self: '9' }],
     ['recovering', { isRecovering: true }],
-  ] as const)('a replica that is %s forgets a leader that is silent', (_, options) => {
-    const replica = new SoloReplica({ term: 1n, ...options })
-    const forgotten = { type: 'role', role: 'follower', term: 1n, leader: undefined }
-    const lastWord = { type: 'heartbeat', round: 1, commitIndex: 0n } as const
-    replica.hear('2', lastWord)
-    replica.pass(electionBaseMs - 1)
-    expect(replica.run().events).not.toContainEqual(forgotten)
+  ] as const)('a replica that is %s clears an unresponsive leader', (_, options) => {
+    const replica = new TestReplica({ term: 1n, ...options })
+    const leaderCleared = { type: 'role', role: 'follower', term: 1n, leader: undefined }
+    const lastHeartbeat = { type: 'heartbeat', round: 1, commitIndex: 0n } as const
+    replica.receive('2', lastHeartbeat)
+    replica.advance(electionBaseMs - 1)
+    expect(replica.run().events).not.toContainEqual(leaderCleared)
     expect(replica.raft.leader).toBe('2')
-    replica.pass(1)
-    expect(replica.run().events).toEqual([forgotten])
+    replica.advance(1)
+    expect(replica.run().events).toEqual([leaderCleared])
     expect(replica.raft.leader).toBeUndefined()
-    // Once is enough, and whoever is heard again leads again.
+    // The event is emitted once, and the next heartbeat restores the leader.
     replica.timeOut()
     expect(replica.run().events).toEqual([])
-    replica.hear('2', lastWord)
+    replica.receive('2', lastHeartbeat)
     expect(replica.raft.leader).toBe('2')
     replica.raft.forgetLeader('2', replica.nowMs)
-    expect(replica.run().events).toEqual([forgotten])
+    expect(replica.run().events).toEqual([leaderCleared])
   })
 
-  it('a replica without voters asks those it was told of', () => {
-    const replica = new SoloReplica({ self: '9', voters: [], contacts: ['1', '9', '2'] })
-    const asked = Array.from({ length: 3 }, () => {
+  it('a replica with no known voters polls its contacts', () => {
+    const replica = new TestReplica({ self: '9', voters: [], contacts: ['1', '9', '2'] })
+    const targets = Array.from({ length: 3 }, () => {
       replica.timeOut()
       return replica.run().messages.map(({ to }) => to)
     })
-    expect(asked).toEqual([['1'], ['2'], ['1']])
+    expect(targets).toEqual([['1'], ['2'], ['1']])
   })
 
   it.each([
-    ['no voter', { self: '9' }],
+    ['an observer', { self: '9' }],
     ['recovering', { isRecovering: true }],
-  ] as const)('a replica that is %s takes no leadership that is handed to it', (_, options) => {
-    const replica = new SoloReplica({ term: 1n, ...options })
-    replica.hear('2', { type: 'timeoutNow' })
+  ] as const)('a replica that is %s ignores a leadership transfer', (_, options) => {
+    const replica = new TestReplica({ term: 1n, ...options })
+    replica.receive('2', { type: 'timeoutNow' })
     expect(replica.raft.role).toBe('follower')
     expect(replica.run().messages).toEqual([])
   })
 
-  it('a recovering replica votes for nobody, and promises nothing (R12)', () => {
-    const replica = new SoloReplica({ term: 1n, isRecovering: true })
-    replica.hear('2', { type: 'preVote', lastIndex: 9n, lastTerm: 9n }, 2n)
-    replica.hear('2', { type: 'vote', lastIndex: 9n, lastTerm: 9n }, 2n)
+  it('a recovering replica grants neither votes nor pre-votes (R12)', () => {
+    const replica = new TestReplica({ term: 1n, isRecovering: true })
+    replica.receive('2', { type: 'preVote', lastIndex: 9n, lastTerm: 9n }, 2n)
+    replica.receive('2', { type: 'vote', lastIndex: 9n, lastTerm: 9n }, 2n)
     expect(grantsOf(replica)).toEqual([false, false])
     expect(replica.stored.hardState.vote).toBeUndefined()
   })
 
-  it('a voter whose removal is in its log, committed or not, campaigns only while it is not known to be committed', () => {
-    const replica = new SoloReplica({ term: 1n })
+  it('a removed voter campaigns only until it knows that its removal is committed', () => {
+    const replica = new TestReplica({ term: 1n })
     const removal = { index: 1n, term: 1n, kind: 'voters', voters: ['2', '3'] } as const
     const append = { type: 'append', prevIndex: 0n, prevTerm: 0n, entries: [removal] } as const
-    replica.hear('2', { ...append, commitIndex: 0n })
+    replica.receive('2', { ...append, commitIndex: 0n })
     replica.run()
     replica.timeOut()
     expect(ofType(replica.run(), 'preVote').map(({ to }) => to)).toEqual(['2', '3'])
-    replica.hear('2', { ...append, commitIndex: 1n })
+    replica.receive('2', { ...append, commitIndex: 1n })
     replica.run()
     replica.timeOut()
     expect(replica.raft.role).toBe('follower')
     expect(replica.run().messages.map(({ type }) => type)).toEqual(['observe'])
   })
 
-  it('a candidate that learns from a snapshot that it votes no more gives up', () => {
+  it('a candidate steps down when a snapshot removes it from the voters', () => {
     const replica = inRole('candidate')
     replica.raft.snapshotInstalled({ index: 3n, term: 1n, voters: ['2', '3'] })
     replica.timeOut()
@@ -393,118 +395,118 @@ describe('who may not campaign', () => {
     expect(replica.run().messages.map(({ type }) => type)).toEqual(['observe'])
   })
 
-  it('what was meant for another disk of its node is not for it (R11)', () => {
-    const replica = new SoloReplica({ self: '1/b', voters: ['1/a', '2/a', '3/a'], term: 1n })
+  it('ignores messages addressed to a previous directory ID of its node (R11)', () => {
+    const replica = new TestReplica({ self: '1/b', voters: ['1/a', '2/a', '3/a'], term: 1n })
     const vote = { type: 'vote', ...emptyLog, from: '2/a', to: '1/a', term: 2n } as const
     replica.raft.step(vote, replica.nowMs)
     expect(replica.run().messages).toEqual([])
     expect(replica.raft.term).toBe(1n)
   })
 
-  it('asks nobody but others: whoever means it as the leader is behind (R11)', () => {
-    const replica = new SoloReplica({ self: '9', term: 1n })
-    replica.hear('2', { type: 'redirect', leader: '9' })
+  it('ignores a stale redirect to itself (R11)', () => {
+    const replica = new TestReplica({ self: '9', term: 1n })
+    replica.receive('2', { type: 'redirect', leader: '9' })
     expect(replica.run().messages).toEqual([])
-    replica.hear('2', { type: 'redirect', leader: '3' })
+    replica.receive('2', { type: 'redirect', leader: '3' })
     expect(replica.run().messages.map(({ type, to }) => `${type} ${to}`)).toEqual(['observe 3'])
   })
 })
 
-describe('two that want to lead', () => {
-  const asked = { ...emptyLog, type: 'preVote' } as const
+describe('competing pre-candidates', () => {
+  const preVote = { ...emptyLog, type: 'preVote' } as const
 
-  it('whoever would vote for another one waits for it, but not long', () => {
-    const follower = new SoloReplica({ term: 1n })
+  it('a follower briefly delays its own campaign after granting a pre-vote', () => {
+    const follower = new TestReplica({ term: 1n })
     follower.nowMs = follower.raft.deadlineMs - 1
-    follower.hear('2', asked, 2n)
+    follower.receive('2', preVote, 2n)
     expect(follower.raft.deadlineMs - follower.nowMs).toBeGreaterThanOrEqual(electionBaseMs / 4)
     expect(follower.raft.deadlineMs - follower.nowMs).toBeLessThan(electionBaseMs / 2)
   })
 
-  it('of two with equal logs the first among the voters goes on', () => {
-    const rivals = cluster(3, () => ({ term: 1n }))
-    for (const rival of rivals) rival.timeOut()
-    for (const rival of rivals) rival.run()
-    rivals[0]?.hear('2', asked, 2n)
-    rivals[1]?.hear('1', asked, 2n)
-    expect(rivals.map(({ raft }) => raft.role)).toEqual(['candidate', 'follower', 'candidate'])
-    // What was said to it before counts no more.
-    rivals[1]?.run()
-    rivals[1]?.hear('1', { type: 'preVoteReply', granted: true }, 2n)
-    rivals[1]?.hear('3', { type: 'preVoteReply', granted: true }, 2n)
-    expect(rivals[1]?.run().messages).toEqual([])
+  it('with equal logs, the voter that sorts first continues', () => {
+    const candidates = cluster(3, () => ({ term: 1n }))
+    for (const candidate of candidates) candidate.timeOut()
+    for (const candidate of candidates) candidate.run()
+    candidates[0]?.receive('2', preVote, 2n)
+    candidates[1]?.receive('1', preVote, 2n)
+    expect(candidates.map(({ raft }) => raft.role)).toEqual(['candidate', 'follower', 'candidate'])
+    // Responses to the abandoned pre-vote are ignored.
+    candidates[1]?.run()
+    candidates[1]?.receive('1', { type: 'preVoteReply', granted: true }, 2n)
+    candidates[1]?.receive('3', { type: 'preVoteReply', granted: true }, 2n)
+    expect(candidates[1]?.run().messages).toEqual([])
   })
 
-  it('the one with the better log goes on, whatever its place', () => {
-    const first = new SoloReplica({ term: 1n, log: [1n] })
+  it('the more up-to-date log takes precedence over voter order', () => {
+    const first = new TestReplica({ term: 1n, log: [1n] })
     first.timeOut()
     first.run()
-    first.hear('3', { type: 'preVote', lastIndex: 2n, lastTerm: 1n }, 2n)
+    first.receive('3', { type: 'preVote', lastIndex: 2n, lastTerm: 1n }, 2n)
     expect(first.raft.role).toBe('follower')
-    const last = new SoloReplica({ self: '3', term: 1n, log: [1n] })
+    const last = new TestReplica({ self: '3', term: 1n, log: [1n] })
     last.timeOut()
     last.run()
-    last.hear('1', asked, 2n)
+    last.receive('1', preVote, 2n)
     expect(last.raft.role).toBe('candidate')
     expect(grantsOf(last)).toEqual([false])
   })
 
-  it('makes way for no replica that does not vote', () => {
-    const candidate = new SoloReplica({ self: '2', term: 1n })
+  it('a pre-candidate does not yield to an observer', () => {
+    const candidate = new TestReplica({ self: '2', term: 1n })
     candidate.timeOut()
     candidate.run()
-    candidate.hear('0', asked, 2n)
+    candidate.receive('0', preVote, 2n)
     expect(candidate.raft.role).toBe('candidate')
     expect(grantsOf(candidate)).toEqual([true])
   })
 
-  it('whoever campaigns already does not give up', () => {
+  it('a candidate past the pre-vote phase does not yield', () => {
     const candidate = inRole('candidate', { self: '3' })
-    candidate.hear('1', asked, candidate.raft.term + 1n)
+    candidate.receive('1', preVote, candidate.raft.term + 1n)
     expect(candidate.raft.role).toBe('candidate')
   })
 })
 
-describe('a leader that is known to be dead (R6)', () => {
-  function forgetful(self: string): SoloReplica {
-    const replica = new SoloReplica({ self, term: 1n, voters: ['1', '2', '3', '4'] })
-    replica.hear('1', heartbeat)
+describe('forgetLeader after the leader process exits (R6)', () => {
+  function afterLeaderExit(self: string): TestReplica {
+    const replica = new TestReplica({ self, term: 1n, voters: ['1', '2', '3', '4'] })
+    replica.receive('1', heartbeat)
     replica.run()
     replica.raft.forgetLeader('1', replica.nowMs)
     return replica
   }
 
-  it('the voters take turns, without waiting for the time-out', () => {
-    const waits = ['2', '3', '4'].map((self) => {
-      const replica = forgetful(self)
+  it('voters campaign in rank order without waiting for the election timeout', () => {
+    const delays = ['2', '3', '4'].map((self) => {
+      const replica = afterLeaderExit(self)
       return replica.raft.deadlineMs - replica.nowMs
     })
-    waits.forEach((ms, rank) => {
+    delays.forEach((ms, rank) => {
       expect(ms).toBeGreaterThanOrEqual(15 * rank)
       expect(ms).toBeLessThan(15 * rank + 10)
     })
   })
 
-  it('who has forgotten it helps to depose it', () => {
-    const replica = forgetful('2')
+  it('the follower grants pre-votes immediately', () => {
+    const replica = afterLeaderExit('2')
     expect(replica.raft.leader).toBeUndefined()
-    replica.hear('3', { type: 'preVote', ...emptyLog }, 2n)
+    replica.receive('3', { type: 'preVote', ...emptyLog }, 2n)
     expect(grantsOf(replica)).toEqual([true])
   })
 
-  it('who hears it again remembers it', () => {
-    const replica = forgetful('2')
-    replica.hear('1', heartbeat)
+  it('a heartbeat restores the leader', () => {
+    const replica = afterLeaderExit('2')
+    replica.receive('1', heartbeat)
     replica.run()
     expect(replica.raft.leader).toBe('1')
     expect(replica.raft.deadlineMs - replica.nowMs).toBeGreaterThanOrEqual(electionBaseMs)
-    replica.hear('3', { type: 'preVote', ...emptyLog }, 2n)
+    replica.receive('3', { type: 'preVote', ...emptyLog }, 2n)
     expect(grantsOf(replica)).toEqual([false])
   })
 
-  it('the death of another changes nothing, nor does it where nobody is followed', () => {
-    const follower = new SoloReplica({ self: '2', term: 1n })
-    follower.hear('1', heartbeat)
+  it('has no effect for a non-leader, or on the leader itself', () => {
+    const follower = new TestReplica({ self: '2', term: 1n })
+    follower.receive('1', heartbeat)
     follower.raft.forgetLeader('3', follower.nowMs)
     expect(follower.raft.leader).toBe('1')
     const leader = inRole('leader')
@@ -514,23 +516,29 @@ describe('a leader that is known to be dead (R6)', () => {
 })
 
 describe('the first election', () => {
-  it('the voters take turns after a heartbeat, so that a leader that lives is heard first', () => {
-    const waits = cluster(3, () => ({ term: 4n })).map(({ raft, nowMs }) => raft.deadlineMs - nowMs)
-    waits.forEach((ms, rank) => {
+  it('voters wait one heartbeat interval for an existing leader, then campaign in rank order', () => {
+    const delays = cluster(3, () => ({ term: 4n })).map(
+      ({ raft, nowMs }) => raft.deadlineMs - nowMs,
+    )
+    delays.forEach((ms, rank) => {
       expect(ms).toBeGreaterThanOrEqual(heartbeatMs + 15 * rank)
       expect(ms).toBeLessThan(heartbeatMs + 15 * rank + 10)
     })
   })
 
-  it('the only voter need not wait', () => {
-    const replica = new SoloReplica({ voters: ['1'], log: [1n] })
+  it('a single voter campaigns immediately', () => {
+    const replica = new TestReplica({ voters: ['1'], log: [1n] })
     expect(replica.raft.deadlineMs).toBe(replica.nowMs)
   })
 })
 
-it('appends of an older term are answered with the newer one, and leave the log alone', () => {
-  const replica = new SoloReplica({ term: 3n, log: [1n, 3n] })
-  replica.hear('2', { ...appends([1n, 1n], []), entries: entriesOf([2n], 1n) } as Draft, 2n)
+it('responds to a stale append with the current term and leaves the log unchanged', () => {
+  const replica = new TestReplica({ term: 3n, log: [1n, 3n] })
+  replica.receive(
+    '2',
+    { ...appendRequest([1n, 1n], []), entries: entriesOf([2n], 1n) } as MessageBody,
+    2n,
+  )
   expect(replica.run().messages.map(({ type, term }) => [type, term])).toEqual([
     ['heartbeatReply', 3n],
   ])

@@ -1,6 +1,6 @@
 /**
- * A replica of the log: a node and its directory, as `NODE/DIRECTORY`. A node whose disk was replaced is another replica: votes and
- * acknowledgements of the old one do not count for it (KIP-853).
+ * Identifies a replica as `NODE/DIRECTORY`. A node with a replaced disk is a different replica and
+ * inherits no votes or acknowledgements (KIP-853).
  */
 export type ReplicaKey = string
 
@@ -14,11 +14,11 @@ export type Entry = Position &
     | { readonly kind: 'data'; readonly payload: Buffer }
     /** Appended by each new leader, to commit earlier entries (Raft §8). */
     | { readonly kind: 'noop' }
-    /** The new voters, in force as soon as the entry is in the log (Raft thesis §4.1). */
+    /** A new voter set, effective as soon as the entry is appended (Raft thesis §4.1). */
     | { readonly kind: 'voters'; readonly voters: readonly ReplicaKey[] }
   )
 
-/** The state after the entry at `index`, with the voters there. */
+/** Snapshot metadata: the last included entry and the voter set as of that entry. */
 export interface Snapshot extends Position {
   readonly voters: readonly ReplicaKey[]
 }
@@ -29,7 +29,7 @@ export interface HardState {
   readonly vote: ReplicaKey | undefined
 }
 
-/** Size of an entry for limits. */
+/** Approximate size of an entry, for enforcing byte limits. */
 export function entryBytes(entry: Entry): number {
   const overhead = 32
   if (entry.kind === 'data') return overhead + entry.payload.length

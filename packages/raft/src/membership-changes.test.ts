@@ -1,28 +1,28 @@
-// Voters that come and go, one at a time (R10; Raft thesis §4).
+// Single-server membership changes (R10; Raft thesis §4).
 import { describe, expect, it } from 'vitest'
 import type { Entry } from './entry.ts'
-import type { Draft } from './messages.ts'
+import type { MessageBody } from './messages.ts'
 import {
-  accepts,
+  appendAccepted,
+  appendRejected,
   electionBaseMs,
   exchange,
   heartbeatMs,
   ofType,
-  rejects,
-  type SoloOptions,
-  SoloReplica,
-} from './testing/solo-replica.ts'
+  TestReplica,
+  type TestReplicaOptions,
+} from './testing/test-replica.ts'
 
-/** A leader of three that knows what is committed. */
-function leaderOf(options: SoloOptions = {}): SoloReplica {
-  const replica = new SoloReplica(options)
-  replica.leadAll()
+/** A leader that has committed an entry in its term. */
+function createLeader(options: TestReplicaOptions = {}): TestReplica {
+  const replica = new TestReplica(options)
+  replica.becomeStableLeader()
   return replica
 }
 
-/** A replica without a vote asks for the log, and has it. */
-function observe(leader: SoloReplica, key: string): void {
-  leader.hear(key, { type: 'observe' })
+/** Adds a caught-up observer. */
+function observe(leader: TestReplica, key: string): void {
+  leader.receive(key, { type: 'observe' })
   leader.run()
   leader.acknowledge(key)
   leader.run()
@@ -33,17 +33,17 @@ function votersEntry(index: bigint, term: bigint, voters: string[]): Entry {
 }
 
 describe('adding a voter', () => {
-  it('is refused before an entry of the leader’s term is committed', () => {
-    const leader = new SoloReplica({ term: 4n, log: [1n, 4n] })
-    leader.lead()
+  it('is rejected until the leader has committed an entry in its term', () => {
+    const leader = new TestReplica({ term: 4n, log: [1n, 4n] })
+    leader.becomeLeader()
     observe(leader, '4')
     expect(leader.raft.changeVoters({ add: '4' })).toBe('notReady')
     leader.acknowledge('2')
     expect(leader.raft.changeVoters({ add: '4' })).toMatchObject({ index: 4n })
   })
 
-  it('is refused while another change is not committed', () => {
-    const leader = leaderOf()
+  it('is rejected while another change is uncommitted', () => {
+    const leader = createLeader()
     observe(leader, '4')
     observe(leader, '5')
     leader.raft.changeVoters({ add: '4' })
@@ -54,51 +54,56 @@ describe('adding a voter', () => {
     expect(leader.raft.changeVoters({ add: '5' })).toMatchObject({ index: 3n })
   })
 
-  it('is refused for a voter, and by who does not lead', () => {
-    const leader = leaderOf()
+  it('is rejected for an existing voter, and on a follower', () => {
+    const leader = createLeader()
     expect(leader.raft.changeVoters({ add: '2' })).toBe('alreadyVoter')
     expect(leader.raft.changeVoters({ add: '1' })).toBe('alreadyVoter')
-    expect(new SoloReplica().raft.changeVoters({ add: '4' })).toBe('notLeader')
+    expect(new TestReplica().raft.changeVoters({ add: '4' })).toBe('notLeader')
   })
 
   it.each([
-    ['that nobody follows', () => {}],
-    ['whose log is not known to match', (leader) => leader.hear('4', { type: 'observe' })],
+    ['that the leader does not track', () => {}],
+    ['whose log is not known to match', (leader) => leader.receive('4', { type: 'observe' })],
     [
       'that is recovering',
       (leader) => {
         observe(leader, '4')
-        leader.hear('4', { type: 'appendReply', matchIndex: 1n, isRecovering: true, recoveries: 0 })
+        leader.receive('4', {
+          type: 'appendReply',
+          matchIndex: 1n,
+          isRecovering: true,
+          recoveries: 0,
+        })
       },
     ],
     [
-      'that has refused entries',
+      'that has rejected an append',
       (leader) => {
         observe(leader, '4')
         leader.propose('a')
         leader.run()
-        leader.hear('4', rejects(2n, 1n, 1n))
+        leader.receive('4', appendRejected(2n, 1n, 1n))
       },
     ],
     [
       'that is far behind',
       (leader) => {
         observe(leader, '4')
-        for (let each = 0; each < 5; each++) leader.propose('a')
+        for (let i = 0; i < 5; i++) leader.propose('a')
         leader.run()
         leader.acknowledge('2')
         leader.run()
       },
     ],
-  ] as [string, (leader: SoloReplica) => void][])('is refused for a replica %s', (_, prepare) => {
-    const leader = leaderOf({ limits: { inflightMessages: 4 } })
+  ] as [string, (leader: TestReplica) => void][])('is rejected for a replica %s', (_, prepare) => {
+    const leader = createLeader({ limits: { inflightMessages: 4 } })
     prepare(leader)
     expect(leader.raft.changeVoters({ add: '4' })).toBe('lagging')
     expect(leader.raft.voters).toEqual(['1', '2', '3'])
   })
 
-  it('is in force as soon as it is appended: its own commit needs a majority with the new one', () => {
-    const leader = leaderOf()
+  it('takes effect on append, so its commit needs a majority of the new voter set', () => {
+    const leader = createLeader()
     observe(leader, '4')
     leader.raft.changeVoters({ add: '4' })
     leader.run()
@@ -108,50 +113,50 @@ describe('adding a voter', () => {
     expect(leader.raft.log.commitIndex).toBe(2n)
   })
 
-  it('a replica that only observes is counted for nothing', () => {
-    const leader = leaderOf()
+  it('observers do not count toward commits, reads or check-quorum', () => {
+    const leader = createLeader()
     observe(leader, '4')
     observe(leader, '5')
     leader.propose('x')
     leader.raft.read(1)
     leader.run()
     leader.acknowledge('4', '5')
-    for (const key of ['4', '5']) leader.hear(key, { type: 'heartbeatReply', round: 1 })
+    for (const key of ['4', '5']) leader.receive(key, { type: 'heartbeatReply', round: 1 })
     expect(leader.raft.log.commitIndex).toBe(1n)
     expect(leader.run().reads).toEqual([])
-    for (let passed = 0; passed <= 2 * electionBaseMs; passed += heartbeatMs) {
-      leader.pass(heartbeatMs)
-      for (const key of ['4', '5']) leader.hear(key, { type: 'heartbeatReply', round: 0 })
+    for (let elapsedMs = 0; elapsedMs <= 2 * electionBaseMs; elapsedMs += heartbeatMs) {
+      leader.advance(heartbeatMs)
+      for (const key of ['4', '5']) leader.receive(key, { type: 'heartbeatReply', round: 0 })
     }
     expect(leader.raft.role).toBe('follower')
   })
 })
 
 describe('removing a voter', () => {
-  it('is refused for what is no voter, for the last one, and where too few of the others answer', () => {
-    expect(leaderOf().raft.changeVoters({ remove: '9' })).toBe('unknownVoter')
-    expect(leaderOf({ voters: ['1'] }).raft.changeVoters({ remove: '1' })).toBe('lastVoter')
-    const leader = leaderOf({ voters: ['1', '2', '3', '4'] })
+  it('is rejected for a non-voter, for the last voter, and without a live remaining majority', () => {
+    expect(createLeader().raft.changeVoters({ remove: '9' })).toBe('unknownVoter')
+    expect(createLeader({ voters: ['1'] }).raft.changeVoters({ remove: '1' })).toBe('lastVoter')
+    const leader = createLeader({ voters: ['1', '2', '3', '4'] })
     leader.nowMs += electionBaseMs
-    leader.hear('2', { type: 'heartbeatReply', round: 0 })
+    leader.receive('2', { type: 'heartbeatReply', round: 0 })
     expect(leader.raft.changeVoters({ remove: '2' })).toBe('noMajority')
     expect(leader.raft.changeVoters({ remove: '3' })).toMatchObject({ index: 2n })
   })
 
-  it('is refused by a leader that cannot know what is committed', () => {
-    const leader = new SoloReplica()
-    leader.lead()
+  it('is rejected until the leader has committed an entry in its term', () => {
+    const leader = new TestReplica()
+    leader.becomeLeader()
     expect(leader.raft.changeVoters({ remove: '3' })).toBe('notReady')
   })
 
-  it('a change that its leader left behind is committed by the next one before another is begun', () => {
-    const leader = new SoloReplica({ term: 1n })
+  it('waits until a change inherited from the previous leader is committed', () => {
+    const leader = new TestReplica({ term: 1n })
     const entries = [votersEntry(1n, 1n, ['1', '2', '3', '4'])]
-    leader.hear('2', { type: 'append', prevIndex: 0n, prevTerm: 0n, entries, commitIndex: 0n })
+    leader.receive('2', { type: 'append', prevIndex: 0n, prevTerm: 0n, entries, commitIndex: 0n })
     leader.run()
-    leader.lead()
+    leader.becomeLeader()
     expect(leader.raft.term).toBe(2n)
-    leader.hear('2', accepts(1n))
+    leader.receive('2', appendAccepted(1n))
     expect(leader.raft.changeVoters({ remove: '4' })).toBe('notReady')
     leader.acknowledge('2')
     expect(leader.raft.changeVoters({ remove: '4' })).toBe('notReady')
@@ -159,41 +164,41 @@ describe('removing a voter', () => {
     expect(leader.raft.changeVoters({ remove: '4' })).toMatchObject({ index: 3n })
   })
 
-  it('a leader that removes itself leads on, counts for nothing, and hands over to who has most', () => {
-    const leader = leaderOf()
+  it('a removed leader leads without counting itself, then transfers to the most caught-up voter', () => {
+    const leader = createLeader()
     leader.propose('x')
     leader.raft.changeVoters({ remove: '1' })
     expect(leader.raft.voters).toEqual(['2', '3'])
     leader.raft.read(1)
     leader.run()
     leader.acknowledge('3')
-    leader.hear('3', { type: 'heartbeatReply', round: 1 })
+    leader.receive('3', { type: 'heartbeatReply', round: 1 })
     expect(leader.run().reads).toEqual([])
     expect(leader.raft.role).toBe('leader')
     expect(leader.raft.log.commitIndex).toBe(1n)
     leader.propose('y')
     leader.run()
     leader.acknowledge('3')
-    leader.hear('2', accepts(3n))
-    const done = leader.run()
+    leader.receive('2', appendAccepted(3n))
+    const output = leader.run()
     expect(leader.raft.log.commitIndex).toBe(3n)
     expect(leader.raft.role).toBe('follower')
-    expect(ofType(done, 'timeoutNow').map(({ to }) => to)).toEqual(['3'])
-    expect(done.failedReads).toEqual([1])
+    expect(ofType(output, 'timeoutNow').map(({ to }) => to)).toEqual(['3'])
+    expect(output.failedReads).toEqual([1])
   })
 
-  it('a voter that was away when it was removed is sent the log that tells it (KIP-853)', () => {
-    const replicas = ['1', '2', '3'].map((self) => new SoloReplica({ self }))
-    const [one, two, three] = replicas as [SoloReplica, SoloReplica, SoloReplica]
+  it('a voter removed while offline learns of its removal from the log (KIP-853)', () => {
+    const replicas = ['1', '2', '3'].map((self) => new TestReplica({ self }))
+    const [one, two, three] = replicas as [TestReplica, TestReplica, TestReplica]
     one.timeOut()
     exchange(replicas)
     one.raft.changeVoters({ remove: '3' })
     exchange([one, two])
-    // The leader forgets about it, as it does not vote and says nothing for long.
-    for (let passed = 0; passed < 11 * electionBaseMs; passed += heartbeatMs) {
+    // The leader evicts replica 3 as an inactive observer.
+    for (let elapsedMs = 0; elapsedMs < 11 * electionBaseMs; elapsedMs += heartbeatMs) {
       for (const replica of [one, two]) {
         replica.nowMs += heartbeatMs
-        if (replica.raft.deadlineMs <= replica.nowMs) replica.raft.elapsed(replica.nowMs)
+        if (replica.raft.deadlineMs <= replica.nowMs) replica.raft.tick(replica.nowMs)
       }
       exchange([one, two])
     }
@@ -208,7 +213,7 @@ describe('removing a voter', () => {
   })
 
   it('a voter that was removed may be added again', () => {
-    const leader = leaderOf()
+    const leader = createLeader()
     leader.raft.changeVoters({ remove: '3' })
     leader.run()
     leader.acknowledge('2', '3')
@@ -218,40 +223,40 @@ describe('removing a voter', () => {
   })
 })
 
-describe('voters in the log', () => {
-  const append = (entries: Entry[], prevIndex: bigint, prevTerm: bigint): Draft => {
+describe('voter sets in the log', () => {
+  const append = (entries: Entry[], prevIndex: bigint, prevTerm: bigint): MessageBody => {
     return { type: 'append', prevIndex, prevTerm, entries, commitIndex: 0n }
   }
-  const told = (replica: SoloReplica) =>
+  const voterEvents = (replica: TestReplica) =>
     replica.run().events.flatMap((event) => (event.type === 'voters' ? [event.voters.join()] : []))
 
-  it('a change that is cut off is taken back, and that is told', () => {
-    const replica = new SoloReplica({ term: 1n })
-    replica.hear('2', append([votersEntry(1n, 1n, ['1', '2', '3', '4'])], 0n, 0n))
-    replica.hear('2', append([votersEntry(2n, 1n, ['1', '2', '3'])], 1n, 1n))
-    expect(told(replica)).toEqual(['1,2,3,4', '1,2,3'])
-    replica.hear('3', append([{ index: 2n, term: 2n, kind: 'noop' }], 1n, 1n), 2n)
-    expect(told(replica)).toEqual(['1,2,3,4'])
-    replica.hear('2', append([votersEntry(1n, 3n, ['1', '2'])], 0n, 0n), 3n)
-    expect(told(replica)).toEqual(['1,2,3', '1,2'])
+  it('revert and emit an event when a change is truncated', () => {
+    const replica = new TestReplica({ term: 1n })
+    replica.receive('2', append([votersEntry(1n, 1n, ['1', '2', '3', '4'])], 0n, 0n))
+    replica.receive('2', append([votersEntry(2n, 1n, ['1', '2', '3'])], 1n, 1n))
+    expect(voterEvents(replica)).toEqual(['1,2,3,4', '1,2,3'])
+    replica.receive('3', append([{ index: 2n, term: 2n, kind: 'noop' }], 1n, 1n), 2n)
+    expect(voterEvents(replica)).toEqual(['1,2,3,4'])
+    replica.receive('2', append([votersEntry(1n, 3n, ['1', '2'])], 0n, 0n), 3n)
+    expect(voterEvents(replica)).toEqual(['1,2,3', '1,2'])
     expect(replica.raft.voters).toEqual(['1', '2'])
   })
 
-  it('what is cut off beside them is not told', () => {
-    const replica = new SoloReplica({ term: 1n, log: [1n, 1n] })
-    replica.hear('3', append([{ index: 2n, term: 2n, kind: 'noop' }], 1n, 1n), 2n)
-    expect(told(replica)).toEqual([])
+  it('emit no event when other entries are truncated', () => {
+    const replica = new TestReplica({ term: 1n, log: [1n, 1n] })
+    replica.receive('3', append([{ index: 2n, term: 2n, kind: 'noop' }], 1n, 1n), 2n)
+    expect(voterEvents(replica)).toEqual([])
   })
 
-  it('come with a snapshot', () => {
-    const replica = new SoloReplica({ term: 1n })
+  it('are restored from a snapshot', () => {
+    const replica = new TestReplica({ term: 1n })
     replica.raft.snapshotInstalled({ index: 4n, term: 1n, voters: ['1', '5'] })
-    expect(told(replica)).toEqual(['1,5'])
+    expect(voterEvents(replica)).toEqual(['1,5'])
     expect(replica.raft.votersAt(4n)).toEqual(['1', '5'])
   })
 
-  it('are known at each place of the log, for snapshots of the state there', () => {
-    const leader = leaderOf()
+  it('can be looked up by index for snapshots', () => {
+    const leader = createLeader()
     leader.raft.changeVoters({ remove: '3' })
     leader.propose('x')
     leader.run()
@@ -264,8 +269,8 @@ describe('voters in the log', () => {
     ])
   })
 
-  it('live through a crash', () => {
-    const leader = leaderOf()
+  it('survive a crash', () => {
+    const leader = createLeader()
     leader.raft.changeVoters({ remove: '3' })
     leader.run()
     leader.restart()
@@ -274,40 +279,40 @@ describe('voters in the log', () => {
 })
 
 describe('observers', () => {
-  it('are no more than the limit', () => {
-    const leader = leaderOf({ limits: { observers: 2 } })
-    for (const key of ['4', '5', '6', '4']) leader.hear(key, { type: 'observe' })
+  it('are limited in number', () => {
+    const leader = createLeader({ limits: { observers: 2 } })
+    for (const key of ['4', '5', '6', '4']) leader.receive(key, { type: 'observe' })
     expect([...leader.raft.progress.keys()]).toEqual(['2', '3', '4', '5'])
   })
 
-  it('are forgotten when they say nothing for long, and voters are not', () => {
-    const leader = leaderOf({ limits: { observers: 1 } })
-    leader.hear('4', { type: 'observe' })
-    for (let passed = 0; passed < 10 * electionBaseMs; passed += heartbeatMs) {
-      leader.pass(heartbeatMs)
-      leader.hear('2', { type: 'heartbeatReply', round: 0 })
+  it('are evicted when inactive, unlike voters', () => {
+    const leader = createLeader({ limits: { observers: 1 } })
+    leader.receive('4', { type: 'observe' })
+    for (let elapsedMs = 0; elapsedMs < 10 * electionBaseMs; elapsedMs += heartbeatMs) {
+      leader.advance(heartbeatMs)
+      leader.receive('2', { type: 'heartbeatReply', round: 0 })
     }
     expect([...leader.raft.progress.keys()]).toEqual(['2', '3', '4'])
-    leader.pass(heartbeatMs)
+    leader.advance(heartbeatMs)
     expect([...leader.raft.progress.keys()]).toEqual(['2', '3'])
-    leader.hear('5', { type: 'observe' })
+    leader.receive('5', { type: 'observe' })
     expect([...leader.raft.progress.keys()]).toEqual(['2', '3', '5'])
   })
 
-  it('who is asked but does not lead names the leader, if it knows one', () => {
-    const replica = new SoloReplica({ term: 1n })
-    replica.hear('9', { type: 'observe' })
+  it('are redirected by a follower that knows the leader', () => {
+    const replica = new TestReplica({ term: 1n })
+    replica.receive('9', { type: 'observe' })
     expect(replica.run().messages).toEqual([])
-    replica.hear('2', { type: 'heartbeat', commitIndex: 0n, round: 0 })
+    replica.receive('2', { type: 'heartbeat', commitIndex: 0n, round: 0 })
     replica.run()
-    replica.hear('9', { type: 'observe' }, 0n)
+    replica.receive('9', { type: 'observe' }, 0n)
     expect(replica.run().messages).toMatchObject([{ type: 'redirect', to: '9', leader: '2' }])
   })
 
-  it('get the whole log, and what comes after', () => {
-    const leader = new SoloReplica({ self: '1', voters: ['1'], log: [1n, 1n], term: 1n })
-    const observer = new SoloReplica({ self: '9', voters: [], contacts: ['1'] })
-    leader.lead()
+  it('replicate existing and new entries', () => {
+    const leader = new TestReplica({ self: '1', voters: ['1'], log: [1n, 1n], term: 1n })
+    const observer = new TestReplica({ self: '9', voters: [], contacts: ['1'] })
+    leader.becomeLeader()
     observer.timeOut()
     exchange([leader, observer])
     leader.propose('x')

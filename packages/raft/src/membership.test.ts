@@ -1,30 +1,30 @@
-// The voters along the log, against a list of all that were ever appended and are still there.
+// Property tests of Membership against a reference model.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Membership } from './membership.ts'
 
 const replicas = ['a', 'b', 'c', 'd']
 
-interface Placed {
+interface VoterSet {
   readonly index: bigint
   readonly voters: readonly string[]
 }
 
-/** Keeps everything, and looks it up the long way. */
-class PlainMembership {
-  sets: Placed[]
+/** Reference model: retains every voter set and searches linearly. */
+class MembershipModel {
+  sets: VoterSet[]
   baseIndex = 0n
 
-  constructor(base: Placed) {
+  constructor(base: VoterSet) {
     this.sets = [base]
   }
 
-  get last(): Placed {
-    return this.sets.at(-1) as Placed
+  get last(): VoterSet {
+    return this.sets.at(-1) as VoterSet
   }
 
   at(index: bigint): readonly string[] {
-    return (this.sets.filter((set) => set.index <= index).at(-1) as Placed).voters
+    return (this.sets.filter((set) => set.index <= index).at(-1) as VoterSet).voters
   }
 
   mayVote(replica: string, index: bigint): boolean {
@@ -41,7 +41,7 @@ const operations = fc.array(
       voters: fc.uniqueArray(fc.constantFrom(...replicas), { minLength: 1 }),
     }),
     fc.record({ type: fc.constant('truncate' as const), back: fc.nat(8) }),
-    fc.record({ type: fc.constant('forget' as const), ahead: fc.nat(6) }),
+    fc.record({ type: fc.constant('compact' as const), ahead: fc.nat(6) }),
     fc.record({
       type: fc.constant('reset' as const),
       gap: fc.nat(5),
@@ -53,7 +53,7 @@ const operations = fc.array(
 
 type Operation = typeof operations extends fc.Arbitrary<(infer T)[]> ? T : never
 
-function run(membership: Membership, model: PlainMembership, operation: Operation): void {
+function run(membership: Membership, model: MembershipModel, operation: Operation): void {
   switch (operation.type) {
     case 'append': {
       const index = model.last.index + BigInt(operation.gap)
@@ -62,17 +62,17 @@ function run(membership: Membership, model: PlainMembership, operation: Operatio
       break
     }
     case 'truncate': {
-      // Only what is not committed is cut off, and what is compacted is committed.
+      // Compacted entries are committed, so they are never truncated.
       const from = model.last.index - BigInt(operation.back) + 1n
       if (from <= model.baseIndex) return
       membership.truncate(from)
       model.sets = model.sets.filter(({ index }, position) => position === 0 || index < from)
       break
     }
-    case 'forget': {
+    case 'compact': {
       const index = model.baseIndex + BigInt(operation.ahead)
       if (index > model.last.index) return
-      membership.forgetBefore(index)
+      membership.compact(index)
       model.baseIndex = index
       break
     }
@@ -86,12 +86,12 @@ function run(membership: Membership, model: PlainMembership, operation: Operatio
 }
 
 describe('Membership', () => {
-  it('knows the voters at each place that is kept, as a list of all does', () => {
+  it('matches the model at every retained index', () => {
     fc.assert(
       fc.property(operations, (list) => {
         const base = { index: 0n, voters: ['a'] }
         const membership = new Membership(base)
-        const model = new PlainMembership(base)
+        const model = new MembershipModel(base)
         for (const operation of list) {
           run(membership, model, operation)
           expect(membership.voters).toEqual(model.last.voters)
@@ -110,15 +110,15 @@ describe('Membership', () => {
     )
   })
 
-  it('has the same order for all who know the same voters', () => {
+  it('sorts the voters', () => {
     const membership = new Membership({ index: 0n, voters: [] })
     membership.append(1n, ['c', 'a', 'b'])
     expect(membership.voters).toEqual(['a', 'b', 'c'])
   })
 
-  it('takes sets in the order of the log only, and knows nothing of what it forgot', () => {
+  it('rejects out-of-order appends and lookups of compacted indexes', () => {
     const membership = new Membership({ index: 2n, voters: ['a'] })
-    expect(() => membership.append(2n, ['b'])).toThrow('in the order of the log')
-    expect(() => membership.at(1n)).toThrow('known no more')
+    expect(() => membership.append(2n, ['b'])).toThrow('must be > 2')
+    expect(() => membership.at(1n)).toThrow('was compacted')
   })
 })

@@ -1,6 +1,6 @@
 /**
- * The voters at each place of the log. A change is in force when it is appended, and taken back when its entry is cut off (Raft thesis
- * §4.1), so all sets of the log are kept.
+ * The voter set history. A change takes effect when appended and is reverted if its entry is
+ * truncated (Raft thesis §4.1), so every set in the log is retained.
  */
 import { assert } from '@naru/base'
 import type { ReplicaKey } from './entry.ts'
@@ -11,7 +11,7 @@ interface VoterSet {
 }
 
 export class Membership {
-  /** Ascending by index. The first one is that before the log. */
+  /** Ascending by index. The first set applies at the start of the log. */
   #sets: VoterSet[]
 
   constructor(base: VoterSet) {
@@ -22,7 +22,7 @@ export class Membership {
     return this.#latest.voters
   }
 
-  /** Index of the entry with the present voters. */
+  /** Index of the entry that holds the current voter set. */
   get index(): bigint {
     return this.#latest.index
   }
@@ -33,31 +33,31 @@ export class Membership {
 
   /** The voters after the entry at `index`. */
   at(index: bigint): readonly ReplicaKey[] {
-    const set = this.#sets.findLast((each) => each.index <= index)
-    assert(set !== undefined, `The voters at ${index} are known no more`)
+    const set = this.#sets.findLast((candidate) => candidate.index <= index)
+    assert(set !== undefined, `The voter set at index ${index} was compacted`)
     return set.voters
   }
 
-  /** Whether `replica` may be a voter: it is in the committed set, or in a later one. `index`: the known commit index. */
+  /** Whether `replica` is in the voter set at commit index `index` or in any later set. */
   mayVote(replica: ReplicaKey, index: bigint): boolean {
     const from = this.#sets.findLastIndex((set) => set.index <= index)
     return this.#sets.slice(Math.max(0, from)).some(({ voters }) => voters.includes(replica))
   }
 
   append(index: bigint, voters: readonly ReplicaKey[]): void {
-    assert(index > this.index, 'Voter sets come in the order of the log')
+    assert(index > this.index, `Voter set index must be > ${this.index}, got ${index}`)
     this.#sets.push({ index, voters: [...voters].sort() })
   }
 
-  /** The entries from `index` on are gone. */
+  /** Removes the voter sets at or after `index`. */
   truncate(index: bigint): void {
     this.#sets = this.#sets.filter((set, position) => position === 0 || set.index < index)
   }
 
   /** Drops sets that are not needed for a log that begins after `index`. */
-  forgetBefore(index: bigint): void {
-    const keep = this.#sets.findLastIndex((set) => set.index <= index)
-    this.#sets = this.#sets.slice(Math.max(0, keep))
+  compact(index: bigint): void {
+    const firstRetained = this.#sets.findLastIndex((set) => set.index <= index)
+    this.#sets = this.#sets.slice(Math.max(0, firstRetained))
   }
 
   reset(base: VoterSet): void {

@@ -1,10 +1,10 @@
-/** Messages between replicas. Each may be lost, doubled, delayed or overtaken. */
+/** Messages between replicas. They may be lost, duplicated, delayed or reordered. */
 import type { Entry, ReplicaKey, Snapshot } from './entry.ts'
 
 interface Envelope {
   readonly from: ReplicaKey
   readonly to: ReplicaKey
-  /** Term of the sender. For `preVote` and a granted `preVoteReply`, the term of the possible campaign. */
+  /** The sender's term. For `preVote` and a granted `preVoteReply`, the prospective term. */
   readonly term: bigint
 }
 
@@ -15,7 +15,10 @@ interface LastEntry {
 
 /** Bodies by type, without the envelope. */
 interface Bodies {
-  /** Asks whether the receiver would vote for the sender. Changes nothing there (Raft thesis §9.6). */
+  /**
+   * Polls whether the receiver would grant a vote, without changing its term or vote (Raft thesis
+   * §9.6).
+   */
   preVote: LastEntry
   preVoteReply: { readonly granted: boolean }
   vote: LastEntry
@@ -27,29 +30,34 @@ interface Bodies {
     readonly commitIndex: bigint
   }
   appendReply: {
-    /** The sender has the leader's log on its disk up to here. */
+    /** The last index that matches the leader's log and is durable on the sender. */
     readonly matchIndex: bigint
-    /** The logs differ before the appended entries: a hint where to look for the last common entry. */
+    /**
+     * Set if the log does not match at `prevIndex`, with a hint for finding the last common entry.
+     */
     readonly rejected?: {
       readonly prevIndex: bigint
       readonly hintIndex: bigint
       readonly hintTerm: bigint
     }
-    /** The sender has lost part of its log, and does not count. */
+    /** The sender has lost entries and must not count toward the commit index. */
     readonly isRecovering: boolean
-    /** How often it has lost entries. Acknowledgements from before are void. */
+    /**
+     * Number of times the sender has lost entries. An increase invalidates earlier
+     * acknowledgements.
+     */
     readonly recoveries: number
   }
   heartbeat: {
-    /** Of what the receiver has acknowledged. */
+    /** Capped at the receiver's match index. */
     readonly commitIndex: bigint
-    /** Number of the round, for reads that wait for a confirmation of the leadership. */
+    /** The heartbeat round, which confirms leadership for pending reads. */
     readonly round: number
     /** For a recovering replica: the lost entries lie at or below `index`. */
     readonly recoverTo?: { readonly recoveries: number; readonly index: bigint }
   }
   heartbeatReply: { readonly round: number }
-  /** A piece of a snapshot, with its CRC-32C. */
+  /** A snapshot chunk with its CRC-32C. */
   snapshot: {
     readonly snapshot: Snapshot
     readonly offset: number
@@ -59,11 +67,11 @@ interface Bodies {
   }
   /** The next byte of the snapshot that the sender needs. */
   snapshotReply: { readonly index: bigint; readonly nextOffset: number }
-  /** Asks the receiver to campaign at once, as the leader hands over (Raft thesis §3.10). */
+  /** Leadership transfer: the receiver must campaign immediately (Raft thesis §3.10). */
   timeoutNow: Record<never, never>
-  /** From a replica without a vote: asks the leader for the log. */
+  /** An observer's request to replicate the log. */
   observe: Record<never, never>
-  /** Names the leader, to a replica that has asked another one. */
+  /** Points a replica that contacted a non-leader to the leader. */
   redirect: { readonly leader: ReplicaKey }
 }
 
@@ -72,8 +80,8 @@ export type Message = {
   [T in MessageType]: Envelope & { readonly type: T } & Bodies[T]
 }[MessageType]
 export type MessageOf<T extends MessageType> = Extract<Message, { type: T }>
-/** A message before it has a sender and a term. */
-export type Draft = { [T in MessageType]: { readonly type: T } & Bodies[T] }[MessageType]
+/** A message without its envelope. */
+export type MessageBody = { [T in MessageType]: { readonly type: T } & Bodies[T] }[MessageType]
 
 /** Only the leader of a term sends these. */
 export function isFromLeader(

@@ -4,25 +4,37 @@ import type { ReplicaKey } from './entry.ts'
 export interface RaftOptions {
   readonly self: ReplicaKey
   readonly random: Random
-  /** A follower campaigns after this silence of the leader, and a leader gives up after this silence of a majority. */
+  /**
+   * Minimum election timeout. Also the check-quorum timeout, after which a leader without a
+   * responsive majority steps down.
+   */
   readonly electionBaseMs: number
   readonly heartbeatMs: number
-  /** Replicas beside the known voters that may know the leader. The owner may change the list. */
+  /**
+   * Replicas to contact for leader discovery, besides the known voters. The caller may mutate the
+   * list.
+   */
   readonly contacts: readonly ReplicaKey[]
-  /** Entries that are kept below a snapshot, so that replicas slightly behind do not need the snapshot. */
+  /**
+   * Entries retained before a snapshot, so that slightly lagging replicas can catch up from the
+   * log.
+   */
   readonly trailingEntries: number
   readonly limits: RaftLimits
 }
 
 export interface RaftLimits {
-  /** Of the entries of one message. */
+  /** Maximum entry bytes per append message. */
   readonly appendBytes: number
-  /** On their way to one replica. */
+  /** Maximum unacknowledged appends per replica. */
   readonly inflightMessages: number
   readonly inflightBytes: number
-  /** Limit for uncommitted proposals. Further ones are refused. */
+  /** Proposals are rejected once this many bytes are uncommitted. */
   readonly uncommittedBytes: number
-  /** Entries that are applied in one turn of the event loop: a few milliseconds, so that heartbeats are not delayed. */
+  /**
+   * Maximum entry bytes applied per event-loop tick: a few milliseconds of work, so that heartbeats
+   * are not delayed.
+   */
   readonly applyBytes: number
   readonly reads: number
   readonly observers: number

@@ -1,10 +1,10 @@
-// What a leader may send, whatever answers come: never more than the window, and never past what it knows.
+// Flow control and state transitions of Progress under arbitrary responses.
 import { clamp } from '@naru/base'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Progress } from './progress.ts'
 
-const window = { messagesMax: 3, bytesMax: 100 }
+const window = { maxMessages: 3, maxBytes: 100 }
 const snapshot = { index: 40n, term: 1n, voters: [] }
 
 const operations = fc.array(
@@ -32,7 +32,7 @@ const operations = fc.array(
         hint: fc.nat(12),
       }),
     },
-    { weight: 2, arbitrary: fc.record({ type: fc.constant('heard' as const) }) },
+    { weight: 2, arbitrary: fc.record({ type: fc.constant('heartbeat' as const) }) },
     { weight: 1, arbitrary: fc.record({ type: fc.constant('snapshot' as const) }) },
     { weight: 1, arbitrary: fc.record({ type: fc.constant('lost' as const) }) },
   ),
@@ -41,95 +41,96 @@ const operations = fc.array(
 
 type Operation = typeof operations extends fc.Arbitrary<(infer T)[]> ? T : never
 
-/** Messages that were sent ahead and are not known to have arrived. */
-class PlainWindow {
+/** Reference model of the in-flight window. */
+class WindowModel {
   inflight: { lastIndex: bigint; bytes: number }[] = []
-  /** Highest index that the follower may truly have. */
-  sentTo = 10n
+  /** The highest index that the follower can have. */
+  maxSentIndex = 10n
 
   get bytes(): number {
     return this.inflight.reduce((sum, { bytes }) => sum + bytes, 0)
   }
 }
 
-function run(progress: Progress, model: PlainWindow, operation: Operation): void {
+function run(progress: Progress, model: WindowModel, operation: Operation): void {
   const before = progress.state
   switch (operation.type) {
     case 'send': {
       if (!progress.canSend || !progress.hasWindow) return
       const lastIndex = progress.nextIndex + BigInt(operation.count) - 1n
-      progress.sent(lastIndex, operation.bytes)
-      if (lastIndex > model.sentTo) model.sentTo = lastIndex
+      progress.onSent(lastIndex, operation.bytes)
+      if (lastIndex > model.maxSentIndex) model.maxSentIndex = lastIndex
       if (before === 'replicate') model.inflight.push({ lastIndex, bytes: operation.bytes })
       return
     }
     case 'accept': {
       const reached = progress.matchIndex + BigInt(operation.ahead)
-      const matchIndex = clamp(reached, 0n, model.sentTo)
-      progress.accepted(matchIndex)
+      const matchIndex = clamp(reached, 0n, model.maxSentIndex)
+      progress.onAccepted(matchIndex)
       model.inflight = model.inflight.filter(({ lastIndex }) => lastIndex > matchIndex)
       break
     }
     case 'reject': {
       const prevIndex = progress.nextIndex - 1n - BigInt(operation.back)
-      progress.rejected(prevIndex, prevIndex - BigInt(operation.hint))
+      progress.onRejected(prevIndex, prevIndex - BigInt(operation.hint))
       break
     }
-    case 'heard':
-      progress.heard(1)
+    case 'heartbeat':
+      progress.onHeartbeatReply(1)
       break
     case 'snapshot':
       progress.startSnapshot(snapshot)
       break
     case 'lost':
-      progress.lost(progress.nextIndex)
+      progress.onEntriesLost(progress.nextIndex)
   }
   if (progress.state !== 'replicate' || before !== 'replicate') model.inflight = []
 }
 
 describe('Progress', () => {
-  it('never lets more be on its way than the window holds, and counts what is exactly', () => {
+  it('tracks in-flight messages exactly and never exceeds the window', () => {
     fc.assert(
       fc.property(operations, (list) => {
         const progress = new Progress({ nextIndex: 11n, nowMs: 0, window })
-        const model = new PlainWindow()
+        const model = new WindowModel()
         for (const operation of list) {
           run(progress, model, operation)
-          expect(model.inflight.length).toBeLessThanOrEqual(window.messagesMax)
-          expect(model.bytes).toBeLessThan(window.bytesMax + 60)
-          const isRoom = model.inflight.length < window.messagesMax && model.bytes < window.bytesMax
-          expect(progress.hasWindow).toBe(isRoom)
+          expect(model.inflight.length).toBeLessThanOrEqual(window.maxMessages)
+          expect(model.bytes).toBeLessThan(window.maxBytes + 60)
+          const hasCapacity =
+            model.inflight.length < window.maxMessages && model.bytes < window.maxBytes
+          expect(progress.hasWindow).toBe(hasCapacity)
           expect(progress.nextIndex).toBeGreaterThan(progress.matchIndex)
         }
       }),
     )
   })
 
-  it('knows of more only by what was acknowledged, and of less only after a loss', () => {
+  it('matchIndex increases only on acknowledgement and decreases only after data loss', () => {
     fc.assert(
       fc.property(operations, (list) => {
         const progress = new Progress({ nextIndex: 11n, nowMs: 0, window })
-        const model = new PlainWindow()
+        const model = new WindowModel()
         for (const operation of list) {
           const { matchIndex } = progress
           run(progress, model, operation)
           if (operation.type === 'lost') expect(progress.matchIndex).toBe(0n)
           else if (operation.type === 'accept') {
             expect(progress.matchIndex).toBeGreaterThanOrEqual(matchIndex)
-            expect(progress.matchIndex).toBeLessThanOrEqual(model.sentTo)
+            expect(progress.matchIndex).toBeLessThanOrEqual(model.maxSentIndex)
           } else expect(progress.matchIndex).toBe(matchIndex)
         }
       }),
     )
   })
 
-  it('is never stuck: when a heartbeat is answered something may be sent, or a snapshot is on its way', () => {
+  it('can always send after a heartbeat response, unless a snapshot is in flight', () => {
     fc.assert(
       fc.property(operations, (list) => {
         const progress = new Progress({ nextIndex: 11n, nowMs: 0, window })
-        const model = new PlainWindow()
+        const model = new WindowModel()
         for (const operation of list) run(progress, model, operation)
-        progress.heard(1)
+        progress.onHeartbeatReply(1)
         expect(progress.canSend).toBe(progress.state !== 'snapshot')
         expect(progress.transfer === undefined).toBe(progress.state !== 'snapshot')
       }),
@@ -137,46 +138,46 @@ describe('Progress', () => {
   })
 })
 
-describe('Progress, state by state', () => {
+describe('Progress state transitions', () => {
   const probing = () => new Progress({ nextIndex: 11n, nowMs: 0, window })
   const replicating = () => {
     const progress = probing()
-    progress.accepted(10n)
+    progress.onAccepted(10n)
     return progress
   }
 
-  it('probes with one message, and sends ahead once it was accepted', () => {
+  it('probes with one message, then pipelines once it is accepted', () => {
     const progress = probing()
-    progress.sent(12n, 10)
+    progress.onSent(12n, 10)
     expect(progress).toMatchObject({ state: 'probe', canSend: false, nextIndex: 11n })
-    progress.accepted(12n)
+    progress.onAccepted(12n)
     expect(progress).toMatchObject({ state: 'replicate', canSend: true, nextIndex: 13n })
-    progress.sent(15n, 10)
+    progress.onSent(15n, 10)
     expect(progress.nextIndex).toBe(16n)
   })
 
-  // where it looks next: the refused place, the hint, the next index
+  // rejected index, hint, expected next index
   it.each([
     [10n, 6n, 6n],
     [10n, 1n, 1n],
     [9n, 3n, 11n],
     [11n, 3n, 11n],
   ])(
-    'looks where a refusal of what it asked says (%s, hint %s), and nowhere for another',
+    'follows the hint only if the rejection matches the probe (%s, hint %s)',
     (prevIndex, hint, next) => {
       const progress = probing()
-      progress.sent(12n, 10)
-      progress.rejected(prevIndex, hint)
+      progress.onSent(12n, 10)
+      progress.onRejected(prevIndex, hint)
       expect(progress.nextIndex).toBe(next)
       expect(progress.canSend).toBe(next !== 11n)
     },
   )
 
-  it('goes back to what is known when a message that was sent ahead is refused', () => {
+  it('probes from matchIndex + 1 when a pipelined append is rejected', () => {
     const progress = replicating()
-    progress.sent(12n, 10)
-    progress.sent(14n, 10)
-    progress.rejected(12n, 3n)
+    progress.onSent(12n, 10)
+    progress.onSent(14n, 10)
+    progress.onRejected(12n, 3n)
     expect(progress).toMatchObject({
       state: 'probe',
       nextIndex: 11n,
@@ -185,15 +186,15 @@ describe('Progress, state by state', () => {
     })
   })
 
-  it('looks never below what was acknowledged', () => {
+  it('never probes below matchIndex', () => {
     const progress = replicating()
-    progress.sent(12n, 10)
-    progress.rejected(12n, 3n)
-    progress.rejected(10n, 3n)
+    progress.onSent(12n, 10)
+    progress.onRejected(12n, 3n)
+    progress.onRejected(10n, 3n)
     expect(progress.nextIndex).toBe(11n)
   })
 
-  it('leaves a snapshot when what it holds is acknowledged, however that came about', () => {
+  it('leaves the snapshot state once the snapshot index is acknowledged', () => {
     for (const matchIndex of [40n, 55n]) {
       const progress = probing()
       progress.startSnapshot(snapshot)
@@ -201,9 +202,9 @@ describe('Progress, state by state', () => {
         canSend: false,
         transfer: { snapshot, offset: 0, sentMs: undefined },
       })
-      progress.accepted(39n)
+      progress.onAccepted(39n)
       expect(progress.state).toBe('snapshot')
-      progress.accepted(matchIndex)
+      progress.onAccepted(matchIndex)
       expect(progress).toMatchObject({
         state: 'replicate',
         nextIndex: matchIndex + 1n,

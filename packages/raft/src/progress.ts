@@ -1,12 +1,12 @@
 /**
- * What a leader knows of one other replica, and how it may send to it:
+ * The leader's replication state for one peer:
  *
- * - `probe`: where the logs match is not known. One message, then wait for the answer or for the next heartbeat.
- * - `replicate`: matched; entries are sent ahead of their acknowledgement, in a bounded window.
- * - `snapshot`: what it needs is in a snapshot only, which is sent piece by piece.
+ * - `probe`: the match index is unknown. One append is sent per response or heartbeat.
+ * - `replicate`: appends are pipelined within a bounded window.
+ * - `snapshot`: the required entries were compacted, so a snapshot is sent in chunks.
  *
- * probe -> replicate on an acceptance; replicate -> probe on a rejection; either -> snapshot when the log begins too late;
- * snapshot -> probe when the snapshot is in place.
+ * Transitions: probe -> replicate on acceptance; replicate -> probe on rejection; either ->
+ * snapshot if the next entry was compacted; snapshot -> replicate once the snapshot is installed.
  */
 import { assert, max } from '@naru/base'
 import type { Snapshot } from './entry.ts'
@@ -14,44 +14,44 @@ import type { Snapshot } from './entry.ts'
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
 export interface Window {
-  readonly messagesMax: number
-  readonly bytesMax: number
+  readonly maxMessages: number
+  readonly maxBytes: number
 }
 
 interface SnapshotTransfer {
   readonly snapshot: Snapshot
   offset: number
-  /** When the piece at `offset` was sent. Undefined: it has to be sent. */
+  /** When the chunk at `offset` was sent. Undefined if it still has to be sent. */
   sentMs: number | undefined
 }
 
 export class Progress {
   readonly #window: Window
   #state: ProgressState = 'probe'
-  /** It has the leader's log on its disk up to here. */
+  /** The last index known to be replicated and durable on the peer. */
   matchIndex = 0n
   nextIndex: bigint
-  /** The highest commit index that it was told. */
-  toldCommitIndex = 0n
-  /** The last round of heartbeats that it has answered. */
+  /** The highest commit index sent to the peer. */
+  sentCommitIndex = 0n
+  /** The latest heartbeat round that the peer has acknowledged. */
   round = 0
-  heardMs: number
-  /** When it last had the whole log. Undefined: never. */
+  lastContactMs: number
+  /** When the peer last had the entire log. Undefined if it never had. */
   caughtUpMs: number | undefined
   isRecovering = false
-  /** The newest recovery that it told of. */
+  /** The highest recovery count that the peer has reported. */
   recoveries = 0
-  /** Probe: a message is on its way. */
-  isWaiting = false
-  /** A message is due that shows whether others were lost. Empty if the window is full. */
-  wantsNudge = false
+  /** Whether a probe is awaiting its response. */
+  isProbeInFlight = false
+  /** Whether an append must be sent to detect lost messages. It is empty if the window is full. */
+  needsLossCheck = false
   #inflight: { readonly lastIndex: bigint; readonly bytes: number }[] = []
   #inflightBytes = 0
   transfer: SnapshotTransfer | undefined
 
   constructor(options: { nextIndex: bigint; nowMs: number; window: Window }) {
     this.nextIndex = options.nextIndex
-    this.heardMs = options.nowMs
+    this.lastContactMs = options.nowMs
     this.#window = options.window
   }
 
@@ -59,22 +59,22 @@ export class Progress {
     return this.#state
   }
 
-  /** Room for entries on their way. */
+  /** Whether the in-flight window has capacity. */
   get hasWindow(): boolean {
-    const { messagesMax, bytesMax } = this.#window
-    return this.#inflight.length < messagesMax && this.#inflightBytes < bytesMax
+    const { maxMessages, maxBytes } = this.#window
+    return this.#inflight.length < maxMessages && this.#inflightBytes < maxBytes
   }
 
   get canSend(): boolean {
-    if (this.#state === 'probe') return !this.isWaiting
+    if (this.#state === 'probe') return !this.isProbeInFlight
     if (this.#state === 'snapshot') return false
-    return this.wantsNudge || this.hasWindow
+    return this.needsLossCheck || this.hasWindow
   }
 
-  /** Entries up to `lastIndex` are on their way. */
-  sent(lastIndex: bigint, bytes: number): void {
+  /** Records that entries up to `lastIndex` were sent. */
+  onSent(lastIndex: bigint, bytes: number): void {
     if (this.#state === 'probe') {
-      this.isWaiting = true
+      this.isProbeInFlight = true
       return
     }
     this.nextIndex = lastIndex + 1n
@@ -82,43 +82,45 @@ export class Progress {
     this.#inflightBytes += bytes
   }
 
-  /** It has acknowledged `matchIndex`. True when that is new. */
-  accepted(matchIndex: bigint): boolean {
-    const isNews = matchIndex > this.matchIndex
-    if (isNews) this.matchIndex = matchIndex
+  /** Handles an acknowledgement. Returns true if `matchIndex` advanced. */
+  onAccepted(matchIndex: bigint): boolean {
+    const hasAdvanced = matchIndex > this.matchIndex
+    if (hasAdvanced) this.matchIndex = matchIndex
     if (this.nextIndex <= matchIndex) this.nextIndex = matchIndex + 1n
     if (this.#state === 'probe') this.#become('replicate')
     else if (this.#state === 'snapshot') this.#leaveSnapshot()
     else this.#release(matchIndex)
-    return isNews
+    return hasAdvanced
   }
 
-  /** It has refused entries after `prevIndex`. `nextIndex`: where to try next. */
-  rejected(prevIndex: bigint, nextIndex: bigint): void {
+  /**
+   * Handles a rejection of the append after `prevIndex`. `nextIndex` is the index to probe next.
+   */
+  onRejected(prevIndex: bigint, nextIndex: bigint): void {
     if (prevIndex <= this.matchIndex) return
     if (this.#state === 'replicate') {
       this.#become('probe')
       this.nextIndex = this.matchIndex + 1n
     } else if (this.#state === 'probe' && prevIndex === this.nextIndex - 1n) {
-      const least = this.matchIndex + 1n
-      this.nextIndex = max(nextIndex, least)
-      this.isWaiting = false
+      const minNextIndex = this.matchIndex + 1n
+      this.nextIndex = max(nextIndex, minNextIndex)
+      this.isProbeInFlight = false
     }
   }
 
-  /** It has lost entries: its acknowledgements are void. */
-  lost(nextIndex: bigint): void {
+  /** Discards the peer's acknowledgements after it has lost entries. */
+  onEntriesLost(nextIndex: bigint): void {
     this.#become('probe')
     this.matchIndex = 0n
     this.nextIndex = nextIndex
     this.transfer = undefined
   }
 
-  /** It was heard: a probe may be repeated, and messages may have been lost. */
-  heard(nowMs: number): void {
-    this.heardMs = nowMs
-    this.isWaiting = false
-    if (this.#state === 'replicate' && this.#inflight.length > 0) this.wantsNudge = true
+  /** Allows the probe to be resent, or triggers a check for lost appends. */
+  onHeartbeatReply(nowMs: number): void {
+    this.lastContactMs = nowMs
+    this.isProbeInFlight = false
+    if (this.#state === 'replicate' && this.#inflight.length > 0) this.needsLossCheck = true
   }
 
   /** Begins to send `snapshot`, from its first byte. */
@@ -129,7 +131,7 @@ export class Progress {
 
   #leaveSnapshot(): void {
     const { transfer } = this
-    assert(transfer !== undefined, 'A snapshot is sent in state snapshot')
+    assert(transfer !== undefined, 'Progress in the snapshot state has no snapshot transfer')
     if (this.matchIndex < transfer.snapshot.index) return
     this.transfer = undefined
     this.#become('replicate')
@@ -138,15 +140,18 @@ export class Progress {
 
   #become(state: ProgressState): void {
     this.#state = state
-    this.isWaiting = false
-    this.wantsNudge = false
+    this.isProbeInFlight = false
+    this.needsLossCheck = false
     this.#inflight = []
     this.#inflightBytes = 0
   }
 
   #release(matchIndex: bigint): void {
-    const keep = this.#inflight.findIndex(({ lastIndex }) => lastIndex > matchIndex)
-    const done = this.#inflight.splice(0, keep < 0 ? this.#inflight.length : keep)
-    for (const { bytes } of done) this.#inflightBytes -= bytes
+    const firstUnacknowledged = this.#inflight.findIndex(({ lastIndex }) => lastIndex > matchIndex)
+    const acknowledged = this.#inflight.splice(
+      0,
+      firstUnacknowledged < 0 ? this.#inflight.length : firstUnacknowledged,
+    )
+    for (const { bytes } of acknowledged) this.#inflightBytes -= bytes
   }
 }

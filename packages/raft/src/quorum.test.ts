@@ -5,12 +5,10 @@ import { majority, reachedByMajority, tally } from './quorum.ts'
 const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i']
 const voterSets = fc.uniqueArray(fc.constantFrom(...names), { minLength: 1 })
 
-/** Whether these are more than half of them. */
-function areMost(some: readonly string[], voters: readonly string[]): boolean {
-  return some.filter((each) => voters.includes(each)).length * 2 > voters.length
+function isMajority(subset: readonly string[], voters: readonly string[]): boolean {
+  return subset.filter((value) => voters.includes(value)).length * 2 > voters.length
 }
 
-/** Every way to choose some of them. */
 function subsetsOf([first, ...rest]: readonly string[]): string[][] {
   if (first === undefined) return [[]]
   return subsetsOf(rest).flatMap((subset) => [subset, [first, ...subset]])
@@ -25,9 +23,9 @@ describe('majorities', () => {
     [5, 3],
     [6, 4],
     [7, 4],
-  ])('of %i voters %i are one', (count, least) => expect(majority(count)).toBe(least))
+  ])('of %i voters have size %i', (count, expected) => expect(majority(count)).toBe(expected))
 
-  it('are the smallest of which no two are apart', () => {
+  it('have the smallest size that guarantees overlap', () => {
     fc.assert(
       fc.property(voterSets, (voters) => {
         expect(majority(voters.length) * 2).toBeGreaterThan(voters.length)
@@ -36,29 +34,32 @@ describe('majorities', () => {
     )
   })
 
-  it('of a set of voters meet those of the set with one more, and with one less (Raft thesis §4.1)', () => {
+  it('overlap when one voter is added or removed (Raft thesis §4.1)', () => {
     fc.assert(
       fc.property(voterSets, ([added = '', ...voters]) => {
         fc.pre(voters.length > 0)
-        const more = [...voters, added]
-        const ofMore = subsetsOf(more).filter((some) => some.length === majority(more.length))
+        const expanded = [...voters, added]
+        const expandedMajorities = subsetsOf(expanded).filter(
+          (subset) => subset.length === majority(expanded.length),
+        )
         for (const one of subsetsOf(voters).filter(
-          (some) => some.length === majority(voters.length),
+          (subset) => subset.length === majority(voters.length),
         )) {
-          for (const other of ofMore) expect(one.some((voter) => other.includes(voter))).toBe(true)
+          for (const other of expandedMajorities)
+            expect(one.some((voter) => other.includes(voter))).toBe(true)
         }
       }),
       { numRuns: 20 },
     )
   })
 
-  it('may be apart when two voters come at once: why they come one at a time', () => {
+  it('may be disjoint when two voters are added at once', () => {
     const [before, after] = [
       ['a', 'b', 'c'],
       ['a', 'b', 'c', 'd', 'e'],
     ]
-    expect(areMost(['a', 'b'], before)).toBe(true)
-    expect(areMost(['c', 'd', 'e'], after)).toBe(true)
+    expect(isMajority(['a', 'b'], before)).toBe(true)
+    expect(isMajority(['c', 'd', 'e'], after)).toBe(true)
   })
 })
 
@@ -71,7 +72,7 @@ describe('reachedByMajority', () => {
         (voters, values) => {
           const reached = (voter: string) => values[names.indexOf(voter)] as number
           const isReached = (value: number) =>
-            areMost(
+            isMajority(
               voters.filter((voter) => reached(voter) >= value),
               voters,
             )
@@ -85,7 +86,7 @@ describe('reachedByMajority', () => {
     )
   })
 
-  it('is nothing without voters', () => {
+  it('is undefined without voters', () => {
     expect(reachedByMajority([], () => 7)).toBeUndefined()
   })
 })
@@ -93,15 +94,15 @@ describe('reachedByMajority', () => {
 describe('tally', () => {
   const ballots = fc.array(fc.record({ from: fc.constantFrom(...names), granted: fc.boolean() }))
 
-  it('is won when most have granted, lost when most never can, and open else', () => {
+  it('is won with a majority, lost once a majority is impossible, and open otherwise', () => {
     fc.assert(
       fc.property(voterSets, ballots, (voters, list) => {
         const votes = new Map(list.map(({ from, granted }) => [from, granted]))
         const granted = voters.filter((voter) => votes.get(voter) === true)
         const possible = voters.filter((voter) => votes.get(voter) !== false)
-        const expected = areMost(granted, voters)
+        const expected = isMajority(granted, voters)
           ? 'won'
-          : areMost(possible, voters)
+          : isMajority(possible, voters)
             ? 'open'
             : 'lost'
         expect(tally(voters, votes)).toBe(expected)
@@ -109,13 +110,13 @@ describe('tally', () => {
     )
   })
 
-  it('never is won twice: two candidates that share a voter cannot both win', () => {
+  it('two candidates cannot both win the same election', () => {
     fc.assert(
       fc.property(voterSets, ballots, (voters, list) => {
         const votes = new Map(list.map(({ from, granted }) => [from, granted]))
         const others = new Map([...votes].map(([from, granted]) => [from, !granted]))
         expect(
-          [tally(voters, votes), tally(voters, others)].filter((each) => each === 'won').length,
+          [tally(voters, votes), tally(voters, others)].filter((value) => value === 'won').length,
         ).toBeLessThan(2)
       }),
     )

@@ -1,4 +1,4 @@
-/** Majorities of the voters. */
+/** Majority quorum arithmetic. */
 import type { ReplicaKey } from './entry.ts'
 
 export function majority(voterCount: number): number {
@@ -16,7 +16,7 @@ export function reachedByMajority<T extends bigint | number>(
 
 export type Tally = 'won' | 'lost' | 'open'
 
-/** What the votes given so far come to. */
+/** The election outcome given the votes received so far. */
 export function tally(
   voters: readonly ReplicaKey[],
   votes: ReadonlyMap<ReplicaKey, boolean>,

@@ -1,6 +1,7 @@
 /**
- * The log of a replica in memory, from the last compaction on. The disk has it up to `durableIndex`. Invariant: base <= commitIndex, base
- * <= durableIndex, takenIndex <= min(commitIndex, durableIndex).
+ * The in-memory log since the last compaction, durable up to `durableIndex`.
+ * Invariants: base <= commitIndex, base <= durableIndex, and
+ * applyingIndex <= min(commitIndex, durableIndex).
  */
 import { assert, max, min } from '@naru/base'
 import { type Entry, entryBytes, type Snapshot } from './entry.ts'
@@ -10,8 +11,8 @@ interface Base {
   readonly term: bigint
 }
 
-interface Saving {
-  /** Entries up to here are durable when the write ends. Lowered when entries are replaced. */
+interface InFlightWrite {
+  /** The index that becomes durable when the write completes. Lowered on truncation. */
   validTo: bigint
 }
 
@@ -20,24 +21,27 @@ export class RaftLog {
   #entries: Entry[]
   #durableIndex: bigint
   #commitIndex: bigint
-  #takenIndex: bigint
+  #applyingIndex: bigint
   #unsavedFrom: bigint
-  #saving: Saving | undefined
+  #saving: InFlightWrite | undefined
 
-  /** `entries` follow `base` without a gap and are on the disk. */
+  /** `entries` must be durable and contiguous from `base`. */
   constructor(base: Base, entries: readonly Entry[]) {
     this.#base = { index: base.index, term: base.term }
     this.#entries = [...entries]
     entries.forEach((entry, position) => {
-      assert(entry.index === base.index + BigInt(position + 1), 'The stored log has a gap')
+      assert(
+        entry.index === base.index + BigInt(position + 1),
+        `The stored log has a gap before entry ${entry.index}`,
+      )
     })
     this.#durableIndex = this.lastIndex
     this.#unsavedFrom = this.lastIndex + 1n
     this.#commitIndex = base.index
-    this.#takenIndex = base.index
+    this.#applyingIndex = base.index
   }
 
-  /** Entries up to here are in a snapshot only. */
+  /** The last compacted index. */
   get baseIndex(): bigint {
     return this.#base.index
   }
@@ -58,9 +62,9 @@ export class RaftLog {
     return this.#commitIndex
   }
 
-  /** Entries up to here were handed out to be applied. */
-  get takenIndex(): bigint {
-    return this.#takenIndex
+  /** The last index returned by `takeCommitted` or covered by a snapshot. */
+  get applyingIndex(): bigint {
+    return this.#applyingIndex
   }
 
   get hasUnsaved(): boolean {
@@ -82,52 +86,65 @@ export class RaftLog {
     return this.termAt(index) === term
   }
 
-  /** Whether a log that ends with (lastIndex, lastTerm) holds at least as much as this one (Raft §5.4.1). */
-  isCoveredBy(lastIndex: bigint, lastTerm: bigint): boolean {
+  /**
+   * Whether a log ending at (lastIndex, lastTerm) is at least as up to date as this one (Raft
+   * §5.4.1).
+   */
+  isUpToDate(lastIndex: bigint, lastTerm: bigint): boolean {
     if (lastTerm !== this.lastTerm) return lastTerm > this.lastTerm
     return lastIndex >= this.lastIndex
   }
 
-  /** The largest index at or below `index` whose term is at most `term`: nothing above it can match a log that has `term` there. */
+  /**
+   * The largest index at or below `index` whose term is at most `term`: nothing above it can match
+   * a log that has `term` there.
+   */
   lastAtOrBelow(index: bigint, term: bigint): bigint {
-    let at = min(index, this.lastIndex)
-    while (at > this.#base.index && (this.termAt(at) as bigint) > term) at--
-    return max(at, this.#base.index)
+    let candidate = min(index, this.lastIndex)
+    while (candidate > this.#base.index && (this.termAt(candidate) as bigint) > term) candidate--
+    return max(candidate, this.#base.index)
   }
 
   /** Adds entries that continue the log. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) {
-      assert(entry.index === this.lastIndex + 1n, `Entry ${entry.index} leaves a gap`)
-      assert(entry.term >= this.lastTerm, 'Terms never go down along a log')
+      assert(
+        entry.index === this.lastIndex + 1n,
+        `Entry ${entry.index} leaves a gap after ${this.lastIndex}`,
+      )
+      assert(
+        entry.term >= this.lastTerm,
+        `Entry term must be >= ${this.lastTerm}, got ${entry.term}`,
+      )
       this.#entries.push(entry)
     }
   }
 
   /**
-   * Merges entries of a leader that follow a matching one: known ones stay, the first conflicting one and all after it are replaced (Raft
-   * §5.3). Returns the index from which entries were cut off, if any.
+   * Merges the leader's entries, which must follow a matching entry. Matching entries are kept, and
+   * the log is truncated at the first conflict (Raft §5.3). Returns the first truncated index, if
+   * any.
    */
   merge(entries: readonly Entry[]): bigint | undefined {
-    const fresh = entries.findIndex((entry) => !this.matches(entry.index, entry.term))
-    if (fresh < 0) return undefined
-    const from = (entries[fresh] as Entry).index
-    const cutFrom = from <= this.lastIndex ? from : undefined
-    if (cutFrom !== undefined) this.#truncate(cutFrom)
-    this.append(entries.slice(fresh))
-    return cutFrom
+    const firstNew = entries.findIndex((entry) => !this.matches(entry.index, entry.term))
+    if (firstNew < 0) return undefined
+    const from = (entries[firstNew] as Entry).index
+    const truncatedFrom = from <= this.lastIndex ? from : undefined
+    if (truncatedFrom !== undefined) this.#truncate(truncatedFrom)
+    this.append(entries.slice(firstNew))
+    return truncatedFrom
   }
 
-  /** Entries from `from` on, at least one and then up to `bytesMax`. */
-  slice(from: bigint, bytesMax: number): Entry[] {
-    const taken: Entry[] = []
+  /** Entries starting at `from`, up to `maxBytes`. The first entry may exceed the limit. */
+  slice(from: bigint, maxBytes: number): Entry[] {
+    const result: Entry[] = []
     let bytes = 0
     for (let entry = this.entryAt(from); entry; entry = this.entryAt(entry.index + 1n)) {
       bytes += entryBytes(entry)
-      if (taken.length > 0 && bytes > bytesMax) break
-      taken.push(entry)
+      if (result.length > 0 && bytes > maxBytes) break
+      result.push(entry)
     }
-    return taken
+    return result
   }
 
   commitTo(index: bigint): boolean {
@@ -137,39 +154,41 @@ export class RaftLog {
     return true
   }
 
-  /** Hands out further entries that are committed and durable, up to `bytesMax`. */
-  takeCommitted(bytesMax: number): Entry[] {
+  /** Returns the next committed and durable entries to apply, up to `maxBytes`. */
+  takeCommitted(maxBytes: number): Entry[] {
     const end = min(this.#commitIndex, this.#durableIndex)
-    if (end <= this.#takenIndex) return []
-    const entries = this.slice(this.#takenIndex + 1n, bytesMax).filter(({ index }) => index <= end)
-    this.#takenIndex += BigInt(entries.length)
+    if (end <= this.#applyingIndex) return []
+    const entries = this.slice(this.#applyingIndex + 1n, maxBytes).filter(
+      ({ index }) => index <= end,
+    )
+    this.#applyingIndex += BigInt(entries.length)
     return entries
   }
 
-  /** Hands out entries to write. `saved` follows. */
+  /** Returns the entries to persist. Call `markSaved` when the write completes. */
   takeUnsaved(): Entry[] {
-    assert(this.#saving === undefined, 'One write of the log at a time')
+    assert(this.#saving === undefined, 'A log write is already in flight')
     this.#saving = { validTo: this.lastIndex }
     const from = Number(this.#unsavedFrom - this.#base.index - 1n)
     this.#unsavedFrom = this.lastIndex + 1n
     return this.#entries.slice(from)
   }
 
-  saved(): void {
-    assert(this.#saving !== undefined, 'No write of the log was under way')
+  markSaved(): void {
+    assert(this.#saving !== undefined, 'No write is in flight')
     const { validTo } = this.#saving
     this.#saving = undefined
     if (validTo > this.#durableIndex) this.#durableIndex = validTo
   }
 
   /**
-   * Drops entries up to `upTo`, which are in a snapshot. Those that were not handed out for a write stay, or the log on the disk would have
-   * a gap.
+   * Drops entries up to `upTo`, which a snapshot covers. Entries not yet submitted for writing are
+   * retained; otherwise the stored log would have a gap.
    */
   compact(upTo: bigint): void {
     assert(
-      upTo <= this.#takenIndex,
-      `Cannot compact to ${upTo}: only ${this.#takenIndex} was applied`,
+      upTo <= this.#applyingIndex,
+      `Cannot compact to ${upTo}: only ${this.#applyingIndex} was applied`,
     )
     const index = min(upTo, this.#unsavedFrom - 1n)
     if (index <= this.#base.index) return
@@ -178,22 +197,25 @@ export class RaftLog {
     this.#base = { index, term }
   }
 
-  /** Starts over from a durable snapshot that does not match the log. */
+  /** Resets the log to a durable snapshot that it does not match. */
   restore({ index, term }: Snapshot): void {
-    assert(index > this.#commitIndex, `Snapshot ${index} is older than what is committed`)
+    assert(
+      index > this.#commitIndex,
+      `Snapshot index ${index} must be > commit index ${this.#commitIndex}`,
+    )
     this.#base = { index, term }
     this.#entries = []
     this.#durableIndex = index
     this.#commitIndex = index
-    this.#takenIndex = index
+    this.#applyingIndex = index
     this.#unsavedFrom = index + 1n
     if (this.#saving !== undefined) this.#saving.validTo = index
   }
 
-  /** A snapshot that matches the log was stored and applied. */
-  cover(index: bigint): void {
+  /** Advances to a durable, applied snapshot that matches the log. */
+  fastForward(index: bigint): void {
     this.commitTo(index)
-    if (this.#takenIndex < index) this.#takenIndex = index
+    if (this.#applyingIndex < index) this.#applyingIndex = index
     if (this.#durableIndex < index) this.#durableIndex = index
   }
 

@@ -1,6 +1,6 @@
 /**
- * One replica of a replicated log (Raft, with pre-vote, check-quorum, reads without leases, and voters changed one at a time). A pure core:
- * messages and the time go in, {@link Ready} comes out.
+ * A Raft replica with pre-vote, check-quorum, ReadIndex reads and single-server membership changes.
+ * The core is pure: messages and time are its inputs, and {@link Ready} is its output.
  */
 import { assert } from '@naru/base'
 import type { ReplicaKey, Snapshot } from './entry.ts'
@@ -11,13 +11,13 @@ import type { Ready, ReceivedChunk } from './ready.ts'
 import { Replica, type StoredState } from './replica.ts'
 import { Candidate } from './roles/candidate.ts'
 import { Follower } from './roles/follower.ts'
-import { Leader, type LeaderRefusal, type Proposal } from './roles/leader.ts'
+import { Leader, type LeaderRejection, type Proposal } from './roles/leader.ts'
 import type { Transition } from './roles/role.ts'
-import { answerPreVote, answerVote } from './voting.ts'
+import { handlePreVote, handleVote } from './voting.ts'
 
-export type Refusal = 'notLeader' | LeaderRefusal
+export type RejectionReason = 'notLeader' | LeaderRejection
 
-/** The log, to look at. */
+/** A read-only view of the log. */
 export type LogView = Pick<
   Replica['log'],
   'baseIndex' | 'lastIndex' | 'durableIndex' | 'commitIndex' | 'termAt'
@@ -29,7 +29,7 @@ export class Raft {
 
   constructor(options: RaftOptions, stored: StoredState, nowMs: number) {
     this.#replica = new Replica(options, stored, nowMs)
-    this.#role = new Follower(this.#replica, { leader: undefined, isFirst: true })
+    this.#role = new Follower(this.#replica, { leader: undefined, isStartup: true })
   }
 
   get term(): bigint {
@@ -64,98 +64,114 @@ export class Raft {
     return this.#replica.log
   }
 
-  /** Progress of the others, on the leader. Empty elsewhere. */
+  /** Replication progress by peer. Empty unless this replica is the leader. */
   get progress(): ReadonlyMap<ReplicaKey, Progress> {
     return this.#role instanceof Leader ? this.#role.progress : new Map()
   }
 
-  /** When to call `elapsed` next. Infinite: not needed. */
+  /** When to call `tick` next; Infinity if no timer is needed. */
   get deadlineMs(): number {
     return this.#role.deadlineMs
   }
 
-  /** Time has passed. */
-  elapsed(nowMs: number): void {
+  /** Advances the clock and fires expired timeouts. */
+  tick(nowMs: number): void {
     this.#replica.nowMs = nowMs
-    this.#become(this.#role.elapsed())
+    this.#become(this.#role.tick())
   }
 
-  /** A message has arrived. */
+  /** Processes a received message. */
   step(message: Message, nowMs: number): void {
     this.#replica.nowMs = nowMs
-    // Meant for an earlier replica of this node, with another disk (R11).
+    // Addressed to a previous directory ID of this node (R11).
     if (message.to !== this.#replica.self) return
-    if (message.type === 'observe') this.#answerObserver(message)
+    if (message.type === 'observe') this.#handleObserve(message)
     else if (message.type === 'redirect') this.#observe(message.leader)
-    else if (message.type === 'preVote') this.#answerPreVote(message)
+    else if (message.type === 'preVote') this.#handlePreVote(message)
     else this.#stepInTerm(message)
   }
 
-  /** The last `persist` of `takeReady` is durable. */
+  /** Reports that the last `Ready.persist` is durable. */
   persisted(nowMs: number): void {
     this.#replica.nowMs = nowMs
     this.#replica.persisted()
     this.#become(this.#role.persisted())
   }
 
-  /** Proposes entries, all or none. They are consecutive, and end at `index`. */
-  propose(proposals: readonly Proposal[]): { index: bigint; term: bigint } | Refusal {
+  /** Appends all proposals or none. Returns the index of the last entry. */
+  propose(proposals: readonly Proposal[]): { index: bigint; term: bigint } | RejectionReason {
     if (!(this.#role instanceof Leader)) return 'notLeader'
     const result = this.#role.propose(proposals)
     return typeof result === 'string' ? result : { ...result, term: this.term }
   }
 
-  /** Asks for a linearizable read. The answer comes in `reads` or `failedReads`. */
-  read(id: number): Refusal | undefined {
+  /**
+   * Requests a linearizable read. The outcome is reported in `Ready.reads` or `Ready.failedReads`.
+   */
+  read(id: number): RejectionReason | undefined {
     return this.#role instanceof Leader ? this.#role.read(id) : 'notLeader'
   }
 
   changeVoters(
     change: { add: ReplicaKey } | { remove: ReplicaKey },
-  ): { index: bigint; term: bigint } | Refusal {
+  ): { index: bigint; term: bigint } | RejectionReason {
     if (!(this.#role instanceof Leader)) return 'notLeader'
     const result = this.#role.changeVoters(change)
     return typeof result === 'string' ? result : { ...result, term: this.term }
   }
 
-  transferLeadership(target: ReplicaKey): Refusal | undefined {
+  transferLeadership(target: ReplicaKey): RejectionReason | undefined {
     return this.#role instanceof Leader ? this.#role.transferTo(target) : 'notLeader'
   }
 
-  /** The process of `leader` is surely gone: does not wait for the election timeout (R6). */
+  /** Reports that the process of `leader` has exited, which bypasses the election timeout (R6). */
   forgetLeader(leader: ReplicaKey, nowMs: number): void {
     this.#replica.nowMs = nowMs
     if (this.leader === leader) this.#follower?.forgetLeader()
   }
 
-  /** The voters after the entry at `index`, for a snapshot there. */
+  /** The voter set as of `index`, for snapshot metadata. */
   votersAt(index: bigint): readonly ReplicaKey[] {
     return this.#replica.membership.at(index)
   }
 
-  /** A snapshot of the applied state is durable: compacts the log below it, except for a tail. */
+  /**
+   * Reports that a local snapshot is durable, and compacts the log except for the trailing entries.
+   */
   snapshotTaken(snapshot: Snapshot): void {
-    assert(snapshot.index <= this.#replica.log.takenIndex, 'A snapshot of what was not applied')
+    assert(
+      snapshot.index <= this.#replica.log.applyingIndex,
+      `Snapshot index ${snapshot.index} is not applied yet`,
+    )
     if (snapshot.index > (this.snapshot?.index ?? 0n)) this.#replica.compact(snapshot)
   }
 
-  /** A piece from `received` is durable. `isUsable` false: the snapshot is damaged, and has to be sent again. */
-  chunkStored(chunk: ReceivedChunk, isUsable: boolean): void {
-    this.#follower?.chunkStored(chunk, isUsable)
+  /**
+   * Reports that a chunk from `Ready.received` is stored. If `isValid` is false, the snapshot is
+   * corrupt and the transfer restarts.
+   */
+  chunkStored(chunk: ReceivedChunk, isValid: boolean): void {
+    this.#follower?.chunkStored(chunk, isValid)
   }
 
-  /** A received snapshot is durable, verified and applied. The role may have changed meanwhile. */
+  /**
+   * Reports that a received snapshot is durable, verified and applied. The role may have changed
+   * since it was received.
+   */
   snapshotInstalled(snapshot: Snapshot): void {
     const { index, term } = snapshot
     if (index > this.log.commitIndex) {
-      const isHeld = this.#replica.log.matches(index, term)
-      assert(isHeld || this.role !== 'leader', 'A leader has everything that is in a snapshot')
+      const isInLog = this.#replica.log.matches(index, term)
+      assert(
+        isInLog || this.role !== 'leader',
+        `The leader log does not contain snapshot index ${index}`,
+      )
       this.#replica.restore(snapshot)
     }
     this.#follower?.snapshotInstalled(snapshot)
   }
 
-  /** A piece that `chunks` asked for. */
+  /** Sends a chunk requested in `Ready.chunks`. */
   sendChunk(
     to: ReplicaKey,
     chunk: { snapshot: Snapshot; offset: number; data: Buffer; isLast: boolean },
@@ -188,13 +204,13 @@ export class Raft {
   }
 
   #stepInTerm(message: Message): void {
-    const isPromise = message.type === 'preVoteReply' && message.granted
-    if (message.term > this.term && !isPromise) {
+    const isGrantedPreVote = message.type === 'preVoteReply' && message.granted
+    if (message.term > this.term && !isGrantedPreVote) {
       this.#replica.enterTerm(message.term)
       this.#become({ to: 'follower', leader: undefined })
     }
-    if (message.term < this.term) this.#answerStale(message)
-    else if (message.type === 'vote') this.#answerVote(message)
+    if (message.term < this.term) this.#rejectStale(message)
+    else if (message.type === 'vote') this.#handleVote(message)
     else {
       // A candidate has lost the election.
       if (isFromLeader(message) && this.#role.role !== 'follower') this.#yieldTo(message.from)
@@ -203,12 +219,15 @@ export class Raft {
   }
 
   #yieldTo(leader: ReplicaKey): void {
-    assert(this.#role.role !== 'leader', `Two leaders in term ${this.term}: ${leader} is another`)
+    assert(
+      this.#role.role !== 'leader',
+      `Two leaders in term ${this.term}: ${this.#replica.self} and ${leader}`,
+    )
     this.#become({ to: 'follower', leader })
   }
 
-  /** Answers a leader or candidate of an older term with the new term. */
-  #answerStale(message: Message): void {
+  /** Responds to a stale leader or candidate with the current term. */
+  #rejectStale(message: Message): void {
     if (isFromLeader(message))
       this.#replica.send(message.from, { type: 'heartbeatReply', round: 0 })
     if (message.type === 'vote') {
@@ -216,45 +235,48 @@ export class Raft {
     }
   }
 
-  /** A replica that campaigns against a live leader may have missed its removal. The log will tell it (KIP-853). */
-  #answerPreVote(message: Message & { type: 'preVote' }): void {
-    const granted = answerPreVote(this.#replica, message, this.#role.hasLiveLeader)
-    if (this.#role.hasLiveLeader) this.#answerObserver(message)
-    if (granted) this.#makeWay(message)
+  /**
+   * A replica that campaigns against a live leader may have missed its removal, so it is also
+   * treated as an observer and learns of it from the log (KIP-853).
+   */
+  #handlePreVote(message: Message & { type: 'preVote' }): void {
+    const granted = handlePreVote(this.#replica, message, this.#role.hasLiveLeader)
+    if (this.#role.hasLiveLeader) this.#handleObserve(message)
+    if (granted) this.#maybeYieldToPreCandidate(message)
   }
 
   /**
-   * Gives way to another replica that asks for pre-votes, or the two would split the votes. Its log is at least as good. With equal logs
-   * the one that comes first among the voters campaigns.
+   * Yields to a pre-candidate whose log is at least as up to date, to avoid a split vote. With
+   * equal logs, the voter that sorts first continues.
    */
-  #makeWay({ from, lastIndex, lastTerm }: Message & { type: 'preVote' }): void {
+  #maybeYieldToPreCandidate({ from, lastIndex, lastTerm }: Message & { type: 'preVote' }): void {
     const { membership, log, self } = this.#replica
     const { voters } = membership
     if (!voters.includes(from)) return
-    if (this.#role instanceof Candidate && this.#role.isAsking) {
+    if (this.#role instanceof Candidate && this.#role.isPreCandidate) {
       const isEqual = lastIndex === log.lastIndex && lastTerm === log.lastTerm
       if (isEqual && voters.indexOf(self) < voters.indexOf(from)) return
       this.#become({ to: 'follower', leader: undefined })
     }
-    this.#follower?.madeWay()
+    this.#follower?.deferCampaign()
   }
 
   #observe(leader: ReplicaKey): void {
-    // Others may name this replica as the leader, from before its restart.
+    // A stale redirect may still name this replica as the leader after its restart.
     if (this.#role.hasLiveLeader || leader === this.#replica.self) return
-    this.#replica.sendUnbound(leader, { type: 'observe' }, this.term)
+    this.#replica.sendImmediately(leader, { type: 'observe' }, this.term)
   }
 
-  #answerVote(message: Message & { type: 'vote' }): void {
-    const granted = answerVote(this.#replica, message, this.leader)
-    if (granted) this.#follower?.voted()
+  #handleVote(message: Message & { type: 'vote' }): void {
+    const granted = handleVote(this.#replica, message, this.leader)
+    if (granted) this.#follower?.onVoteGranted()
   }
 
-  #answerObserver(message: Message): void {
-    if (this.#role instanceof Leader) this.#role.follow(message.from)
+  #handleObserve(message: Message): void {
+    if (this.#role instanceof Leader) this.#role.addObserver(message.from)
     else if (this.leader !== undefined) {
       const redirect = { type: 'redirect', leader: this.leader } as const
-      this.#replica.sendUnbound(message.from, redirect, this.term)
+      this.#replica.sendImmediately(message.from, redirect, this.term)
     }
   }
 
@@ -267,14 +289,14 @@ export class Raft {
     } else {
       const candidate = new Candidate(this.#replica, transition)
       this.#role = candidate
-      this.#noteRole()
+      this.#emitRoleEvent()
       this.#become(candidate.begin())
       return
     }
-    this.#noteRole()
+    this.#emitRoleEvent()
   }
 
-  #noteRole(): void {
+  #emitRoleEvent(): void {
     const { role, leader } = this.#role
     this.#replica.events.push({ type: 'role', role, term: this.term, leader })
   }

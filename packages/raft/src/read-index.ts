@@ -1,6 +1,7 @@
 /**
- * Linearizable reads without a write. The leader notes its commit index, and confirms its leadership with a majority in a round of
- * heartbeats that begins after the read (Raft §8, thesis §6.4). No leases, since they would fail with a clock that stands still.
+ * Linearizable reads without a log write. The leader records its commit index and confirms its
+ * leadership in a heartbeat round that starts after the read (Raft §8, thesis §6.4). Leases are not
+ * used, because they are unsafe if the clock stalls.
  */
 interface PendingRead {
   readonly id: number
@@ -11,7 +12,7 @@ interface PendingRead {
 export class ReadIndex {
   readonly #limit: number
   /** Reads that wait for the next round. */
-  #arrived: number[] = []
+  #queued: number[] = []
   #pending: PendingRead[] = []
   #round = 0
 
@@ -23,35 +24,35 @@ export class ReadIndex {
     return this.#round
   }
 
-  /** False when too many wait already. */
+  /** Returns false if the limit on pending reads is reached. */
   add(id: number): boolean {
-    if (this.#arrived.length + this.#pending.length >= this.#limit) return false
-    this.#arrived.push(id)
+    if (this.#queued.length + this.#pending.length >= this.#limit) return false
+    this.#queued.push(id)
     return true
   }
 
-  /** Begins a round for the waiting reads. False without any. */
+  /** Starts a round for the queued reads. Returns false if there are none. */
   begin(commitIndex: bigint): boolean {
-    if (this.#arrived.length === 0) return false
+    if (this.#queued.length === 0) return false
     this.#round++
     const round = this.#round
-    this.#pending.push(...this.#arrived.map((id) => ({ id, round, index: commitIndex })))
-    this.#arrived = []
+    this.#pending.push(...this.#queued.map((id) => ({ id, round, index: commitIndex })))
+    this.#queued = []
     return true
   }
 
-  /** A majority has answered the rounds up to `round`. Returns the reads that are confirmed. */
+  /** Returns the reads confirmed by a majority's acknowledgement of `round`. */
   confirm(round: number): { id: number; index: bigint }[] {
-    const done = this.#pending.filter((read) => read.round <= round)
+    const confirmed = this.#pending.filter((read) => read.round <= round)
     this.#pending = this.#pending.filter((read) => read.round > round)
-    return done.map(({ id, index }) => ({ id, index }))
+    return confirmed.map(({ id, index }) => ({ id, index }))
   }
 
-  /** The leadership is over. Returns the ids of all reads, which have failed. */
+  /** Fails all reads on loss of leadership, and returns their IDs. */
   abandon(): number[] {
-    const ids = [...this.#pending.map(({ id }) => id), ...this.#arrived]
+    const ids = [...this.#pending.map(({ id }) => id), ...this.#queued]
     this.#pending = []
-    this.#arrived = []
+    this.#queued = []
     return ids
   }
 }

@@ -1,16 +1,21 @@
 /**
- * What a replica wants done. The contract with whoever runs it:
+ * The output of the Raft core. The caller must follow this contract:
  *
- * 1. `persist` is written in one durable batch, the reset first, then the entries over whatever is stored from their index on;
- *    then `persisted()` is called. At most one is handed out at a time, and a failure ends the process.
- * 2. `messages` may be sent at once and in any order, before `persist` is durable: those that depend on it are held back until
- *    `persisted()`.
- * 3. `committed` is applied in order. It is durable here and on a majority.
- * 4. `received` pieces of a snapshot are stored, then `chunkStored` or, after the last one, `snapshotInstalled` is called. The state
- *    machine is set to the snapshot before that, unless `log.commitIndex` has come past it: then it only is reported. `chunks` are
- *    read from the snapshot's file and given to `sendChunk`, or `chunkUnavailable` is called.
+ * 1. Durably write `persist`: first the reset, then the entries, which overwrite the log from their
+ *    first index. Then call `persisted()`. At most one write is in flight, and a failure is fatal.
  *
- * Then `takeReady` is called again: each of these may have made more to do.
+ * 2. Send `messages` in any order, without waiting for `persist`. The core withholds messages that
+ *    depend on the write until `persisted()`.
+ *
+ * 3. Apply `committed` in order. These entries are durable locally and on a majority.
+ *
+ * 4. Store each `received` chunk and call `chunkStored`. After the last chunk, restore the state
+ *    machine unless `log.commitIndex` has passed the snapshot, and call `snapshotInstalled`
+ *    instead.
+ *
+ * 5. Read each of `chunks` from the snapshot and call `sendChunk`, or `chunkUnavailable`.
+ *
+ * Then call `takeReady` again, because each step may produce more work.
  */
 import type { Entry, HardState, ReplicaKey, Snapshot } from './entry.ts'
 import type { Message } from './messages.ts'
@@ -19,7 +24,7 @@ export interface Persist {
   readonly hardState: HardState | undefined
   /** Removes all stored entries: the log continues after this snapshot. */
   readonly reset: Snapshot | undefined
-  /** Replace all stored entries from the index of the first one on. */
+  /** Overwrites the stored log from the index of the first entry. */
   readonly entries: readonly Entry[]
 }
 
@@ -56,9 +61,9 @@ export interface Ready {
   readonly committed: readonly Entry[]
   readonly chunks: readonly ChunkRequest[]
   readonly received: readonly ReceivedChunk[]
-  /** Confirmed reads, which may be answered once `index` is applied. */
+  /** Confirmed reads, which may be served once `index` is applied. */
   readonly reads: readonly { readonly id: number; readonly index: bigint }[]
-  /** Reads that failed, as the leadership is over. */
+  /** Reads that failed because leadership was lost. */
   readonly failedReads: readonly number[]
   readonly events: readonly RaftEvent[]
 }

@@ -1,21 +1,25 @@
-// A replica whose disk has lost entries that it had acknowledged (R12): it counts for nothing until it holds all that it may have lost.
+// A replica that has lost acknowledged entries is excluded from commits and elections until it has
+// recovered them (R12).
 import { describe, expect, it } from 'vitest'
-import type { Draft, MessageOf } from './messages.ts'
+import type { MessageBody, MessageOf } from './messages.ts'
 import {
-  accepts,
-  appends,
+  appendAccepted,
+  appendRequest,
   exchange,
   heartbeatMs,
   ofType,
-  SoloReplica,
-} from './testing/solo-replica.ts'
+  TestReplica,
+} from './testing/test-replica.ts'
 
-/** What a recovering replica answers. */
-function recovering(matchIndex: bigint, recoveries = 1): Draft {
+/** The append response of a recovering replica. */
+function recovering(matchIndex: bigint, recoveries = 1): MessageBody {
   return { type: 'appendReply', matchIndex, isRecovering: true, recoveries }
 }
 
-function heartbeat(commitIndex: bigint, recoverTo?: { recoveries: number; index: bigint }): Draft {
+function heartbeat(
+  commitIndex: bigint,
+  recoverTo?: { recoveries: number; index: bigint },
+): MessageBody {
   return {
     type: 'heartbeat',
     commitIndex,
@@ -29,143 +33,147 @@ function recoverToOf(messages: readonly MessageOf<'heartbeat'>[], to: string) {
 }
 
 describe('a leader', () => {
-  it('counts no acknowledgement of a recovering replica', () => {
-    const leader = new SoloReplica()
-    leader.leadAll()
+  it('does not count acknowledgements from a recovering replica', () => {
+    const leader = new TestReplica()
+    leader.becomeStableLeader()
     leader.propose('x')
     leader.run()
-    leader.hear('2', recovering(2n))
-    leader.hear('2', recovering(2n))
+    leader.receive('2', recovering(2n))
+    leader.receive('2', recovering(2n))
     expect(leader.raft.log.commitIndex).toBe(1n)
-    leader.hear('2', accepts(2n, 1))
+    leader.receive('2', appendAccepted(2n, 1))
     expect(leader.raft.log.commitIndex).toBe(2n)
   })
 
-  it('counts nothing that was acknowledged before the loss', () => {
-    const leader = new SoloReplica()
-    leader.leadAll()
+  it('discards acknowledgements received before the data loss', () => {
+    const leader = new TestReplica()
+    leader.becomeStableLeader()
     leader.propose('a', 'b')
-    leader.look()
-    leader.hear('2', accepts(3n))
-    leader.hear('2', recovering(0n))
-    leader.hear('2', accepts(2n, 1))
-    leader.write()
+    leader.poll()
+    leader.receive('2', appendAccepted(3n))
+    leader.receive('2', recovering(0n))
+    leader.receive('2', appendAccepted(2n, 1))
+    leader.completeWrite()
     expect(leader.raft.log.commitIndex).toBe(2n)
   })
 
-  it('counts nothing that comes late from before the loss', () => {
-    const leader = new SoloReplica()
-    leader.leadAll()
+  it('ignores delayed acknowledgements sent before the data loss', () => {
+    const leader = new TestReplica()
+    leader.becomeStableLeader()
     leader.propose('a', 'b')
     leader.run()
-    leader.hear('2', recovering(0n))
-    leader.hear('2', accepts(2n, 1))
-    leader.hear('2', accepts(3n))
+    leader.receive('2', recovering(0n))
+    leader.receive('2', appendAccepted(2n, 1))
+    leader.receive('2', appendAccepted(3n))
     expect(leader.raft.log.commitIndex).toBe(2n)
   })
 
-  it('tells how far the loss may reach, when it knows what is committed itself', () => {
-    const leader = new SoloReplica()
-    leader.lead()
-    leader.hear('2', recovering(0n, 4))
+  it('sends the recovery index only after committing an entry in its term', () => {
+    const leader = new TestReplica()
+    leader.becomeLeader()
+    leader.receive('2', recovering(0n, 4))
     leader.timeOut()
     expect(recoverToOf(ofType(leader.run(), 'heartbeat'), '2')).toBeUndefined()
     leader.acknowledge('3')
     leader.run()
-    leader.pass(heartbeatMs)
-    const beats = ofType(leader.run(), 'heartbeat')
-    expect(recoverToOf(beats, '2')).toEqual({ recoveries: 4, index: 1n })
-    expect(recoverToOf(beats, '3')).toBeUndefined()
+    leader.advance(heartbeatMs)
+    const heartbeats = ofType(leader.run(), 'heartbeat')
+    expect(recoverToOf(heartbeats, '2')).toEqual({ recoveries: 4, index: 1n })
+    expect(recoverToOf(heartbeats, '3')).toBeUndefined()
   })
 
-  it('sends a recovering replica what it lost, though nothing is proposed', () => {
-    const leader = new SoloReplica()
-    leader.leadAll()
-    leader.hear('2', recovering(0n))
+  it('replicates to a recovering replica without new proposals', () => {
+    const leader = new TestReplica()
+    leader.becomeStableLeader()
+    leader.receive('2', recovering(0n))
     expect(ofType(leader.run(), 'append').filter(({ to }) => to === '2')).toHaveLength(1)
   })
 })
 
 describe('a recovering replica', () => {
-  const lost = () => new SoloReplica({ self: '2', term: 1n, log: [1n, 1n], isRecovering: true })
+  const recoveringReplica = () =>
+    new TestReplica({ self: '2', term: 1n, log: [1n, 1n], isRecovering: true })
 
-  it('says so, and how often it has lost entries, with all that it acknowledges', () => {
-    const replica = new SoloReplica({ self: '2', term: 1n, isRecovering: true, recoveries: 3 })
-    replica.hear('1', appends([0n, 0n], [1n]))
+  it('reports its state and recovery count in every append response', () => {
+    const replica = new TestReplica({ self: '2', term: 1n, isRecovering: true, recoveries: 3 })
+    replica.receive('1', appendRequest([0n, 0n], [1n]))
     for (const reply of ofType(replica.run(), 'appendReply')) {
       expect(reply).toMatchObject({ isRecovering: true, recoveries: 3 })
     }
   })
 
-  it('asks again with each heartbeat until it is told how far', () => {
-    const replica = lost()
-    for (let beat = 0; beat < 3; beat++) {
-      replica.hear('1', heartbeat(0n))
+  it('requests the recovery index on each heartbeat until it is received', () => {
+    const replica = recoveringReplica()
+    for (let round = 0; round < 3; round++) {
+      replica.receive('1', heartbeat(0n))
       expect(ofType(replica.run(), 'appendReply')).toHaveLength(1)
     }
-    replica.hear('1', heartbeat(0n, { recoveries: 1, index: 9n }))
+    replica.receive('1', heartbeat(0n, { recoveries: 1, index: 9n }))
     expect(ofType(replica.run(), 'appendReply')).toEqual([])
   })
 
   it.each([
-    ['is committed and on its disk', 3n, true, true],
+    ['is committed and durable', 3n, true, true],
     ['is not committed', 2n, true, false],
-    ['is not on its disk', 3n, false, false],
-  ] as const)('ends it when what it lost %s', (_, commitIndex, isWritten, isRecovered) => {
-    const replica = lost()
-    replica.hear('1', heartbeat(0n, { recoveries: 1, index: 3n }))
-    replica.run()
-    replica.hear('1', appends([2n, 1n], [1n], commitIndex))
-    const { events } = isWritten ? replica.run() : replica.look()
-    expect(events.map(({ type }) => type)).toEqual(isRecovered ? ['recovered'] : [])
-    expect(replica.raft.isRecovering).toBe(!isRecovered)
-  })
+    ['is not durable', 3n, false, false],
+  ] as const)(
+    'checks for completion when the recovery index %s',
+    (_, commitIndex, isWritten, isRecovered) => {
+      const replica = recoveringReplica()
+      replica.receive('1', heartbeat(0n, { recoveries: 1, index: 3n }))
+      replica.run()
+      replica.receive('1', appendRequest([2n, 1n], [1n], commitIndex))
+      const { events } = isWritten ? replica.run() : replica.poll()
+      expect(events.map(({ type }) => type)).toEqual(isRecovered ? ['recovered'] : [])
+      expect(replica.raft.isRecovering).toBe(!isRecovered)
+    },
+  )
 
-  it('does not believe what was said of an earlier loss', () => {
-    const replica = new SoloReplica({
+  it('ignores the recovery index of an earlier data loss', () => {
+    const replica = new TestReplica({
       self: '2',
       term: 1n,
       log: [1n],
       isRecovering: true,
       recoveries: 2,
     })
-    replica.hear('1', appends([1n, 1n], [], 1n))
-    replica.hear('1', heartbeat(1n, { recoveries: 1, index: 1n }))
+    replica.receive('1', appendRequest([1n, 1n], [], 1n))
+    replica.receive('1', heartbeat(1n, { recoveries: 1, index: 1n }))
     replica.run()
     expect(replica.raft.isRecovering).toBe(true)
-    replica.hear('1', heartbeat(1n, { recoveries: 2, index: 1n }))
+    replica.receive('1', heartbeat(1n, { recoveries: 2, index: 1n }))
     replica.run()
     expect(replica.raft.isRecovering).toBe(false)
   })
 
-  it('tells the leader at once that it counts again', () => {
-    const replica = lost()
-    replica.hear('1', appends([2n, 1n], [], 2n))
+  it('notifies the leader as soon as it has recovered', () => {
+    const replica = recoveringReplica()
+    replica.receive('1', appendRequest([2n, 1n], [], 2n))
     replica.run()
-    replica.hear('1', heartbeat(2n, { recoveries: 1, index: 2n }))
+    replica.receive('1', heartbeat(2n, { recoveries: 1, index: 2n }))
     const replies = ofType(replica.run(), 'appendReply')
     expect(replies.at(-1)).toMatchObject({ matchIndex: 2n, isRecovering: false, recoveries: 1 })
   })
 
-  it('may campaign and vote again', () => {
-    const replica = lost()
-    replica.hear('1', appends([2n, 1n], [], 2n))
-    replica.hear('1', heartbeat(2n, { recoveries: 1, index: 2n }))
+  it('may campaign and vote after recovery', () => {
+    const replica = recoveringReplica()
+    replica.receive('1', appendRequest([2n, 1n], [], 2n))
+    replica.receive('1', heartbeat(2n, { recoveries: 1, index: 2n }))
     replica.run()
-    replica.hear('3', { type: 'vote', lastIndex: 2n, lastTerm: 1n }, 2n)
+    replica.receive('3', { type: 'vote', lastIndex: 2n, lastTerm: 1n }, 2n)
     expect(ofType(replica.run(), 'voteReply').map(({ granted }) => granted)).toEqual([true])
     replica.timeOut()
     expect(replica.raft.role).toBe('candidate')
   })
 })
 
-it('a replica that lost entries gets them back in a cluster where nothing is written', () => {
+it('a replica recovers lost entries in an idle cluster', () => {
   const [leader, replica] = [
-    new SoloReplica({ self: '1' }),
-    new SoloReplica({ self: '2' }),
+    new TestReplica({ self: '1' }),
+    new TestReplica({ self: '2' }),
   ] as const
   leader.campaign()
-  leader.hear('3', { type: 'voteReply', granted: true })
+  leader.receive('3', { type: 'voteReply', granted: true })
   exchange([leader, replica])
   leader.propose('a', 'b')
   exchange([leader, replica])
@@ -174,8 +182,8 @@ it('a replica that lost entries gets them back in a cluster where nothing is wri
     isRecovering: true,
     recoveries: 1,
   })
-  for (let beat = 0; beat < 4; beat++) {
-    leader.pass(heartbeatMs)
+  for (let round = 0; round < 4; round++) {
+    leader.advance(heartbeatMs)
     exchange([leader, replica])
   }
   expect(replica.raft.isRecovering).toBe(false)

@@ -1,25 +1,30 @@
 /**
- * The state that a replica has in every role: term and vote, log, voters and outgoing messages. Messages that depend on term and vote are
- * sent only when these are durable.
+ * State shared by all roles: hard state, log, voters and outgoing messages. Messages that depend on
+ * the hard state are withheld until it is durable.
  */
 import { assert } from '@naru/base'
 import { electionTimeoutMs } from './election-timeout.ts'
 import type { Entry, HardState, ReplicaKey, Snapshot } from './entry.ts'
 import { Membership } from './membership.ts'
-import type { Draft, Message } from './messages.ts'
+import type { Message, MessageBody } from './messages.ts'
 import type { RaftOptions } from './options.ts'
 import { RaftLog } from './raft-log.ts'
 import type { ChunkRequest, Persist, RaftEvent, ReceivedChunk } from './ready.ts'
 
-/** What the disk held when the replica started. */
+/** The persisted state at startup. */
 export interface StoredState {
   readonly hardState: HardState
   readonly snapshot: Snapshot | undefined
   /** Entries after the snapshot, or from the beginning. */
   readonly entries: readonly Entry[]
-  /** Acknowledged entries were lost: no votes and acknowledgements until they are back. */
+  /**
+   * Whether acknowledged entries were lost. The replica neither votes nor counts toward commits
+   * until they are recovered.
+   */
   readonly isRecovering: boolean
-  /** How often that has happened, including this time. Durable before the replica starts. */
+  /**
+   * Number of data losses, including the current one. Must be durable before the replica starts.
+   */
   readonly recoveries: number
 }
 
@@ -27,7 +32,7 @@ export class Replica {
   readonly options: RaftOptions
   readonly log: RaftLog
   readonly membership: Membership
-  /** The newest snapshot on the disk. */
+  /** The latest durable snapshot. */
   snapshot: Snapshot | undefined
   nowMs: number
   isRecovering: boolean
@@ -42,8 +47,8 @@ export class Replica {
   #outbox: Message[] = []
   /** Messages that wait until term and vote are durable. */
   #held: Message[] = []
-  /** Since a leader was heard of. */
-  #termsBegun = 0
+  /** Terms entered since the last contact with a leader. */
+  #termsWithoutLeader = 0
   #isHardStateUnsaved = false
   #unsavedReset: Snapshot | undefined
   #saving: { readonly hasHardState: boolean } | undefined
@@ -59,7 +64,7 @@ export class Replica {
     this.log = new RaftLog(stored.snapshot ?? { index: 0n, term: 0n }, stored.entries)
     const { index, voters } = stored.snapshot ?? { index: 0n, voters: [] }
     this.membership = new Membership({ index, voters })
-    this.#noteVoters(stored.entries)
+    this.#applyVoterChanges(stored.entries)
   }
 
   get self(): ReplicaKey {
@@ -75,8 +80,9 @@ export class Replica {
   }
 
   /**
-   * Whether it may campaign: it is a voter, or its removal may not be committed, and only it may be able to complete that (Raft thesis
-   * §4.2.2). Not while it is recovering.
+   * Whether the replica may campaign: it is not recovering, and it is a voter or its removal is
+   * uncommitted. In the latter case it may be the only replica able to commit the change (Raft
+   * thesis §4.2.2).
    */
   get isElectable(): boolean {
     return !this.isRecovering && this.membership.mayVote(this.self, this.log.commitIndex)
@@ -88,24 +94,25 @@ export class Replica {
   }
 
   /**
-   * Timeout of an election. Doubles after each failed one, up to four times, so that slow voters are not interrupted by the next election.
+   * The election timeout. It doubles after each failed election, up to 4x, so that slow voters can
+   * respond before the next one starts.
    */
-  electionMs(): number {
+  nextElectionTimeoutMs(): number {
     const { random, electionBaseMs } = this.options
-    const vain = Math.max(0, this.#termsBegun - 1)
-    return electionTimeoutMs(random, electionBaseMs * 2 ** Math.min(vain, 2))
+    const failedElections = Math.max(0, this.#termsWithoutLeader - 1)
+    return electionTimeoutMs(random, electionBaseMs * 2 ** Math.min(failedElections, 2))
   }
 
-  leaderFound(): void {
-    this.#termsBegun = 0
+  resetElectionBackoff(): void {
+    this.#termsWithoutLeader = 0
   }
 
-  /** Adopts a newer term. Drops waiting messages of the old one. */
+  /** Adopts a higher term and drops the withheld messages of the old one. */
   enterTerm(term: bigint, vote?: ReplicaKey): void {
-    assert(term > this.#term, `Term ${term} does not follow ${this.#term}`)
+    assert(term > this.#term, `New term must be > ${this.#term}, got ${term}`)
     this.#term = term
     this.#vote = vote
-    this.#termsBegun++
+    this.#termsWithoutLeader++
     this.#held = []
     this.#isHardStateUnsaved = true
   }
@@ -119,61 +126,61 @@ export class Replica {
   }
 
   /** Sends a message of this term, once term and vote are durable. */
-  send(to: ReplicaKey, draft: Draft): void {
-    const message = { ...draft, from: this.self, to, term: this.#term } as Message
+  send(to: ReplicaKey, body: MessageBody): void {
+    const message = { ...body, from: this.self, to, term: this.#term } as Message
     if (this.isHardStateDurable) this.#outbox.push(message)
     else this.#held.push(message)
   }
 
   /** Sends a message that does not depend on term and vote. */
-  sendUnbound(to: ReplicaKey, draft: Draft, term: bigint): void {
-    this.#outbox.push({ ...draft, from: this.self, to, term } as Message)
+  sendImmediately(to: ReplicaKey, body: MessageBody, term: bigint): void {
+    this.#outbox.push({ ...body, from: this.self, to, term } as Message)
   }
 
   takeOutbox(): Message[] {
     return this.#outbox.splice(0)
   }
 
-  /** Appends entries. New voters come into force. */
+  /** Appends entries. Voter changes take effect immediately. */
   append(entries: readonly Entry[]): void {
     this.log.append(entries)
-    this.#noteVoters(entries)
+    this.#applyVoterChanges(entries)
   }
 
-  /** Takes a leader's entries; see {@link RaftLog.merge}. */
+  /** Merges the leader's entries; see {@link RaftLog.merge}. */
   merge(entries: readonly Entry[]): void {
-    const known = this.log.lastIndex
-    const cutFrom = this.log.merge(entries)
-    if (cutFrom !== undefined) this.#takeBackVoters(cutFrom)
-    const freshFrom = cutFrom ?? known + 1n
-    this.#noteVoters(entries.filter(({ index }) => index >= freshFrom))
+    const previousLastIndex = this.log.lastIndex
+    const truncatedFrom = this.log.merge(entries)
+    if (truncatedFrom !== undefined) this.#revertVoterChanges(truncatedFrom)
+    const firstNewIndex = truncatedFrom ?? previousLastIndex + 1n
+    this.#applyVoterChanges(entries.filter(({ index }) => index >= firstNewIndex))
   }
 
   /**
-   * A snapshot from the leader is durable, and replaces the log. A log that matches the snapshot stays, as later entries may have been
-   * acknowledged.
+   * Replaces the log with a durable snapshot from the leader. A matching log is retained, because
+   * later entries may have been acknowledged.
    */
   restore(snapshot: Snapshot): void {
     this.snapshot = snapshot
     if (this.log.matches(snapshot.index, snapshot.term)) {
-      this.log.cover(snapshot.index)
+      this.log.fastForward(snapshot.index)
       return
     }
     this.log.restore(snapshot)
     this.membership.reset(snapshot)
-    this.#tellVoters()
+    this.#emitVotersEvent()
     this.#unsavedReset = snapshot
   }
 
-  /** Its own snapshot is durable: compacts the log below it, except for a tail. */
+  /** Compacts the log up to a durable local snapshot, except for the trailing entries. */
   compact(snapshot: Snapshot): void {
     this.snapshot = snapshot
     const keepAfter = snapshot.index - BigInt(this.options.trailingEntries)
     this.log.compact(keepAfter)
-    this.membership.forgetBefore(this.log.baseIndex)
+    this.membership.compact(this.log.baseIndex)
   }
 
-  /** The next write. Undefined while one is under way, and when there is nothing to write. */
+  /** The next write. Undefined if one is in flight or there is nothing to write. */
   takePersist(): Persist | undefined {
     const hasHardState = this.#isHardStateUnsaved
     const reset = this.#unsavedReset
@@ -186,30 +193,30 @@ export class Replica {
     return { hardState, reset, entries: this.log.takeUnsaved() }
   }
 
-  /** What `takePersist` gave is on the disk. */
+  /** Called when the write returned by `takePersist` is durable. */
   persisted(): void {
-    assert(this.#saving !== undefined, 'Nothing was being written')
+    assert(this.#saving !== undefined, 'persisted() was called with no write in flight')
     this.#saving = undefined
-    this.log.saved()
+    this.log.markSaved()
     if (this.isHardStateDurable) this.#outbox.push(...this.#held.splice(0))
   }
 
-  #noteVoters(entries: readonly Entry[]): void {
+  #applyVoterChanges(entries: readonly Entry[]): void {
     for (const entry of entries) {
       if (entry.kind !== 'voters') continue
       this.membership.append(entry.index, entry.voters)
-      this.#tellVoters()
+      this.#emitVotersEvent()
     }
   }
 
-  /** Entries from `from` on were cut off: earlier voters are in force again. */
-  #takeBackVoters(from: bigint): void {
+  /** Reverts the voter changes truncated from index `from`. */
+  #revertVoterChanges(from: bigint): void {
     const { index } = this.membership
     this.membership.truncate(from)
-    if (this.membership.index !== index) this.#tellVoters()
+    if (this.membership.index !== index) this.#emitVotersEvent()
   }
 
-  #tellVoters(): void {
+  #emitVotersEvent(): void {
     const { index, voters } = this.membership
     this.events.push({ type: 'voters', index, voters })
   }

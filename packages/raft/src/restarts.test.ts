@@ -1,52 +1,52 @@
-// What a replica that is started anew knows, and learns without an entry that tells it.
+// Recovery of the commit index after a restart in an idle cluster.
 import { expect, it } from 'vitest'
-import { exchange, heartbeatMs, SoloReplica } from './testing/solo-replica.ts'
+import { exchange, heartbeatMs, TestReplica } from './testing/test-replica.ts'
 
-function beat(replicas: readonly SoloReplica[], beats: number): void {
-  for (let each = 0; each < beats; each++) {
+function runHeartbeats(replicas: readonly TestReplica[], count: number): void {
+  for (let i = 0; i < count; i++) {
     for (const replica of replicas) {
       replica.nowMs += heartbeatMs
-      if (replica.raft.deadlineMs <= replica.nowMs) replica.raft.elapsed(replica.nowMs)
+      if (replica.raft.deadlineMs <= replica.nowMs) replica.raft.tick(replica.nowMs)
     }
     exchange(replicas)
   }
 }
 
-it('a follower that is started anew learns from heartbeats what is committed', () => {
-  const leader = new SoloReplica({ self: '1' })
-  const follower = new SoloReplica({ self: '2' })
+it('a restarted follower learns the commit index from heartbeats', () => {
+  const leader = new TestReplica({ self: '1' })
+  const follower = new TestReplica({ self: '2' })
   leader.campaign()
-  leader.hear('3', { type: 'voteReply', granted: true })
+  leader.receive('3', { type: 'voteReply', granted: true })
   exchange([leader, follower])
   leader.propose('x')
   exchange([leader, follower])
   follower.restart()
   expect(follower.raft.log.commitIndex).toBe(0n)
-  beat([leader, follower], 2)
+  runHeartbeats([leader, follower], 2)
   expect(leader.raft.role).toBe('leader')
   expect(follower.raft.log.commitIndex).toBe(2n)
 })
 
-it('an observer too', () => {
-  const leader = new SoloReplica({ self: '1', voters: ['1'] })
-  const observer = new SoloReplica({ self: '9', voters: [], contacts: ['1'] })
-  leader.lead()
+it('a restarted observer learns the commit index from heartbeats', () => {
+  const leader = new TestReplica({ self: '1', voters: ['1'] })
+  const observer = new TestReplica({ self: '9', voters: [], contacts: ['1'] })
+  leader.becomeLeader()
   observer.timeOut()
   exchange([leader, observer])
   observer.restart()
-  beat([leader, observer], 2)
+  runHeartbeats([leader, observer], 2)
   expect(observer.raft.log.commitIndex).toBe(1n)
 })
 
-it('a recovering follower trusts no heartbeat about what it lost', () => {
-  const follower = new SoloReplica({ self: '2', term: 1n, log: [1n, 1n], isRecovering: true })
-  follower.hear('1', { type: 'heartbeat', commitIndex: 2n, round: 0 })
+it('a recovering follower does not commit based on a heartbeat alone', () => {
+  const follower = new TestReplica({ self: '2', term: 1n, log: [1n, 1n], isRecovering: true })
+  follower.receive('1', { type: 'heartbeat', commitIndex: 2n, round: 0 })
   expect(follower.run().committed).toEqual([])
   expect(follower.raft.log.commitIndex).toBe(0n)
 })
 
-it('a heartbeat from before a loss commits no more than the log has', () => {
-  const follower = new SoloReplica({ self: '2', term: 1n, log: [1n, 1n] })
-  follower.hear('1', { type: 'heartbeat', commitIndex: 5n, round: 0 })
+it('a heartbeat sent before a data loss commits at most the last index', () => {
+  const follower = new TestReplica({ self: '2', term: 1n, log: [1n, 1n] })
+  follower.receive('1', { type: 'heartbeat', commitIndex: 5n, round: 0 })
   expect(follower.run().committed).toHaveLength(2)
 })

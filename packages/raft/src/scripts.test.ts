@@ -1,14 +1,15 @@
-// Scenarios as scripts: a command, `----`, what follows from it. NARU_REWRITE=1 writes the output anew; the diff is what is reviewed.
+// Data-driven tests: each script alternates a command, `----` and the expected output.
+// NARU_REWRITE=1 regenerates the output; review the diff.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { ScriptWorld } from './testing/script-world.ts'
+import { ScriptCluster } from './testing/script-cluster.ts'
 
-const folder = new URL('../testdata/', import.meta.url)
+const directory = new URL('../testdata/', import.meta.url)
 const isRewriting = process.env['NARU_REWRITE'] === '1'
 
-/** Runs a script and gives it with the output that it has now. */
+/** Runs a script and returns its text with the actual output. */
 function replay(text: string): string {
-  const world = new ScriptWorld()
+  const cluster = new ScriptCluster()
   let isOutput = false
   const lines: string[] = []
   for (const line of text.split('\n')) {
@@ -17,16 +18,16 @@ function replay(text: string): string {
     lines.push(line)
     if (line === '----') {
       isOutput = true
-      lines.push(world.command(lines.at(-2) as string))
+      lines.push(cluster.command(lines.at(-2) as string))
     }
   }
   return lines.join('\n')
 }
 
-it.each(readdirSync(folder))('%s', (name) => {
-  const file = new URL(name, folder)
+it.each(readdirSync(directory))('%s', (name) => {
+  const file = new URL(name, directory)
   const text = readFileSync(file, 'utf8')
-  const now = replay(text)
-  if (isRewriting) writeFileSync(file, now)
-  expect(now).toBe(isRewriting ? now : text)
+  const actual = replay(text)
+  if (isRewriting) writeFileSync(file, actual)
+  expect(actual).toBe(isRewriting ? actual : text)
 })

@@ -1,20 +1,20 @@
 import { expect, it } from 'vitest'
 import { entriesAfter } from './stored-log.ts'
-import { entriesOf } from './testing/solo-replica.ts'
+import { entriesOf } from './testing/test-replica.ts'
 
 const snapshot = { index: 3n, term: 2n, voters: [] }
 
-// what is stored beside a snapshot of 3/2: the terms, after which index, and what of it counts
+// With a snapshot at index 3, term 2: stored terms, index before the first entry, retained terms
 it.each([
-  ['the same log, and more', [1n, 2n, 2n, 2n, 3n], 0n, [2n, 3n]],
-  ['the same log up to the snapshot', [1n, 2n, 2n], 0n, []],
-  ['what follows it', [2n, 3n], 3n, [2n, 3n]],
-  ['a tail below it', [2n, 2n, 3n], 1n, [3n]],
-  ['another log, that is longer', [1n, 1n, 1n, 1n], 0n, []],
+  ['a matching log that extends past it', [1n, 2n, 2n, 2n, 3n], 0n, [2n, 3n]],
+  ['a matching log that ends at it', [1n, 2n, 2n], 0n, []],
+  ['a log that starts right after it', [2n, 3n], 3n, [2n, 3n]],
+  ['a log with trailing entries before it', [2n, 2n, 3n], 1n, [3n]],
+  ['a longer divergent log', [1n, 1n, 1n, 1n], 0n, []],
   ['a log that ends before it', [1n, 2n], 0n, []],
-  ['nothing', [], 0n, []],
-])('after a snapshot counts, of %s, what continues it', (_, terms, after, kept) => {
+  ['an empty log', [], 0n, []],
+])('retains only the entries that continue the snapshot, given %s', (_, terms, after, retained) => {
   const rest = entriesAfter(snapshot, entriesOf(terms, after))
-  expect(rest.map(({ term }) => term)).toEqual(kept)
+  expect(rest.map(({ term }) => term)).toEqual(retained)
   if (rest.length > 0) expect(rest[0]?.index).toBe(4n)
 })

@@ -1,12 +1,14 @@
 import type { Entry, Snapshot } from './entry.ts'
 
 /**
- * The stored entries that continue a snapshot. After a snapshot from a leader the disk may still have entries of another log, which do not
- * count.
+ * The stored entries that continue `snapshot`. After installing a leader's snapshot, storage may
+ * still hold entries of a divergent log, which are discarded.
  */
 export function entriesAfter(snapshot: Snapshot, entries: readonly Entry[]): readonly Entry[] {
-  const at = entries.find(({ index }) => index === snapshot.index)
+  const boundary = entries.find(({ index }) => index === snapshot.index)
   const isSameLog =
-    at === undefined ? entries[0]?.index === snapshot.index + 1n : at.term === snapshot.term
+    boundary === undefined
+      ? entries[0]?.index === snapshot.index + 1n
+      : boundary.term === snapshot.term
   return isSameLog ? entries.filter(({ index }) => index > snapshot.index) : []
 }

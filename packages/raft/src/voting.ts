@@ -1,9 +1,9 @@
-/** Answers to candidates, in every role (Raft §5.2, §5.4.1; pre-vote: thesis §9.6). */
+/** Vote request handling, shared by all roles (Raft §5.2, §5.4.1; pre-vote: thesis §9.6). */
 import type { MessageOf } from './messages.ts'
 import type { Replica } from './replica.ts'
 
-/** Answers whether it would vote for the sender, and returns that. Does not count as a vote. */
-export function answerPreVote(
+/** Responds to a pre-vote without recording a vote. Returns whether it was granted. */
+export function handlePreVote(
   replica: Replica,
   message: MessageOf<'preVote'>,
   hasLiveLeader: boolean,
@@ -12,23 +12,26 @@ export function answerPreVote(
     message.term > replica.term &&
     !hasLiveLeader &&
     !replica.isRecovering &&
-    replica.log.isCoveredBy(message.lastIndex, message.lastTerm)
+    replica.log.isUpToDate(message.lastIndex, message.lastTerm)
   const term = granted ? message.term : replica.term
-  replica.sendUnbound(message.from, { type: 'preVoteReply', granted }, term)
+  replica.sendImmediately(message.from, { type: 'preVoteReply', granted }, term)
   return granted
 }
 
-/** Votes at most once in a term, and not against a leader of that term. Returns whether it did. */
-export function answerVote(
+/**
+ * Grants at most one vote per term, and no new vote once a leader is known. Returns whether it was
+ * granted.
+ */
+export function handleVote(
   replica: Replica,
   message: MessageOf<'vote'>,
   leader: string | undefined,
 ): boolean {
-  const isFree = replica.vote === undefined && leader === undefined
+  const canVote = replica.vote === undefined && leader === undefined
   const granted =
-    (isFree || replica.vote === message.from) &&
+    (canVote || replica.vote === message.from) &&
     !replica.isRecovering &&
-    replica.log.isCoveredBy(message.lastIndex, message.lastTerm)
+    replica.log.isUpToDate(message.lastIndex, message.lastTerm)
   if (granted) replica.castVote(message.from)
   replica.send(message.from, { type: 'voteReply', granted })
   return granted

@@ -1,14 +1,17 @@
 /**
- * The fixed header of record batch v2, read and patched in place: on the hot path nothing else of a batch is touched.
- * Layout: baseOffset 8, length 4, partitionLeaderEpoch 4, magic 1, crc 4, attributes 2, lastOffsetDelta 4, baseTimestamp 8,
- * maxTimestamp 8, producerId 8, producerEpoch 2, baseSequence 4, record count 4. The CRC-32C covers attributes to end, so
- * base offset and leader epoch are ours to write.
+ * The fixed header of record batch v2, read and patched in place. The hot path touches no other
+ * part of a batch.
+ *
+ * Layout: baseOffset 8, length 4, partitionLeaderEpoch 4, magic 1, crc 4, attributes 2,
+ * lastOffsetDelta 4, baseTimestamp 8, maxTimestamp 8, producerId 8, producerEpoch 2, baseSequence
+ * 4, record count 4. The CRC-32C covers the bytes from attributes to the end, so the broker can set
+ * the base offset and leader epoch without recomputing it.
  */
 import { crc32c, readInt64BE, writeInt64BE } from '@naru/base'
 import { attributeBits, hasLogAppendTime } from './attributes.ts'
 
 export const batchHeaderBytes = 61
-/** Bytes before the part that the length field counts. */
+/** The base offset and length fields, which the length does not include. */
 export const batchLogOverheadBytes = 12
 export const noTimestamp = -1n
 export const noProducerId = -1n
@@ -34,40 +37,40 @@ export interface BatchHeader {
   readonly recordCount: number
 }
 
-/** Reads the header at `at`, which the caller has checked to hold {@link batchHeaderBytes} bytes of a batch with magic 2. */
-export function readBatchHeader(buffer: Buffer, at = 0): BatchHeader {
-  const baseOffset = readInt64BE(buffer, at)
-  const lastOffsetDelta = buffer.readInt32BE(at + 23)
+/** The caller must ensure that a complete v2 header starts at `position`. */
+export function readBatchHeader(buffer: Buffer, position = 0): BatchHeader {
+  const baseOffset = readInt64BE(buffer, position)
+  const lastOffsetDelta = buffer.readInt32BE(position + 23)
   return {
     baseOffset,
     lastOffset: baseOffset + BigInt(lastOffsetDelta),
-    sizeBytes: batchSizeAt(buffer, at),
-    leaderEpoch: buffer.readInt32BE(at + 12),
-    attributes: buffer.readInt16BE(at + attributesPosition),
+    sizeBytes: batchSizeAt(buffer, position),
+    leaderEpoch: buffer.readInt32BE(position + 12),
+    attributes: buffer.readInt16BE(position + attributesPosition),
     lastOffsetDelta,
-    baseTimestamp: readInt64BE(buffer, at + 27),
-    maxTimestamp: readInt64BE(buffer, at + 35),
-    producerId: readInt64BE(buffer, at + 43),
-    producerEpoch: buffer.readInt16BE(at + 51),
-    baseSequence: buffer.readInt32BE(at + 53),
-    recordCount: buffer.readInt32BE(at + 57),
+    baseTimestamp: readInt64BE(buffer, position + 27),
+    maxTimestamp: readInt64BE(buffer, position + 35),
+    producerId: readInt64BE(buffer, position + 43),
+    producerEpoch: buffer.readInt16BE(position + 51),
+    baseSequence: buffer.readInt32BE(position + 53),
+    recordCount: buffer.readInt32BE(position + 57),
   }
 }
 
-/** What a header says, but for what follows from the rest. */
+/** The header without its derived fields. */
 export type BatchFields = Omit<BatchHeader, 'lastOffset' | 'sizeBytes'>
 
-/** A batch of this header, with these bytes behind it. */
+/** Builds a batch from header fields and encoded records. */
 export function assembleBatch(fields: BatchFields, content: readonly Buffer[]): Buffer {
   let sizeBytes = batchHeaderBytes
   for (const part of content) sizeBytes += part.length
   const batch = Buffer.allocUnsafe(sizeBytes)
-  let at = batchHeaderBytes
-  for (const part of content) at += part.copy(batch, at)
+  let position = batchHeaderBytes
+  for (const part of content) position += part.copy(batch, position)
   return completeBatch(batch, fields)
 }
 
-/** Writes the header in front of the records that are there already. */
+/** Writes the header and CRC into a buffer that already contains the records. */
 export function completeBatch(batch: Buffer, fields: BatchFields): Buffer {
   writeInt64BE(batch, fields.baseOffset, 0)
   batch.writeInt32BE(batch.length - batchLogOverheadBytes, 8)
@@ -91,84 +94,83 @@ export function timestampOf(header: BatchHeader, timestampDelta: number): bigint
   return BigInt.asIntN(64, header.baseTimestamp + BigInt(timestampDelta))
 }
 
-export function baseOffsetAt(buffer: Buffer, at: number): bigint {
-  return readInt64BE(buffer, at)
+export function baseOffsetAt(buffer: Buffer, position: number): bigint {
+  return readInt64BE(buffer, position)
 }
 
-export function lastOffsetAt(buffer: Buffer, at: number): bigint {
-  return readInt64BE(buffer, at) + BigInt(buffer.readInt32BE(at + 23))
+export function lastOffsetAt(buffer: Buffer, position: number): bigint {
+  return readInt64BE(buffer, position) + BigInt(buffer.readInt32BE(position + 23))
 }
 
-/** Whole size of the batch at `at`, from its length field: not to be trusted before it is checked against what is there. */
-export function batchSizeAt(buffer: Buffer, at: number): number {
-  return buffer.readInt32BE(at + 8) + batchLogOverheadBytes
+/** Total batch size according to the length field. The caller must bounds-check it. */
+export function batchSizeAt(buffer: Buffer, position: number): number {
+  return buffer.readInt32BE(position + 8) + batchLogOverheadBytes
 }
 
-export function magicAt(buffer: Buffer, at: number): number {
-  return buffer.readInt8(at + magicPosition)
+export function magicAt(buffer: Buffer, position: number): number {
+  return buffer.readInt8(position + magicPosition)
 }
 
-export function attributesAt(buffer: Buffer, at: number): number {
-  return buffer.readInt16BE(at + attributesPosition)
+export function attributesAt(buffer: Buffer, position: number): number {
+  return buffer.readInt16BE(position + attributesPosition)
 }
 
-export function maxTimestampAt(buffer: Buffer, at: number): bigint {
-  return readInt64BE(buffer, at + 35)
+export function maxTimestampAt(buffer: Buffer, position: number): bigint {
+  return readInt64BE(buffer, position + 35)
 }
 
-export function recordCountAt(buffer: Buffer, at: number): number {
-  return buffer.readInt32BE(at + 57)
+export function recordCountAt(buffer: Buffer, position: number): number {
+  return buffer.readInt32BE(position + 57)
 }
 
-export function leaderEpochAt(buffer: Buffer, at: number): number {
-  return buffer.readInt32BE(at + 12)
+export function leaderEpochAt(buffer: Buffer, position: number): number {
+  return buffer.readInt32BE(position + 12)
 }
 
-/** Whether the checksum of the batch that fills `buffer[at, at + sizeBytes)` is right. */
-export function isCrcValid(buffer: Buffer, at: number, sizeBytes: number): boolean {
-  const covered = buffer.subarray(at + attributesPosition, at + sizeBytes)
-  return crc32c(covered) === buffer.readUInt32BE(at + crcPosition)
+export function isCrcValid(buffer: Buffer, position: number, sizeBytes: number): boolean {
+  const covered = buffer.subarray(position + attributesPosition, position + sizeBytes)
+  return crc32c(covered) === buffer.readUInt32BE(position + crcPosition)
 }
 
-/** Writes what the leader decides: outside the checksum, so the records stay as the producer made them. */
+/** Sets the leader-assigned fields, which the CRC does not cover. */
 export function assignOffset(
   buffer: Buffer,
-  at: number,
+  position: number,
   { baseOffset, leaderEpoch }: { baseOffset: bigint; leaderEpoch: number },
 ): void {
-  writeInt64BE(buffer, baseOffset, at)
-  buffer.writeInt32BE(leaderEpoch, at + 12)
+  writeInt64BE(buffer, baseOffset, position)
+  buffer.writeInt32BE(leaderEpoch, position + 12)
 }
 
-/** Turns a batch into LogAppendTime: sets attribute bit 3 and the maximum timestamp, and computes the checksum anew. */
+/** Sets the LogAppendTime attribute and the max timestamp, and recomputes the CRC. */
 export function assignLogAppendTime(
   buffer: Buffer,
-  at: number,
+  position: number,
   sizeBytes: number,
   nowMs: bigint,
 ): void {
-  const attributes = attributesAt(buffer, at) | attributeBits.logAppendTime
-  assignTimestamps(buffer, { at, sizeBytes, attributes, maxTimestamp: nowMs })
+  const attributes = attributesAt(buffer, position) | attributeBits.logAppendTime
+  assignTimestamps(buffer, { position, sizeBytes, attributes, maxTimestamp: nowMs })
 }
 
-/** Makes the header say what the records say: their own timestamps, the largest of which is `maxTimestamp`. */
+/** Clears the LogAppendTime attribute, sets the max timestamp, and recomputes the CRC. */
 export function assignCreateTime(
   buffer: Buffer,
-  at: number,
+  position: number,
   sizeBytes: number,
   maxTimestamp: bigint,
 ): void {
-  const attributes = attributesAt(buffer, at) & ~attributeBits.logAppendTime
-  assignTimestamps(buffer, { at, sizeBytes, attributes, maxTimestamp })
+  const attributes = attributesAt(buffer, position) & ~attributeBits.logAppendTime
+  assignTimestamps(buffer, { position, sizeBytes, attributes, maxTimestamp })
 }
 
 function assignTimestamps(
   buffer: Buffer,
-  batch: { at: number; sizeBytes: number; attributes: number; maxTimestamp: bigint },
+  batch: { position: number; sizeBytes: number; attributes: number; maxTimestamp: bigint },
 ): void {
-  const { at, sizeBytes } = batch
-  buffer.writeInt16BE(batch.attributes, at + attributesPosition)
-  writeInt64BE(buffer, batch.maxTimestamp, at + 35)
-  const covered = buffer.subarray(at + attributesPosition, at + sizeBytes)
-  buffer.writeUInt32BE(crc32c(covered), at + crcPosition)
+  const { position, sizeBytes } = batch
+  buffer.writeInt16BE(batch.attributes, position + attributesPosition)
+  writeInt64BE(buffer, batch.maxTimestamp, position + 35)
+  const covered = buffer.subarray(position + attributesPosition, position + sizeBytes)
+  buffer.writeUInt32BE(crc32c(covered), position + crcPosition)
 }

@@ -35,10 +35,11 @@ export interface Codec {
 export function skipSkippableFrame(reader: ByteReader): boolean {
   const { buffer, position, remaining } = reader
   if (remaining < 8 || buffer.readUInt32LE(position) >>> 4 !== 0x184d2a5) return false
-  reader.take(8 + buffer.readUInt32LE(position + 4))
+  reader.advance(8 + buffer.readUInt32LE(position + 4))
   return true
 }
 
 export function* slicesOf(bytes: Buffer, sliceBytes: number): Generator<Buffer> {
-  for (let at = 0; at < bytes.length; at += sliceBytes) yield bytes.subarray(at, at + sliceBytes)
+  for (let position = 0; position < bytes.length; position += sliceBytes)
+    yield bytes.subarray(position, position + sliceBytes)
 }

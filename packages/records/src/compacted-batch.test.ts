@@ -16,34 +16,38 @@ const record = (key: string, value: string | null, timestamp: bigint) => {
 }
 const records = [record('a', 'one', 500n), record('b', null, 700n), record('c', 'three', 600n)]
 const producer = { producerId: 7n, producerEpoch: 2, baseSequence: 40 }
-const place = { baseOffset: 100n, leaderEpoch: 5 }
+const position = { baseOffset: 100n, leaderEpoch: 5 }
 const deleteHorizonMs = 90_000n
 
-/** Of a copy, unless it is the batch itself that stays: it may be written over. */
+/** Filters a copy, since the input may be overwritten. Returns `batch` itself if unchanged. */
 function retain(batch: Buffer, keys: string): Buffer | undefined {
   const copy = Buffer.from(batch)
   const kept = retainRecords(copy, readBatchHeader(copy), {
-    keeps: ({ bytes, keyFrom, keyTo }) => keys.includes(bytes.toString('latin1', keyFrom, keyTo)),
+    shouldRetain: ({ bytes, keyStart, keyEnd }) =>
+      keys.includes(bytes.toString('latin1', keyStart, keyEnd)),
     deleteHorizonMs,
   })
   if (kept !== undefined) expect(isCrcValid(kept, 0, kept.length)).toBe(true)
   return kept === copy ? batch : kept
 }
 
-it.each(compressionTypes)('keeps some records of a batch as they were, in %s', (compression) => {
-  const batch = encodeBatch(records, { ...place, ...producer, compression })
-  const kept = retain(batch, 'c') as Buffer
-  expect([...recordsOf(kept)]).toEqual([{ ...records[2], offset: 102n }])
-  const { sizeBytes, ...header } = readBatchHeader(kept)
-  expect(sizeBytes).toBeLessThan(batch.length)
-  expect({ ...readBatchHeader(batch), ...header }).toMatchObject({
-    ...{ ...place, ...producer, lastOffset: 102n, recordCount: 1, maxTimestamp: 600n },
-  })
-  expect(retain(batch, '')).toBeUndefined()
-})
+it.each(compressionTypes)(
+  'retains the selected records unchanged with %s compression',
+  (compression) => {
+    const batch = encodeBatch(records, { ...position, ...producer, compression })
+    const kept = retain(batch, 'c') as Buffer
+    expect([...recordsOf(kept)]).toEqual([{ ...records[2], offset: 102n }])
+    const { sizeBytes, ...header } = readBatchHeader(kept)
+    expect(sizeBytes).toBeLessThan(batch.length)
+    expect({ ...readBatchHeader(batch), ...header }).toMatchObject({
+      ...{ ...position, ...producer, lastOffset: 102n, recordCount: 1, maxTimestamp: 600n },
+    })
+    expect(retain(batch, '')).toBeUndefined()
+  },
+)
 
-it('notes when tombstones may go, once, and changes no time of a record by that (KIP-534)', () => {
-  const batch = encodeBatch(records, place)
+it('sets the delete horizon once and preserves record timestamps (KIP-534)', () => {
+  const batch = encodeBatch(records, position)
   const marked = retain(batch, 'abc') as Buffer
   const header = readBatchHeader(marked)
   expect(hasDeleteHorizon(header.attributes)).toBe(true)
@@ -53,21 +57,27 @@ it('notes when tombstones may go, once, and changes no time of a record by that 
   expect([...recordsOf(retain(marked, 'b') as Buffer)]).toEqual([{ ...records[1], offset: 101n }])
 })
 
-it('leaves a batch alone of which everything stays', () => {
-  const batch = encodeBatch([record('a', '1', 5n), record('c', '2', 6n)], place)
+it('returns the original batch if all records are retained', () => {
+  const batch = encodeBatch([record('a', '1', 5n), record('c', '2', 6n)], position)
   expect(retain(batch, 'ac')).toBe(batch)
 })
 
-it('has batches without records for producers and for gaps', () => {
-  const batch = encodeBatch(records, { ...place, ...producer })
+it('builds empty batches for producer state and offset gaps', () => {
+  const batch = encodeBatch(records, { ...position, ...producer })
   const emptied = emptiedBatch(readBatchHeader(batch))
-  const expected = { ...place, ...producer, lastOffset: 102n, recordCount: 0, maxTimestamp: 700n }
+  const expected = {
+    ...position,
+    ...producer,
+    lastOffset: 102n,
+    recordCount: 0,
+    maxTimestamp: 700n,
+  }
   expect(readBatchHeader(emptied)).toMatchObject(expected)
-  const filler = fillerBatch({ ...place, lastOffsetDelta: 9_999 })
-  const ofNobody = { ...place, lastOffset: 10_099n, recordCount: 0, producerId: -1n }
-  expect(readBatchHeader(filler)).toMatchObject(ofNobody)
-  for (const each of [emptied, filler]) {
-    expect(isCrcValid(each, 0, each.length)).toBe(true)
-    expect([...recordsOf(each)]).toEqual([])
+  const filler = fillerBatch({ ...position, lastOffsetDelta: 9_999 })
+  const expectedFiller = { ...position, lastOffset: 10_099n, recordCount: 0, producerId: -1n }
+  expect(readBatchHeader(filler)).toMatchObject(expectedFiller)
+  for (const empty of [emptied, filler]) {
+    expect(isCrcValid(empty, 0, empty.length)).toBe(true)
+    expect([...recordsOf(empty)]).toEqual([])
   }
 })

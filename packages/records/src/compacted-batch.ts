@@ -1,4 +1,4 @@
-/** What compaction makes of a batch: fewer records, at their offsets, under the header that they had. */
+/** Rewrites batches for compaction, preserving record offsets and producer fields. */
 import { ByteWriter } from '@naru/base'
 import { attributeBits, compressionOf, hasDeleteHorizon, hasLogAppendTime } from './attributes.ts'
 import {
@@ -11,79 +11,80 @@ import {
   noTimestamp,
 } from './batch-header.ts'
 import { compress } from './compression.ts'
-import { contentOf, type RecordPlace, RecordReader } from './record-places.ts'
+import { contentOf, RecordReader, type RecordView } from './record-reader.ts'
 
-export interface Retention {
-  /** Whether a record stays. */
-  readonly keeps: (record: RecordPlace) => boolean
-  /** When a tombstone may go that is met for the first time (KIP-534): milliseconds since 1970. */
+export interface RecordFilter {
+  readonly shouldRetain: (record: RecordView) => boolean
+  /** Delete horizon for newly seen tombstones, in epoch milliseconds (KIP-534). */
   readonly deleteHorizonMs: bigint
 }
 
 /**
- * What stays of a batch, or undefined when no record does. `batch` may be written over: what stays is moved together where it lies, and where
- * nothing changes it is the batch itself.
+ * Returns a batch of the retained records, or undefined if there are none. `batch` may be compacted
+ * in place, and is returned as is if nothing changes.
  */
 export function retainRecords(
   batch: Buffer,
   header: BatchHeader,
-  { keeps, deleteHorizonMs }: Retention,
+  { shouldRetain, deleteHorizonMs }: RecordFilter,
 ): Buffer | undefined {
   const content = contentOf(batch, header)
-  const kept = keptRecords(new RecordReader(content), header, keeps)
-  if (kept.count === 0) return undefined
-  const isMarked = kept.hasTombstone && !hasDeleteHorizon(header.attributes)
-  if (kept.count === header.recordCount && !isMarked) return batch
+  const retained = selectRecords(new RecordReader(content), header, shouldRetain)
+  if (retained.count === 0) return undefined
+  const setsDeleteHorizon = retained.hasTombstone && !hasDeleteHorizon(header.attributes)
+  if (retained.count === header.recordCount && !setsDeleteHorizon) return batch
   const fields = {
     ...header,
-    attributes: header.attributes | (isMarked ? attributeBits.deleteHorizon : 0),
-    baseTimestamp: isMarked ? deleteHorizonMs : header.baseTimestamp,
+    attributes: header.attributes | (setsDeleteHorizon ? attributeBits.deleteHorizon : 0),
+    baseTimestamp: setsDeleteHorizon ? deleteHorizonMs : header.baseTimestamp,
     maxTimestamp: hasLogAppendTime(header.attributes)
       ? header.maxTimestamp
-      : header.baseTimestamp + BigInt(kept.newestDelta),
-    recordCount: kept.count,
+      : header.baseTimestamp + BigInt(retained.maxTimestampDelta),
+    recordCount: retained.count,
   }
-  const bytes = moveTogether(content, kept.ranges)
+  const bytes = compactRanges(content, retained.ranges)
   const type = compressionOf(header.attributes) ?? 'none'
-  if (type === 'none' && !isMarked) {
+  if (type === 'none' && !setsDeleteHorizon) {
     return completeBatch(batch.subarray(0, batchHeaderBytes + bytes), fields)
   }
   const records = content.subarray(0, bytes)
   const shift = header.baseTimestamp - deleteHorizonMs
-  return assembleBatch(fields, [compress(type, isMarked ? rebased(records, shift) : records)])
+  return assembleBatch(fields, [
+    compress(type, setsDeleteHorizon ? rebaseTimestamps(records, shift) : records),
+  ])
 }
 
-interface KeptRecords {
-  /** Where each begins and ends, one after the other; neighbours are one range. */
+interface RetainedRecords {
+  /** Flattened start and end positions. Adjacent records are merged into one range. */
   readonly ranges: readonly number[]
   readonly count: number
   readonly hasTombstone: boolean
-  readonly newestDelta: number
+  readonly maxTimestampDelta: number
 }
 
-function keptRecords(
+function selectRecords(
   reader: RecordReader,
   { recordCount }: BatchHeader,
-  keeps: Retention['keeps'],
-): KeptRecords {
+  shouldRetain: RecordFilter['shouldRetain'],
+): RetainedRecords {
   const ranges: number[] = []
   let count = 0
   let hasTombstone = false
-  let newestDelta = Number.NEGATIVE_INFINITY
+  let maxTimestampDelta = Number.NEGATIVE_INFINITY
   for (let i = 0; i < recordCount; i++) {
     reader.next()
-    if (!keeps(reader)) continue
+    if (!shouldRetain(reader)) continue
     count++
     hasTombstone ||= reader.isTombstone
-    if (reader.timestampDelta > newestDelta) newestDelta = reader.timestampDelta
+    if (reader.timestampDelta > maxTimestampDelta) maxTimestampDelta = reader.timestampDelta
     if (ranges.at(-1) === reader.from) ranges[ranges.length - 1] = reader.to
     else ranges.push(reader.from, reader.to)
   }
-  return { ranges, count, hasTombstone, newestDelta }
+  return { ranges, count, hasTombstone, maxTimestampDelta }
 }
 
-/** Moves ranges of `bytes` to its front; gives where they end there. */
-function moveTogether(bytes: Buffer, ranges: readonly number[]): number {
+/** Moves the ranges to the start of `bytes` and returns their total length. */
+function compactRanges(bytes: Buffer, ranges: readonly number[]): number {
   let end = 0
   for (let i = 0; i < ranges.length; i += 2) {
     const [from, to] = [ranges[i] as number, ranges[i + 1] as number]
@@ -94,7 +95,7 @@ function moveTogether(bytes: Buffer, ranges: readonly number[]): number {
 }
 
 /** The same records under a base timestamp that is `shift` earlier. */
-function rebased(records: Buffer, shift: bigint): Buffer {
+function rebaseTimestamps(records: Buffer, shift: bigint): Buffer {
   const writer = new ByteWriter(records.length)
   const reader = new RecordReader(records)
   while (reader.to < records.length) {
@@ -102,7 +103,7 @@ function rebased(records: Buffer, shift: bigint): Buffer {
     const record = writer.nested()
     record.int8(0)
     record.varlong(BigInt(reader.timestampDelta) + shift)
-    record.bytes(records.subarray(reader.restFrom, reader.to))
+    record.bytes(records.subarray(reader.restStart, reader.to))
     const encoded = record.finish()
     writer.varint(encoded.length)
     writer.bytes(encoded)
@@ -110,19 +111,19 @@ function rebased(records: Buffer, shift: bigint): Buffer {
   return writer.finish()
 }
 
-/** What stays of a batch whose records are all gone: it tells what its producer has appended. */
+/** An empty batch that preserves producer state after all its records were removed. */
 export function emptiedBatch(header: BatchHeader): Buffer {
-  const kept = attributeBits.logAppendTime | attributeBits.transactional | attributeBits.control
-  const attributes = header.attributes & kept
+  const retained = attributeBits.logAppendTime | attributeBits.transactional | attributeBits.control
+  const attributes = header.attributes & retained
   return assembleBatch({ ...header, attributes, baseTimestamp: noTimestamp, recordCount: 0 }, [])
 }
 
-/** Takes the place of batches that are gone: in a log each one begins where the one before ends. */
+/** An empty batch that replaces removed batches, so that the log's offsets stay contiguous. */
 export function fillerBatch(
-  place: Pick<BatchHeader, 'baseOffset' | 'lastOffsetDelta' | 'leaderEpoch'>,
+  range: Pick<BatchHeader, 'baseOffset' | 'lastOffsetDelta' | 'leaderEpoch'>,
 ): Buffer {
   const fields = {
-    ...place,
+    ...range,
     attributes: 0,
     baseTimestamp: noTimestamp,
     maxTimestamp: noTimestamp,

@@ -13,7 +13,7 @@ export const compressionTypes = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as con
 export type CompressionType = (typeof compressionTypes)[number]
 
 /** Per batch. Compaction and consumers hold a whole decompressed batch in memory. */
-export const decompressedBytesMax = 256 << 20
+export const maxDecompressedBytes = 256 << 20
 /** A part takes time even when it is empty, so a size limit also limits the number of parts. */
 const minPartCostBytes = 4096
 

@@ -31,8 +31,8 @@ export {
   compressedParts,
   compressionTypes,
   createCompressor,
-  decompressedBytesMax,
   decompressionError,
+  maxDecompressedBytes,
 } from './compression.ts'
 export type { BatchOptions, Record, RecordHeader, StoredRecord } from './record-batch.ts'
 export {
@@ -44,10 +44,10 @@ export {
   recordsOf,
   withCompression,
 } from './record-batch.ts'
-export type { RecordPlace } from './record-places.ts'
-export { contentWithin, visitRecords } from './record-places.ts'
+export type { RecordView } from './record-reader.ts'
+export { contentWithin, visitRecords } from './record-reader.ts'
 export type { RecordScanner } from './record-scanner.ts'
 export type { TimestampTarget } from './timestamp-search.ts'
 export { TimestampSearch } from './timestamp-search.ts'
-export type { BatchRefusal, RefusedRecord, Validation, ValidationRules } from './validate-batch.ts'
+export type { BatchRejection, RecordError, Validation, ValidationRules } from './validate-batch.ts'
 export { RecordValidator, tooLarge, validateBatch } from './validate-batch.ts'

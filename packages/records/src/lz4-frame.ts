@@ -30,7 +30,7 @@ function* splitFrame(reader: ByteReader): Generator<CompressedPart> {
   if (reader.uint32() !== frameHeader.readUInt32BE()) throw new DecodeError('Not an LZ4 frame')
   const flags = reader.int8()
   const maxBlockBytes = 256 << (2 * ((reader.int8() >> 4) & 7))
-  reader.take(flags & flagBits.contentSize ? 9 : 1)
+  reader.advance(flags & flagBits.contentSize ? 9 : 1)
   const blocksStart = reader.position
   // Each whole frame allocates a full block, however small it is, so only the first qualifies.
   if (
@@ -65,12 +65,12 @@ function* splitFrame(reader: ByteReader): Generator<CompressedPart> {
 /** Reads to the end of the frame. */
 function* readBlocks(reader: ByteReader, flags: number) {
   for (;;) {
-    const size = reader.buffer.readUInt32LE(reader.take(4))
+    const size = reader.buffer.readUInt32LE(reader.advance(4))
     if (size === 0) break
     yield { data: reader.bytes(size % uncompressedBit), isCompressed: size < uncompressedBit }
-    if (flags & flagBits.blockChecksum) reader.take(4)
+    if (flags & flagBits.blockChecksum) reader.advance(4)
   }
-  if (flags & flagBits.contentChecksum) reader.take(4)
+  if (flags & flagBits.contentChecksum) reader.advance(4)
 }
 
 function* blocksOf(bytes: Buffer): Generator<Buffer> {

@@ -1,6 +1,7 @@
 /**
- * The codecs that Node lacks, loaded when the first batch needs one: each costs three megabytes and threads of its own, and most
- * brokers meet one of them at most. `createRequire` because a dynamic import would make decompression asynchronous.
+ * Lazily loads the codecs that Node does not provide. Each costs 3 MB and extra threads, and most
+ * brokers use at most one. A dynamic import would make decompression asynchronous, hence
+ * `createRequire`.
  */
 import { createRequire } from 'node:module'
 

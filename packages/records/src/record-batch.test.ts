@@ -20,7 +20,7 @@ const record = fc.record({
   timestamp: fc.bigInt({ min: 0n, max: 2n ** 50n }),
 })
 
-it('recordsOf() gives back what encodeBatch() took, with every codec', () => {
+it('encodeBatch() and recordsOf() round-trip with every codec', () => {
   const input = fc.tuple(
     fc.array(record, { minLength: 1, maxLength: 20 }),
     fc.constantFrom(...compressionTypes),
@@ -31,7 +31,7 @@ it('recordsOf() gives back what encodeBatch() took, with every codec', () => {
       const batch = encodeBatch(records, { compression, baseOffset })
       const decoded = [...recordsOf(batch)]
       expect(decoded).toEqual(
-        records.map((each, index) => ({ ...each, offset: baseOffset + BigInt(index) })),
+        records.map((original, index) => ({ ...original, offset: baseOffset + BigInt(index) })),
       )
       expect([...batchesOf(Buffer.concat([batch, batch, batch.subarray(0, 40)]))]).toHaveLength(2)
     }),
@@ -48,13 +48,15 @@ it('recompressBatch() keeps offsets and producer', () => {
   expect([...recordsOf(batch)][0]?.value).toEqual(Buffer.from('v'.repeat(100)))
 })
 
-it('TimestampSearch looks inside a batch', () => {
-  const at = (timestamp: bigint) => ({ key: null, value: null, headers: [], timestamp })
-  const batch = encodeBatch([at(10n), at(30n), at(20n), at(30n)], { baseOffset: 100n })
+it('TimestampSearch finds records within a batch', () => {
+  const recordAt = (timestamp: bigint) => ({ key: null, value: null, headers: [], timestamp })
+  const batch = encodeBatch([recordAt(10n), recordAt(30n), recordAt(20n), recordAt(30n)], {
+    baseOffset: 100n,
+  })
   const find = (target: TimestampTarget) => {
     const search = new TimestampSearch(readBatchHeader(batch), target)
     search.scanner.end(batch.subarray(61))
-    return search.found
+    return search.match
   }
   const since = (timestamp: bigint, offset = 0n) => find({ timestamp, offset })
   expect(since(11n)?.offset).toBe(101n)
@@ -64,7 +66,7 @@ it('TimestampSearch looks inside a batch', () => {
   expect(find('newest')?.offset).toBe(101n)
 })
 
-it('decompress() refuses a bomb instead of unpacking it', () => {
+it('decompress() rejects a decompression bomb', () => {
   const zeros = Buffer.alloc(4 << 20)
   const bombs = { gzip: zlib.gzipSync(zeros), zstd: zlib.zstdCompressSync(zeros) }
   for (const [type, bomb] of Object.entries(bombs)) {

@@ -13,7 +13,7 @@ import {
   readBatchHeader,
 } from './batch-header.ts'
 import { type CompressionType, compress, compressionTypes } from './compression.ts'
-import { contentOf, RecordReader } from './record-places.ts'
+import { contentOf, RecordReader } from './record-reader.ts'
 import { sizeRecords, writeRecords } from './record-writer.ts'
 
 export interface RecordHeader {
@@ -87,15 +87,16 @@ export function* recordChunksOf(
   const reader = new ByteReader(contentOf(batch, header))
   const skipped = new RecordReader(reader.buffer)
   const fromDelta = Number(fromOffset - header.baseOffset)
-  let left = header.recordCount
-  for (; left > 0; left--) {
+  let remaining = header.recordCount
+  for (; remaining > 0; remaining--) {
     skipped.next()
     if (skipped.offsetDelta >= fromDelta) break
     reader.position = skipped.to
   }
-  while (left > 0) {
+  while (remaining > 0) {
     const records: StoredRecord[] = []
-    for (; left > 0 && records.length < maxRecords; left--) records.push(readRecord(reader, header))
+    for (; remaining > 0 && records.length < maxRecords; remaining--)
+      records.push(readRecord(reader, header))
     yield records
   }
 }
@@ -108,7 +109,8 @@ function readRecord(reader: ByteReader, header: BatchHeader): StoredRecord {
   const key = readNullable(reader)
   const value = readNullable(reader)
   const count = reader.varint()
-  if (count < 0 || count > reader.remaining) throw new DecodeError(`Record has ${count} headers`)
+  if (count < 0 || count > reader.remaining)
+    throw new DecodeError(`Record has an invalid header count of ${count}`)
   const headers: RecordHeader[] = []
   for (let i = 0; i < count; i++) {
     headers.push({ key: reader.utf8(reader.varint()), value: readNullable(reader) })
@@ -124,26 +126,27 @@ function readNullable(reader: ByteReader): Buffer | null {
   return length < 0 ? null : reader.bytes(length)
 }
 
-/** Splits bytes of a log or of a Fetch response into batches; a batch that is cut off at the end is left out. */
+/** Splits log or Fetch response bytes into batches, ignoring a trailing partial batch. */
 export function* batchesOf(bytes: Buffer): Generator<Buffer> {
-  let at = 0
-  while (at + batchHeaderBytes <= bytes.length) {
-    const size = batchSizeAt(bytes, at)
-    if (size < batchHeaderBytes) throw new DecodeError(`Batch of ${size} bytes`)
-    if (at + size > bytes.length) return
-    yield bytes.subarray(at, at + size)
-    at += size
+  let position = 0
+  while (position + batchHeaderBytes <= bytes.length) {
+    const size = batchSizeAt(bytes, position)
+    if (size < batchHeaderBytes)
+      throw new DecodeError(`Batch size must be >= ${batchHeaderBytes} bytes, got ${size}`)
+    if (position + size > bytes.length) return
+    yield bytes.subarray(position, position + size)
+    position += size
   }
 }
 
-/** Behind the last whole batch; undefined when there is none. */
+/** The offset after the last complete batch, or undefined if there is none. */
 export function endOffsetOf(bytes: Buffer): bigint | undefined {
   let end: bigint | undefined
   for (const batch of batchesOf(bytes)) end = lastOffsetAt(batch, 0) + 1n
   return end
 }
 
-/** The same records with another codec, offsets and producer fields kept. */
+/** Recompresses a batch, preserving its offsets and producer fields. */
 export function recompressBatch(batch: Buffer, compression: CompressionType): Buffer {
   const header = readBatchHeader(batch)
   if (compressionOf(header.attributes) === compression) return batch

@@ -1,20 +1,23 @@
-/** Records as a batch has them: each with its length in front, lengths and deltas as zigzag varints. Sizes are counted first, and nothing is copied twice. */
+/**
+ * Encodes length-prefixed v2 records, with lengths and deltas as zigzag varints. Sizes are computed
+ * first so that data is copied only once.
+ */
 import { unsignedVarintSize, zigzag, zigzag64 } from '@naru/base'
 import type { Record } from './record-batch.ts'
 
-/** Deltas within it are plain numbers. */
-const smallMax = 0x3fffffff
+/** Deltas up to this magnitude are encoded without bigint arithmetic. */
+const maxSmallDelta = 0x3fffffff
 
-/** Where bytes are written, and the next one's place. */
+/** The output buffer and write position. */
 interface Target {
   readonly bytes: Buffer
-  at: number
+  position: number
 }
 
 export interface SizedRecords {
-  /** Of all of them, lengths included. */
+  /** Total size, including the length prefixes. */
   readonly bytes: number
-  /** Of each, without its length. */
+  /** Size of each record, excluding its length prefix. */
   readonly sizes: readonly number[]
 }
 
@@ -29,27 +32,27 @@ export function sizeRecords(records: readonly Record[], baseTimestamp: bigint): 
   return { bytes, sizes }
 }
 
-/** From `from` on, where there is room for all of them. */
+/** Writes the records starting at `from`. The buffer must be large enough. */
 export function writeRecords(
   bytes: Buffer,
   from: number,
   records: readonly Record[],
   { sizes, baseTimestamp }: { readonly sizes: readonly number[]; readonly baseTimestamp: bigint },
 ): void {
-  const to: Target = { bytes, at: from }
+  const output: Target = { bytes, position: from }
   for (const [index, { key, value, headers, timestamp }] of records.entries()) {
-    writeVarint(to, sizes[index] as number)
-    // Attributes, of which there are none.
-    bytes[to.at++] = 0
-    writeVarlong(to, timestamp - baseTimestamp)
-    writeVarint(to, index)
-    writeNullable(to, key)
-    writeNullable(to, value)
-    writeVarint(to, headers.length)
+    writeVarint(output, sizes[index] as number)
+    // Record attributes are unused.
+    bytes[output.position++] = 0
+    writeVarlong(output, timestamp - baseTimestamp)
+    writeVarint(output, index)
+    writeNullable(output, key)
+    writeNullable(output, value)
+    writeVarint(output, headers.length)
     for (const header of headers) {
-      writeVarint(to, Buffer.byteLength(header.key))
-      to.at += bytes.write(header.key, to.at)
-      writeNullable(to, header.value)
+      writeVarint(output, Buffer.byteLength(header.key))
+      output.position += bytes.write(header.key, output.position)
+      writeNullable(output, header.value)
     }
   }
 }
@@ -70,7 +73,7 @@ function varintSize(value: number): number {
 
 function varlongSize(value: bigint): number {
   const number = Number(value)
-  if (Math.abs(number) <= smallMax) return varintSize(number)
+  if (Math.abs(number) <= maxSmallDelta) return varintSize(number)
   let size = 1
   for (let rest = zigzag64(value); rest > 0x7fn; rest >>= 7n) size++
   return size
@@ -80,24 +83,24 @@ function nullableSize(value: Buffer | null): number {
   return value === null ? 1 : varintSize(value.length) + value.length
 }
 
-function writeVarint(to: Target, value: number): void {
+function writeVarint(output: Target, value: number): void {
   let rest = zigzag(value)
-  for (; rest > 0x7f; rest >>>= 7) to.bytes[to.at++] = (rest & 0x7f) | 0x80
-  to.bytes[to.at++] = rest
+  for (; rest > 0x7f; rest >>>= 7) output.bytes[output.position++] = (rest & 0x7f) | 0x80
+  output.bytes[output.position++] = rest
 }
 
-function writeVarlong(to: Target, value: bigint): void {
+function writeVarlong(output: Target, value: bigint): void {
   const number = Number(value)
-  if (Math.abs(number) <= smallMax) {
-    writeVarint(to, number)
+  if (Math.abs(number) <= maxSmallDelta) {
+    writeVarint(output, number)
     return
   }
   let rest = zigzag64(value)
-  for (; rest > 0x7fn; rest >>= 7n) to.bytes[to.at++] = Number(rest & 0x7fn) | 0x80
-  to.bytes[to.at++] = Number(rest)
+  for (; rest > 0x7fn; rest >>= 7n) output.bytes[output.position++] = Number(rest & 0x7fn) | 0x80
+  output.bytes[output.position++] = Number(rest)
 }
 
-function writeNullable(to: Target, value: Buffer | null): void {
-  writeVarint(to, value === null ? -1 : value.length)
-  if (value !== null) to.at += value.copy(to.bytes, to.at)
+function writeNullable(output: Target, value: Buffer | null): void {
+  writeVarint(output, value === null ? -1 : value.length)
+  if (value !== null) output.position += value.copy(output.bytes, output.position)
 }

@@ -1,4 +1,4 @@
-/** Snappy as Java writes it (blocks in a frame of its own, "xerial") and as librdkafka does (one raw block). */
+/** Snappy in the xerial framing (Java clients) or as one raw block (librdkafka). */
 import { ByteReader, DecodeError } from '@naru/base'
 import { type Codec, type CompressedPart, DecompressionLimitError, slicesOf } from './codec.ts'
 import { snappy } from './native-codecs.ts'
@@ -31,7 +31,7 @@ function skipHeader(reader: ByteReader): boolean {
   const { buffer, position, remaining } = reader
   if (remaining < header.length) return false
   if (magic.compare(buffer, position, position + magic.length) !== 0) return false
-  reader.take(header.length)
+  reader.advance(header.length)
   return true
 }
 

@@ -12,7 +12,7 @@ export type TimestampTarget = TimestampAndOffset | 'newest'
 /** Searches the records that are written to its `scanner`. */
 export class TimestampSearch {
   readonly scanner: RecordScanner
-  found: TimestampAndOffset | undefined
+  match: TimestampAndOffset | undefined
 
   constructor(header: BatchHeader, target: TimestampTarget) {
     this.scanner = new RecordScanner(header.recordCount, (record) => {
@@ -20,9 +20,9 @@ export class TimestampSearch {
       const offset = header.baseOffset + BigInt(record.offsetDelta)
       const isMatch =
         target === 'newest'
-          ? this.found === undefined || timestamp > this.found.timestamp
-          : this.found === undefined && timestamp >= target.timestamp && offset >= target.offset
-      if (isMatch) this.found = { timestamp, offset }
+          ? this.match === undefined || timestamp > this.match.timestamp
+          : this.match === undefined && timestamp >= target.timestamp && offset >= target.offset
+      if (isMatch) this.match = { timestamp, offset }
     })
   }
 }

@@ -9,7 +9,7 @@ import { type ValidationRules, validateBatch } from './validate-batch.ts'
 const rules: ValidationRules = {
   produceVersion: 9,
   maxMessageBytes: 1_000_000,
-  needsKeys: false,
+  requiresKeys: false,
   timestamps: undefined,
 }
 
@@ -22,32 +22,32 @@ function record(value: string, key: string | null = null): Record {
   }
 }
 
-const three = [
+const threeRecords = [
   record('one'),
   record('two', 'k'),
   { ...record('three'), headers: [{ key: 'h', value: null }] },
 ]
 
-/** The error of a batch after `change`, with a checksum that is right again. */
+/** Applies `change` to a batch, recomputes its CRC, and returns the validation error. */
 function errorAfter(change: (batch: Buffer) => void, options: Partial<ValidationRules> = {}) {
-  const batch = encodeBatch(three)
+  const batch = encodeBatch(threeRecords)
   change(batch)
   batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
-  return validateBatch(batch, { ...rules, ...options })!.refusal?.error
+  return validateBatch(batch, { ...rules, ...options })!.rejection?.error
 }
 
 describe('validateBatch()', () => {
-  it.each(compressionTypes)('takes a batch with %s compression', (compression) => {
-    const validation = validateBatch(encodeBatch(three, { compression }), rules)!
-    expect(validation.refusal).toBeUndefined()
+  it.each(compressionTypes)('accepts a batch with %s compression', (compression) => {
+    const validation = validateBatch(encodeBatch(threeRecords, { compression }), rules)!
+    expect(validation.rejection).toBeUndefined()
   })
 
-  it('refuses a wrong checksum, a batch that is cut off and a second batch', () => {
-    const batch = encodeBatch(three)
-    const damaged = Buffer.from(batch)
-    damaged[70] = (damaged[70] as number) ^ 1
-    const errorOf = (bytes: Buffer) => validateBatch(bytes, rules)!.refusal?.error
-    expect(errorOf(damaged)).toBe(kafkaErrors.CORRUPT_MESSAGE)
+  it('rejects a bad CRC, a truncated batch and multiple batches', () => {
+    const batch = encodeBatch(threeRecords)
+    const corrupted = Buffer.from(batch)
+    corrupted[70] = (corrupted[70] as number) ^ 1
+    const errorOf = (bytes: Buffer) => validateBatch(bytes, rules)!.rejection?.error
+    expect(errorOf(corrupted)).toBe(kafkaErrors.CORRUPT_MESSAGE)
     for (const length of [0, 11, 16, 40, batch.length - 1]) {
       expect(errorOf(batch.subarray(0, length))).toBe(kafkaErrors.INVALID_RECORD)
     }
@@ -56,13 +56,13 @@ describe('validateBatch()', () => {
     expect(errorAfter((bytes) => bytes.writeInt32BE(30, 8))).toBe(kafkaErrors.CORRUPT_MESSAGE)
   })
 
-  it('refuses old message formats and batches that were given an offset', () => {
+  it('rejects old message formats and a nonzero base offset', () => {
     expect(errorAfter((batch) => batch.writeInt8(1, 16))).toBe(kafkaErrors.INVALID_RECORD)
     expect(errorAfter((batch) => batch.writeBigInt64BE(7n, 0))).toBe(kafkaErrors.INVALID_RECORD)
     expect(errorAfter((batch) => batch.writeInt8(3, 16))).toBe(kafkaErrors.CORRUPT_MESSAGE)
   })
 
-  it('refuses counts that are not those of the records', () => {
+  it('rejects a record count that does not match the records', () => {
     expect(errorAfter((batch) => batch.writeInt32BE(2, 57))).toBe(kafkaErrors.INVALID_RECORD)
     const fewer = (batch: Buffer) => {
       batch.writeInt32BE(1, 23)
@@ -76,7 +76,7 @@ describe('validateBatch()', () => {
     expect(errorAfter(more)).toBe(kafkaErrors.INVALID_RECORD)
   })
 
-  it('refuses control batches, unknown codecs, and producer ids without a sequence', () => {
+  it('rejects control batches, unknown codecs, and producer ids without a sequence', () => {
     expect(errorAfter((batch) => batch.writeInt16BE(32, 21))).toBe(kafkaErrors.INVALID_RECORD)
     expect(errorAfter((batch) => batch.writeInt16BE(7, 21))).toBe(
       kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE,
@@ -85,52 +85,54 @@ describe('validateBatch()', () => {
     expect(errorAfter((batch) => batch.writeBigInt64BE(5n, 43))).toBe(kafkaErrors.INVALID_RECORD)
   })
 
-  it('refuses a record whose lengths do not add up, and names it', () => {
+  it('rejects and identifies a record with inconsistent lengths', () => {
     const batch = encodeBatch([record('aaaa'), record('bbbb')])
     batch[61] = (batch[61] as number) + 2
     batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
-    const { refusal } = validateBatch(batch, rules)!
-    expect(refusal?.error).toBe(kafkaErrors.INVALID_RECORD)
-    expect(refusal?.message).toContain('Record 0')
+    const { rejection } = validateBatch(batch, rules)!
+    expect(rejection?.error).toBe(kafkaErrors.INVALID_RECORD)
+    expect(rejection?.message).toContain('Record 0')
   })
 
-  it('holds the size, the timestamps and the keys to the topic', () => {
+  it("enforces the topic's size, timestamp and key requirements", () => {
     const errorOf = (options: Partial<ValidationRules>) =>
-      validateBatch(encodeBatch(three), { ...rules, ...options })!.refusal?.error
+      validateBatch(encodeBatch(threeRecords), { ...rules, ...options })!.rejection?.error
     expect(errorOf({ maxMessageBytes: 50 })).toBe(kafkaErrors.MESSAGE_TOO_LARGE)
-    expect(errorOf({ needsKeys: true })).toBe(kafkaErrors.INVALID_RECORD)
-    const at = (nowMs: bigint) => ({ timestamps: { nowMs, beforeMaxMs: 100n, afterMaxMs: 100n } })
-    expect(errorOf(at(1_050n))).toBeUndefined()
-    expect(errorOf(at(1_101n))).toBe(kafkaErrors.INVALID_TIMESTAMP)
-    expect(errorOf(at(899n))).toBe(kafkaErrors.INVALID_TIMESTAMP)
+    expect(errorOf({ requiresKeys: true })).toBe(kafkaErrors.INVALID_RECORD)
+    const rulesAt = (nowMs: bigint) => ({
+      timestamps: { nowMs, beforeMaxMs: 100n, afterMaxMs: 100n },
+    })
+    expect(errorOf(rulesAt(1_050n))).toBeUndefined()
+    expect(errorOf(rulesAt(1_101n))).toBe(kafkaErrors.INVALID_TIMESTAMP)
+    expect(errorOf(rulesAt(899n))).toBe(kafkaErrors.INVALID_TIMESTAMP)
   })
 
   it.each(compressionTypes)(
-    'holds every record of %s to the time, and names those that fail',
+    'validates every timestamp and reports the invalid records with %s compression',
     (compression) => {
       const times = [1_000n, 500n, 1_001n, 1_500n, -1n]
       const records = times.map((timestamp) => ({ ...record('x'), timestamp }))
       const timestamps = { nowMs: 1_000n, beforeMaxMs: 100n, afterMaxMs: 100n }
-      const refusalOf = (...indexes: number[]) => {
+      const rejectionOf = (...indexes: number[]) => {
         const chosen = indexes.map((index) => records[index]!)
         return validateBatch(encodeBatch(chosen, { compression }), { ...rules, timestamps })!
-          .refusal
+          .rejection
       }
-      expect(refusalOf(0, 1, 2, 3, 4)?.error).toBe(kafkaErrors.INVALID_TIMESTAMP)
-      expect(refusalOf(0, 1, 2, 3, 4)?.records?.map(({ index }) => index)).toEqual([1, 3])
-      expect(refusalOf(0, 1, 2)?.records?.map(({ index }) => index)).toEqual([1])
-      expect(refusalOf(0, 1, 4)?.records?.map(({ index }) => index)).toEqual([1])
-      expect(refusalOf(2, 3)?.records?.map(({ index }) => index)).toEqual([1])
-      expect(refusalOf(0, 2)).toBeUndefined()
-      expect(refusalOf(0, 4)).toBeUndefined()
+      expect(rejectionOf(0, 1, 2, 3, 4)?.error).toBe(kafkaErrors.INVALID_TIMESTAMP)
+      expect(rejectionOf(0, 1, 2, 3, 4)?.records?.map(({ index }) => index)).toEqual([1, 3])
+      expect(rejectionOf(0, 1, 2)?.records?.map(({ index }) => index)).toEqual([1])
+      expect(rejectionOf(0, 1, 4)?.records?.map(({ index }) => index)).toEqual([1])
+      expect(rejectionOf(2, 3)?.records?.map(({ index }) => index)).toEqual([1])
+      expect(rejectionOf(0, 2)).toBeUndefined()
+      expect(rejectionOf(0, 4)).toBeUndefined()
       const beyond = [record('x'), { ...record('x'), timestamp: -(2n ** 62n) }]
       const wide = { ...timestamps, beforeMaxMs: 2n ** 63n - 1n }
       const far = validateBatch(encodeBatch(beyond), { ...rules, timestamps: wide })!
-      expect(far.refusal?.error).toBe(kafkaErrors.INVALID_TIMESTAMP)
+      expect(far.rejection?.error).toBe(kafkaErrors.INVALID_TIMESTAMP)
     },
   )
 
-  it('tells the largest timestamp of the records, whatever the header says', () => {
+  it('computes the max timestamp from the records, not the header', () => {
     const records = [1_000n, 990n, 123_456n, 4_000n].map((timestamp) => ({
       ...record('x'),
       timestamp,
@@ -142,7 +144,7 @@ describe('validateBatch()', () => {
     expect(validation).toMatchObject({ newestTimestamp: 123_456n })
   })
 
-  it('leaves LogAppendTime to the broker', () => {
+  it('rejects a client-set LogAppendTime attribute on a LogAppendTime topic', () => {
     const stamped = (options: Partial<ValidationRules>) =>
       errorAfter((batch) => batch.writeInt16BE(8, 21), options)
     expect(stamped({ timestamps: undefined })).toBe(kafkaErrors.INVALID_TIMESTAMP)
@@ -150,14 +152,14 @@ describe('validateBatch()', () => {
     expect(stamped({ timestamps })).toBeUndefined()
   })
 
-  it('takes zstd from Produce version 7 on (KIP-110)', () => {
-    const batch = encodeBatch(three, { compression: 'zstd' })
-    expect(validateBatch(batch, { ...rules, produceVersion: 6 })?.refusal?.error).toBe(
+  it('accepts zstd only from Produce version 7 (KIP-110)', () => {
+    const batch = encodeBatch(threeRecords, { compression: 'zstd' })
+    expect(validateBatch(batch, { ...rules, produceVersion: 6 })?.rejection?.error).toBe(
       kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE,
     )
   })
 
-  it('answers any bytes, never throws', () => {
+  it('never throws for arbitrary bytes', () => {
     const anyBytes = fc.uint8Array({ maxLength: 300 })
     const mutated = fc.tuple(fc.nat(), fc.nat(255), fc.constantFrom(...compressionTypes))
     fc.assert(
@@ -166,9 +168,9 @@ describe('validateBatch()', () => {
       }),
     )
     fc.assert(
-      fc.property(mutated, ([at, byte, compression]) => {
-        const batch = encodeBatch(three, { compression })
-        batch[21 + (at % (batch.length - 21))] = byte
+      fc.property(mutated, ([position, byte, compression]) => {
+        const batch = encodeBatch(threeRecords, { compression })
+        batch[21 + (position % (batch.length - 21))] = byte
         batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
         expect(validateBatch(batch, rules)).toBeDefined()
       }),

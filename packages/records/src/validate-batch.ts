@@ -16,27 +16,27 @@ import {
   readBatchHeader,
   timestampOf,
 } from './batch-header.ts'
-import { decompressedBytesMax } from './compression.ts'
-import { contentWithin } from './record-places.ts'
+import { maxDecompressedBytes } from './compression.ts'
+import { contentWithin } from './record-reader.ts'
 import { RecordScanner, type ScannedRecord } from './record-scanner.ts'
 
 export interface ValidationRules {
-  /** Of the Produce request: zstd needs 7. */
+  /** zstd requires Produce version 7. */
   readonly produceVersion: number
   readonly maxMessageBytes: number
-  readonly needsKeys: boolean
-  /** Undefined for topics that stamp records themselves. */
+  readonly requiresKeys: boolean
+  /** Undefined for LogAppendTime topics. */
   readonly timestamps: { nowMs: bigint; beforeMaxMs: bigint; afterMaxMs: bigint } | undefined
 }
 
-export interface BatchRefusal {
+export interface BatchRejection {
   readonly error: KafkaError
   readonly message: string
-  /** The records that are to blame, where the batch as such is sound. */
-  readonly records?: readonly RefusedRecord[]
+  /** Per-record errors, if the batch itself is well-formed (KIP-467). */
+  readonly records?: readonly RecordError[]
 }
 
-export interface RefusedRecord {
+export interface RecordError {
   readonly index: number
   readonly message: string
 }
@@ -44,35 +44,36 @@ export interface RefusedRecord {
 export type Validation =
   | {
       readonly header: BatchHeader
-      /** Of the records themselves: the header is the client's word only. */
+      /** Computed from the records, because the client's header is not trusted. */
       readonly newestTimestamp: bigint
-      readonly refusal?: undefined
+      readonly rejection?: undefined
     }
-  | { readonly refusal: BatchRefusal }
+  | { readonly rejection: BatchRejection }
 
-/** Of a batch whose records are wrong one by one, so many are named. */
-const namedRecordsMax = 1_000
-/** A length field below it cannot be that of any batch, however old its format. */
-const lengthMin = 14
+/** Maximum number of per-record errors reported for a batch. */
+const maxRecordErrors = 1_000
+/** The smallest valid length field in any message format. */
+const minLength = 14
 
-/** Of records, and of headers, in a batch. Consumers decode a batch into an object for each. */
+/** Limits records and headers per batch, since consumers allocate an object for each. */
 const maxElements = 1_000_000
 
 /**
  * Validates the records of one partition in a Produce request as Kafka does: exactly one intact
  * batch, with the records that its header declares. Undefined if it decompresses to more than
- * `maxBytes`: the header is valid then, and the caller streams the rest to a {@link RecordValidator}.
+ * `maxBytes`: the header is valid then, and the caller streams the rest to a {@link
+ * RecordValidator}.
  */
 export function validateBatch(
   bytes: Buffer,
   rules: ValidationRules,
-  maxBytes = decompressedBytesMax,
+  maxBytes = maxDecompressedBytes,
 ): Validation | undefined {
   const structure = checkStructure(bytes, rules)
-  if (structure !== undefined) return { refusal: structure }
+  if (structure !== undefined) return { rejection: structure }
   const header = readBatchHeader(bytes)
-  const refusal = checkHeader(header)
-  if (refusal !== undefined) return { refusal }
+  const rejection = checkHeader(header)
+  if (rejection !== undefined) return { rejection }
   try {
     const content = contentWithin(bytes, header, maxBytes)
     if (content === undefined) return undefined
@@ -81,64 +82,88 @@ export function validateBatch(
     return validator.result()
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
-    return { refusal: invalid(error.message) }
+    return { rejection: invalid(error.message) }
   }
 }
 
-function refuse(error: KafkaError, message: string): BatchRefusal {
+function reject(error: KafkaError, message: string): BatchRejection {
   return { error, message }
 }
 
-/** A batch that will not become better when it is sent again. */
-function invalid(message: string): BatchRefusal {
-  return refuse(kafkaErrors.INVALID_RECORD, message)
+/** A non-retriable rejection. */
+function invalid(message: string): BatchRejection {
+  return reject(kafkaErrors.INVALID_RECORD, message)
 }
 
-/** What is not there at all is invalid; what is there and cannot be read is corrupt, and may have been damaged on its way. */
-function checkStructure(bytes: Buffer, rules: ValidationRules): BatchRefusal | undefined {
-  if (bytes.length < batchLogOverheadBytes) return invalid('There is no batch')
+/** Missing data is INVALID_RECORD. Unreadable data is CORRUPT_MESSAGE, which is retriable. */
+function checkStructure(bytes: Buffer, rules: ValidationRules): BatchRejection | undefined {
+  if (bytes.length < batchLogOverheadBytes)
+    return invalid(`Produce data must contain a record batch, got ${bytes.length} bytes`)
   const size = batchSizeAt(bytes, 0)
-  if (size < batchLogOverheadBytes + lengthMin) {
-    return refuse(kafkaErrors.CORRUPT_MESSAGE, `A batch cannot have ${size} bytes`)
+  if (size < batchLogOverheadBytes + minLength) {
+    return reject(
+      kafkaErrors.CORRUPT_MESSAGE,
+      `Record batch size must be >= ${batchHeaderBytes} bytes, got ${size}`,
+    )
   }
-  if (bytes.length <= magicPosition) return invalid('The batch is cut off')
+  if (bytes.length <= magicPosition)
+    return invalid(`Record batch is truncated: expected ${size} bytes, got ${bytes.length}`)
   const magic = magicAt(bytes, 0)
   if (magic < 0 || magic > 2) {
-    return refuse(kafkaErrors.CORRUPT_MESSAGE, `Message format ${magic} is not known`)
+    return reject(
+      kafkaErrors.CORRUPT_MESSAGE,
+      `Record batch has unknown magic ${magic}, expected 2`,
+    )
   }
-  if (size > bytes.length) return invalid('The batch is cut off')
-  if (magic !== 2) return invalid(`Message format v${magic} is not taken`)
+  if (size > bytes.length)
+    return invalid(`Record batch is truncated: expected ${size} bytes, got ${bytes.length}`)
+  if (magic !== 2) return invalid(`Message format v${magic} is not supported, expected v2`)
   if (size < batchHeaderBytes) {
-    return refuse(kafkaErrors.CORRUPT_MESSAGE, `A batch cannot have ${size} bytes`)
+    return reject(
+      kafkaErrors.CORRUPT_MESSAGE,
+      `Record batch size must be >= ${batchHeaderBytes} bytes, got ${size}`,
+    )
   }
   if (rules.produceVersion < 7 && compressionOf(attributesAt(bytes, 0)) === 'zstd') {
-    return refuse(kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE, 'zstd needs Produce version 7')
+    return reject(
+      kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE,
+      `zstd requires Produce version >= 7, got ${rules.produceVersion}`,
+    )
   }
-  if (size < bytes.length) return invalid('A request carries one batch for each partition')
-  if (baseOffsetAt(bytes, 0) !== 0n) return invalid('A new batch has the base offset 0')
+  if (size < bytes.length)
+    return invalid('Produce requests must contain exactly one record batch per partition')
+  if (baseOffsetAt(bytes, 0) !== 0n)
+    return invalid(`Record batch base offset must be 0, got ${baseOffsetAt(bytes, 0)}`)
   if (size > rules.maxMessageBytes) return tooLarge(size, rules.maxMessageBytes)
   if (isCrcValid(bytes, 0, size)) return undefined
-  return refuse(kafkaErrors.CORRUPT_MESSAGE, 'The checksum of the batch is wrong')
+  return reject(kafkaErrors.CORRUPT_MESSAGE, 'Record batch failed its CRC check')
 }
 
-export function tooLarge(size: number, maxMessageBytes: number): BatchRefusal {
+export function tooLarge(size: number, maxMessageBytes: number): BatchRejection {
   const limit = `max.message.bytes is ${maxMessageBytes}`
-  return refuse(kafkaErrors.MESSAGE_TOO_LARGE, `The batch has ${size} bytes: ${limit}`)
+  return reject(
+    kafkaErrors.MESSAGE_TOO_LARGE,
+    `Record batch of ${size} bytes is too large: ${limit}`,
+  )
 }
 
-function checkHeader(header: BatchHeader): BatchRefusal | undefined {
+function checkHeader(header: BatchHeader): BatchRejection | undefined {
   const { attributes, recordCount, lastOffsetDelta, producerId } = header
   if (recordCount <= 0 || recordCount !== lastOffsetDelta + 1) {
     const counts = `${recordCount} records and last offset delta ${lastOffsetDelta}`
-    return invalid(`The batch has ${counts}`)
+    return invalid(
+      `Record batch must have lastOffsetDelta + 1 records and at least one, got ${counts}`,
+    )
   }
-  if (isControl(attributes)) return invalid('Clients do not write control batches')
+  if (isControl(attributes)) return invalid('Clients are not allowed to write control batches')
   if (producerId !== noProducerId && header.baseSequence < 0) {
-    return invalid(`Sequence ${header.baseSequence} of producer ${producerId} is negative`)
+    return invalid(
+      `Base sequence of producer ${producerId} must be >= 0, got ${header.baseSequence}`,
+    )
   }
   if (compressionOf(attributes) === undefined) {
-    const message = `Compression ${attributes & 7} is not known`
-    return refuse(kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE, message)
+    const message = `Unknown compression type ${attributes & 7}`
+    return reject(kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE, message)
   }
   if (recordCount <= maxElements) return undefined
   return invalid(`A batch may have at most ${maxElements} records, got ${recordCount}`)
@@ -149,12 +174,12 @@ export class RecordValidator {
   readonly scanner: RecordScanner
   readonly #header: BatchHeader
   readonly #rules: ValidationRules
-  readonly #missingKeys: RefusedRecord[] = []
-  readonly #invalidTimestamps: RefusedRecord[] = []
+  readonly #missingKeys: RecordError[] = []
+  readonly #invalidTimestamps: RecordError[] = []
   /** Timestamp deltas in this range are valid, which saves bigint arithmetic per record. */
   readonly #minDelta: number = Number.MIN_SAFE_INTEGER
   readonly #maxDelta: number = Number.MAX_SAFE_INTEGER
-  #newestDelta = Number.NEGATIVE_INFINITY
+  #largestDelta = Number.NEGATIVE_INFINITY
   #headerCount = 0
 
   constructor(header: BatchHeader, rules: ValidationRules) {
@@ -172,48 +197,54 @@ export class RecordValidator {
 
   /** To be called after the scanner has ended. */
   result(): Validation {
-    const refusal =
+    const rejection =
       rejectRecords(kafkaErrors.INVALID_RECORD, this.#missingKeys) ??
       rejectRecords(kafkaErrors.INVALID_TIMESTAMP, this.#invalidTimestamps)
-    if (refusal !== undefined) return { refusal }
-    return { header: this.#header, newestTimestamp: timestampOf(this.#header, this.#newestDelta) }
+    if (rejection !== undefined) return { rejection }
+    return { header: this.#header, newestTimestamp: timestampOf(this.#header, this.#largestDelta) }
   }
 
   #check({ index, offsetDelta, timestampDelta, hasKey, headerCount }: ScannedRecord): void {
-    if (offsetDelta !== index) throw new DecodeError(`Record ${index} has an offset out of order`)
+    if (offsetDelta !== index)
+      throw new DecodeError(`Record ${index} must have offset delta ${index}, got ${offsetDelta}`)
     this.#headerCount += headerCount
     if (this.#headerCount > maxElements) {
       throw new DecodeError(`A batch may have at most ${maxElements} record headers`)
     }
-    if (!hasKey && this.#rules.needsKeys && this.#missingKeys.length < namedRecordsMax) {
-      this.#missingKeys.push({ index, message: 'A compacted topic takes no record without a key' })
+    if (!hasKey && this.#rules.requiresKeys && this.#missingKeys.length < maxRecordErrors) {
+      this.#missingKeys.push({
+        index,
+        message: 'Compacted topic cannot accept a record without a key',
+      })
     }
-    if (timestampDelta > this.#newestDelta) this.#newestDelta = timestampDelta
+    if (timestampDelta > this.#largestDelta) this.#largestDelta = timestampDelta
     if (timestampDelta >= this.#minDelta && timestampDelta <= this.#maxDelta) return
-    if (this.#invalidTimestamps.length === namedRecordsMax) return
+    if (this.#invalidTimestamps.length === maxRecordErrors) return
     const message = this.#timestampProblem(timestampDelta)
     if (message !== undefined) this.#invalidTimestamps.push({ index, message })
   }
 
   #timestampProblem(delta: number): string | undefined {
     const { timestamps } = this.#rules
-    const isStamped = hasLogAppendTime(this.#header.attributes)
+    const isLogAppendTime = hasLogAppendTime(this.#header.attributes)
     if (timestamps === undefined) {
-      return isStamped ? 'Only the broker stamps records with LogAppendTime' : undefined
+      return isLogAppendTime
+        ? 'Producers must not set the timestamp type to LogAppendTime'
+        : undefined
     }
-    const problem = untimely(timestampOf(this.#header, delta), timestamps)
-    if (problem !== undefined || isStamped || Number.isSafeInteger(delta)) return problem
+    const problem = validateTimestamp(timestampOf(this.#header, delta), timestamps)
+    if (problem !== undefined || isLogAppendTime || Number.isSafeInteger(delta)) return problem
     return `Timestamp delta ${delta} is out of range`
   }
 }
 
-function rejectRecords(error: KafkaError, records: RefusedRecord[]): BatchRefusal | undefined {
+function rejectRecords(error: KafkaError, records: RecordError[]): BatchRejection | undefined {
   const first = records[0]
   return first === undefined ? undefined : { error, message: first.message, records }
 }
 
-/** Why a record cannot have this timestamp; undefined when it can. */
-function untimely(
+/** Returns an error message if the timestamp is out of range. */
+function validateTimestamp(
   timestamp: bigint,
   { nowMs, beforeMaxMs, afterMaxMs }: NonNullable<ValidationRules['timestamps']>,
 ): string | undefined {

@@ -1,4 +1,4 @@
-/** Reads the varints of records from where it stands, without making objects: this runs for every record that is produced. */
+/** An allocation-free varint reader. It runs for every produced record. */
 export class VarintCursor {
   readonly bytes: Buffer
   position: number
@@ -12,20 +12,20 @@ export class VarintCursor {
   /** A zigzag varint of up to 32 bits; sets `failed` instead of throwing. */
   varint(): number {
     const { bytes } = this
-    let at = this.position
-    const first = bytes[at++]
+    let position = this.position
+    const first = bytes[position++]
     if (first === undefined) return this.#fail()
     if (first < 0x80) {
-      this.position = at
+      this.position = position
       return (first >>> 1) ^ -(first & 1)
     }
     let value = first & 0x7f
     for (let shift = 7; shift < 35; shift += 7) {
-      const byte = bytes[at++]
+      const byte = bytes[position++]
       if (byte === undefined) return this.#fail()
       value |= (byte & 0x7f) << shift
       if (byte < 0x80) {
-        this.position = at
+        this.position = position
         return (value >>> 1) ^ -(value & 1)
       }
     }
@@ -35,8 +35,8 @@ export class VarintCursor {
   /** A zigzag varint of up to 64 bits. */
   varlong(): number {
     const { bytes } = this
-    let at = this.position
-    const first = bytes[at]
+    let position = this.position
+    const first = bytes[position]
     if (first !== undefined && first < 0x80) {
       this.position++
       return (first >>> 1) ^ -(first & 1)
@@ -44,11 +44,11 @@ export class VarintCursor {
     let value = 0
     let unit = 1
     for (let i = 0; i < 10; i++) {
-      const byte = bytes[at++]
+      const byte = bytes[position++]
       if (byte === undefined) break
       value += (byte & 0x7f) * unit
       if (byte < 0x80) {
-        this.position = at
+        this.position = position
         return value % 2 === 0 ? value / 2 : -(value + 1) / 2
       }
       unit *= 128

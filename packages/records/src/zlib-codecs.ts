@@ -71,19 +71,20 @@ function zlibPart(
 /** RFC 8878 §3.1.1 */
 function skipZstdFrame(reader: ByteReader): void {
   const { buffer } = reader
-  if (buffer.readUInt32LE(reader.take(4)) !== zstdMagic) throw new DecodeError('Not a zstd frame')
-  const descriptor = buffer.readUInt8(reader.take(1))
+  if (buffer.readUInt32LE(reader.advance(4)) !== zstdMagic)
+    throw new DecodeError('Not a zstd frame')
+  const descriptor = buffer.readUInt8(reader.advance(1))
   const isSingleSegment = (descriptor & 0x20) !== 0
   const sizeFlag = descriptor >> 6
   const contentSizeBytes = sizeFlag > 0 || isSingleSegment ? 1 << sizeFlag : 0
   const dictionaryIdBytes = (1 << (descriptor & 3)) >> 1
-  reader.take((isSingleSegment ? 0 : 1) + dictionaryIdBytes + contentSizeBytes)
+  reader.advance((isSingleSegment ? 0 : 1) + dictionaryIdBytes + contentSizeBytes)
   for (let isLast = false; !isLast; ) {
-    const blockHeader = buffer.readUIntLE(reader.take(3), 3)
+    const blockHeader = buffer.readUIntLE(reader.advance(3), 3)
     const isRunLength = (blockHeader & 6) === 2
-    reader.take(isRunLength ? 1 : blockHeader >> 3)
+    reader.advance(isRunLength ? 1 : blockHeader >> 3)
     isLast = (blockHeader & 1) !== 0
   }
   const hasChecksum = (descriptor & 4) !== 0
-  if (hasChecksum) reader.take(4)
+  if (hasChecksum) reader.advance(4)
 }

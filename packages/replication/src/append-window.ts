@@ -3,8 +3,8 @@
  *
  * Produce requests are pipelined, so waiting for acks=all does not pace a producer: one connection
  * can put the leader further ahead than slow followers replicate in `replica.lag.time.max.ms`. The
- * window limits uncommitted bytes to what was committed in a fraction of that time. A stuck follower
- * is still behind by a window, and leaves the ISR as usual.
+ * window limits uncommitted bytes to what was committed in a fraction of that time. A stuck
+ * follower is still behind by a window, and leaves the ISR as usual.
  */
 import { assert, type Clock } from '@naru/base'
 
@@ -22,7 +22,9 @@ export class AppendWindow {
   /** Oldest first. */
   readonly #uncommitted: { endOffset: bigint; bytes: number }[] = []
   #uncommittedBytes = 0
-  /** An exponentially decaying sum: the commit rate times the target delay, as of `#committedMs`. */
+  /**
+   * An exponentially decaying sum: the commit rate times the target delay, as of `#committedMs`.
+   */
   #committedBytes = 0
   #committedMs = 0
   #wake: (() => void) | undefined
@@ -38,7 +40,7 @@ export class AppendWindow {
     return this.#uncommittedBytes >= Math.min(this.#recentlyCommittedBytes, maxWindowBytes)
   }
 
-  /** Resolves when the window has room again, at the timeout, or on `wake`. */
+  /** Resolves when the window has capacity again, at the timeout, or on `wake`. */
   async wait(timeoutMs: number): Promise<void> {
     assert(this.#wake === undefined, 'Appends to a partition must wait one at a time')
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -49,12 +51,12 @@ export class AppendWindow {
     timer.cancel()
   }
 
-  /** Ends the current wait, whether or not there is room. */
+  /** Ends the current wait even if the window is still full. */
   wake(): void {
     this.#wake?.()
   }
 
-  appended(endOffset: bigint, bytes: number): void {
+  onAppend(endOffset: bigint, bytes: number): void {
     this.#uncommittedBytes += bytes
     const last = this.#uncommitted.at(-1)
     if (last === undefined || last.bytes >= rangeBytes) this.#uncommitted.push({ endOffset, bytes })
@@ -64,7 +66,7 @@ export class AppendWindow {
     }
   }
 
-  committed(highWatermark: bigint): void {
+  onCommit(highWatermark: bigint): void {
     this.#committedBytes = this.#recentlyCommittedBytes
     this.#committedMs = this.#clock.monotonic()
     let count = 0

@@ -10,14 +10,14 @@ function quotaOf(bytesPerSecond: number): ByteQuota {
 }
 
 describe('ByteQuota', () => {
-  it('has no end without a limit', () => {
+  it('is unlimited by default', () => {
     const quota = new ByteQuota()
     quota.spend(1e12, 0)
     expect(quota.available(0)).toBe(Number.POSITIVE_INFINITY)
     expect(quota.waitMs(0)).toBe(0)
   })
 
-  it('gives what the time gives, and what was left of a second at most', () => {
+  it('refills over time, up to a one-second burst', () => {
     const quota = quotaOf(rate)
     expect(quota.available(0)).toBe(rate)
     quota.spend(rate, 0)
@@ -26,7 +26,7 @@ describe('ByteQuota', () => {
     expect(quota.available(60_000)).toBe(rate)
   })
 
-  it('says when it has something again, which is worth waking somebody for', () => {
+  it('withholds tokens until a full quantum is available', () => {
     const quota = quotaOf(rate)
     quota.spend(rate, 0)
     expect(quota.waitMs(0)).toBe(100)
@@ -34,7 +34,7 @@ describe('ByteQuota', () => {
     expect(quota.available(100)).toBe(100)
   })
 
-  it('is overdrawn by what was larger, and pays that back', () => {
+  it('can be overdrawn and repays the debt', () => {
     const quota = quotaOf(rate)
     quota.spend(3 * rate, 0)
     expect(quota.waitMs(0)).toBe(2_100)
@@ -43,9 +43,9 @@ describe('ByteQuota', () => {
   })
 
   it.each([0, 1, rate])(
-    'lets something pass again after any batch, at %d bytes a second',
-    (slow) => {
-      const quota = quotaOf(slow)
+    'caps the delay caused by any batch at %d bytes per second',
+    (bytesPerSecond) => {
+      const quota = quotaOf(bytesPerSecond)
       quota.spend(1 << 30, 0)
       const waitMs = quota.waitMs(0)
       expect(waitMs).toBe(11_100)
@@ -54,7 +54,7 @@ describe('ByteQuota', () => {
     },
   )
 
-  it('takes back what was not used', () => {
+  it('refunds unused tokens', () => {
     const quota = quotaOf(rate)
     quota.spend(rate, 0)
     quota.spend(-300, 0)
@@ -63,7 +63,7 @@ describe('ByteQuota', () => {
     expect(quota.available(0)).toBe(rate)
   })
 
-  it('goes by another rate from the moment on that it is set', () => {
+  it('applies a rate change immediately', () => {
     const quota = quotaOf(rate)
     quota.spend(2 * rate, 0)
     quota.setRate(100 * rate, 500)
@@ -74,7 +74,7 @@ describe('ByteQuota', () => {
     expect(quota.available(600)).toBe(rate)
   })
 
-  it('passes no more than the rate over a long time, whatever the size of the batches', () => {
+  it('enforces the long-term rate for any batch size', () => {
     for (const batch of [10, 700, 5_000]) {
       const quota = quotaOf(rate)
       let passed = 0

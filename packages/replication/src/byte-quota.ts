@@ -1,70 +1,70 @@
-/** A token bucket for bytes. It may be overdrawn, since batches pass whole. */
+/** A token bucket for bytes. It may be overdrawn, since batches cannot be split. */
 
-/** What is not used can be made up for as long. */
+/** Unused quota accumulates for at most this long. */
 const burstMs = 1_000
-/** Nothing passes before the bytes of this time have gathered, so that waiters wake ten times a second at most. */
-const turnMs = 100
-/** A batch never costs more than the bytes of this time, however large it is. As long as the default window of Kafka's quotas. */
+/** Tokens are withheld until this much has accrued, limiting wakeups to ten per second. */
+const quantumMs = 100
+/** Caps the debt from an oversized batch. Matches Kafka's default quota window. */
 const windowMs = 11_000
 
 export class ByteQuota {
-  /** Bytes a second; infinite without a limit. */
+  /** Bytes per second, or Infinity if unlimited. */
   #rate = Number.POSITIVE_INFINITY
-  /** Bytes that may pass. Negative when overdrawn. */
-  #level = 0
-  #atMs = 0
+  /** In bytes. Negative when overdrawn. */
+  #tokens = 0
+  #refilledAtMs = 0
 
   setRate(rate: number, nowMs: number): void {
     const wasLimited = this.#isLimited
-    this.#fill(nowMs)
+    this.#refill(nowMs)
     // At rate 0 a replica would never catch up.
     this.#rate = Math.max(1, rate)
-    this.#atMs = nowMs
+    this.#refilledAtMs = nowMs
     if (!this.#isLimited) return
-    if (!wasLimited) this.#level = this.#of(burstMs)
-    this.#level = this.#bounded(this.#level)
+    if (!wasLimited) this.#tokens = this.#bytesIn(burstMs)
+    this.#tokens = this.#clamp(this.#tokens)
   }
 
   available(nowMs: number): number {
     if (!this.#isLimited) return Number.POSITIVE_INFINITY
-    this.#fill(nowMs)
-    return this.#level >= this.#of(turnMs) ? Math.max(1, Math.floor(this.#level)) : 0
+    this.#refill(nowMs)
+    return this.#tokens >= this.#bytesIn(quantumMs) ? Math.max(1, Math.floor(this.#tokens)) : 0
   }
 
-  get turnBytes(): number {
-    return Math.floor(this.#of(turnMs))
+  get quantumBytes(): number {
+    return Math.floor(this.#bytesIn(quantumMs))
   }
 
-  /** When something is available again. */
+  /** The delay until tokens are available. */
   waitMs(nowMs: number): number {
     if (!this.#isLimited) return 0
-    this.#fill(nowMs)
-    const missing = this.#of(turnMs) - this.#level
+    this.#refill(nowMs)
+    const missing = this.#bytesIn(quantumMs) - this.#tokens
     return missing <= 0 ? 0 : Math.ceil((missing / this.#rate) * 1_000)
   }
 
-  /** Takes `bytes`. Negative: gives them back. */
+  /** Consumes tokens. A negative value refunds them. */
   spend(bytes: number, nowMs: number): void {
     if (!this.#isLimited) return
-    this.#fill(nowMs)
-    this.#level = this.#bounded(this.#level - bytes)
+    this.#refill(nowMs)
+    this.#tokens = this.#clamp(this.#tokens - bytes)
   }
 
   get #isLimited(): boolean {
     return this.#rate !== Number.POSITIVE_INFINITY
   }
 
-  #fill(nowMs: number): void {
-    if (this.#isLimited) this.#level = this.#bounded(this.#level + this.#of(nowMs - this.#atMs))
-    this.#atMs = nowMs
+  #refill(nowMs: number): void {
+    if (this.#isLimited)
+      this.#tokens = this.#clamp(this.#tokens + this.#bytesIn(nowMs - this.#refilledAtMs))
+    this.#refilledAtMs = nowMs
   }
 
-  #bounded(level: number): number {
-    return Math.min(this.#of(burstMs), Math.max(-this.#of(windowMs), level))
+  #clamp(tokens: number): number {
+    return Math.min(this.#bytesIn(burstMs), Math.max(-this.#bytesIn(windowMs), tokens))
   }
 
-  /** Bytes that the rate gives in a time. */
-  #of(ms: number): number {
+  #bytesIn(ms: number): number {
     return (this.#rate * ms) / 1_000
   }
 }

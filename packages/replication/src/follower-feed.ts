@@ -1,24 +1,24 @@
-/** What the leader has sent in one subscription, and what comes next. */
+/** The leader's send state for one follower's subscription to a partition. */
 import { LogDirectoryError } from '@naru/log'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { FollowerProgress } from '@naru/partition'
 import { endOffsetOf, fillerBatch, readBatchHeader } from '@naru/records'
 import type { Acknowledgement, OutgoingBatches } from '@naru/rpc/replication'
-import type { Feed, LeadingReplica } from './leading-replica.ts'
+import type { Feed, LeaderReplica } from './leader-replica.ts'
 
-/** Limit of unacknowledged bytes, for a follower that acknowledgements wait for. */
-const awaitedBytesMax = 4 << 20
-/** The same for a follower that catches up. Large writes cost its disk the least: see docs/JOURNAL.md. */
-const catchUpBytesMax = 16 << 20
+/** Unacknowledged byte limit for a follower that the high watermark depends on. */
+const maxInSyncBytes = 4 << 20
+/** The limit during catch-up, where large writes are cheapest: see docs/JOURNAL.md. */
+const maxCatchUpBytes = 16 << 20
 const readBytes = 1 << 20
 
 export interface FeedEvents {
-  /** `take` may give something. */
+  /** `take` may now return a message. */
   ready(feed: FollowerFeed): void
-  /** The high watermark or the start moved. The follower should hear of it soon. */
-  offsetsMoved(feed: FollowerFeed): void
-  /** The feed has ended. With an error the follower has to act. */
-  over(feed: FollowerFeed, error: KafkaError | undefined): void
+  /** The high watermark or log start offset changed and should be sent to the follower soon. */
+  onOffsetsChanged(feed: FollowerFeed): void
+  /** The feed has closed. An error must be reported to the follower. */
+  onClose(feed: FollowerFeed, error: KafkaError | undefined): void
 }
 
 interface Chunk {
@@ -28,7 +28,7 @@ interface Chunk {
 
 export class FollowerFeed implements Feed {
   readonly id: number
-  readonly leading: LeadingReplica
+  readonly leading: LeaderReplica
   readonly progress: FollowerProgress
   readonly #events: FeedEvents
   #nextOffset: bigint
@@ -38,13 +38,13 @@ export class FollowerFeed implements Feed {
   readonly #unacknowledged: { readonly endOffset: bigint; readonly bytes: number }[] = []
   #unacknowledgedBytes = 0
   #isReading = false
-  #read: Chunk | undefined
+  #bufferedRead: Chunk | undefined
 
   constructor(options: {
     id: number
-    leading: LeadingReplica
+    leading: LeaderReplica
     progress: FollowerProgress
-    /** Where the follower's log ends. */
+    /** The follower's log end offset. */
     nextOffset: bigint
     events: FeedEvents
   }) {
@@ -62,64 +62,63 @@ export class FollowerFeed implements Feed {
     return this.#nextOffset
   }
 
-  /** Bytes that were sent and are not acknowledged. */
   get unacknowledgedBytes(): number {
     return this.#unacknowledgedBytes
   }
 
-  /** Acknowledgements wait for this follower. */
+  /** Whether the high watermark depends on this follower. */
   get isAwaited(): boolean {
     return this.leading.core.isAwaited(this.progress)
   }
 
-  /** The next batches are being read from the disk. `ready` follows. */
+  /** Whether a disk read is in flight. `ready` is called when it completes. */
   get isReading(): boolean {
     return this.#isReading
   }
 
-  /** What comes next is not in memory. */
+  /** Whether the next batches must be read from disk. */
   get mustRead(): boolean {
-    if (this.#read !== undefined || !this.hasMore) return false
+    if (this.#bufferedRead !== undefined || !this.hasMore) return false
     const { startOffset } = this.leading.recent
     return startOffset === undefined || this.#nextOffset < startOffset
   }
 
-  /** Whether it keeps a read in memory, or is reading. */
+  /** Whether a read is in flight or its result is buffered. */
   get holdsRead(): boolean {
-    return this.#isReading || this.#read !== undefined
+    return this.#isReading || this.#bufferedRead !== undefined
   }
 
-  /** The next message, with about `bytesMax` of records. Undefined when there is nothing, or `ready` will follow. */
-  take(bytesMax: number): OutgoingBatches | undefined {
-    const chunk = bytesMax > 0 ? this.#nextChunk(bytesMax) : undefined
+  /** Returns the next message, with about `maxBytes` of records, or undefined if none is ready. */
+  take(maxBytes: number): OutgoingBatches | undefined {
+    const chunk = maxBytes > 0 ? this.#nextChunk(maxBytes) : undefined
     const { highWatermark, logStartOffset } = this.leading.core
-    const isNews =
+    const hasNewOffsets =
       highWatermark !== this.#sentHighWatermark || logStartOffset !== this.#sentStartOffset
-    if (chunk === undefined && !isNews) return undefined
+    if (chunk === undefined && !hasNewOffsets) return undefined
     this.#sentHighWatermark = highWatermark
     this.#sentStartOffset = logStartOffset
-    if (chunk !== undefined) this.#noteSent(chunk)
+    if (chunk !== undefined) this.#recordSent(chunk)
     return { id: this.id, highWatermark, logStartOffset, records: chunk?.batches ?? [] }
   }
 
-  /** Whether `take` would give more batches at once. */
+  /** Whether the leader has batches that have not been sent. */
   get hasMore(): boolean {
     return this.#nextOffset < this.leading.core.logEndOffset
   }
 
-  appended(): void {
+  onAppend(): void {
     if (this.hasMore) this.#events.ready(this)
   }
 
-  offsetsMoved(): void {
-    this.#events.offsetsMoved(this)
+  onOffsetsChanged(): void {
+    this.#events.onOffsetsChanged(this)
   }
 
-  ended(): void {
-    this.#events.over(this, undefined)
+  onLeadershipEnd(): void {
+    this.#events.onClose(this, undefined)
   }
 
-  acknowledged({ logEndOffset, flushedOffset }: Acknowledgement): void {
+  onAcknowledgement({ logEndOffset, flushedOffset }: Acknowledgement): void {
     let count = 0
     for (const { endOffset, bytes } of this.#unacknowledged) {
       if (endOffset > logEndOffset) break
@@ -128,68 +127,68 @@ export class FollowerFeed implements Feed {
     }
     if (count > 0) {
       this.#unacknowledged.splice(0, count)
-      // The limit may have grown.
-      this.appended()
+      // The in-flight window has capacity again.
+      this.onAppend()
     }
-    this.leading.acknowledged(this.progress, { logEndOffset, flushedOffset })
+    this.leading.onAcknowledgement(this.progress, { logEndOffset, flushedOffset })
   }
 
   get #isFull(): boolean {
-    return this.#unacknowledgedBytes >= (this.isAwaited ? awaitedBytesMax : catchUpBytesMax)
+    return this.#unacknowledgedBytes >= (this.isAwaited ? maxInSyncBytes : maxCatchUpBytes)
   }
 
-  #nextChunk(bytesMax: number): Chunk | undefined {
-    if (this.#read !== undefined) {
-      const read = this.#read
-      this.#read = undefined
+  #nextChunk(maxBytes: number): Chunk | undefined {
+    if (this.#bufferedRead !== undefined) {
+      const read = this.#bufferedRead
+      this.#bufferedRead = undefined
       return read
     }
     if (this.#isReading || this.#isFull || !this.hasMore) return undefined
-    const recent = this.leading.recent.from(this.#nextOffset, bytesMax)
-    if (recent === undefined) void this.#readNext(bytesMax)
+    const recent = this.leading.recent.from(this.#nextOffset, maxBytes)
+    if (recent === undefined) void this.#readNext(maxBytes)
     return recent
   }
 
-  #noteSent({ batches, nextOffset }: Chunk): void {
+  #recordSent({ batches, nextOffset }: Chunk): void {
     let bytes = 0
     for (const batch of batches) bytes += batch.length
     this.#nextOffset = nextOffset
     this.#unacknowledged.push({ endOffset: nextOffset, bytes })
     this.#unacknowledgedBytes += bytes
-    this.leading.sent()
+    this.leading.evictSentBatches()
   }
 
-  /** Deleted records are out of range. Others may come later. */
-  get #whyEmpty(): KafkaError {
+  /** The error for an empty read: out of range if the records were deleted, else retriable. */
+  get #emptyReadError(): KafkaError {
     const isDeleted = this.#nextOffset < this.leading.log.logStartOffset
     return isDeleted ? kafkaErrors.OFFSET_OUT_OF_RANGE : kafkaErrors.KAFKA_STORAGE_ERROR
   }
 
-  /** Batches that are neither in memory nor written yet follow when they are written. */
-  async #readNext(bytesMax: number): Promise<void> {
+  /** Reads up to the confirmed offset. Later batches are read once they have been written. */
+  async #readNext(maxBytes: number): Promise<void> {
     const { log } = this.leading
     const upTo = log.confirmedOffset
     if (this.#nextOffset >= upTo) return
     this.#isReading = true
-    const wanted = { offset: this.#nextOffset, maxBytes: Math.min(bytesMax, readBytes), upTo }
+    const request = { offset: this.#nextOffset, maxBytes: Math.min(maxBytes, readBytes), upTo }
     try {
-      const bytes = await log.read({ ...wanted, atLeastOne: true })
-      if (bytes.length === 0) this.#events.over(this, this.#whyEmpty)
+      const bytes = await log.read({ ...request, minOneBatch: true })
+      if (bytes.length === 0) this.#events.onClose(this, this.#emptyReadError)
       else {
-        const batches = batchesFrom(bytes, wanted.offset)
-        this.#read = { batches, nextOffset: endOffsetOf(bytes) as bigint }
+        const batches = batchesFrom(bytes, request.offset)
+        this.#bufferedRead = { batches, nextOffset: endOffsetOf(bytes) as bigint }
       }
     } catch (error) {
       if (!(error instanceof LogDirectoryError)) throw error
-      this.#events.over(this, kafkaErrors.KAFKA_STORAGE_ERROR)
+      this.#events.onClose(this, kafkaErrors.KAFKA_STORAGE_ERROR)
     } finally {
       this.#isReading = false
     }
-    if (this.#read !== undefined) this.#events.ready(this)
+    if (this.#bufferedRead !== undefined) this.#events.ready(this)
   }
 }
 
-/** The follower's log may end within a gap that compaction has left here. It is sent the rest. */
+/** If `offset` is inside a filler batch left by compaction, trims the filler to start there. */
 function batchesFrom(bytes: Buffer, offset: bigint): Buffer[] {
   const { baseOffset, lastOffset, leaderEpoch, recordCount, sizeBytes } = readBatchHeader(bytes)
   if (baseOffset >= offset || recordCount > 0) return [bytes]

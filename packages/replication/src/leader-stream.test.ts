@@ -2,23 +2,23 @@ import type { MessageStream } from '@naru/base'
 import { silentLogger } from '@naru/base'
 import type { LeaderFrame, OutgoingFollowerFrame } from '@naru/rpc/replication'
 import { expect, it } from 'vitest'
-import { DamagedBatchError, type FollowingReplica } from './following-replica.ts'
+import { CorruptBatchError, type FollowerReplica } from './follower-replica.ts'
 import { LeaderStreams } from './leader-streams.ts'
 import { Throttle } from './throttle.ts'
 
-/** A broker with replicas that follow broker 2, which says what the test says. */
-class World {
+/** A follower broker whose leader, broker 2, is scripted by the test. */
+class Harness {
   readonly sent: OutgoingFollowerFrame[] = []
   readonly taken: string[] = []
   isReset = false
   #events!: Parameters<MessageStream['handle']>[0]
   readonly #timers: { readonly delayMs: number; readonly run: () => void }[] = []
 
-  constructor(replicas: readonly FollowingReplica[]) {
+  constructor(replicas: readonly FollowerReplica[]) {
     const clock = {
       now: () => 0,
       monotonic: () => 0,
-      afterTurn() {},
+      setImmediate() {},
       setTimer: (delayMs: number, run: () => void) => {
         this.#timers.push({ delayMs, run })
         return { cancel() {} }
@@ -36,7 +36,10 @@ class World {
     }
     const streams = new LeaderStreams({
       ...{ clock, logger: silentLogger, throttle: new Throttle(clock) },
-      network: { open: () => stream, listen: () => Promise.reject(new Error('not here')) },
+      network: {
+        open: () => stream,
+        listen: () => Promise.reject(new Error('listen is not supported by this fake')),
+      },
       self: () => ({ clusterId: 'c', nodeId: 1, brokerEpoch: 1n, incarnationId: 'i' }),
       addressOf: () => ({ host: 'h', port: 1 }),
     })
@@ -44,8 +47,8 @@ class World {
     streams.restart()
   }
 
-  /** The time of replicas that ask again later. */
-  later(): void {
+  /** Fires the resubscribe backoff timer. */
+  fireBackoff(): void {
     for (const { delayMs, run } of this.#timers.splice(0)) if (delayMs === 500) run()
   }
 
@@ -54,7 +57,7 @@ class World {
     for (let i = 0; i < count; i++) for (const { run } of this.#timers.splice(0)) run()
   }
 
-  hear(ids: readonly number[], nextFrameBytes = 0): void {
+  receive(ids: readonly number[], nextFrameBytes = 0): void {
     const offsets = { logStartOffset: 0n, highWatermark: 0n }
     const batches = ids.map((id) => ({ id, ...offsets, records: Buffer.alloc(1) }))
     const frame: LeaderFrame = {
@@ -69,11 +72,11 @@ class World {
   }
 }
 
-/** What the stream has to say follows at the end of the present task. */
-const said = () => Promise.resolve()
+/** Waits for the microtask in which the stream flushes. */
+const flushed = () => Promise.resolve()
 
-/** Takes note of what it takes, unless that is damaged. */
-function follower(partition: number, taken: number[], isDamaged: boolean): FollowingReplica {
+/** A fake replica that records each append, or throws if `isCorrupt`. */
+function follower(partition: number, appended: number[], isCorrupt: boolean): FollowerReplica {
   const replica = {
     ...{ id: undefined as number | undefined, partition, topicId: 't', core: { leader: 2 } },
     attach() {},
@@ -82,44 +85,44 @@ function follower(partition: number, taken: number[], isDamaged: boolean): Follo
       replica.id = id
       return { id, topicId: 't', partition }
     },
-    disconnected() {
+    onDisconnect() {
       replica.id = undefined
     },
-    received() {
-      if (isDamaged) throw new DamagedBatchError('damaged')
-      taken.push(partition)
+    handleBatches() {
+      if (isCorrupt) throw new CorruptBatchError('corrupt')
+      appended.push(partition)
     },
   }
-  return replica as unknown as FollowingReplica
+  return replica as unknown as FollowerReplica
 }
 
-it('a damaged batch ends the subscription that it came on, and no other', async () => {
-  const taken: number[] = []
-  const world = new World([follower(0, taken, true), follower(1, taken, false)])
-  await said()
-  const ids = world.sent.flatMap(({ subscriptions = [] }) => subscriptions.map(({ id }) => id))
+it('a corrupt batch cancels only its own subscription', async () => {
+  const appended: number[] = []
+  const harness = new Harness([follower(0, appended, true), follower(1, appended, false)])
+  await flushed()
+  const ids = harness.sent.flatMap(({ subscriptions = [] }) => subscriptions.map(({ id }) => id))
   expect(ids).toHaveLength(2)
-  world.hear(ids)
-  await said()
-  expect(taken).toEqual([1])
-  expect(world.isReset).toBe(false)
-  expect(world.sent.at(-1)?.cancelled).toEqual([ids[0]])
-  // What is still on its way to it goes nowhere; before long it asks again.
-  world.hear(ids)
-  expect(taken).toEqual([1, 1])
-  world.later()
-  await said()
-  expect(world.sent.at(-1)?.subscriptions).toMatchObject([{ partition: 0 }])
+  harness.receive(ids)
+  await flushed()
+  expect(appended).toEqual([1])
+  expect(harness.isReset).toBe(false)
+  expect(harness.sent.at(-1)?.cancelled).toEqual([ids[0]])
+  // In-flight batches for the cancelled subscription are dropped. It resubscribes after a backoff.
+  harness.receive(ids)
+  expect(appended).toEqual([1, 1])
+  harness.fireBackoff()
+  await flushed()
+  expect(harness.sent.at(-1)?.subscriptions).toMatchObject([{ partition: 0 }])
 })
 
 it.each([
   [0, 2],
   [70 << 20, 72],
 ])('with %i bytes announced, a silent stream survives %i pings', (nextFrameBytes, pings) => {
-  const world = new World([follower(0, [], false)])
-  world.hear([], nextFrameBytes)
-  world.ping(pings)
-  expect(world.isReset).toBe(false)
-  world.ping(1)
-  expect(world.isReset).toBe(true)
+  const harness = new Harness([follower(0, [], false)])
+  harness.receive([], nextFrameBytes)
+  harness.ping(pings)
+  expect(harness.isReset).toBe(false)
+  harness.ping(1)
+  expect(harness.isReset).toBe(true)
 })

@@ -1,4 +1,4 @@
-/** The follower's end of the stream to the broker of its leaders. Reconnects when it breaks. */
+/** The follower's end of the replication stream to one leader broker. Reconnects on failure. */
 import type { Address, Clock, Logger, MessageNetwork, MessageStream, Timer } from '@naru/base'
 import { DecodeError, TransientSet } from '@naru/base'
 import type {
@@ -8,20 +8,20 @@ import type {
   OutgoingFollowerFrame,
   Subscription,
 } from '@naru/rpc/replication'
-import { DamagedBatchError, type FollowingReplica, type LeaderLink } from './following-replica.ts'
+import { CorruptBatchError, type FollowerReplica, type LeaderLink } from './follower-replica.ts'
 import { ReplicaCredits } from './replica-credits.ts'
-import type { SelfIntroduction } from './replication-server.ts'
+import type { BrokerIdentity } from './replication-server.ts'
 import type { Throttle } from './throttle.ts'
 
-const backoffMsMin = 20
-const backoffMsMax = 500
-/** How long a replica waits after the leader could not serve it. */
-const laterMs = 500
-/** How often the leader is pinged, since a broken network may not close the stream. */
-const presenceMs = 2_000
-/** After this many pings without an answer the stream is closed. */
-const silentMax = 2
-/** An announced frame may take one more ping interval for each of these. */
+const minBackoffMs = 20
+const maxBackoffMs = 500
+/** Backoff before resubscribing after the leader rejected a subscription. */
+const resubscribeBackoffMs = 500
+/** Pings detect network failures that leave the stream open. */
+const pingIntervalMs = 2_000
+/** The stream is closed after this many pings without a response. */
+const maxMissedPings = 2
+/** An announced large frame extends the timeout by one ping interval per this many bytes. */
 const bytesPerPing = 1 << 20
 
 export interface LeaderStreamOptions {
@@ -29,28 +29,28 @@ export interface LeaderStreamOptions {
   readonly network: MessageNetwork
   readonly clock: Clock
   readonly logger: Logger
-  readonly self: () => SelfIntroduction
+  readonly self: () => BrokerIdentity
   /** Undefined while the address is not known. */
   readonly addressOf: (nodeId: number) => Address | undefined
-  /** Quota for replicas that catch up, from all leaders together. */
+  /** The follower replication quota, shared across all leaders. */
   readonly throttle: Throttle
-  /** Unique for this process. */
+  /** Returns a subscription id that is unique within this process. */
   readonly nextId: () => number
 }
 
 export class LeaderStream implements LeaderLink {
   readonly #options: LeaderStreamOptions
-  readonly #replicas = new Set<FollowingReplica>()
-  readonly #byId = new Map<number, FollowingReplica>()
+  readonly #replicas = new Set<FollowerReplica>()
+  readonly #byId = new Map<number, FollowerReplica>()
   #stream: MessageStream | undefined
-  #backoffMs = backoffMsMin
-  #reconnecting: Timer | undefined
-  #presence: Timer | undefined
-  /** Unanswered pings left before the stream is closed. */
+  #backoffMs = minBackoffMs
+  #reconnectTimer: Timer | undefined
+  #pingTimer: Timer | undefined
+  /** Missed pings remaining before the stream is closed. */
   #pingsLeft = 0
-  #later: { readonly timer: Timer; readonly replicas: Set<FollowingReplica> } | undefined
+  #resubscribe: { readonly timer: Timer; readonly replicas: Set<FollowerReplica> } | undefined
   #subscriptions: Subscription[] = []
-  readonly #toAcknowledge = new TransientSet<FollowingReplica>()
+  readonly #toAcknowledge = new TransientSet<FollowerReplica>()
   readonly #credits: ReplicaCredits
   #cancelled: number[] = []
   #isScheduled = false
@@ -65,25 +65,25 @@ export class LeaderStream implements LeaderLink {
     return this.#replicas.size === 0
   }
 
-  add(replica: FollowingReplica): void {
+  add(replica: FollowerReplica): void {
     this.#replicas.add(replica)
     replica.attach(this)
     this.subscribe(replica)
   }
 
-  remove(replica: FollowingReplica): void {
+  remove(replica: FollowerReplica): void {
     this.#replicas.delete(replica)
     this.#toAcknowledge.delete(replica)
-    this.#later?.replicas.delete(replica)
+    this.#resubscribe?.replicas.delete(replica)
     this.#cancel(replica)
   }
 
-  acknowledge(replica: FollowingReplica): void {
+  acknowledge(replica: FollowerReplica): void {
     this.#toAcknowledge.add(replica)
     this.#schedule()
   }
 
-  subscribe(replica: FollowingReplica): void {
+  subscribe(replica: FollowerReplica): void {
     if (this.#stream === undefined || !this.#replicas.has(replica)) return
     this.#cancel(replica)
     const subscription = replica.subscribe(this.#options.nextId())
@@ -94,37 +94,37 @@ export class LeaderStream implements LeaderLink {
     this.#schedule()
   }
 
-  subscribeLater(replica: FollowingReplica): void {
-    if (this.#later === undefined) {
-      const replicas = new Set<FollowingReplica>()
-      const timer = this.#options.clock.setTimer(laterMs, () => {
-        this.#later = undefined
-        for (const each of replicas) this.subscribe(each)
+  subscribeLater(replica: FollowerReplica): void {
+    if (this.#resubscribe === undefined) {
+      const replicas = new Set<FollowerReplica>()
+      const timer = this.#options.clock.setTimer(resubscribeBackoffMs, () => {
+        this.#resubscribe = undefined
+        for (const pending of replicas) this.subscribe(pending)
       })
-      this.#later = { timer, replicas }
+      this.#resubscribe = { timer, replicas }
     }
-    this.#later.replicas.add(replica)
+    this.#resubscribe.replicas.add(replica)
   }
 
-  throttleChanged(replica: FollowingReplica): void {
-    this.#credits.changed(replica)
+  throttleChanged(replica: FollowerReplica): void {
+    this.#credits.onThrottleChanged(replica)
   }
 
   stop(): void {
     this.#replicas.clear()
     this.#credits.endAll()
-    this.#reconnecting?.cancel()
-    this.#later?.timer.cancel()
-    this.#presence?.cancel()
+    this.#reconnectTimer?.cancel()
+    this.#resubscribe?.timer.cancel()
+    this.#pingTimer?.cancel()
     this.#stream?.reset()
   }
 
-  /** Opens the stream, and closes the present one. */
+  /** Opens a new stream, closing any current one. */
   connect(): void {
     this.#stream?.reset()
-    this.#disconnected()
-    this.#reconnecting?.cancel()
-    this.#reconnecting = undefined
+    this.#resetState()
+    this.#reconnectTimer?.cancel()
+    this.#reconnectTimer = undefined
     const { leader, network, addressOf, self } = this.#options
     const address = addressOf(leader)
     if (address === undefined) {
@@ -140,23 +140,23 @@ export class LeaderStream implements LeaderLink {
         this.#isBlocked = false
         this.#flush()
       },
-      close: () => this.#closed(stream),
+      close: () => this.#handleClose(stream),
     })
     const hello = { ...self(), expectedNodeId: leader }
     stream.send({ hello, subscriptions: [], acknowledgements: [], cancelled: [] })
     for (const replica of this.#replicas) this.subscribe(replica)
-    this.#pingsLeft = silentMax
-    this.#watch(stream)
+    this.#pingsLeft = maxMissedPings
+    this.#schedulePing(stream)
   }
 
-  #watch(stream: MessageStream): void {
-    this.#presence = this.#options.clock.setTimer(presenceMs, () => {
+  #schedulePing(stream: MessageStream): void {
+    this.#pingTimer = this.#options.clock.setTimer(pingIntervalMs, () => {
       if (this.#pingsLeft-- <= 0) {
         stream.reset()
         return
       }
       if (!this.#isBlocked) this.#send({ subscriptions: [], acknowledgements: [], cancelled: [] })
-      this.#watch(stream)
+      this.#schedulePing(stream)
     })
   }
 
@@ -164,42 +164,42 @@ export class LeaderStream implements LeaderLink {
     if (this.#stream !== undefined) this.#isBlocked = !this.#stream.send(frame)
   }
 
-  #closed(stream: MessageStream): void {
+  #handleClose(stream: MessageStream): void {
     if (stream !== this.#stream) return
-    this.#disconnected()
+    this.#resetState()
     if (!this.isEmpty) this.#reconnect()
   }
 
-  #disconnected(): void {
+  #resetState(): void {
     this.#stream = undefined
-    this.#presence?.cancel()
+    this.#pingTimer?.cancel()
     this.#byId.clear()
     this.#subscriptions = []
     this.#cancelled = []
     this.#toAcknowledge.clear()
     this.#credits.endAll()
-    for (const replica of this.#replicas) replica.disconnected()
+    for (const replica of this.#replicas) replica.onDisconnect()
   }
 
   #reconnect(): void {
-    this.#reconnecting = this.#options.clock.setTimer(this.#backoffMs, () => {
-      this.#reconnecting = undefined
+    this.#reconnectTimer = this.#options.clock.setTimer(this.#backoffMs, () => {
+      this.#reconnectTimer = undefined
       this.connect()
     })
-    this.#backoffMs = Math.min(this.#backoffMs * 2, backoffMsMax)
+    this.#backoffMs = Math.min(this.#backoffMs * 2, maxBackoffMs)
   }
 
   #receive(stream: MessageStream, frame: LeaderFrame): void {
     if (stream !== this.#stream) return
-    this.#pingsLeft = silentMax + Math.ceil(frame.nextFrameBytes / bytesPerPing)
-    if (frame.hello !== undefined && !this.#isExpected(frame.hello)) return
-    for (const answer of frame.accepted) this.#byId.get(answer.id)?.accepted(answer)
-    for (const answer of frame.diverging) this.#byId.get(answer.id)?.diverging(answer)
-    for (const answer of frame.refused) this.#byId.get(answer.id)?.refused(answer)
-    for (const batches of frame.batches) this.#received(batches)
+    this.#pingsLeft = maxMissedPings + Math.ceil(frame.nextFrameBytes / bytesPerPing)
+    if (frame.hello !== undefined && !this.#verifyHandshake(frame.hello)) return
+    for (const response of frame.accepted) this.#byId.get(response.id)?.handleAccepted(response)
+    for (const response of frame.diverging) this.#byId.get(response.id)?.handleDiverging(response)
+    for (const response of frame.refused) this.#byId.get(response.id)?.handleRejected(response)
+    for (const batches of frame.batches) this.#handleBatches(batches)
   }
 
-  #received(batches: Batches): void {
+  #handleBatches(batches: Batches): void {
     const replica = this.#byId.get(batches.id)
     if (replica === undefined) return
     if (!replica.admit(batches)) {
@@ -207,52 +207,55 @@ export class LeaderStream implements LeaderLink {
       return
     }
     try {
-      replica.received(batches)
+      replica.handleBatches(batches)
     } catch (error) {
-      const isDamage = error instanceof DamagedBatchError || error instanceof DecodeError
-      if (!isDamage) throw error
-      this.#refuse(replica)
+      const isCorrupt = error instanceof CorruptBatchError || error instanceof DecodeError
+      if (!isCorrupt) throw error
+      this.#handleCorruptBatch(replica)
       return
     }
-    // The replica may have ended the subscription over this batch.
-    if (replica.id === batches.id) this.#credits.received(replica, batches.records.length)
+    // Handling the batches may have ended the subscription.
+    if (replica.id === batches.id) this.#credits.onReceived(replica, batches.records.length)
   }
 
-  /** After a damaged batch only this partition subscribes again. The leader then reads from its disk, with checksums. */
-  #refuse(replica: FollowingReplica): void {
+  /** Resubscribes only this partition. The leader then rereads from disk, verifying checksums. */
+  #handleCorruptBatch(replica: FollowerReplica): void {
     const { topicId, partition, logEndOffset } = replica
     const { leader, logger } = this.#options
-    logger.error('replication-damaged', { leader, topicId, partition, logEndOffset })
+    logger.error('replication-corrupt-batch', { leader, topicId, partition, logEndOffset })
     this.#suspend(replica)
   }
 
-  #suspend(replica: FollowingReplica): void {
+  #suspend(replica: FollowerReplica): void {
     this.#cancel(replica)
-    replica.disconnected()
+    replica.onDisconnect()
     this.subscribeLater(replica)
   }
 
-  #isExpected(hello: { readonly clusterId: string; readonly nodeId: number }): boolean {
+  #verifyHandshake(hello: { readonly clusterId: string; readonly nodeId: number }): boolean {
     const { leader, self, logger } = this.#options
     if (hello.nodeId === leader && hello.clusterId === self().clusterId) {
-      this.#backoffMs = backoffMsMin
+      this.#backoffMs = minBackoffMs
       return true
     }
-    logger.error('replication-wrong-broker', { leader, answered: hello.nodeId })
+    logger.error('replication-wrong-broker', { leader, actual: hello.nodeId })
     this.#stream?.reset()
     return false
   }
 
-  #cancel(replica: FollowingReplica): void {
+  #cancel(replica: FollowerReplica): void {
     const { id } = replica
     this.#credits.end(replica)
     if (id === undefined || !this.#byId.delete(id)) return
-    this.#subscriptions = this.#subscriptions.filter((each) => each.id !== id)
+    this.#subscriptions = this.#subscriptions.filter((pending) => pending.id !== id)
     this.#cancelled.push(id)
     this.#schedule()
   }
 
-  /** Not after the turn, since producers wait for acknowledgements. Those of a round come together as it is. */
+  /**
+   * Flushes in a microtask rather than after the event-loop tick, because producers are waiting for
+   * the acknowledgements. Those from one journal write are batched anyway.
+   */
   #schedule(): void {
     if (this.#isScheduled || this.#isBlocked || this.#stream === undefined) return
     this.#isScheduled = true
@@ -273,8 +276,8 @@ export class LeaderStream implements LeaderLink {
     const subscriptions = this.#subscriptions
     const cancelled = this.#cancelled
     const credits = this.#credits.take()
-    const said = [subscriptions, cancelled, acknowledgements, credits]
-    if (said.every(({ length }) => length === 0)) return
+    const sections = [subscriptions, cancelled, acknowledgements, credits]
+    if (sections.every(({ length }) => length === 0)) return
     this.#subscriptions = []
     this.#cancelled = []
     this.#send({ subscriptions, acknowledgements, cancelled, credits })

@@ -1,5 +1,5 @@
-/** The streams of this broker to the leaders of its replicas, one for each broker. */
-import type { FollowingReplica } from './following-replica.ts'
+/** This broker's outbound replication streams, one per leader broker. */
+import type { FollowerReplica } from './follower-replica.ts'
 import { LeaderStream, type LeaderStreamOptions } from './leader-stream.ts'
 
 export type LeaderStreamsOptions = Omit<LeaderStreamOptions, 'leader' | 'nextId'>
@@ -14,7 +14,7 @@ export class LeaderStreams {
     this.#options = options
   }
 
-  follow(replica: FollowingReplica): void {
+  follow(replica: FollowerReplica): void {
     const { leader } = replica.core
     let stream = this.#streams.get(leader)
     if (stream === undefined) {
@@ -25,7 +25,7 @@ export class LeaderStreams {
     stream.add(replica)
   }
 
-  unfollow(replica: FollowingReplica): void {
+  unfollow(replica: FollowerReplica): void {
     const { leader } = replica.core
     const stream = this.#streams.get(leader)
     stream?.remove(replica)
@@ -34,7 +34,7 @@ export class LeaderStreams {
     this.#streams.delete(leader)
   }
 
-  /** This broker has registered: the streams restart with the new broker epoch. */
+  /** Reconnects all streams with the new broker epoch after a registration. */
   restart(): void {
     this.#isStarted = true
     for (const stream of this.#streams.values()) stream.connect()

@@ -1,20 +1,20 @@
-/** Requests that wait until a partition has reached an offset. */
+/** Delayed requests that wait for a partition to reach an offset, like Kafka's purgatory. */
 import type { Clock, Timer } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 
-/** Called once: without an error when the offset is reached. */
-export type WaitOver = (error: KafkaError | undefined) => void
+/** Called exactly once, with no error if the offset was reached. */
+export type WaitCallback = (error: KafkaError | undefined) => void
 
 interface Waiter {
   readonly endOffset: bigint
   readonly deadlineMs: number
-  readonly done: WaitOver
+  readonly done: WaitCallback
 }
 
 export class OffsetWaiters {
   readonly #clock: Clock
-  /** In the order of arrival. That is the order of offsets, except for repeated requests. */
-  #waiting: Waiter[] = []
+  /** In arrival order, which is offset order except for retried requests. */
+  #waiters: Waiter[] = []
   #timer: Timer | undefined
   #timerMs = 0
 
@@ -22,28 +22,28 @@ export class OffsetWaiters {
     this.#clock = clock
   }
 
-  wait(endOffset: bigint, timeoutMs: number, done: WaitOver): void {
+  wait(endOffset: bigint, timeoutMs: number, done: WaitCallback): void {
     const deadlineMs = this.#clock.monotonic() + timeoutMs
-    this.#waiting.push({ endOffset, deadlineMs, done })
-    // One timer for all: it may fire too early, which costs less than a timer for each request.
+    this.#waiters.push({ endOffset, deadlineMs, done })
+    // A single shared timer may fire early, but is cheaper than one timer per request.
     if (this.#timer === undefined || deadlineMs < this.#timerMs) this.#arm(deadlineMs)
   }
 
-  reached(offset: bigint): void {
+  completeUpTo(offset: bigint): void {
     let count = 0
-    for (; count < this.#waiting.length; count++) {
-      const waiter = this.#waiting[count] as Waiter
+    for (; count < this.#waiters.length; count++) {
+      const waiter = this.#waiters[count] as Waiter
       if (waiter.endOffset > offset) break
       waiter.done(undefined)
     }
-    if (count > 0) this.#waiting.splice(0, count)
+    if (count > 0) this.#waiters.splice(0, count)
   }
 
-  /** Nobody who waits will be satisfied. */
+  /** Fails all waiters. */
   fail(error: KafkaError): void {
     this.#timer?.cancel()
     this.#timer = undefined
-    for (const { done } of this.#waiting.splice(0)) done(error)
+    for (const { done } of this.#waiters.splice(0)) done(error)
   }
 
   #arm(deadlineMs: number): void {
@@ -58,10 +58,10 @@ export class OffsetWaiters {
 
   #expire(): void {
     const nowMs = this.#clock.monotonic()
-    const late = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs)
-    this.#waiting = this.#waiting.filter(({ deadlineMs }) => deadlineMs > nowMs)
-    const next = this.#waiting.map(({ deadlineMs }) => deadlineMs)
+    const expired = this.#waiters.filter(({ deadlineMs }) => deadlineMs <= nowMs)
+    this.#waiters = this.#waiters.filter(({ deadlineMs }) => deadlineMs > nowMs)
+    const next = this.#waiters.map(({ deadlineMs }) => deadlineMs)
     if (next.length > 0) this.#arm(next.reduce((a, b) => Math.min(a, b)))
-    for (const { done } of late) done(kafkaErrors.REQUEST_TIMED_OUT)
+    for (const { done } of expired) done(kafkaErrors.REQUEST_TIMED_OUT)
   }
 }

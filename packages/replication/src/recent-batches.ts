@@ -1,6 +1,6 @@
 /**
- * The last appended batches of a leader, in memory. Followers get them before the disk has them, and without a read when they are slightly
- * behind.
+ * A cache of a leader's most recent batches. It lets replication run in parallel with the local
+ * write, and serves slightly lagging followers without a disk read.
  */
 interface RecentBatch {
   readonly baseOffset: bigint
@@ -8,54 +8,57 @@ interface RecentBatch {
   readonly bytes: Buffer
 }
 
-/** Limit for one partition, without batches that the log has not confirmed. */
-const keptBytesMax = 4 << 20
+/** Per-partition limit. Batches that the log has not confirmed are retained regardless. */
+const maxCachedBytes = 4 << 20
 
-/** The same for all leaders of a broker together. */
-export class RecentBytes {
+/** The cache budget shared by all leaders on a broker. */
+export class BatchCacheBudget {
   readonly #max: number
-  #kept = 0
+  #used = 0
 
   constructor(max = 32 << 20) {
     this.#max = max
   }
 
   get isExceeded(): boolean {
-    return this.#kept > this.#max
+    return this.#used > this.#max
   }
 
-  moved(bytes: number): void {
-    this.#kept += bytes
+  add(bytes: number): void {
+    this.#used += bytes
   }
 }
 
 export class RecentBatches {
-  readonly #together: RecentBytes
+  readonly #budget: BatchCacheBudget
   /** Contiguous, oldest first. */
   #batches: RecentBatch[] = []
   #bytes = 0
 
-  constructor(together: RecentBytes) {
-    this.#together = together
+  constructor(budget: BatchCacheBudget) {
+    this.#budget = budget
   }
 
-  /** Where the oldest begins. */
+  /** The base offset of the oldest cached batch. */
   get startOffset(): bigint | undefined {
     return this.#batches[0]?.baseOffset
   }
 
-  appended(batch: RecentBatch): void {
+  append(batch: RecentBatch): void {
     this.#batches.push(batch)
-    this.#count(batch.bytes.length)
+    this.#account(batch.bytes.length)
   }
 
-  /** Batches below `confirmedOffset` are in the log, and may be dropped for lack of room. Those below `wantedOffset` are not needed. */
-  drop(confirmedOffset: bigint, wantedOffset: bigint): void {
+  /**
+   * Only batches below `confirmedOffset` can be evicted: always if they are below
+   * `minNeededOffset`, otherwise while the cache is over its limit.
+   */
+  evict(confirmedOffset: bigint, minNeededOffset: bigint): void {
     let count = 0
     for (const { nextOffset, bytes } of this.#batches) {
-      const isKept = this.#bytes <= keptBytesMax && !this.#together.isExceeded
-      if (nextOffset > confirmedOffset || (isKept && nextOffset > wantedOffset)) break
-      this.#count(-bytes.length)
+      const isWithinLimits = this.#bytes <= maxCachedBytes && !this.#budget.isExceeded
+      if (nextOffset > confirmedOffset || (isWithinLimits && nextOffset > minNeededOffset)) break
+      this.#account(-bytes.length)
       count++
     }
     if (count > 0) this.#batches.splice(0, count)
@@ -63,24 +66,24 @@ export class RecentBatches {
 
   clear(): void {
     this.#batches = []
-    this.#count(-this.#bytes)
+    this.#account(-this.#bytes)
   }
 
-  #count(bytes: number): void {
+  #account(bytes: number): void {
     this.#bytes += bytes
-    this.#together.moved(bytes)
+    this.#budget.add(bytes)
   }
 
   /** Batches from `offset` on, at least one. Undefined when they are not in memory. */
-  from(offset: bigint, bytesMax: number): { batches: Buffer[]; nextOffset: bigint } | undefined {
+  from(offset: bigint, maxBytes: number): { batches: Buffer[]; nextOffset: bigint } | undefined {
     const first = this.#indexOf(offset)
     if (first === undefined) return undefined
     const batches: Buffer[] = []
     let bytes = 0
     let nextOffset = offset
-    for (let at = first; at < this.#batches.length; at++) {
-      const batch = this.#batches[at] as RecentBatch
-      if (batches.length > 0 && bytes + batch.bytes.length > bytesMax) break
+    for (let index = first; index < this.#batches.length; index++) {
+      const batch = this.#batches[index] as RecentBatch
+      if (batches.length > 0 && bytes + batch.bytes.length > maxBytes) break
       batches.push(batch.bytes)
       bytes += batch.bytes.length
       nextOffset = batch.nextOffset

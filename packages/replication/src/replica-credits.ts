@@ -1,100 +1,100 @@
-/** Credits for one leader's broker: how many bytes it may still send to each throttled replica (KIP-73). */
+/** Follower-side throttling (KIP-73): grants a leader byte credits per throttled replica. */
 import type { Credit } from '@naru/rpc/replication'
-import type { FollowingReplica } from './following-replica.ts'
-import type { Throttle, Waiting } from './throttle.ts'
+import type { FollowerReplica } from './follower-replica.ts'
+import type { Throttle, ThrottleWaiter } from './throttle.ts'
 
-/** To the leader: there is no limit any more. */
+/** The credit value that removes the limit. */
 const unlimited = -1
 
 interface Limit {
-  readonly waiting: Waiting
+  readonly waiter: ThrottleWaiter
   granted: number
-  /** Of these, not received yet. */
-  left: number
+  /** Granted bytes not yet received. */
+  remaining: number
 }
 
 export class ReplicaCredits {
   readonly #throttle: Throttle
   readonly #onDue: () => void
-  readonly #limits = new Map<FollowingReplica, Limit>()
-  /** What the leader is to be told. */
-  readonly #due = new Map<FollowingReplica, number>()
+  readonly #limits = new Map<FollowerReplica, Limit>()
+  /** Credit updates not yet sent to the leader. */
+  readonly #pending = new Map<FollowerReplica, number>()
 
-  /** `onDue`: `take` has something for the leader. */
+  /** `onDue` is called when `take` has updates to send. */
   constructor(throttle: Throttle, onDue: () => void) {
     this.#throttle = throttle
     this.#onDue = onDue
   }
 
-  /** Begins a subscription, which has no limit yet. */
-  begin(replica: FollowingReplica): void {
+  /** Called for a new subscription, which the leader initially treats as unlimited. */
+  begin(replica: FollowerReplica): void {
     this.end(replica)
     if (replica.isThrottled) this.#limit(replica)
   }
 
   /** The throttling of a replica was switched on or off. */
-  changed(replica: FollowingReplica): void {
+  onThrottleChanged(replica: FollowerReplica): void {
     const isLimited = this.#limits.has(replica)
     if (replica.isThrottled === isLimited) return
     if (!isLimited) this.#limit(replica)
     else {
       this.end(replica)
-      this.#tell(replica, unlimited)
+      this.#enqueue(replica, unlimited)
     }
   }
 
-  received(replica: FollowingReplica, bytes: number): void {
+  onReceived(replica: FollowerReplica, bytes: number): void {
     const limit = this.#limits.get(replica)
     if (limit === undefined || bytes === 0) return
-    limit.left -= bytes
-    if (limit.left > 0) return
-    this.#throttle.settle(limit.granted, limit.granted - limit.left)
+    limit.remaining -= bytes
+    if (limit.remaining > 0) return
+    this.#throttle.settle(limit.granted, limit.granted - limit.remaining)
     limit.granted = 0
-    limit.left = 0
-    this.#throttle.ask(limit.waiting)
+    limit.remaining = 0
+    this.#throttle.request(limit.waiter)
   }
 
-  /** The subscription is over. */
-  end(replica: FollowingReplica): void {
-    this.#due.delete(replica)
+  /** Releases the credit of a closed subscription. */
+  end(replica: FollowerReplica): void {
+    this.#pending.delete(replica)
     const limit = this.#limits.get(replica)
     if (limit === undefined) return
     this.#limits.delete(replica)
-    this.#throttle.withdraw(limit.waiting)
-    this.#throttle.settle(limit.left, 0)
+    this.#throttle.cancel(limit.waiter)
+    this.#throttle.settle(limit.remaining, 0)
   }
 
   endAll(): void {
     for (const replica of [...this.#limits.keys()]) this.end(replica)
-    this.#due.clear()
+    this.#pending.clear()
   }
 
-  /** What the leader has not been told yet. */
+  /** Returns and clears the pending credit updates. */
   take(): readonly Credit[] {
-    // As nearly always: clearing a map that is empty still makes a new table.
-    if (this.#due.size === 0) return []
+    // Fast path: clearing an empty Map still allocates a new table.
+    if (this.#pending.size === 0) return []
     const credits: Credit[] = []
-    for (const [{ id }, bytes] of this.#due) if (id !== undefined) credits.push({ id, bytes })
-    this.#due.clear()
+    for (const [{ id }, bytes] of this.#pending) if (id !== undefined) credits.push({ id, bytes })
+    this.#pending.clear()
     return credits
   }
 
-  #limit(replica: FollowingReplica): void {
-    const waiting = {
+  #limit(replica: FollowerReplica): void {
+    const waiter = {
       granted: (bytes: number) => {
         limit.granted = bytes
-        limit.left = bytes
-        this.#tell(replica, bytes)
+        limit.remaining = bytes
+        this.#enqueue(replica, bytes)
       },
     }
-    const limit: Limit = { waiting, granted: 0, left: 0 }
+    const limit: Limit = { waiter, granted: 0, remaining: 0 }
     this.#limits.set(replica, limit)
-    this.#tell(replica, 0)
-    this.#throttle.ask(waiting)
+    this.#enqueue(replica, 0)
+    this.#throttle.request(waiter)
   }
 
-  #tell(replica: FollowingReplica, bytes: number): void {
-    this.#due.set(replica, bytes)
+  #enqueue(replica: FollowerReplica, bytes: number): void {
+    this.#pending.set(replica, bytes)
     this.#onDue()
   }
 }

@@ -1,24 +1,24 @@
-/** Serves the streams of brokers that follow leaders on this one. */
+/** Serves inbound replication streams from follower brokers. */
 import type { Clock, Logger, MessageStream } from '@naru/base'
 import type { TopicId } from '@naru/model'
-import type { Greeting } from '@naru/rpc/replication'
-import type { LeadingReplica } from './leading-replica.ts'
+import type { Handshake } from '@naru/rpc/replication'
+import type { LeaderReplica } from './leader-replica.ts'
 import { ServingStream } from './serving-stream.ts'
 import type { Throttle } from './throttle.ts'
 
-export type SelfIntroduction = Omit<Greeting, 'expectedNodeId'>
+export type BrokerIdentity = Omit<Handshake, 'expectedNodeId'>
 
-export interface LedReplicas {
+export interface LeaderLookup {
   /** Undefined when this broker does not lead the partition, or not yet. */
-  leading(topicId: TopicId, partition: number): LeadingReplica | undefined
+  leading(topicId: TopicId, partition: number): LeaderReplica | undefined
 }
 
 export interface ReplicationServerOptions {
   readonly clock: Clock
   readonly logger: Logger
-  readonly self: () => SelfIntroduction
-  readonly replicas: LedReplicas
-  /** Quota for followers that catch up, on all streams together. */
+  readonly self: () => BrokerIdentity
+  readonly replicas: LeaderLookup
+  /** The leader replication quota, shared across all streams. */
   readonly throttle: Throttle
 }
 
@@ -39,20 +39,20 @@ export class ReplicationServer {
       self,
       replicas,
       throttle,
-      onGreeted: (greeted) => this.#replaceEarlier(greeted),
+      onHandshake: (current) => this.#replaceEarlier(current),
       onClosed: (closed) => this.#streams.delete(closed),
       onViolation: (reason) => logger.error('replication-violation', { reason }),
     })
     this.#streams.add(serving)
   }
 
-  /** This broker has begun to lead partitions. */
-  leadersChanged(): void {
+  /** Called when this broker becomes a leader. Retries deferred subscriptions. */
+  onLeadershipChange(): void {
     if (this.#isRetrying) return
     this.#isRetrying = true
-    this.#options.clock.afterTurn(() => {
+    this.#options.clock.setImmediate(() => {
       this.#isRetrying = false
-      for (const stream of this.#streams) stream.retryEarly()
+      for (const stream of this.#streams) stream.retryDeferred()
     })
   }
 
@@ -61,9 +61,9 @@ export class ReplicationServer {
   }
 
   /** Closes an earlier stream of the same broker. */
-  #replaceEarlier(greeted: ServingStream): void {
+  #replaceEarlier(current: ServingStream): void {
     for (const stream of [...this.#streams]) {
-      if (stream !== greeted && stream.nodeId === greeted.nodeId) stream.reset()
+      if (stream !== current && stream.nodeId === current.nodeId) stream.reset()
     }
   }
 }

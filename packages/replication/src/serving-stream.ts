@@ -1,42 +1,42 @@
-/** The leader's end of the stream that a follower's broker has opened, for all partitions between the two. */
+/** The leader's end of a replication stream, which multiplexes all partitions for one follower. */
 import { type Clock, type MessageStream, type Timer, TransientSet } from '@naru/base'
 import type { KafkaError } from '@naru/model'
 import type {
   Acknowledgement,
   Credit,
   FollowerFrame,
-  Greeting,
+  Handshake,
   LeaderFrame,
   OutgoingBatches,
   Subscription,
 } from '@naru/rpc/replication'
 import { FeedLimits } from './feed-limits.ts'
 import { type FeedEvents, FollowerFeed } from './follower-feed.ts'
-import { ReadTurns } from './read-turns.ts'
-import type { LedReplicas, SelfIntroduction } from './replication-server.ts'
+import { ReadScheduler } from './read-scheduler.ts'
+import type { BrokerIdentity, LeaderLookup } from './replication-server.ts'
 import type { Throttle } from './throttle.ts'
 
-/** Records in one message. Small enough that partitions do not hold up each other. */
+/** Record bytes per frame. Kept small to limit head-of-line blocking between partitions. */
 const frameBytes = 1 << 20
-/** Limit of unacknowledged bytes of all partitions, which the follower may have to keep in memory. */
-const unacknowledgedBytesMax = 32 << 20
-/** How many partitions are read from the disk at the same time. */
-const readsMax = 8
-/** How long a new high watermark waits to be sent with records. Only readers at followers notice. */
-const watermarkMs = 10
-/** How long a follower may take to come back before acknowledgements stop waiting for it. */
-const absenceMs = 500
+/** Per-stream limit on unacknowledged bytes, which the follower may have to buffer. */
+const maxUnacknowledgedBytes = 32 << 20
+/** Maximum number of concurrent disk reads. */
+const maxReads = 8
+/** How long a high watermark update waits to piggyback on records. Affects follower reads only. */
+const watermarkLingerMs = 10
+/** How long a disconnected follower has to reconnect before the leader shrinks the ISR. */
+const reconnectGraceMs = 500
 
 export interface ServingStreamOptions {
   readonly stream: MessageStream
   readonly clock: Clock
-  readonly self: () => SelfIntroduction
-  readonly replicas: LedReplicas
+  readonly self: () => BrokerIdentity
+  readonly replicas: LeaderLookup
   readonly throttle: Throttle
-  /** The other side has introduced itself. */
-  readonly onGreeted: (stream: ServingStream) => void
+  /** Called after a valid handshake. */
+  readonly onHandshake: (stream: ServingStream) => void
   readonly onClosed: (stream: ServingStream) => void
-  /** The other side breaks the protocol. */
+  /** Called when the peer violates the protocol. */
   readonly onViolation: (reason: string) => void
 }
 
@@ -48,32 +48,32 @@ interface Outbox {
 
 export class ServingStream {
   readonly #options: ServingStreamOptions
-  #peer: Greeting | undefined
+  #peer: Handshake | undefined
   readonly #feeds = new Map<number, FollowerFeed>()
-  /** Subscriptions to partitions that this broker may lead soon: its metadata may be behind. */
-  readonly #early = new Map<number, Subscription>()
+  /** Subscriptions deferred because this broker's metadata may lag behind the follower's. */
+  readonly #deferred = new Map<number, Subscription>()
   readonly #ready = new TransientSet<FollowerFeed>()
-  readonly #moved = new TransientSet<FollowerFeed>()
+  readonly #offsetUpdates = new TransientSet<FollowerFeed>()
   readonly #limits: FeedLimits
-  readonly #reads: ReadTurns
+  readonly #reads: ReadScheduler
   #outbox = emptyOutbox()
   #unacknowledgedBytes = 0
   #isScheduled = false
   #isBlocked = false
-  /** The follower has sent a ping, and expects any message. */
-  #isAsked = false
+  /** The follower sent a ping. Any frame serves as the response. */
+  #isPingPending = false
   #isClosed = false
-  #movedTimer: Timer | undefined
+  #lingerTimer: Timer | undefined
   readonly #feedEvents: FeedEvents = {
-    ready: (feed) => this.#becameReady(feed),
-    offsetsMoved: (feed) => this.#offsetsMoved(feed),
-    over: (feed, error) => this.#over(feed, error),
+    ready: (feed) => this.#markReady(feed),
+    onOffsetsChanged: (feed) => this.#onOffsetsChanged(feed),
+    onClose: (feed, error) => this.#closeFeed(feed, error),
   }
 
   constructor(options: ServingStreamOptions) {
     this.#options = options
-    this.#limits = new FeedLimits(options.throttle, (feed) => this.#becameReady(feed))
-    this.#reads = new ReadTurns(readsMax, options.clock, (feed) => this.#becameReady(feed))
+    this.#limits = new FeedLimits(options.throttle, (feed) => this.#markReady(feed))
+    this.#reads = new ReadScheduler(maxReads, options.clock, (feed) => this.#markReady(feed))
     options.stream.handle({
       message: (message) => this.#receive(message as FollowerFrame),
       drain: () => {
@@ -93,20 +93,20 @@ export class ServingStream {
     this.#options.stream.reset()
   }
 
-  /** After a change of the metadata: answers early subscriptions. */
-  retryEarly(): void {
-    const early = [...this.#early.values()]
-    this.#early.clear()
-    for (const subscription of early) this.#subscribe(subscription)
+  /** Retries deferred subscriptions after a metadata change. */
+  retryDeferred(): void {
+    const deferred = [...this.#deferred.values()]
+    this.#deferred.clear()
+    for (const subscription of deferred) this.#subscribe(subscription)
   }
 
   #receive(frame: FollowerFrame): void {
     if (this.#isClosed) return
-    if (this.#peer === undefined && !this.#greet(frame.hello)) return
+    if (this.#peer === undefined && !this.#handshake(frame.hello)) return
     const { cancelled, subscriptions, acknowledgements, credits } = frame
-    const said = [cancelled, subscriptions, acknowledgements, credits]
-    if (said.every(({ length }) => length === 0)) {
-      this.#isAsked = true
+    const sections = [cancelled, subscriptions, acknowledgements, credits]
+    if (sections.every(({ length }) => length === 0)) {
+      this.#isPingPending = true
       this.#schedule()
     }
     for (const id of cancelled) this.#cancel(id)
@@ -117,75 +117,79 @@ export class ServingStream {
     }
   }
 
-  #greet(hello: Greeting | undefined): boolean {
-    const { self, stream, onGreeted, onViolation } = this.#options
+  #handshake(hello: Handshake | undefined): boolean {
+    const { self, stream, onHandshake, onViolation } = this.#options
     const { clusterId, nodeId, brokerEpoch, incarnationId } = self()
-    const isMeant = hello?.clusterId === clusterId && hello.expectedNodeId === nodeId
-    if (hello === undefined || !isMeant) {
-      onViolation(`A stream of replication that is meant for node ${hello?.expectedNodeId}`)
+    const isForThisNode = hello?.clusterId === clusterId && hello.expectedNodeId === nodeId
+    if (hello === undefined || !isForThisNode) {
+      onViolation(
+        `Replication handshake targets node ${hello?.expectedNodeId} of cluster ${hello?.clusterId}, expected node ${nodeId} of cluster ${clusterId}`,
+      )
       stream.reset()
       return false
     }
     this.#peer = hello
-    onGreeted(this)
-    const greeting = { clusterId, nodeId, brokerEpoch, incarnationId }
-    stream.send({ hello: { ...greeting, expectedNodeId: hello.nodeId }, ...emptyFrame })
+    onHandshake(this)
+    const identity = { clusterId, nodeId, brokerEpoch, incarnationId }
+    stream.send({ hello: { ...identity, expectedNodeId: hello.nodeId }, ...emptyFrame })
     return true
   }
 
   #subscribe(subscription: Subscription): void {
-    const { nodeId, brokerEpoch } = this.#peer as Greeting
+    const { nodeId, brokerEpoch } = this.#peer as Handshake
     const { id, topicId, partition } = subscription
     const leading = this.#options.replicas.leading(topicId, partition)
-    const answer = leading?.subscribe({ ...subscription, nodeId, brokerEpoch })
-    if (leading === undefined || answer === undefined || answer.kind === 'early') {
-      this.#early.set(id, subscription)
+    const response = leading?.subscribe({ ...subscription, nodeId, brokerEpoch })
+    if (leading === undefined || response === undefined || response.kind === 'early') {
+      this.#deferred.set(id, subscription)
       return
     }
     const { logStartOffset, highWatermark } = leading.core
-    if (answer.kind === 'refused') {
-      this.#outbox.refused.push({ id, errorCode: answer.error.code, logStartOffset })
-    } else if (answer.kind === 'diverging') {
-      const { epoch, endOffset } = answer
+    if (response.kind === 'rejected') {
+      this.#outbox.refused.push({ id, errorCode: response.error.code, logStartOffset })
+    } else if (response.kind === 'diverging') {
+      const { epoch, endOffset } = response
       this.#outbox.diverging.push({ id, epoch, endOffset })
     } else {
-      const { progress } = answer
+      const { progress } = response
       const nextOffset = subscription.logEndOffset
       const feed = new FollowerFeed({ id, leading, progress, nextOffset, events: this.#feedEvents })
       this.#feeds.set(id, feed)
-      leading.feed(feed)
+      leading.addFeed(feed)
       this.#outbox.accepted.push({ id, logStartOffset, highWatermark })
-      feed.appended()
+      feed.onAppend()
     }
     this.#schedule()
   }
 
-  /** False when the follower claims more than it can have. Its stream is closed then. */
+  /** Closes the stream and returns false if the offset is beyond the leader's log end. */
   #acknowledge(acknowledgement: Acknowledgement): boolean {
     const feed = this.#feeds.get(acknowledgement.id)
     if (feed === undefined) return true
     if (acknowledgement.logEndOffset > feed.leading.core.logEndOffset) {
-      this.#options.onViolation(`Node ${this.nodeId} acknowledges what was never appended`)
+      this.#options.onViolation(
+        `Node ${this.nodeId} acknowledged offset ${acknowledgement.logEndOffset}, beyond the log end offset ${feed.leading.core.logEndOffset}`,
+      )
       this.reset()
       return false
     }
-    const isFull = this.#unacknowledgedBytes >= unacknowledgedBytesMax
+    const isFull = this.#unacknowledgedBytes >= maxUnacknowledgedBytes
     const before = feed.unacknowledgedBytes
-    feed.acknowledged(acknowledgement)
+    feed.onAcknowledgement(acknowledgement)
     this.#unacknowledgedBytes -= before - feed.unacknowledgedBytes
-    if (isFull && this.#unacknowledgedBytes < unacknowledgedBytesMax) this.#schedule()
+    if (isFull && this.#unacknowledgedBytes < maxUnacknowledgedBytes) this.#schedule()
     return true
   }
 
   #credit({ id, bytes }: Credit): void {
     const feed = this.#feeds.get(id)
-    if (feed === undefined && !this.#early.has(id)) return
-    this.#limits.credit(id, bytes)
-    if (feed !== undefined) this.#becameReady(feed)
+    if (feed === undefined && !this.#deferred.has(id)) return
+    this.#limits.setCredit(id, bytes)
+    if (feed !== undefined) this.#markReady(feed)
   }
 
   #cancel(id: number): void {
-    this.#early.delete(id)
+    this.#deferred.delete(id)
     this.#limits.drop(id)
     const feed = this.#feeds.get(id)
     if (feed !== undefined) this.#drop(feed)
@@ -194,36 +198,37 @@ export class ServingStream {
   #drop(feed: FollowerFeed): void {
     this.#feeds.delete(feed.id)
     this.#ready.delete(feed)
-    this.#moved.delete(feed)
+    this.#offsetUpdates.delete(feed)
     this.#limits.drop(feed.id, feed)
     this.#reads.drop(feed)
     this.#unacknowledgedBytes -= feed.unacknowledgedBytes
-    feed.leading.unfeed(feed, feed.progress)
+    feed.leading.removeFeed(feed, feed.progress)
   }
 
-  #becameReady(feed: FollowerFeed): void {
-    // Also when a read ends after the subscription.
+  #markReady(feed: FollowerFeed): void {
+    // A read can complete after its subscription has closed.
     if (this.#isClosed || this.#feeds.get(feed.id) !== feed) return
     this.#ready.add(feed)
     this.#schedule()
   }
 
-  #offsetsMoved(feed: FollowerFeed): void {
+  #onOffsetsChanged(feed: FollowerFeed): void {
     if (this.#isClosed) return
-    this.#moved.add(feed)
-    this.#movedTimer ??= this.#options.clock.setTimer(watermarkMs, () => {
-      this.#movedTimer = undefined
-      for (const each of this.#moved) this.#ready.add(each)
-      this.#moved.clear()
+    this.#offsetUpdates.add(feed)
+    this.#lingerTimer ??= this.#options.clock.setTimer(watermarkLingerMs, () => {
+      this.#lingerTimer = undefined
+      for (const updated of this.#offsetUpdates) this.#ready.add(updated)
+      this.#offsetUpdates.clear()
       this.#flush()
     })
   }
 
-  #over(feed: FollowerFeed, error: KafkaError | undefined): void {
+  #closeFeed(feed: FollowerFeed, error: KafkaError | undefined): void {
     if (this.#feeds.get(feed.id) !== feed) return
     this.#drop(feed)
     if (error === undefined) return
-    // The start from the log, not from the core: that hears of it only when it is durable, and the log serves nothing below it before.
+    // Use the log's start offset. The state machine sees a new one only once it is durable, but the
+    // log stops serving lower offsets immediately.
     const { logStartOffset } = feed.leading.log
     this.#outbox.refused.push({ id: feed.id, errorCode: error.code, logStartOffset })
     this.#schedule()
@@ -232,7 +237,7 @@ export class ServingStream {
   #schedule(): void {
     if (this.#isScheduled || this.#isBlocked || this.#isClosed) return
     this.#isScheduled = true
-    this.#options.clock.afterTurn(() => {
+    this.#options.clock.setImmediate(() => {
       this.#isScheduled = false
       this.#flush()
     })
@@ -243,8 +248,8 @@ export class ServingStream {
     const { batches, bytes } = this.#takeBatches()
     const { accepted, diverging, refused } = this.#outbox
     const isEmpty = accepted.length + diverging.length + refused.length + batches.length === 0
-    if (isEmpty && !this.#isAsked) return
-    this.#isAsked = false
+    if (isEmpty && !this.#isPingPending) return
+    this.#isPingPending = false
     this.#outbox = emptyOutbox()
     if (bytes > 2 * frameBytes) this.#options.stream.send({ ...emptyFrame, nextFrameBytes: bytes })
     this.#isBlocked = !this.#options.stream.send({ accepted, diverging, refused, batches })
@@ -255,41 +260,41 @@ export class ServingStream {
     const batches: OutgoingBatches[] = []
     let bytes = 0
     for (const feed of this.#ready) {
-      if (bytes >= frameBytes || this.#unacknowledgedBytes >= unacknowledgedBytesMax) break
+      if (bytes >= frameBytes || this.#unacknowledgedBytes >= maxUnacknowledgedBytes) break
       this.#ready.delete(feed)
-      const mayTake = this.#reads.admits(feed)
-      const taken = feed.take(mayTake ? this.#limits.allowed(feed, frameBytes - bytes) : 0)
+      const mayTake = this.#reads.tryAcquire(feed)
+      const message = feed.take(mayTake ? this.#limits.allowedBytes(feed, frameBytes - bytes) : 0)
       const before = bytes
-      for (const buffer of taken?.records ?? []) bytes += buffer.length
-      this.#reads.took(feed, bytes - before)
-      this.#limits.sent(feed, bytes - before)
-      if (taken === undefined) continue
-      this.#moved.delete(feed)
-      batches.push(taken)
+      for (const buffer of message?.records ?? []) bytes += buffer.length
+      this.#reads.maybeRelease(feed, bytes - before)
+      this.#limits.onSent(feed, bytes - before)
+      if (message === undefined) continue
+      this.#offsetUpdates.delete(feed)
+      batches.push(message)
       this.#unacknowledgedBytes += bytes - before
       if (bytes > before && feed.hasMore) this.#ready.add(feed)
     }
-    if (batches.length > 0) this.#addMoved(batches)
+    if (batches.length > 0) this.#addOffsetUpdates(batches)
     return { batches, bytes }
   }
 
-  /** What a message of its own would be sent for in a moment. */
-  #addMoved(batches: OutgoingBatches[]): void {
-    for (const feed of this.#moved) {
+  /** Piggybacks pending offset updates that would otherwise need their own frame. */
+  #addOffsetUpdates(batches: OutgoingBatches[]): void {
+    for (const feed of this.#offsetUpdates) {
       const offsets = feed.take(0)
       if (offsets !== undefined) batches.push(offsets)
     }
-    this.#moved.clear()
+    this.#offsetUpdates.clear()
   }
 
   #close(): void {
     this.#isClosed = true
-    this.#movedTimer?.cancel()
-    this.#early.clear()
+    this.#lingerTimer?.cancel()
+    this.#deferred.clear()
     const feeds = [...this.#feeds.values()]
     for (const feed of feeds) this.#drop(feed)
-    this.#options.clock.setTimer(absenceMs, () => {
-      for (const { leading, progress } of feeds) leading.missing(progress)
+    this.#options.clock.setTimer(reconnectGraceMs, () => {
+      for (const { leading, progress } of feeds) leading.onFollowerDisconnected(progress)
     })
     this.#options.onClosed(this)
   }

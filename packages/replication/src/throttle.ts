@@ -1,29 +1,29 @@
-/** A quota that several replicas share. Each is granted a part in turn. */
+/** A quota shared by several replicas and granted in FIFO order. */
 import type { Clock, Timer } from '@naru/base'
 import { ByteQuota } from './byte-quota.ts'
 
-/** Least size of a grant. */
-const grantBytesMin = 1 << 20
+/** The grant size at low rates, subject to the available tokens. */
+const minGrantBytes = 1 << 20
 /** Largest grant. At high rates a small grant would be used up before the next one arrives. */
-const grantBytesMax = 16 << 20
+const maxGrantBytes = 16 << 20
 
-export interface Waiting {
-  /** So much may pass; `settle` follows. */
+export interface ThrottleWaiter {
+  /** Grants `bytes` of quota. The waiter must call `settle` afterwards. */
   granted(bytes: number): void
 }
 
 export class Throttle {
   readonly #clock: Clock
   readonly #quota = new ByteQuota()
-  /** First come, first served. */
-  readonly #queue = new Set<Waiting>()
+  /** In FIFO order. */
+  readonly #queue = new Set<ThrottleWaiter>()
   #timer: Timer | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Bytes a second; infinite without a limit. */
+  /** Bytes per second, or Infinity if unlimited. */
   setRate(rate: number): void {
     this.#quota.setRate(rate, this.#clock.monotonic())
     this.#timer?.cancel()
@@ -31,20 +31,20 @@ export class Throttle {
     this.#serve()
   }
 
-  /** Grants a part of the quota, now or after those that have asked before. */
-  ask(who: Waiting): void {
-    this.#queue.add(who)
+  /** Queues a waiter for a grant, which may happen synchronously. */
+  request(waiter: ThrottleWaiter): void {
+    this.#queue.add(waiter)
     this.#serve()
   }
 
-  withdraw(who: Waiting): void {
-    this.#queue.delete(who)
+  cancel(waiter: ThrottleWaiter): void {
+    this.#queue.delete(waiter)
   }
 
-  /** `passed` of the `granted` bytes were used, or more for a large batch. */
-  settle(granted: number, passed: number): void {
-    this.#quota.spend(passed - granted, this.#clock.monotonic())
-    if (passed < granted) this.#serve()
+  /** Reconciles a grant with the bytes actually used, which a large batch may exceed. */
+  settle(granted: number, used: number): void {
+    this.#quota.spend(used - granted, this.#clock.monotonic())
+    if (used < granted) this.#serve()
   }
 
   stop(): void {
@@ -54,14 +54,14 @@ export class Throttle {
 
   #serve(): void {
     const nowMs = this.#clock.monotonic()
-    for (const who of this.#queue) {
+    for (const waiter of this.#queue) {
       const available = this.#quota.available(nowMs)
       if (available === 0) break
-      this.#queue.delete(who)
-      const turnBytes = Math.max(grantBytesMin, this.#quota.turnBytes)
-      const bytes = Math.min(available, turnBytes, grantBytesMax)
+      this.#queue.delete(waiter)
+      const quantumBytes = Math.max(minGrantBytes, this.#quota.quantumBytes)
+      const bytes = Math.min(available, quantumBytes, maxGrantBytes)
       this.#quota.spend(bytes, nowMs)
-      who.granted(bytes)
+      waiter.granted(bytes)
     }
     if (this.#queue.size === 0 || this.#timer !== undefined) return
     this.#timer = this.#clock.setTimer(this.#quota.waitMs(nowMs), () => {

@@ -1,32 +1,35 @@
 import { fileURLToPath } from 'node:url'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 
-/** A message of the port to and from the bytes of the wrapper in which it travels; undefined is the end of the stream. */
+/**
+ * Encodes and decodes a frame in its protobuf envelope. An undefined frame marks the end of the
+ * stream.
+ */
 export interface Codec {
-  /** Into memory of `allocate`, if the codec takes it from outside. */
+  /** Encodes into a buffer from `allocate`, if the codec supports external allocation. */
   encode(frame: object | undefined, allocate?: (size: number) => Buffer): Buffer
-  /** Throws on bytes that are not such a message. */
+  /** Throws on malformed input. */
   decode(bytes: Buffer): object | undefined
 }
 
 export interface FrameCodecs {
   readonly path: string
-  /** From the one who opened the stream. */
+  /** Client to server. */
   readonly request: Codec
-  /** From the one who serves it. */
+  /** Server to client. */
   readonly response: Codec
 }
 
-const folder = fileURLToPath(new URL('../../../proto', import.meta.url))
+const protoDirectory = fileURLToPath(new URL('../../../proto', import.meta.url))
 const serviceName = 'naru.internal.v1.PeerService'
 
 /**
- * Readers see scalars with their defaults, lists that are empty when absent, and absent messages as undefined. Members of a oneof
- * are there when they were set.
+ * Absent scalars decode to their defaults, absent lists to empty arrays, and absent messages to
+ * undefined. Oneof fields are present only when set.
  */
 export function loadFrameCodecs(): FrameCodecs {
   const loaded = loadSync('naru/internal/v1/peer.proto', {
-    includeDirs: [folder],
+    includeDirs: [protoDirectory],
     longs: String,
     enums: String,
     defaults: true,
@@ -51,23 +54,25 @@ function codecOf(
     decode: (bytes) => {
       const { frame } = deserialize(bytes) as { frame: object | null }
       if (frame === null) return undefined
-      leaveAbsent(frame)
+      replaceNulls(frame)
       return frame
     },
   }
 }
 
-/** protobufjs gives null for a message that is not there. Assigning is much cheaper than deleting. */
-function leaveAbsent(message: object): void {
+/**
+ * protobufjs decodes an absent message as null. Assigning undefined is much cheaper than `delete`.
+ */
+function replaceNulls(message: object): void {
   const fields = message as Record<string, unknown>
   for (const name in fields) {
     const value = fields[name]
     if (value === null) fields[name] = undefined
-    else if (Array.isArray(value)) value.forEach(leaveAbsentIn)
-    else leaveAbsentIn(value)
+    else if (Array.isArray(value)) value.forEach(replaceNullsIn)
+    else replaceNullsIn(value)
   }
 }
 
-function leaveAbsentIn(value: unknown): void {
-  if (typeof value === 'object' && value !== null && !Buffer.isBuffer(value)) leaveAbsent(value)
+function replaceNullsIn(value: unknown): void {
+  if (typeof value === 'object' && value !== null && !Buffer.isBuffer(value)) replaceNulls(value)
 }

@@ -1,7 +1,7 @@
 import type { ServerHttp2Stream } from 'node:http2'
 import type { ServerInterceptingCallInterface } from '@grpc/grpc-js'
 
-/** What grpc-js knows of a call but does not expose. Only an unwrapped call has these fields. */
+/** Private call state of grpc-js. Only an unwrapped call has these fields. */
 interface CallInternals {
   readonly stream: ServerHttp2Stream
   readonly incomingEncoding: string
@@ -11,7 +11,9 @@ export function internalsOf(call: ServerInterceptingCallInterface): CallInternal
   return call as unknown as CallInternals
 }
 
-/** Ends a call with RST_STREAM. A status would queue behind the messages that are not being read. */
+/**
+ * Ends a call with RST_STREAM. A status would queue behind the messages that are not being read.
+ */
 export function resetStream(stream: ServerHttp2Stream, code: number): void {
   stream.on('error', () => {})
   stream.close(code)

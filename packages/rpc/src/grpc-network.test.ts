@@ -26,7 +26,7 @@ const until = (condition: () => boolean) =>
   vi.waitFor(() => expect(condition()).toBe(true), { timeout: 10_000, interval: 5 })
 const localhost = { host: '127.0.0.1', port: 0 }
 
-/** A port that was free a moment ago. */
+/** Returns a port that was free at the time of the call. */
 async function freePort(): Promise<number> {
   const server = net.createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -35,19 +35,22 @@ async function freePort(): Promise<number> {
   return port
 }
 
-const unused = await freePort()
+const unusedPort = await freePort()
 
 describe('gRPC', () => {
   messageNetworkContract(() => ({
     network,
     address: () => localhost,
-    nobody: () => ({ host: '127.0.0.1', port: unused }),
+    unusedAddress: () => ({ host: '127.0.0.1', port: unusedPort }),
     until,
   }))
 })
 
-/** What became of a stream. */
-function closeOf(stream: MessageStream, onMessage: () => void = () => {}): Promise<StreamClose> {
+/** Resolves with the stream's close reason. */
+function closeReason(
+  stream: MessageStream,
+  onMessage: () => void = () => {},
+): Promise<StreamClose> {
   return new Promise((resolve) => {
     stream.handle({ message: onMessage, drain() {}, close: resolve })
   })
@@ -58,10 +61,10 @@ afterEach(() => {
   for (const child of children.splice(0)) child.kill('SIGKILL')
 })
 
-/** Runs the peer of these tests; it prints one line when it is ready. */
-async function peer(...parameters: string[]): Promise<{ child: ChildProcess; line: string }> {
+/** Spawns the test peer, which prints one line when it is ready. */
+async function spawnPeer(...args: string[]): Promise<{ child: ChildProcess; line: string }> {
   const script = fileURLToPath(new URL('../../../test/support/stream-peer.ts', import.meta.url))
-  const child = spawn(process.execPath, [script, ...parameters], {
+  const child = spawn(process.execPath, [script, ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   children.push(child)
@@ -69,25 +72,25 @@ async function peer(...parameters: string[]): Promise<{ child: ChildProcess; lin
   return { child, line: String(line).trim() }
 }
 
-describe('another process', () => {
-  it('that serves a stream and is killed has refused it', async () => {
-    const { child, line } = await peer('serve')
+describe('peer process', () => {
+  it("killing the server closes the stream as 'refused'", async () => {
+    const { child, line } = await spawnPeer('serve')
     const stream = network.open({ host: '127.0.0.1', port: Number(line) }, 'peer')
-    const answered = Promise.withResolvers<void>()
-    const closed = closeOf(stream, answered.resolve)
+    const responded = Promise.withResolvers<void>()
+    const closed = closeReason(stream, responded.resolve)
     stream.send({ calls: [{ id: 1 }] })
-    await answered.promise
+    await responded.promise
     child.kill('SIGKILL')
     expect(await closed).toBe('refused')
   })
 
-  it('that is killed with bytes underway has refused it', async () => {
-    const { child, line } = await peer('serve')
+  it("killing the server with bytes in flight closes the stream as 'refused'", async () => {
+    const { child, line } = await spawnPeer('serve')
     const stream = network.open({ host: '127.0.0.1', port: Number(line) }, 'peer')
-    const answered = Promise.withResolvers<void>()
-    const closed = closeOf(stream, answered.resolve)
+    const responded = Promise.withResolvers<void>()
+    const closed = closeReason(stream, responded.resolve)
     stream.send({ calls: [{ id: 1 }] })
-    await answered.promise
+    await responded.promise
     child.kill('SIGSTOP')
     for (let id = 0; id < 40; id++) {
       stream.send({ calls: [{ id, payload: Buffer.alloc(256 << 10) }] })
@@ -96,28 +99,28 @@ describe('another process', () => {
     expect(await closed).toBe('refused')
   })
 
-  it('that opened a stream and is killed has refused it', async () => {
+  it("killing the client closes the stream as 'refused'", async () => {
     const accepted = Promise.withResolvers<void>()
     const closed = Promise.withResolvers<StreamClose>()
     const server = await network.listen(localhost, (stream) => {
-      void closeOf(stream, accepted.resolve).then(closed.resolve)
+      void closeReason(stream, accepted.resolve).then(closed.resolve)
     })
-    const { child } = await peer('open', String(server.address.port))
+    const { child } = await spawnPeer('open', String(server.address.port))
     await accepted.promise
     child.kill('SIGKILL')
     expect(await closed.promise).toBe('refused')
     await server.close()
   })
 
-  it.each(['end', 'reset'])('exits by itself after %s and the close of its server', async (how) => {
-    const { child } = await peer('leave', how)
+  it.each(['end', 'reset'])('exits cleanly after stream %s and server close', async (mode) => {
+    const { child } = await spawnPeer('leave', mode)
     const [code, signal] = child.exitCode === null ? await once(child, 'exit') : [child.exitCode]
     expect([code, signal ?? null]).toEqual([0, null])
   })
 })
 
-describe('an address', () => {
-  it('that accepts and never answers loses the stream', async () => {
+describe('connection failures', () => {
+  it("a server that accepts but never responds closes the stream as 'lost'", async () => {
     const sockets: net.Socket[] = []
     const silent = net
       .createServer((socket) => sockets.push(socket.resume()))
@@ -125,7 +128,7 @@ describe('an address', () => {
     await once(silent, 'listening')
     const { port } = silent.address() as net.AddressInfo
     const stream = network.open({ host: '127.0.0.1', port }, 'peer')
-    const closed = closeOf(stream)
+    const closed = closeReason(stream)
     let id = 0
     while (stream.send({ calls: [{ id: id++ }] }));
     expect(await closed).toBe('lost')
@@ -134,25 +137,25 @@ describe('an address', () => {
     silent.close()
   })
 
-  it('that drops every packet loses the stream, and leaves no socket', async () => {
-    // A listener that accepts nobody: when its queue is full, the kernel answers no connect.
-    const blocked = await peer('deaf')
+  it("a blackholed address closes the stream as 'lost' and leaks no socket", async () => {
+    // The listener never accepts. Once its backlog is full, the kernel drops further SYNs.
+    const blocked = await spawnPeer('no-accept')
     const port = Number(blocked.line)
     const fillers = Array.from({ length: 4 }, () => net.connect(port, '127.0.0.1'))
     for (const socket of fillers) socket.on('error', () => {})
     await once(fillers[0]!, 'connect')
-    expect(await closeOf(network.open({ host: '127.0.0.1', port }, 'peer'))).toBe('lost')
+    expect(await closeReason(network.open({ host: '127.0.0.1', port }, 'peer'))).toBe('lost')
     for (const socket of fillers) socket.destroy()
     await until(() => !process.getActiveResourcesInfo().includes('ConnectWrap'))
   })
 
-  it('that refused has no part in what is connected next', async () => {
+  it('a refused connection does not capture unrelated sockets', async () => {
     const closed = Promise.withResolvers<number>()
-    network.open({ host: '127.0.0.1', port: unused }, 'peer').handle({
+    network.open({ host: '127.0.0.1', port: unusedPort }, 'peer').handle({
       message() {},
       drain() {},
       close: () => {
-        const unrelated = net.connect(unused, '127.0.0.1')
+        const unrelated = net.connect(unusedPort, '127.0.0.1')
         closed.resolve(unrelated.listenerCount('error'))
         unrelated.on('error', () => {})
       },
@@ -161,13 +164,13 @@ describe('an address', () => {
   })
 
   it.each(['nowhere.invalid', 'nowhere.1'])(
-    'that cannot be resolved loses the stream: %s',
+    "an unresolvable host closes the stream as 'lost': %s",
     async (host) => {
-      expect(await closeOf(network.open({ host, port: 1 }, 'peer'))).toBe('lost')
+      expect(await closeReason(network.open({ host, port: 1 }, 'peer'))).toBe('lost')
     },
   )
 
-  it('that is taken is refused with its errno name', async () => {
+  it('listening on an address in use fails with EADDRINUSE', async () => {
     const server = await network.listen(localhost, () => {})
     await expect(network.listen(server.address, () => {})).rejects.toMatchObject({
       name: 'TransportError',
@@ -177,30 +180,30 @@ describe('an address', () => {
   })
 })
 
-describe('a queue', () => {
-  it('is longer where records go', async () => {
-    const server = await network.listen(localhost, (stream) => void closeOf(stream))
+describe('send queue', () => {
+  it('is larger for replication streams', async () => {
+    const server = await network.listen(localhost, (stream) => void closeReason(stream))
     const payload = Buffer.alloc(256 << 10)
-    const head = { id: 1, operation: '', logStartOffset: 0n, highWatermark: 0n }
+    const header = { id: 1, operation: '', logStartOffset: 0n, highWatermark: 0n }
     const countOf = async (service: StreamService, frame: object) => {
       const stream = network.open(server.address, service)
       const drained = Promise.withResolvers<void>()
       stream.handle({ message() {}, drain: drained.resolve, close() {} })
-      // Nothing is taken before the turn ends.
+      // No write completes within the current event-loop tick.
       let count = 1
       while (stream.send(frame)) count++
       await drained.promise
       stream.reset()
       return count
     }
-    expect(await countOf('peer', { calls: [{ ...head, payload }] })).toBe(4)
+    expect(await countOf('peer', { calls: [{ ...header, payload }] })).toBe(4)
     const topicId = String(payload)
-    expect(await countOf('replication', { subscriptions: [{ ...head, topicId }] })).toBe(16)
+    expect(await countOf('replication', { subscriptions: [{ ...header, topicId }] })).toBe(16)
     await server.close()
   })
 })
 
-it('brings every frame as it was sent, though their memory is used again', async () => {
+it('delivers every frame intact although buffers are reused', async () => {
   const sizes = [100, 70_000, 100_000, 300_000]
   const sent = Array.from({ length: 120 }, (_, id) => ({
     id,
@@ -226,23 +229,23 @@ it('brings every frame as it was sent, though their memory is used again', async
   })
   stream.send({})
   await until(() => received.length === sent.length)
-  for (const [at, { id, records }] of received.entries()) {
-    expect([id, records.equals(sent[at]?.records[0] as Buffer)]).toEqual([at, true])
+  for (const [index, { id, records }] of received.entries()) {
+    expect([id, records.equals(sent[index]?.records[0] as Buffer)]).toEqual([index, true])
   }
   stream.reset()
   await server.close()
 })
 
-describe('a server of another library', () => {
-  /** Answers each message as `answer` does. */
-  async function serve(answer: (call: ServerDuplexStream<Buffer, Buffer>, bytes: Buffer) => void) {
+describe('plain grpc-js server', () => {
+  /** Starts a server that calls `respond` for each message. */
+  async function serve(respond: (call: ServerDuplexStream<Buffer, Buffer>, bytes: Buffer) => void) {
     const server = new Server()
-    const raw = (each: Buffer) => each
-    const called = (call: ServerDuplexStream<Buffer, Buffer>) => {
-      call.on('data', (bytes: Buffer) => answer(call, bytes))
+    const raw = (value: Buffer) => value
+    const handler = (call: ServerDuplexStream<Buffer, Buffer>) => {
+      call.on('data', (bytes: Buffer) => respond(call, bytes))
       call.on('end', () => call.end())
     }
-    server.register(codecs.path, called, raw, raw, 'bidi')
+    server.register(codecs.path, handler, raw, raw, 'bidi')
     const port = await promisify(server.bindAsync.bind(server))(
       '127.0.0.1:0',
       ServerCredentials.createInsecure(),
@@ -252,62 +255,62 @@ describe('a server of another library', () => {
   const codecs = streamCodecs().peer
   const frame = { calls: [{ id: 1, payload: Buffer.alloc(100_000, 'naru') }] }
 
-  it('is understood', async () => {
+  it('exchanges frames with the client', async () => {
     const { server, address } = await serve((call, bytes) => {
       call.write(codecs.response.encode(codecs.request.decode(bytes)))
     })
     const stream = network.open(address, 'peer')
-    const answered = Promise.withResolvers<object>()
+    const responded = Promise.withResolvers<object>()
     const closed = Promise.withResolvers<StreamClose>()
-    stream.handle({ message: answered.resolve, drain() {}, close: closed.resolve })
+    stream.handle({ message: responded.resolve, drain() {}, close: closed.resolve })
     stream.send(frame)
-    expect(await answered.promise).toMatchObject(frame)
+    expect(await responded.promise).toMatchObject(frame)
     stream.end()
     await closed.promise
     server.forceShutdown()
   })
 
-  it('has reset a stream that ends with nothing but a status', async () => {
+  it("a status without an end frame closes the stream as 'lost'", async () => {
     const { server, address } = await serve((call) => {
       call.emit('error', { code: status.CANCELLED, details: 'reset' })
     })
     const stream = network.open(address, 'peer')
     stream.send(frame)
-    expect(await closeOf(stream)).toBe('lost')
+    expect(await closeReason(stream)).toBe('lost')
     server.forceShutdown()
   })
 })
 
-/** Sends bytes in the place of a frame; resolves with the status that the call ends with. */
+/** Sends raw bytes instead of a frame and resolves with the call's status code. */
 async function sendRaw(address: Address, path: string, bytes: Buffer): Promise<number> {
   const { host, port } = address
   const client = new Client(`${host}:${port}`, credentials.createInsecure())
-  const raw = (each: Buffer) => each
+  const raw = (value: Buffer) => value
   const call = client.makeBidiStreamRequest(path, raw, raw, new Metadata(), {})
   call.on('data', () => {}).on('error', () => {})
   call.write(bytes)
   const code = await new Promise<number>((resolve) => {
-    call.on('status', (each: StatusObject) => resolve(each.code))
+    call.on('status', (value: StatusObject) => resolve(value.code))
   })
   client.close()
   return code
 }
 
-describe('bytes that are no frame', () => {
-  it('cost one connection', async () => {
-    const server = await network.listen(localhost, (stream) => void closeOf(stream))
+describe('malformed frames', () => {
+  it('close only their own connection', async () => {
+    const server = await network.listen(localhost, (stream) => void closeReason(stream))
     const socket = net.connect(server.address.port, '127.0.0.1')
     socket.on('error', () => {}).resume()
     socket.end('GET / HTTP/1.1\r\n\r\n')
     await once(socket, 'close')
     const stream = network.open(server.address, 'peer')
-    const closed = closeOf(stream)
+    const closed = closeReason(stream)
     stream.end()
     expect(await closed).toBe('lost')
     await server.close()
   })
 
-  it('are refused where nobody would read them', async () => {
+  it('get UNIMPLEMENTED on an unknown method', async () => {
     const server = await network.listen(localhost, () => expect.unreachable())
     const path = '/naru.internal.v1.PeerService/Other'
     expect(await sendRaw(server.address, path, Buffer.alloc(9))).toBe(status.UNIMPLEMENTED)
@@ -319,7 +322,7 @@ describe('bytes that are no frame', () => {
     async (method) => {
       const closed = Promise.withResolvers<StreamClose>()
       const server = await network.listen(localhost, (stream) => {
-        void closeOf(stream).then(closed.resolve)
+        void closeReason(stream).then(closed.resolve)
       })
       const path = `/naru.internal.v1.${method}`
       const code = await sendRaw(server.address, path, Buffer.from([0x0a, 9, 1]))

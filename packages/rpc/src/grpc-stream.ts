@@ -1,17 +1,17 @@
 import {
+  BufferPool,
   type Clock,
   type MessageStream,
-  SpareBuffers,
   type StreamClose,
   type Timer,
 } from '@naru/base'
 import type { Codec } from './frame-codec.ts'
-import { queuedMessagesMax, type StreamLimits } from './limits.ts'
+import { maxQueuedMessages, type StreamLimits } from './limits.ts'
 
-/** How long the other side may take to take what is queued, after `end`. */
-const endMsMax = 5_000
+/** How long the peer may take to read the queued messages after `end`. */
+const endTimeoutMs = 5_000
 
-/** What is used of a call, by either side. */
+/** The subset of a call that client and server streams share. */
 interface Call {
   on(event: 'data', listener: (bytes: Buffer) => void): unknown
   write(bytes: Buffer, callback: () => void): boolean
@@ -24,30 +24,35 @@ export interface GrpcStreamOptions {
   readonly decoder: Codec
   readonly limits: StreamLimits
   readonly clock: Clock
-  /** Breaks the call off. */
+  /** Cancels the call. */
   abort(): void
-  /** The stream is over; its connection may not be yet. */
+  /** Called when the stream closes. Its connection may still be open. */
   onClose(): void
 }
 
-/** What both sides of a call have in common: a bounded queue in front of gRPC's, and one close. */
+/**
+ * One side of a bidi stream, client or server. Adds a bounded send queue and a single close event.
+ */
 export class GrpcStream implements MessageStream {
   readonly #options: GrpcStreamOptions
   #events: Parameters<MessageStream['handle']>[0] | undefined
   #queue: Buffer[] = []
-  readonly #memory: SpareBuffers
-  readonly #allocate = (size: number) => this.#memory.allocate(size)
+  readonly #bufferPool: BufferPool
+  readonly #allocate = (size: number) => this.#bufferPool.allocate(size)
   #queuedBytes = 0
   #isWriting = false
   #needsDrain = false
-  /** This side ended it: nothing more may be sent, and whatever follows is no news of the other side. */
-  #isLeaving = false
+  /**
+   * Set when this side ends or resets the stream. Sends are dropped, and a later close says nothing
+   * about the peer's state.
+   */
+  #isClosingLocally = false
   #isClosed = false
   #endTimer: Timer | undefined
 
   constructor(options: GrpcStreamOptions) {
     this.#options = options
-    this.#memory = new SpareBuffers(options.limits.spareBytesMax)
+    this.#bufferPool = new BufferPool(options.limits.maxPooledBytes)
   }
 
   handle(events: Parameters<MessageStream['handle']>[0]): void {
@@ -64,20 +69,20 @@ export class GrpcStream implements MessageStream {
       this.reset()
       return
     }
-    if (message === undefined) this.#endedByOther()
+    if (message === undefined) this.#handleRemoteEnd()
     else this.#events?.message(message)
   }
 
-  #endedByOther(): void {
+  #handleRemoteEnd(): void {
     this.#options.call.end()
     this.close('ended')
   }
 
   send(message: object): boolean {
-    if (this.#isClosed || this.#isLeaving) return false
+    if (this.#isClosed || this.#isClosingLocally) return false
     this.#enqueue(this.#options.encoder.encode(message, this.#allocate))
-    const { queuedBytesMax } = this.#options.limits
-    if (this.#queuedBytes > queuedBytesMax || this.#queue.length > queuedMessagesMax) {
+    const { maxQueuedBytes } = this.#options.limits
+    if (this.#queuedBytes > maxQueuedBytes || this.#queue.length > maxQueuedMessages) {
       this.#needsDrain = true
     }
     return !this.#needsDrain
@@ -93,40 +98,40 @@ export class GrpcStream implements MessageStream {
     if (this.#isWriting || this.#isClosed) return
     const bytes = this.#queue.shift()
     if (bytes === undefined) {
-      if (this.#isLeaving) this.#options.call.end()
+      if (this.#isClosingLocally) this.#options.call.end()
       return
     }
     this.#isWriting = true
     this.#options.call.write(bytes, () => {
       this.#isWriting = false
       this.#queuedBytes -= bytes.length
-      this.#memory.release(bytes)
+      this.#bufferPool.release(bytes)
       this.#writeNext()
-      this.#tellOfRoom()
+      this.#maybeEmitDrain()
     })
   }
 
-  #tellOfRoom(): void {
-    if (!this.#needsDrain || this.#isWriting || this.#isClosed || this.#isLeaving) return
+  #maybeEmitDrain(): void {
+    if (!this.#needsDrain || this.#isWriting || this.#isClosed || this.#isClosingLocally) return
     this.#needsDrain = false
     this.#events?.drain()
   }
 
   end(): void {
-    if (this.#isClosed || this.#isLeaving) return
-    this.#isLeaving = true
+    if (this.#isClosed || this.#isClosingLocally) return
+    this.#isClosingLocally = true
     this.#enqueue(this.#options.encoder.encode(undefined))
-    this.#endTimer = this.#options.clock.setTimer(endMsMax, () => this.reset())
+    this.#endTimer = this.#options.clock.setTimer(endTimeoutMs, () => this.reset())
   }
 
   reset(): void {
     if (this.#isClosed) return
-    this.#isLeaving = true
+    this.#isClosingLocally = true
     this.#options.abort()
     this.close('lost')
   }
 
-  /** The call is over. Only the first reason counts. */
+  /** Closes the stream. Only the first reason is reported. */
   close(reason: StreamClose): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -134,7 +139,7 @@ export class GrpcStream implements MessageStream {
     this.#queue = []
     this.#queuedBytes = 0
     this.#options.onClose()
-    // Not at once: who resets a stream is not called back inside of that.
-    queueMicrotask(() => this.#events?.close(this.#isLeaving ? 'lost' : reason))
+    // Deferred, so that the caller of `reset` is not re-entered.
+    queueMicrotask(() => this.#events?.close(this.#isClosingLocally ? 'lost' : reason))
   }
 }

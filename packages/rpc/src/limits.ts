@@ -2,24 +2,24 @@ import type { StreamService } from '@naru/base'
 import { maxBatchBytes } from '@naru/model'
 
 /** The largest message: the largest batch, plus other partitions' records and offsets. */
-export const receivedBytesMax = maxBatchBytes + (32 << 20)
+export const maxReceivedBytes = maxBatchBytes + (32 << 20)
 
-/** How long the other side may take to close the connection of a stream that is over. */
-export const lingerMsMax = 200
+/** How long the peer may take to close the connection after its stream has ended. */
+export const lingerTimeoutMs = 200
 
-/** Messages that may wait before `send` returns false. */
-export const queuedMessagesMax = 1024
+/** Messages that may be queued before `send` returns false. */
+export const maxQueuedMessages = 1024
 
 export interface StreamLimits {
-  /** Bytes that may wait before `send` returns false. */
-  readonly queuedBytesMax: number
-  /** Memory that a stream keeps for its next frames. */
-  readonly spareBytesMax: number
-  /** Bytes that the opener lets come before it has taken them. A server lets the `peer` window come on each stream. */
+  /** Bytes that may be queued before `send` returns false. */
+  readonly maxQueuedBytes: number
+  /** Capacity of the stream's encode buffer pool. */
+  readonly maxPooledBytes: number
+  /** The client's HTTP/2 receive window. Servers use the `peer` window for every stream. */
   readonly windowBytes: number
 }
 
 export const streamLimits: Readonly<Record<StreamService, StreamLimits>> = {
-  peer: { queuedBytesMax: 1 << 20, spareBytesMax: 0, windowBytes: 1 << 20 },
-  replication: { queuedBytesMax: 4 << 20, spareBytesMax: 4 << 20, windowBytes: 16 << 20 },
+  peer: { maxQueuedBytes: 1 << 20, maxPooledBytes: 0, windowBytes: 1 << 20 },
+  replication: { maxQueuedBytes: 4 << 20, maxPooledBytes: 4 << 20, windowBytes: 16 << 20 },
 }

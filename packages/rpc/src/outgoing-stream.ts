@@ -10,26 +10,26 @@ import {
 import type { Address, Clock, MessageStream, StreamService } from '@naru/base'
 import type { FrameCodecs } from './frame-codec.ts'
 import { GrpcStream } from './grpc-stream.ts'
-import { lingerMsMax, receivedBytesMax, streamLimits } from './limits.ts'
+import { lingerTimeoutMs, maxReceivedBytes, streamLimits } from './limits.ts'
 import { SocketMonitor } from './socket-monitor.ts'
 
-/** How long the other side may take to accept a stream. */
-const connectMsMax = 1_000
+/** How long the peer may take to accept a stream. */
+const connectTimeoutMs = 1_000
 
 const options: ChannelOptions = {
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_retries': 0,
-  // Else a message counts as sent before there is a connection.
+  // Otherwise a write completes before the connection is established.
   'grpc.per_rpc_retry_buffer_size': 0,
   'grpc.initial_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 500,
-  'grpc.max_receive_message_length': receivedBytesMax,
+  'grpc.max_receive_message_length': maxReceivedBytes,
   'grpc.enable_http_proxy': 0,
   'grpc.enable_channelz': 0,
   'grpc.service_config_disable_resolution': 1,
 }
 
-/** Opens a stream over a connection of its own. */
+/** Opens a stream on a dedicated connection. */
 export function openStream(
   address: Address,
   service: StreamService,
@@ -39,7 +39,7 @@ export function openStream(
   const monitor = new SocketMonitor()
   const limits = streamLimits[service]
   const { client, call } = monitor.capture(() => connect(address, codecs.path, limits.windowBytes))
-  const deadline = clock.setTimer(connectMsMax, () => stream.reset())
+  const deadline = clock.setTimer(connectTimeoutMs, () => stream.reset())
   const stream = new GrpcStream({
     call,
     encoder: codecs.request,
@@ -50,7 +50,7 @@ export function openStream(
     onClose: () => {
       deadline.cancel()
       monitor.stopCapturing()
-      const linger = clock.setTimer(lingerMsMax, () => {
+      const linger = clock.setTimer(lingerTimeoutMs, () => {
         call.cancel()
         client.close()
         monitor.destroy()
@@ -59,7 +59,7 @@ export function openStream(
     },
   })
   call.on('metadata', () => deadline.cancel())
-  // The status that follows says the same.
+  // The `status` event that follows carries the same error.
   call.on('error', () => {})
   call.on('status', ({ code }: StatusObject) => {
     stream.close(code === statusCodes.UNAVAILABLE && monitor.isClosedByPeer ? 'refused' : 'lost')

@@ -7,10 +7,10 @@ import { withWindow } from './server-window.ts'
 const windowBytes = 1 << 20
 const raw = (bytes: Buffer) => bytes
 
-it('a client may send a whole window ahead, on a stream and on its connection', async () => {
+it('raises both the stream and the connection flow-control window', async () => {
   const server = new Server({ interceptors: [withWindow(windowBytes)] })
-  const answer = (_: unknown, respond: sendUnaryData<Buffer>) => respond(null, Buffer.alloc(0))
-  server.register('/s/Answer', answer, raw, raw, 'unary')
+  const handler = (_: unknown, respond: sendUnaryData<Buffer>) => respond(null, Buffer.alloc(0))
+  server.register('/s/Ping', handler, raw, raw, 'unary')
   const port = await new Promise<number>((resolve, reject) => {
     server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
       error === null ? resolve(bound) : reject(error),
@@ -18,7 +18,7 @@ it('a client may send a whole window ahead, on a stream and on its connection', 
   })
   const session = http2.connect(`http://127.0.0.1:${port}`)
   try {
-    const headers = { ':method': 'POST', ':path': '/s/Answer', 'content-type': 'application/grpc' }
+    const headers = { ':method': 'POST', ':path': '/s/Ping', 'content-type': 'application/grpc' }
     const call = session.request(headers)
     call.end(Buffer.alloc(5))
     await once(call.resume(), 'close')

@@ -18,7 +18,7 @@ import {
   TransportError,
 } from '@naru/base'
 import { GrpcStream } from './grpc-stream.ts'
-import { lingerMsMax, receivedBytesMax, streamLimits } from './limits.ts'
+import { lingerTimeoutMs, maxReceivedBytes, streamLimits } from './limits.ts'
 import { withWindow } from './server-window.ts'
 import { SocketMonitor } from './socket-monitor.ts'
 import type { StreamCodecs } from './stream-codecs.ts'
@@ -33,21 +33,26 @@ interface Connection {
   hasStream: boolean
 }
 
-/** Serves streams. It owns the sockets, since gRPC does not tell why a connection ended. */
+/**
+ * Serves inter-broker streams. Owns the sockets, because gRPC does not report why a connection
+ * closed.
+ */
 export class StreamServer implements MessageServer {
   readonly #codecs: StreamCodecs
   readonly #clock: Clock
   readonly #accept: AcceptStream
   readonly #quota: ConnectionQuota
-  readonly #listener = net.createServer({ noDelay: true }, (socket) => this.#connected(socket))
+  readonly #listener = net.createServer({ noDelay: true }, (socket) =>
+    this.#handleConnection(socket),
+  )
   readonly #grpc = new Server({
-    'grpc.max_receive_message_length': receivedBytesMax,
+    'grpc.max_receive_message_length': maxReceivedBytes,
     'grpc.max_concurrent_streams': 1,
     'grpc.enable_channelz': 0,
     interceptors: [withWindow(streamLimits.peer.windowBytes)],
   })
   readonly #injector: ConnectionInjector
-  /** By the other side's address and port. */
+  /** Keyed by remote address and port. */
   readonly #connections = new Map<string, Connection>()
   readonly #streams = new Set<GrpcStream>()
   #address: Address = { host: '', port: 0 }
@@ -61,8 +66,8 @@ export class StreamServer implements MessageServer {
     this.#injector = this.#grpc.createConnectionInjector(ServerCredentials.createInsecure())
     const raw = (bytes: Buffer) => bytes
     for (const service of ['peer', 'replication'] as const) {
-      const called = (call: Call) => this.#called(call, service)
-      this.#grpc.register(codecs[service].path, called, raw, raw, 'bidi')
+      const handler = (call: Call) => this.#handleCall(call, service)
+      this.#grpc.register(codecs[service].path, handler, raw, raw, 'bidi')
     }
   }
 
@@ -71,7 +76,7 @@ export class StreamServer implements MessageServer {
       this.#listener.once('error', (error: NodeJS.ErrnoException) => {
         const code = error.code ?? 'EIO'
         this.#grpc.forceShutdown()
-        reject(new TransportError(code, `Cannot use ${host}:${port}: ${code}`, error))
+        reject(new TransportError(code, `Socket error on ${host}:${port}: ${code}`, error))
       })
       this.#listener.listen(port, host, () => {
         this.#listener.removeAllListeners('error')
@@ -87,7 +92,7 @@ export class StreamServer implements MessageServer {
     return this.#address
   }
 
-  #connected(socket: net.Socket): void {
+  #handleConnection(socket: net.Socket): void {
     const peer = `${socket.remoteAddress}:${socket.remotePort}`
     const monitor = new SocketMonitor()
     const connection = { monitor, hasStream: false }
@@ -104,7 +109,7 @@ export class StreamServer implements MessageServer {
     this.#injector.injectConnection(socket)
   }
 
-  #called(call: Call, service: StreamService): void {
+  #handleCall(call: Call, service: StreamService): void {
     const connection = this.#connections.get(call.getPeer())
     if (connection === undefined || this.#isClosing) {
       call.emit('error', { code: status.UNAVAILABLE, details: 'stopping' })
@@ -119,12 +124,12 @@ export class StreamServer implements MessageServer {
       decoder: this.#codecs[service].request,
       limits: streamLimits[service],
       clock: this.#clock,
-      // The way of gRPC to end a call with a status. It follows what is being written.
+      // This is how grpc-js ends a call with a status. The status follows pending writes.
       abort: () => call.emit('error', { code: status.CANCELLED, details: 'reset' }),
-      // It is the opener who closes the connection.
+      // The client closes the connection.
       onClose: () => {
         this.#streams.delete(stream)
-        const linger = this.#clock.setTimer(lingerMsMax, () => monitor.destroy())
+        const linger = this.#clock.setTimer(lingerTimeoutMs, () => monitor.destroy())
         monitor.onClose(() => linger.cancel())
       },
     })
@@ -137,7 +142,7 @@ export class StreamServer implements MessageServer {
     if (this.#isClosing) return
     this.#isClosing = true
     const closed = new Promise<void>((resolve) => this.#listener.close(() => resolve()))
-    const timer = this.#clock.setTimer(lingerMsMax, () => this.#destroyAll())
+    const timer = this.#clock.setTimer(lingerTimeoutMs, () => this.#destroyAll())
     if (this.#streams.size === 0) this.#destroyAll()
     for (const stream of this.#streams) stream.reset()
     await closed

@@ -2,11 +2,11 @@ import { LogDirectoryError } from '@naru/log'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 
 /**
- * The Kafka error for a failed disk. `isLasting`: the only complete replica is damaged, so a retry will not help. Else another replica will
- * soon serve.
+ * Maps a LogDirectoryError to a Kafka error and rethrows anything else. `isPermanent` means that
+ * the last complete replica is corrupt, so no failover will help.
  */
-export function storageError(error: unknown, { isLasting = false } = {}): KafkaError {
+export function storageError(error: unknown, { isPermanent = false } = {}): KafkaError {
   if (!(error instanceof LogDirectoryError)) throw error
-  const isDamage = isLasting && error.code === 'LOG_CORRUPT'
-  return isDamage ? kafkaErrors.CORRUPT_MESSAGE : kafkaErrors.KAFKA_STORAGE_ERROR
+  const isCorrupt = isPermanent && error.code === 'LOG_CORRUPT'
+  return isCorrupt ? kafkaErrors.CORRUPT_MESSAGE : kafkaErrors.KAFKA_STORAGE_ERROR
 }

@@ -1,34 +1,34 @@
-/** The components that can be walked, by name. */
-import { walkClusterChecked } from './cluster/cluster-walk.ts'
-import { walkGroups } from './groups/group-walk.ts'
-import { walkLogFaults } from './log/log-faults-walk.ts'
-import { walkLog } from './log/log-walk.ts'
-import { walkPartition } from './partition/partition-walk.ts'
-import { walkRaft } from './raft/raft-walk.ts'
-import { walkReplication } from './replication/replication-walk.ts'
+/** The components that can be simulated, by name. */
+import { simulateCluster } from './cluster/cluster-simulation.ts'
+import { simulateGroups } from './groups/group-simulation.ts'
+import { simulateLogFaults } from './log/log-faults-simulation.ts'
+import { simulateLog } from './log/log-simulation.ts'
+import { simulatePartition } from './partition/partition-simulation.ts'
+import { simulateRaft } from './raft/raft-simulation.ts'
+import { simulateReplication } from './replication/replication-simulation.ts'
 
-/** The result of a successful walk. Walks with the same trace were identical. */
-export interface WalkSummary {
+/** The result of a successful run. Runs with the same trace hash were identical. */
+export interface SimulationSummary {
   readonly trace: string
   readonly virtualMs: number
 }
 
-/** Runs one random walk from a seed. Rejects when a promise was broken. The same seed gives the same walk. */
-export type Walk = (seed: number) => Promise<WalkSummary | undefined>
+/** Runs one deterministic simulation from a seed. Rejects on an invariant violation. */
+export type Simulation = (seed: number) => Promise<SimulationSummary | undefined>
 
-function silent(walk: (seed: number) => Promise<void>): Walk {
+function withoutSummary(simulation: (seed: number) => Promise<void>): Simulation {
   return async (seed) => {
-    await walk(seed)
+    await simulation(seed)
     return undefined
   }
 }
 
-export const components: ReadonlyMap<string, Walk> = new Map([
-  ['cluster', walkClusterChecked],
-  ['groups', walkGroups],
-  ['log', silent(walkLog)],
-  ['log-faults', silent(walkLogFaults)],
-  ['partition', silent(walkPartition)],
-  ['raft', silent(walkRaft)],
-  ['replication', walkReplication],
+export const components: ReadonlyMap<string, Simulation> = new Map([
+  ['cluster', simulateCluster],
+  ['groups', simulateGroups],
+  ['log', withoutSummary(simulateLog)],
+  ['log-faults', withoutSummary(simulateLogFaults)],
+  ['partition', withoutSummary(simulatePartition)],
+  ['raft', withoutSummary(simulateRaft)],
+  ['replication', simulateReplication],
 ])

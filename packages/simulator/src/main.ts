@@ -1,10 +1,10 @@
-/** `npm run simulate`: random walks of one component, seed after seed, until one of them breaks a promise. */
+/** `npm run simulate`: simulates one component with consecutive seeds until an invariant fails. */
 import { parseArgs } from 'node:util'
-import { components, type Walk } from './components.ts'
+import { components, type Simulation } from './components.ts'
 
 interface Options {
   readonly component: string
-  readonly walk: Walk
+  readonly simulation: Simulation
   readonly seed: number
   readonly seeds: number
   readonly seconds: number
@@ -21,37 +21,44 @@ function readOptions(): Options {
       seconds: { type: 'string', default: 'Infinity' },
     },
   })
-  const walk = components.get(values.component ?? '')
-  if (walk === undefined) throw new Error(`unknown component ${values.component ?? '(none)'}`)
+  const simulation = components.get(values.component ?? '')
+  if (simulation === undefined) throw new Error(`unknown component ${values.component ?? '(none)'}`)
   const seed = Number(values.seed)
   const seeds = Number(values.seeds)
   const seconds = Number(values.seconds)
-  if (!Number.isSafeInteger(seed) || seed < 0) throw new Error(`bad seed ${values.seed}`)
+  if (!Number.isSafeInteger(seed) || seed < 0)
+    throw new Error(`--seed must be an integer >= 0, got ${values.seed}`)
   if (!Number.isSafeInteger(seeds) || seeds < 1)
-    throw new Error(`bad number of seeds ${values.seeds}`)
-  if (!(seconds > 0)) throw new Error(`bad number of seconds ${values.seconds}`)
-  return { component: values.component as string, walk, seed, seeds, seconds }
+    throw new Error(`--seeds must be an integer >= 1, got ${values.seeds}`)
+  if (!(seconds > 0)) throw new Error(`--seconds must be > 0, got ${values.seconds}`)
+  return { component: values.component as string, simulation, seed, seeds, seconds }
 }
 
-/** Rejects after an error that no promise of the walk has caught. */
-function failureOutside(): Promise<never> {
+/** Rejects on an uncaught exception or unhandled rejection. */
+function rejectOnUncaughtError(): Promise<never> {
   return new Promise((_, reject) => {
     process.on('uncaughtException', reject)
     process.on('unhandledRejection', reject)
   })
 }
 
-async function simulate({ component, walk, seed: first, seeds, seconds }: Options): Promise<void> {
-  const within = seconds === Infinity ? '' : `, at most ${seconds} s`
-  print(`component ${component}, seeds ${first} to ${first + seeds - 1}${within}`)
+async function simulate({
+  component,
+  simulation,
+  seed: first,
+  seeds,
+  seconds,
+}: Options): Promise<void> {
+  const timeLimit = seconds === Infinity ? '' : `, at most ${seconds} s`
+  print(`component ${component}, seeds ${first} to ${first + seeds - 1}${timeLimit}`)
   const startedMs = performance.now()
   const elapsed = () => (performance.now() - startedMs) / 1_000
-  const outside = failureOutside()
+  const uncaughtError = rejectOnUncaughtError()
   let seed = first
   let virtualMs = 0
   for (; seed < first + seeds && elapsed() < seconds; seed++) {
     try {
-      const summary = await Promise.race([walk(seed), outside])
+      const summary = await Promise.race([simulation(seed), uncaughtError])
       virtualMs += summary?.virtualMs ?? 0
       if (seeds === 1 && summary !== undefined) print(`trace ${summary.trace}`)
     } catch (error) {
@@ -60,13 +67,15 @@ async function simulate({ component, walk, seed: first, seeds, seconds }: Option
       process.exit(1)
     }
   }
-  const walks = seed - first
-  const rate = `${(walks / elapsed()).toFixed(1)} a second`
-  print(`${walks} walks in ${elapsed().toFixed(1)} s, ${rate}${pace(virtualMs)}: no violation`)
+  const runs = seed - first
+  const rate = `${(runs / elapsed()).toFixed(1)} runs/s`
+  print(
+    `${runs} runs in ${elapsed().toFixed(1)} s, ${rate}${formatSpeedup(virtualMs)}: no violation`,
+  )
 }
 
-/** Virtual time, and its ratio to real time. */
-function pace(virtualMs: number): string {
+/** Formats the virtual time and its ratio to CPU time. */
+function formatSpeedup(virtualMs: number): string {
   if (virtualMs === 0) return ''
   const { user, system } = process.cpuUsage()
   const ratio = virtualMs / ((user + system) / 1_000)

@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- Kafka's command-line tools, as a judge of what the broker answers. -->
+  <!-- Kafka's command-line tools, used as reference clients in compatibility tests. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>naru</groupId>
   <artifactId>kafka-tools</artifactId>

@@ -1,27 +1,27 @@
-/** What must not be in a history, whatever was broken meanwhile (the names are Jepsen's where it has one). */
-const historyErrors = {
-  lost: 'acknowledged, and not where it was acknowledged',
-  unseen: 'there, and not shown to somebody who reads although all is well again',
-  duplicate: 'written once by an idempotent producer, and there twice',
-  reordered: 'before what was written before it',
-  refused: 'there, and its producer was told that it is not',
-  unsent: 'there, and nobody wrote it',
-  changed: 'another record than was read there before',
-  'beyond-high-watermark': 'read before it was committed',
-  'non-monotonic': 'given to a reader who was further already',
-  skipped: 'passed over by a reader',
-  repeated: 'read again by a group that had committed it before',
-  shared: 'read by two members of a group who both go on',
-  'set-back': 'committed by a group that had committed a later one',
-  abandoned: 'read by no member of a group for long, while others read on',
+/** Anomalies that no fault may cause. The names follow Jepsen's where one exists. */
+const anomalies = {
+  lost: 'an acknowledged record is missing from its offset',
+  unseen: 'a stored record was not delivered to a consumer after the cluster healed',
+  duplicate: 'a record from an idempotent producer is stored twice',
+  reordered: 'a record is stored before one that was produced earlier',
+  rejected: 'a record is stored although its produce request was rejected',
+  unsent: 'a stored record was never produced',
+  changed: 'two reads of one offset returned different records',
+  'beyond-high-watermark': 'a record was consumed before it was committed',
+  'non-monotonic': 'a consumer received a record below its position',
+  skipped: 'a consumer skipped a record',
+  repeated: 'a group consumed a record below its committed offset',
+  shared: 'two members of a group kept consuming the same partition',
+  'commit-regression': 'the committed offset of a group decreased',
+  abandoned: 'a group stopped consuming a partition while other consumers made progress',
 } as const
 
-export type HistoryError = keyof typeof historyErrors
+export type Anomaly = keyof typeof anomalies
 
 export interface Finding {
-  readonly error: HistoryError
+  readonly error: Anomaly
   readonly partition: number
   readonly offset: number
-  /** Which record, and who wrote or read it. */
+  /** Identifies the record and its producer or consumer. */
   readonly detail: string
 }

@@ -1,9 +1,9 @@
-/** How the members of a group have read one partition, one after the other or, for a while, beside each other. */
-import type { Finding, HistoryError } from './finding.ts'
+/** Checks how the successive, and briefly overlapping, owners of a partition consumed it. */
+import type { Anomaly, Finding } from './finding.ts'
 import type { Assign, Commit, Committed } from './history.ts'
 
-/** Records that a member was given at once. */
-export interface ReadRun {
+/** Contiguous offsets that a member received in one poll. */
+export interface ReadRange {
   readonly kind: 'read'
   readonly client: string
   readonly partition: number
@@ -12,147 +12,165 @@ export interface ReadRun {
   readonly atMs: number
 }
 
-/** What is known of the log, whoever reads it. */
-export interface KnownLog {
-  /** Behind all that is there. */
+/** The log as observed by all clients. */
+export interface ObservedLog {
+  /** The log end offset. */
   readonly end: number
-  /** When somebody was given something who is in no group. */
+  /** The times at which standalone consumers received records. */
   readonly readMs: readonly number[]
 }
 
-/** A member to whom the partition was given, and who has not said that it was taken away. */
-interface Holder {
+/** A member that was assigned the partition and has not reported its revocation. */
+interface Owner {
   sinceMs: number
-  /** Where it may begin, or go back to: what the group had committed when it came, or what it has committed itself. */
+  /**
+   * The lowest offset that the member may read: the committed offset at the time of assignment, or
+   * the member's own latest commit.
+   */
   from: number
-  /** What it wants next; undefined while it has read nothing. */
+  /** The member's position; undefined before its first read. */
   next: number | undefined
   isNew: boolean
   readMs: number
-  /** How long it has gone on although a later one reads, too. */
+  /** How long the member has kept consuming concurrently with a newer owner. */
   sharedMs: number
 }
 
 /**
- * Who has lost a partition hears of it with a heartbeat, or when its session has ended; on a busy machine, and with a coordinator that
- * dies meanwhile, that takes its time.
+ * A member learns that it lost a partition from a heartbeat or a session timeout, which can be slow
+ * on a busy machine or during coordinator failover.
  */
-const sharedMsMax = 15_000
-/** Who stood still has not gone on reading, and while nobody read there was nothing to read. */
-const pauseMsMax = 1_000
-const abandonedMsMax = 60_000
+const maxSharedMs = 15_000
+/** Caps the time counted between two reads, so that stalls and outages are excluded. */
+const maxReadGapMs = 1_000
+const maxAbandonedMs = 60_000
 
 export class GroupPartition {
   readonly #partition: number
-  readonly #holders = new Map<string, Holder>()
-  /** What was committed at a time, as far as anybody had been told: it rises, but for errors. */
-  readonly #told: { readonly endMs: number; readonly offset: number; readonly client: string }[] =
-    []
-  /** The highest that anybody has asked for. */
-  #asked = 0
-  readonly #runs: ReadRun[] = []
-  readonly #found: Finding[] = []
+  readonly #owners = new Map<string, Owner>()
+  /** Acknowledged commits in time order. Offsets increase unless there is an anomaly. */
+  readonly #commits: {
+    readonly endMs: number
+    readonly offset: number
+    readonly client: string
+  }[] = []
+  /** The highest offset in any commit request. */
+  #maxRequestedOffset = 0
+  readonly #ranges: ReadRange[] = []
+  readonly #findings: Finding[] = []
 
   constructor(partition: number) {
     this.#partition = partition
   }
 
-  assigned({ client, partitions, atMs }: Assign): void {
-    const before = this.#holders.get(client)
+  onAssign({ client, partitions, atMs }: Assign): void {
+    const previous = this.#owners.get(client)
     if (!partitions.includes(this.#partition)) {
-      this.#holders.delete(client)
+      this.#owners.delete(client)
       return
     }
-    const next = before?.next
-    // Who keeps it goes on where it was, also when it stood still while others went further.
-    const from = Math.min(this.#told.at(-1)?.offset ?? 0, next ?? Infinity)
+    const next = previous?.next
+    // A member that keeps the partition resumes from its position, even if other members advanced
+    // while it was stalled.
+    const from = Math.min(this.#commits.at(-1)?.offset ?? 0, next ?? Infinity)
     const member = { sinceMs: atMs, from, next, isNew: true, readMs: atMs, sharedMs: 0 }
-    this.#holders.set(client, member)
+    this.#owners.set(client, member)
   }
 
-  take(event: ReadRun | Commit | Committed): void {
-    if (event.kind === 'commit') this.#asked = Math.max(this.#asked, event.offset)
-    else if (event.kind === 'committed') this.#committed(event)
-    else this.#read(event)
+  add(event: ReadRange | Commit | Committed): void {
+    if (event.kind === 'commit')
+      this.#maxRequestedOffset = Math.max(this.#maxRequestedOffset, event.offset)
+    else if (event.kind === 'committed') this.#onCommitted(event)
+    else this.#onRead(event)
   }
 
-  findings({ end, readMs }: KnownLog, isHealed: boolean): Finding[] {
+  findings({ end, readMs }: ObservedLog, isHealed: boolean): Finding[] {
     if (isHealed) this.#findUnseen(end)
     this.#findAbandoned(readMs)
-    return this.#found
+    return this.#findings
   }
 
-  #committed({ client, offset, beginMs, endMs }: Committed): void {
-    const before = this.#told.findLast((told) => told.endMs < beginMs)
-    const isSetBack = before !== undefined && offset < before.offset
-    if (isSetBack) {
-      const detail = `${client} at ${endMs}, after ${before.offset} by ${before.client}`
-      this.#find('set-back', offset, detail)
+  #onCommitted({ client, offset, beginMs, endMs }: Committed): void {
+    const previous = this.#commits.findLast((commit) => commit.endMs < beginMs)
+    const isRegression = previous !== undefined && offset < previous.offset
+    if (isRegression) {
+      const detail = `${client} at ${endMs}, after ${previous.offset} by ${previous.client}`
+      this.#report('commit-regression', offset, detail)
     }
-    const highest = this.#told.at(-1)?.offset ?? -1
-    // What follows is found once, not with each commit.
-    if (isSetBack || offset > highest) this.#told.push({ endMs, offset, client })
-    const member = this.#holders.get(client)
+    const highest = this.#commits.at(-1)?.offset ?? -1
+    // Record the regression so that it is not reported again for each later commit.
+    if (isRegression || offset > highest) this.#commits.push({ endMs, offset, client })
+    const member = this.#owners.get(client)
     if (member !== undefined) member.from = Math.max(member.from, offset)
   }
 
-  #read(run: ReadRun): void {
-    this.#runs.push(run)
-    const { client, from, to, atMs } = run
-    const member = this.#holders.get(client)
-    // It was given this before the partition was taken away.
+  #onRead(range: ReadRange): void {
+    this.#ranges.push(range)
+    const { client, from, to, atMs } = range
+    const member = this.#owners.get(client)
+    // The records were fetched before the partition was revoked.
     if (member === undefined) return
-    if (member.isNew || from !== member.next) this.#begun(member, run)
-    this.#findShared(member, run)
+    if (member.isNew || from !== member.next) this.#checkStartOffset(member, range)
+    this.#findShared(member, range)
     Object.assign(member, { next: to, isNew: false, readMs: atMs })
   }
 
-  /** A member reads from an offset on that does not follow from what it has read. */
-  #begun({ from: lowest, next = 0, isNew, sinceMs }: Holder, { client, from }: ReadRun): void {
-    const highest = isNew ? Math.max(this.#asked, next) : next
-    const detail = `${client}, which began at ${sinceMs}`
-    if (from < lowest) this.#find('repeated', from, `${detail}, after a commit of ${lowest}`)
-    if (from > highest) this.#find('skipped', highest, `${detail} and went on at ${from}`)
+  /** Validates a member's first read, or a read that does not start at its position. */
+  #checkStartOffset(
+    { from: lowest, next = 0, isNew, sinceMs }: Owner,
+    { client, from }: ReadRange,
+  ): void {
+    const highest = isNew ? Math.max(this.#maxRequestedOffset, next) : next
+    const detail = `${client}, assigned at ${sinceMs}`
+    if (from < lowest) this.#report('repeated', from, `${detail}, after a commit of ${lowest}`)
+    if (from > highest) this.#report('skipped', highest, `${detail}, resumed at offset ${from}`)
   }
 
-  #findShared(member: Holder, { client, from, atMs }: ReadRun): void {
-    const later = [...this.#holders].find(
+  #findShared(member: Owner, { client, from, atMs }: ReadRange): void {
+    const newerOwner = [...this.#owners].find(
       ([, other]) => other.sinceMs > member.sinceMs && !other.isNew,
     )
-    if (later === undefined) return
-    const isFound = member.sharedMs > sharedMsMax
-    member.sharedMs += Math.min(atMs - member.readMs, pauseMsMax)
-    if (isFound || member.sharedMs <= sharedMsMax) return
-    this.#find('shared', from, `${client}, though ${later[0]} has it since ${later[1].sinceMs}`)
+    if (newerOwner === undefined) return
+    const isReported = member.sharedMs > maxSharedMs
+    member.sharedMs += Math.min(atMs - member.readMs, maxReadGapMs)
+    if (isReported || member.sharedMs <= maxSharedMs) return
+    this.#report(
+      'shared',
+      from,
+      `${client}, although ${newerOwner[0]} has owned the partition since ${newerOwner[1].sinceMs}`,
+    )
   }
 
   #findUnseen(end: number): void {
     let next = 0
-    for (const { from, to } of this.#runs.toSorted((a, b) => a.from - b.from)) {
-      if (from > next) this.#find('unseen', next, `by any member, up to ${from}`)
+    for (const { from, to } of this.#ranges.toSorted((a, b) => a.from - b.from)) {
+      if (from > next) this.#report('unseen', next, `by any member, up to ${from}`)
       next = Math.max(next, to)
     }
-    if (next < end) this.#find('unseen', next, `by any member, up to ${end}`)
+    if (next < end) this.#report('unseen', next, `by any member, up to ${end}`)
   }
 
-  /** A rebalance has to end. `othersMs`: when there was something to read; while all brokers were down, no time passed for a group. */
-  #findAbandoned(othersMs: readonly number[]): void {
+  /**
+   * Checks that rebalances terminate. Time only counts while standalone consumers make progress,
+   * which excludes cluster outages.
+   */
+  #findAbandoned(standaloneReadMs: readonly number[]): void {
     let next = 0
     let sinceMs = 0
     let unreadMs = 0
-    for (const [index, ms] of othersMs.entries()) {
-      const before = next
-      while ((this.#runs[next]?.atMs ?? Infinity) <= ms) next++
-      const isFound = unreadMs > abandonedMsMax
-      unreadMs += Math.min(ms - (othersMs[index - 1] ?? ms), pauseMsMax)
-      if (next > before || next === 0) [sinceMs, unreadMs] = [ms, 0]
-      if (isFound || unreadMs <= abandonedMsMax) continue
-      const { client, to } = this.#runs[next - 1] as ReadRun
-      this.#find('abandoned', to, `by ${client}, and nobody else since ${sinceMs}`)
+    for (const [index, ms] of standaloneReadMs.entries()) {
+      const previous = next
+      while ((this.#ranges[next]?.atMs ?? Infinity) <= ms) next++
+      const isReported = unreadMs > maxAbandonedMs
+      unreadMs += Math.min(ms - (standaloneReadMs[index - 1] ?? ms), maxReadGapMs)
+      if (next > previous || next === 0) [sinceMs, unreadMs] = [ms, 0]
+      if (isReported || unreadMs <= maxAbandonedMs) continue
+      const { client, to } = this.#ranges[next - 1] as ReadRange
+      this.#report('abandoned', to, `by ${client}, and not consumed since ${sinceMs}`)
     }
   }
 
-  #find(error: HistoryError, offset: number, detail: string): void {
-    this.#found.push({ error, partition: this.#partition, offset, detail })
+  #report(error: Anomaly, offset: number, detail: string): void {
+    this.#findings.push({ error, partition: this.#partition, offset, detail })
   }
 }

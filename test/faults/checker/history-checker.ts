@@ -1,4 +1,4 @@
-/** Looks for errors in a history. Takes it line by line: a long one does not fit into memory. */
+/** Finds anomalies in a history, incrementally because a long one does not fit in memory. */
 import type { Finding } from './finding.ts'
 import { GroupChecker, type GroupLine } from './group-checker.ts'
 import type { HistoryLine } from './history.ts'
@@ -12,14 +12,15 @@ export class HistoryChecker {
   add(line: HistoryLine): void {
     switch (line.kind) {
       case 'send':
-        this.#partition(line.partition).sent(line)
+        this.#partition(line.partition).onSend(line)
         break
       case 'assign':
         if (line.group !== undefined) this.#addToGroup(line.group, line)
-        else for (const each of line.partitions) this.#partition(each).assigned(line.client)
+        else
+          for (const partition of line.partitions) this.#partition(partition).onAssign(line.client)
         break
       case 'poll':
-        this.#partition(line.partition).polled(line)
+        this.#partition(line.partition).onPoll(line)
         if (line.group !== undefined) this.#addToGroup(line.group, line)
         break
       case 'commit':
@@ -35,20 +36,20 @@ export class HistoryChecker {
     }
   }
 
-  /** All that is wrong, once the history has ended. */
+  /** Returns all anomalies. Call after the last line has been added. */
   findings(): Finding[] {
     const partitions = [...this.#partitions.values()]
-    const found = partitions.flatMap((partition) => partition.findings(this.#isHealed))
+    const findings = partitions.flatMap((partition) => partition.findings(this.#isHealed))
     const groups = [...this.#groups.values()]
     return [
-      ...found,
+      ...findings,
       ...groups.flatMap((group) => group.findings(this.#partitions, this.#isHealed)),
     ]
   }
 
   #partition(number: number): PartitionChecker {
-    const known = this.#partitions.get(number)
-    if (known !== undefined) return known
+    const existing = this.#partitions.get(number)
+    if (existing !== undefined) return existing
     const checker = new PartitionChecker(number)
     this.#partitions.set(number, checker)
     return checker

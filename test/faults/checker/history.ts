@@ -1,32 +1,32 @@
 /**
- * What clients did to a topic and were told, one JSON object a line, in the order in which it ended. All times are milliseconds since
- * 1970 of one machine's clock, all offsets are of `partition`. A record's value is `CLIENT:NUMBER`: who wrote it, and which of its
- * records in that partition it is, from 0.
+ * Client operations on one topic and their results, as JSON lines in completion order. Times are
+ * Unix milliseconds from a single clock. A record's value is `CLIENT:NUMBER`: its producer and its
+ * zero-based sequence number within the partition.
  */
 import { createReadStream } from 'node:fs'
 import { createInterface } from 'node:readline'
 
 export type HistoryLine = Send | Leave | Assign | Poll | Commit | Committed | Healed | Note
 
-/** `count` records, one after the other. */
+/** A send of `count` consecutive records. */
 export interface Send {
   readonly kind: 'send'
   readonly client: string
-  /** The client promises what it wrote once, and in the order of its numbers. */
+  /** Whether the records must be stored at most once and in sequence order. */
   readonly isIdempotent: boolean
   readonly partition: number
-  /** The number of the first one. */
+  /** The sequence number of the first record. */
   readonly first: number
   readonly count: number
   readonly beginMs: number
   readonly endMs: number
-  /** `refused`: they are surely not there. `unknown`: they may be. */
-  readonly result: 'acknowledged' | 'refused' | 'unknown'
-  /** Of the first one, where it was acknowledged; -1 when the client was not told. */
+  /** `rejected`: definitely not stored. `unknown`: possibly stored. */
+  readonly result: 'acknowledged' | 'rejected' | 'unknown'
+  /** The base offset of an acknowledged send; -1 if the response had none. */
   readonly offset?: number
 }
 
-/** The client writes no more to a partition, for reasons of its own. */
+/** The client has stopped producing to a partition. */
 export interface Leave {
   readonly kind: 'leave'
   readonly client: string
@@ -35,8 +35,8 @@ export interface Leave {
 }
 
 /**
- * From here on the client reads these partitions, each from its beginning, whatever it has read before. The member of a group reads
- * them and no others, from where the group has committed.
+ * A new assignment. A standalone consumer restarts from the beginning of each partition. A group
+ * member consumes only these partitions, from the committed offsets.
  */
 export interface Assign {
   readonly kind: 'assign'
@@ -46,20 +46,20 @@ export interface Assign {
   readonly atMs: number
 }
 
-/** What a client was given of one partition at once. */
+/** The records of one partition returned by one poll. */
 export interface Poll {
   readonly kind: 'poll'
   readonly client: string
-  /** Of which it is a member. */
+  /** Absent for a standalone consumer. */
   readonly group?: string
   readonly partition: number
   readonly endMs: number
-  /** The end of what could be read, where the client was told. */
+  /** Absent if the client does not expose the high watermark. */
   readonly highWatermark?: number
   readonly records: readonly (readonly [offset: number, value: string])[]
 }
 
-/** A member is about to ask its group to begin here the next time. */
+/** A member is about to send an offset commit. */
 export interface Commit {
   readonly kind: 'commit'
   readonly client: string
@@ -69,7 +69,7 @@ export interface Commit {
   readonly atMs: number
 }
 
-/** Where a group begins the next time, as a member was told that asked for it, or somebody who wanted to know. */
+/** A committed offset, confirmed by an OffsetCommit or OffsetFetch response. */
 export interface Committed {
   readonly kind: 'committed'
   readonly client: string
@@ -80,13 +80,13 @@ export interface Committed {
   readonly endMs: number
 }
 
-/** Nothing is broken any more, nothing is written, and whoever reads was given time to come to the end. */
+/** All faults are healed, producers have stopped, and consumers have had time to catch up. */
 export interface Healed {
   readonly kind: 'healed'
   readonly atMs: number
 }
 
-/** For people: what was done to the cluster. */
+/** A human-readable annotation, such as an injected fault. The checker ignores it. */
 export interface Note {
   readonly kind: 'note'
   readonly atMs: number

@@ -1,14 +1,15 @@
-/** `node test/faults/checker/main.ts FILE`: says what is wrong with a history, and ends with 1 when anything is. */
+/** `node test/faults/checker/main.ts FILE`: prints anomalies and exits with 1 if there are any. */
 import { readHistory } from './history.ts'
 import { HistoryChecker } from './history-checker.ts'
 
-const printedMax = 50
+const maxPrintedFindings = 50
 
 const checker = new HistoryChecker()
 for await (const line of readHistory(process.argv[2] as string)) checker.add(line)
-const found = checker.findings()
-for (const { error, partition, offset, detail } of found.slice(0, printedMax)) {
+const findings = checker.findings()
+for (const { error, partition, offset, detail } of findings.slice(0, maxPrintedFindings)) {
   console.log(`${error}: partition ${partition}, offset ${offset}: ${detail}`)
 }
-if (found.length > printedMax) console.log(`and ${found.length - printedMax} more`)
-process.exitCode = found.length > 0 ? 1 : 0
+if (findings.length > maxPrintedFindings)
+  console.log(`and ${findings.length - maxPrintedFindings} more`)
+process.exitCode = findings.length > 0 ? 1 : 0

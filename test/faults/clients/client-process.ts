@@ -1,25 +1,25 @@
-/** A client that is a process of its own, and tells line by line what it does. */
+/** A client subprocess that reports its operations on stdout, one per line. */
 import { type ChildProcess, spawn } from 'node:child_process'
 
 export class ClientProcess {
   readonly #child: ChildProcess
   readonly #exited: Promise<void>
-  readonly #heard = Promise.withResolvers<void>()
-  #errors = ''
+  readonly #firstOutput = Promise.withResolvers<void>()
+  #stderr = ''
 
-  /** Its last line is taken only if it is a whole one. */
-  constructor(program: string, args: readonly string[], take: (line: string) => void) {
+  /** An incomplete final line is discarded. */
+  constructor(program: string, args: readonly string[], onLine: (line: string) => void) {
     const child = spawn(program, args, { stdio: 'pipe' })
     this.#child = child
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      this.#errors = `${this.#errors}${text}`.slice(-4_000)
+      this.#stderr = `${this.#stderr}${text}`.slice(-4_000)
     })
-    let rest = ''
+    let partialLine = ''
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
-      const lines = `${rest}${text}`.split('\n')
-      rest = lines.pop() ?? ''
-      for (const line of lines) take(line)
-      if (lines.length > 0) this.#heard.resolve()
+      const lines = `${partialLine}${text}`.split('\n')
+      partialLine = lines.pop() ?? ''
+      for (const line of lines) onLine(line)
+      if (lines.length > 0) this.#firstOutput.resolve()
     })
     const kill = () => child.kill('SIGKILL')
     process.once('exit', kill)
@@ -31,22 +31,22 @@ export class ClientProcess {
     })
   }
 
-  /** Resolves when it has said something, or has ended. */
-  get heard(): Promise<void> {
-    return Promise.race([this.#heard.promise, this.#exited])
+  /** Resolves on the first line of output, or on exit. */
+  get firstOutput(): Promise<void> {
+    return Promise.race([this.#firstOutput.promise, this.#exited])
   }
 
-  /** Resolves when it has ended, by itself or not, and all that it has said is taken. */
+  /** Resolves once the process has exited and all of its output has been handled. */
   get exited(): Promise<void> {
     return this.#exited
   }
 
-  /** The end of what it complained of. */
-  get errors(): string {
-    return this.#errors
+  /** The tail of stderr. */
+  get stderr(): string {
+    return this.#stderr
   }
 
-  /** Ends its input: it finishes what it does. */
+  /** Closes stdin, which makes the client shut down gracefully. */
   finish(): Promise<void> {
     this.#child.stdin?.end()
     return this.#exited

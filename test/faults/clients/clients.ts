@@ -1,4 +1,4 @@
-/** Other people's clients, as many as this machine has, all on one topic. None of them is ours. */
+/** Runs every available third-party client against one topic. */
 import { join } from 'node:path'
 import { isInstalled } from '../../support/installed.ts'
 import { hasJavaTools, javaOptions, libraries } from '../../support/java-tools.ts'
@@ -9,24 +9,27 @@ import type { RecordedHistory } from '../recorded-history.ts'
 import { ClientProcess } from './client-process.ts'
 import { GroupMember } from './group-member.ts'
 import type { Group } from './groups.ts'
-import { plainClient } from './kafkajs-writer.ts'
+import { nonIdempotentClient } from './kafkajs-writer.ts'
 import { KcatReader, type Topic } from './kcat-reader.ts'
 import { hasLibrdkafka, LibrdkafkaConsumer } from './librdkafka-consumer.ts'
 
-/** Of a writer that has one answer for many records, and of one that has one for each. */
+/** kafkajs reports one result per batch and Java one per record, hence the lower rate. */
 const recordsPerSecond = { kafkajs: 750, java: 300 }
 
 export interface Clients extends AsyncDisposable {
-  /** Of all groups. */
+  /** The members of all groups. */
   readonly members: readonly GroupMember[]
   /** Undefined on a machine without Python. */
   readonly librdkafka: LibrdkafkaConsumer | undefined
-  /** Resolves when it is known what became of everything. */
-  finishWriting(): Promise<unknown>
+  /** Stops the producers and resolves once every send has a result. */
+  stopProducers(): Promise<unknown>
 }
 
-/** Somebody has to read what kafkajs writes, which reads in groups only. Fetches Java's libraries the first time. */
-export function hasReader(): boolean {
+/**
+ * Whether a standalone consumer is available; kafkajs only consumes in groups. Downloads the Java
+ * libraries on first use.
+ */
+export function hasStandaloneConsumer(): boolean {
   return hasJavaTools() || isInstalled('kcat')
 }
 
@@ -36,56 +39,56 @@ export async function startClients(
   history: RecordedHistory,
 ): Promise<Clients> {
   const librdkafka = (await hasLibrdkafka()) ? new LibrdkafkaConsumer(topic) : undefined
-  const place = [topic.bootstrap, topic.name]
-  /** A program that prints lines of a history. */
+  const topicArgs = [topic.bootstrap, topic.name]
+  /** Starts a program that prints history lines. */
   const start = (program: string, ...args: string[]) => {
-    const started = new ClientProcess(program, args, (line) =>
+    const child = new ClientProcess(program, args, (line) =>
       history.add(JSON.parse(line) as HistoryLine),
     )
-    void started.exited.then(() => {
-      history.add({ kind: 'note', atMs: Date.now(), text: `${args}: ${started.errors}` })
+    void child.exited.then(() => {
+      history.add({ kind: 'note', atMs: Date.now(), text: `${args}: ${child.stderr}` })
     })
-    return started
+    return child
   }
-  const writer = (client: string, rate: number, ...program: Program) => {
-    history.expectWriter(client)
-    return start(...program, ...place, client, String(rate))
+  const startProducer = (client: string, rate: number, ...program: Program) => {
+    history.expectProducer(client)
+    return start(...program, ...topicArgs, client, String(rate))
   }
   const kafkajs = (name: string): Program => [process.execPath, source(name)]
-  const writeWithKafkajs = (client: string) =>
-    writer(client, recordsPerSecond.kafkajs, ...kafkajs('kafkajs-writer.ts'))
-  const writers = [writeWithKafkajs('kafkajs'), writeWithKafkajs(plainClient)]
-  const readers: { kill(): Promise<void> }[] = librdkafka === undefined ? [] : [librdkafka]
-  if (isInstalled('kcat')) readers.push(new KcatReader('kcat', topic, history))
+  const startKafkajsProducer = (client: string) =>
+    startProducer(client, recordsPerSecond.kafkajs, ...kafkajs('kafkajs-writer.ts'))
+  const producers = [startKafkajsProducer('kafkajs'), startKafkajsProducer(nonIdempotentClient)]
+  const consumers: { kill(): Promise<void> }[] = librdkafka === undefined ? [] : [librdkafka]
+  if (isInstalled('kcat')) consumers.push(new KcatReader('kcat', topic, history))
   const classes = hasJavaTools() ? await compileJava() : ''
   const java = (name: string): Program => ['java', ...javaOptions([classes]), name]
   if (classes !== '') {
-    writers.push(writer('java', recordsPerSecond.java, ...java('IdempotentWriter')))
-    history.expectReader('java-reader')
-    readers.push(start(...java('AssignedReader'), ...place, 'java-reader'))
+    producers.push(startProducer('java', recordsPerSecond.java, ...java('IdempotentWriter')))
+    history.expectConsumer('java-reader')
+    consumers.push(start(...java('AssignedReader'), ...topicArgs, 'java-reader'))
   }
   const members = groups.flatMap((group) => {
-    const { name, size, sessionMs, protocol } = group
+    const { name, size, sessionTimeoutMs, protocol } = group
     history.expectGroup(name)
     const program = protocol === 'kafkajs' ? kafkajs('kafkajs-member.ts') : java('GroupMember')
     const join = (client: string) =>
-      start(...program, ...place, client, name, String(sessionMs), protocol)
-    const places = Array.from({ length: size }, (_, index) => index + 1)
-    return places.map((place) => new GroupMember(group, place, history, join))
+      start(...program, ...topicArgs, client, name, String(sessionTimeoutMs), protocol)
+    const slots = Array.from({ length: size }, (_, index) => index + 1)
+    return slots.map((slot) => new GroupMember(group, slot, history, join))
   })
   return {
     members,
     librdkafka,
-    finishWriting: () => Promise.all(writers.map((each) => each.finish())),
+    stopProducers: () => Promise.all(producers.map((client) => client.finish())),
     [Symbol.asyncDispose]: async () => {
-      await Promise.all([...writers, ...readers, ...members].map((each) => each.kill()))
+      await Promise.all([...producers, ...consumers, ...members].map((client) => client.kill()))
     },
   }
 }
 
 type Program = [program: string, ...args: string[]]
 
-/** All at once, since each JVM alone would take seconds for it. */
+/** Compiles all sources up front; launching each JVM from source would take seconds. */
 async function compileJava(): Promise<string> {
   const classes = join(libraries, 'faults')
   const names = ['AssignedReader', 'IdempotentWriter', 'GroupMember']

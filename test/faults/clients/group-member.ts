@@ -1,60 +1,60 @@
-/** A place in a consumer group: who dies, leaves or gives up is followed by another member. */
+/** A slot in a consumer group. When its member exits, a new member replaces it. */
 import type { RecordedHistory } from '../recorded-history.ts'
 import type { ClientProcess } from './client-process.ts'
 import type { Group } from './groups.ts'
 
-/** Somebody who cannot say goodbye is not waited for. */
-const leaveMsMax = 10_000
+/** A member that does not leave gracefully within this time is killed. */
+const leaveTimeoutMs = 10_000
 
 export class GroupMember {
   readonly #group: Group
-  readonly #place: number
+  readonly #slot: number
   readonly #history: RecordedHistory
   readonly #start: (client: string) => ClientProcess
   #process: ClientProcess | undefined
-  #lives = 0
+  #incarnation = 0
 
-  /** `start` begins the process of a member with the given name. */
+  /** `start` spawns a member process with the given client id. */
   constructor(
     group: Group,
-    place: number,
+    slot: number,
     history: RecordedHistory,
     start: (client: string) => ClientProcess,
   ) {
     this.#group = group
-    this.#place = place
+    this.#slot = slot
     this.#history = history
     this.#start = start
     void this.join()
   }
 
-  get sessionMs(): number {
-    return this.#group.sessionMs
+  get sessionTimeoutMs(): number {
+    return this.#group.sessionTimeoutMs
   }
 
-  /** Resolves when it knows what it is to read. */
+  /** Resolves when the member has its first assignment. */
   join(): Promise<void> {
     const { name: group } = this.#group
-    const client = `${group}-${this.#place}.${++this.#lives}`
-    const started = this.#start(client)
-    this.#process = started
-    void started.exited.then(() => {
-      const isOver = { kind: 'assign', client, group, partitions: [] } as const
-      this.#history.add({ ...isOver, atMs: Date.now() })
-      if (this.#process === started) void this.join()
+    const client = `${group}-${this.#slot}.${++this.#incarnation}`
+    const child = this.#start(client)
+    this.#process = child
+    void child.exited.then(() => {
+      const revocation = { kind: 'assign', client, group, partitions: [] } as const
+      this.#history.add({ ...revocation, atMs: Date.now() })
+      if (this.#process === child) void this.join()
     })
-    return started.heard
+    return child.firstOutput
   }
 
   async leave(): Promise<void> {
-    const leaving = this.#take()
-    const timer = setTimeout(() => leaving?.kill(), leaveMsMax)
-    await leaving?.finish()
+    const child = this.#detach()
+    const timer = setTimeout(() => child?.kill(), leaveTimeoutMs)
+    await child?.finish()
     clearTimeout(timer)
   }
 
   async kill(): Promise<void> {
-    await this.#take()?.kill()
+    await this.#detach()?.kill()
   }
 
   freeze(): void {
@@ -65,10 +65,10 @@ export class GroupMember {
     this.#process?.signal('SIGCONT')
   }
 
-  /** Nobody follows by himself. */
-  #take(): ClientProcess | undefined {
-    const taken = this.#process
+  /** Detaches the current process so that its exit does not trigger a restart. */
+  #detach(): ClientProcess | undefined {
+    const child = this.#process
     this.#process = undefined
-    return taken
+    return child
   }
 }

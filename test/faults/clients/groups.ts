@@ -1,38 +1,37 @@
-/** Consumer groups that read the topic, by how they share out its partitions. */
+/** The consumer groups of a fault run, one per rebalance protocol. */
 import { hasJavaTools } from '../../support/java-tools.ts'
 
 export interface Group {
   readonly name: string
-  /** Members, each in a process of its own. */
+  /** The number of member processes. */
   readonly size: number
-  /** Who is not heard for so long is given up. */
-  readonly sessionMs: number
-  /** What its members are: kafkajs, or Java with one of its protocols. */
+  readonly sessionTimeoutMs: number
+  /** kafkajs, or the Java consumer with the given `group.protocol`. */
   readonly protocol: 'kafkajs' | 'classic' | 'consumer'
 }
 
-const sessionMs = 3_000
+const sessionTimeoutMs = 3_000
 
 const groups: readonly Group[] = [
-  // All partitions anew each time.
-  { name: 'eager', size: 3, sessionMs, protocol: 'kafkajs' },
-  // Only those that have to move.
-  { name: 'cooperative', size: 2, sessionMs, protocol: 'classic' },
-  // As the broker says (KIP-848).
-  { name: 'consumer', size: 2, sessionMs, protocol: 'consumer' },
+  // Eager rebalancing revokes all partitions.
+  { name: 'eager', size: 3, sessionTimeoutMs, protocol: 'kafkajs' },
+  // Cooperative rebalancing revokes only the partitions that change owner (KIP-429).
+  { name: 'cooperative', size: 2, sessionTimeoutMs, protocol: 'classic' },
+  // Server-side assignment (KIP-848).
+  { name: 'consumer', size: 2, sessionTimeoutMs, protocol: 'consumer' },
 ]
 
-/** Of brokers: such short sessions are for tests. */
+/** Broker configs that allow the short session timeout. */
 export const groupSettings = {
   'group.initial.rebalance.delay.ms': '100',
-  'group.min.session.timeout.ms': String(sessionMs),
-  'group.consumer.min.session.timeout.ms': String(sessionMs),
-  'group.consumer.session.timeout.ms': String(sessionMs),
+  'group.min.session.timeout.ms': String(sessionTimeoutMs),
+  'group.consumer.min.session.timeout.ms': String(sessionTimeoutMs),
+  'group.consumer.session.timeout.ms': String(sessionTimeoutMs),
   'group.consumer.min.heartbeat.interval.ms': '500',
   'group.consumer.heartbeat.interval.ms': '500',
 }
 
-/** Those that this machine has members for. kcat does not tell what it commits. */
-export function possibleGroups(): readonly Group[] {
+/** The groups whose client is installed. kcat is not used because it does not report commits. */
+export function availableGroups(): readonly Group[] {
   return groups.filter(({ protocol }) => protocol === 'kafkajs' || hasJavaTools())
 }

@@ -1,29 +1,37 @@
 /**
- * A kafkajs consumer that reads a topic as the member of a group, and commits what it has read. It prints that as lines of a history, until its
- * input ends: then it leaves. node kafkajs-member.ts BOOTSTRAP TOPIC CLIENT GROUP SESSION-MS
+ * A kafkajs group member that consumes, commits and prints history lines. It leaves the group when
+ * stdin closes.
+ *
+ * Usage: node kafkajs-member.ts BOOTSTRAP TOPIC CLIENT GROUP SESSION-MS
  */
 import { once } from 'node:events'
 import { type EachBatchPayload, Kafka, logLevel } from 'kafkajs'
 import type { HistoryLine } from '../checker/history.ts'
 
-async function main([bootstrap = '', topic = '', client = '', group = '', sessionMs]: string[]) {
+async function main([
+  bootstrap = '',
+  topic = '',
+  client = '',
+  group = '',
+  sessionTimeoutMs,
+]: string[]) {
   const kafka = new Kafka({
     clientId: client,
     brokers: bootstrap.split(','),
     logLevel: logLevel.NOTHING,
   })
-  const session = { sessionTimeout: Number(sessionMs), heartbeatInterval: 500 }
+  const session = { sessionTimeout: Number(sessionTimeoutMs), heartbeatInterval: 500 }
   const consumer = kafka.consumer({ groupId: group, ...session, maxWaitTimeInMs: 100 })
   let generation = {}
 
-  const assigned = (partitions: readonly number[]) => {
+  const onAssigned = (partitions: readonly number[]) => {
     generation = {}
-    void tell({ kind: 'assign', client, group, partitions, atMs: Date.now() })
+    void emit({ kind: 'assign', client, group, partitions, atMs: Date.now() })
   }
   consumer.on('consumer.group_join', ({ payload }) =>
-    assigned(payload.memberAssignment[topic] ?? []),
+    onAssigned(payload.memberAssignment[topic] ?? []),
   )
-  consumer.on('consumer.rebalancing', () => assigned([]))
+  consumer.on('consumer.rebalancing', () => onAssigned([]))
   consumer.on('consumer.crash', ({ payload: { error, restart } }) => {
     console.error(error)
     if (!restart) process.exit(1)
@@ -31,18 +39,18 @@ async function main([bootstrap = '', topic = '', client = '', group = '', sessio
 
   const eachBatch = async ({ batch, commitOffsetsIfNecessary }: EachBatchPayload) => {
     const { partition, messages } = batch
-    const begunIn = generation
+    const pollGeneration = generation
     const records = messages.map(({ offset, value }) => [Number(offset), `${value}`] as const)
-    await tell({ kind: 'poll', client, group, partition, endMs: Date.now(), records })
-    // Its partitions may have been shared out anew while it was busy.
-    if (begunIn !== generation) return
+    await emit({ kind: 'poll', client, group, partition, endMs: Date.now(), records })
+    // A rebalance may have happened during the await.
+    if (pollGeneration !== generation) return
     const beginMs = Date.now()
     const offset = Number(batch.lastOffset()) + 1
-    const what = { client, group, partition, offset }
-    await tell({ kind: 'commit', ...what, atMs: beginMs })
+    const fields = { client, group, partition, offset }
+    await emit({ kind: 'commit', ...fields, atMs: beginMs })
     const partitions = [{ partition, offset: String(offset) }]
     await commitOffsetsIfNecessary({ topics: [{ topic, partitions }] })
-    await tell({ kind: 'committed', ...what, beginMs, endMs: Date.now() })
+    await emit({ kind: 'committed', ...fields, beginMs, endMs: Date.now() })
   }
 
   await consumer.connect()
@@ -50,12 +58,12 @@ async function main([bootstrap = '', topic = '', client = '', group = '', sessio
   await consumer.run({ autoCommit: false, eachBatch })
   await once(process.stdin.resume(), 'end')
   await consumer.disconnect()
-  // kafkajs may keep timers for connections that it has lost.
+  // kafkajs may leak the timers of lost connections.
   process.exit()
 }
 
-/** Resolves when it is said, whatever becomes of this process. */
-function tell(line: HistoryLine): Promise<unknown> {
+/** Resolves once the line is flushed, so that it survives a kill of this process. */
+function emit(line: HistoryLine): Promise<unknown> {
   return new Promise((resolve) => process.stdout.write(`${JSON.stringify(line)}\n`, resolve))
 }
 

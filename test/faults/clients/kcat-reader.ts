@@ -1,4 +1,4 @@
-/** `kcat -C` on all partitions from the beginning on. When it gives up it is started again, and begins anew. */
+/** Consumes all partitions with `kcat -C`, and restarts from the beginning if kcat exits. */
 import type { Poll } from '../checker/history.ts'
 import type { RecordedHistory } from '../recorded-history.ts'
 import { ClientProcess } from './client-process.ts'
@@ -13,8 +13,8 @@ export class KcatReader {
   readonly #client: string
   readonly #topic: Topic
   readonly #history: RecordedHistory
-  /** Printed in this turn. */
-  readonly #given = new Map<number, [number, string][]>()
+  /** The records printed during the current event-loop tick, by partition. */
+  readonly #buffered = new Map<number, [number, string][]>()
   #process: ClientProcess
   #isRunning = true
 
@@ -32,33 +32,33 @@ export class KcatReader {
 
   #start(): ClientProcess {
     const { bootstrap, name, partitions } = this.#topic
-    const numbers = Array.from({ length: partitions }, (_, partition) => partition)
+    const partitionIds = Array.from({ length: partitions }, (_, partition) => partition)
     this.#history.add({
       kind: 'assign',
       client: this.#client,
-      partitions: numbers,
+      partitions: partitionIds,
       atMs: Date.now(),
     })
     const flags = ['-C', '-q', '-u', '-E', '-o', 'beginning', '-f', '%p %o %s\\n']
     const settings = ['-X', 'reconnect.backoff.max.ms=500', '-X', 'socket.timeout.ms=5000']
     const args = [...flags, ...settings, '-b', bootstrap, '-t', name]
-    const started = new ClientProcess('kcat', args, (line) => this.#take(line))
-    void started.exited.then(() => {
+    const child = new ClientProcess('kcat', args, (line) => this.#onLine(line))
+    void child.exited.then(() => {
       if (this.#isRunning) this.#process = this.#start()
     })
-    return started
+    return child
   }
 
-  #take(line: string): void {
+  #onLine(line: string): void {
     const [partition, offset, value = ''] = line.split(' ')
-    if (this.#given.size === 0) setImmediate(() => this.#flush())
-    const records = this.#given.get(Number(partition)) ?? []
+    if (this.#buffered.size === 0) setImmediate(() => this.#flush())
+    const records = this.#buffered.get(Number(partition)) ?? []
     records.push([Number(offset), value])
-    this.#given.set(Number(partition), records)
+    this.#buffered.set(Number(partition), records)
   }
 
   #flush(): void {
-    for (const [partition, records] of this.#given) {
+    for (const [partition, records] of this.#buffered) {
       const poll: Poll = {
         kind: 'poll',
         client: this.#client,
@@ -68,6 +68,6 @@ export class KcatReader {
       }
       this.#history.add(poll)
     }
-    this.#given.clear()
+    this.#buffered.clear()
   }
 }

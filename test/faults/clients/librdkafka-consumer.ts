@@ -32,7 +32,7 @@ function canImport(interpreter: string, module: string): Promise<boolean> {
 
 export class LibrdkafkaConsumer {
   readonly #process: ClientProcess
-  /** The first offset of each partition that it has not consumed. A skipped record stops it. */
+  /** The first unconsumed offset of each partition. It does not advance past a skipped record. */
   readonly #positions: number[]
 
   constructor({ bootstrap, name, partitions }: Topic) {
@@ -44,7 +44,7 @@ export class LibrdkafkaConsumer {
     })
   }
 
-  /** Resolves when it has consumed every record below `endOffsets`, which are by partition. */
+  /** Resolves once every record below `endOffsets`, indexed by partition, has been consumed. */
   async catchUp(endOffsets: readonly number[], timeoutMs: number): Promise<void> {
     const isCaughtUp = () =>
       endOffsets.every((end, partition) => (this.#positions[partition] ?? 0) >= end) || undefined
@@ -52,7 +52,7 @@ export class LibrdkafkaConsumer {
       await eventually('librdkafka catches up', isCaughtUp, timeoutMs)
     } catch (cause) {
       const message = `librdkafka is stuck at offsets ${this.#positions}, expected ${endOffsets}`
-      throw new Error(`${message}\n${this.#process.errors}`, { cause })
+      throw new Error(`${message}\n${this.#process.stderr}`, { cause })
     }
   }
 

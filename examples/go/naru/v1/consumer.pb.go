@@ -23,20 +23,21 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Asks for records of a partition.
+// Request message for Fetch.
 type FetchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Number of the partition.
+	// Partition index.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Of the first record that is wanted.
+	// Offset of the first record to return.
 	Offset int64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Bytes of records, more or less: the first one comes whatever its size. 1 MiB when 0; 16 MiB at most.
+	// Approximate limit on decompressed bytes. The first record is returned even if it is larger.
+	// Default: 1 MiB; maximum: 16 MiB.
 	MaxBytes int32 `protobuf:"varint,4,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	// How long to wait when there is nothing. Absent: not at all.
+	// Maximum time to wait for records. If unset, the call returns immediately.
 	MaxWait *durationpb.Duration `protobuf:"bytes,5,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
-	// Which records are given.
+	// Isolation level.
 	Isolation     Isolation `protobuf:"varint,6,opt,name=isolation,proto3,enum=naru.v1.Isolation" json:"isolation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -114,16 +115,16 @@ func (x *FetchRequest) GetIsolation() Isolation {
 	return Isolation_ISOLATION_UNSPECIFIED
 }
 
-// What there is.
+// Response message for Fetch.
 type FetchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// May be none.
+	// The fetched records; may be empty.
 	Records []*Record `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
-	// Where to go on.
+	// The offset for the next fetch.
 	NextOffset int64 `protobuf:"varint,2,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
-	// The end of what can be read at the moment.
+	// The partition's high watermark.
 	HighWatermark int64 `protobuf:"varint,3,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
-	// The oldest offset that there is.
+	// The partition's log start offset.
 	LogStartOffset int64 `protobuf:"varint,4,opt,name=log_start_offset,json=logStartOffset,proto3" json:"log_start_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -187,22 +188,22 @@ func (x *FetchResponse) GetLogStartOffset() int64 {
 	return 0
 }
 
-// Asks for the records of a topic.
+// Request message for Tail.
 type TailRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Only these; all of the topic when none is named.
+	// Partition indexes; all partitions of the topic if empty.
 	Partitions []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
-	// Where to begin; at the end when absent.
+	// Start position. Default: latest.
 	Position *Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	// Ends at the end that each partition has now.
+	// Stops at the current end offset of each partition.
 	UntilEnd bool `protobuf:"varint,4,opt,name=until_end,json=untilEnd,proto3" json:"until_end,omitempty"`
-	// Ends after so many records; 0 for no limit.
+	// Maximum number of records; 0 for no limit.
 	Limit int64 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Which records are given.
+	// Isolation level.
 	Isolation Isolation `protobuf:"varint,6,opt,name=isolation,proto3,enum=naru.v1.Isolation" json:"isolation,omitempty"`
-	// Where to go on, by partition; `position` is for the others.
+	// Resume offsets by partition. `position` applies to the remaining partitions.
 	NextOffsets   map[int32]int64 `protobuf:"bytes,7,rep,name=next_offsets,json=nextOffsets,proto3" json:"next_offsets,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -287,12 +288,12 @@ func (x *TailRequest) GetNextOffsets() map[int32]int64 {
 	return nil
 }
 
-// Some records.
+// Response message for Tail.
 type TailResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of one partition. Absent in the first message, which says where the reader begins.
+	// Records of one partition. Unset in the first message, which only reports the start offsets.
 	Batch *PartitionRecords `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
-	// Where the reader is then, by partition: in the first message of all of them, later of that of the batch.
+	// Resume offsets: for all partitions in the first message, then for the batch's partition.
 	NextOffsets   map[int32]int64 `protobuf:"bytes,2,rep,name=next_offsets,json=nextOffsets,proto3" json:"next_offsets,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -342,10 +343,10 @@ func (x *TailResponse) GetNextOffsets() map[int32]int64 {
 	return nil
 }
 
-// What a member says.
+// Request message for Consume.
 type ConsumeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these.
+	// The frame type and its payload.
 	//
 	// Types that are valid to be assigned to Frame:
 	//
@@ -466,37 +467,37 @@ type isConsumeRequest_Frame interface {
 }
 
 type ConsumeRequest_Start struct {
-	// Joins the group. The first frame, and only that.
+	// Joins the group. Must be sent exactly once, as the first frame.
 	Start *ConsumeStart `protobuf:"bytes,1,opt,name=start,proto3,oneof"`
 }
 
 type ConsumeRequest_Processed struct {
-	// Is done with records.
+	// Acknowledges processed records.
 	Processed *Processed `protobuf:"bytes,2,opt,name=processed,proto3,oneof"`
 }
 
 type ConsumeRequest_Commit struct {
-	// Has the cluster remember now what is processed. It does so by itself, every few seconds and whenever partitions go.
+	// Commits the processed offsets now. Auto-commit does so periodically and on revocation.
 	Commit *Commit `protobuf:"bytes,3,opt,name=commit,proto3,oneof"`
 }
 
 type ConsumeRequest_Pause struct {
-	// Wants no records of these partitions for now, and keeps them.
+	// Suspends delivery from partitions, which stay assigned.
 	Pause *Pause `protobuf:"bytes,4,opt,name=pause,proto3,oneof"`
 }
 
 type ConsumeRequest_Resume struct {
-	// Wants them again.
+	// Resumes paused partitions.
 	Resume *Resume `protobuf:"bytes,5,opt,name=resume,proto3,oneof"`
 }
 
 type ConsumeRequest_Seek struct {
-	// Goes on from elsewhere in a partition.
+	// Changes the position in a partition.
 	Seek *Seek `protobuf:"bytes,6,opt,name=seek,proto3,oneof"`
 }
 
 type ConsumeRequest_Released struct {
-	// Gives back partitions that the broker takes away, with what is not processed of them.
+	// Completes a revocation without processing the remaining records.
 	Released *Released `protobuf:"bytes,7,opt,name=released,proto3,oneof"`
 }
 
@@ -517,27 +518,31 @@ func (*ConsumeRequest_Released) isConsumeRequest_Frame() {}
 // Joins a group.
 type ConsumeStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the group.
+	// Group id.
 	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// Names of the topics.
+	// Topic names.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Where to begin in partitions in which the group has not been yet; at the end when absent.
-	OrElse *Position `protobuf:"bytes,3,opt,name=or_else,json=orElse,proto3" json:"or_else,omitempty"`
-	// Credit: bytes of records that the member may have without being done with them. Each frame of records says what it takes of it, and
-	// Processed gives that back. 1 MiB when 0; 64 MiB at most.
+	// Start position in partitions without a valid committed offset (`auto.offset.reset`). Default:
+	// latest.
+	AutoOffsetReset *Position `protobuf:"bytes,3,opt,name=auto_offset_reset,json=autoOffsetReset,proto3" json:"auto_offset_reset,omitempty"`
+	// Flow-control window: the maximum bytes delivered but not yet processed. Each batch consumes
+	// credit, and Processed returns it. Default: 1 MiB; maximum: 64 MiB.
 	CreditBytes int64 `protobuf:"varint,4,opt,name=credit_bytes,json=creditBytes,proto3" json:"credit_bytes,omitempty"`
-	// Makes it a static member: when it is back within the time that the group waits for it, it has what it had (KIP-345).
+	// `group.instance.id`. A static member keeps its assignment if it rejoins within the session
+	// timeout (KIP-345).
 	InstanceId string `protobuf:"bytes,5,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// Where the member is, as `broker.rack` names it: it reads from the nearest replica where the cluster allows that (KIP-392).
+	// `client.rack`. Allows fetching from the closest replica if the cluster enables it (KIP-392).
 	Rack string `protobuf:"bytes,6,opt,name=rack,proto3" json:"rack,omitempty"`
-	// Which records are given.
+	// Isolation level.
 	Isolation Isolation `protobuf:"varint,7,opt,name=isolation,proto3,enum=naru.v1.Isolation" json:"isolation,omitempty"`
-	// How long records may take to be processed before others read them instead. Five minutes when absent.
+	// Maximum processing time before partitions are reassigned (`max.poll.interval.ms`). Default: 5
+	// minutes.
 	ProcessingTimeout *durationpb.Duration `protobuf:"bytes,8,opt,name=processing_timeout,json=processingTimeout,proto3" json:"processing_timeout,omitempty"`
-	// The cluster remembers only what Commit asks for.
+	// Disables auto-commit; offsets are committed only by Commit.
 	ManualCommit bool `protobuf:"varint,9,opt,name=manual_commit,json=manualCommit,proto3" json:"manual_commit,omitempty"`
-	// Chosen by the client, a UUID say: a member whose stream broke has at once what it had when it comes back with the same one, through
-	// whichever broker. The group keeps that for it until its session is over, unless the member has ended its side of the stream.
+	// A client-generated id, such as a UUID. After a stream failure, reconnecting to any broker with
+	// the same id within the session timeout restores the assignment immediately. Half-closing the
+	// stream leaves the group.
 	MemberId      string `protobuf:"bytes,10,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -587,9 +592,9 @@ func (x *ConsumeStart) GetTopics() []string {
 	return nil
 }
 
-func (x *ConsumeStart) GetOrElse() *Position {
+func (x *ConsumeStart) GetAutoOffsetReset() *Position {
 	if x != nil {
-		return x.OrElse
+		return x.AutoOffsetReset
 	}
 	return nil
 }
@@ -643,10 +648,10 @@ func (x *ConsumeStart) GetMemberId() string {
 	return ""
 }
 
-// Is done with everything before an offset.
+// Acknowledges all records before an offset.
 type Processed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The partitions, each with the offset behind the last record that is processed.
+	// The offset after the last processed record of each partition.
 	Offsets       []*PartitionOffset `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -689,7 +694,7 @@ func (x *Processed) GetOffsets() []*PartitionOffset {
 	return nil
 }
 
-// Has the cluster remember what is processed; Committed is the answer.
+// Commits the processed offsets. The broker responds with Committed.
 type Commit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -726,7 +731,7 @@ func (*Commit) Descriptor() ([]byte, []int) {
 	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{7}
 }
 
-// Wants no records of these for now. Some may be on their way.
+// Suspends delivery from partitions. In-flight batches may still arrive.
 type Pause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions.
@@ -772,7 +777,7 @@ func (x *Pause) GetPartitions() []*TopicPartition {
 	return nil
 }
 
-// Wants records of these again.
+// Resumes paused partitions.
 type Resume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions.
@@ -818,12 +823,13 @@ func (x *Resume) GetPartitions() []*TopicPartition {
 	return nil
 }
 
-// Goes on from elsewhere. Assigned is the answer, with the offset: what was sent before and is not processed comes no more into it.
+// Changes the position in a partition. The broker responds with Assigned and stops tracking the
+// unprocessed records delivered before the seek.
 type Seek struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partition.
 	Partition *TopicPartition `protobuf:"bytes,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Where to go on.
+	// The new position.
 	To            *Position `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -873,7 +879,7 @@ func (x *Seek) GetTo() *Position {
 	return nil
 }
 
-// Gives back partitions.
+// Releases partitions that are being revoked.
 type Released struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions.
@@ -919,10 +925,10 @@ func (x *Released) GetPartitions() []*TopicPartition {
 	return nil
 }
 
-// What a broker says to a member.
+// Response message for Consume.
 type ConsumeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these.
+	// The frame type and its payload.
 	//
 	// Types that are valid to be assigned to Frame:
 	//
@@ -1033,7 +1039,7 @@ type isConsumeResponse_Frame interface {
 }
 
 type ConsumeResponse_Assigned struct {
-	// The member has more partitions, or goes on from elsewhere in one.
+	// Partitions were assigned, or a seek completed.
 	Assigned *Assigned `protobuf:"bytes,1,opt,name=assigned,proto3,oneof"`
 }
 
@@ -1043,22 +1049,22 @@ type ConsumeResponse_Batch struct {
 }
 
 type ConsumeResponse_Revoking struct {
-	// Others are to have these partitions: the member finishes what it has of them, or gives them back with Released.
+	// Revocation has started. The member must process its outstanding records or send Released.
 	Revoking *Revoking `protobuf:"bytes,3,opt,name=revoking,proto3,oneof"`
 }
 
 type ConsumeResponse_Revoked struct {
-	// The partitions are no longer the member's.
+	// Revocation has completed.
 	Revoked *Revoked `protobuf:"bytes,4,opt,name=revoked,proto3,oneof"`
 }
 
 type ConsumeResponse_Committed struct {
-	// What was processed when Commit was asked for is remembered.
+	// A Commit succeeded.
 	Committed *Committed `protobuf:"bytes,5,opt,name=committed,proto3,oneof"`
 }
 
 type ConsumeResponse_Idle struct {
-	// Nothing has come for five seconds; the member is still in its group.
+	// Keepalive, sent after five seconds without other frames.
 	Idle *Idle `protobuf:"bytes,6,opt,name=idle,proto3,oneof"`
 }
 
@@ -1074,10 +1080,10 @@ func (*ConsumeResponse_Committed) isConsumeResponse_Frame() {}
 
 func (*ConsumeResponse_Idle) isConsumeResponse_Frame() {}
 
-// The member has more partitions, or goes on from elsewhere in one.
+// Partitions were assigned, or a seek completed.
 type Assigned struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each with the offset where it begins.
+	// The start offset of each partition.
 	Partitions    []*PartitionOffset `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1123,13 +1129,13 @@ func (x *Assigned) GetPartitions() []*PartitionOffset {
 // Records for a member.
 type ConsumedBatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Number of the partition in the topic.
+	// Partition index.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// In the order of their offsets.
+	// Records in offset order.
 	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
-	// What they take of the credit.
+	// The credit that this batch consumes.
 	CreditBytes   int64 `protobuf:"varint,4,opt,name=credit_bytes,json=creditBytes,proto3" json:"credit_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1193,12 +1199,12 @@ func (x *ConsumedBatch) GetCreditBytes() int64 {
 	return 0
 }
 
-// Others are to have partitions.
+// Partitions are being revoked.
 type Revoking struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions.
 	Partitions []*TopicPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// When they are taken away, whatever is processed by then.
+	// When the partitions are revoked even if records remain unprocessed.
 	Deadline      *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1248,12 +1254,13 @@ func (x *Revoking) GetDeadline() *timestamppb.Timestamp {
 	return nil
 }
 
-// Partitions are no longer the member's.
+// Partitions are no longer assigned to the member.
 type Revoked struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions.
 	Partitions []*TopicPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// The group has given up on the member, and others may have read the same records already: what it has not committed comes again there.
+	// Whether the partitions were lost without a final commit. Other members may already be consuming
+	// the uncommitted records.
 	IsLost        bool `protobuf:"varint,2,opt,name=is_lost,json=isLost,proto3" json:"is_lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1303,7 +1310,7 @@ func (x *Revoked) GetIsLost() bool {
 	return false
 }
 
-// The cluster remembers.
+// Confirms a Commit.
 type Committed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1340,7 +1347,7 @@ func (*Committed) Descriptor() ([]byte, []int) {
 	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{17}
 }
 
-// Nothing has come for a while.
+// A keepalive on an idle stream.
 type Idle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1377,12 +1384,12 @@ func (*Idle) Descriptor() ([]byte, []int) {
 	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{18}
 }
 
-// Has the cluster remember how far a group is.
+// Request message for CommitOffsets.
 type CommitOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the group.
+	// Group id.
 	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// Each with the offset of the next record that the group wants.
+	// The offset of the next record to consume in each partition.
 	Offsets       []*PartitionOffset `protobuf:"bytes,2,rep,name=offsets,proto3" json:"offsets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1432,7 +1439,7 @@ func (x *CommitOffsetsRequest) GetOffsets() []*PartitionOffset {
 	return nil
 }
 
-// The cluster remembers.
+// Response message for CommitOffsets.
 type CommitOffsetsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1514,11 +1521,11 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x06resume\x18\x05 \x01(\v2\x0f.naru.v1.ResumeH\x00R\x06resume\x12#\n" +
 	"\x04seek\x18\x06 \x01(\v2\r.naru.v1.SeekH\x00R\x04seek\x12/\n" +
 	"\breleased\x18\a \x01(\v2\x11.naru.v1.ReleasedH\x00R\breleasedB\a\n" +
-	"\x05frame\"\xfe\x02\n" +
+	"\x05frame\"\x91\x03\n" +
 	"\fConsumeStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
-	"\x06topics\x18\x02 \x03(\tR\x06topics\x12*\n" +
-	"\aor_else\x18\x03 \x01(\v2\x11.naru.v1.PositionR\x06orElse\x12!\n" +
+	"\x06topics\x18\x02 \x03(\tR\x06topics\x12=\n" +
+	"\x11auto_offset_reset\x18\x03 \x01(\v2\x11.naru.v1.PositionR\x0fautoOffsetReset\x12!\n" +
 	"\fcredit_bytes\x18\x04 \x01(\x03R\vcreditBytes\x12\x1f\n" +
 	"\vinstance_id\x18\x05 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
@@ -1648,7 +1655,7 @@ var file_naru_v1_consumer_proto_depIdxs = []int32{
 	9,  // 12: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
 	10, // 13: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
 	11, // 14: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
-	26, // 15: naru.v1.ConsumeStart.or_else:type_name -> naru.v1.Position
+	26, // 15: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
 	24, // 16: naru.v1.ConsumeStart.isolation:type_name -> naru.v1.Isolation
 	23, // 17: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
 	28, // 18: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset

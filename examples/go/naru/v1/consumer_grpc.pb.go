@@ -29,18 +29,18 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Reads records. Any broker gives those of all partitions, and goes on when the broker of one dies. Calls fail as those of
-// naru.admin.v1.ClusterService do.
+// Consumes records. Any broker serves all partitions and handles leader failover. See
+// naru.admin.v1.ClusterService for the error model.
 type ConsumerServiceClient interface {
-	// Gives what there is from an offset on, in one partition; waits a while when there is nothing yet.
+	// Fetches records from one partition, waiting up to `max_wait` if none are available.
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
-	// Gives the records of a topic as they come, to a reader that remembers itself how far it is: next_offsets of the answers is all that it
-	// takes to go on when the stream breaks.
+	// Streams the records of a topic without a group. To resume after a failure, pass the accumulated
+	// `next_offsets` in a new request.
 	Tail(ctx context.Context, in *TailRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailResponse], error)
-	// Reads topics together with the other members of a group, who share out the partitions; the cluster remembers how far they are. Members
-	// that speak the Kafka protocol may be among them. The stream is the membership: it ends with it.
+	// Consumes topics as a member of a consumer group, which may also contain Kafka clients.
+	// Membership lasts for the lifetime of the stream.
 	Consume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ConsumeRequest, ConsumeResponse], error)
-	// Notes how far a group is that has no members: that of a program which reads with Fetch or Tail.
+	// Commits offsets for an empty group, for applications that consume with Fetch or Tail.
 	CommitOffsets(ctx context.Context, in *CommitOffsetsRequest, opts ...grpc.CallOption) (*CommitOffsetsResponse, error)
 }
 
@@ -108,18 +108,18 @@ func (c *consumerServiceClient) CommitOffsets(ctx context.Context, in *CommitOff
 // All implementations must embed UnimplementedConsumerServiceServer
 // for forward compatibility.
 //
-// Reads records. Any broker gives those of all partitions, and goes on when the broker of one dies. Calls fail as those of
-// naru.admin.v1.ClusterService do.
+// Consumes records. Any broker serves all partitions and handles leader failover. See
+// naru.admin.v1.ClusterService for the error model.
 type ConsumerServiceServer interface {
-	// Gives what there is from an offset on, in one partition; waits a while when there is nothing yet.
+	// Fetches records from one partition, waiting up to `max_wait` if none are available.
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
-	// Gives the records of a topic as they come, to a reader that remembers itself how far it is: next_offsets of the answers is all that it
-	// takes to go on when the stream breaks.
+	// Streams the records of a topic without a group. To resume after a failure, pass the accumulated
+	// `next_offsets` in a new request.
 	Tail(*TailRequest, grpc.ServerStreamingServer[TailResponse]) error
-	// Reads topics together with the other members of a group, who share out the partitions; the cluster remembers how far they are. Members
-	// that speak the Kafka protocol may be among them. The stream is the membership: it ends with it.
+	// Consumes topics as a member of a consumer group, which may also contain Kafka clients.
+	// Membership lasts for the lifetime of the stream.
 	Consume(grpc.BidiStreamingServer[ConsumeRequest, ConsumeResponse]) error
-	// Notes how far a group is that has no members: that of a program which reads with Fetch or Tail.
+	// Commits offsets for an empty group, for applications that consume with Fetch or Tail.
 	CommitOffsets(context.Context, *CommitOffsetsRequest) (*CommitOffsetsResponse, error)
 	mustEmbedUnimplementedConsumerServiceServer()
 }

@@ -32,21 +32,23 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Groups of consumers, whichever protocol they speak. Calls fail as those of naru.admin.v1.ClusterService do.
+// Administers consumer groups of either protocol. See naru.admin.v1.ClusterService for the error
+// model.
 type GroupServiceClient interface {
-	// The groups, by id.
+	// Lists groups, sorted by id.
 	ListGroups(ctx context.Context, in *ListGroupsRequest, opts ...grpc.CallOption) (*ListGroupsResponse, error)
-	// One group with its members.
+	// Describes a group and its members.
 	GetGroup(ctx context.Context, in *GetGroupRequest, opts ...grpc.CallOption) (*GetGroupResponse, error)
-	// A group with how far it is; then again whenever that has changed, once a second at most. Ends with NOT_FOUND when the group is deleted.
+	// Streams the state and offsets of a group, initially and on change, at most once per second.
+	// Fails with NOT_FOUND when the group is deleted.
 	WatchGroup(ctx context.Context, in *WatchGroupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchGroupResponse], error)
-	// How far a group is in each partition, and how far behind.
+	// Returns the committed offset and lag of each partition.
 	GetGroupOffsets(ctx context.Context, in *GetGroupOffsetsRequest, opts ...grpc.CallOption) (*GetGroupOffsetsResponse, error)
-	// Has a group without members go on from another position.
+	// Resets the offsets of an empty group.
 	SeekGroup(ctx context.Context, in *SeekGroupRequest, opts ...grpc.CallOption) (*SeekGroupResponse, error)
-	// Deletes a group without members, with its offsets.
+	// Deletes an empty group and its offsets.
 	DeleteGroup(ctx context.Context, in *DeleteGroupRequest, opts ...grpc.CallOption) (*DeleteGroupResponse, error)
-	// Has a group forget how far it is in topics that its members do not read.
+	// Deletes committed offsets of topics to which the group is not subscribed.
 	DeleteGroupOffsets(ctx context.Context, in *DeleteGroupOffsetsRequest, opts ...grpc.CallOption) (*DeleteGroupOffsetsResponse, error)
 }
 
@@ -141,21 +143,23 @@ func (c *groupServiceClient) DeleteGroupOffsets(ctx context.Context, in *DeleteG
 // All implementations must embed UnimplementedGroupServiceServer
 // for forward compatibility.
 //
-// Groups of consumers, whichever protocol they speak. Calls fail as those of naru.admin.v1.ClusterService do.
+// Administers consumer groups of either protocol. See naru.admin.v1.ClusterService for the error
+// model.
 type GroupServiceServer interface {
-	// The groups, by id.
+	// Lists groups, sorted by id.
 	ListGroups(context.Context, *ListGroupsRequest) (*ListGroupsResponse, error)
-	// One group with its members.
+	// Describes a group and its members.
 	GetGroup(context.Context, *GetGroupRequest) (*GetGroupResponse, error)
-	// A group with how far it is; then again whenever that has changed, once a second at most. Ends with NOT_FOUND when the group is deleted.
+	// Streams the state and offsets of a group, initially and on change, at most once per second.
+	// Fails with NOT_FOUND when the group is deleted.
 	WatchGroup(*WatchGroupRequest, grpc.ServerStreamingServer[WatchGroupResponse]) error
-	// How far a group is in each partition, and how far behind.
+	// Returns the committed offset and lag of each partition.
 	GetGroupOffsets(context.Context, *GetGroupOffsetsRequest) (*GetGroupOffsetsResponse, error)
-	// Has a group without members go on from another position.
+	// Resets the offsets of an empty group.
 	SeekGroup(context.Context, *SeekGroupRequest) (*SeekGroupResponse, error)
-	// Deletes a group without members, with its offsets.
+	// Deletes an empty group and its offsets.
 	DeleteGroup(context.Context, *DeleteGroupRequest) (*DeleteGroupResponse, error)
-	// Has a group forget how far it is in topics that its members do not read.
+	// Deletes committed offsets of topics to which the group is not subscribed.
 	DeleteGroupOffsets(context.Context, *DeleteGroupOffsetsRequest) (*DeleteGroupOffsetsResponse, error)
 	mustEmbedUnimplementedGroupServiceServer()
 }

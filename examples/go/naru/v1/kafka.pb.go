@@ -21,10 +21,10 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What a client sends.
+// Request message for Connect.
 type ConnectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Bytes of requests. How they are cut into messages does not matter.
+	// A chunk of the request byte stream. Message boundaries are not significant.
 	Data          []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -67,10 +67,10 @@ func (x *ConnectRequest) GetData() []byte {
 	return nil
 }
 
-// What a broker sends.
+// Response message for Connect.
 type ConnectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Bytes of answers. How they are cut into messages does not matter.
+	// A chunk of the response byte stream. Message boundaries are not significant.
 	Data          []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

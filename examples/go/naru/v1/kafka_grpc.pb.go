@@ -26,9 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// The Kafka protocol over gRPC: for clients that can reach the gRPC port only, through a proxy say.
+// Tunnels the Kafka protocol for clients that can reach only the gRPC port, such as through a
+// proxy.
 type KafkaServiceClient interface {
-	// One connection of the Kafka protocol. Metadata names the gRPC ports of the brokers on it.
+	// Carries one Kafka connection, on which Metadata responses advertise the brokers' gRPC ports.
 	Connect(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ConnectRequest, ConnectResponse], error)
 }
 
@@ -57,9 +58,10 @@ type KafkaService_ConnectClient = grpc.BidiStreamingClient[ConnectRequest, Conne
 // All implementations must embed UnimplementedKafkaServiceServer
 // for forward compatibility.
 //
-// The Kafka protocol over gRPC: for clients that can reach the gRPC port only, through a proxy say.
+// Tunnels the Kafka protocol for clients that can reach only the gRPC port, such as through a
+// proxy.
 type KafkaServiceServer interface {
-	// One connection of the Kafka protocol. Metadata names the gRPC ports of the brokers on it.
+	// Carries one Kafka connection, on which Metadata responses advertise the brokers' gRPC ports.
 	Connect(grpc.BidiStreamingServer[ConnectRequest, ConnectResponse]) error
 	mustEmbedUnimplementedKafkaServiceServer()
 }

@@ -24,15 +24,15 @@ const (
 // A broker.
 type Broker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its number.
+	// Node id of the broker.
 	NodeId int32 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// `broker.rack`; empty where it has none.
+	// `broker.rack`; empty if not configured.
 	Rack string `protobuf:"bytes,2,opt,name=rack,proto3" json:"rack,omitempty"`
-	// It serves nobody at the moment: it is down, or has not caught up after a start.
+	// Whether the broker is fenced: down, or still catching up after startup.
 	IsFenced bool `protobuf:"varint,3,opt,name=is_fenced,json=isFenced,proto3" json:"is_fenced,omitempty"`
-	// `host:port` for gRPC. Empty where it has no such port.
+	// Advertised gRPC `host:port`; empty if gRPC is disabled.
 	GrpcAddress string `protobuf:"bytes,4,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
-	// Where clients of the Kafka protocol reach it, by listener.
+	// Advertised Kafka listeners.
 	KafkaListeners []*KafkaListener `protobuf:"bytes,5,rep,name=kafka_listeners,json=kafkaListeners,proto3" json:"kafka_listeners,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -103,7 +103,7 @@ func (x *Broker) GetKafkaListeners() []*KafkaListener {
 	return nil
 }
 
-// Where clients of the Kafka protocol reach a broker.
+// An advertised Kafka listener.
 type KafkaListener struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the listener.
@@ -161,13 +161,13 @@ func (x *KafkaListener) GetAddress() string {
 // A topic.
 type Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Its id, which another topic of that name does not have.
+	// Topic id, which changes if the topic is recreated.
 	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	// The cluster's own: clients as a rule leave it alone.
+	// Whether this is an internal topic, such as `__consumer_offsets`.
 	IsInternal bool `protobuf:"varint,3,opt,name=is_internal,json=isInternal,proto3" json:"is_internal,omitempty"`
-	// Its partitions, in order.
+	// The partitions, sorted by index.
 	Partitions    []*Partition `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -234,15 +234,15 @@ func (x *Topic) GetPartitions() []*Partition {
 // A partition.
 type Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its number in the topic.
+	// Partition index.
 	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Node id of the leader. Absent while nobody leads.
+	// Node id of the leader. Unset if the partition is offline.
 	LeaderId *int32 `protobuf:"varint,2,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
-	// Epoch of the leader.
+	// Leader epoch.
 	LeaderEpoch int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// Node ids of the brokers that hold it, in order of preference.
+	// Node ids of the replicas, preferred leader first.
 	ReplicaIds []int32 `protobuf:"varint,4,rep,packed,name=replica_ids,json=replicaIds,proto3" json:"replica_ids,omitempty"`
-	// Node ids of those in sync.
+	// Node ids of the in-sync replicas.
 	IsrIds        []int32 `protobuf:"varint,5,rep,packed,name=isr_ids,json=isrIds,proto3" json:"isr_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -313,7 +313,7 @@ func (x *Partition) GetIsrIds() []int32 {
 	return nil
 }
 
-// Asks for the cluster.
+// Request message for GetCluster.
 type GetClusterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -350,18 +350,19 @@ func (*GetClusterRequest) Descriptor() ([]byte, []int) {
 	return file_naru_v1_metadata_proto_rawDescGZIP(), []int{4}
 }
 
-// The cluster.
+// Response message for GetCluster.
 type GetClusterResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its id.
+	// Cluster id.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Node id of the broker that answers.
+	// Node id of the responding broker.
 	NodeId int32 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// Node id of the controller. Absent while none is known.
+	// Node id of the active controller. Unset if unknown.
 	ControllerId *int32 `protobuf:"varint,3,opt,name=controller_id,json=controllerId,proto3,oneof" json:"controller_id,omitempty"`
 	// The registered brokers, by node id.
 	Brokers []*Broker `protobuf:"bytes,4,rep,name=brokers,proto3" json:"brokers,omitempty"`
-	// Bytes that a message of a client may have. Clients do well to take as much: many libraries take 4 MiB unless told otherwise.
+	// Maximum request message size. Clients should raise their receive limit to match, since many
+	// gRPC libraries default to 4 MiB.
 	MaxMessageBytes int32 `protobuf:"varint,5,opt,name=max_message_bytes,json=maxMessageBytes,proto3" json:"max_message_bytes,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -432,16 +433,17 @@ func (x *GetClusterResponse) GetMaxMessageBytes() int32 {
 	return 0
 }
 
-// Asks for topics.
+// Request message for ListTopics.
 type ListTopicsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How many at most; 100 when 0, 1,000 at most. There are fewer in an answer where topics have very many partitions.
+	// Maximum number of results. Default: 100; maximum: 1,000. Pages may be shorter if topics have
+	// many partitions.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// Of the answer before; empty for the first page.
+	// The `next_page_token` of the previous response; empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Only names that begin so.
+	// Filters topics by name prefix.
 	Prefix string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// The cluster's own topics, too.
+	// Whether to include internal topics.
 	IncludeInternal bool `protobuf:"varint,4,opt,name=include_internal,json=includeInternal,proto3" json:"include_internal,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -505,12 +507,12 @@ func (x *ListTopicsRequest) GetIncludeInternal() bool {
 	return false
 }
 
-// Some topics.
+// Response message for ListTopics.
 type ListTopicsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// Sorted by name.
 	Topics []*Topic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	// For the next page; empty where there is none.
+	// Token for the next page; empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -560,10 +562,10 @@ func (x *ListTopicsResponse) GetNextPageToken() string {
 	return ""
 }
 
-// Asks for a topic.
+// Request message for GetTopic.
 type GetTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -606,7 +608,7 @@ func (x *GetTopicRequest) GetName() string {
 	return ""
 }
 
-// A topic.
+// Response message for GetTopic.
 type GetTopicResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic.
@@ -652,10 +654,10 @@ func (x *GetTopicResponse) GetTopic() *Topic {
 	return nil
 }
 
-// Asks who leads.
+// Request message for LocatePartitions.
 type LocatePartitionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Names of the topics.
+	// Topic names.
 	Topics        []string `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -698,7 +700,7 @@ func (x *LocatePartitionsRequest) GetTopics() []string {
 	return nil
 }
 
-// Who leads.
+// Response message for LocatePartitions.
 type LocatePartitionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Every partition of the topics, in order.
@@ -744,18 +746,18 @@ func (x *LocatePartitionsResponse) GetPartitions() []*PartitionLocation {
 	return nil
 }
 
-// Who leads a partition.
+// The leader of a partition.
 type PartitionLocation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Number of the partition in the topic.
+	// Partition index.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Node id of the leader. Absent while nobody leads.
+	// Node id of the leader. Unset if the partition is offline.
 	LeaderId *int32 `protobuf:"varint,3,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
-	// Epoch of the leader.
+	// Leader epoch.
 	LeaderEpoch int32 `protobuf:"varint,4,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// `host:port` of the leader for gRPC.
+	// The leader's gRPC `host:port`.
 	GrpcAddress   string `protobuf:"bytes,5,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -826,14 +828,14 @@ func (x *PartitionLocation) GetGrpcAddress() string {
 	return ""
 }
 
-// Asks for offsets.
+// Request message for ListOffsets.
 type ListOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Only these; all of the topic when none is named.
+	// Partition indexes; all partitions of the topic if empty.
 	Partitions []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
-	// Which offset is meant; that of the end when absent.
+	// The position to resolve. Default: latest.
 	Position      *Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -890,7 +892,7 @@ func (x *ListOffsetsRequest) GetPosition() *Position {
 	return nil
 }
 
-// Offsets.
+// Response message for ListOffsets.
 type ListOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each partition, in order.
@@ -936,10 +938,10 @@ func (x *ListOffsetsResponse) GetOffsets() []*PartitionOffset {
 	return nil
 }
 
-// Asks for everything, and for what changes.
+// Request message for WatchMetadata.
 type WatchMetadataRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only these topics; all of them when none is named.
+	// The topics to watch; all if empty.
 	Topics        []string `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -982,18 +984,18 @@ func (x *WatchMetadataRequest) GetTopics() []string {
 	return nil
 }
 
-// What there is, or has changed.
+// Response message for WatchMetadata.
 type WatchMetadataResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Brokers that are new or have changed; at first all.
+	// New or changed brokers; initially all brokers.
 	Brokers []*Broker `protobuf:"bytes,1,rep,name=brokers,proto3" json:"brokers,omitempty"`
-	// Topics that are new or have changed, whole; at first all, in as many messages as it takes.
+	// The full state of new or changed topics; initially all topics, possibly over several messages.
 	Topics []*Topic `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Names of topics that are no more. One that was created anew is in `topics`, with another id.
+	// Names of deleted topics. A recreated topic appears in `topics` with a new id.
 	DeletedTopics []string `protobuf:"bytes,3,rep,name=deleted_topics,json=deletedTopics,proto3" json:"deleted_topics,omitempty"`
-	// Node ids of brokers that belong to the cluster no more.
+	// Node ids of unregistered brokers.
 	RemovedBrokerIds []int32 `protobuf:"varint,4,rep,packed,name=removed_broker_ids,json=removedBrokerIds,proto3" json:"removed_broker_ids,omitempty"`
-	// The client now has everything that the broker has. Such a message comes every five seconds, also when nothing changes.
+	// Whether the client has caught up with the broker. Also sent every five seconds as a keepalive.
 	IsComplete    bool `protobuf:"varint,5,opt,name=is_complete,json=isComplete,proto3" json:"is_complete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

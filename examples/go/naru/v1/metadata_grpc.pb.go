@@ -31,22 +31,23 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Where everything is. Any broker answers from its copy of the metadata, which may be behind for a moment. Calls fail as those of
-// naru.admin.v1.ClusterService do.
+// Cluster and topic metadata. Any broker responds from its metadata cache, which may be briefly
+// stale. See naru.admin.v1.ClusterService for the error model.
 type MetadataServiceClient interface {
-	// The cluster, its brokers, and what they take.
+	// Describes the cluster, its brokers and its limits.
 	GetCluster(ctx context.Context, in *GetClusterRequest, opts ...grpc.CallOption) (*GetClusterResponse, error)
-	// The topics, by name.
+	// Lists topics, sorted by name.
 	ListTopics(ctx context.Context, in *ListTopicsRequest, opts ...grpc.CallOption) (*ListTopicsResponse, error)
-	// One topic.
+	// Describes a topic.
 	GetTopic(ctx context.Context, in *GetTopicRequest, opts ...grpc.CallOption) (*GetTopicResponse, error)
-	// Which broker leads each partition: a program that writes or reads much there saves a step.
+	// Returns the partition leaders. Connecting to the leader directly saves a network hop.
 	LocatePartitions(ctx context.Context, in *LocatePartitionsRequest, opts ...grpc.CallOption) (*LocatePartitionsResponse, error)
-	// Offsets of partitions by position or time.
+	// Looks up offsets by position or timestamp.
 	ListOffsets(ctx context.Context, in *ListOffsetsRequest, opts ...grpc.CallOption) (*ListOffsetsResponse, error)
-	// The brokers and the topics, then every change; whoever is slow hears only how things are in the end. A call that has ended is begun anew,
-	// and what is not told by its first `is_complete` is no more. Whoever takes nothing for 30 seconds is refused with
-	// THROTTLING_QUOTA_EXCEEDED, as is who comes when 100 others watch at a broker.
+	// Streams a snapshot of brokers and topics, then changes, which are coalesced for slow clients.
+	// After reconnecting, treat anything not received by the first `is_complete` as deleted. Fails
+	// with THROTTLING_QUOTA_EXCEEDED if the client stops reading for 30 seconds or the broker already
+	// has 100 watchers.
 	WatchMetadata(ctx context.Context, in *WatchMetadataRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchMetadataResponse], error)
 }
 
@@ -131,22 +132,23 @@ type MetadataService_WatchMetadataClient = grpc.ServerStreamingClient[WatchMetad
 // All implementations must embed UnimplementedMetadataServiceServer
 // for forward compatibility.
 //
-// Where everything is. Any broker answers from its copy of the metadata, which may be behind for a moment. Calls fail as those of
-// naru.admin.v1.ClusterService do.
+// Cluster and topic metadata. Any broker responds from its metadata cache, which may be briefly
+// stale. See naru.admin.v1.ClusterService for the error model.
 type MetadataServiceServer interface {
-	// The cluster, its brokers, and what they take.
+	// Describes the cluster, its brokers and its limits.
 	GetCluster(context.Context, *GetClusterRequest) (*GetClusterResponse, error)
-	// The topics, by name.
+	// Lists topics, sorted by name.
 	ListTopics(context.Context, *ListTopicsRequest) (*ListTopicsResponse, error)
-	// One topic.
+	// Describes a topic.
 	GetTopic(context.Context, *GetTopicRequest) (*GetTopicResponse, error)
-	// Which broker leads each partition: a program that writes or reads much there saves a step.
+	// Returns the partition leaders. Connecting to the leader directly saves a network hop.
 	LocatePartitions(context.Context, *LocatePartitionsRequest) (*LocatePartitionsResponse, error)
-	// Offsets of partitions by position or time.
+	// Looks up offsets by position or timestamp.
 	ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error)
-	// The brokers and the topics, then every change; whoever is slow hears only how things are in the end. A call that has ended is begun anew,
-	// and what is not told by its first `is_complete` is no more. Whoever takes nothing for 30 seconds is refused with
-	// THROTTLING_QUOTA_EXCEEDED, as is who comes when 100 others watch at a broker.
+	// Streams a snapshot of brokers and topics, then changes, which are coalesced for slow clients.
+	// After reconnecting, treat anything not received by the first `is_complete` as deleted. Fails
+	// with THROTTLING_QUOTA_EXCEEDED if the client stops reading for 30 seconds or the broker already
+	// has 100 watchers.
 	WatchMetadata(*WatchMetadataRequest, grpc.ServerStreamingServer[WatchMetadataResponse]) error
 	mustEmbedUnimplementedMetadataServiceServer()
 }

@@ -21,15 +21,15 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// When records count as written.
+// The acknowledgement level (`acks`).
 type Acks int32
 
 const (
-	// As ACKS_ALL.
+	// Defaults to ACKS_ALL.
 	Acks_ACKS_UNSPECIFIED Acks = 0
-	// When every replica in sync has them: they survive the death of the leader.
+	// Waits for all in-sync replicas, so that the records survive a leader failure.
 	Acks_ACKS_ALL Acks = 1
-	// When the leader has them.
+	// Waits for the leader only.
 	Acks_ACKS_LEADER Acks = 2
 )
 
@@ -74,21 +74,21 @@ func (Acks) EnumDescriptor() ([]byte, []int) {
 	return file_naru_v1_producer_proto_rawDescGZIP(), []int{0}
 }
 
-// How records are stored, and sent to readers of the Kafka protocol. Readers over gRPC get them as they were.
+// The codec used on disk and for Kafka consumers. gRPC consumers receive decompressed records.
 type Compression int32
 
 const (
-	// As COMPRESSION_NONE.
+	// Defaults to COMPRESSION_NONE.
 	Compression_COMPRESSION_UNSPECIFIED Compression = 0
-	// As they are.
+	// No compression.
 	Compression_COMPRESSION_NONE Compression = 1
-	// With gzip.
+	// The gzip codec.
 	Compression_COMPRESSION_GZIP Compression = 2
-	// With Snappy.
+	// The Snappy codec.
 	Compression_COMPRESSION_SNAPPY Compression = 3
-	// With LZ4.
+	// The LZ4 codec.
 	Compression_COMPRESSION_LZ4 Compression = 4
-	// With Zstandard.
+	// The Zstandard codec.
 	Compression_COMPRESSION_ZSTD Compression = 5
 )
 
@@ -139,22 +139,23 @@ func (Compression) EnumDescriptor() ([]byte, []int) {
 	return file_naru_v1_producer_proto_rawDescGZIP(), []int{1}
 }
 
-// Asks to write records.
+// Request message for Produce.
 type ProduceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic. One that does not exist is created where the cluster allows it.
+	// Topic name. An unknown topic is auto-created if the cluster allows it.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Number of the partition for all of them. Absent: the key of each record decides, as with Kafka's clients; those without a key stay
-	// together.
+	// The partition for all records. If unset, keys are hashed as in Kafka's Java client, and all
+	// keyless records go to one partition.
 	Partition *int32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// The records.
 	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
-	// Chosen by the caller, up to 128 bytes, a UUID say: a call that is repeated with the same key and the same records within two minutes
-	// writes nothing anew, whichever broker it goes to, and is answered as the first one. A partition remembers the last 50,000 at least.
+	// A client-generated key of up to 128 bytes, such as a UUID. A retry with the same key and
+	// records within two minutes, on any broker, returns the original response without writing
+	// duplicates. Each partition retains at least the last 50,000 keys.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	// When the records count as written.
+	// Acknowledgement level.
 	Acks Acks `protobuf:"varint,5,opt,name=acks,proto3,enum=naru.v1.Acks" json:"acks,omitempty"`
-	// How they are stored.
+	// Compression codec.
 	Compression   Compression `protobuf:"varint,6,opt,name=compression,proto3,enum=naru.v1.Compression" json:"compression,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -232,10 +233,10 @@ func (x *ProduceRequest) GetCompression() Compression {
 	return Compression_COMPRESSION_UNSPECIFIED
 }
 
-// The records are written.
+// Response message for Produce.
 type ProduceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where each record is, in the order of the request.
+	// The partition and offset of each record, in request order.
 	Records       []*WrittenRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -278,12 +279,12 @@ func (x *ProduceResponse) GetRecords() []*WrittenRecord {
 	return nil
 }
 
-// Where a record is.
+// The location of a written record.
 type WrittenRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the partition.
+	// Partition index.
 	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Its place in the partition.
+	// Offset of the record.
 	Offset        int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -333,10 +334,10 @@ func (x *WrittenRecord) GetOffset() int64 {
 	return 0
 }
 
-// What a client says on a ProduceStream: how first, then batches.
+// Request message for ProduceStream.
 type ProduceStreamRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these.
+	// The frame type and its payload.
 	//
 	// Types that are valid to be assigned to Frame:
 	//
@@ -407,7 +408,7 @@ type isProduceStreamRequest_Frame interface {
 }
 
 type ProduceStreamRequest_Start struct {
-	// How the batches are written. First, or not at all.
+	// Optional stream options. Allowed only as the first frame.
 	Start *ProduceStart `protobuf:"bytes,1,opt,name=start,proto3,oneof"`
 }
 
@@ -420,17 +421,18 @@ func (*ProduceStreamRequest_Start) isProduceStreamRequest_Frame() {}
 
 func (*ProduceStreamRequest_Batch) isProduceStreamRequest_Frame() {}
 
-// How the batches of a stream are written.
+// Options for all batches of a stream.
 type ProduceStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When a batch counts as written.
+	// Acknowledgement level.
 	Acks Acks `protobuf:"varint,1,opt,name=acks,proto3,enum=naru.v1.Acks" json:"acks,omitempty"`
-	// How records are stored.
+	// Compression codec.
 	Compression Compression `protobuf:"varint,2,opt,name=compression,proto3,enum=naru.v1.Compression" json:"compression,omitempty"`
-	// Of InitProducer: batches carry sequences then. A partition knows the last five of a producer again, so no more of them should be without
-	// an answer. Absent: the broker numbers the batches, and nothing is doubled or moved as long as the stream lives.
+	// The id from InitProducer; batches must then set `base_sequence`. A partition deduplicates the
+	// last five batches of a producer, so keep at most five in flight. If unset, the broker assigns
+	// sequences, which prevents duplicates and reordering within this stream only.
 	ProducerId *int64 `protobuf:"varint,3,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
-	// Of InitProducer.
+	// The epoch from InitProducer.
 	ProducerEpoch int32 `protobuf:"varint,4,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -494,19 +496,19 @@ func (x *ProduceStart) GetProducerEpoch() int32 {
 	return 0
 }
 
-// Records of one partition, written as one batch: all of them, or none.
+// Records that are written atomically to one partition.
 type ProduceBatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Chosen by the client; its answer has the same one.
+	// Correlation id, echoed in the response.
 	Id int64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Name of the topic.
+	// Topic name.
 	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Number of the partition.
+	// Partition index.
 	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The records.
 	Records []*Record `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`
-	// Of the first record, where the stream has a producer id: how many records this producer has sent to the partition before. After
-	// 2147483647 comes 0.
+	// Sequence number of the first record, used with a producer id. Counts records per partition from
+	// 0 and wraps to 0 after 2147483647.
 	BaseSequence  int32 `protobuf:"varint,5,opt,name=base_sequence,json=baseSequence,proto3" json:"base_sequence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -577,10 +579,10 @@ func (x *ProduceBatch) GetBaseSequence() int32 {
 	return 0
 }
 
-// What a broker says on a ProduceStream.
+// Response message for ProduceStream.
 type ProduceStreamResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these.
+	// The frame type and its payload.
 	//
 	// Types that are valid to be assigned to Frame:
 	//
@@ -651,12 +653,12 @@ type isProduceStreamResponse_Frame interface {
 }
 
 type ProduceStreamResponse_Started struct {
-	// First.
+	// Always the first frame.
 	Started *ProduceStarted `protobuf:"bytes,1,opt,name=started,proto3,oneof"`
 }
 
 type ProduceStreamResponse_Produced struct {
-	// What a batch came to. Batches for different partitions may be answered in another order.
+	// The result of a batch. Results for different partitions may arrive out of order.
 	Produced *ProducedBatch `protobuf:"bytes,2,opt,name=produced,proto3,oneof"`
 }
 
@@ -667,7 +669,7 @@ func (*ProduceStreamResponse_Produced) isProduceStreamResponse_Frame() {}
 // The stream is open.
 type ProduceStarted struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Bytes of records that may be without an answer. The broker reads no further above that, and the client's writes wait.
+	// Maximum unacknowledged record bytes. Above the limit, the broker applies backpressure.
 	WindowBytes   int64 `protobuf:"varint,1,opt,name=window_bytes,json=windowBytes,proto3" json:"window_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -710,14 +712,14 @@ func (x *ProduceStarted) GetWindowBytes() int64 {
 	return 0
 }
 
-// What a batch came to.
+// The result of a batch.
 type ProducedBatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As the client chose it.
+	// Correlation id of the batch.
 	Id int64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Place of its first record in the partition; the others follow. Only of a batch that is written.
+	// Offset of the first record. Valid only on success.
 	BaseOffset int64 `protobuf:"varint,2,opt,name=base_offset,json=baseOffset,proto3" json:"base_offset,omitempty"`
-	// Why it is not written. Absent where it is.
+	// Unset on success.
 	Error         *ProduceError `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -774,16 +776,16 @@ func (x *ProducedBatch) GetError() *ProduceError {
 	return nil
 }
 
-// Why a batch is not written.
+// The error of a failed batch.
 type ProduceError struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the Kafka error.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// For people.
+	// Human-readable error message.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The same batch may succeed later.
 	IsRetriable bool `protobuf:"varint,3,opt,name=is_retriable,json=isRetriable,proto3" json:"is_retriable,omitempty"`
-	// It may be written after all: nobody heard the answer.
+	// Whether the batch may have been written despite the error.
 	IsOutcomeUnknown bool `protobuf:"varint,4,opt,name=is_outcome_unknown,json=isOutcomeUnknown,proto3" json:"is_outcome_unknown,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -847,7 +849,7 @@ func (x *ProduceError) GetIsOutcomeUnknown() bool {
 	return false
 }
 
-// Asks for an identity.
+// Request message for InitProducer.
 type InitProducerRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -884,12 +886,12 @@ func (*InitProducerRequest) Descriptor() ([]byte, []int) {
 	return file_naru_v1_producer_proto_rawDescGZIP(), []int{10}
 }
 
-// An identity.
+// Response message for InitProducer.
 type InitProducerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For ProduceStart.
+	// Producer id to pass in ProduceStart.
 	ProducerId int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// For ProduceStart.
+	// Producer epoch to pass in ProduceStart.
 	ProducerEpoch int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

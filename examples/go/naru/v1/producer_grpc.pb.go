@@ -28,17 +28,18 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Writes records. Any broker takes them, and passes them on to the brokers that lead the partitions; it goes on when one of those dies,
-// for as long as the deadline of the call allows. Calls fail as those of naru.admin.v1.ClusterService do.
+// Produces records. Any broker accepts records, forwards them to the partition leaders and retries
+// across leader failover until the deadline. See naru.admin.v1.ClusterService for the error model.
 type ProducerServiceClient interface {
-	// Writes records to a topic and answers when they are acknowledged. Records that go to the same partition become one batch: all of them
-	// are written, or none. When a call fails, records for other partitions may be written: an idempotency key makes it safe to repeat it.
+	// Writes records to a topic and returns once they are acknowledged. Writes are atomic per
+	// partition, so a failed call may have written to some partitions. Set an idempotency key to
+	// retry safely.
 	Produce(ctx context.Context, in *ProduceRequest, opts ...grpc.CallOption) (*ProduceResponse, error)
-	// Writes batches one after the other, without waiting for each to be acknowledged. Batches for a partition are written in the order in
-	// which they were sent. A batch that fails is answered so, and ends nothing.
+	// Writes pipelined batches, preserving order per partition. A failed batch is reported in its
+	// response and does not close the stream.
 	ProduceStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProduceStreamRequest, ProduceStreamResponse], error)
-	// Gives an identity for a producer whose batches carry sequences: a batch that is sent again, over whichever stream and broker, is
-	// written once.
+	// Allocates a producer id for idempotent writes. Batches are deduplicated by sequence number
+	// across streams and brokers.
 	InitProducer(ctx context.Context, in *InitProducerRequest, opts ...grpc.CallOption) (*InitProducerResponse, error)
 }
 
@@ -87,17 +88,18 @@ func (c *producerServiceClient) InitProducer(ctx context.Context, in *InitProduc
 // All implementations must embed UnimplementedProducerServiceServer
 // for forward compatibility.
 //
-// Writes records. Any broker takes them, and passes them on to the brokers that lead the partitions; it goes on when one of those dies,
-// for as long as the deadline of the call allows. Calls fail as those of naru.admin.v1.ClusterService do.
+// Produces records. Any broker accepts records, forwards them to the partition leaders and retries
+// across leader failover until the deadline. See naru.admin.v1.ClusterService for the error model.
 type ProducerServiceServer interface {
-	// Writes records to a topic and answers when they are acknowledged. Records that go to the same partition become one batch: all of them
-	// are written, or none. When a call fails, records for other partitions may be written: an idempotency key makes it safe to repeat it.
+	// Writes records to a topic and returns once they are acknowledged. Writes are atomic per
+	// partition, so a failed call may have written to some partitions. Set an idempotency key to
+	// retry safely.
 	Produce(context.Context, *ProduceRequest) (*ProduceResponse, error)
-	// Writes batches one after the other, without waiting for each to be acknowledged. Batches for a partition are written in the order in
-	// which they were sent. A batch that fails is answered so, and ends nothing.
+	// Writes pipelined batches, preserving order per partition. A failed batch is reported in its
+	// response and does not close the stream.
 	ProduceStream(grpc.BidiStreamingServer[ProduceStreamRequest, ProduceStreamResponse]) error
-	// Gives an identity for a producer whose batches carry sequences: a batch that is sent again, over whichever stream and broker, is
-	// written once.
+	// Allocates a producer id for idempotent writes. Batches are deduplicated by sequence number
+	// across streams and brokers.
 	InitProducer(context.Context, *InitProducerRequest) (*InitProducerResponse, error)
 	mustEmbedUnimplementedProducerServiceServer()
 }

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: naru/v1/record.proto
 
-// Records and those who write and read them. See docs/GRPC.md.
+// The data plane: records, producers and consumers. See docs/GRPC.md.
 
 package naruv1
 
@@ -23,15 +23,15 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Which records a reader gets.
+// The consumer's `isolation.level`.
 type Isolation int32
 
 const (
-	// As ISOLATION_READ_UNCOMMITTED.
+	// Defaults to ISOLATION_READ_UNCOMMITTED.
 	Isolation_ISOLATION_UNSPECIFIED Isolation = 0
-	// All that are replicated.
+	// Returns all records below the high watermark.
 	Isolation_ISOLATION_READ_UNCOMMITTED Isolation = 1
-	// None of transactions that are open or were aborted.
+	// Excludes records of open and aborted transactions.
 	Isolation_ISOLATION_READ_COMMITTED Isolation = 2
 )
 
@@ -79,15 +79,15 @@ func (Isolation) EnumDescriptor() ([]byte, []int) {
 // One record.
 type Record struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its place in the partition. Given by the cluster: what a writer says here does not count.
+	// Offset in the partition. Assigned by the broker and ignored on produce.
 	Offset int64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Milliseconds since 1970. A writer may leave it away: it is then the time at which the broker got the record.
+	// Epoch milliseconds. Defaults to the time at which the broker received the record.
 	TimestampMs *int64 `protobuf:"varint,2,opt,name=timestamp_ms,json=timestampMs,proto3,oneof" json:"timestamp_ms,omitempty"`
-	// Decides the partition, and what compaction keeps. Absent is another thing than empty.
+	// Used for partitioning and compaction. Unset (null) differs from empty.
 	Key []byte `protobuf:"bytes,3,opt,name=key,proto3,oneof" json:"key,omitempty"`
-	// Absent in a tombstone: it deletes the key in a compacted topic.
+	// Unset for a tombstone, which deletes the key in a compacted topic.
 	Value []byte `protobuf:"bytes,4,opt,name=value,proto3,oneof" json:"value,omitempty"`
-	// In order. A name may come more than once.
+	// Ordered headers. Names may repeat.
 	Headers       []*Header `protobuf:"bytes,5,rep,name=headers,proto3" json:"headers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -158,12 +158,12 @@ func (x *Record) GetHeaders() []*Header {
 	return nil
 }
 
-// Something beside the value of a record.
+// A record header.
 type Header struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the header.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Absent is another thing than empty.
+	// Header value. Unset (null) differs from empty.
 	Value         []byte `protobuf:"bytes,2,opt,name=value,proto3,oneof" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -216,11 +216,11 @@ func (x *Header) GetValue() []byte {
 // Records of one partition, in order.
 type PartitionRecords struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Number of the partition in the topic.
+	// Partition index.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// In the order of their offsets, which may have gaps: compaction and transactions leave some out.
+	// Records in offset order. Compaction and transactions may leave offset gaps.
 	Records       []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -277,12 +277,12 @@ func (x *PartitionRecords) GetRecords() []*Record {
 	return nil
 }
 
-// A partition by name.
+// Identifies a topic partition.
 type TopicPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Number of the partition in the topic.
+	// Partition index.
 	Partition     int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -332,14 +332,14 @@ func (x *TopicPartition) GetPartition() int32 {
 	return 0
 }
 
-// A place in a partition.
+// An offset in a partition.
 type PartitionOffset struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Number of the partition in the topic.
+	// Partition index.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The offset; of a reader, that of the next record that it wants.
+	// The offset. For a consumer, this is the next record to consume.
 	Offset        int64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -396,10 +396,10 @@ func (x *PartitionOffset) GetOffset() int64 {
 	return 0
 }
 
-// Where to begin in a partition.
+// A position in a partition.
 type Position struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Absent for the end: only what is written from now on.
+	// Defaults to `latest`.
 	//
 	// Types that are valid to be assigned to Position:
 	//
@@ -500,27 +500,27 @@ type isPosition_Position interface {
 }
 
 type Position_Earliest struct {
-	// The oldest record that there is.
+	// The log start offset.
 	Earliest *Earliest `protobuf:"bytes,1,opt,name=earliest,proto3,oneof"`
 }
 
 type Position_Latest struct {
-	// The end.
+	// The end of the log.
 	Latest *Latest `protobuf:"bytes,2,opt,name=latest,proto3,oneof"`
 }
 
 type Position_Offset struct {
-	// This offset.
+	// An absolute offset.
 	Offset int64 `protobuf:"varint,3,opt,name=offset,proto3,oneof"`
 }
 
 type Position_TimestampMs struct {
-	// The first record that is not older, in milliseconds since 1970.
+	// The first record at or after this timestamp, in epoch milliseconds.
 	TimestampMs int64 `protobuf:"varint,4,opt,name=timestamp_ms,json=timestampMs,proto3,oneof"`
 }
 
 type Position_Last struct {
-	// So many records before the end, in each partition.
+	// This many records before the end of each partition.
 	Last int64 `protobuf:"varint,5,opt,name=last,proto3,oneof"`
 }
 
@@ -534,7 +534,7 @@ func (*Position_TimestampMs) isPosition_Position() {}
 
 func (*Position_Last) isPosition_Position() {}
 
-// The oldest record that there is.
+// The log start offset.
 type Earliest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -571,7 +571,7 @@ func (*Earliest) Descriptor() ([]byte, []int) {
 	return file_naru_v1_record_proto_rawDescGZIP(), []int{6}
 }
 
-// The end: what is written from now on.
+// The end of the log: only new records are consumed.
 type Latest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

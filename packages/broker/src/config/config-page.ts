@@ -1,23 +1,23 @@
 import {
   acceptedKeyGroups,
   brokerConfigKeys,
-  brokerSettingKeys,
   type ConfigKey,
+  dynamicBrokerConfigKeys,
   groupConfigKeys,
   topicConfigKeys,
 } from '@naru/model'
 import { ignoredKeys, unsupportedKeys } from './foreign-keys.ts'
 
-/** `docs/CONFIG.md`. */
+/** Generates the configuration reference. */
 export function configPage(): string {
   return [
     '# Configuration',
     '',
-    'Generated from `packages/model/src/broker-keys`, `packages/broker/src/config/foreign-keys.ts`, `packages/model/src/broker-settings.ts`, `packages/model/src/topic-config.ts` and `packages/model/src/group-config.ts` by `npm run docs`.',
+    'Generated from `packages/model/src/broker-keys`, `packages/broker/src/config/foreign-keys.ts`, `packages/model/src/dynamic-broker-config.ts`, `packages/model/src/topic-config.ts` and `packages/model/src/group-config.ts` by `npm run docs`.',
     '',
-    'Later wins: built-in value, file (`naru start -c FILE`, in the form of `server.properties`), `KAFKA_*` environment variables,',
-    '`KAFKA_CFG_*` (Bitnami) and `NARU_*` environment variables, `--set key=value`. In names of variables `.` is `_`, `_` is `__` and `-` is `___`. Values in',
-    'milliseconds take `ms`, `s`, `m`, `h` and `d`, those in bytes `KiB`, `MiB`, `GiB` and `TiB`. An unknown key fails startup if it',
+    'In increasing precedence: built-in default, file (`naru start -c FILE`, in `server.properties` format), `KAFKA_*` environment variables,',
+    '`KAFKA_CFG_*` (Bitnami) and `NARU_*` environment variables, `--set key=value`. In variable names, `.` becomes `_`, `_` becomes `__` and `-` becomes `___`.',
+    'Durations accept the suffixes `ms`, `s`, `m`, `h` and `d`; sizes accept `KiB`, `MiB`, `GiB` and `TiB`. An unknown key fails startup if it',
     'begins with `naru.` or is within two edits of a known key. Other unknown keys and variables are logged (`keys-without-effect`,',
     '`variables-without-effect`). Kubernetes service-link variables are ignored.',
     '',
@@ -25,13 +25,13 @@ export function configPage(): string {
     '',
     ...table(brokerConfigKeys),
     '',
-    '## Broker, while it runs',
+    '## Dynamic broker configs',
     '',
     'Precedence: topic, per-broker, cluster-wide (`--entity-default`), static, built-in. Changes apply to existing topics and survive restarts.',
     '`min.insync.replicas` cannot be set per broker. Altering a key that is not listed fails with INVALID_REQUEST.',
-    "Kafka's tools change them (`kafka-configs --entity-type brokers`, `kafka-reassign-partitions --throttle`).",
+    "Alter them with Kafka's tools (`kafka-configs --entity-type brokers`, `kafka-reassign-partitions --throttle`).",
     '',
-    ...table(brokerSettingKeys),
+    ...table(dynamicBrokerConfigKeys),
     '',
     '## Topic',
     '',
@@ -39,13 +39,13 @@ export function configPage(): string {
     '',
     '## Group',
     '',
-    'What a group with the consumer protocol may have for itself, within the bounds that brokers set (`kafka-configs --entity-type groups`).',
+    'Per-group overrides for the consumer protocol (KIP-848), within the bounds set by the brokers (`kafka-configs --entity-type groups`).',
     '',
     ...table(groupConfigKeys),
     '',
     '## Accepted without effect',
     '',
-    'Keys of Kafka that have no meaning here, or not yet. The broker names those that it was given when it starts.',
+    'Kafka configs that do not apply to Naru or are not implemented. The broker logs any that are set at startup.',
     '',
     '| Reason | Accepted values | Keys |',
     '| --- | --- | --- |',
@@ -77,5 +77,5 @@ function table(keys: readonly ConfigKey[]): string[] {
     const choice = key.oneOf === undefined ? '' : ` One of ${key.oneOf.join(', ')}.`
     return `| \`${key.name}\` | ${key.type} | ${key.default || '(none)'} | ${key.documentation}${choice}${effect} |`
   })
-  return ['| Key | Type | Default | Meaning |', '| --- | --- | --- | --- |', ...rows]
+  return ['| Key | Type | Default | Description |', '| --- | --- | --- | --- |', ...rows]
 }

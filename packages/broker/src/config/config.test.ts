@@ -13,7 +13,7 @@ describe('resolveConfig()', () => {
     expect(config.number('log.segment.bytes')).toBe(2 ** 30)
   })
 
-  it('reads a file as Kafka would, and lets later settings win', () => {
+  it('parses properties like Kafka, with later settings taking precedence', () => {
     const config = parse(
       '# a comment\nbroker.id=7\nlog.dirs = /a, /b\nnum.partitions=\\\n  3\nnum.partitions:4\n',
     )
@@ -22,27 +22,33 @@ describe('resolveConfig()', () => {
     expect(config.number('num.partitions')).toBe(4)
   })
 
-  it('says what is wrong, where, and what was meant', () => {
+  it('reports the error, its location and a suggestion', () => {
     expect(() => parse('\n\nlog.segmnt.bytes=1')).toThrow(
       'Unknown key log.segmnt.bytes (server.properties, line 3)',
     )
     expect(() => resolveConfig([set('log.segmnt.bytes', '1')])).toThrow(
       expect.objectContaining({ hint: 'Did you mean log.segment.bytes?' }),
     )
-    expect(() => parse('num.partitions=many')).toThrow('must be a whole number')
+    expect(() => parse('num.partitions=many')).toThrow('must be an integer')
     expect(() => parse('num.partitions=0')).toThrow('at least 1')
-    expect(() => parse('listeners=nonsense')).toThrow('Cannot read listener nonsense')
-    expect(() => parse('listeners=A://:1,A://:2')).toThrow('Two listeners are named A')
-    expect(() => parse('listeners=')).toThrow('no listener for clients (server.properties, line 1)')
-    expect(() => parse('advertised.listeners=EXTERNAL://h:1')).toThrow('nobody listens there')
-    expect(() => parse('num.io.threads=many')).toThrow('must be a whole number')
+    expect(() => parse('listeners=nonsense')).toThrow('Cannot parse listener nonsense')
+    expect(() => parse('listeners=A://:1,A://:2')).toThrow(
+      'Listener names must be unique, got A more than once',
+    )
+    expect(() => parse('listeners=')).toThrow(
+      'at least one client listener, got "" (server.properties, line 1)',
+    )
+    expect(() => parse('advertised.listeners=EXTERNAL://h:1')).toThrow(
+      'is not defined in listeners',
+    )
+    expect(() => parse('num.io.threads=many')).toThrow('must be an integer')
     expect(() => parse('log.retention.ms=9223372036854775808')).toThrow('at most')
     expect(() => parse('replica.selector.class=my.Selector')).toThrow(
       'must be empty, org.apache.kafka.common.replica.LeaderSelector or org.apache.kafka.common.replica.RackAwareReplicaSelector',
     )
   })
 
-  it('starts with what a Kafka broker starts with', () => {
+  it('accepts a typical Kafka broker configuration', () => {
     const config = parse(
       [
         'process.roles=broker,controller',
@@ -63,13 +69,13 @@ describe('resolveConfig()', () => {
     expect(config.number('num.partitions')).toBe(3)
   })
 
-  it('describes every key, ours and those of Kafka that do nothing', () => {
+  it('describes all keys, including ignored Kafka keys', () => {
     const described = parse('broker.id=7\nnum.io.threads=9').describe()
-    const of = (name: string) => described.find((each) => each.name === name)
-    expect(of('num.io.threads')).toMatchObject({ value: '9', source: 4, type: 'int' })
-    expect(of('broker.id')).toMatchObject({ value: '7', source: 4 })
-    expect(of('node.id')).toMatchObject({ value: '7', source: 4 })
-    expect(of('log.retention.ms')).toMatchObject({ value: '', source: 5, synonyms: [] })
+    const lookup = (name: string) => described.find((entry) => entry.name === name)
+    expect(lookup('num.io.threads')).toMatchObject({ value: '9', source: 4, type: 'int' })
+    expect(lookup('broker.id')).toMatchObject({ value: '7', source: 4 })
+    expect(lookup('node.id')).toMatchObject({ value: '7', source: 4 })
+    expect(lookup('log.retention.ms')).toMatchObject({ value: '', source: 5, synonyms: [] })
     expect(new Set(described.map(({ name }) => name)).size).toBe(described.length)
   })
 
@@ -81,40 +87,40 @@ describe('resolveConfig()', () => {
       ['max.heartbeat.interval.ms', 'heartbeat.interval.ms'].map(
         (k) => `group.consumer.${k}=45000`,
       ),
-      'no longer than group.consumer.heartbeat.interval.ms',
+      'must be greater than group.consumer.heartbeat.interval.ms',
     ],
-  ])('refuses %j as Kafka does: it would let no group have that', (lines, other) => {
-    expect(() => parse(lines.join('\n'))).toThrow(other)
+  ])('rejects out-of-bounds group defaults like Kafka: %j', (lines, expectedMessage) => {
+    expect(() => parse(lines.join('\n'))).toThrow(expectedMessage)
   })
 
-  it('refuses keys that would promise protection', () => {
+  it('rejects configs that enable unsupported security features', () => {
     expect(() => parse('ssl.keystore.location=/x')).toThrow('no TLS')
     expect(() => parse('listeners=SASL_SSL://:9092')).toThrow('no TLS')
     const mapped = 'listeners=SECURE://:9092\nlistener.security.protocol.map=SECURE:SSL'
-    expect(() => parse(mapped)).toThrow('Cannot offer listener SECURE with SSL')
-    expect(() => parse('listener.security.protocol.map=A')).toThrow('Cannot read A')
+    expect(() => parse(mapped)).toThrow('Listener SECURE must use PLAINTEXT, got SSL')
+    expect(() => parse('listener.security.protocol.map=A')).toThrow('Cannot parse A')
     expect(() => parse('authorizer.class.name=X')).toThrow('no authorization')
   })
 
-  it('takes units for durations and sizes, and for nothing else', () => {
+  it('accepts unit suffixes only for durations and sizes', () => {
     expect(parse('log.retention.ms=7d').topicDefaults.get('retention.ms')).toBe('604800000')
     expect(parse('log.segment.bytes=64MiB').topicDefaults.get('segment.bytes')).toBe('67108864')
-    expect(() => parse('num.partitions=3d')).toThrow('whole number')
+    expect(() => parse('num.partitions=3d')).toThrow('an integer')
   })
 
   it('gives milliseconds precedence over minutes over hours, as Kafka does', () => {
-    const of = (text: string) => parse(text).topicDefaults.get('retention.ms')
-    expect(of('log.retention.hours=2')).toBe('7200000')
-    expect(of('log.retention.hours=2\nlog.retention.minutes=3')).toBe('180000')
-    expect(of('log.retention.ms=5\nlog.retention.minutes=3')).toBe('5')
-    expect(of('log.retention.hours=-1')).toBe('-1')
+    const lookup = (text: string) => parse(text).topicDefaults.get('retention.ms')
+    expect(lookup('log.retention.hours=2')).toBe('7200000')
+    expect(lookup('log.retention.hours=2\nlog.retention.minutes=3')).toBe('180000')
+    expect(lookup('log.retention.ms=5\nlog.retention.minutes=3')).toBe('5')
+    expect(lookup('log.retention.hours=-1')).toBe('-1')
   })
 
-  it('names the keys that have no effect here', () => {
+  it('lists ignored keys', () => {
     const unclean = parse('unclean.leader.election.enable=true')
     expect(unclean.topicDefaults.get('unclean.leader.election.enable')).toBe('true')
-    expect(unclean.withoutEffect).toEqual([])
-    expect(parse('num.io.threads=8').withoutEffect).toEqual(['num.io.threads'])
+    expect(unclean.ignoredKeys).toEqual([])
+    expect(parse('num.io.threads=8').ignoredKeys).toEqual(['num.io.threads'])
   })
 })
 
@@ -135,7 +141,7 @@ describe('existing Kafka configurations', () => {
     'group.consumer.migration.policy=DISABLED',
     'group.coordinator.rebalance.protocols=classic,consumer,share',
     'cruise.control.metrics.topic=metrics',
-  ])('accepts %j, which requests nothing missing', (text) => {
+  ])('accepts %j, which enables no unsupported feature', (text) => {
     expect(parse(text).nodeId).toBe(1)
   })
 
@@ -156,7 +162,7 @@ describe('existing Kafka configurations', () => {
 
   it('reports an ignored key without exposing its value', () => {
     const config = parse('ssl.key.password=hunter2')
-    expect(config.withoutEffect).toEqual(['ssl.key.password'])
+    expect(config.ignoredKeys).toEqual(['ssl.key.password'])
     expect(JSON.stringify(config.describe())).not.toContain('hunter2')
   })
 

@@ -1,4 +1,4 @@
-/** The configuration of one broker: turns settings into typed values, or into an error that names the place of the setting. */
+/** Resolves broker settings into typed values. Errors include the setting's source location. */
 
 import type { Address } from '@naru/base'
 import {
@@ -7,21 +7,21 @@ import {
   brokerKeyFallbacks,
   ConfigError,
   type ConfigKey,
-  checkedValue,
   configSources,
   listOf,
   nearestName,
   type Setting,
   topicConfigKeys,
+  validateConfigValue,
 } from '@naru/model'
 import type { DescribedConfig } from '@naru/services'
 import {
-  isEveryAddress,
+  isWildcardHost,
   type ListenAddress,
-  type Placed,
   parseListenAddress,
   parseNodeAddresses,
-  reachable,
+  type SourcedSetting,
+  toRoutable,
 } from './addresses.ts'
 import { type BoundAddresses, boundValue } from './bound-addresses.ts'
 import {
@@ -31,14 +31,14 @@ import {
   resolveListeners,
 } from './endpoints.ts'
 import { isForeignKey, unsupportedReason } from './foreign-keys.ts'
-import { checkGroupTimes } from './group-times.ts'
+import { validateGroupTimeouts } from './group-timeouts.ts'
 import {
-  checkSession,
   type QuorumConfig,
-  refuseSharedPorts,
-  refuseWithoutBroker,
+  rejectPortConflicts,
+  requireBrokerRole,
   resolveListenAddress,
   resolveQuorum,
+  validateSessionTimeout,
 } from './quorum-settings.ts'
 
 export interface BrokerConfig {
@@ -46,44 +46,43 @@ export interface BrokerConfig {
   readonly rack: string | null
   readonly listeners: readonly Endpoint[]
   readonly advertised: readonly Endpoint[]
-  /** Name of the listener for other brokers. */
   readonly interBrokerListener: string
   readonly quorum: QuorumConfig
-  /** Listener for the other brokers of the cluster. Undefined for a single broker. */
+  /** Listener for Raft and replication traffic. Undefined for a standalone broker. */
   readonly internal: ListenAddress | undefined
   readonly grpc: ListenAddress | undefined
   readonly http: ListenAddress | undefined
-  /** Addresses of other brokers, by node id, in place of the advertised ones. */
+  /** Overrides for the advertised addresses of other brokers, by node id. */
   readonly peerAddresses: ReadonlyMap<number, Address>
   readonly logDirs: readonly string[]
   readonly metadataDir: string
   /** Infinite if `connections.max.idle.ms` is negative. */
   readonly connectionsMaxIdleMs: number
-  /** Keys that are set and have no effect here. */
-  readonly withoutEffect: readonly string[]
-  /** Defaults for topics that the configuration sets, by topic key. */
+  /** Keys that are set but ignored. */
+  readonly ignoredKeys: readonly string[]
+  /** Statically configured topic defaults, by topic config name. */
   readonly topicDefaults: ReadonlyMap<string, string>
   text(name: string): string
   number(name: string): number
   flag(name: string): boolean
   /** Whether the key is set, even if to its default. */
   isSet(name: string): boolean
-  /** `bound`: the ports that were really bound. */
+  /** `bound` supplies the actual ports of listeners configured with port 0. */
   describe(bound?: BoundAddresses): readonly (DescribedConfig & { readonly isSensitive: boolean })[]
 }
 
 const allKeys = [...brokerConfigKeys, ...acceptedKeys].sort((a, b) => (a.name < b.name ? -1 : 1))
 const byName = new Map(allKeys.map((key) => [key.name, key]))
-/** The old name of node.id, which tools still use. */
+/** Legacy name of node.id, which tools still use. */
 const brokerId: ConfigKey = {
   name: 'broker.id',
   type: 'int',
   default: '-1',
   effect: 'works',
-  documentation: 'As node.id.',
+  documentation: 'Alias of node.id.',
 }
 const aliases = new Map([[brokerId.name, 'node.id']])
-/** In edits. An unknown key further from every known one may belong to a plugin or a tool. */
+/** Edit distance. An unknown key further from every known key may belong to a plugin or tool. */
 const maxTypoDistance = 2
 /** The ratio of Kafka's defaults. */
 const heartbeatsPerSession = 4.5
@@ -99,30 +98,30 @@ export function nearestBrokerKey(mistyped: string): string | undefined {
 
 /** Later settings win. `hostname` is advertised for wildcard listeners. Throws ConfigError. */
 export function resolveConfig(settings: readonly Setting[], hostname = 'localhost'): BrokerConfig {
-  const given = new Map<string, Setting>()
+  const explicit = new Map<string, Setting>()
   for (const setting of settings) {
     // Kafka's default for broker.id, which defers to node.id.
     if (setting.name === brokerId.name && setting.value === brokerId.default) continue
     const name = aliases.get(setting.name) ?? setting.name
-    given.set(name, { ...setting, name })
+    explicit.set(name, { ...setting, name })
   }
   const values = new Map<string, Setting>()
-  for (const [name, setting] of given) {
+  for (const [name, setting] of explicit) {
     const key = byName.get(name)
     if (key === undefined) validateIgnorable(setting)
-    else values.set(name, checked(key, setting))
+    else values.set(name, validateSetting(key, setting))
   }
   const text = (name: string) => values.get(name)?.value ?? byName.get(name)?.default ?? ''
-  validateZooKeeperUnused(given.get('zookeeper.connect'), text)
+  validateZooKeeperUnused(explicit.get('zookeeper.connect'), text)
   deriveSessionTimeout(values, text)
   const logDirs = listOf(text('log.dirs'))
   if (logDirs.length === 0) logDirs.push(text('log.dir'))
-  const placed = (name: string) => ({
+  const getSetting = (name: string) => ({
     name,
     text: text(name),
     where: values.get(name)?.where ?? 'default',
   })
-  const network = resolveNetwork(Number(text('node.id')), placed, hostname)
+  const network = resolveNetwork(Number(text('node.id')), getSetting, hostname)
   const idleMs = Number(text('connections.max.idle.ms'))
   return {
     nodeId: Number(text('node.id')),
@@ -131,7 +130,7 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     logDirs: [...new Set(logDirs)],
     metadataDir: text('metadata.log.dir') || (logDirs[0] as string),
     connectionsMaxIdleMs: idleMs < 0 ? Number.POSITIVE_INFINITY : idleMs,
-    withoutEffect: [...given.keys()].filter((name) => byName.get(name)?.effect !== 'works'),
+    ignoredKeys: [...explicit.keys()].filter((name) => byName.get(name)?.effect !== 'works'),
     topicDefaults: topicDefaultsOf(values),
     text,
     number: (name) => Number(text(name)),
@@ -146,18 +145,22 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
   }
 }
 
-/** All listeners and addresses. */
-function resolveNetwork(nodeId: number, placed: (name: string) => Placed, hostname: string) {
-  refuseWithoutBroker(placed('process.roles'))
+/** Resolves all listeners and addresses. */
+function resolveNetwork(
+  nodeId: number,
+  getSetting: (name: string) => SourcedSetting,
+  hostname: string,
+) {
+  requireBrokerRole(getSetting('process.roles'))
   const listenerSettings = {
-    listeners: placed('listeners'),
-    advertised: placed('advertised.listeners'),
-    protocols: placed('listener.security.protocol.map'),
-    controllers: listOf(placed('controller.listener.names').text || 'CONTROLLER'),
+    listeners: getSetting('listeners'),
+    advertised: getSetting('advertised.listeners'),
+    protocols: getSetting('listener.security.protocol.map'),
+    controllers: listOf(getSetting('controller.listener.names').text || 'CONTROLLER'),
   }
   const { listeners, advertised: configured } = resolveListeners(listenerSettings)
   const interBrokerListener = resolveInterBrokerListener(
-    placed('inter.broker.listener.name'),
+    getSetting('inter.broker.listener.name'),
     listeners,
   )
   const controllerListener = () => resolveControllerListener(listenerSettings)
@@ -166,30 +169,33 @@ function resolveNetwork(nodeId: number, placed: (name: string) => Placed, hostna
   const interBrokerHosts = { listen: hostOf(listeners), advertised: hostOf(configured) }
   const { quorum, internal } = resolveQuorum({
     nodeId,
-    placed,
+    getSetting,
     hostname,
     controllerListener,
     interBrokerHosts,
   })
   const advertised = configured.map((endpoint) => {
-    if (!isEveryAddress(endpoint.host)) return endpoint
+    if (!isWildcardHost(endpoint.host)) return endpoint
     // Kafka has no default for 0.0.0.0. localhost suits a single container with a published port.
-    const isLocal = endpoint.host !== '' && quorum.isAlone
+    const isLocal = endpoint.host !== '' && quorum.isStandalone
     return { ...endpoint, host: isLocal ? 'localhost' : hostname }
   })
   const grpc = resolveListenAddress(
-    placed('naru.grpc.listeners'),
-    placed('naru.grpc.advertised.listeners'),
+    getSetting('naru.grpc.listeners'),
+    getSetting('naru.grpc.advertised.listeners'),
   )
-  const http = resolveHttp(placed('naru.http.listeners'))
-  refuseSharedPorts(listeners, [
-    [placed('naru.internal.listeners'), internal],
-    [placed('naru.grpc.listeners'), grpc],
-    [placed('naru.http.listeners'), http],
+  const http = resolveHttp(getSetting('naru.http.listeners'))
+  rejectPortConflicts(listeners, [
+    [getSetting('naru.internal.listeners'), internal],
+    [getSetting('naru.grpc.listeners'), grpc],
+    [getSetting('naru.http.listeners'), http],
   ])
-  checkSession(placed('broker.session.timeout.ms'), placed('broker.heartbeat.interval.ms'))
-  checkGroupTimes(placed)
-  const peers = parseNodeAddresses(placed('naru.peer.addresses'))
+  validateSessionTimeout(
+    getSetting('broker.session.timeout.ms'),
+    getSetting('broker.heartbeat.interval.ms'),
+  )
+  validateGroupTimeouts(getSetting)
+  const peers = parseNodeAddresses(getSetting('naru.peer.addresses'))
   const peerAddresses = new Map(peers.map(({ nodeId: id, host, port }) => [id, { host, port }]))
   return {
     ...{ listeners, advertised, interBrokerListener },
@@ -197,27 +203,32 @@ function resolveNetwork(nodeId: number, placed: (name: string) => Placed, hostna
   }
 }
 
-/** Is not advertised: probes know the address. */
-function resolveHttp(setting: Placed): ListenAddress | undefined {
+/** The HTTP listener has no advertised config: probes are configured with its address. */
+function resolveHttp(setting: SourcedSetting): ListenAddress | undefined {
   const listen = parseListenAddress(setting)
-  return listen && { listen, advertised: reachable(listen) }
+  return listen && { listen, advertised: toRoutable(listen) }
 }
 
-/** Kafka ignores all unknown keys. Those that request a missing feature or look mistyped fail here. */
+/**
+ * Kafka ignores all unknown keys. Those that request a missing feature or look mistyped fail here.
+ */
 function validateIgnorable({ name, value, where }: Setting): void {
   const reason = unsupportedReason(name, value)
   if (reason !== undefined) {
-    throw new ConfigError('NARU-CFG-002', { message: `Cannot honour ${name}: ${reason}`, where })
+    throw new ConfigError('NARU-CFG-002', {
+      message: `Unsupported config ${name}: ${reason}`,
+      where,
+    })
   }
   if (isForeignKey(name)) return
-  const isOurs = name.startsWith('naru.')
-  const nearest = nearestName(name, byName.keys(), isOurs ? undefined : maxTypoDistance)
-  if (nearest === undefined && !isOurs) return
+  const isNaruKey = name.startsWith('naru.')
+  const nearest = nearestName(name, byName.keys(), isNaruKey ? undefined : maxTypoDistance)
+  if (nearest === undefined && !isNaruKey) return
   const hint = nearest === undefined ? {} : { hint: `Did you mean ${nearest}?` }
   throw new ConfigError('NARU-CFG-001', { message: `Unknown key ${name}`, where, ...hint })
 }
 
-/** Without a quorum, each broker of a ZooKeeper cluster would found a cluster of its own. */
+/** Without a quorum, each broker of a ZooKeeper cluster would bootstrap its own cluster. */
 function validateZooKeeperUnused(
   connect: Setting | undefined,
   text: (name: string) => string,
@@ -225,13 +236,15 @@ function validateZooKeeperUnused(
   if (!connect?.value) return
   if (text('controller.quorum.voters') || text('controller.quorum.bootstrap.servers')) return
   throw new ConfigError('NARU-CFG-002', {
-    message: `Cannot honour ${connect.name}: there is no ZooKeeper: metadata is kept by the brokers`,
+    message: `Unsupported config ${connect.name}: Naru uses no ZooKeeper; metadata is stored in the controller quorum`,
     where: connect.where,
     hint: 'Set controller.quorum.voters, or remove the key for a single broker',
   })
 }
 
-/** Our default session is shorter than Kafka's, so it grows with a configured heartbeat interval. */
+/**
+ * Our default session is shorter than Kafka's, so it grows with a configured heartbeat interval.
+ */
 function deriveSessionTimeout(values: Map<string, Setting>, text: (name: string) => string): void {
   const name = 'broker.session.timeout.ms'
   const timeoutMs = Math.ceil(heartbeatsPerSession * Number(text('broker.heartbeat.interval.ms')))
@@ -239,14 +252,14 @@ function deriveSessionTimeout(values: Map<string, Setting>, text: (name: string)
   values.set(name, { name, value: String(timeoutMs), where: 'default' })
 }
 
-function checked(key: ConfigKey, setting: Setting): Setting {
+function validateSetting(key: ConfigKey, setting: Setting): Setting {
   const { where } = setting
-  const { value, problem } = checkedValue(key, setting.value)
+  const { value, problem } = validateConfigValue(key, setting.value)
   if (problem === undefined) return { ...setting, value }
   throw new ConfigError('NARU-CFG-003', { message: problem, where })
 }
 
-/** Defaults for topics from broker settings, also from synonyms in hours and minutes. */
+/** Derives topic defaults from broker configs, including their hour and minute synonyms. */
 function topicDefaultsOf(values: ReadonlyMap<string, Setting>): Map<string, string> {
   const defaults = new Map<string, string>()
   for (const { name, synonym } of topicConfigKeys) {
@@ -266,15 +279,17 @@ function fallbackValue(values: ReadonlyMap<string, Setting>, name: string): stri
 
 function describe(
   key: ConfigKey,
-  own: string | undefined,
+  staticValue: string | undefined,
 ): DescribedConfig & { readonly isSensitive: boolean } {
   const { name, type, documentation } = key
   const isUnset = key.default === '' && key.type !== 'string' && key.type !== 'list'
-  const standard = { name, value: key.default, source: configSources.default }
+  const defaultEntry = { name, value: key.default, source: configSources.default }
   const synonyms = [
-    ...(own === undefined ? [] : [{ name, value: own, source: configSources.staticBroker }]),
-    ...(isUnset ? [] : [standard]),
+    ...(staticValue === undefined
+      ? []
+      : [{ name, value: staticValue, source: configSources.staticBroker }]),
+    ...(isUnset ? [] : [defaultEntry]),
   ]
-  const { value, source } = synonyms[0] ?? standard
+  const { value, source } = synonyms[0] ?? defaultEntry
   return { name, value, source, type, documentation, synonyms, isSensitive: false }
 }

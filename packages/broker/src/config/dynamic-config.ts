@@ -1,7 +1,7 @@
 /** The current values of broker keys: per-broker, else cluster-wide, else static (KIP-226). */
 import type { Logger } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { dynamicBrokerSetting, isRefusal, type MetadataImage, minIsrOf } from '@naru/metadata'
+import { dynamicBrokerSetting, isRejection, type MetadataImage, minIsrOf } from '@naru/metadata'
 import type { TopicConfigs } from '@naru/services'
 import type { BrokerConfig } from './config.ts'
 
@@ -59,5 +59,5 @@ export async function reconcileMinIsr(
     changes: [],
     validateOnly: false,
   })
-  if (isRefusal(result)) logger.warn('min-isr-not-updated', { reason: result.message })
+  if (isRejection(result)) logger.warn('min-isr-not-updated', { reason: result.message })
 }

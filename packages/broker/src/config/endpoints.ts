@@ -1,23 +1,23 @@
 import { ConfigError, listOf } from '@naru/model'
-import type { ListenAddress, Placed } from './addresses.ts'
+import type { ListenAddress, SourcedSetting } from './addresses.ts'
 
 export interface Endpoint {
   readonly listener: string
-  /** Empty for every address. */
+  /** Empty for the wildcard address. */
   readonly host: string
   readonly port: number
 }
 
 export interface ListenerSettings {
-  readonly listeners: Placed
-  readonly advertised: Placed
+  readonly listeners: SourcedSetting
+  readonly advertised: SourcedSetting
   /** `listener.security.protocol.map` */
-  readonly protocols: Placed
-  /** `controller.listener.names`: for brokers, not for clients. */
+  readonly protocols: SourcedSetting
+  /** `controller.listener.names`. These listeners do not serve clients. */
   readonly controllers: readonly string[]
 }
 
-/** The listeners of the broker, with the addresses that clients are told. */
+/** Resolves the client listeners and their advertised addresses. */
 export function resolveListeners(settings: ListenerSettings): {
   listeners: Endpoint[]
   advertised: Endpoint[]
@@ -26,51 +26,57 @@ export function resolveListeners(settings: ListenerSettings): {
   const isForClients = ({ listener }: Endpoint) => !controllersOf(settings).includes(listener)
   const listeners = parseListeners(settings.listeners).filter(isForClients)
   if (listeners.length === 0) {
-    throw new ConfigError('NARU-CFG-003', { message: 'There is no listener for clients', where })
+    throw new ConfigError('NARU-CFG-003', {
+      message: `listeners must include at least one client listener, got "${settings.listeners.text}"`,
+      where,
+    })
   }
   const protocols = parseProtocols(settings.protocols)
   for (const { listener } of listeners) checkProtocol(listener, protocols, where)
-  const told = parseListeners(settings.advertised).filter(isForClients)
-  const stranger = told.find(
-    ({ listener }) => !listeners.some((each) => each.listener === listener),
+  const explicitAdvertised = parseListeners(settings.advertised).filter(isForClients)
+  const unmatched = explicitAdvertised.find(
+    ({ listener }) => !listeners.some((candidate) => candidate.listener === listener),
   )
-  if (stranger !== undefined) {
-    const message = `Listener ${stranger.listener} is advertised, but nobody listens there`
+  if (unmatched !== undefined) {
+    const message = `Advertised listener ${unmatched.listener} is not defined in listeners`
     throw new ConfigError('NARU-CFG-003', { message, where: settings.advertised.where })
   }
-  if (told.some(({ host }) => host === '0.0.0.0')) {
+  if (explicitAdvertised.some(({ host }) => host === '0.0.0.0')) {
     const message = 'advertised.listeners must be routable, got 0.0.0.0'
     throw new ConfigError('NARU-CFG-003', { message, where: settings.advertised.where })
   }
   const advertised = listeners.map(
-    (own) => told.find(({ listener }) => listener === own.listener) ?? own,
+    (endpoint) =>
+      explicitAdvertised.find(({ listener }) => listener === endpoint.listener) ?? endpoint,
   )
   return { listeners, advertised }
 }
 
-/** On which brokers are clients of each other. */
+/** Resolves the listener on which brokers send Kafka requests to each other. */
 export function resolveInterBrokerListener(
-  { text, where }: Placed,
+  { text, where }: SourcedSetting,
   listeners: readonly Endpoint[],
 ): string {
   const names = listeners.map(({ listener }) => listener)
   const name =
     text.toUpperCase() || (names.includes('PLAINTEXT') ? 'PLAINTEXT' : (names[0] as string))
   if (names.includes(name)) return name
-  const message = `Brokers are to ask each other on listener ${name}, and there is none of that name`
-  throw new ConfigError('NARU-CFG-003', { message, where, hint: `One of ${names.join(', ')}` })
+  const message = `inter.broker.listener.name must name a configured listener, got ${name}`
+  throw new ConfigError('NARU-CFG-003', { message, where, hint: `Use one of ${names.join(', ')}` })
 }
 
 /** The first listener of `controller.listener.names`. */
 export function resolveControllerListener(settings: ListenerSettings): ListenAddress | undefined {
   const controllers = controllersOf(settings)
   const isForControllers = ({ listener }: Endpoint) => controllers.includes(listener)
-  const own = parseListeners(settings.listeners).find(isForControllers)
-  if (own === undefined) return undefined
-  checkProtocol(own.listener, parseProtocols(settings.protocols), settings.listeners.where)
-  const told = parseListeners(settings.advertised).find(({ listener }) => listener === own.listener)
-  const { host, port } = own
-  return { listen: { host, port }, advertised: told ?? own }
+  const endpoint = parseListeners(settings.listeners).find(isForControllers)
+  if (endpoint === undefined) return undefined
+  checkProtocol(endpoint.listener, parseProtocols(settings.protocols), settings.listeners.where)
+  const explicitAdvertised = parseListeners(settings.advertised).find(
+    ({ listener }) => listener === endpoint.listener,
+  )
+  const { host, port } = endpoint
+  return { listen: { host, port }, advertised: explicitAdvertised ?? endpoint }
 }
 
 function controllersOf({ controllers }: ListenerSettings): string[] {
@@ -78,12 +84,15 @@ function controllersOf({ controllers }: ListenerSettings): string[] {
 }
 
 /** Parses `NAME://host:port` entries. */
-function parseListeners({ text, where }: Placed): Endpoint[] {
+function parseListeners({ text, where }: SourcedSetting): Endpoint[] {
   const endpoints = listOf(text).map((entry) => parseEndpoint(entry, where))
   const names = endpoints.map(({ listener }) => listener)
-  const twice = names.find((name, index) => names.indexOf(name) !== index)
-  if (twice !== undefined) {
-    throw new ConfigError('NARU-CFG-003', { message: `Two listeners are named ${twice}`, where })
+  const duplicate = names.find((name, index) => names.indexOf(name) !== index)
+  if (duplicate !== undefined) {
+    throw new ConfigError('NARU-CFG-003', {
+      message: `Listener names must be unique, got ${duplicate} more than once`,
+      where,
+    })
   }
   return endpoints
 }
@@ -92,8 +101,8 @@ function parseEndpoint(entry: string, where: string): Endpoint {
   const match = /^([A-Za-z0-9_-]+):\/\/(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(entry)
   const port = Number(match?.[4])
   if (match === null || port > 65_535) {
-    const message = `Cannot read listener ${entry}`
-    const hint = 'A listener is written as PLAINTEXT://host:port'
+    const message = `Cannot parse listener ${entry}`
+    const hint = 'Expected NAME://host:port, for example PLAINTEXT://localhost:9092'
     throw new ConfigError('NARU-CFG-003', { message, where, hint })
   }
   const listener = (match[1] as string).toUpperCase()
@@ -102,18 +111,18 @@ function parseEndpoint(entry: string, where: string): Endpoint {
 
 const knownProtocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 
-function parseProtocols({ text, where }: Placed): ReadonlyMap<string, string> {
+function parseProtocols({ text, where }: SourcedSetting): ReadonlyMap<string, string> {
   return new Map(
     listOf(text).map((entry) => {
       const [name = '', protocol = ''] = entry.toUpperCase().split(':')
       if (name !== '' && knownProtocols.includes(protocol)) return [name, protocol]
-      const message = `Cannot read ${entry}: a listener's name, a colon and one of ${knownProtocols.join(', ')}`
+      const message = `Cannot parse ${entry} in listener.security.protocol.map: expected NAME:PROTOCOL with one of ${knownProtocols.join(', ')}`
       throw new ConfigError('NARU-CFG-003', { message, where })
     }),
   )
 }
 
-/** Refuses listeners with TLS or SASL, which would be open to everybody here. Unmapped names are plaintext. */
+/** Rejects TLS and SASL listeners, which would be unprotected. Unmapped names are plaintext. */
 function checkProtocol(
   listener: string,
   protocols: ReadonlyMap<string, string>,
@@ -122,6 +131,6 @@ function checkProtocol(
   const isProtocol = knownProtocols.includes(listener)
   const protocol = protocols.get(listener) ?? (isProtocol ? listener : 'PLAINTEXT')
   if (protocol === 'PLAINTEXT') return
-  const message = `Cannot offer listener ${listener} with ${protocol}: this version has no TLS and no authentication`
+  const message = `Listener ${listener} must use PLAINTEXT, got ${protocol}: this version has no TLS and no authentication`
   throw new ConfigError('NARU-CFG-002', { message, where })
 }

@@ -5,7 +5,7 @@ import { environmentSettings } from './environment.ts'
 const namesOf = (environment: Record<string, string>) =>
   environmentSettings(environment).settings.map(({ name }) => name)
 
-it('maps names as the official image does, and lets ours win', () => {
+it('maps variable names like the official image, with NARU_* taking precedence', () => {
   const environment = {
     NARU_NODE_ID: '4',
     NARU_FLUSH: 'never',
@@ -18,8 +18,8 @@ it('maps names as the official image does, and lets ours win', () => {
   expect([config.nodeId, config.text('naru.flush')]).toEqual([4, 'never'])
 })
 
-it('takes the environment of a broker in the official example of three', () => {
-  const { settings, withoutEffect } = environmentSettings({
+it('resolves the environment of the official three-broker example', () => {
+  const { settings, ignored } = environmentSettings({
     KAFKA_NODE_ID: '2',
     KAFKA_PROCESS_ROLES: 'broker,controller',
     KAFKA_LISTENER_SECURITY_PROTOCOL_MAP:
@@ -38,7 +38,7 @@ it('takes the environment of a broker in the official example of three', () => {
     KAFKA_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR: '1',
     KAFKA_LOG_DIRS: '/tmp/kraft-combined-logs',
   })
-  expect(Object.keys(withoutEffect)).toEqual(['CLUSTER_ID'])
+  expect(Object.keys(ignored)).toEqual(['CLUSTER_ID'])
   const { nodeId, advertised, internal } = resolveConfig(settings)
   expect(nodeId).toBe(2)
   expect(advertised[1]).toEqual({ listener: 'PLAINTEXT_HOST', host: 'localhost', port: 39_092 })
@@ -48,8 +48,8 @@ it('takes the environment of a broker in the official example of three', () => {
   })
 })
 
-it('names what sets nothing, with the reason and what may have been meant', () => {
-  const { settings, withoutEffect } = environmentSettings({
+it('reports ignored variables with a reason or suggestion', () => {
+  const { settings, ignored } = environmentSettings({
     KAFKA_ADVERTISED_LISTENER: 'PLAINTEXT://a:1',
     NARU_FLUHS: 'never',
     NARU_NUM_PARTITION: '3',
@@ -61,13 +61,13 @@ it('names what sets nothing, with the reason and what may have been meant', () =
     KAFKA_LOG4J_ROOT_LOGLEVEL: 'WARN',
   })
   expect(settings).toEqual([])
-  expect(withoutEffect).toEqual({
+  expect(ignored).toEqual({
     KAFKA_ADVERTISED_LISTENER: 'no such key; did you mean KAFKA_ADVERTISED_LISTENERS?',
     NARU_FLUHS: 'no such key; did you mean NARU_FLUSH?',
     NARU_NUM_PARTITION: 'no such key; did you mean NARU_NUM_PARTITIONS?',
-    KAFKA_HEAP_OPTS: 'no Java runs here',
-    KAFKA_OPTS: 'no Java runs here',
-    KAFKA_LOG4J_ROOT_LOGLEVEL: 'NARU_LOG_LEVEL says what is logged',
+    KAFKA_HEAP_OPTS: 'JVM options do not apply',
+    KAFKA_OPTS: 'JVM options do not apply',
+    KAFKA_LOG4J_ROOT_LOGLEVEL: 'use NARU_LOG_LEVEL to configure logging',
   })
 })
 
@@ -81,7 +81,7 @@ it.each(['KAFKA', 'KAFKA_SSL', 'KAFKA_SASL', 'KAFKA_ZOOKEEPER', 'KAFKA_CFG', 'NA
     const environment = Object.fromEntries(
       links.map((link) => [`${service}_${link}`, 'tcp://10.0.0.1:9092']),
     )
-    expect(environmentSettings(environment)).toEqual({ settings: [], withoutEffect: {} })
+    expect(environmentSettings(environment)).toEqual({ settings: [], ignored: {} })
   },
 )
 
@@ -102,7 +102,7 @@ it('resolves the environment of a Bitnami cluster', () => {
   })
   expect(resolveConfig(settings, 'kafka-0')).toMatchObject({
     nodeId: 0,
-    quorum: { isAlone: false },
+    quorum: { isStandalone: false },
     interBrokerListener: 'PLAINTEXT',
     advertised: [{ host: 'localhost' }, { host: 'kafka-0' }],
   })
@@ -123,7 +123,7 @@ it('resolves the environment of a Confluent broker', () => {
     KAFKA_JMX_PORT: '9101',
     KAFKA_ZOOKEEPER_CONNECT: 'ignored',
   })
-  expect(resolveConfig(settings).withoutEffect).toEqual([
+  expect(resolveConfig(settings).ignoredKeys).toEqual([
     'metric.reporters',
     'confluent.license.topic.replication.factor',
     'zookeeper.connect',

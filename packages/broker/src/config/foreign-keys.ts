@@ -46,7 +46,7 @@ export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
   },
   {
     names: ['authorizer.class.name'],
-    reason: 'this version has no authorization: every client may do everything',
+    reason: 'this version has no authorization: every client would have full access',
   },
   {
     names: ['listener.name.*.max.connections', 'listener.name.*.max.connection.creation.rate'],
@@ -66,7 +66,7 @@ export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
   {
     names: ['*.replication.throttled.rate'],
     off: '9223372036854775807',
-    reason: 'it can only be set dynamically',
+    reason: 'throttle rates can only be set dynamically',
   },
   {
     names: ['log.message.timestamp.difference.max.ms'],
@@ -74,7 +74,7 @@ export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
     reason: 'use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms',
   },
   { names: ['config.providers'], reason: 'placeholders in values are not resolved' },
-  { names: ['cordoned.log.dirs'], reason: 'every log directory takes new partitions' },
+  { names: ['cordoned.log.dirs'], reason: 'log directories cannot be cordoned' },
   {
     names: ['zookeeper.metadata.migration.enable'],
     off: 'false',
@@ -153,7 +153,7 @@ export function isForeignKey(name: string): boolean {
 
 /** Why the setting cannot be honored, or undefined if it requests nothing that is missing. */
 export function unsupportedReason(name: string, value: string): string | undefined {
-  const rule = unsupportedKeys.find((each) => matches(each, name))
+  const rule = unsupportedKeys.find((candidate) => matches(candidate, name))
   const isOff = ['', rule?.off?.toLowerCase()].includes(value.trim().toLowerCase())
   return isOff ? undefined : rule?.reason
 }

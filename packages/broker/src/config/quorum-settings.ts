@@ -1,32 +1,32 @@
-/** Resolves the keys of the quorum and of the internal listener. */
+/** Resolves the quorum and internal listener configs. */
 import type { Address } from '@naru/base'
 import { ConfigError, listOf } from '@naru/model'
 import {
-  addressText,
-  invalid,
-  isEveryAddress,
+  formatAddress,
+  invalidSetting,
+  isWildcardHost,
   type ListenAddress,
   type NodeAddress,
-  type Placed,
   parseAddresses,
   parseListenAddress,
   parseNodeAddresses,
-  reachable,
+  type SourcedSetting,
+  toRoutable,
 } from './addresses.ts'
 
 export interface QuorumConfig {
-  /** The first voters, which found the cluster. Empty when not set. */
+  /** The initial voters, which bootstrap the cluster. Empty if unset. */
   readonly voters: readonly NodeAddress[]
-  /** Further addresses at which to look for the cluster, without this node. */
+  /** Additional addresses for quorum discovery, excluding this node. */
   readonly bootstrapServers: readonly Address[]
-  /** No other node is named: with an empty disk this one founds a quorum of one. */
-  readonly isAlone: boolean
+  /** No other node is configured: on an empty disk this node bootstraps a single-voter quorum. */
+  readonly isStandalone: boolean
   readonly electionTimeoutMs: number
 }
 
 interface QuorumSettings {
   readonly nodeId: number
-  readonly placed: (name: string) => Placed
+  readonly getSetting: (name: string) => SourcedSetting
   /** Advertised in place of a wildcard. */
   readonly hostname: string
   /** Used by a node without a controller listener, such as one with `process.roles=broker`. */
@@ -42,152 +42,166 @@ export function resolveQuorum(settings: QuorumSettings): {
   quorum: QuorumConfig
   internal: ListenAddress | undefined
 } {
-  const { nodeId, placed } = settings
-  const voters = parseNodeAddresses(placed('controller.quorum.voters'))
-  const servers = parseAddresses(placed('controller.quorum.bootstrap.servers'))
-  const own = voters.find((voter) => voter.nodeId === nodeId)
-  const isOfSeveral = voters.length > 0 || servers.length > 0
-  const internal = resolveInternal(settings, own, isOfSeveral)
-  const bootstrapServers = servers.filter((address) => !isOwn(address, internal))
-  const isAlone = bootstrapServers.length === 0 && voters.every((voter) => voter === own)
-  checkRoles(settings, { voters, isVoter: own !== undefined, isAlone })
-  const electionTimeoutMs = Number(placed('controller.quorum.election.timeout.ms').text)
-  return { quorum: { voters, bootstrapServers, isAlone, electionTimeoutMs }, internal }
+  const { nodeId, getSetting } = settings
+  const voters = parseNodeAddresses(getSetting('controller.quorum.voters'))
+  const servers = parseAddresses(getSetting('controller.quorum.bootstrap.servers'))
+  const localVoter = voters.find((voter) => voter.nodeId === nodeId)
+  const hasQuorumConfig = voters.length > 0 || servers.length > 0
+  const internal = resolveInternal(settings, localVoter, hasQuorumConfig)
+  const bootstrapServers = servers.filter((address) => !isLocalAddress(address, internal))
+  const isStandalone =
+    bootstrapServers.length === 0 && voters.every((voter) => voter === localVoter)
+  checkRoles(settings, { voters, isVoter: localVoter !== undefined, isStandalone })
+  const electionTimeoutMs = Number(getSetting('controller.quorum.election.timeout.ms').text)
+  return { quorum: { voters, bootstrapServers, isStandalone, electionTimeoutMs }, internal }
 }
 
-/** Refuses a node that is a controller only. */
-export function refuseWithoutBroker(roles: Placed): void {
+/** Rejects a controller-only node. */
+export function requireBrokerRole(roles: SourcedSetting): void {
   const list = listOf(roles.text)
   if (list.length === 0 || list.includes('broker')) return
   throw new ConfigError('NARU-CFG-002', {
-    message: `Cannot honour ${roles.name}=${roles.text}: every node is a broker too`,
+    message: `Unsupported config ${roles.name}=${roles.text}: dedicated controllers are not supported`,
     where: roles.where,
-    hint: 'Write process.roles=broker,controller, and a listener for clients',
+    hint: 'Set process.roles=broker,controller and configure a client listener',
   })
 }
 
-/** Resolves a pair of keys: where to listen, and the address that others are told. */
+/** Resolves a bind address and its advertised address from a pair of configs. */
 export function resolveListenAddress(
-  listeners: Placed,
-  advertisedListeners: Placed,
+  listeners: SourcedSetting,
+  advertisedListeners: SourcedSetting,
 ): ListenAddress | undefined {
   const listen = parseListenAddress(listeners)
   const advertised = parseAdvertised(advertisedListeners)
-  if (listen !== undefined) return { listen, advertised: advertised ?? reachable(listen) }
+  if (listen !== undefined) return { listen, advertised: advertised ?? toRoutable(listen) }
   if (advertised === undefined) return undefined
-  throw invalid(
+  throw invalidSetting(
     advertisedListeners,
-    `${addressText(advertised)} is advertised, but nobody listens there`,
+    `Advertised address ${formatAddress(advertised)} has no matching listener`,
     `Set ${listeners.name} too`,
   )
 }
 
-/** Refuses two listeners on one port. The error of the system would not say that this broker uses it itself. */
-export function refuseSharedPorts(
+/** Rejects two listeners on one port. EADDRINUSE would not reveal that the conflict is internal. */
+export function rejectPortConflicts(
   listeners: readonly Address[],
-  others: readonly (readonly [Placed, ListenAddress | undefined])[],
+  others: readonly (readonly [SourcedSetting, ListenAddress | undefined])[],
 ): void {
-  const taken = [...listeners]
+  const used = [...listeners]
   for (const [setting, address] of others) {
     if (address === undefined || address.listen.port === 0) continue
     const { host, port } = address.listen
-    const isSame = (each: Address) =>
-      each.port === port &&
-      (each.host === host || isEveryAddress(each.host) || isEveryAddress(host))
-    if (taken.some(isSame)) throw invalid(setting, `Two listeners use the port ${port}`)
-    taken.push(address.listen)
+    const conflicts = (other: Address) =>
+      other.port === port &&
+      (other.host === host || isWildcardHost(other.host) || isWildcardHost(host))
+    if (used.some(conflicts))
+      throw invalidSetting(
+        setting,
+        `${setting.name} uses port ${port}, which another listener already uses`,
+      )
+    used.push(address.listen)
   }
 }
 
-/** The session timeout has to be long enough that one lost heartbeat does not end the session. */
-export function checkSession(session: Placed, heartbeat: Placed): void {
-  const leastMs = 2 * Number(heartbeat.text)
-  if (Number(session.text) >= leastMs) return
-  const blamed = session.where === 'default' ? heartbeat : session
-  throw invalid(
-    blamed,
-    `${session.name} is ${session.text}, less than twice ${heartbeat.name}, which is ${heartbeat.text}`,
-    `Set ${session.name} to ${leastMs} or more`,
+/** The session must survive one lost heartbeat. */
+export function validateSessionTimeout(session: SourcedSetting, heartbeat: SourcedSetting): void {
+  const minMs = 2 * Number(heartbeat.text)
+  if (Number(session.text) >= minMs) return
+  const offending = session.where === 'default' ? heartbeat : session
+  throw invalidSetting(
+    offending,
+    `${session.name} must be at least twice ${heartbeat.name} (${heartbeat.text}), got ${session.text}`,
+    `Set ${session.name} to ${minMs} or more`,
   )
 }
 
 function resolveInternal(
-  { nodeId, placed, hostname, controllerListener, interBrokerHosts }: QuorumSettings,
-  own: NodeAddress | undefined,
-  isOfSeveral: boolean,
+  { nodeId, getSetting, hostname, controllerListener, interBrokerHosts }: QuorumSettings,
+  localVoter: NodeAddress | undefined,
+  hasQuorumConfig: boolean,
 ): ListenAddress | undefined {
-  const listeners = placed('naru.internal.listeners')
-  const advertisedListeners = placed('naru.internal.advertised.listeners')
-  const set = parseListenAddress(listeners)
-  if (set === undefined && !isOfSeveral) {
+  const listeners = getSetting('naru.internal.listeners')
+  const advertisedListeners = getSetting('naru.internal.advertised.listeners')
+  const explicitListen = parseListenAddress(listeners)
+  if (explicitListen === undefined && !hasQuorumConfig) {
     return resolveListenAddress(listeners, advertisedListeners)
   }
-  const controller = set === undefined ? controllerListener() : undefined
-  const address = own && { host: own.host, port: own.port }
-  const configured = set ?? controller?.listen ?? address
+  const controller = explicitListen === undefined ? controllerListener() : undefined
+  const address = localVoter && { host: localVoter.host, port: localVoter.port }
+  const configured = explicitListen ?? controller?.listen ?? address
   const listen = configured ?? {
     host: interBrokerHosts.listen,
     port: defaultInternalPort(nodeId, listeners),
   }
   const implied = configured ?? { host: interBrokerHosts.advertised, port: listen.port }
-  const told = parseAdvertised(advertisedListeners)
-  const advertised = told ?? address ?? reachable(controller?.advertised ?? implied, hostname)
-  const port = (told ?? listen).port
-  if (own === undefined || own.port === port) return { listen, advertised }
-  const key = told === undefined ? listeners : advertisedListeners
-  const found = addressText(told ?? listen)
-  throw invalid(
-    key.where === 'default' ? placed('controller.quorum.voters') : key,
-    `The voters have this node as ${nodeId}@${addressText(own)}, and its internal listener is ${found}`,
-    'Use one port for both, or set naru.internal.advertised.listeners to the address that the voters have',
+  const explicitAdvertised = parseAdvertised(advertisedListeners)
+  const advertised =
+    explicitAdvertised ?? address ?? toRoutable(controller?.advertised ?? implied, hostname)
+  const port = (explicitAdvertised ?? listen).port
+  if (localVoter === undefined || localVoter.port === port) return { listen, advertised }
+  const key = explicitAdvertised === undefined ? listeners : advertisedListeners
+  const resolved = formatAddress(explicitAdvertised ?? listen)
+  throw invalidSetting(
+    key.where === 'default' ? getSetting('controller.quorum.voters') : key,
+    `controller.quorum.voters lists this node as ${nodeId}@${formatAddress(localVoter)}, but its internal listener is ${resolved}`,
+    'Use the same port for both, or set naru.internal.advertised.listeners to the voter address',
   )
 }
 
-function defaultInternalPort(nodeId: number, listeners: Placed): number {
+function defaultInternalPort(nodeId: number, listeners: SourcedSetting): number {
   const port = internalPortBase + nodeId
   if (port <= 65_535) return port
-  throw invalid(listeners, `There is no port for the internal listener of node.id ${nodeId}`)
+  throw invalidSetting(
+    listeners,
+    `${listeners.name} must be set: the default port ${port} for node.id ${nodeId} exceeds 65535`,
+  )
 }
 
-function parseAdvertised(setting: Placed): Address | undefined {
+function parseAdvertised(setting: SourcedSetting): Address | undefined {
   const address = parseListenAddress(setting)
-  if (address === undefined || (address.port > 0 && !isEveryAddress(address.host))) return address
-  throw invalid(setting, `Nobody can connect to ${addressText(address)} in ${setting.name}`)
+  if (address === undefined || (address.port > 0 && !isWildcardHost(address.host))) return address
+  throw invalidSetting(
+    setting,
+    `${setting.name} must have a routable host and a nonzero port, got ${formatAddress(address)}`,
+  )
 }
 
 /** Whether a bootstrap server is this node itself, as in Kafka's example for a single node. */
-function isOwn({ host, port }: Address, internal: ListenAddress | undefined): boolean {
+function isLocalAddress({ host, port }: Address, internal: ListenAddress | undefined): boolean {
   if (internal === undefined) return false
   const { listen, advertised } = internal
   if (port === advertised.port && host === advertised.host) return true
-  const isHere = (name: string) => ['localhost', '127.0.0.1', '::1'].includes(name)
+  const isLoopback = (name: string) => ['localhost', '127.0.0.1', '::1'].includes(name)
   return (
-    port === listen.port && isHere(host) && (isHere(listen.host) || isEveryAddress(listen.host))
+    port === listen.port &&
+    isLoopback(host) &&
+    (isLoopback(listen.host) || isWildcardHost(listen.host))
   )
 }
 
 function checkRoles(
-  { nodeId, placed }: QuorumSettings,
-  found: { voters: readonly NodeAddress[]; isVoter: boolean; isAlone: boolean },
+  { nodeId, getSetting }: QuorumSettings,
+  resolved: { voters: readonly NodeAddress[]; isVoter: boolean; isStandalone: boolean },
 ): void {
-  const roles = placed('process.roles')
+  const roles = getSetting('process.roles')
   const list = listOf(roles.text)
   if (list.length === 0) return
   const isController = list.includes('controller')
-  if (found.isVoter && !isController) {
-    const message = `node.id ${nodeId} is among controller.quorum.voters, but process.roles has no controller`
-    throw invalid(roles, message, 'Write process.roles=broker,controller')
+  if (resolved.isVoter && !isController) {
+    const message = `node.id ${nodeId} is in controller.quorum.voters, so process.roles must include controller, got ${roles.text}`
+    throw invalidSetting(roles, message, 'Set process.roles=broker,controller')
   }
-  if (!isController && found.isAlone) {
-    const message = 'A node with process.roles=broker alone needs others that keep the metadata'
-    const hint = 'Name them in controller.quorum.voters or controller.quorum.bootstrap.servers'
-    throw invalid(roles, message, hint)
+  if (!isController && resolved.isStandalone) {
+    const message = 'process.roles=broker requires a controller quorum, but none is configured'
+    const hint = 'Set controller.quorum.voters or controller.quorum.bootstrap.servers'
+    throw invalidSetting(roles, message, hint)
   }
-  if (!isController || found.isVoter || found.voters.length === 0) return
-  const ids = found.voters.map((voter) => voter.nodeId).join(', ')
-  throw invalid(
+  if (!isController || resolved.isVoter || resolved.voters.length === 0) return
+  const ids = resolved.voters.map((voter) => voter.nodeId).join(', ')
+  throw invalidSetting(
     roles,
-    `process.roles has controller, but node.id ${nodeId} is not among controller.quorum.voters (${ids})`,
-    'Correct node.id, or write process.roles=broker for a broker that does not vote',
+    `process.roles includes controller, but node.id ${nodeId} is not in controller.quorum.voters (${ids})`,
+    'Correct node.id, or set process.roles=broker for a non-voting broker',
   )
 }

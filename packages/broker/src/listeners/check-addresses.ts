@@ -9,7 +9,9 @@ export async function checkListenAddresses(
 ): Promise<void> {
   const addresses = [...listeners, grpc?.listen, http?.listen]
     .filter((address) => address !== undefined)
-    .flatMap(({ host, port }) => addressesOf(host).map((each) => ({ host: each, port })))
+    .flatMap(({ host, port }) =>
+      addressesOf(host).map((bindAddress) => ({ host: bindAddress, port })),
+    )
   if (internal !== undefined) addresses.push(internal.listen)
   for (const address of addresses) {
     const server = await transport.listen(address, (socket) => socket.reset())

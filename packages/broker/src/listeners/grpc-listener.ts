@@ -11,14 +11,14 @@ import type {
   Partitions,
 } from '@naru/services'
 import type { BrokerContext } from '../broker.ts'
-import { type ListenAddress, reachable } from '../config/addresses.ts'
+import { type ListenAddress, toRoutable } from '../config/addresses.ts'
 import type { Endpoint } from '../config/endpoints.ts'
-import { createListener, type ListenerPlace } from './kafka-listeners.ts'
+import { appendLocal } from './append-local.ts'
+import { createListener, type ListenerSpec } from './kafka-listeners.ts'
 import { addressesOf } from './listen-addresses.ts'
-import { selfTransport } from './self-transport.ts'
-import { writeHere } from './write-here.ts'
+import { loopbackTransport } from './loopback-transport.ts'
 
-/** Opens the listener for gRPC clients, if it is configured. It ends with `started`. Returns its address with the bound port. */
+/** Starts the gRPC listener, if configured, and returns its bound address. */
 export async function startGrpcListener(
   options: BrokerContext,
   services: {
@@ -32,30 +32,30 @@ export async function startGrpcListener(
     readonly dispatcher: Dispatcher
     readonly partitions: Partitions
   },
-  started: AsyncDisposableStack,
+  disposables: AsyncDisposableStack,
 ): Promise<ListenAddress | undefined> {
   const { config, clock, random, logger } = options
   if (config.grpc === undefined) return undefined
   const { listen, advertised } = config.grpc
   const { cluster: admin, watches, metadata, dispatcher } = services
-  const known = { nodeId: config.nodeId, image: metadata.image, admin, watches }
+  const localMetadata = { nodeId: config.nodeId, image: metadata.image, admin, watches }
   const quota = options.connectionQuotas.addListener('grpc', 'client')
-  // Kafka clients that come over gRPC have a listener of their own: brokers tell them their gRPC ports.
-  const acceptKafka = await listenWithin(options, dispatcher, {
+  // Kafka connections tunneled over gRPC use their own listener, which advertises the gRPC ports.
+  const acceptKafka = await listenInProcess(options, dispatcher, {
     name: grpcListener,
     quota,
-    started,
+    disposables,
   })
-  const cluster = await reachCluster(options, { ...services, quota }, started)
+  const cluster = await connectToCluster(options, { ...services, quota }, disposables)
   let { port } = listen
   for (const host of addressesOf(listen.host)) {
     const api = await createGrpcApi({
       address: { host, port },
       quota,
       maxIdleMs: config.connectionsMaxIdleMs,
-      streamsMax: config.number('naru.grpc.max.streams'),
+      maxStreams: config.number('naru.grpc.max.streams'),
       keepaliveMs: config.number('naru.grpc.keepalive.ms'),
-      ...{ admin, known, health: services.health },
+      ...{ admin, known: localMetadata, health: services.health },
       events: services.events,
       partitions: services.partitionAdmin,
       ...{ cluster, acceptKafka },
@@ -64,7 +64,7 @@ export async function startGrpcListener(
       memory: options.memory,
       logger: logger.child('grpc'),
     })
-    started.use(api)
+    disposables.use(api)
     port = api.address.port
   }
   return {
@@ -73,45 +73,47 @@ export async function startGrpcListener(
   }
 }
 
-/** The cluster as a client of this broker sees it: on the listener on which brokers ask each other. */
-async function reachCluster(
+/** Creates the gRPC API's Kafka client connection to the cluster, on the inter-broker listener. */
+async function connectToCluster(
   options: BrokerContext,
   services: {
-    /** Connections to other brokers are opened on behalf of clients, and count as theirs. */
+    /**
+     * Connections to other brokers are opened on behalf of clients and count against their quota.
+     */
     readonly quota: ConnectionQuota
     readonly listeners: readonly Endpoint[]
     readonly dispatcher: Dispatcher
     readonly partitions: Partitions
   },
-  started: AsyncDisposableStack,
+  disposables: AsyncDisposableStack,
 ): Promise<GrpcApiOptions['cluster']> {
   const { config, clock } = options
   const transport: Pick<ByteTransport, 'connect'> = {
     connect: (address, timeoutMs) => options.transport.connect(address, timeoutMs, services.quota),
   }
   const name = config.interBrokerListener
-  const accept = await listenWithin(options, services.dispatcher, { name, started })
+  const accept = await listenInProcess(options, services.dispatcher, { name, disposables })
   const isNamed = ({ listener }: Endpoint) => listener === name
-  const own = services.listeners.find(isNamed) as Endpoint
-  const told = config.advertised.find(isNamed) as Endpoint
-  const address = reachable(own)
-  const itself = [address, { host: told.host, port: told.port || own.port }]
+  const local = services.listeners.find(isNamed) as Endpoint
+  const advertised = config.advertised.find(isNamed) as Endpoint
+  const address = toRoutable(local)
+  const localAddresses = [address, { host: advertised.host, port: advertised.port || local.port }]
   return {
     address,
-    transport: selfTransport({ transport, clock, itself, accept }),
-    writeHere: writeHere(services.partitions, options.memory),
+    transport: loopbackTransport({ transport, clock, localAddresses, accept }),
+    appendLocal: appendLocal(services.partitions, options.memory),
   }
 }
 
-/** A listener for connections that come on no port. */
-async function listenWithin(
+/** Starts a Kafka listener for in-process connections. No port is bound. */
+async function listenInProcess(
   options: BrokerContext,
   dispatcher: Dispatcher,
   {
     name,
     quota,
-    started,
-  }: Pick<ListenerPlace, 'name' | 'quota'> & { readonly started: AsyncDisposableStack },
+    disposables,
+  }: Pick<ListenerSpec, 'name' | 'quota'> & { readonly disposables: AsyncDisposableStack },
 ): Promise<(socket: ByteSocket) => void> {
   const address = { host: '', port: 0 }
   const accepting = Promise.withResolvers<(socket: ByteSocket) => void>()
@@ -123,6 +125,6 @@ async function listenWithin(
   }
   const listener = createListener(options, dispatcher, { name, address, quota, transport })
   await listener.start()
-  started.defer(() => listener.stop())
+  disposables.defer(() => listener.stop())
   return accepting.promise
 }

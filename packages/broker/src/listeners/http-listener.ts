@@ -5,20 +5,20 @@ import type { BrokerContext } from '../broker.ts'
 import type { ListenAddress } from '../config/addresses.ts'
 import { addressesOf } from './listen-addresses.ts'
 
-/** Opens the listener for probes, if it is configured. It ends with `started`. Returns its address with the bound port. */
+/** Starts the HTTP listener for health probes, if configured, and returns its bound address. */
 export async function startHttpListener(
   { config: { http }, logger, connectionQuotas }: BrokerContext,
   health: BrokerHealth,
-  started: AsyncDisposableStack,
+  disposables: AsyncDisposableStack,
 ): Promise<ListenAddress | undefined> {
   if (http === undefined) return undefined
   const { host } = http.listen
   let { port } = http.listen
   const quota = connectionQuotas.addListener('http', 'probe')
-  for (const each of addressesOf(host)) {
-    const address: Address = { host: each, port }
+  for (const bindAddress of addressesOf(host)) {
+    const address: Address = { host: bindAddress, port }
     const api = await createHttpApi({ address, quota, health, logger: logger.child('http') })
-    started.use(api)
+    disposables.use(api)
     port = api.address.port
   }
   return { listen: { host, port }, advertised: { host: http.advertised.host, port } }

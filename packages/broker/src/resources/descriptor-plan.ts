@@ -46,6 +46,6 @@ export function planDescriptors(limit: number, demand: DescriptorDemand): Descri
   }
 }
 
-function share(wanted: number, min: number, max: number): number {
-  return Math.min(Math.max(Math.floor(wanted), min), max)
+function share(target: number, min: number, max: number): number {
+  return Math.min(Math.max(Math.floor(target), min), max)
 }

@@ -13,7 +13,7 @@ interface ResourceOptions {
   readonly logger: Logger
   readonly fileSystem: FileSystem
   readonly network: MessageNetwork | undefined
-  readonly descriptorsMax: number
+  readonly maxDescriptors: number
 }
 
 export interface Resources {
@@ -23,7 +23,7 @@ export interface Resources {
   readonly diskReserves: ReadonlyMap<string, DiskReserve>
   /** Waits for descriptors and disk space instead of failing. */
   readonly fileSystem: FileSystem
-  /** Listens within the quota of peers. */
+  /** Inbound connections count against the peer quota. */
   readonly network: MessageNetwork | undefined
 }
 
@@ -31,7 +31,7 @@ export interface Resources {
 type CurrentConfig = () => Pick<BrokerConfig, 'number' | 'text'>
 
 export function createResources(options: ResourceOptions, current: CurrentConfig): Resources {
-  const { config, clock, logger, network, descriptorsMax: limit } = options
+  const { config, clock, logger, network, maxDescriptors: limit } = options
   const descriptors = planDescriptors(limit, {
     logDirs: config.logDirs.length,
     maxSegments: config.number('naru.log.max.open.files'),

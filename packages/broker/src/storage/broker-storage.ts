@@ -53,7 +53,7 @@ export class BrokerStorage implements AsyncDisposable {
   /** Ids of the log directories that are missing, or failed during startup. */
   get offlineIds(): string[] {
     const failed = this.#entries.filter(({ path }) => this.#failedPaths.has(path ?? ''))
-    return [...this.#missing, ...failed].filter((each) => each.isLogDir).map(({ id }) => id)
+    return [...this.#missing, ...failed].filter((dir) => dir.isLogDir).map(({ id }) => id)
   }
 
   /**
@@ -121,7 +121,7 @@ export class BrokerStorage implements AsyncDisposable {
     for (const { path } of entries)
       await this.attempt(path, () => this.#write(path, manifestName, manifest))
     for (const { id, path } of this.#missing) {
-      const hint = `Its replicas stay offline until it returns, or naru.lost.directory.ids lists ${id}`
+      const hint = `The directory's replicas stay offline until it is restored, or naru.lost.directory.ids lists ${id}`
       logger.error('log-directory-missing', { directory: path, directoryId: id, hint })
     }
     const usable = entries.filter(({ path, isLogDir }) => isLogDir && !this.#failedPaths.has(path))
@@ -129,8 +129,8 @@ export class BrokerStorage implements AsyncDisposable {
   }
 
   /**
-   * Runs a startup step on a directory, unless an earlier one failed. A disk failure takes only that
-   * directory offline (KIP-112), except for the metadata directory and the last log directory.
+   * Runs a startup step on a directory, unless an earlier one failed. A disk failure takes only
+   * that directory offline (KIP-112), except for the metadata directory and the last log directory.
    */
   async attempt(path: string, step: () => Promise<void>): Promise<void> {
     if (this.#failedPaths.has(path)) return
@@ -139,7 +139,7 @@ export class BrokerStorage implements AsyncDisposable {
       await step()
     } catch (error) {
       this.#failedPaths.add(path)
-      const isLast = config.logDirs.every((each) => this.#failedPaths.has(each))
+      const isLast = config.logDirs.every((dir) => this.#failedPaths.has(dir))
       if (!isDiskFailure(error) || isLast || path === this.#metadataPath) throw error
       logger.error('log-directory-offline', { directory: path, err: error })
     }

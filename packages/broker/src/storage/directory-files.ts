@@ -16,7 +16,7 @@ export interface MetaProperties {
   readonly directoryId: string | undefined
 }
 
-/** All directories of the node. Each has a copy, so that any disk can tell which are missing. */
+/** Lists all directories of the node. Each holds a copy, so any disk reveals which are missing. */
 export interface Manifest {
   readonly version: number
   readonly clusterId: string
@@ -25,7 +25,7 @@ export interface Manifest {
 
 export interface ManifestEntry {
   readonly id: string
-  /** Where it was last seen. Null when only the cluster metadata knows the directory. */
+  /** Last known path. Null if the directory appears only in the cluster metadata. */
   readonly path: string | null
   /** False for a directory that holds only the metadata log. */
   readonly isLogDir: boolean

@@ -1,4 +1,4 @@
-/** The read-only first phase of a startup: collects facts about the configured directories. */
+/** The read-only first phase of startup: inspects the configured directories. */
 import { type FileSystem, FileSystemError } from '@naru/base'
 import { checkpointName, isNewerCheckpoint, readFileIfPresent } from '@naru/log'
 import type { BrokerConfig } from '../config/config.ts'
@@ -51,17 +51,17 @@ export async function inspectDirectories(
   const metadata =
     logs.find(({ path }) => path === metadataDir) ?? (await inspect(fileSystem, metadataDir))
   const shared = logs.find(({ realPath }) => realPath === metadata.realPath)
-  const inspected = logs.map((each) => ({
-    ...each,
+  const inspected = logs.map((dir) => ({
+    ...dir,
     isLogDir: true,
-    isMetadataDir: each === shared,
+    isMetadataDir: dir === shared,
   }))
   return shared ? inspected : [{ ...metadata, isLogDir: false, isMetadataDir: true }, ...inspected]
 }
 
-/** Whether an error is the fault of a disk, as opposed to a bug or a lack of descriptors. */
+/** Whether an error indicates a disk failure rather than a bug or resource exhaustion. */
 export function isDiskFailure(error: unknown): error is FileSystemError {
-  return error instanceof FileSystemError && !error.isShortage
+  return error instanceof FileSystemError && !error.isResourceExhausted
 }
 
 async function inspect(fileSystem: FileSystem, path: string): Promise<Contents> {

@@ -2,7 +2,7 @@
 import { type ManifestEntry, metadataLogName, metaPropertiesName } from './directory-files.ts'
 import type { InspectedDirectory } from './inspection.ts'
 
-/** The directories are not safe to use. `hint` tells the operator what to do. */
+/** The directories are not safe to use. `hint` describes the remedy. */
 export class DirectoryValidationError extends Error {
   override readonly name = 'DirectoryValidationError'
   readonly code:
@@ -23,7 +23,7 @@ export interface Expectations {
   readonly nodeId: number
   /** Whether other nodes can supply the metadata log. */
   readonly hasPeers: boolean
-  /** Directories that the operator has given up. */
+  /** Directories that the operator has declared lost. */
   readonly lostIds: readonly string[]
   /** From the metadata log, once it is open. */
   readonly clusterId?: string
@@ -45,10 +45,10 @@ type Directories = readonly InspectedDirectory[]
 
 /** Throws DirectoryValidationError, or the FileSystemError of an indispensable directory. */
 export function validateDirectories(directories: Directories, expected: Expectations): StoragePlan {
-  const metadataDir = directories.find((each) => each.isMetadataDir) as InspectedDirectory
-  const logDirs = directories.filter((each) => each.isLogDir)
+  const metadataDir = directories.find((dir) => dir.isMetadataDir) as InspectedDirectory
+  const logDirs = directories.filter((dir) => dir.isLogDir)
   if (metadataDir.error) throw metadataDir.error
-  if (logDirs.every((each) => each.error)) throw logDirs[0]?.error
+  if (logDirs.every((dir) => dir.error)) throw logDirs[0]?.error
   for (const directory of directories) {
     validateFormat(directory)
     validateOwner(directory, expected.nodeId)
@@ -120,13 +120,13 @@ function validateDistinct(a: InspectedDirectory, b: InspectedDirectory): void {
 function commonClusterId(directories: Directories, known: string | undefined): string | undefined {
   let expected = known
   for (const { path, meta, manifest } of directories) {
-    for (const found of [manifest?.clusterId, meta?.clusterId]) {
-      expected ??= found
-      if (found === undefined || found === expected) continue
+    for (const actual of [manifest?.clusterId, meta?.clusterId]) {
+      expected ??= actual
+      if (actual === undefined || actual === expected) continue
       throw new DirectoryValidationError(
         'IDENTITY_MISMATCH',
-        `${path} belongs to cluster ${found}, but this broker belongs to cluster ${expected}`,
-        `Use the log.dirs of cluster ${expected}; or, to serve this data, the metadata.log.dir and the voters of cluster ${found}`,
+        `${path} belongs to cluster ${actual}, but this broker belongs to cluster ${expected}`,
+        `Use the log.dirs of cluster ${expected}; or, to serve this data, the metadata.log.dir and the voters of cluster ${actual}`,
       )
     }
   }
@@ -139,7 +139,7 @@ function validateEmptyMetadata(
   logDirs: Directories,
   { hasPeers, clusterId }: { hasPeers: boolean; clusterId: string | undefined },
 ): void {
-  const holder = logDirs.find((each) => each.hasMetadataLog)
+  const holder = logDirs.find((dir) => dir.hasMetadataLog)
   if (holder !== undefined) {
     throw new DirectoryValidationError(
       'DIRECTORY_MISSING',
@@ -159,8 +159,8 @@ export function metadataLogMissing(path: string, clusterId: string): DirectoryVa
 }
 
 /**
- * A voter is identified by its directory id (KIP-853). Without its metadata log it has forgotten
- * its votes and acknowledgements, and must not rejoin the quorum under the same id.
+ * A voter is identified by its directory id (KIP-853). Without its metadata log it has lost its
+ * votes and acknowledged entries, and must not rejoin the quorum under the same id.
  */
 function reusableId(
   { path, meta, manifest, hasMetadataLog }: InspectedDirectory,
@@ -182,14 +182,14 @@ function knownDirectories(
   logDirs: Directories,
   { registeredIds = [], lostIds }: Expectations,
 ): ManifestEntry[] {
-  // The metadata directory takes part in every run, so its copy is never stale.
-  const manifest = metadataDir.manifest ?? logDirs.find((each) => each.manifest)?.manifest
+  // The metadata directory is required for every startup, so its copy is never stale.
+  const manifest = metadataDir.manifest ?? logDirs.find((dir) => dir.manifest)?.manifest
   const known =
     manifest?.directories ?? registeredIds.map((id) => ({ id, path: null, isLogDir: true }))
   return known.filter(({ id }) => !lostIds.includes(id))
 }
 
-/** A bare mount point looks exactly like a replacement disk. Only the operator can tell. */
+/** An unmounted disk looks exactly like a replacement disk, so the operator must decide. */
 function validateMounted(
   directories: Directories,
   missing: readonly ManifestEntry[],
@@ -197,7 +197,7 @@ function validateMounted(
 ): void {
   const blank = directories.find(({ error, meta }) => !error && !meta)
   const unexplained = missing.filter(
-    ({ path }) => !directories.some((each) => each.error && each.path === path),
+    ({ path }) => !directories.some((dir) => dir.error && dir.path === path),
   )
   if (blank === undefined || unexplained.length === 0) return
   const names = unexplained.map(({ id, path }) => (path ? `${id} (last seen at ${path})` : id))

@@ -1,15 +1,15 @@
 /** The options that all benchmarks share. */
 import { bootstrapOf, type ConnectionOptions } from '../connection.ts'
-import { usage } from '../failure.ts'
+import { usageError } from '../failure.ts'
 
-/** One of the clusters that are compared. */
-export interface Side {
-  /** Its address, with what tells it from the other one. */
+/** A cluster under test. */
+export interface BenchTarget {
+  /** Display name: the bootstrap address plus any topic config overrides. */
   readonly name: string
   readonly connection: ConnectionOptions
-  /** Settings of the topic that is made there. */
+  /** Config of the benchmark topic. */
   readonly config: Readonly<Record<string, string>>
-  /** Process ids of its brokers, in the order of their node ids. Undefined: they are looked for. */
+  /** Broker PIDs in node id order. Auto-detected if undefined. */
   readonly pids: readonly number[] | undefined
 }
 
@@ -18,7 +18,7 @@ export interface BenchOptions extends ConnectionOptions {
   readonly replicas?: number
   readonly config?: Readonly<Record<string, string>>
   readonly pid?: readonly number[]
-  /** Another cluster to compare with, measured in turns with the first. */
+  /** Baseline cluster. Runs alternate between the two clusters. */
   readonly against?: string
   readonly againstConfig?: Readonly<Record<string, string>>
   readonly againstPid?: readonly number[]
@@ -29,41 +29,41 @@ export interface BenchOptions extends ConnectionOptions {
 }
 
 export interface WriteOptions extends BenchOptions {
-  /** Records of a request. */
+  /** Records per request. */
   readonly batch: number
-  /** Bytes of a record's value. */
+  /** Record value size in bytes. */
   readonly size: number
   readonly acks: 'all' | 'leader'
-  /** Requests under way to each broker. */
+  /** Maximum in-flight requests per broker. */
   readonly inFlight?: number
-  /** Records a second; undefined for as many as the cluster takes. */
+  /** Records per second; unthrottled if undefined. */
   readonly rate?: number
-  /** A measurement ends early after this much. */
+  /** A measurement ends early after this many megabytes. */
   readonly megabytes: number
 }
 
-const comparedRounds = 3
+const defaultComparisonRounds = 3
 
-/** The reference comes first; the other is compared with it. */
-export function sidesOf(options: BenchOptions): Side[] {
+/** Returns the clusters to measure, baseline first. */
+export function benchTargets(options: BenchOptions): BenchTarget[] {
   const { against, config = {}, againstConfig = {}, pid, againstPid } = options
-  const own = sideOf(options, config, pid)
+  const primary = benchTarget(options, config, pid)
   if (against === undefined) {
-    if (options.againstConfig === undefined && againstPid === undefined) return [own]
-    throw usage('--against-config and --against-pid are for the cluster of --against')
+    if (options.againstConfig === undefined && againstPid === undefined) return [primary]
+    throw usageError('--against-config and --against-pid require --against')
   }
-  return [sideOf({ ...options, bootstrap: against }, againstConfig, againstPid), own]
+  return [benchTarget({ ...options, bootstrap: against }, againstConfig, againstPid), primary]
 }
 
-export function sideOf(
+export function benchTarget(
   connection: ConnectionOptions,
-  config: Side['config'] = {},
-  pids?: Side['pids'],
-): Side {
+  config: BenchTarget['config'] = {},
+  pids?: BenchTarget['pids'],
+): BenchTarget {
   const settings = Object.entries(config).map(([key, value]) => `${key}=${value}`)
   return { name: [bootstrapOf(connection).text, ...settings].join(' '), connection, config, pids }
 }
 
 export function roundsOf({ rounds, against }: BenchOptions): number {
-  return rounds ?? (against === undefined ? 1 : comparedRounds)
+  return rounds ?? (against === undefined ? 1 : defaultComparisonRounds)
 }

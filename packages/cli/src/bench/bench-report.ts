@@ -1,19 +1,19 @@
-/** What a benchmark shows: a row for each cluster, or number of partitions, and how they compare. */
+/** Benchmark report: one row per cluster and partition count, with ratios to the baseline. */
 import type { Field, View } from '../output/output.ts'
-import { cpuPerGb, type Figures } from './figures.ts'
+import { type BenchStats, cpuPerGb } from './bench-stats.ts'
 
 export interface BenchRow {
   readonly cluster: string
   readonly partitions: number
-  readonly figures: Figures
-  /** To the first row; undefined there. */
+  readonly stats: BenchStats
+  /** Relative to the first row; undefined for that row. */
   readonly ratios: Ratios | undefined
 }
 
 interface Ratios {
   readonly throughput: number
   readonly p99: number
-  /** Undefined where the processes of one of them are not known. */
+  /** Undefined if the broker PIDs of either cluster are unknown. */
   readonly cpu: number | undefined
 }
 
@@ -21,7 +21,7 @@ const latencyFields = (['p50', 'p90', 'p99', 'p999', 'max'] as const).map(
   (name): Field<BenchRow> => ({
     name: `${name}Us`,
     type: 'int32',
-    value: ({ figures }) => figures.latency[name],
+    value: ({ stats }) => stats.latency[name],
     ...(name === 'max' && { in: 'wide' }),
   }),
 )
@@ -32,39 +32,39 @@ export const benchView: View<BenchRow> = {
   fields: [
     { name: 'cluster', type: 'string', value: ({ cluster }) => cluster },
     { name: 'partitions', type: 'int32', value: ({ partitions }) => partitions },
-    { name: 'mbPerS', type: 'double', value: ({ figures }) => rounded(figures.bytesPerS / 1e6) },
+    { name: 'mbPerS', type: 'double', value: ({ stats }) => rounded(stats.bytesPerS / 1e6) },
     {
       name: 'recordsPerS',
       type: 'int32',
-      value: ({ figures }) => Math.round(figures.recordsPerS),
+      value: ({ stats }) => Math.round(stats.recordsPerS),
     },
     ...latencyFields,
     {
       name: 'cpuPerGb',
-      type: 'double[]: seconds, of each broker',
-      value: ({ figures }) => figures.brokers.map((broker) => rounded(broker.cpuPerGb)),
+      type: 'double[]: CPU seconds per broker',
+      value: ({ stats }) => stats.brokers.map((broker) => rounded(broker.cpuPerGb)),
     },
     {
       name: 'residentMb',
       type: 'int32[]',
-      value: ({ figures }) => figures.brokers.map(({ residentMb }) => residentMb),
+      value: ({ stats }) => stats.brokers.map(({ residentMb }) => residentMb),
     },
     {
       name: 'brokers',
-      type: 'int32[]: whose processes are known',
+      type: 'int32[]: brokers with a known PID',
       in: 'wide',
-      value: ({ figures }) => figures.brokers.map(({ nodeId }) => nodeId),
+      value: ({ stats }) => stats.brokers.map(({ nodeId }) => nodeId),
     },
     {
       name: 'clientCpuPerGb',
-      type: 'double: of the benchmark itself',
+      type: 'double: CPU seconds of the load generator',
       in: 'wide',
-      value: ({ figures }) => rounded(figures.clientCpuPerGb),
+      value: ({ stats }) => rounded(stats.clientCpuPerGb),
     },
     ...(['throughput', 'p99', 'cpu'] as const).map(
       (name): Field<BenchRow> => ({
         name: `${name}Ratio`,
-        type: 'double: to the first row',
+        type: 'double: relative to the first row',
         in: 'wide',
         value: ({ ratios }) => ratios?.[name] && rounded(ratios[name]),
       }),
@@ -72,17 +72,17 @@ export const benchView: View<BenchRow> = {
   ],
 }
 
-/** Rows with their ratios to the first. */
-export function compared(rows: readonly Omit<BenchRow, 'ratios'>[]): BenchRow[] {
-  const base = rows[0]?.figures
+/** Adds each row's ratios to the first row. */
+export function withRatios(rows: readonly Omit<BenchRow, 'ratios'>[]): BenchRow[] {
+  const base = rows[0]?.stats
   return rows.map((row, index) => {
-    const ratios = base === undefined || index === 0 ? undefined : ratiosOf(row.figures, base)
+    const ratios = base === undefined || index === 0 ? undefined : ratiosOf(row.stats, base)
     return { ...row, ratios }
   })
 }
 
-/** For people, below the table. */
-export function comparison(rows: readonly BenchRow[]): string {
+/** Human-readable summary printed below the table. */
+export function formatComparison(rows: readonly BenchRow[]): string {
   const [base] = rows
   return rows
     .map(({ cluster, partitions, ratios }) => {
@@ -91,26 +91,26 @@ export function comparison(rows: readonly BenchRow[]): string {
         ...(cluster === base.cluster ? [] : [cluster]),
         ...(partitions === base.partitions ? [] : [`${partitions} partitions`]),
       ]
-      const cpu = ratios.cpu === undefined ? '' : `, ${times(ratios.cpu)} the CPU for a GB`
-      return `${names.join(', ')}: ${times(ratios.throughput)} the throughput, ${times(ratios.p99)} the p99${cpu}\n`
+      const cpu = ratios.cpu === undefined ? '' : `, ${formatRatio(ratios.cpu)} the CPU per GB`
+      return `${names.join(', ')}: ${formatRatio(ratios.throughput)} the throughput, ${formatRatio(ratios.p99)} the p99${cpu}\n`
     })
     .join('')
 }
 
-function ratiosOf(figures: Figures, base: Figures): Ratios {
-  const [cpu, baseCpu] = [cpuPerGb(figures), cpuPerGb(base)]
+function ratiosOf(stats: BenchStats, base: BenchStats): Ratios {
+  const [cpu, baseCpu] = [cpuPerGb(stats), cpuPerGb(base)]
   return {
-    throughput: figures.bytesPerS / base.bytesPerS,
-    p99: figures.latency.p99 / base.latency.p99,
+    throughput: stats.bytesPerS / base.bytesPerS,
+    p99: stats.latency.p99 / base.latency.p99,
     cpu: cpu === undefined || baseCpu === undefined ? undefined : cpu / baseCpu,
   }
 }
 
-function times(ratio: number): string {
+function formatRatio(ratio: number): string {
   return `${ratio.toFixed(2)}x`
 }
 
-/** Two digits behind the point. */
+/** Rounds to two decimal places. */
 function rounded(value: number): number {
   return Math.round(value * 100) / 100
 }

@@ -1,12 +1,12 @@
-import { demonstrate } from '../demo/demonstrate.ts'
-import { failoverRound } from '../demo/failover-round.ts'
+import { perSecond } from '../demo/demo-context.ts'
+import { runFailoverRound } from '../demo/failover-round.ts'
 import type { FailoverTarget } from '../demo/failover-target.ts'
-import { silenceAfter } from '../demo/failover-times.ts'
+import { stallAfter } from '../demo/failover-times.ts'
 import { NumberedLoad } from '../demo/numbered-load.ts'
-import { perSecond } from '../demo/stage.ts'
+import { runDemo } from '../demo/run-demo.ts'
 import type { Format } from '../output/output.ts'
-import { note } from '../output/style.ts'
-import type { Silences } from './silence-report.ts'
+import { printHint } from '../output/style.ts'
+import type { StallStats } from './stall-report.ts'
 
 export interface KillOptions {
   readonly rounds: number
@@ -14,39 +14,39 @@ export interface KillOptions {
   readonly format: Format
 }
 
-const recoveryMsMax = 60_000
+const recoveryTimeoutMs = 60_000
 
-/** Starts a cluster and kills its brokers, one round after the other. */
-export async function silencesOfKills(options: KillOptions): Promise<Silences[]> {
+/** Starts a cluster, kills brokers in each round and measures the write stalls. */
+export async function measureKillStalls(options: KillOptions): Promise<StallStats[]> {
   const { rounds, target, format } = options
-  const lengthsMs = { steady: [] as number[], awaited: [] as number[] }
+  const durationsMs = { steady: [] as number[], awaited: [] as number[] }
   const failed = { steady: 0, awaited: 0 }
-  await demonstrate({ format }, async (stage) => {
-    const { client, topic, load } = stage
+  await runDemo({ format }, async (context) => {
+    const { client, topic, load } = context
     const awaited = new NumberedLoad(client.producer(), { topic, perSecond, isAwaited: true })
     try {
       for (let round = 1; round <= rounds; round++) {
-        note(`round ${round} of ${rounds}`)
+        printHint(`round ${round} of ${rounds}`)
         const before = awaited.acknowledged.length
-        let diedMs = Number.POSITIVE_INFINITY
-        const { silentMs } = await failoverRound(stage, { round, target }, () => {
-          diedMs = Date.now()
+        let killedAtMs = Number.POSITIVE_INFINITY
+        const { stallMs } = await runFailoverRound(context, { round, target }, () => {
+          killedAtMs = Date.now()
         })
-        const silence = await awaited.until(() => silenceAfter(diedMs, awaited.since(before)), {
-          what: 'An acknowledgement for who awaits each record',
-          withinMs: recoveryMsMax,
+        const stall = await awaited.until(() => stallAfter(killedAtMs, awaited.since(before)), {
+          description: 'an acknowledgement for the synchronous producer',
+          timeoutMs: recoveryTimeoutMs,
         })
-        lengthsMs.steady.push(silentMs)
-        lengthsMs.awaited.push(silence.lengthMs)
+        durationsMs.steady.push(stallMs)
+        durationsMs.awaited.push(stall.durationMs)
       }
     } finally {
       awaited.end()
     }
-    await awaited.settled()
+    await awaited.flush()
     failed.steady = load.failures.length
     failed.awaited = awaited.failures.length
   })
   return (['steady', 'awaited'] as const).map((name) => {
-    return { load: name, lengthsMs: lengthsMs[name], failed: failed[name] }
+    return { load: name, durationsMs: durationsMs[name], failed: failed[name] }
   })
 }

@@ -1,11 +1,11 @@
-/** The processes of a cluster's brokers that run on this machine, and the CPU time they use. */
+/** Locates local broker processes and reads their CPU time. */
 import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { basename } from 'node:path'
 import type { BrokerView } from '@naru/client'
-import { listenerOn, processOf } from '../demo/broker-process.ts'
-import { usage } from '../failure.ts'
-import { counted } from '../output/style.ts'
+import { findListener, readProcessInfo } from '../demo/broker-process.ts'
+import { usageError } from '../failure.ts'
+import { pluralize } from '../output/style.ts'
 import { cpuSeconds } from '../process-usage.ts'
 
 export interface BrokerProcess {
@@ -13,48 +13,56 @@ export interface BrokerProcess {
   readonly pid: number
 }
 
-/** `given`: process ids in the order of node ids. Undefined: the processes that listen at the addresses of the brokers. */
-export async function processesOf(
+/**
+ * Maps brokers to PIDs. `pids` is in node id order; if undefined, each broker's process is
+ * identified by its listening port.
+ */
+export async function findBrokerProcesses(
   brokers: readonly BrokerView[],
-  given: readonly number[] | undefined,
+  pids: readonly number[] | undefined,
 ): Promise<BrokerProcess[]> {
   const sorted = brokers.toSorted((a, b) => a.nodeId - b.nodeId)
-  if (given !== undefined) return namedProcesses(sorted, given)
-  const found = await Promise.all(
+  if (pids !== undefined) return explicitProcesses(sorted, pids)
+  const processes = await Promise.all(
     sorted.map(async ({ nodeId, host, port }) => {
-      const listener = (await isHere(host)) ? listenerOn(port) : undefined
+      const listener = (await isLocalHost(host)) ? findListener(port) : undefined
       return listener === undefined || isProxy(listener.command)
         ? []
         : [{ nodeId, pid: listener.pid }]
     }),
   )
-  return found.flat()
+  return processes.flat()
 }
 
-/** Seconds of CPU that each has taken since it was started. */
+/** Cumulative CPU seconds of each process. */
 export function cpuOf(processes: readonly BrokerProcess[]): number[] {
   return processes.map(({ pid }) => cpuSeconds(pid))
 }
 
-function namedProcesses(brokers: readonly BrokerView[], pids: readonly number[]): BrokerProcess[] {
+function explicitProcesses(
+  brokers: readonly BrokerView[],
+  pids: readonly number[],
+): BrokerProcess[] {
   if (pids.length !== brokers.length) {
-    const message = `${pids.length} named as the processes of ${counted(brokers.length, 'broker')}`
-    throw usage(message, 'Name one for each, in the order of their node ids')
+    const message = `Expected ${pluralize(brokers.length, 'broker PID')}, got ${pids.length}`
+    throw usageError(message, 'Specify one PID per broker, in node id order')
   }
-  const gone = pids.find((pid) => processOf(pid) === undefined)
-  if (gone !== undefined) throw usage(`There is no process ${gone}`)
+  const missingPid = pids.find((pid) => readProcessInfo(pid) === undefined)
+  if (missingPid !== undefined) throw usageError(`Process ${missingPid} does not exist`)
   return brokers.map(({ nodeId }, index) => ({ nodeId, pid: pids[index] as number }))
 }
 
-async function isHere(host: string): Promise<boolean> {
-  const own = Object.values(networkInterfaces()).flatMap((each = []) =>
-    each.map(({ address }) => address),
+async function isLocalHost(host: string): Promise<boolean> {
+  const localAddresses = Object.values(networkInterfaces()).flatMap((entry = []) =>
+    entry.map(({ address }) => address),
   )
   const addresses = await lookup(host, { all: true }).catch(() => [])
-  return addresses.some(({ address }) => address.startsWith('127.') || own.includes(address))
+  return addresses.some(
+    ({ address }) => address.startsWith('127.') || localAddresses.includes(address),
+  )
 }
 
-/** Docker listens for its containers: that process is not the broker. */
+/** Docker's proxy listens on behalf of a container and is not the broker. */
 function isProxy([program = '']: readonly string[]): boolean {
   return basename(program) === 'docker-proxy'
 }

@@ -1,17 +1,17 @@
-import type { BenchStage } from './bench-stage.ts'
-import { FetchLane } from './fetch-lane.ts'
+import type { BenchContext } from './bench-context.ts'
+import { FetchWorker } from './fetch-worker.ts'
 import type { Load } from './load.ts'
 
-/** Reads the topic from beginning to end, over and over. */
-export async function addReaders(
+/** Adds workers that repeatedly fetch the topic from start to end. */
+export async function addConsumers(
   load: Load,
-  { topic, leaders }: BenchStage,
+  { topic, leaders }: BenchContext,
   starts: ReadonlyMap<number, bigint>,
   timeoutMs: number,
 ): Promise<void> {
   for (const { broker, partitions } of leaders) {
     load.add(
-      new FetchLane({
+      new FetchWorker({
         connection: await load.connect(broker, timeoutMs),
         topic: topic.name,
         offsets: new Map(partitions.map((partition) => [partition, starts.get(partition) ?? 0n])),
@@ -19,7 +19,7 @@ export async function addReaders(
           load.count(records, bytes)
           return nextOffset < highWatermark ? nextOffset : (starts.get(partition) ?? 0n)
         },
-        onAnswer: (waitedMs) => load.latencies.record(waitedMs * 1000),
+        onResponse: (latencyMs) => load.latencies.record(latencyMs * 1000),
         onFailure: load.fail,
       }),
     )

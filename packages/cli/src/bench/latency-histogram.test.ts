@@ -2,22 +2,24 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { LatencyHistogram } from './latency-histogram.ts'
 
-it('gives quantiles that are less than a percent too large, and the largest value as it was', () => {
+it('overestimates quantiles by at most 1% and reports the exact maximum', () => {
   const latencies = fc.array(fc.integer({ min: 0, max: 2 ** 31 - 1 }), { minLength: 1 })
-  const shares = fc.constantFrom(0.01, 0.5, 0.9, 0.99, 0.999, 1)
+  const fractions = fc.constantFrom(0.01, 0.5, 0.9, 0.99, 0.999, 1)
   fc.assert(
-    fc.property(latencies, shares, (all, share) => {
+    fc.property(latencies, fractions, (samples, fraction) => {
       const histogram = new LatencyHistogram()
-      for (const us of all) histogram.record(us)
-      const exact = all.toSorted((a, b) => a - b)[Math.ceil(share * all.length) - 1] as number
-      expect(histogram.quantile(share)).toBeGreaterThanOrEqual(exact)
-      expect(histogram.quantile(share)).toBeLessThanOrEqual(exact * 1.01)
-      expect(histogram.max).toBe(Math.max(...all))
+      for (const us of samples) histogram.record(us)
+      const exact = samples.toSorted((a, b) => a - b)[
+        Math.ceil(fraction * samples.length) - 1
+      ] as number
+      expect(histogram.quantile(fraction)).toBeGreaterThanOrEqual(exact)
+      expect(histogram.quantile(fraction)).toBeLessThanOrEqual(exact * 1.01)
+      expect(histogram.max).toBe(Math.max(...samples))
     }),
   )
 })
 
-it('takes what cannot be for the nearest that can, and forgets', () => {
+it('clamps out-of-range values and resets on clear()', () => {
   const histogram = new LatencyHistogram()
   histogram.record(-3)
   expect(histogram.quantile(0.5)).toBe(0)

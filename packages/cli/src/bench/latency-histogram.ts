@@ -1,10 +1,9 @@
-/** Latencies in microseconds, counted in buckets that are less than a percent wide. */
+/** Log-linear histogram of latencies in microseconds, with a relative error below 1%. */
 
-/** Bits of a value that its bucket keeps. */
-const keptBits = 8
-const half = 2 ** (keptBits - 1)
-const bucketCount = (31 - keptBits + 1) * half + 2 ** keptBits
-const valueMax = 2 ** 31 - 1
+const precisionBits = 8
+const half = 2 ** (precisionBits - 1)
+const bucketCount = (31 - precisionBits + 1) * half + 2 ** precisionBits
+const maxValue = 2 ** 31 - 1
 
 export class LatencyHistogram {
   readonly #counts = new Float64Array(bucketCount)
@@ -15,26 +14,26 @@ export class LatencyHistogram {
     return this.#count
   }
 
-  /** As it was recorded, and not its bucket's. */
+  /** The exact maximum, not rounded to a bucket boundary. */
   get max(): number {
     return this.#max
   }
 
   record(us: number): void {
-    const value = Math.min(Math.max(0, Math.round(us)), valueMax)
+    const value = Math.min(Math.max(0, Math.round(us)), maxValue)
     const bucket = bucketOf(value)
     this.#counts[bucket] = (this.#counts[bucket] as number) + 1
     this.#count++
     if (value > this.#max) this.#max = value
   }
 
-  /** The quantile `share` (0.5 is the median); 0 without values. */
-  quantile(share: number): number {
-    const rank = Math.ceil(share * this.#count)
+  /** Returns the given quantile (0.5 is the median), or 0 if the histogram is empty. */
+  quantile(fraction: number): number {
+    const rank = Math.ceil(fraction * this.#count)
     let seen = 0
     for (const [bucket, count] of this.#counts.entries()) {
       seen += count
-      if (seen >= rank && seen > 0) return Math.min(lastOf(bucket), this.#max)
+      if (seen >= rank && seen > 0) return Math.min(upperBound(bucket), this.#max)
     }
     return 0
   }
@@ -46,14 +45,14 @@ export class LatencyHistogram {
   }
 }
 
-/** Small values have a bucket each; of larger ones the last `shift` bits are forgotten. */
+/** Small values map to their own bucket; larger values drop their low `shift` bits. */
 function bucketOf(value: number): number {
-  const shift = Math.max(0, 32 - Math.clz32(value) - keptBits)
+  const shift = Math.max(0, 32 - Math.clz32(value) - precisionBits)
   return shift * half + (value >>> shift)
 }
 
-/** The largest value of a bucket. */
-function lastOf(bucket: number): number {
+/** Inclusive upper bound of a bucket. */
+function upperBound(bucket: number): number {
   const shift = Math.max(0, Math.floor(bucket / half) - 1)
   return (bucket - shift * half + 1) * 2 ** shift - 1
 }

@@ -1,22 +1,22 @@
 /**
- * A connection for requests that are encoded once and sent many times. Brokers answer in order, so a request needs no correlation id,
- * promise or timer of its own.
+ * A connection for pre-encoded requests. Brokers respond in order, so no per-request correlation
+ * id, promise or timer is needed.
  */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { type Address, ByteWriter } from '@naru/base'
-import { addressText } from '@naru/client'
+import { formatAddress } from '@naru/client'
 import { type Api, writeRequestHeader } from '@naru/protocol'
 import { Failure } from '../failure.ts'
 import { type Parser, StreamParser } from './stream-parser.ts'
 
-/** Made once, and sent any number of times. */
+/** Encoded once and sent repeatedly. */
 export type PreparedRequest = readonly Buffer[]
 
-/** All reads share one buffer: answers are not kept. */
+/** All reads share one buffer because responses are not retained. */
 const readBytes = 256 << 10
 
-/** Uses the lowest version of the API, which every broker since Kafka 0.11 has. */
+/** Encodes with the lowest API version, which every broker since Kafka 0.11 supports. */
 export function prepare<Q, R>(api: Api<Q, R>, request: Q): PreparedRequest {
   const { minVersion: apiVersion } = api
   const writer = new ByteWriter(64)
@@ -31,15 +31,15 @@ export function prepare<Q, R>(api: Api<Q, R>, request: Q): PreparedRequest {
 export class PreparedConnection {
   readonly #socket: Socket
   readonly #name: string
-  #received: (chunk: Buffer) => void = () => {}
+  #onChunk: (chunk: Buffer) => void = () => {}
 
   private constructor(address: Address) {
-    this.#name = addressText(address)
+    this.#name = formatAddress(address)
     const { host, port } = address
     const onread = {
       buffer: Buffer.allocUnsafeSlow(readBytes),
       callback: (size: number, chunk: Uint8Array) => {
-        this.#received((chunk as Buffer).subarray(0, size))
+        this.#onChunk((chunk as Buffer).subarray(0, size))
         return true
       },
     }
@@ -53,24 +53,24 @@ export class PreparedConnection {
       return connection
     } catch (cause) {
       connection.close()
-      const message = `Cannot measure: ${connection.#name} took no other connection`
+      const message = `Cannot open a benchmark connection to ${connection.#name}`
       throw new Failure('NO_ROUTE', message, { cause })
     }
   }
 
   /**
-   * To be called once, in the turn in which the connection was opened. `arrived` is called after `answers` has read what came, `failed` at
-   * most once and last.
+   * Must be called once, in the event-loop tick that opened the connection. `onData` is called
+   * after `responses` has parsed each chunk; `onError` is called at most once, as the last event.
    */
-  handle(events: { answers: Parser; arrived?(): void; failed(error: unknown): void }): void {
-    const parser = new StreamParser(events.answers)
-    this.#received = (chunk) => {
+  handle(events: { responses: Parser; onData?(): void; onError(error: unknown): void }): void {
+    const parser = new StreamParser(events.responses)
+    this.#onChunk = (chunk) => {
       try {
         parser.push(chunk)
-        events.arrived?.()
+        events.onData?.()
       } catch (error) {
         this.close()
-        events.failed(error)
+        events.onError(error)
       }
     }
     // An `error` event, if there is one, comes before `close`.
@@ -79,12 +79,12 @@ export class PreparedConnection {
       cause = error
     })
     this.#socket.on('close', () => {
-      const message = `Cannot go on measuring: ${this.#name} closed the connection`
-      events.failed(new Failure('CONNECTION_LOST', message, { cause }))
+      const message = `Benchmark aborted: ${this.#name} closed the connection`
+      events.onError(new Failure('CONNECTION_LOST', message, { cause }))
     })
   }
 
-  /** In one write. */
+  /** Sends all chunks in a single write. */
   send(request: PreparedRequest): void {
     this.#socket.cork()
     for (const part of request) this.#socket.write(part)

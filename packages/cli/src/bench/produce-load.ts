@@ -1,66 +1,69 @@
 import { randomBytes } from 'node:crypto'
 import { ByteReader } from '@naru/base'
-import { checkAnswer } from '@naru/client'
+import { checkErrorCode } from '@naru/client'
 import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
-import { usage } from '../failure.ts'
+import { usageError } from '../failure.ts'
+import type { BenchContext } from './bench-context.ts'
 import type { WriteOptions } from './bench-options.ts'
-import type { BenchStage } from './bench-stage.ts'
 import type { Load } from './load.ts'
 import { type PreparedRequest, prepare } from './prepared-connection.ts'
-import { ProduceLane } from './produce-lane.ts'
+import { ProduceWorker } from './produce-worker.ts'
 
-/** The limit of Kafka's producers, and enough for every core of a broker. */
-const inFlightFlatOut = 5
-/** At a fixed rate requests do not wait for answers: this only bounds the memory. */
-const inFlightAtRate = 10_000
-const batchBytesMax = 64 << 20
+/** The Java producer's default, which is enough to saturate a broker. */
+const closedLoopInFlight = 5
+/** An open-loop load does not wait for responses; this limit only bounds memory. */
+const openLoopInFlight = 10_000
+const maxBatchBytes = 64 << 20
 const correlationIdBytes = 4
 
-export interface ProduceWatch {
-  /** A request was sent to a partition. `sinceMs`: when it was due. */
-  readonly onSent?: (partition: number, sinceMs: number) => void
-  /** Whether answers count as arrived records. Else a reader counts them. */
+export interface ProduceHooks {
+  /** Called for each request with its scheduled send time. */
+  readonly onSent?: (partition: number, scheduledMs: number) => void
+  /** Whether produce responses count towards the stats. If false, a consumer counts the records. */
   readonly isCounted: boolean
 }
 
-/** Writes the same batch to each partition in turn, over and over. */
+/** Adds workers that repeatedly produce the same batch to all partitions, round-robin. */
 export async function addProducers(
   load: Load,
-  { topic, leaders }: BenchStage,
+  { topic, leaders }: BenchContext,
   options: WriteOptions,
-  { onSent, isCounted }: ProduceWatch = { isCounted: true },
+  { onSent, isCounted }: ProduceHooks = { isCounted: true },
 ): Promise<void> {
   const { batch, rate, timeout } = options
   const records = recordBatch(options)
   for (const { broker, partitions } of leaders) {
-    const share = partitions.length / topic.partitions.length
-    const lane = new ProduceLane({
+    const fraction = partitions.length / topic.partitions.length
+    const worker = new ProduceWorker({
       connection: await load.connect(broker, timeout),
       requests: partitions.map((partition) =>
         produceRequest(topic.name, partition, records, options),
       ),
-      inFlight: options.inFlight ?? (rate === undefined ? inFlightFlatOut : inFlightAtRate),
-      perSecond: rate === undefined ? undefined : (rate / batch) * share,
-      onAnswer(answer, place, waitedMs) {
-        checkWritten(answer, `${topic.name}:${partitions[place]}`)
+      inFlight: options.inFlight ?? (rate === undefined ? closedLoopInFlight : openLoopInFlight),
+      perSecond: rate === undefined ? undefined : (rate / batch) * fraction,
+      onResponse(response, requestIndex, latencyMs) {
+        checkProduceResponse(response, `${topic.name}:${partitions[requestIndex]}`)
         if (!isCounted) return
-        load.latencies.record(waitedMs * 1000)
+        load.latencies.record(latencyMs * 1000)
         load.count(batch, records.length)
       },
-      onUnsent: (waitedMs) => load.latencies.record(waitedMs * 1000),
+      onUnsent: (latencyMs) => load.latencies.record(latencyMs * 1000),
       onFailure: load.fail,
-      ...(onSent && { onSent: (place, sinceMs) => onSent(partitions[place] as number, sinceMs) }),
+      ...(onSent && {
+        onSent: (requestIndex, scheduledMs) =>
+          onSent(partitions[requestIndex] as number, scheduledMs),
+      }),
     })
-    load.add(lane)
+    load.add(worker)
   }
 }
 
-/** Random bytes, which neither a codec nor a disk can compress. */
+/** Uses random values so that the batch is incompressible. */
 function recordBatch({ batch, size }: WriteOptions): Buffer {
-  if (batch * size > batchBytesMax) {
-    const message = `${batch} records of ${size} bytes are more than a request holds`
-    throw usage(message, `--batch times --size is ${batchBytesMax} at most`)
+  if (batch * size > maxBatchBytes) {
+    const message = `${batch} records of ${size} bytes exceed the maximum request size`
+    throw usageError(message, `--batch times --size must be <= ${maxBatchBytes}`)
   }
   const timestamp = BigInt(Date.now())
   const values = Array.from({ length: batch }, () => randomBytes(size))
@@ -81,8 +84,8 @@ function produceRequest(
   })
 }
 
-function checkWritten(answer: Buffer, partition: string): void {
-  const reader = new ByteReader(answer, correlationIdBytes)
+function checkProduceResponse(response: Buffer, partition: string): void {
+  const reader = new ByteReader(response, correlationIdBytes)
   const { responses } = apis.produce.decodeResponse(reader, apis.produce.minVersion)
-  checkAnswer(responses[0]?.partitionResponses[0]?.errorCode ?? -1, `write to ${partition}`)
+  checkErrorCode(responses[0]?.partitionResponses[0]?.errorCode ?? -1, `write to ${partition}`)
 }

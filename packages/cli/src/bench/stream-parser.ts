@@ -1,47 +1,47 @@
-/** Yields how many bytes it needs next; a negative number skips bytes. */
+/** Yields the number of bytes to read next; a negative number skips bytes. */
 export type Parser = Generator<number, never, Buffer>
 
 const empty = Buffer.alloc(0)
 
-/** Feeds a parser from a stream. Skipped bytes are neither gathered nor copied. */
+/** Feeds a parser from a stream. Skipped bytes are neither buffered nor copied. */
 export class StreamParser {
   readonly #parser: Parser
-  /** The part that has arrived of the bytes that the parser needs. */
-  #begun: Buffer = empty
-  #asked: number
+  /** Bytes received so far for an incomplete read. */
+  #partial: Buffer = empty
+  #needed: number
 
   constructor(parser: Parser) {
     this.#parser = parser
-    this.#asked = parser.next().value
+    this.#needed = parser.next().value
   }
 
-  /** The parser keeps no view of the chunk. */
+  /** The parser does not retain `chunk`, so the caller may reuse it. */
   push(chunk: Buffer): void {
-    let at = 0
+    let position = 0
     for (;;) {
-      const left = chunk.length - at
-      if (this.#asked < 0) {
-        const skipped = Math.min(left, -this.#asked)
-        at += skipped
-        this.#asked += skipped
-        if (this.#asked < 0) return
-        this.#next(empty)
+      const remaining = chunk.length - position
+      if (this.#needed < 0) {
+        const skipped = Math.min(remaining, -this.#needed)
+        position += skipped
+        this.#needed += skipped
+        if (this.#needed < 0) return
+        this.#advance(empty)
         continue
       }
-      const missing = this.#asked - this.#begun.length
-      if (left < missing) {
-        if (left > 0) this.#begun = Buffer.concat([this.#begun, chunk.subarray(at)])
+      const missing = this.#needed - this.#partial.length
+      if (remaining < missing) {
+        if (remaining > 0) this.#partial = Buffer.concat([this.#partial, chunk.subarray(position)])
         return
       }
-      const end = chunk.subarray(at, at + missing)
-      const bytes = this.#begun.length === 0 ? end : Buffer.concat([this.#begun, end])
-      at += missing
-      this.#begun = empty
-      this.#next(bytes)
+      const end = chunk.subarray(position, position + missing)
+      const bytes = this.#partial.length === 0 ? end : Buffer.concat([this.#partial, end])
+      position += missing
+      this.#partial = empty
+      this.#advance(bytes)
     }
   }
 
-  #next(bytes: Buffer): void {
-    this.#asked = this.#parser.next(bytes).value
+  #advance(bytes: Buffer): void {
+    this.#needed = this.#parser.next(bytes).value
   }
 }

@@ -1,40 +1,42 @@
-import type { Lane } from './load.ts'
+import type { LoadWorker } from './load.ts'
 
 /**
- * When each batch was due that was sent and not read yet. A partition has one producer, so its batches are read in the order in which they
- * were sent.
+ * Tracks the scheduled times of batches that were produced but not yet consumed. Each partition has
+ * a single producer, so its batches are consumed in send order.
  */
-export class UnreadBatches implements Lane {
-  readonly #sinceMs = new Map<number, number[]>()
+export class UnreadBatches implements LoadWorker {
+  readonly #scheduledMs = new Map<number, number[]>()
   readonly #settled = Promise.withResolvers<void>()
   #count = 0
-  #isOver = false
+  #isClosed = false
 
   start(): void {}
 
-  sent(partition: number, sinceMs: number): void {
-    const waiting = this.#sinceMs.get(partition)
-    if (waiting === undefined) this.#sinceMs.set(partition, [sinceMs])
-    else waiting.push(sinceMs)
+  recordSent(partition: number, scheduledMs: number): void {
+    const pending = this.#scheduledMs.get(partition)
+    if (pending === undefined) this.#scheduledMs.set(partition, [scheduledMs])
+    else pending.push(scheduledMs)
     this.#count++
   }
 
-  /** The next `count` batches of a partition were read: when each was due. */
-  read(partition: number, count: number): number[] {
-    const read = this.#sinceMs.get(partition)?.splice(0, count) ?? []
+  /**
+   * Marks the next `count` batches of a partition as consumed and returns their scheduled times.
+   */
+  recordConsumed(partition: number, count: number): number[] {
+    const read = this.#scheduledMs.get(partition)?.splice(0, count) ?? []
     this.#count -= read.length
-    this.#settle()
+    this.#maybeComplete()
     return read
   }
 
-  /** Resolves when everything is read. */
+  /** Resolves when all batches have been consumed. */
   finish(): Promise<void> {
-    this.#isOver = true
-    this.#settle()
+    this.#isClosed = true
+    this.#maybeComplete()
     return this.#settled.promise
   }
 
-  #settle(): void {
-    if (this.#isOver && this.#count === 0) this.#settled.resolve()
+  #maybeComplete(): void {
+    if (this.#isClosed && this.#count === 0) this.#settled.resolve()
   }
 }

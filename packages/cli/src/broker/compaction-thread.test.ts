@@ -1,33 +1,33 @@
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
 
-/** What a process writes that uses threads. */
-function outputOf(program: string, { filesMax = 1_000, preloaded = '' } = {}): string {
+/** Runs `program` in a child process and returns its stdout. */
+function outputOf(program: string, { maxFiles = 1_000, preloaded = '' } = {}): string {
   const script = `
     import { openSync } from 'node:fs'
     import { CompactionThread } from '${new URL('./compaction-thread.ts', import.meta.url)}'
-    // Nobody waits for a thread.
+    // The worker thread does not keep the process alive.
     const alive = setInterval(() => {}, 1_000)
     ${program}
     clearInterval(alive)
   `
   const flags = ['--import', `data:text/javascript,${encodeURIComponent(preloaded)}`]
   const command = [process.execPath, ...flags, '--eval', script]
-  const limited = `ulimit -n ${filesMax} && exec "$@"`
+  const limited = `ulimit -n ${maxFiles} && exec "$@"`
   return execFileSync('sh', ['-c', limited, 'sh', ...command], { encoding: 'utf8' })
 }
 
-it('tells when there are too few descriptors for it, which is no fault of the log', () => {
+it('reports descriptor exhaustion as EMFILE, not as a log error', () => {
   const program = `
     try {
       for (;;) openSync('/dev/null')
     } catch {}
     await new CompactionThread().begin({}).catch(({ code }) => console.log(code))
   `
-  expect(outputOf(program, { filesMax: 64 })).toBe('EMFILE\n')
+  expect(outputOf(program, { maxFiles: 64 })).toBe('EMFILE\n')
 })
 
-it('strips no types, for which Node has Amaro, when a thread before has done it', () => {
+it('does not load the type stripper (Amaro) once the cache is warm', () => {
   const program = `
     for (let i = 0; i < 2; i++) {
       const thread = new CompactionThread()
@@ -35,7 +35,7 @@ it('strips no types, for which Node has Amaro, when a thread before has done it'
       await thread.close()
     }
   `
-  // When the thread has loaded all that it needs, it begins to listen.
+  // The worker registers its message listener after loading all modules.
   const preloaded = `
     import { writeSync } from 'node:fs'
     import { isMainThread, parentPort } from 'node:worker_threads'

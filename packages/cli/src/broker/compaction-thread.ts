@@ -1,4 +1,6 @@
-/** Compacts in a thread of its own: it can take minutes, and heartbeats must not wait. */
+/**
+ * Runs compaction in a worker thread, because it can take minutes and must not delay heartbeats.
+ */
 import { Worker } from 'node:worker_threads'
 import { FileSystemError } from '@naru/base'
 import {
@@ -14,7 +16,7 @@ export type CompactionCall =
   | { readonly name: 'begin'; readonly request: CompactionRequest }
   | { readonly name: 'rewrite'; readonly sources: readonly SegmentFile[]; readonly target: string }
 
-export interface CompactionAnswer {
+export interface CompactionResponse {
   readonly value?: bigint | RewrittenSegment
   readonly failure?:
     | {
@@ -28,10 +30,10 @@ export interface CompactionAnswer {
 }
 
 export class CompactionThread implements Compactor {
-  /** Undefined before the first log, and after the thread has ended, for lack of memory for example. */
+  /** Undefined before first use and after the thread exits, for example when out of memory. */
   #worker: Worker | undefined
   #isClosed = false
-  #waiting: ((answer: CompactionAnswer) => void) | undefined
+  #resolvePending: ((response: CompactionResponse) => void) | undefined
 
   async begin(request: CompactionRequest): Promise<bigint> {
     return (await this.#call({ name: 'begin', request })) as bigint
@@ -46,46 +48,46 @@ export class CompactionThread implements Compactor {
     await this.#worker?.terminate()
   }
 
-  async #call(call: CompactionCall): Promise<CompactionAnswer['value']> {
+  async #call(call: CompactionCall): Promise<CompactionResponse['value']> {
     if (this.#isClosed) throw new CompactorClosed()
     this.#worker ??= this.#start()
-    const { promise, resolve } = Promise.withResolvers<CompactionAnswer>()
-    this.#waiting = resolve
+    const { promise, resolve } = Promise.withResolvers<CompactionResponse>()
+    this.#resolvePending = resolve
     this.#worker.postMessage(call)
     const { value, failure } = await promise
     if (failure === undefined) return value
-    throw errorOf(failure)
+    throw deserializeError(failure)
   }
 
   #start(): Worker {
     const worker = new Worker(new URL('./compaction-entry.js', import.meta.url))
-    worker.on('message', (answer: CompactionAnswer) => this.#answer(answer))
+    worker.on('message', (response: CompactionResponse) => this.#handleResponse(response))
     worker.on('error', (error) => {
-      this.#answer({ failure: { kind: 'other', error: shortageIn(error) ?? error } })
+      this.#handleResponse({ failure: { kind: 'other', error: asResourceError(error) ?? error } })
     })
     worker.on('exit', () => {
       this.#worker = undefined
-      this.#answer({ failure: { kind: 'other', error: new CompactorClosed() } })
+      this.#handleResponse({ failure: { kind: 'other', error: new CompactorClosed() } })
     })
-    // A broker that is done does not wait for it.
+    // The worker must not keep a stopped broker's process alive.
     worker.unref()
     return worker
   }
 
-  #answer(answer: CompactionAnswer): void {
-    const waiting = this.#waiting
-    this.#waiting = undefined
-    waiting?.(answer)
+  #handleResponse(response: CompactionResponse): void {
+    const resolve = this.#resolvePending
+    this.#resolvePending = undefined
+    resolve?.(response)
   }
 }
 
-/** A thread that cannot start for want of descriptors or memory says so in words only. */
-function shortageIn({ message }: Error): FileSystemError | undefined {
+/** A worker that fails to start reports resource exhaustion only in the error message. */
+function asResourceError({ message }: Error): FileSystemError | undefined {
   const code = /\b(EMFILE|ENFILE|ENOMEM)\b/.exec(message)?.[0]
   return code === undefined ? undefined : new FileSystemError(code, 'start', 'a thread')
 }
 
-function errorOf(failure: NonNullable<CompactionAnswer['failure']>): unknown {
+function deserializeError(failure: NonNullable<CompactionResponse['failure']>): unknown {
   switch (failure.kind) {
     case 'log':
       return new LogDirectoryError(failure.code, failure.directory, failure.message)

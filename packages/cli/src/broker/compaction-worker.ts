@@ -1,17 +1,20 @@
-/** The thread that compacts logs, started by `compaction-thread.ts`. Its low priority leaves the CPU to the thread that answers clients. */
+/**
+ * Log compaction worker, started by `compaction-thread.ts`. Runs at low priority so that request
+ * handling takes precedence.
+ */
 import { setPriority } from 'node:os'
 import { parentPort } from 'node:worker_threads'
 import { FileSystemError } from '@naru/base'
 import { LogCompactor, LogDirectoryError } from '@naru/log'
 import { nodeFileSystem, systemClock } from '@naru/platform'
-import type { CompactionAnswer, CompactionCall } from './compaction-thread.ts'
+import type { CompactionCall, CompactionResponse } from './compaction-thread.ts'
 
-/** As of `nice`. On Linux it applies to the calling thread only. */
+/** Nice value. On Linux it applies to the calling thread only. */
 const priority = 10
 
 const compactor = new LogCompactor(nodeFileSystem, systemClock)
 
-async function answerTo(call: CompactionCall): Promise<CompactionAnswer> {
+async function handleCall(call: CompactionCall): Promise<CompactionResponse> {
   try {
     const value =
       call.name === 'begin'
@@ -19,12 +22,12 @@ async function answerTo(call: CompactionCall): Promise<CompactionAnswer> {
         : await compactor.rewrite(call.sources, call.target)
     return { value }
   } catch (error) {
-    return { failure: described(error) }
+    return { failure: serializeError(error) }
   }
 }
 
-/** Errors lose their fields on the way to another thread. */
-function described(error: unknown): NonNullable<CompactionAnswer['failure']> {
+/** Structured cloning drops custom error fields, so they are copied explicitly. */
+function serializeError(error: unknown): NonNullable<CompactionResponse['failure']> {
   if (error instanceof LogDirectoryError) {
     const { code, directory, message } = error
     return { kind: 'log', code, directory, message }
@@ -39,8 +42,8 @@ function described(error: unknown): NonNullable<CompactionAnswer['failure']> {
 try {
   setPriority(priority)
 } catch {
-  // Some systems do not let it.
+  // Some systems do not permit changing the priority.
 }
 parentPort?.on('message', (call: CompactionCall) => {
-  void answerTo(call).then((answer) => parentPort?.postMessage(answer))
+  void handleCall(call).then((response) => parentPort?.postMessage(response))
 })

@@ -1,11 +1,11 @@
-/** The configuration of a broker. Flags win over the environment, and that wins over the file. */
+/** Loads the broker configuration. Precedence: flags, then environment, then file. */
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { type BrokerConfig, environmentSettings, resolveConfig } from '@naru/broker'
 import { ConfigError, listOf, parseProperties, type Setting } from '@naru/model'
 import { exitCodes } from '../exit-codes.ts'
 import { configFailure, Failure } from '../failure.ts'
-import { fromHere } from '../working-directory.ts'
+import { resolveUserPath } from '../working-directory.ts'
 import { canonicalHostname, selectLogDir } from './host-defaults.ts'
 
 export interface StartOptions {
@@ -13,23 +13,25 @@ export interface StartOptions {
   readonly set: readonly string[]
 }
 
-/** Variables for the commands that ask a cluster. */
-const ofClients: readonly string[] = ['NARU_BOOTSTRAP', 'KAFKA_BOOTSTRAP_SERVERS']
+/** Environment variables used only by client commands. */
+const clientVariables: readonly string[] = ['NARU_BOOTSTRAP', 'KAFKA_BOOTSTRAP_SERVERS']
 
-/** `idleVariables`: variables of the environment that set nothing, each with the reason. */
+/** `ignoredVariables` lists the environment variables that have no effect, with the reason. */
 export async function readConfig(options: StartOptions): Promise<{
   config: BrokerConfig
-  idleVariables: [string, string][]
+  ignoredVariables: [string, string][]
 }> {
   try {
     const file = options.config === undefined ? [] : readProperties(options.config)
     const environment = environmentSettings(process.env)
     const flags = options.set.map((text, index) => flagSetting(text, index))
-    const config = absolute(await resolveOnHost([...file, ...environment.settings, ...flags]))
-    const idleVariables = Object.entries(environment.withoutEffect).filter(
-      ([variable]) => !ofClients.includes(variable),
+    const config = withAbsolutePaths(
+      await resolveOnHost([...file, ...environment.settings, ...flags]),
     )
-    return { config, idleVariables }
+    const ignoredVariables = Object.entries(environment.ignored).filter(
+      ([variable]) => !clientVariables.includes(variable),
+    )
+    return { config, ignoredVariables }
   } catch (error) {
     throw error instanceof ConfigError ? configFailure(error) : error
   }
@@ -40,7 +42,8 @@ async function resolveOnHost(settings: readonly Setting[]): Promise<BrokerConfig
   const host = hostname()
   const config = resolveConfig(settings, host)
   const where = 'naru.log.dir.candidates'
-  const candidates = config.text('log.dirs') === '' ? listOf(config.text(where)).map(fromHere) : []
+  const candidates =
+    config.text('log.dirs') === '' ? listOf(config.text(where)).map(resolveUserPath) : []
   const logDirs =
     candidates.length === 0 ? [] : [{ name: 'log.dirs', value: selectLogDir(candidates), where }]
   const isAdvertised = [...config.advertised, config.internal?.advertised].some(
@@ -53,7 +56,7 @@ async function resolveOnHost(settings: readonly Setting[]): Promise<BrokerConfig
 }
 
 function readProperties(name: string): Setting[] {
-  const path = fromHere(name)
+  const path = resolveUserPath(name)
   try {
     return parseProperties(readFileSync(path, 'utf8'), path)
   } catch (error) {
@@ -66,14 +69,22 @@ function readProperties(name: string): Setting[] {
 }
 
 function flagSetting(text: string, index: number): Setting {
-  const at = text.indexOf('=')
+  const separator = text.indexOf('=')
   const where = `--set number ${index + 1}`
-  if (at > 0) return { name: text.slice(0, at), value: text.slice(at + 1), where }
-  throw new ConfigError('NARU-CFG-003', { message: `Cannot read "${text}"`, where })
+  if (separator > 0)
+    return { name: text.slice(0, separator), value: text.slice(separator + 1), where }
+  throw new ConfigError('NARU-CFG-003', {
+    message: `Invalid setting "${text}": expected key=value`,
+    where,
+  })
 }
 
-/** The disk port takes absolute paths; a person may write relative ones. */
-function absolute(config: BrokerConfig): BrokerConfig {
+/** `FileSystem` requires absolute paths, but users may configure relative ones. */
+function withAbsolutePaths(config: BrokerConfig): BrokerConfig {
   const { logDirs, metadataDir } = config
-  return { ...config, logDirs: logDirs.map(fromHere), metadataDir: fromHere(metadataDir) }
+  return {
+    ...config,
+    logDirs: logDirs.map(resolveUserPath),
+    metadataDir: resolveUserPath(metadataDir),
+  }
 }

@@ -1,12 +1,12 @@
-import { addressText, type BrokerView, type ClusterView, type TopicView } from '@naru/client'
+import { type BrokerView, type ClusterView, formatAddress, type TopicView } from '@naru/client'
 import type { View } from '../output/output.ts'
 
 export interface BrokerRow extends BrokerView {
   readonly state: 'alive' | 'fenced' | 'unreachable'
   readonly isController: boolean
-  /** Partitions of which it is the leader. */
+  /** Number of partitions that the broker leads. */
   readonly leads: number
-  /** Partitions of which it has a replica, and of which it is in sync. */
+  /** Number of hosted replicas; `inSync` counts those in the ISR. */
   readonly replicas: number
   readonly inSync: number
 }
@@ -16,7 +16,7 @@ export const brokerView: View<BrokerRow> = {
   name: ({ nodeId }) => String(nodeId),
   fields: [
     { name: 'id', type: 'int32', value: ({ nodeId }) => nodeId },
-    { name: 'address', type: 'string', value: addressText },
+    { name: 'address', type: 'string', value: formatAddress },
     { name: 'state', type: 'string', value: ({ state }) => state },
     {
       name: 'controller',
@@ -38,15 +38,15 @@ export function brokerRows(
   const partitions = topics.flatMap((topic) => topic.partitions)
   return brokers.map((broker) => {
     const { nodeId } = broker
-    const held = partitions.filter(({ replicas }) => replicas.includes(nodeId))
+    const hosted = partitions.filter(({ replicas }) => replicas.includes(nodeId))
     const liveness = unreachable.includes(nodeId) ? 'unreachable' : 'alive'
     return {
       ...broker,
       state: broker.isFenced ? 'fenced' : liveness,
       isController: nodeId === controller,
-      leads: held.filter(({ leader }) => leader === nodeId).length,
-      replicas: held.length,
-      inSync: held.filter(({ isr }) => isr.includes(nodeId)).length,
+      leads: hosted.filter(({ leader }) => leader === nodeId).length,
+      replicas: hosted.length,
+      inSync: hosted.filter(({ isr }) => isr.includes(nodeId)).length,
     }
   })
 }

@@ -1,6 +1,6 @@
 import type { ClusterEvent } from '@naru/client'
 import { expect, it } from 'vitest'
-import { eventKindsOf, isWanted } from './event-kinds.ts'
+import { matchesFilter, parseEventKinds } from './event-kinds.ts'
 
 const event = (type: string, details: object = {}) => ({ type, ...details }) as ClusterEvent
 const events = [
@@ -12,9 +12,9 @@ const events = [
   event('topicDeleted', { topic: 'sales' }),
 ]
 
-it('isWanted() takes what is of one of the kinds and of the topic, and every gap', () => {
-  const types = (filter: Parameters<typeof isWanted>[1]) =>
-    events.filter((each) => isWanted(each, filter)).map(({ type }) => type)
+it('matchesFilter() filters by kind and topic but always keeps gaps', () => {
+  const types = (filter: Parameters<typeof matchesFilter>[1]) =>
+    events.filter((entry) => matchesFilter(entry, filter)).map(({ type }) => type)
   expect(types({})).toHaveLength(events.length)
   expect(types({ kind: ['broker', 'leader'] })).toEqual([
     'eventsMissing',
@@ -25,7 +25,7 @@ it('isWanted() takes what is of one of the kinds and of the topic, and every gap
   expect(types({ kind: ['isr'], topic: 'orders' })).toEqual(['eventsMissing', 'isrShrunk'])
 })
 
-it('eventKindsOf() reads several, and refuses what there is not', () => {
-  expect(eventKindsOf('leader, isr')).toEqual(['leader', 'isr'])
-  expect(() => eventKindsOf('leaders')).toThrow('There is no kind of event "leaders"')
+it('parseEventKinds() parses a list and rejects unknown kinds', () => {
+  expect(parseEventKinds('leader, isr')).toEqual(['leader', 'isr'])
+  expect(() => parseEventKinds('leaders')).toThrow('Unknown event kind "leaders"')
 })

@@ -1,6 +1,6 @@
-/** Kinds of events, as `naru events --kind` names them. */
+/** Event categories accepted by `naru events --kind`. */
 import type { ClusterEvent } from '@naru/client'
-import { usage } from '../failure.ts'
+import { usageError } from '../failure.ts'
 
 type EventType = ClusterEvent['type']
 
@@ -20,12 +20,12 @@ const kinds = {
 type EventKind = keyof typeof kinds
 export const eventKinds = Object.keys(kinds) as EventKind[]
 
-/** `leader,isr` */
-export function eventKindsOf(text: string): EventKind[] {
+/** Parses a comma-separated list such as `leader,isr`. */
+export function parseEventKinds(text: string): EventKind[] {
   return text.split(',').map((name) => {
-    const kind = eventKinds.find((each) => each === name.trim())
+    const kind = eventKinds.find((candidate) => candidate === name.trim())
     if (kind !== undefined) return kind
-    throw usage(`There is no kind of event "${name}"`, `Kinds are ${eventKinds.join(', ')}`)
+    throw usageError(`Unknown event kind "${name}"`, `Valid kinds: ${eventKinds.join(', ')}`)
   })
 }
 
@@ -36,10 +36,10 @@ export interface EventFilter {
 }
 
 /** A gap may hide any event, so it is always shown. */
-export function isWanted(event: ClusterEvent, { kind, topic }: EventFilter): boolean {
+export function matchesFilter(event: ClusterEvent, { kind, topic }: EventFilter): boolean {
   if (event.type === 'eventsMissing') return true
   if (topic !== undefined && !('topic' in event && event.topic === topic)) return false
-  return kind === undefined || kind.some((each) => isOfKind(event.type, each))
+  return kind === undefined || kind.some((candidate) => isOfKind(event.type, candidate))
 }
 
 function isOfKind(type: EventType, kind: EventKind): boolean {

@@ -1,6 +1,6 @@
-/** What happened in the cluster, in each format. */
-import { type ClusterEvent, partitionText } from '@naru/client'
-import { escaped, type Format, jsonItem, tsvLine, type View } from '../output/output.ts'
+/** Formats cluster events. */
+import { type ClusterEvent, formatPartition } from '@naru/client'
+import { escapeText, type Format, jsonItem, tsvLine, type View } from '../output/output.ts'
 import { styled } from '../output/style.ts'
 
 export const eventView: View<ClusterEvent> = {
@@ -10,12 +10,12 @@ export const eventView: View<ClusterEvent> = {
     { name: 'index', type: 'int64', in: 'wide', value: ({ index }) => index },
     { name: 'time', type: 'string or null, RFC 3339', value: timeOf },
     { name: 'event', type: 'string', value: ({ type }) => type },
-    { name: 'about', type: 'string', value: aboutOf },
-    { name: 'text', type: 'string', value: textOf },
+    { name: 'about', type: 'string', value: subjectOf },
+    { name: 'text', type: 'string', value: formatText },
     { name: 'cause', type: 'string', value: ({ cause }) => cause },
     {
       name: 'details',
-      type: 'object: what the event has, as naru.admin.v1 names it',
+      type: 'object: event fields as defined in naru.admin.v1',
       in: 'json',
       value: detailsOf,
     },
@@ -23,9 +23,9 @@ export const eventView: View<ClusterEvent> = {
 }
 
 const timeWidth = 24
-const aboutWidth = 12
-/** Commands that say no more than the event itself. */
-const saysNoMore = [
+const subjectWidth = 12
+/** Causes that are implied by the event type. */
+const redundantCauses = [
   'registerBroker',
   'unfenceBroker',
   'createTopic',
@@ -36,9 +36,10 @@ const saysNoMore = [
 export function eventLine(format: Format): (event: ClusterEvent) => string {
   switch (format) {
     case 'table':
-      return (event) => `${personLine(event)}\n`
+      return (event) => `${formatHumanLine(event)}\n`
     case 'wide':
-      return (event) => `${styled('dim', String(event.index).padStart(8))}  ${personLine(event)}\n`
+      return (event) =>
+        `${styled('dim', String(event.index).padStart(8))}  ${formatHumanLine(event)}\n`
     case 'json':
       return (event) => JSON.stringify(jsonItem(eventView, event))
     case 'ndjson':
@@ -50,73 +51,73 @@ export function eventLine(format: Format): (event: ClusterEvent) => string {
   }
 }
 
-function personLine(event: ClusterEvent): string {
+function formatHumanLine(event: ClusterEvent): string {
   const time = (timeOf(event) ?? '-').padEnd(timeWidth)
-  const about = aboutOf(event).padEnd(aboutWidth)
-  const isNews = event.cause !== '' && !saysNoMore.includes(event.cause)
-  const cause = isNews ? styled('dim', ` (${escaped(event.cause)})`) : ''
-  return `${styled('dim', time)}  ${about}  ${textOf(event)}${cause}`
+  const subject = subjectOf(event).padEnd(subjectWidth)
+  const showsCause = event.cause !== '' && !redundantCauses.includes(event.cause)
+  const cause = showsCause ? styled('dim', ` (${escapeText(event.cause)})`) : ''
+  return `${styled('dim', time)}  ${subject}  ${formatText(event)}${cause}`
 }
 
 function timeOf({ timestampMs }: ClusterEvent): string | undefined {
   return timestampMs === undefined ? undefined : new Date(timestampMs).toISOString()
 }
 
-function aboutOf(event: ClusterEvent): string {
-  if ('partition' in event) return partitionText(event)
+function subjectOf(event: ClusterEvent): string {
+  if ('partition' in event) return formatPartition(event)
   if ('topic' in event) return event.topic
   if ('nodeId' in event) return `broker ${event.nodeId}`
   return 'name' in event ? event.name : 'timeline'
 }
 
-/** Without what it is about. */
-function textOf(event: ClusterEvent): string {
+/** Describes the event without its subject. */
+function formatText(event: ClusterEvent): string {
   switch (event.type) {
     case 'eventsMissing':
-      return `entries ${event.fromIndex} to ${event.index} are missing: ${missing[event.reason] ?? event.reason}`
+      return `entries ${event.fromIndex} to ${event.index} are missing: ${gapReasons[event.reason] ?? event.reason}`
     case 'leaderElected': {
       const { leaderId, previousLeaderId, leaderEpoch } = event
-      return `leader ${nodeText(leaderId)}, before ${nodeText(previousLeaderId)}, epoch ${leaderEpoch}`
+      return `leader ${nodeText(leaderId)}, previously ${nodeText(previousLeaderId)}, epoch ${leaderEpoch}`
     }
     case 'isrShrunk':
-      return `in sync ${nodesText(event.isrIds)}, left ${nodesText(event.leftIds)}`
+      return `ISR shrank to ${nodesText(event.isrIds)}, removed ${nodesText(event.leftIds)}`
     case 'isrGrown':
-      return `in sync ${nodesText(event.isrIds)}, joined ${nodesText(event.joinedIds)}`
+      return `ISR expanded to ${nodesText(event.isrIds)}, added ${nodesText(event.joinedIds)}`
     case 'uncleanElection':
-      return `unclean election of ${event.leaderId}, ${event.commanded ? 'by command' : 'by the setting of the topic'}`
+      return `unclean election of ${event.leaderId}, ${event.commanded ? 'requested by an operator' : 'enabled by the topic config'}`
     case 'reassignmentStarted':
-      return `moves, replicas ${nodesText(event.replicaIds)}`
+      return `reassignment started, replicas ${nodesText(event.replicaIds)}`
     case 'reassignmentEnded':
-      return `moves no more, replicas ${nodesText(event.replicaIds)}`
+      return `reassignment ended, replicas ${nodesText(event.replicaIds)}`
     case 'brokerRegistered':
       return `registered, epoch ${event.brokerEpoch}`
     case 'directoriesFailed':
       return `directories failed: ${event.directoryIds.join(', ')}`
     case 'quorumLeaderElected':
-      return `leads the quorum, epoch ${event.leaderEpoch}`
+      return `elected quorum leader, epoch ${event.leaderEpoch}`
     case 'featureChanged':
-      return `level ${event.level}, before ${event.previousLevel}`
+      return `level ${event.level}, previously ${event.previousLevel}`
     default:
-      return plain[event.type]
+      return fixedDescriptions[event.type]
   }
 }
 
-const plain = {
+const fixedDescriptions = {
   brokerFenced: 'fenced',
-  brokerUnfenced: 'serves',
-  brokerShuttingDown: 'shuts down',
+  brokerUnfenced: 'unfenced',
+  brokerShuttingDown: 'shutting down',
   brokerUnregistered: 'unregistered',
   topicCreated: 'topic created',
   topicDeleted: 'topic deleted',
 } as const
 
-const missing: Readonly<Record<string, string>> = {
-  snapshot: 'a snapshot stood for them',
-  observer: 'the broker did not vote',
-  overload: 'there were too many',
-  disk: 'the disk failed',
-  unreadable: 'they cannot be read',
-  retention: 'they are no longer kept',
+const gapReasons: Readonly<Record<string, string>> = {
+  snapshot: 'replaced by a snapshot',
+  observer: 'the broker was an observer',
+  overload: 'dropped due to overload',
+  disk: 'disk failure',
+  unreadable: 'unreadable',
+  retention: 'deleted by retention',
 }
 
 function nodeText(nodeId: number | undefined): string {
@@ -127,7 +128,7 @@ function nodesText(nodeIds: readonly number[]): string {
   return nodeIds.length === 0 ? 'none' : nodeIds.join(',')
 }
 
-/** 64-bit numbers are texts, as everywhere. */
+/** Serializes 64-bit integers as strings, like all other JSON output. */
 function detailsOf({ type: _, index, timestampMs, cause, ...details }: ClusterEvent): object {
   const entries = Object.entries(details)
   return Object.fromEntries(

@@ -1,12 +1,12 @@
 import type { QuorumReplica, QuorumView, TopicView } from '@naru/client'
 import { describe, expect, it } from 'vitest'
-import { type ClusterState, healthChecks, healthSentence, isHealthy } from './health-checks.ts'
+import { type ClusterState, healthChecks, healthSummary, isHealthy } from './health-checks.ts'
 
 const nowMs = 1_000_000
 
 function replica(nodeId: number, fields: Partial<QuorumReplica> = {}): QuorumReplica {
-  const known = { logEnd: 100n, lastContactMs: nowMs, caughtUpMs: nowMs }
-  return { nodeId, directoryId: 'd', ...known, ...fields }
+  const defaults = { logEnd: 100n, lastContactMs: nowMs, caughtUpMs: nowMs }
+  return { nodeId, directoryId: 'd', ...defaults, ...fields }
 }
 
 function quorum(voters: readonly QuorumReplica[], fields: Partial<QuorumView> = {}): QuorumView {
@@ -30,55 +30,60 @@ function topic(name: string, partitions: readonly { leader: number; isr: number[
   return {
     name,
     topicId: 'id',
-    partitions: partitions.map((each, partition) => {
-      return { ...each, partition, replicas, leaderEpoch: 0 }
+    partitions: partitions.map((entry, partition) => {
+      return { ...entry, partition, replicas, leaderEpoch: 0 }
     }),
   }
 }
 
-const well: ClusterState = {
+const healthy: ClusterState = {
   nowMs,
   cluster: { clusterId: 'c', controller: 1, brokers: [broker(1), broker(2)] },
   quorum: quorum([replica(1), replica(2)]),
   topics: [topic('t', [{ leader: 1, isr: [1, 2] }])],
 }
 
-/** What is failing, with the sentence that says why. */
+/** Returns the detail of each failing check. */
 function failing(fields: Partial<ClusterState>): { [check: string]: string } {
-  const checks = healthChecks({ ...well, ...fields }).filter(({ status }) => status === 'failing')
+  const checks = healthChecks({ ...healthy, ...fields }).filter(
+    ({ status }) => status === 'failing',
+  )
   expect(isHealthy(checks)).toBe(checks.length === 0)
   return Object.fromEntries(checks.map(({ check, detail }) => [check, detail]))
 }
 
 describe('healthChecks()', () => {
-  it('does not vouch for what nobody has watched since there was a leader', () => {
-    const why = 'no leader'
-    const leaderless = [{ why, isFailure: true }, quorum([replica(1)], { leader: -1 })]
-    for (const each of leaderless) {
-      const [, ...others] = healthChecks({ ...well, quorum: each })
+  it('reports other checks as unknown while the quorum has no leader', () => {
+    const reason = 'no leader'
+    const leaderless = [{ reason, isFailure: true }, quorum([replica(1)], { leader: -1 })]
+    for (const entry of leaderless) {
+      const [, ...others] = healthChecks({ ...healthy, quorum: entry })
       expect(others.map(({ status }) => status)).toEqual(['unknown', 'unknown', 'unknown'])
-      expect(others[0]?.detail).toBe('2 of 2 brokers alive when there was a leader')
+      expect(others[0]?.detail).toBe('2 of 2 brokers alive (last known state)')
     }
-    const unasked = healthChecks({ ...well, quorum: { why, isFailure: false } })
-    expect(unasked.map(({ status }) => status)).toEqual(['unknown', 'ok', 'ok', 'ok'])
+    const unsupported = healthChecks({ ...healthy, quorum: { reason, isFailure: false } })
+    expect(unsupported.map(({ status }) => status)).toEqual(['unknown', 'ok', 'ok', 'ok'])
   })
 
-  it('finds nothing where all is well, and says so with the numbers', () => {
+  it('reports a healthy cluster with counts', () => {
     expect(failing({})).toEqual({})
-    expect(healthSentence(healthChecks(well))).toBe(
+    expect(healthSummary(healthChecks(healthy))).toBe(
       'Healthy: leader 1, 2/2 voters caught up; 2 of 2 brokers alive; ' +
         '0 of 1 partition offline; 0 of 1 partition under-replicated',
     )
   })
 
-  it('finds a quorum without a leader, or without an answer', () => {
+  it('fails when the quorum is leaderless or unresponsive', () => {
     expect(failing({ quorum: quorum([replica(1)], { leader: -1 }) })).toEqual({
       quorum: 'no leader in term 4',
     })
-    expect(failing({ quorum: { why: 'no answer', isFailure: true } })).toEqual({
-      quorum: 'no answer',
+    expect(failing({ quorum: { reason: 'no response', isFailure: true } })).toEqual({
+      quorum: 'no response',
     })
-    const unknown = healthChecks({ ...well, quorum: { why: 'cannot be asked', isFailure: false } })
+    const unknown = healthChecks({
+      ...healthy,
+      quorum: { reason: 'unsupported', isFailure: false },
+    })
     expect(unknown[0]).toMatchObject({ check: 'quorum', status: 'unknown' })
     expect(isHealthy(unknown)).toBe(true)
   })
@@ -86,50 +91,53 @@ describe('healthChecks()', () => {
   it.each([
     ['was caught up 5 s ago', { caughtUpMs: nowMs - 5_000 }, {}],
     [
-      'was caught up longer ago',
+      'was caught up more than 5 s ago',
       { caughtUpMs: nowMs - 5_001 },
       { quorum: 'leader 1, 1/2 voters caught up' },
     ],
-    ['was heard 600 ms ago', { lastContactMs: nowMs - 600 }, {}],
+    ['responded 600 ms ago', { lastContactMs: nowMs - 600 }, {}],
     [
-      'had everything a second ago, and is silent since',
+      'was caught up 1 s ago but has not responded since',
       { lastContactMs: nowMs - 1_000, caughtUpMs: nowMs - 1_000 },
       { quorum: 'leader 1, 1/2 voters caught up' },
     ],
     [
-      'was never heard of',
+      'has never responded',
       { logEnd: undefined, lastContactMs: undefined, caughtUpMs: undefined },
       { quorum: 'leader 1, 1/2 voters caught up' },
     ],
-  ])('of a voter that %s', (_, fields, expected) => {
+  ])('evaluates a voter that %s', (_, fields, expected) => {
     expect(failing({ quorum: quorum([replica(1), replica(2, fields)]) })).toEqual(expected)
   })
 
-  it('counts no voter as caught up whose broker is down', () => {
+  it('does not count a fenced voter as caught up', () => {
     const brokers = [broker(1), broker(2, true)]
-    expect(failing({ cluster: { ...well.cluster, brokers } })).toEqual({
+    expect(failing({ cluster: { ...healthy.cluster, brokers } })).toEqual({
       quorum: 'leader 1, 1/2 voters caught up',
       brokers: '1 of 2 brokers alive (down: 2)',
     })
   })
 
-  it("measures by the leader's clock, and does not need observers", () => {
+  it("uses the leader's clock and ignores observers", () => {
     const early = { lastContactMs: 60_000, caughtUpMs: 60_000 }
     const voters = [replica(1, early), replica(2, early)]
     const observers = [replica(3, { caughtUpMs: 0 })]
     expect(failing({ quorum: quorum(voters, { observers }) })).toEqual({})
   })
 
-  it('finds brokers that are fenced, and those that only replicas tell of', () => {
+  it('reports fenced brokers and brokers known only from replica assignments', () => {
     const brokers = [broker(1), broker(3, true)]
-    expect(failing({ cluster: { ...well.cluster, brokers } })).toEqual({
+    expect(failing({ cluster: { ...healthy.cluster, brokers } })).toEqual({
       brokers: '1 of 3 brokers alive (down: 2, 3)',
     })
   })
 
-  it('finds partitions without a leader and those out of sync, and names three', () => {
-    const out = { leader: 1, isr: [1] }
-    const topics = [topic('a', [out, { leader: -1, isr: [2] }, out]), topic('b', [out])]
+  it('reports offline and under-replicated partitions, listing at most three', () => {
+    const underReplicated = { leader: 1, isr: [1] }
+    const topics = [
+      topic('a', [underReplicated, { leader: -1, isr: [2] }, underReplicated]),
+      topic('b', [underReplicated]),
+    ]
     expect(failing({ topics })).toEqual({
       'offline-partitions': '1 of 4 partitions offline (a:1)',
       'under-replicated-partitions':

@@ -1,4 +1,4 @@
-/** The protocol has -1 where there is no such node. */
+/** The Kafka protocol uses -1 for "no node". */
 export function nodeIdOrNull(id: number): number | null {
   return id < 0 ? null : id
 }

@@ -1,33 +1,36 @@
-import type { Client, NamedPartition, NamedTopic } from '@naru/client'
-import { checkPartition, topicNamed } from '../connection.ts'
-import { usage } from '../failure.ts'
+import type { Client, TopicPartition, TopicSelection } from '@naru/client'
+import { checkPartition, requireTopic } from '../connection.ts'
+import { usageError } from '../failure.ts'
 
-/** `orders:0`; also `orders/0`. No name of a topic has either sign. */
-export function partitionName(text: string): NamedPartition {
+/** Parses `orders:0` or `orders/0`. Topic names cannot contain either separator. */
+export function parsePartition(text: string): TopicPartition {
   const match = /^([^:/]+)[:/](\d{1,9})$/.exec(text)
   if (match !== null) return { topic: match[1] as string, partition: Number(match[2]) }
-  throw usage(`A partition is named TOPIC:NUMBER, like orders:0, not "${text}"`)
+  throw usageError(`Partition must be TOPIC:NUMBER, such as orders:0, got "${text}"`)
 }
 
-/** One of several, added to those before it. */
-export function partitionNames(text: string, before: readonly NamedPartition[] = []) {
-  return [...before, partitionName(text)]
+/** Accumulating parser for a variadic partition argument. */
+export function collectPartitions(text: string, previous: readonly TopicPartition[] = []) {
+  return [...previous, parsePartition(text)]
 }
 
-/** `orders`, or `orders:0` for a partition of it; one of several, added to those before it. */
-export function topicParts(text: string, before: readonly NamedTopic[] = []): NamedTopic[] {
-  if (!/[:/]/.test(text)) return [...before, { topic: text }]
-  const { topic, partition } = partitionName(text)
-  const others = before.filter((each) => each.topic !== topic || each.of === undefined)
-  const same = before.find((each) => each.topic === topic && each.of !== undefined)
-  return [...others, { topic, of: [...(same?.of ?? []), { partition }] }]
+/** Accumulating parser for a topic (`orders`) or a single partition (`orders:0`). */
+export function collectTopicSelections(
+  text: string,
+  previous: readonly TopicSelection[] = [],
+): TopicSelection[] {
+  if (!/[:/]/.test(text)) return [...previous, { topic: text }]
+  const { topic, partition } = parsePartition(text)
+  const others = previous.filter((entry) => entry.topic !== topic || entry.partitions === undefined)
+  const existing = previous.find((entry) => entry.topic === topic && entry.partitions !== undefined)
+  return [...others, { topic, partitions: [...(existing?.partitions ?? []), { partition }] }]
 }
 
-/** A partition that must exist. */
-export async function partitionNamed(
+/** Throws if the partition does not exist. */
+export async function requirePartition(
   client: Client,
-  { topic, partition }: NamedPartition,
-  activity: string,
+  { topic, partition }: TopicPartition,
+  operation: string,
 ): Promise<void> {
-  checkPartition(await topicNamed(client, topic, activity), partition, activity)
+  checkPartition(await requireTopic(client, topic, operation), partition, operation)
 }

@@ -8,36 +8,36 @@ const partition = {
 }
 
 it.each([
-  ['all is well', {}, []],
-  ['nobody leads', { leader: -1 }, ['offline']],
-  ['one is missing', { isr: [1, 2] }, ['under-replicated']],
-  ['too few to write', { isr: [1] }, ['under-min-isr', 'under-replicated']],
-  ['nobody says how many it takes', { isr: [1], minIsr: undefined }, ['under-replicated']],
-  ['one is to come', { isr: [1, 2], adding: [3] }, ['moving']],
-  ['one is to go', { removing: [3] }, ['moving']],
+  ['a healthy partition', {}, []],
+  ['a leaderless partition', { leader: -1 }, ['offline']],
+  ['a partition with an out-of-sync replica', { isr: [1, 2] }, ['under-replicated']],
+  ['a partition below min ISR', { isr: [1] }, ['under-min-isr', 'under-replicated']],
+  ['a partition with unknown min ISR', { isr: [1], minIsr: undefined }, ['under-replicated']],
+  ['a partition with an adding replica', { isr: [1, 2], adding: [3] }, ['moving']],
+  ['a partition with a removing replica', { removing: [3] }, ['moving']],
   [
-    'one is to come, and another missing',
+    'a partition with an adding and an out-of-sync replica',
     { isr: [1], adding: [3], minIsr: 1 },
     ['under-replicated', 'moving'],
   ],
-])('%s', (_, changes, states) => {
+])('classifies %s', (_, changes, states) => {
   expect(statesOf({ ...partition, ...changes })).toEqual(states)
 })
 
-it('tells how each replica stands', () => {
-  const some = {
+it('reports the role of each replica', () => {
+  const degraded = {
     ...partition,
     isr: [1, 2],
     elr: [3],
     lastKnownElr: [3, 4],
     replicas: [1, 2, 3, 4, 5],
   }
-  expect(some.replicas.map((id) => roleOf(some, id))).toEqual([
+  expect(degraded.replicas.map((id) => roleOf(degraded, id))).toEqual([
     'leader',
     'in-sync',
     'eligible',
     'last-known-eligible',
     'out-of-sync',
   ])
-  expect(roleOf({ ...some, elr: undefined, lastKnownElr: undefined }, 3)).toBe('out-of-sync')
+  expect(roleOf({ ...degraded, elr: undefined, lastKnownElr: undefined }, 3)).toBe('out-of-sync')
 })

@@ -1,25 +1,24 @@
-/** The states of a partition: what is wrong with it or under way. Filters and tables share the words. */
+/** Partition health and reassignment states, shared by filters and tables. */
 import type { PartitionView } from '@naru/client'
 
 export const partitionStates = ['offline', 'under-min-isr', 'under-replicated', 'moving'] as const
 export type PartitionState = (typeof partitionStates)[number]
 
-/** None when all is well. */
+/** Returns an empty list for a healthy partition. */
 export function statesOf(
   partition: Pick<PartitionView, 'leader' | 'isr' | 'minIsr' | 'replicas' | 'adding' | 'removing'>,
 ): PartitionState[] {
   const { leader, isr, minIsr, replicas, adding, removing } = partition
-  const has: Record<PartitionState, boolean> = {
+  const applies: Record<PartitionState, boolean> = {
     offline: leader < 0,
     'under-min-isr': minIsr !== undefined && isr.length < minIsr,
-    // Those that are to come are not missed yet.
+    // Replicas being added do not count as under-replicated.
     'under-replicated': isr.length < replicas.length - adding.length,
     moving: adding.length + removing.length > 0,
   }
-  return partitionStates.filter((state) => has[state])
+  return partitionStates.filter((state) => applies[state])
 }
 
-/** How a replica stands, for a table. */
 export function roleOf(
   { leader, isr, elr, lastKnownElr }: PartitionView,
   nodeId: number,

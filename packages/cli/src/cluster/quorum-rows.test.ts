@@ -1,6 +1,6 @@
 import type { QuorumReplica } from '@naru/client'
 import { expect, it } from 'vitest'
-import { agoText } from '../output/ago-text.ts'
+import { formatAge } from '../output/format-age.ts'
 import { quorumRows, votersText } from './quorum-rows.ts'
 
 function replica(nodeId: number, logEnd: bigint | undefined, seenMs?: number): QuorumReplica {
@@ -16,7 +16,7 @@ const quorum = {
   nodes: [],
 }
 
-it('quorumRows() has the leader first, lag and ages against what the leader says', () => {
+it('quorumRows() lists the leader first and computes lag and ages relative to it', () => {
   const rows = quorumRows(quorum, 77_000)
   expect(rows.map(({ id, role, lag, lastContactMs }) => [id, role, lag, lastContactMs])).toEqual([
     [3, 'leader', 0n, 0],
@@ -28,7 +28,7 @@ it('quorumRows() has the leader first, lag and ages against what the leader says
   expect(votersText(rows)).toBe('2/3 voters caught up')
 })
 
-it('quorumRows() goes by its own clock where there is no leader, and knows no lag', () => {
+it('quorumRows() uses the local clock and omits lag when there is no leader', () => {
   const [row] = quorumRows({ ...quorum, leader: -1, observers: [] }, 1_100).slice(-1)
   expect(row).toMatchObject({ id: 3, role: 'voter', lag: undefined, lastContactMs: 100 })
 })
@@ -42,6 +42,6 @@ it.each([
   [120_000, '2 min ago'],
   [7_200_000, '2 h ago'],
   [172_800_000, '2 d ago'],
-])('agoText(%j) is %j', (ms, text) => {
-  expect(agoText(ms)).toBe(text)
+])('formatAge(%j) is %j', (ms, text) => {
+  expect(formatAge(ms)).toBe(text)
 })

@@ -7,21 +7,24 @@ export interface QuorumRow {
   readonly role: 'leader' | 'voter' | 'observer'
   readonly directoryId: string | undefined
   readonly logEnd: bigint | undefined
-  /** Entries behind the leader's last one. */
+  /** Number of entries behind the leader's log end. */
   readonly lag: bigint | undefined
-  /** How long ago, by the leader's clock. */
+  /** Age in milliseconds, measured by the leader's clock. */
   readonly lastContactMs: number | undefined
   readonly caughtUpMs: number | undefined
   readonly isCaughtUp: boolean
 }
 
-/** The leader first, then voters and observers by id. `nowMs`: for a leader that does not tell its own time. */
+/**
+ * Sorts the leader first, then voters and observers by id. `nowMs` is used if the leader does not
+ * report its own time.
+ */
 export function quorumRows(quorum: QuorumView, nowMs: number): QuorumRow[] {
   const leader = quorum.voters.find(({ nodeId }) => nodeId === quorum.leader)
-  const at = { leader, nowMs: leader?.lastContactMs ?? nowMs }
-  const voters = quorum.voters.map((replica) => rowOf(replica, replica === leader, at))
+  const reference = { leader, nowMs: leader?.lastContactMs ?? nowMs }
+  const voters = quorum.voters.map((replica) => rowOf(replica, replica === leader, reference))
   const observers = quorum.observers.map((replica) => {
-    return { ...rowOf(replica, false, at), role: 'observer' as const }
+    return { ...rowOf(replica, false, reference), role: 'observer' as const }
   })
   return [...voters, ...observers].sort((a, b) => ranks[a.role] - ranks[b.role] || a.id - b.id)
 }
@@ -34,11 +37,11 @@ function rowOf(
   { leader, nowMs }: { leader: QuorumReplica | undefined; nowMs: number },
 ): QuorumRow {
   const isKnown = logEnd !== undefined && leader?.logEnd !== undefined
-  // The replica's end may be newer than the leader's.
+  // The replica's log end may have been sampled later than the leader's.
   const lag = isKnown ? max((leader.logEnd as bigint) - logEnd, 0n) : undefined
   const ago = (ms: number | undefined) => (ms === undefined ? undefined : Math.max(0, nowMs - ms))
   const behindMs = ago(caughtUpMs)
-  // The clock here may be some seconds off.
+  // The local clock may be skewed by seconds, so only the leader's clock is trusted here.
   const silentMs = leader?.lastContactMs === undefined ? 0 : ago(lastContactMs)
   return {
     id: nodeId,
@@ -52,7 +55,7 @@ function rowOf(
   }
 }
 
-/** `2/3 voters caught up`: whether the quorum could lose one of them. */
+/** Formats a summary such as `2/3 voters caught up`. */
 export function votersText(rows: readonly QuorumRow[]): string {
   const voters = rows.filter(({ role }) => role !== 'observer')
   const caughtUp = voters.filter(({ isCaughtUp }) => isCaughtUp)

@@ -1,55 +1,59 @@
+import { type BenchContext, createBenchContext, withNewTopic } from '../bench/bench-context.ts'
 import type { WriteOptions } from '../bench/bench-options.ts'
 import { benchView } from '../bench/bench-report.ts'
-import { type BenchStage, stageOf, withNewTopic } from '../bench/bench-stage.ts'
-import { addReaders } from '../bench/consume-load.ts'
-import type { Figures } from '../bench/figures.ts'
-import { inTurns } from '../bench/in-turns.ts'
+import type { BenchStats } from '../bench/bench-stats.ts'
+import { addConsumers } from '../bench/consume-load.ts'
+import { runInterleaved } from '../bench/interleaved-runs.ts'
 import { Load } from '../bench/load.ts'
 import { addProducers } from '../bench/produce-load.ts'
-import { topicNamed } from '../connection.ts'
-import { usage } from '../failure.ts'
+import { requireTopic } from '../connection.ts'
+import { usageError } from '../failure.ts'
 
 export interface ConsumeOptions extends WriteOptions {
-  /** An existing topic. Undefined: one is written first. */
+  /** An existing topic. If undefined, a temporary topic is populated first. */
   readonly topic?: string
 }
 
 export const view = benchView
 
-/** Reads a topic over and over. */
+/** Measures fetch throughput by reading a topic repeatedly. */
 export function run(options: ConsumeOptions): Promise<void> {
   const { topic: name } = options
-  return inTurns(options, async ({ client, side, partitions, signal }) => {
+  return runInterleaved(options, async ({ client, target, partitions, signal }) => {
     if (name !== undefined) {
-      const topic = await topicNamed(client, name, `read ${name}`)
-      return measureReads(await stageOf(client, topic, side), options, signal)
+      const topic = await requireTopic(client, name, `read ${name}`)
+      return measureReads(await createBenchContext(client, topic, target), options, signal)
     }
-    return withNewTopic(client, side, { ...options, partitions }, async (stage) => {
-      await fill(stage, options, signal)
-      return measureReads(stage, options, signal)
+    return withNewTopic(client, target, { ...options, partitions }, async (context) => {
+      await fill(context, options, signal)
+      return measureReads(context, options, signal)
     })
   })
 }
 
-async function fill(stage: BenchStage, options: WriteOptions, signal: AbortSignal): Promise<void> {
+async function fill(
+  context: BenchContext,
+  options: WriteOptions,
+  signal: AbortSignal,
+): Promise<void> {
   using load = new Load(signal)
-  await addProducers(load, stage, options)
+  await addProducers(load, context, options)
   load.start()
-  await load.reach(options.megabytes * 1e6)
+  await load.waitForBytes(options.megabytes * 1e6)
 }
 
 async function measureReads(
-  stage: BenchStage,
+  context: BenchContext,
   { warmUp, duration, timeout }: WriteOptions,
   signal: AbortSignal,
-): Promise<Figures> {
-  const { client, topic, processes } = stage
+): Promise<BenchStats> {
+  const { client, topic, processes } = context
   const bounds = await client.admin.offsets(topic)
   if ([...bounds.values()].every(({ start, end }) => start === end)) {
-    throw usage(`Topic ${topic.name} has nothing to read`)
+    throw usageError(`Topic ${topic.name} is empty; the benchmark needs at least one record`)
   }
   const starts = new Map([...bounds].map(([partition, { start }]) => [partition, start]))
   using load = new Load(signal)
-  await addReaders(load, stage, starts, timeout)
+  await addConsumers(load, context, starts, timeout)
   return await load.measure({ warmUp, duration, timeout }, processes)
 }

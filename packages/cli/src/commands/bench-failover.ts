@@ -1,20 +1,24 @@
-import { type KillOptions, silencesOfKills } from '../bench/broker-kills.ts'
-import { silenceView } from '../bench/silence-report.ts'
-import { silencesOf, type WatchOptions } from '../bench/watched-cluster.ts'
+import { type KillOptions, measureKillStalls } from '../bench/broker-kills.ts'
+import { stallView } from '../bench/stall-report.ts'
+import { observeStalls, type WatchOptions } from '../bench/watched-cluster.ts'
 import { type Format, printRows } from '../output/output.ts'
 
 export interface FailoverOptions extends KillOptions, WatchOptions {
-  /** A cluster that somebody else breaks. Undefined: one is started for this. */
+  /**
+   * An existing cluster in which the user injects faults. If undefined, a temporary one is started.
+   */
   readonly bootstrap?: string
   readonly format: Format
 }
 
-export const view = silenceView
+export const view = stallView
 
-/** How long writes stand still when a broker dies. It kills only brokers that it has started itself. */
+/** Measures write stalls during failover. Kills only brokers that this command started. */
 export async function run(options: FailoverOptions): Promise<void> {
   const { bootstrap, format } = options
-  const isOwn = bootstrap === undefined
-  const silences = isOwn ? await silencesOfKills(options) : await silencesOf(bootstrap, options)
-  await printRows(view, silences, { format })
+  const isTemporary = bootstrap === undefined
+  const stalls = isTemporary
+    ? await measureKillStalls(options)
+    : await observeStalls(bootstrap, options)
+  await printRows(view, stalls, { format })
 }

@@ -1,11 +1,11 @@
 import type { WriteOptions } from '../bench/bench-options.ts'
 import { benchView } from '../bench/bench-report.ts'
-import { inTurns } from '../bench/in-turns.ts'
+import { runInterleaved } from '../bench/interleaved-runs.ts'
 import { measureWrites } from './bench-produce.ts'
 
 export const view = benchView
 
-/** The same load on few partitions and on many: the cost of a record should not grow. */
+/** Runs the same load at several partition counts. The cost per record should stay constant. */
 export function run(counts: readonly number[], options: WriteOptions): Promise<void> {
-  return inTurns(options, (turn) => measureWrites(turn, options), counts)
+  return runInterleaved(options, (trial) => measureWrites(trial, options), counts)
 }

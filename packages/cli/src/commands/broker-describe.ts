@@ -1,28 +1,28 @@
 import {
-  addressText,
-  type NamedPartition,
-  partitionText,
-  refusedBy,
+  brokerError,
+  formatAddress,
+  formatPartition,
+  type TopicPartition,
   type TopicView,
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { type BrokerRow, brokerRows, brokerView } from '../cluster/broker-rows.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { type Format, parts, printRows, table, type View } from '../output/output.ts'
-import { counted, styled } from '../output/style.ts'
+import { pluralize, styled } from '../output/style.ts'
 
-interface Replica extends NamedPartition {
+interface Replica extends TopicPartition {
   readonly role: 'leader' | 'in-sync' | 'out-of-sync'
 }
 
-interface Described {
+interface BrokerDescription {
   readonly broker: BrokerRow
   readonly partitions: readonly Replica[]
 }
 
 const replicaView: View<Replica> = {
   kind: 'Replica',
-  name: partitionText,
+  name: formatPartition,
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
@@ -30,14 +30,14 @@ const replicaView: View<Replica> = {
   ],
 }
 
-export const view: View<Described> = {
+export const view: View<BrokerDescription> = {
   kind: 'BrokerDescription',
   name: ({ broker }) => brokerView.name(broker),
   parts: parts('partitions', replicaView, ({ partitions }) => partitions),
   fields: [
     ...brokerView.fields.map((field) => ({
       ...field,
-      value: ({ broker }: Described) => field.value(broker),
+      value: ({ broker }: BrokerDescription) => field.value(broker),
     })),
   ],
 }
@@ -48,16 +48,16 @@ export function run(id: number, options: ConnectionOptions): Promise<void> {
     const cluster = await admin.cluster.describe()
     const topics = await admin.listTopics()
     const rows = brokerRows(cluster, topics, await admin.cluster.unreachableBrokers(cluster))
-    const broker = rows.find(({ nodeId }) => nodeId === id) ?? unknown(id, rows)
-    const described = { broker, partitions: replicasOf(id, topics) }
-    await printRows(view, [described], { format, text: () => textOf(described, format) })
+    const broker = rows.find(({ nodeId }) => nodeId === id) ?? throwUnknownBroker(id, rows)
+    const description = { broker, partitions: replicasOf(id, topics) }
+    await printRows(view, [description], { format, text: () => formatText(description, format) })
   })
 }
 
-function unknown(id: number, rows: readonly BrokerRow[]): never {
-  const hint = `Brokers are ${rows.map(({ nodeId }) => nodeId).join(', ')}`
-  const told = { message: 'there is none', hint }
-  throw refusedBy(kafkaErrors.BROKER_ID_NOT_REGISTERED, `describe broker ${id}`, told)
+function throwUnknownBroker(id: number, rows: readonly BrokerRow[]): never {
+  const hint = `Registered brokers: ${rows.map(({ nodeId }) => nodeId).join(', ')}`
+  const details = { message: `broker ${id} is not registered`, hint }
+  throw brokerError(kafkaErrors.BROKER_ID_NOT_REGISTERED, `describe broker ${id}`, details)
 }
 
 function replicasOf(id: number, topics: readonly TopicView[]): Replica[] {
@@ -71,16 +71,16 @@ function replicasOf(id: number, topics: readonly TopicView[]): Replica[] {
   )
 }
 
-function textOf({ broker, partitions }: Described, format: Format): string {
+function formatText({ broker, partitions }: BrokerDescription, format: Format): string {
   const { nodeId, state, isController, rack } = broker
-  const facts = [
-    addressText(broker),
+  const attributes = [
+    formatAddress(broker),
     state,
     ...(isController ? ['controller'] : []),
     ...(rack === null ? [] : [`rack ${rack}`]),
-    `leads ${broker.leads} of ${counted(broker.replicas, 'partition')}`,
+    `leads ${broker.leads} of ${pluralize(broker.replicas, 'partition')}`,
   ]
-  const head = `${styled('bold', `broker ${nodeId}`)} · ${facts.join(' · ')}\n`
+  const head = `${styled('bold', `broker ${nodeId}`)} · ${attributes.join(' · ')}\n`
   if (partitions.length === 0) return head
   return `${head}\n${table(replicaView, partitions, format)}`
 }

@@ -8,8 +8,8 @@ export const view: View<FeatureView> = {
   fields: [
     { name: 'feature', type: 'string', value: ({ feature }) => feature },
     { name: 'level', type: 'int32', value: ({ level }) => level },
-    { name: 'supportedMin', type: 'int32', value: ({ supported }) => supported?.min },
-    { name: 'supportedMax', type: 'int32', value: ({ supported }) => supported?.max },
+    { name: 'minSupported', type: 'int32', value: ({ supported }) => supported?.min },
+    { name: 'maxSupported', type: 'int32', value: ({ supported }) => supported?.max },
   ],
 }
 

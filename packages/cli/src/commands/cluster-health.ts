@@ -1,8 +1,8 @@
-import { askState } from '../cluster/cluster-state.ts'
+import { fetchClusterState } from '../cluster/cluster-state.ts'
 import {
   type HealthCheck,
   healthChecks,
-  healthSentence,
+  healthSummary,
   isHealthy,
 } from '../cluster/health-checks.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
@@ -12,11 +12,11 @@ import { type Format, printRows, table, type View } from '../output/output.ts'
 import { styled } from '../output/style.ts'
 
 export interface HealthOptions extends ConnectionOptions {
-  /** Asks again until the cluster is healthy, at most for `timeout`. */
+  /** Polls until the cluster is healthy or `timeout` expires. */
   readonly until?: 'healthy'
 }
 
-const pauseMs = 250
+const pollIntervalMs = 250
 
 export const view: View<HealthCheck> = {
   kind: 'ClusterHealth',
@@ -30,45 +30,49 @@ export const view: View<HealthCheck> = {
 
 export async function run(options: HealthOptions): Promise<void> {
   const { format } = options
-  const checks = options.until === undefined ? await ask(options) : await askUntilHealthy(options)
+  const checks =
+    options.until === undefined ? await checkHealth(options) : await waitUntilHealthy(options)
   const healthy = isHealthy(checks)
-  const text = () => textOf(checks, format)
+  const text = () => formatText(checks, format)
   await printRows(view, checks, { format, text, document: { healthy } })
   if (!healthy) process.exitCode = exitCodes.unhealthy
 }
 
-function ask(options: ConnectionOptions): Promise<HealthCheck[]> {
-  return withClient(options, 'tell the health of the cluster', async (client) => {
-    return healthChecks(await askState(client))
+function checkHealth(options: ConnectionOptions): Promise<HealthCheck[]> {
+  return withClient(options, 'check cluster health', async (client) => {
+    return healthChecks(await fetchClusterState(client))
   })
 }
 
 /** A cluster that is starting may be unreachable at first, so only the last failure counts. */
-async function askUntilHealthy(options: HealthOptions): Promise<HealthCheck[]> {
+async function waitUntilHealthy(options: HealthOptions): Promise<HealthCheck[]> {
   const deadline = performance.now() + options.timeout
   for (;;) {
-    const leftMs = Math.max(1, Math.ceil(deadline - performance.now()))
-    const asked = await ask({ ...options, timeout: leftMs }).catch(askedInVain)
-    if (!(asked instanceof Failure) && isHealthy(asked)) return asked
-    if (deadline - performance.now() < pauseMs) throw notInTime(asked, options)
-    await new Promise((resolve) => setTimeout(resolve, pauseMs))
+    const remainingMs = Math.max(1, Math.ceil(deadline - performance.now()))
+    const result = await checkHealth({ ...options, timeout: remainingMs }).catch(asRetriableFailure)
+    if (!(result instanceof Failure) && isHealthy(result)) return result
+    if (deadline - performance.now() < pollIntervalMs) throw timeoutFailure(result, options)
+    await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))
   }
 }
 
-function askedInVain(error: unknown): Failure {
+function asRetriableFailure(error: unknown): Failure {
   if (error instanceof Failure && error.exitCode !== exitCodes.usage) return error
   throw error
 }
 
-function notInTime(asked: Failure | readonly HealthCheck[], { timeout }: HealthOptions): Failure {
-  const last = asked instanceof Failure ? asked.message : healthSentence(asked)
-  const where = asked instanceof Failure ? asked.where : undefined
+function timeoutFailure(
+  result: Failure | readonly HealthCheck[],
+  { timeout }: HealthOptions,
+): Failure {
+  const last = result instanceof Failure ? result.message : healthSummary(result)
+  const where = result instanceof Failure ? result.where : undefined
   const message = `The cluster did not become healthy in ${timeout} ms. ${last}`
-  const hint = 'Wait longer with --timeout; `naru cluster health` shows each check'
+  const hint = 'Increase --timeout; `naru cluster health` shows each check'
   return new Failure('REQUEST_TIMEOUT', message, { exitCode: exitCodes.timedOut, where, hint })
 }
 
-function textOf(checks: readonly HealthCheck[], format: Format): string {
-  const sentence = healthSentence(checks)
-  return `${styled(isHealthy(checks) ? 'green' : 'yellow', sentence)}\n\n${table(view, checks, format)}`
+function formatText(checks: readonly HealthCheck[], format: Format): string {
+  const summary = healthSummary(checks)
+  return `${styled(isHealthy(checks) ? 'green' : 'yellow', summary)}\n\n${table(view, checks, format)}`
 }

@@ -8,7 +8,7 @@ export const view: View<{ readonly clusterId: string }> = {
 }
 
 export function run(options: ConnectionOptions): Promise<void> {
-  return withClient(options, 'tell the id of the cluster', async ({ admin }) => {
+  return withClient(options, 'get the cluster id', async ({ admin }) => {
     const { clusterId } = await admin.cluster.describe()
     const text = () => `${clusterId}\n`
     await printRows(view, [{ clusterId }], { format: options.format, text })

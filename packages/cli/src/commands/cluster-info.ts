@@ -2,7 +2,7 @@ import { type BrokerRow, brokerRows, brokerView } from '../cluster/broker-rows.t
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { type Format, parts, printRows, table, type View } from '../output/output.ts'
-import { counted, styled } from '../output/style.ts'
+import { pluralize, styled } from '../output/style.ts'
 
 interface Info {
   readonly clusterId: string
@@ -35,19 +35,19 @@ export function run(options: ConnectionOptions): Promise<void> {
       partitions: topics.reduce((sum, { partitions }) => sum + partitions.length, 0),
       brokers: brokerRows(cluster, topics, await admin.cluster.unreachableBrokers(cluster)),
     }
-    await printRows(view, [info], { format, text: () => textOf(info, format) })
+    await printRows(view, [info], { format, text: () => formatText(info, format) })
   })
 }
 
-function textOf(info: Info, format: Format): string {
+function formatText(info: Info, format: Format): string {
   const { clusterId, topics, partitions, brokers } = info
   const controller = nodeIdOrNull(info.controller)
-  const facts = [
+  const attributes = [
     controller === null ? 'no controller' : `controller ${controller}`,
-    counted(brokers.length, 'broker'),
-    counted(topics, 'topic'),
-    counted(partitions, 'partition'),
+    pluralize(brokers.length, 'broker'),
+    pluralize(topics, 'topic'),
+    pluralize(partitions, 'partition'),
   ]
-  const head = `${styled('bold', `cluster ${clusterId}`)} · ${facts.join(' · ')}\n`
+  const head = `${styled('bold', `cluster ${clusterId}`)} · ${attributes.join(' · ')}\n`
   return `${head}\n${table(brokerView, brokers, format)}`
 }

@@ -1,18 +1,18 @@
 import {
+  brokerError,
   type Client,
   type ConsumedRecord,
   type GroupRecord,
-  refusedBy,
   type TopicView,
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { type ConnectionOptions, checkPartition, topicNamed, withClient } from '../connection.ts'
-import { Failure, usage } from '../failure.ts'
+import { type ConnectionOptions, checkPartition, requireTopic, withClient } from '../connection.ts'
+import { Failure, usageError } from '../failure.ts'
 import type { RowStream } from '../output/row-stream.ts'
-import { note } from '../output/style.ts'
+import { printHint } from '../output/style.ts'
 import type { OffsetRange } from '../records/offset-range.ts'
 import { recordOutput, recordView } from '../records/record-output.ts'
-import { interruption } from '../terminal/interruption.ts'
+import { interruptSignal } from '../terminal/interruption.ts'
 
 export interface ConsumeOptions extends ConnectionOptions {
   readonly offset?: OffsetRange
@@ -25,7 +25,7 @@ export interface ConsumeOptions extends ConnectionOptions {
   readonly template?: (record: ConsumedRecord) => Buffer
 }
 
-interface Reading {
+interface ConsumeContext {
   readonly topic: string
   readonly options: ConsumeOptions
   readonly output: RowStream<ConsumedRecord>
@@ -34,10 +34,10 @@ interface Reading {
 
 export const view = recordView
 
-/** Prints records until one of the limits is reached or a person interrupts. */
+/** Prints records until a limit is reached or the user interrupts. */
 export async function run(topic: string, options: ConsumeOptions): Promise<void> {
   const output = recordOutput(options.format, options.template)
-  const signal = interruption()
+  const signal = interruptSignal()
   try {
     await withClient(options, `read topic ${topic}`, (client) =>
       read(client, { topic, options, output, signal }),
@@ -49,20 +49,20 @@ export async function run(topic: string, options: ConsumeOptions): Promise<void>
   }
 }
 
-async function read(client: Client, reading: Reading): Promise<void> {
-  const { topic, options, output } = reading
+async function read(client: Client, context: ConsumeContext): Promise<void> {
+  const { topic, options, output } = context
   const { number: limit = Number.POSITIVE_INFINITY, partition } = options
-  const activity = `read topic ${topic}`
-  const found = await topicNamed(client, topic, activity)
-  checkPartition(found, partition, activity)
+  const operation = `read topic ${topic}`
+  const metadata = await requireTopic(client, topic, operation)
+  checkPartition(metadata, partition, operation)
   const records: AsyncIterable<ConsumedRecord | GroupRecord> = await (options.group === undefined
-    ? ownRecords(client, found, reading)
-    : groupRecords(client, options.group, reading))
+    ? consumeStandalone(client, metadata, context)
+    : consumeInGroup(client, options.group, context))
   if (limit === 0) return
   let count = 0
   for await (const record of records) {
-    const wait = output.write(record)
-    if (wait !== undefined) await wait
+    const backpressure = output.write(record)
+    if (backpressure !== undefined) await backpressure
     if (++count < limit) continue
     await output.flush()
     if ('commit' in record) await record.commit()
@@ -70,41 +70,44 @@ async function read(client: Client, reading: Reading): Promise<void> {
   }
 }
 
-async function ownRecords(
+async function consumeStandalone(
   client: Client,
   topic: TopicView,
-  { options, signal }: Reading,
+  { options, signal }: ConsumeContext,
 ): Promise<AsyncIterable<ConsumedRecord>> {
-  const { partition, rack, exit: isExit = false } = options
-  const range: OffsetRange = options.offset ?? { from: isExit ? 'earliest' : 'latest' }
+  const { partition, rack, exit: exitAtEnd = false } = options
+  const range: OffsetRange = options.offset ?? { from: exitAtEnd ? 'earliest' : 'latest' }
   await checkRange(client, topic, { range, partition })
   const { name } = topic
-  if (range.from === 'latest' && range.until === undefined && !isExit) {
-    note(`Waiting for new records of ${name}; -o start reads those that are there, Ctrl-C stops`)
+  if (range.from === 'latest' && range.until === undefined && !exitAtEnd) {
+    printHint(
+      `Waiting for new records in ${name}; use -o start to read from the beginning, Ctrl-C to stop`,
+    )
   }
   return client.consume(name, {
     ...range,
     signal,
-    untilEnd: isExit,
+    untilEnd: exitAtEnd,
     ...(partition === undefined ? {} : { partitions: [partition] }),
     ...(rack === undefined ? {} : { rack }),
   })
 }
 
-/** Records for this member of the group. They are printed before their offsets are committed. */
-async function groupRecords(
+/** Consumes as a group member. Output is flushed before offsets are committed. */
+async function consumeInGroup(
   client: Client,
   group: string,
-  { topic, options, output, signal }: Reading,
+  { topic, options, output, signal }: ConsumeContext,
 ): Promise<AsyncIterable<GroupRecord>> {
   const { rack, groupProtocol: protocol = 'classic', offset } = options
-  if (offset?.until !== undefined) throw usage('A group reads on without end: -g takes no range')
+  if (offset?.until !== undefined)
+    throw usageError('--group cannot be used with an offset range; specify only a start offset')
   const onRevoked = () => output.flush()
-  const consumer = client.consumer({ group, protocol, onRevoked, ...(rack && { rack }) })
-  return consumer.subscribe(topic, { orElse: offset?.from ?? 'latest', signal })
+  const consumer = client.consumer({ groupId: group, protocol, onRevoked, ...(rack && { rack }) })
+  return consumer.subscribe(topic, { autoOffsetReset: offset?.from ?? 'latest', signal })
 }
 
-/** Refuses an exact offset that a partition does not hold, before anything is printed. */
+/** Rejects an out-of-range absolute offset before any record is printed. */
 async function checkRange(
   { admin }: Client,
   topic: TopicView,
@@ -113,15 +116,17 @@ async function checkRange(
   const { name, partitions } = topic
   const { from, until } = range
   if (typeof from !== 'bigint' || from < 0n || until !== undefined) return
-  const read = partitions.filter((each) => partition === undefined || each.partition === partition)
+  const read = partitions.filter(
+    (entry) => partition === undefined || entry.partition === partition,
+  )
   for (const [index, { start, end }] of await admin.offsets({ ...topic, partitions: read })) {
     if (from >= start && from <= end) continue
-    const message = `${name}:${index} has no offset ${from}, it holds ${held(start, end)}`
-    const hint = `-o ${from}:end reads what there is from there on, -p picks a partition`
-    throw refusedBy(kafkaErrors.OFFSET_OUT_OF_RANGE, `read topic ${name}`, { message, hint })
+    const message = `offset ${from} is out of range for ${name}:${index}, which ${describeRange(start, end)}`
+    const hint = `-o ${from}:end reads any records from that offset; -p selects a partition`
+    throw brokerError(kafkaErrors.OFFSET_OUT_OF_RANGE, `read topic ${name}`, { message, hint })
   }
 }
 
-function held(start: bigint, end: bigint): string {
-  return start === end ? `nothing, and ${end} comes next` : `offsets ${start} to ${end - 1n}`
+function describeRange(start: bigint, end: bigint): string {
+  return start === end ? `is empty with end offset ${end}` : `has offsets ${start} to ${end - 1n}`
 }

@@ -1,15 +1,15 @@
-import { conclude, tableLine, verdict } from '../demo/demo-report.ts'
-import { type DemoOptions, demonstrate } from '../demo/demonstrate.ts'
+import { finishReport, formatAudit, tableLine } from '../demo/demo-report.ts'
 import {
-  deathLine,
   failoverView,
+  killLine,
   roundView,
-  silenceLine,
-  storyLines,
+  stallSummary,
+  timelineLines,
 } from '../demo/failover-report.ts'
-import { type FailoverRound, failoverRound } from '../demo/failover-round.ts'
+import { type FailoverRound, runFailoverRound } from '../demo/failover-round.ts'
 import type { FailoverTarget } from '../demo/failover-target.ts'
-import { usage } from '../failure.ts'
+import { type DemoOptions, runDemo } from '../demo/run-demo.ts'
+import { usageError } from '../failure.ts'
 
 export interface FailoverOptions extends DemoOptions {
   readonly rounds: number
@@ -18,24 +18,29 @@ export interface FailoverOptions extends DemoOptions {
 
 export const view = failoverView
 
-/** Kills brokers under load, and fails when an acknowledged record is missing, doubled or out of order. */
+/** Kills brokers under load. Fails if an acknowledged record is lost, duplicated or reordered. */
 export async function run(options: FailoverOptions): Promise<void> {
   const { rounds: count, target, format, bootstrap, compose } = options
   if (target === 'all' && bootstrap !== undefined && compose !== true) {
-    throw usage('Without any broker their launcher would end too', 'Leave --bootstrap out')
+    throw usageError(
+      '--target all cannot be used with --bootstrap: the launcher exits with its last broker',
+      'Omit --bootstrap',
+    )
   }
-  return demonstrate(options, async (stage, say) => {
+  return runDemo(options, async (context, printProgress) => {
     const rounds: FailoverRound[] = []
     for (let round = 1; round <= count; round++) {
-      const isStory = count === 1
-      const ended = await failoverRound(stage, { round, target }, (killed) => {
-        if (isStory) say(deathLine(killed, target))
+      const showsTimeline = count === 1
+      const result = await runFailoverRound(context, { round, target }, (killed) => {
+        if (showsTimeline) printProgress(killLine(killed, target))
       })
-      say(isStory ? storyLines(ended) : tableLine(roundView, ended, round === 1))
-      rounds.push(ended)
+      printProgress(
+        showsTimeline ? timelineLines(result) : tableLine(roundView, result, round === 1),
+      )
+      rounds.push(result)
     }
-    const report = { rounds, records: await stage.audit() }
-    say(`${silenceLine(rounds)}${verdict(report.records)}`)
-    await conclude(format, report, view)
+    const report = { rounds, records: await context.audit() }
+    printProgress(`${stallSummary(rounds)}${formatAudit(report.records)}`)
+    await finishReport(format, report, view)
   })
 }

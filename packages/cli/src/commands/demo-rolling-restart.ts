@@ -1,6 +1,12 @@
 import { type BrokerRestart, restartBroker, restartOrder } from '../demo/broker-restart.ts'
-import { conclude, type DemoReport, recordFields, tableLine, verdict } from '../demo/demo-report.ts'
-import { type DemoOptions, demonstrate } from '../demo/demonstrate.ts'
+import {
+  type DemoReport,
+  finishReport,
+  formatAudit,
+  recordFields,
+  tableLine,
+} from '../demo/demo-report.ts'
+import { type DemoOptions, runDemo } from '../demo/run-demo.ts'
 import { parts, type View } from '../output/output.ts'
 
 interface RestartReport extends DemoReport {
@@ -13,8 +19,8 @@ const restartView: View<BrokerRestart> = {
   fields: [
     { name: 'broker', type: 'int32', value: ({ broker }) => broker },
     { name: 'stoppedMs', type: 'int32', value: ({ stoppedMs }) => stoppedMs },
-    { name: 'wholeMs', type: 'int32', value: ({ wholeMs }) => wholeMs },
-    { name: 'silentMs', type: 'int32', value: ({ silentMs }) => silentMs },
+    { name: 'recoveredMs', type: 'int32', value: ({ recoveredMs }) => recoveredMs },
+    { name: 'stallMs', type: 'int32', value: ({ stallMs }) => stallMs },
   ],
 }
 
@@ -25,19 +31,19 @@ export const view: View<RestartReport> = {
   fields: recordFields,
 }
 
-/** Restarts every broker in turn under load, and fails when a client was given an error or an acknowledged record is missing. */
+/** Performs a rolling restart under load. Fails on any client error or lost record. */
 export async function run(options: DemoOptions): Promise<void> {
   const { format } = options
-  return demonstrate(options, async (stage, say) => {
+  return runDemo(options, async (context, printProgress) => {
     const restarts: BrokerRestart[] = []
-    for (const broker of await restartOrder(stage)) {
-      const restart = await restartBroker(stage, broker)
-      say(tableLine(restartView, restart, restarts.length === 0))
+    for (const broker of await restartOrder(context)) {
+      const restart = await restartBroker(context, broker)
+      printProgress(tableLine(restartView, restart, restarts.length === 0))
       restarts.push(restart)
     }
-    const report = { restarts, records: await stage.audit() }
-    const silentMs = Math.max(...restarts.map((restart) => restart.silentMs))
-    say(`\n${silentMs} ms without an acknowledgement at most\n${verdict(report.records)}`)
-    await conclude(format, report, view)
+    const report = { restarts, records: await context.audit() }
+    const stallMs = Math.max(...restarts.map((restart) => restart.stallMs))
+    printProgress(`\nlongest write stall: ${stallMs} ms\n${formatAudit(report.records)}`)
+    await finishReport(format, report, view)
   })
 }

@@ -1,83 +1,83 @@
-import { type BrokerEnd, brokerEnded } from '../dev/broker-end.ts'
-import { planBrokers, writeFiles } from '../dev/broker-places.ts'
+import { type BrokerExit, brokerExitFailure } from '../dev/broker-exit.ts'
+import { planBrokers, writeFiles } from '../dev/broker-specs.ts'
 import type { DevKeys } from '../dev/dev-keys.ts'
 import { bootstrapOf, jsonReport, textReport } from '../dev/dev-report.ts'
-import { brokerCount, findBrokers, refuseSecond } from '../dev/found-brokers.ts'
-import type { Ready } from '../dev/local-broker.ts'
+import { brokerCount, checkNotRunning, findBrokers } from '../dev/existing-brokers.ts'
+import type { ReadyBroker } from '../dev/local-broker.ts'
 import { LocalCluster } from '../dev/local-cluster.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
-import { fromHere } from '../working-directory.ts'
+import { resolveUserPath } from '../working-directory.ts'
 
 export interface DevOptions {
-  /** Undefined for as many as before, or three. */
+  /** Defaults to the existing number of brokers, or 3. */
   readonly brokers?: number
-  /** Of broker 1. Undefined: the port in its file, or Kafka's port at the first start. */
+  /** Kafka port of broker 1. Defaults to its configured port, or 9092 on first startup. */
   readonly port?: number
   readonly directory: string
-  /** Undefined: at a terminal text, else JSON. */
+  /** Defaults to text on a terminal and JSON otherwise. */
   readonly json?: boolean
 }
 
-/** After this it tells which brokers it waits for. */
-const overdueMs = 10_000
-const stopMsMax = 30_000
+/** Delay before warning about brokers that are not ready. */
+const slowStartupMs = 10_000
+const shutdownTimeoutMs = 30_000
 
-/** Starts brokers as child processes, and stops them in the end. */
+/** Runs brokers as child processes until shutdown is requested. */
 export async function dev(options: DevOptions): Promise<void> {
   const startedAt = performance.now()
   const elapsedMs = () => performance.now() - startedAt
-  const directory = fromHere(options.directory)
-  const found = findBrokers(directory)
-  const count = brokerCount(directory, found, options.brokers)
-  const places = planBrokers(directory, found, { count, port: options.port })
-  await refuseSecond(found, options.port)
-  writeFiles(places)
-  const isForMachines = options.json ?? !process.stdout.isTTY
-  const report = isForMachines ? jsonReport(directory) : textReport(directory)
+  const directory = resolveUserPath(options.directory)
+  const existing = findBrokers(directory)
+  const count = brokerCount(directory, existing, options.brokers)
+  const specs = planBrokers(directory, existing, { count, port: options.port })
+  await checkNotRunning(existing, options.port)
+  writeFiles(specs)
+  const isJson = options.json ?? !process.stdout.isTTY
+  const report = isJson ? jsonReport(directory) : textReport(directory)
   let isStopping = false
   let keys: DevKeys | undefined
-  const tells = () => !isStopping && keys?.isBoardShown !== true
-  const stopAsked = stopRequested()
-  const cluster = new LocalCluster(places, {
+  const shouldReport = () => !isStopping && keys?.isDashboardShown !== true
+  const stopSignal = stopRequested()
+  const cluster = new LocalCluster(specs, {
     onReady: (ready) => {
-      if (tells()) report.brokerReady(ready, elapsedMs())
+      if (shouldReport()) report.onBrokerReady(ready, elapsedMs())
     },
-    onEnd: (end, running) => {
-      if (tells()) report.ended(end, running)
+    onExit: (exit, running) => {
+      if (shouldReport()) report.onBrokerExit(exit, running)
     },
   })
-  // `naru demo` kills brokers, and asks their launcher to start them again.
-  process.on('SIGUSR2', () => cluster.restartEnded())
-  report.begins()
-  const overdue = setTimeout(() => report.overdue(cluster.waitedFor), overdueMs)
-  let outcome = await Promise.race([cluster.started(), stopAsked])
+  // `naru demo` sends SIGUSR2 to restart the brokers that it killed.
+  process.on('SIGUSR2', () => cluster.restartExited())
+  report.onStarting()
+  const overdue = setTimeout(() => report.onSlowStartup(cluster.notReady), slowStartupMs)
+  let outcome = await Promise.race([cluster.started(), stopSignal])
   clearTimeout(overdue)
   if (outcome.state === 'ready') {
-    const hasGrown = found.length > 0 && count > found.length
-    const brokers = await (hasGrown ? grown(outcome.brokers) : outcome.brokers)
+    const hasGrown = existing.length > 0 && count > existing.length
+    const brokers = await (hasGrown ? expandQuorum(outcome.brokers) : outcome.brokers)
     const readyMs = elapsedMs()
-    if (report.takesKeys) keys = await keysOf(cluster, brokers)
-    report.allReady(brokers, readyMs)
-    outcome = await Promise.race([cluster.over(), stopAsked])
+    if (report.isInteractive) keys = await bindKeys(cluster, brokers)
+    report.onClusterReady(brokers, readyMs)
+    outcome = await Promise.race([cluster.allExited(), stopSignal])
   }
   isStopping = true
   keys?.[Symbol.dispose]()
-  const { ends, killed } = await cluster.stopAll(stopMsMax)
-  if (outcome.state === 'ended') throw brokerEnded(outcome.end, nameOf(outcome.end, count))
-  refuseBadEnds(ends, killed, count)
-  report.stopped()
+  const { exits, killed } = await cluster.stopAll(shutdownTimeoutMs)
+  if (outcome.state === 'ended') throw brokerExitFailure(outcome.exit, nameOf(outcome.exit, count))
+  checkExits(exits, killed, count)
+  report.onStopped()
   process.exit(exitCodes.ok)
 }
 
-/** The client is loaded for this only. */
-async function grown(brokers: readonly Ready[]): Promise<readonly Ready[]> {
-  const { giveVotes } = await import('../dev/grown-quorum.ts')
-  return giveVotes(brokers)
+/** Imported lazily because it loads the client. */
+async function expandQuorum(brokers: readonly ReadyBroker[]): Promise<readonly ReadyBroker[]> {
+  const { promoteObservers } = await import('../dev/promote-observers.ts')
+  return promoteObservers(brokers)
 }
 
-/** They are loaded for terminals only. */
-async function keysOf(cluster: LocalCluster, brokers: readonly Ready[]): Promise<DevKeys> {
+/** Imported lazily because only terminals need key bindings. */
+async function bindKeys(cluster: LocalCluster, brokers: readonly ReadyBroker[]): Promise<DevKeys> {
   const { DevKeys: Keys } = await import('../dev/dev-keys.ts')
   return new Keys(cluster, brokers.map(bootstrapOf).join())
 }
@@ -91,16 +91,19 @@ function stopRequested(): Promise<{ readonly state: 'stop' }> {
   })
 }
 
-/** Ctrl-C reaches the brokers too. It ends one that is still starting by the signal, which is no failure. */
-function refuseBadEnds(ends: readonly BrokerEnd[], killed: readonly number[], count: number): void {
+/**
+ * Ctrl-C also reaches the brokers and terminates any that are still starting, so an exit by signal
+ * is not a failure.
+ */
+function checkExits(exits: readonly BrokerExit[], killed: readonly number[], count: number): void {
   if (killed.length > 0) {
-    const message = `Broker ${killed.join(', ')} did not stop in ${stopMsMax / 1000} s and was killed`
+    const message = `Broker ${killed.join(', ')} did not stop in ${shutdownTimeoutMs / 1000} s and was killed`
     throw new Failure('BROKER_KILLED', message)
   }
-  const failed = ends.find(({ code }) => code !== 0 && code !== null)
-  if (failed !== undefined) throw brokerEnded(failed, nameOf(failed, count))
+  const failed = exits.find(({ code }) => code !== 0 && code !== null)
+  if (failed !== undefined) throw brokerExitFailure(failed, nameOf(failed, count))
 }
 
-function nameOf({ nodeId }: BrokerEnd, count: number): string {
+function nameOf({ nodeId }: BrokerExit, count: number): string {
   return count === 1 ? 'The broker' : `Broker ${nodeId}`
 }

@@ -1,5 +1,5 @@
 import { type KafkaError, kafkaErrors, type NaruErrorEntry, naruErrors } from '@naru/model'
-import { kafkaEntry, usage } from '../failure.ts'
+import { kafkaEntry, usageError } from '../failure.ts'
 import { type Format, printRows, table, type View } from '../output/output.ts'
 import { styled } from '../output/style.ts'
 import { suggestion } from '../suggestion.ts'
@@ -22,19 +22,20 @@ export const view: View<ErrorRow> = {
   ],
 }
 
-/** Explains a code; without one, lists all. */
+/** Explains an error code, or lists all codes if none is given. */
 export function run(code: string | undefined, { format }: { format: Format }): Promise<void> {
   const all = rows()
-  const found = code === undefined ? all : [look(code, all)]
-  const text = () => (code === undefined ? table(view, found, format) : found.map(textOf).join(''))
-  return printRows(view, found, { format, text })
+  const result = code === undefined ? all : [lookUp(code, all)]
+  const text = () =>
+    code === undefined ? table(view, result, format) : result.map(formatText).join('')
+  return printRows(view, result, { format, text })
 }
 
 function rows(): ErrorRow[] {
-  const ours = Object.values<NaruErrorEntry>(naruErrors).sort((a, b) => (a.code < b.code ? -1 : 1))
+  const naru = Object.values<NaruErrorEntry>(naruErrors).sort((a, b) => (a.code < b.code ? -1 : 1))
   const kafka = Object.values<KafkaError>(kafkaErrors).sort((a, b) => a.code - b.code)
   return [
-    ...ours,
+    ...naru,
     ...kafka.map((error) => {
       const { code, name, remedy } = kafkaEntry(error)
       return { code, name, meaning: error.description, remedy }
@@ -42,19 +43,19 @@ function rows(): ErrorRow[] {
   ]
 }
 
-function look(text: string, all: readonly ErrorRow[]): ErrorRow {
-  const wanted = text.toUpperCase()
-  const isNumber = /^-?\d+$/.test(wanted)
-  const found = all.find(({ code, name }) => {
-    return code === wanted || name === wanted || (isNumber && code === `KAFKA-${Number(wanted)}`)
+function lookUp(text: string, all: readonly ErrorRow[]): ErrorRow {
+  const query = text.toUpperCase()
+  const isNumber = /^-?\d+$/.test(query)
+  const result = all.find(({ code, name }) => {
+    return code === query || name === query || (isNumber && code === `KAFKA-${Number(query)}`)
   })
-  if (found !== undefined) return found
+  if (result !== undefined) return result
   const names = all.flatMap(({ code, name }) => [code, name])
-  const hint = suggestion(wanted, names, '`naru errors` lists all of them')
-  throw usage(`There is no error ${text}`, hint)
+  const hint = suggestion(query, names, '`naru errors` lists all error codes')
+  throw usageError(`Unknown error code ${text}`, hint)
 }
 
-function textOf({ code, name, meaning, remedy }: ErrorRow): string {
-  const whatToDo = remedy === undefined ? [] : [`  What to do: ${remedy}`]
-  return `${[`${styled('bold', code)}  ${name}`, `  ${meaning}`, ...whatToDo].join('\n')}\n`
+function formatText({ code, name, meaning, remedy }: ErrorRow): string {
+  const remedyLines = remedy === undefined ? [] : [`  Remedy: ${remedy}`]
+  return `${[`${styled('bold', code)}  ${name}`, `  ${meaning}`, ...remedyLines].join('\n')}\n`
 }

@@ -1,10 +1,10 @@
-import { type EventFilter, isWanted } from '../cluster/event-kinds.ts'
+import { type EventFilter, matchesFilter } from '../cluster/event-kinds.ts'
 import { eventLine, eventView } from '../cluster/event-rows.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { Failure } from '../failure.ts'
 import { RowStream } from '../output/row-stream.ts'
-import { note } from '../output/style.ts'
-import { interruption } from '../terminal/interruption.ts'
+import { printHint } from '../output/style.ts'
+import { interruptSignal } from '../terminal/interruption.ts'
 
 export interface EventsOptions extends ConnectionOptions, EventFilter {
   /** Milliseconds. */
@@ -14,21 +14,21 @@ export interface EventsOptions extends ConnectionOptions, EventFilter {
 
 export const view = eventView
 
-/** Prints past events, then new ones until a person interrupts. */
+/** Prints past events and, with `--follow`, new events until the user interrupts. */
 export async function run(options: EventsOptions): Promise<void> {
   const { format, since: maxAgeMs, follow: isFollowing = false } = options
   const output = new RowStream(eventLine(format), format === 'json' ? view.kind : undefined)
-  const signal = interruption()
+  const signal = interruptSignal()
   try {
-    await withClient(options, 'read the events of the cluster', async ({ admin }) => {
+    await withClient(options, 'read cluster events', async ({ admin }) => {
       let count = 0
       for await (const event of admin.cluster.events({ maxAgeMs, isFollowing, signal })) {
-        if (!isWanted(event, options)) continue
+        if (!matchesFilter(event, options)) continue
         count++
-        const wait = output.write(event)
-        if (wait !== undefined) await wait
+        const backpressure = output.write(event)
+        if (backpressure !== undefined) await backpressure
       }
-      if (count === 0) note('Nothing of that happened in that time; --since 7d looks further back')
+      if (count === 0) printHint('No matching events in this period; try --since 7d')
     })
     await output.end()
   } catch (error) {

@@ -1,14 +1,19 @@
-import { type CommittedOffset, type NamedTopic, partitionText, refusedBy } from '@naru/client'
+import {
+  brokerError,
+  type CommittedOffset,
+  formatPartition,
+  type TopicSelection,
+} from '@naru/client'
 import { kafkaErrorByCode } from '@naru/model'
-import { groupNamed } from '../cluster/named-group.ts'
+import { requireGroup } from '../cluster/require-group.ts'
 import { type ChangeOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
-import { counted, done } from '../output/style.ts'
+import { pluralize, successLine } from '../output/style.ts'
 import { confirm } from '../terminal/confirmation.ts'
 
 export const view: View<CommittedOffset> = {
   kind: 'GroupOffsetDeletion',
-  name: partitionText,
+  name: formatPartition,
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
@@ -18,33 +23,40 @@ export const view: View<CommittedOffset> = {
 
 export function run(
   group: string,
-  topics: readonly NamedTopic[],
+  topics: readonly TopicSelection[],
   options: ChangeOptions,
 ): Promise<void> {
-  const { format, dryRun: isDry = false } = options
-  const activity = `delete offsets of group ${group}`
-  return withClient(options, activity, async (client) => {
-    await groupNamed(client, group, activity)
+  const { format, dryRun: isDryRun = false } = options
+  const operation = `delete offsets of group ${group}`
+  return withClient(options, operation, async (client) => {
+    await requireGroup(client, group, operation)
     const { groups } = client.admin
-    const offsets = (await groups.offsets(group)).filter((each) => isNamed(each, topics))
-    const what = `the offsets of ${group} in ${counted(offsets.length, 'partition')}`
-    if (!isDry && offsets.length > 0) {
-      await confirm(options, `delete ${what}`, { answer: 'y', ask: 'Delete them? (y/n)' })
+    const offsets = (await groups.offsets(group)).filter((entry) => isSelected(entry, topics))
+    const subject = `the offsets of ${group} in ${pluralize(offsets.length, 'partition')}`
+    if (!isDryRun && offsets.length > 0) {
+      await confirm(options, `delete ${subject}`, {
+        expectedInput: 'y',
+        prompt: 'Delete them? (y/n)',
+      })
       const outcomes = await groups.deleteOffsets(group, offsets)
       const failed = outcomes.find(({ errorCode }) => errorCode !== 0)
       if (failed !== undefined) {
         const kafka = kafkaErrorByCode(failed.errorCode)
-        throw refusedBy(kafka, `${activity} in ${partitionText(failed)}`)
+        throw brokerError(kafka, `${operation} in ${formatPartition(failed)}`)
       }
     }
-    const text = () => (isDry ? `would delete ${what}\n` : done(`deleted ${what}`))
-    await printRows(view, offsets, { format, text, document: { applied: !isDry } })
+    const text = () => (isDryRun ? `would delete ${subject}\n` : successLine(`deleted ${subject}`))
+    await printRows(view, offsets, { format, text, document: { applied: !isDryRun } })
   })
 }
 
-function isNamed({ topic, partition }: CommittedOffset, topics: readonly NamedTopic[]): boolean {
+function isSelected(
+  { topic, partition }: CommittedOffset,
+  topics: readonly TopicSelection[],
+): boolean {
   return topics.some(
-    (named) =>
-      named.topic === topic && (named.of?.some((each) => each.partition === partition) ?? true),
+    (selection) =>
+      selection.topic === topic &&
+      (selection.partitions?.some((entry) => entry.partition === partition) ?? true),
   )
 }

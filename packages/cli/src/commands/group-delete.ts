@@ -1,12 +1,12 @@
-import { groupNamed } from '../cluster/named-group.ts'
+import { requireGroup } from '../cluster/require-group.ts'
 import { type ChangeOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
-import { counted, done } from '../output/style.ts'
+import { pluralize, successLine } from '../output/style.ts'
 import { confirm } from '../terminal/confirmation.ts'
 
 interface Deletion {
   readonly group: string
-  /** Partitions where it has committed. */
+  /** Number of partitions with a committed offset. */
   readonly offsets: number
 }
 
@@ -20,18 +20,18 @@ export const view: View<Deletion> = {
 }
 
 export function run(group: string, options: ChangeOptions): Promise<void> {
-  const { format, dryRun: isDry = false } = options
-  const activity = `delete group ${group}`
-  return withClient(options, activity, async (client) => {
-    await groupNamed(client, group, activity)
+  const { format, dryRun: isDryRun = false } = options
+  const operation = `delete group ${group}`
+  return withClient(options, operation, async (client) => {
+    await requireGroup(client, group, operation)
     const { groups } = client.admin
     const offsets = (await groups.offsets(group)).length
-    const what = `${group} · offsets in ${counted(offsets, 'partition')}`
-    const plan = `${activity}, which then no longer knows how far it has read ${counted(offsets, 'partition')}`
-    const question = { answer: group, ask: 'Type the name of the group to delete it:' }
+    const subject = `${group} · offsets in ${pluralize(offsets, 'partition')}`
+    const plan = `${operation} and its committed offsets for ${pluralize(offsets, 'partition')}`
+    const question = { expectedInput: group, prompt: 'Type the name of the group to delete it:' }
     await confirm(options, plan, question)
-    if (!isDry) await groups.delete(group)
-    const text = () => (isDry ? `would delete ${what}\n` : done(`deleted ${what}`))
-    await printRows(view, [{ group, offsets }], { format, text, document: { applied: !isDry } })
+    if (!isDryRun) await groups.delete(group)
+    const text = () => (isDryRun ? `would delete ${subject}\n` : successLine(`deleted ${subject}`))
+    await printRows(view, [{ group, offsets }], { format, text, document: { applied: !isDryRun } })
   })
 }

@@ -1,24 +1,24 @@
 import {
+  formatPartition,
   type GroupMemberView,
   type GroupView,
   type PartitionLag,
-  partitionText,
 } from '@naru/client'
-import { groupNamed } from '../cluster/named-group.ts'
+import { requireGroup } from '../cluster/require-group.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { jsonItem, parts, printRows, table, type View } from '../output/output.ts'
-import { counted, styled } from '../output/style.ts'
+import { pluralize, styled } from '../output/style.ts'
 import { view as memberView } from './group-members.ts'
 
 type Partition = PartitionLag & { readonly member: GroupMemberView | undefined }
 
-interface Described extends GroupView {
+interface GroupDescription extends GroupView {
   readonly partitions: readonly Partition[]
 }
 
 const partitionView: View<Partition> = {
   kind: 'GroupPartition',
-  name: partitionText,
+  name: formatPartition,
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
@@ -31,7 +31,7 @@ const partitionView: View<Partition> = {
   ],
 }
 
-export const view: View<Described> = {
+export const view: View<GroupDescription> = {
   kind: 'GroupDescription',
   name: ({ groupId }) => groupId,
   parts: parts('partitions', partitionView, ({ partitions }) => partitions),
@@ -53,25 +53,35 @@ export const view: View<Described> = {
 
 export function run(group: string, options: ConnectionOptions): Promise<void> {
   const { format } = options
-  const activity = `describe group ${group}`
-  return withClient(options, activity, async (client) => {
-    const found = await groupNamed(client, group, activity)
+  const operation = `describe group ${group}`
+  return withClient(options, operation, async (client) => {
+    const groupView = await requireGroup(client, group, operation)
     const owners = new Map(
-      found.members.flatMap((member) =>
-        member.assigned.map((each) => [partitionText(each), member]),
+      groupView.members.flatMap((member) =>
+        member.assigned.map((entry) => [formatPartition(entry), member]),
       ),
     )
-    const lags = await client.admin.groups.lagOf(found)
-    const partitions = lags.map((each) => ({ ...each, member: owners.get(partitionText(each)) }))
-    const described = { ...found, partitions }
-    const text = () => `${headOf(described)}\n\n${table(partitionView, partitions, format)}`
-    await printRows(view, [described], { format, text })
+    const lags = await client.admin.groups.lagOf(groupView)
+    const partitions = lags.map((entry) => ({
+      ...entry,
+      member: owners.get(formatPartition(entry)),
+    }))
+    const description = { ...groupView, partitions }
+    const text = () => `${formatHeader(description)}\n\n${table(partitionView, partitions, format)}`
+    await printRows(view, [description], { format, text })
   })
 }
 
-function headOf({ groupId, type, state, members, assignor, coordinator }: Described): string {
-  const shared = assignor === '' ? [] : [assignor]
-  const size = counted(members.length, 'member')
-  const facts = [`${type} group`, state, size, ...shared, `coordinator ${coordinator}`]
-  return [styled('bold', groupId), ...facts].join(' · ')
+function formatHeader({
+  groupId,
+  type,
+  state,
+  members,
+  assignor,
+  coordinator,
+}: GroupDescription): string {
+  const assignors = assignor === '' ? [] : [assignor]
+  const size = pluralize(members.length, 'member')
+  const attributes = [`${type} group`, state, size, ...assignors, `coordinator ${coordinator}`]
+  return [styled('bold', groupId), ...attributes].join(' · ')
 }

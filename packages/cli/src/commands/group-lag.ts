@@ -1,17 +1,17 @@
 import { max } from '@naru/base'
 import type { Client, PartitionLag } from '@naru/client'
-import { groupNamed } from '../cluster/named-group.ts'
+import { requireGroup } from '../cluster/require-group.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
 
-/** How far a group is behind in one topic. */
+/** Consumer lag of a group on one topic. */
 interface TopicLag {
   readonly group: string
   readonly topic: string
   readonly partitions: number
   readonly lag: bigint
-  /** Of one partition. */
-  readonly lagMax: bigint
+  /** Largest lag of any partition. */
+  readonly maxLag: bigint
 }
 
 export const view: View<TopicLag> = {
@@ -22,18 +22,18 @@ export const view: View<TopicLag> = {
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partitions', type: 'int32', value: ({ partitions }) => partitions },
     { name: 'lag', type: 'int64', value: ({ lag }) => lag },
-    { name: 'lagMax', type: 'int64', in: 'wide', value: ({ lagMax }) => lagMax },
+    { name: 'maxLag', type: 'int64', in: 'wide', value: ({ maxLag }) => maxLag },
   ],
 }
 
-/** Of these groups, or of all. */
+/** Reports the lag of the given groups, or of all groups if none is given. */
 export function run(groups: readonly string[], options: ConnectionOptions): Promise<void> {
-  const activity = 'tell how far groups are behind'
-  return withClient(options, activity, async (client) => {
-    for (const group of groups) await groupNamed(client, group, activity)
-    const all = groups.length > 0 ? groups : await consumerGroups(client)
+  const operation = 'get consumer lag'
+  return withClient(options, operation, async (client) => {
+    for (const group of groups) await requireGroup(client, group, operation)
+    const groupIds = groups.length > 0 ? groups : await consumerGroups(client)
     const rows: TopicLag[] = []
-    for (const group of all) rows.push(...lagsOf(group, await client.admin.groups.lag(group)))
+    for (const group of groupIds) rows.push(...lagsOf(group, await client.admin.groups.lag(group)))
     await printRows(view, rows, options)
   })
 }
@@ -46,10 +46,10 @@ async function consumerGroups({ admin }: Client): Promise<string[]> {
 }
 
 function lagsOf(group: string, partitions: readonly PartitionLag[]): TopicLag[] {
-  return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, mine]) => {
-    const lags = mine.map(({ lag }) => lag ?? 0n)
-    const lag = lags.reduce((sum, each) => sum + each, 0n)
-    const lagMax = lags.reduce((most, lag) => max(most, lag), 0n)
-    return { group, topic, partitions: mine.length, lag, lagMax }
+  return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, topicPartitions]) => {
+    const lags = topicPartitions.map(({ lag }) => lag ?? 0n)
+    const lag = lags.reduce((sum, entry) => sum + entry, 0n)
+    const maxLag = lags.reduce((highest, lag) => max(highest, lag), 0n)
+    return { group, topic, partitions: topicPartitions.length, lag, maxLag }
   })
 }

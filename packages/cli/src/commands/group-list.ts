@@ -1,7 +1,7 @@
 import type { GroupListing } from '@naru/client'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
-import { note } from '../output/style.ts'
+import { printHint } from '../output/style.ts'
 
 export const view: View<GroupListing> = {
   kind: 'GroupList',
@@ -18,6 +18,7 @@ export function run(options: ConnectionOptions): Promise<void> {
   return withClient(options, 'list groups', async ({ admin }) => {
     const groups = await admin.groups.list()
     await printRows(view, groups, options)
-    if (groups.length === 0) note('There are no groups yet: naru consume TOPIC -g NAME joins one')
+    if (groups.length === 0)
+      printHint('No groups found; create one with naru consume TOPIC -g NAME')
   })
 }

@@ -1,8 +1,8 @@
-import { type GroupMemberView, partitionText } from '@naru/client'
-import { groupNamed } from '../cluster/named-group.ts'
+import { formatPartition, type GroupMemberView } from '@naru/client'
+import { requireGroup } from '../cluster/require-group.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
-import { note } from '../output/style.ts'
+import { printHint } from '../output/style.ts'
 
 export const view: View<GroupMemberView> = {
   kind: 'GroupMemberList',
@@ -17,17 +17,17 @@ export const view: View<GroupMemberView> = {
       name: 'assigned',
       type: 'string[]',
       in: 'wide',
-      value: ({ assigned }) => assigned.map(partitionText),
+      value: ({ assigned }) => assigned.map(formatPartition),
     },
     { name: 'subscribed', type: 'string[]', in: 'wide', value: ({ subscribed }) => subscribed },
   ],
 }
 
 export function run(group: string, options: ConnectionOptions): Promise<void> {
-  const activity = `list the members of group ${group}`
-  return withClient(options, activity, async (client) => {
-    const { members, state } = await groupNamed(client, group, activity)
+  const operation = `list the members of group ${group}`
+  return withClient(options, operation, async (client) => {
+    const { members, state } = await requireGroup(client, group, operation)
     await printRows(view, members, options)
-    if (members.length === 0) note(`Nobody is in ${group} (${state})`)
+    if (members.length === 0) printHint(`Group ${group} has no members (${state})`)
   })
 }

@@ -1,12 +1,12 @@
-import { type MovedOffset, type NamedTopic, type Position, partitionText } from '@naru/client'
-import { type ChangeOptions, topicNamed, withClient } from '../connection.ts'
-import { usage } from '../failure.ts'
+import { formatPartition, type OffsetReset, type Position, type TopicSelection } from '@naru/client'
+import { type ChangeOptions, requireTopic, withClient } from '../connection.ts'
+import { usageError } from '../failure.ts'
 import { printRows, type View } from '../output/output.ts'
-import { done } from '../output/style.ts'
+import { successLine } from '../output/style.ts'
 
-export const view: View<MovedOffset> = {
+export const view: View<OffsetReset> = {
   kind: 'GroupSeek',
-  name: partitionText,
+  name: formatPartition,
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
@@ -17,28 +17,31 @@ export const view: View<MovedOffset> = {
 
 export interface SeekOptions extends ChangeOptions {
   readonly to: Position
-  readonly topic?: readonly NamedTopic[]
+  readonly topic?: readonly TopicSelection[]
 }
 
 export function run(group: string, options: SeekOptions): Promise<void> {
   const { format, to, topic: topics, dryRun = false } = options
-  const activity = `move group ${group}`
-  return withClient(options, activity, async (client) => {
-    for (const { topic } of topics ?? []) await topicNamed(client, topic, activity)
+  const operation = `reset offsets of group ${group}`
+  return withClient(options, operation, async (client) => {
+    for (const { topic } of topics ?? []) await requireTopic(client, topic, operation)
     const { groups } = client.admin
-    const plan = await groups.seek(group, { to, ...(topics && { topics }) }, { dryRun })
+    const plan = await groups.resetOffsets(group, { to, ...(topics && { topics }) }, { dryRun })
     if (plan.length === 0) {
-      const hint = 'Name the topics that it is to read with --topic'
-      throw usage(`Cannot ${activity}: it has committed nothing yet`, hint)
+      const hint = 'Specify the topics with --topic'
+      throw usageError(`Cannot ${operation}: the group has no committed offsets`, hint)
     }
     const document = { applied: !dryRun }
-    await printRows(view, plan, { format, document, text: () => textOf(group, plan, dryRun) })
+    await printRows(view, plan, { format, document, text: () => formatText(group, plan, dryRun) })
   })
 }
 
-function textOf(group: string, plan: readonly MovedOffset[], isDry: boolean): string {
+function formatText(group: string, plan: readonly OffsetReset[], isDryRun: boolean): string {
   const rows = plan.map(
-    (each) => `  ${partitionText(each)}  ${each.before ?? '-'} → ${each.after}\n`,
+    (entry) => `  ${formatPartition(entry)}  ${entry.before ?? '-'} → ${entry.after}\n`,
   )
-  return [isDry ? `would move ${group}\n` : done(`moved ${group}`), ...rows].join('')
+  return [
+    isDryRun ? `would reset offsets of ${group}\n` : successLine(`reset offsets of ${group}`),
+    ...rows,
+  ].join('')
 }

@@ -1,6 +1,6 @@
-import { type Client, type NamedPartition, type PartitionView, partitionText } from '@naru/client'
+import { type Client, formatPartition, type PartitionView, type TopicPartition } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
-import { partitionNamed } from '../cluster/partition-name.ts'
+import { requirePartition } from '../cluster/partition-name.ts'
 import { type PartitionState, roleOf, statesOf } from '../cluster/partition-state.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { parts, printRows, table, type View } from '../output/output.ts'
@@ -10,14 +10,14 @@ interface Replica {
   readonly name: string
   readonly broker: number
   readonly role: string
-  /** Undefined from brokers that do not tell it. */
+  /** Undefined if the broker does not report offline replicas. */
   readonly isOnline: boolean | undefined
   readonly move: 'adding' | 'removing' | undefined
 }
 
-interface Described extends PartitionView {
+interface PartitionDescription extends PartitionView {
   readonly states: readonly PartitionState[]
-  /** Undefined while there is no leader to ask. */
+  /** Undefined while the partition has no leader. */
   readonly start: bigint | undefined
   readonly end: bigint | undefined
 }
@@ -33,9 +33,9 @@ const replicaView: View<Replica> = {
   ],
 }
 
-export const view: View<Described> = {
+export const view: View<PartitionDescription> = {
   kind: 'PartitionDescription',
-  name: partitionText,
+  name: formatPartition,
   parts: parts('replicas', replicaView, replicasOf),
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
@@ -49,34 +49,35 @@ export const view: View<Described> = {
   ],
 }
 
-export function run(named: NamedPartition, options: ConnectionOptions): Promise<void> {
+export function run(topicPartition: TopicPartition, options: ConnectionOptions): Promise<void> {
   const { format } = options
-  const activity = `describe partition ${partitionText(named)}`
-  return withClient(options, activity, async (client) => {
-    const described = await describe(client, named, activity)
-    const text = () => `${headOf(described)}\n${table(replicaView, replicasOf(described), format)}`
-    await printRows(view, [described], { format, text })
+  const operation = `describe partition ${formatPartition(topicPartition)}`
+  return withClient(options, operation, async (client) => {
+    const description = await describe(client, topicPartition, operation)
+    const text = () =>
+      `${formatHeader(description)}\n${table(replicaView, replicasOf(description), format)}`
+    await printRows(view, [description], { format, text })
   })
 }
 
 async function describe(
   client: Client,
-  named: NamedPartition,
-  activity: string,
-): Promise<Described> {
-  await partitionNamed(client, named, activity)
-  const { topic, partition: number } = named
+  topicPartition: TopicPartition,
+  operation: string,
+): Promise<PartitionDescription> {
+  await requirePartition(client, topicPartition, operation)
+  const { topic, partition: number } = topicPartition
   const all = await client.admin.partitions.list([topic])
-  const found = all.find(({ partition }) => partition === number) as PartitionView
-  const offsets = await client.admin.offsets({ name: topic, topicId: '', partitions: [found] })
+  const metadata = all.find(({ partition }) => partition === number) as PartitionView
+  const offsets = await client.admin.offsets({ name: topic, topicId: '', partitions: [metadata] })
   const { start, end } = offsets.get(number) ?? {}
-  return { ...found, states: statesOf(found), start, end }
+  return { ...metadata, states: statesOf(metadata), start, end }
 }
 
-function replicasOf(partition: Described): Replica[] {
+function replicasOf(partition: PartitionDescription): Replica[] {
   const { replicas, adding, removing, offline } = partition
   return replicas.map((broker) => ({
-    name: partitionText(partition),
+    name: formatPartition(partition),
     broker,
     role: roleOf(partition, broker),
     isOnline: offline && !offline.includes(broker),
@@ -84,25 +85,25 @@ function replicasOf(partition: Described): Replica[] {
   }))
 }
 
-function headOf(described: Described): string {
-  const { leader, leaderEpoch, isr, replicas, minIsr, start, end, states } = described
+function formatHeader(description: PartitionDescription): string {
+  const { leader, leaderEpoch, isr, replicas, minIsr, start, end, states } = description
   const parts = [
-    styled('bold', partitionText(described)),
+    styled('bold', formatPartition(description)),
     leader < 0 ? 'no leader' : `leader ${leader}`,
     `epoch ${leaderEpoch}`,
-    `${isr.length} of ${replicas.length} in sync${minIsr === undefined ? '' : `, ${minIsr} needed`}`,
+    `${isr.length} of ${replicas.length} in sync${minIsr === undefined ? '' : `, min ISR ${minIsr}`}`,
     ...(start === undefined ? [] : [`offsets ${start} to ${end}`]),
     ...states,
   ]
-  return `${parts.join(' · ')}\n${movingLine(described)}`
+  return `${parts.join(' · ')}\n${reassignmentLine(description)}`
 }
 
-/** How far a reassignment has come. */
-function movingLine({ adding, removing, isr }: Described): string {
+/** Formats the progress of a reassignment. */
+function reassignmentLine({ adding, removing, isr }: PartitionDescription): string {
   if (adding.length + removing.length === 0) return ''
-  const arrived = adding.filter((id) => isr.includes(id))
-  const going = removing.length === 0 ? '' : `, then ${removing.join(', ')} go`
-  return `moving: ${arrived.length} of ${adding.length} that come are in sync${going}\n`
+  const caughtUp = adding.filter((id) => isr.includes(id))
+  const removals = removing.length === 0 ? '' : `, removing ${removing.join(', ')}`
+  return `reassignment: ${caughtUp.length} of ${adding.length} new replicas in sync${removals}\n`
 }
 
 function yesOrNo(value: boolean | undefined): string | undefined {

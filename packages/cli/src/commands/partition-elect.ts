@@ -1,27 +1,27 @@
 import {
+  brokerError,
   type Client,
-  type NamedPartition,
+  formatPartition,
   type PartitionOutcome,
   type PartitionView,
-  partitionText,
-  refusedBy,
+  type TopicPartition,
 } from '@naru/client'
 import { kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
-import { partitionNamed } from '../cluster/partition-name.ts'
+import { requirePartition } from '../cluster/partition-name.ts'
 import { type ChangeOptions, withClient } from '../connection.ts'
-import { Failure, usage } from '../failure.ts'
+import { Failure, usageError } from '../failure.ts'
 import { printRows, type View } from '../output/output.ts'
-import { counted, done } from '../output/style.ts'
-import { confirm, type Question } from '../terminal/confirmation.ts'
+import { pluralize, successLine } from '../output/style.ts'
+import { type Confirmation, confirm } from '../terminal/confirmation.ts'
 
 export interface ElectOptions extends ChangeOptions {
   readonly all?: boolean
   readonly unclean?: boolean
 }
 
-interface Election extends NamedPartition {
-  /** -1 for nobody. */
+interface Election extends TopicPartition {
+  /** Previous leader, or -1 if there was none. */
   readonly before: number
   readonly leader: number
   readonly result: 'elected' | 'not-needed' | 'failed' | 'planned'
@@ -30,7 +30,7 @@ interface Election extends NamedPartition {
 
 export const view: View<Election> = {
   kind: 'Election',
-  name: partitionText,
+  name: formatPartition,
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
@@ -41,19 +41,26 @@ export const view: View<Election> = {
   ],
 }
 
-export async function run(named: readonly NamedPartition[], options: ElectOptions): Promise<void> {
-  if ((named.length === 0) === (options.all !== true)) {
-    throw usage('Name the partitions, or give --all, and not both')
+export async function run(
+  requested: readonly TopicPartition[],
+  options: ElectOptions,
+): Promise<void> {
+  if ((requested.length === 0) === (options.all !== true)) {
+    throw usageError('Specify either partitions or --all, but not both')
   }
-  const activity = options.unclean === true ? 'elect leaders uncleanly' : 'elect preferred leaders'
-  await withClient(options, activity, async (client) => {
-    for (const each of named) await partitionNamed(client, each, activity)
-    const wanted = await wantedOf(client, named, options)
-    if (options.dryRun === true) return report(wanted.map(planned), options)
-    if (wanted.length === 0) return report([], options)
-    if (options.unclean === true) await confirm(options, ...questionFor(wanted))
-    const outcomes = await client.admin.partitions.elect(kindOf(options), wanted)
-    await report(electionsOf(outcomes, wanted, await statesNow(client, wanted)), options)
+  const operation =
+    options.unclean === true ? 'run an unclean leader election' : 'elect preferred leaders'
+  await withClient(options, operation, async (client) => {
+    for (const entry of requested) await requirePartition(client, entry, operation)
+    const selected = await selectPartitions(client, requested, options)
+    if (options.dryRun === true) return report(selected.map(plannedElection), options)
+    if (selected.length === 0) return report([], options)
+    if (options.unclean === true) await confirm(options, ...confirmationPrompt(selected))
+    const outcomes = await client.admin.partitions.elect(kindOf(options), selected)
+    await report(
+      electionsOf(outcomes, selected, await fetchPartitionStates(client, selected)),
+      options,
+    )
   })
 }
 
@@ -61,30 +68,30 @@ function kindOf({ unclean }: ElectOptions): 'preferred' | 'unclean' {
   return unclean === true ? 'unclean' : 'preferred'
 }
 
-/** Those that are named, or all that need it. */
-async function wantedOf(
+/** Returns the requested partitions or, with `--all`, every partition that needs an election. */
+async function selectPartitions(
   client: Client,
-  named: readonly NamedPartition[],
+  requested: readonly TopicPartition[],
   options: ElectOptions,
 ): Promise<PartitionView[]> {
-  const topics = options.all === true ? null : [...new Set(named.map(({ topic }) => topic))]
+  const topics = options.all === true ? null : [...new Set(requested.map(({ topic }) => topic))]
   const known = await client.admin.partitions.list(topics)
   if (options.all !== true) {
-    const names = new Set(named.map(partitionText))
-    return known.filter((partition) => names.has(partitionText(partition)))
+    const names = new Set(requested.map(formatPartition))
+    return known.filter((partition) => names.has(formatPartition(partition)))
   }
   return known.filter(({ leader, replicas }) =>
     options.unclean === true ? leader < 0 : leader !== replicas[0],
   )
 }
 
-async function statesNow(client: Client, wanted: readonly NamedPartition[]) {
-  const topics = [...new Set(wanted.map(({ topic }) => topic))]
-  const now = await client.admin.partitions.list(topics)
-  return new Map(now.map((partition) => [partitionText(partition), partition]))
+async function fetchPartitionStates(client: Client, selected: readonly TopicPartition[]) {
+  const topics = [...new Set(selected.map(({ topic }) => topic))]
+  const current = await client.admin.partitions.list(topics)
+  return new Map(current.map((partition) => [formatPartition(partition), partition]))
 }
 
-function planned(partition: PartitionView): Election {
+function plannedElection(partition: PartitionView): Election {
   const { topic, leader } = partition
   const plan = { topic, partition: partition.partition, before: leader, leader }
   return { ...plan, result: 'planned', failure: undefined }
@@ -92,13 +99,15 @@ function planned(partition: PartitionView): Election {
 
 function electionsOf(
   outcomes: readonly PartitionOutcome[],
-  wanted: readonly PartitionView[],
-  now: ReadonlyMap<string, PartitionView>,
+  selected: readonly PartitionView[],
+  current: ReadonlyMap<string, PartitionView>,
 ): Election[] {
-  const before = new Map(wanted.map((partition) => [partitionText(partition), partition.leader]))
+  const before = new Map(
+    selected.map((partition) => [formatPartition(partition), partition.leader]),
+  )
   return outcomes.map(({ topic, partition, errorCode, errorMessage }) => {
-    const name = partitionText({ topic, partition })
-    const leader = now.get(name)?.leader ?? -1
+    const name = formatPartition({ topic, partition })
+    const leader = current.get(name)?.leader ?? -1
     const election = { topic, partition, before: before.get(name) ?? -1, leader }
     if (errorCode === kafkaErrors.NONE.code) {
       return { ...election, result: 'elected', failure: undefined }
@@ -107,61 +116,68 @@ function electionsOf(
     if (kafka === kafkaErrors.ELECTION_NOT_NEEDED) {
       return { ...election, result: 'not-needed', failure: undefined }
     }
-    const { message } = refusedBy(kafka, `elect a leader of ${name}`, { message: errorMessage })
-    const hint = `\`naru partition why ${name}\` says what keeps its replicas from leading`
+    const { message } = brokerError(kafka, `elect a leader of ${name}`, { message: errorMessage })
+    const hint = `\`naru partition why ${name}\` explains why its replicas are ineligible`
     const failure = new Failure(kafka, message, { hint })
     return { ...election, result: 'failed', failure }
   })
 }
 
-/** Failures are part of a JSON document; people see them at the end. */
+/** JSON output embeds failures in the document; other formats report them last. */
 async function report(elections: readonly Election[], options: ElectOptions): Promise<void> {
-  const { format, dryRun: isDry = false } = options
+  const { format, dryRun: isDryRun = false } = options
   const failures = elections.flatMap(({ failure }) => failure ?? [])
-  const text = () => (isDry ? planText(elections, kindOf(options)) : doneText(elections))
-  const document = { applied: !isDry, errors: failures }
+  const text = () => (isDryRun ? planText(elections, kindOf(options)) : formatResult(elections))
+  const document = { applied: !isDryRun, errors: failures }
   await printRows(view, elections, { format, text, document })
   const [first] = failures
   if (first === undefined) return
-  const more = failures.length > 1 ? `, and ${failures.length - 1} more like it` : ''
-  const failed = first.rephrased(`${first.message}${more}`, {})
+  const more = failures.length > 1 ? `, and ${failures.length - 1} more failed` : ''
+  const failed = first.withMessage(`${first.message}${more}`, {})
   failed.isInDocument = format === 'json' || format === 'ndjson'
   throw failed
 }
 
-function doneText(elections: readonly Election[]): string {
-  const made = elections.filter(({ result }) => result === 'elected')
-  const idle = elections.filter(({ result }) => result === 'not-needed')
-  const lines = made.map((election) => {
-    return done(
-      `${partitionText(election)} is led by ${election.leader}, before it ${who(election.before)}`,
+function formatResult(elections: readonly Election[]): string {
+  const elected = elections.filter(({ result }) => result === 'elected')
+  const notNeeded = elections.filter(({ result }) => result === 'not-needed')
+  const lines = elected.map((election) => {
+    return successLine(
+      `${formatPartition(election)}: elected leader ${election.leader}, previously ${formatLeader(election.before)}`,
     )
   })
-  const kept = idle.map(
-    (election) => `  ${partitionText(election)} needs none: ${election.leader} leads\n`,
+  const unchangedLines = notNeeded.map(
+    (election) =>
+      `  ${formatPartition(election)}: election not needed, leader ${election.leader}\n`,
   )
   if (elections.length === 0) return 'no partition needs an election\n'
-  return [...lines, ...kept].join('')
+  return [...lines, ...unchangedLines].join('')
 }
 
 function planText(elections: readonly Election[], kind: 'preferred' | 'unclean'): string {
-  const lines = elections.map((each) => `  ${partitionText(each)}, led by ${who(each.before)}\n`)
-  const count = counted(elections.length, 'partition')
-  return `would hold an election (${kind}) of ${count}\n${lines.join('')}`
+  const lines = elections.map(
+    (entry) => `  ${formatPartition(entry)}, current leader ${formatLeader(entry.before)}\n`,
+  )
+  const count = pluralize(elections.length, 'partition')
+  return `would run ${kind} leader election for ${count}\n${lines.join('')}`
 }
 
-/** Records may be lost, so it is typed in full. */
-function questionFor(wanted: readonly PartitionView[]): [plan: string, question: Question] {
-  const [first] = wanted
-  const what =
-    wanted.length === 1 ? partitionText(first as PartitionView) : `${wanted.length} partitions`
-  const plan = `have a replica of ${what} lead that may lack acknowledged records, which are then lost`
-  if (wanted.length === 1) {
-    return [plan, { answer: what, ask: 'Type the name of the partition to do it:' }]
+/** An unclean election can lose records, so `y` is not enough to confirm it. */
+function confirmationPrompt(
+  selected: readonly PartitionView[],
+): [plan: string, question: Confirmation] {
+  const [first] = selected
+  const subject =
+    selected.length === 1
+      ? formatPartition(first as PartitionView)
+      : `${selected.length} partitions`
+  const plan = `run an unclean leader election for ${subject}, which may lose acknowledged records`
+  if (selected.length === 1) {
+    return [plan, { expectedInput: subject, prompt: 'Type the name of the partition to confirm:' }]
   }
-  return [plan, { answer: 'lose records', ask: 'Type "lose records" to do it:' }]
+  return [plan, { expectedInput: 'lose records', prompt: 'Type "lose records" to confirm:' }]
 }
 
-function who(nodeId: number): string {
-  return nodeId < 0 ? 'nobody' : String(nodeId)
+function formatLeader(nodeId: number): string {
+  return nodeId < 0 ? 'none' : String(nodeId)
 }

@@ -1,7 +1,7 @@
-import { type PartitionView, partitionText } from '@naru/client'
+import { formatPartition, type PartitionView } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type PartitionState, partitionStates, statesOf } from '../cluster/partition-state.ts'
-import { type ConnectionOptions, topicNamed, withClient } from '../connection.ts'
+import { type ConnectionOptions, requireTopic, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
 
 export interface ListOptions extends ConnectionOptions {
@@ -17,7 +17,7 @@ type Row = PartitionView & { readonly states: readonly PartitionState[] }
 
 export const view: View<Row> = {
   kind: 'PartitionList',
-  name: partitionText,
+  name: formatPartition,
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
@@ -36,10 +36,10 @@ export const view: View<Row> = {
 }
 
 export function run(options: ListOptions): Promise<void> {
-  const activity = 'list partitions'
-  return withClient(options, activity, async (client) => {
+  const operation = 'list partitions'
+  return withClient(options, operation, async (client) => {
     const { topic } = options
-    if (topic !== undefined) await topicNamed(client, topic, activity)
+    if (topic !== undefined) await requireTopic(client, topic, operation)
     const all = await client.admin.partitions.list(topic === undefined ? null : [topic])
     const rows = all.map((partition) => ({ ...partition, states: statesOf(partition) }))
     await printRows(view, rows.filter(filterOf(options)), options)
@@ -48,14 +48,14 @@ export function run(options: ListOptions): Promise<void> {
 
 /** Accepts partitions that are in all of the given states. */
 function filterOf({ leader, ...options }: ListOptions): (row: Row) => boolean {
-  const asked: Record<PartitionState, boolean | undefined> = {
+  const flags: Record<PartitionState, boolean | undefined> = {
     offline: options.offline,
     'under-min-isr': options.underMinIsr,
     'under-replicated': options.underReplicated,
     moving: options.moving,
   }
-  const wanted = partitionStates.filter((state) => asked[state] === true)
+  const requiredStates = partitionStates.filter((state) => flags[state] === true)
   return (row) =>
     (leader === undefined || row.leader === leader) &&
-    wanted.every((state) => row.states.includes(state))
+    requiredStates.every((state) => row.states.includes(state))
 }

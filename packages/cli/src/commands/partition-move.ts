@@ -1,26 +1,26 @@
-import { type NamedPartition, type PartitionView, partitionText } from '@naru/client'
-import { partitionNamed } from '../cluster/partition-name.ts'
+import { formatPartition, type PartitionView, type TopicPartition } from '@naru/client'
+import { requirePartition } from '../cluster/partition-name.ts'
 import { type ChangeOptions, withClient } from '../connection.ts'
-import { usage } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { printRows, type View } from '../output/output.ts'
-import { done } from '../output/style.ts'
+import { successLine } from '../output/style.ts'
 
 export interface MoveOptions extends ChangeOptions {
-  /** In order of preference. */
+  /** Target replicas, preferred leader first. */
   readonly to?: readonly number[]
   readonly cancel?: boolean
 }
 
-interface Move extends NamedPartition {
+interface Reassignment extends TopicPartition {
   readonly before: readonly number[]
   readonly after: readonly number[]
   readonly adding: readonly number[]
   readonly removing: readonly number[]
 }
 
-export const view: View<Move> = {
-  kind: 'PartitionMove',
-  name: partitionText,
+export const view: View<Reassignment> = {
+  kind: 'ReassignmentTarget',
+  name: formatPartition,
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
@@ -31,27 +31,32 @@ export const view: View<Move> = {
   ],
 }
 
-export async function run(named: NamedPartition, options: MoveOptions): Promise<void> {
-  const { format, to, cancel = false, dryRun: isDry = false } = options
+export async function run(topicPartition: TopicPartition, options: MoveOptions): Promise<void> {
+  const { format, to, cancel = false, dryRun: isDryRun = false } = options
   if ((to === undefined) !== cancel)
-    throw usage('Give --to with brokers, or --cancel, and not both')
-  const activity = `${cancel ? 'stop moving' : 'move'} partition ${partitionText(named)}`
-  await withClient(options, activity, async (client) => {
-    await partitionNamed(client, named, activity)
-    const all = await client.admin.partitions.list([named.topic])
-    const now = all.find(({ partition }) => partition === named.partition) as PartitionView
-    if (!isDry) await client.admin.partitions.move(named, to)
-    const move = moveOf(now, to)
-    const text = () => (isDry ? `would ${sentenceOf(move, cancel)}\n` : doneText(move, cancel))
-    await printRows(view, [move], { format, text, document: { applied: !isDry } })
+    throw usageError('Specify either --to or --cancel, but not both')
+  const operation = `${cancel ? 'cancel the reassignment of' : 'reassign'} partition ${formatPartition(topicPartition)}`
+  await withClient(options, operation, async (client) => {
+    await requirePartition(client, topicPartition, operation)
+    const all = await client.admin.partitions.list([topicPartition.topic])
+    const current = all.find(
+      ({ partition }) => partition === topicPartition.partition,
+    ) as PartitionView
+    if (!isDryRun) await client.admin.partitions.reassign(topicPartition, to)
+    const reassignment = planReassignment(current, to)
+    const text = () =>
+      isDryRun
+        ? `would ${describePlan(reassignment, cancel)}\n`
+        : formatResult(reassignment, cancel)
+    await printRows(view, [reassignment], { format, text, document: { applied: !isDryRun } })
   })
 }
 
-/** During another move, `before` is where that one began. */
-function moveOf(
+/** If a reassignment is in progress, `before` is its original replica set. */
+function planReassignment(
   { topic, partition, replicas, adding }: PartitionView,
   to: readonly number[] | undefined,
-): Move {
+): Reassignment {
   const before = replicas.filter((id) => !adding.includes(id))
   const after = to ?? before
   return {
@@ -61,18 +66,21 @@ function moveOf(
   }
 }
 
-function sentenceOf(move: Move, isCancelled: boolean): string {
-  const { before, after, adding } = move
-  if (isCancelled) return `stop moving ${partitionText(move)}, which stays on ${before.join(', ')}`
-  const copy = adding.length === 0 ? 'nothing is copied' : `${adding.join(', ')} to be filled first`
-  return `move ${partitionText(move)} from ${before.join(', ')} to ${after.join(', ')}; ${copy}`
+function describePlan(reassignment: Reassignment, isCancelled: boolean): string {
+  const { before, after, adding } = reassignment
+  if (isCancelled)
+    return `cancel the reassignment of ${formatPartition(reassignment)}, keeping replicas ${before.join(', ')}`
+  const copy = adding.length === 0 ? 'no data to copy' : `${adding.join(', ')} must catch up first`
+  return `reassign ${formatPartition(reassignment)} from ${before.join(', ')} to ${after.join(', ')}; ${copy}`
 }
 
-function doneText(move: Move, isCancelled: boolean): string {
-  const { after, adding, removing } = move
-  const name = partitionText(move)
-  if (isCancelled) return done(`${name} stays on ${after.join(', ')}`)
-  if (adding.length + removing.length === 0) return done(`${name} is on ${after.join(', ')}`)
-  const watch = `  \`naru partition describe ${name}\` shows how far it is\n`
-  return `${done(`${name} moves to ${after.join(', ')}`)}${watch}`
+function formatResult(reassignment: Reassignment, isCancelled: boolean): string {
+  const { after, adding, removing } = reassignment
+  const name = formatPartition(reassignment)
+  if (isCancelled)
+    return successLine(`cancelled reassignment of ${name}, replicas ${after.join(', ')}`)
+  if (adding.length + removing.length === 0)
+    return successLine(`${name} is assigned to ${after.join(', ')}`)
+  const hint = `  \`naru partition describe ${name}\` shows the progress\n`
+  return `${successLine(`reassigning ${name} to ${after.join(', ')}`)}${hint}`
 }

@@ -1,11 +1,11 @@
 import {
-  type NamedPartition,
+  formatPartition,
   type PartitionExplanation,
-  partitionText,
   type ReplicaExplanation,
+  type TopicPartition,
 } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
-import { partitionNamed } from '../cluster/partition-name.ts'
+import { requirePartition } from '../cluster/partition-name.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { parts, printRows, table, type View } from '../output/output.ts'
 import { styled } from '../output/style.ts'
@@ -27,7 +27,7 @@ const replicaView: View<Row> = {
 
 export const view: View<PartitionExplanation> = {
   kind: 'PartitionExplanation',
-  name: partitionText,
+  name: formatPartition,
   parts: parts('replicas', replicaView, rowsOf),
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
@@ -42,25 +42,26 @@ export const view: View<PartitionExplanation> = {
   ],
 }
 
-export function run(named: NamedPartition, options: ConnectionOptions): Promise<void> {
+export function run(topicPartition: TopicPartition, options: ConnectionOptions): Promise<void> {
   const { format } = options
-  const activity = `explain partition ${partitionText(named)}`
-  return withClient(options, activity, async (client) => {
-    await partitionNamed(client, named, activity)
-    const why = await client.admin.partitions.explain(named)
-    const text = () => `${wordsOf(why)}\n${table(replicaView, rowsOf(why), format)}`
-    await printRows(view, [why], { format, text })
+  const operation = `explain partition ${formatPartition(topicPartition)}`
+  return withClient(options, operation, async (client) => {
+    await requirePartition(client, topicPartition, operation)
+    const explanation = await client.admin.partitions.explain(topicPartition)
+    const text = () =>
+      `${formatExplanation(explanation)}\n${table(replicaView, rowsOf(explanation), format)}`
+    await printRows(view, [explanation], { format, text })
   })
 }
 
-function rowsOf(why: PartitionExplanation): Row[] {
-  return why.replicas.map((replica) => ({ ...replica, name: partitionText(why) }))
+function rowsOf(explanation: PartitionExplanation): Row[] {
+  return explanation.replicas.map((replica) => ({ ...replica, name: formatPartition(explanation) }))
 }
 
-function wordsOf(why: PartitionExplanation): string {
-  const { leader, leaderEpoch, lastElection, sentences } = why
+function formatExplanation(explanation: PartitionExplanation): string {
+  const { leader, leaderEpoch, lastElection, sentences } = explanation
   const parts = [
-    styled('bold', partitionText(why)),
+    styled('bold', formatPartition(explanation)),
     leader < 0 ? 'no leader' : `leader ${leader}`,
     `epoch ${leaderEpoch}`,
     ...(lastElection?.atMs === undefined ? [] : [`since ${timeOf(lastElection.atMs)}`]),

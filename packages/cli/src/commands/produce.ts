@@ -1,15 +1,25 @@
 import { Readable } from 'node:stream'
-import { type Client, type NewRecord, type ProducerOptions, partitionText } from '@naru/client'
+import {
+  type Client,
+  formatPartition,
+  type ProducerOptions,
+  type ProducerRecord,
+} from '@naru/client'
 import { kafkaErrors, nearestName } from '@naru/model'
-import { type ConnectionOptions, checkPartition, hintOfUnknown, withClient } from '../connection.ts'
+import {
+  type ConnectionOptions,
+  checkPartition,
+  unknownTopicHint,
+  withClient,
+} from '../connection.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
 import { print, printRows, type View } from '../output/output.ts'
-import { counted, note, warn } from '../output/style.ts'
+import { pluralize, printHint, warn } from '../output/style.ts'
 import { type LineSender, sendLines } from '../records/line-sender.ts'
 import { ProduceReport, type WrittenRange } from '../records/produce-report.ts'
-import { type Input, openInput, recordOfLine } from '../records/record-input.ts'
-import { interruption } from '../terminal/interruption.ts'
+import { type Input, openInput, parseRecordLine } from '../records/record-input.ts'
+import { interruptSignal } from '../terminal/interruption.ts'
 
 export interface ProduceOptions extends ConnectionOptions {
   readonly key?: string
@@ -22,7 +32,7 @@ export interface ProduceOptions extends ConnectionOptions {
 
 export const view: View<WrittenRange> = {
   kind: 'ProduceResult',
-  name: partitionText,
+  name: formatPartition,
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
@@ -34,63 +44,65 @@ export const view: View<WrittenRange> = {
     'one line when a record is acknowledged: line (int64), topic, partition (int32), offset (int64)',
 }
 
-/** Partitions that the summary names one by one. */
-const namedPartitions = 4
+/** Maximum number of partitions listed individually in the summary. */
+const maxListedPartitions = 4
 
 export async function run(
   topic: string,
   file: string | undefined,
   options: ProduceOptions,
 ): Promise<void> {
-  // An exit before the summary is a failure, also when the reader of the output has gone.
+  // Exiting before the summary is a failure, even if the cause is a closed stdout pipe.
   process.exitCode = exitCodes.failed
   const input = options.tombstone === true ? tombstoneInput() : await openInput(file)
-  const interrupted = interruption()
+  const interrupted = interruptSignal()
   const startedAt = performance.now()
   const report = new ProduceReport()
   await withClient(options, `write to ${topic}`, async (client, asFailure) => {
     const names = await otherTopics(client, topic, options.partition)
-    if (input.isTerminal) note('Type records, one a line; Ctrl-D ends')
+    if (input.isTerminal) printHint('Type records, one per line; press Ctrl-D to finish')
     {
-      await using producer = client.producer({ compression: options.compression, bufferBytes })
+      await using producer = client.producer({ compression: options.compression, bufferMemory })
       await sendLines({
         producer,
         input,
         report,
         interrupted,
-        recordOf: recordMaker(topic, options),
-        asFailure: (error) => withNearest(asFailure(error), topic, names),
+        recordOf: recordFactory(topic, options),
+        asFailure: (error) => withSuggestion(asFailure(error), topic, names),
         ...acknowledgements(options.format),
       })
     }
-    if (names !== undefined && report.written > 0) warnOfCreation(topic, names)
+    if (names !== undefined && report.written > 0) warnAutoCreated(topic, names)
   })
-  await conclude(report, { topic, input, options, tookMs: performance.now() - startedAt })
+  await printResult(report, { topic, input, options, elapsedMs: performance.now() - startedAt })
   if (interrupted.aborted && !input.isTerminal) throw interruptedAfter(report)
   process.exitCode = exitCodes.ok
 }
 
-/** More than all lines on their way, and than any single line. */
-const bufferBytes = 128 << 20
+/** Larger than both the send window and the maximum line size. */
+const bufferMemory = 128 << 20
 
 function tombstoneInput(): Input {
   const stream = Readable.from([Buffer.from('\n')])
   return { name: 'the command line', stream, isTerminal: false }
 }
 
-/** The names of all topics if `topic` does not exist, so that the broker would create it. */
+/**
+ * Returns all topic names if `topic` does not exist and may be auto-created; otherwise undefined.
+ */
 async function otherTopics(
   { admin }: Client,
   topic: string,
   partition: number | undefined,
 ): Promise<string[] | undefined> {
-  const found = await admin.findTopic(topic)
-  if (found === undefined) return (await admin.listTopics()).map(({ name }) => name)
-  checkPartition(found, partition, `write to ${topic}`)
+  const metadata = await admin.findTopic(topic)
+  if (metadata === undefined) return (await admin.listTopics()).map(({ name }) => name)
+  checkPartition(metadata, partition, `write to ${topic}`)
   return undefined
 }
 
-function withNearest(
+function withSuggestion(
   failure: unknown,
   topic: string,
   names: readonly string[] | undefined,
@@ -98,54 +110,54 @@ function withNearest(
   const isUnknown =
     failure instanceof Failure && failure.reason === kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.name
   if (!isUnknown || names === undefined) return failure
-  return failure.rephrased(failure.message, { hint: hintOfUnknown(topic, names) })
+  return failure.withMessage(failure.message, { hint: unknownTopicHint(topic, names) })
 }
 
-function recordMaker(topic: string, options: ProduceOptions): LineSender['recordOf'] {
+function recordFactory(topic: string, options: ProduceOptions): LineSender['recordOf'] {
   const { keySeparator, partition, key = null, header: headers = {}, tombstone } = options
-  const given = partition === undefined ? {} : { partition }
-  const template: NewRecord = { topic, key, value: null, headers, ...given }
+  const partitionOverride = partition === undefined ? {} : { partition }
+  const template: ProducerRecord = { topic, key, value: null, headers, ...partitionOverride }
   return (line) => {
     if (tombstone === true) return template
-    const record = recordOfLine(line, template, keySeparator)
+    const record = parseRecordLine(line, template, keySeparator)
     return record ?? `the line has no ${JSON.stringify(keySeparator)} between key and value`
   }
 }
 
-/** What is printed while it goes on. */
-function acknowledgements(format: string): Pick<LineSender, 'sent' | 'lost'> {
-  const line = (number: number, told: object) =>
+/** Prints per-record results for the `ndjson` format. */
+function acknowledgements(format: string): Pick<LineSender, 'onSent' | 'onFailed'> {
+  const line = (number: number, details: object) =>
     format === 'ndjson'
-      ? print(`${JSON.stringify({ line: String(number), ...told })}\n`)
+      ? print(`${JSON.stringify({ line: String(number), ...details })}\n`)
       : Promise.resolve()
   return {
-    sent: (number, { topic, partition, offset }) =>
+    onSent: (number, { topic, partition, offset }) =>
       line(number, { topic, partition, offset: String(offset) }),
-    lost: (number, error) => line(number, { error }),
+    onFailed: (number, error) => line(number, { error }),
   }
 }
 
-function warnOfCreation(topic: string, names: readonly string[]): void {
+function warnAutoCreated(topic: string, names: readonly string[]): void {
   const nearest = nearestName(topic, names)
   const question = nearest === undefined ? '' : `; did you mean ${nearest}?`
   warn(`topic ${topic} did not exist and was created${question}`)
 }
 
-async function conclude(
+async function printResult(
   report: ProduceReport,
   {
     topic,
     input,
     options,
-    tookMs,
-  }: { topic: string; input: Input; options: ProduceOptions; tookMs: number },
+    elapsedMs,
+  }: { topic: string; input: Input; options: ProduceOptions; elapsedMs: number },
 ): Promise<void> {
   const { format } = options
   const failure = report.failure(input.name)
   const document = { errors: report.errors }
-  const text = () => summary(report, topic, tookMs)
-  const isNothing = format === 'table' && failure !== undefined && report.written === 0
-  if (format !== 'ndjson' && !isNothing) {
+  const text = () => summary(report, topic, elapsedMs)
+  const isEmpty = format === 'table' && failure !== undefined && report.written === 0
+  if (format !== 'ndjson' && !isEmpty) {
     await printRows(view, report.ranges, { format, text, document })
   }
   if (failure === undefined) return
@@ -153,17 +165,18 @@ async function conclude(
   throw failure
 }
 
-function summary({ ranges, written }: ProduceReport, topic: string, tookMs: number): string {
-  const where = ranges.map(
+function summary({ ranges, written }: ProduceReport, topic: string, elapsedMs: number): string {
+  const locations = ranges.map(
     ({ partition, first, last }) =>
-      `${partitionText({ topic, partition })} @${first}${first === last ? '' : `–${last}`}`,
+      `${formatPartition({ topic, partition })} @${first}${first === last ? '' : `–${last}`}`,
   )
-  const many = `${counted(where.length, 'partition')} of ${topic}`
-  const place = where.length > namedPartitions ? many : where.join(', ') || topic
-  return `${counted(written, 'record')} · ${place} · acks=all · ${Math.round(tookMs)} ms\n`
+  const partitionCount = `${pluralize(locations.length, 'partition')} of ${topic}`
+  const destination =
+    locations.length > maxListedPartitions ? partitionCount : locations.join(', ') || topic
+  return `${pluralize(written, 'record')} · ${destination} · acks=all · ${Math.round(elapsedMs)} ms\n`
 }
 
 function interruptedAfter({ read, written }: ProduceReport): Failure {
-  const message = `Interrupted after line ${read}: ${counted(written, 'record')} written`
+  const message = `Interrupted after line ${read}: ${pluralize(written, 'record')} written`
   return new Failure('INTERRUPTED', message, { exitCode: exitCodes.interrupted })
 }

@@ -1,12 +1,12 @@
-import { type Endpoint, type QuorumView, refusedBy } from '@naru/client'
+import { brokerError, type Endpoint, type QuorumView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { type ChangeOptions, withClient } from '../connection.ts'
-import { usage } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { printRows, type View } from '../output/output.ts'
-import { done } from '../output/style.ts'
+import { successLine } from '../output/style.ts'
 
 export interface AddOptions extends ChangeOptions {
-  /** Undefined: the directory with which the node follows the quorum. */
+  /** Defaults to the directory id that the node reports as an observer. */
   readonly directoryId?: string
   readonly endpoint?: readonly Endpoint[]
 }
@@ -28,34 +28,36 @@ export const view: View<Addition> = {
 }
 
 export function run(id: number, options: AddOptions): Promise<void> {
-  const { format, dryRun: isDry = false, endpoint = [] } = options
+  const { format, dryRun: isDryRun = false, endpoint = [] } = options
   return withClient(options, `add voter ${id}`, async ({ admin }) => {
     const quorum = await admin.cluster.quorum()
     const directoryId = options.directoryId ?? directoryOf(id, quorum)
     const voters = new Set([...quorum.voters.map(({ nodeId }) => nodeId), id])
-    if (!isDry) await admin.cluster.addVoter({ nodeId: id, directoryId }, endpoint)
+    if (!isDryRun) await admin.cluster.addVoter({ nodeId: id, directoryId }, endpoint)
     const row = { id, directoryId, voters: [...voters].sort((a, b) => a - b) }
-    const text = () => textOf(row, isDry)
-    await printRows(view, [row], { format, text, document: { applied: !isDry } })
+    const text = () => formatText(row, isDryRun)
+    await printRows(view, [row], { format, text, document: { applied: !isDryRun } })
   })
 }
 
 function directoryOf(id: number, { voters, observers }: QuorumView): string {
-  const found = observers.find(({ nodeId }) => nodeId === id)
-  if (found?.directoryId !== undefined) return found.directoryId
+  const observer = observers.find(({ nodeId }) => nodeId === id)
+  if (observer?.directoryId !== undefined) return observer.directoryId
   if (voters.some(({ nodeId }) => nodeId === id)) {
-    throw refusedBy(kafkaErrors.DUPLICATE_VOTER, `add voter ${id}`, { message: 'it is one' })
+    throw brokerError(kafkaErrors.DUPLICATE_VOTER, `add voter ${id}`, {
+      message: `node ${id} is already a voter`,
+    })
   }
-  const others = observers.map(({ nodeId }) => nodeId).join(', ')
+  const observerIds = observers.map(({ nodeId }) => nodeId).join(', ')
   const hint =
-    others === ''
-      ? `Start node ${id} first, so that it follows; or name its directory with --directory-id`
-      : `These follow: ${others}. Or name the directory of node ${id} with --directory-id`
-  throw usage(`Cannot add voter ${id}: no node of that id follows the quorum`, hint)
+    observerIds === ''
+      ? `Start node ${id} as an observer first, or specify --directory-id`
+      : `Current observers: ${observerIds}. To add node ${id} anyway, specify --directory-id`
+  throw usageError(`Cannot add voter ${id}: node ${id} is not an observer of the quorum`, hint)
 }
 
-function textOf({ id, directoryId, voters }: Addition, isDry: boolean): string {
-  const what = `voter ${id} · directory ${directoryId}`
-  const head = isDry ? `would add ${what}\n` : done(`added ${what}`)
+function formatText({ id, directoryId, voters }: Addition, isDryRun: boolean): string {
+  const subject = `voter ${id} · directory ${directoryId}`
+  const head = isDryRun ? `would add ${subject}\n` : successLine(`added ${subject}`)
   return `${head}  voters ${voters.join(', ')}\n`
 }

@@ -1,13 +1,13 @@
-import { type Admin, NaruError, type QuorumView, refusedBy } from '@naru/client'
+import { type Admin, brokerError, NaruError, type QuorumView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { type ChangeOptions, withClient } from '../connection.ts'
-import { usage } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { printRows, type View } from '../output/output.ts'
-import { counted, done } from '../output/style.ts'
+import { pluralize, successLine } from '../output/style.ts'
 import { confirm } from '../terminal/confirmation.ts'
 
 export interface RemoveOptions extends ChangeOptions {
-  /** Undefined: the directory that the quorum knows. */
+  /** Defaults to the directory id in the voter set. */
   readonly directoryId?: string
 }
 
@@ -30,55 +30,59 @@ export const view: View<Removal> = {
 }
 
 export function run(id: number, options: RemoveOptions): Promise<void> {
-  const { format, dryRun: isDry = false } = options
-  const activity = `remove voter ${id}`
-  return withClient(options, activity, async ({ admin }) => {
+  const { format, dryRun: isDryRun = false } = options
+  const operation = `remove voter ${id}`
+  return withClient(options, operation, async ({ admin }) => {
     const plan = planOf(id, await admin.cluster.quorum(), options.directoryId)
-    await confirm(options, sentenceOf(plan), { answer: 'y', ask: 'Remove it? (y/n)' })
-    if (!isDry) await remove(admin, plan)
-    const text = () => (isDry ? `would ${sentenceOf(plan)}\n` : doneText(plan))
-    await printRows(view, [plan], { format, text, document: { applied: !isDry } })
+    await confirm(options, describePlan(plan), { expectedInput: 'y', prompt: 'Remove it? (y/n)' })
+    if (!isDryRun) await remove(admin, plan)
+    const text = () => (isDryRun ? `would ${describePlan(plan)}\n` : formatResult(plan))
+    await printRows(view, [plan], { format, text, document: { applied: !isDryRun } })
   })
 }
 
-/** A removed leader may step down before it answers. Then the voters of the quorum tell whether it worked. */
+/** A removed leader may step down before responding. The voter set then shows the outcome. */
 async function remove({ cluster }: Admin, { id, directoryId }: Removal): Promise<void> {
   try {
     await cluster.removeVoter({ nodeId: id, directoryId })
   } catch (error) {
     if (!NaruError.is(error) || error.outcome !== 'unknown') throw error
     const { voters } = await cluster.quorum()
-    if (voters.some((each) => each.nodeId === id && each.directoryId === directoryId)) throw error
+    if (voters.some((voter) => voter.nodeId === id && voter.directoryId === directoryId))
+      throw error
   }
 }
 
 function planOf(id: number, { voters, leader }: QuorumView, directoryId?: string): Removal {
-  const found = voters.find(({ nodeId }) => nodeId === id)
+  const voter = voters.find(({ nodeId }) => nodeId === id)
   const others = voters.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== id)
-  if (found !== undefined) {
-    const directory = directoryId ?? found.directoryId ?? untold(id)
+  if (voter !== undefined) {
+    const directory = directoryId ?? voter.directoryId ?? throwUnknownDirectory(id)
     return { id, directoryId: directory, isLeader: id === leader, voters: others }
   }
-  const told = { message: 'it is none', hint: `Voters are ${others.join(', ')}` }
-  throw refusedBy(kafkaErrors.VOTER_NOT_FOUND, `remove voter ${id}`, told)
+  const details = {
+    message: `node ${id} is not a voter`,
+    hint: `Current voters: ${others.join(', ')}`,
+  }
+  throw brokerError(kafkaErrors.VOTER_NOT_FOUND, `remove voter ${id}`, details)
 }
 
-function untold(id: number): never {
-  const hint = 'Name it with --directory-id; voters that controller.quorum.voters fixes cannot go'
-  throw usage(`Cannot remove voter ${id}: the cluster does not tell its directory`, hint)
+function throwUnknownDirectory(id: number): never {
+  const hint = 'Specify --directory-id; static voters (controller.quorum.voters) cannot be removed'
+  throw usageError(`Cannot remove voter ${id}: the cluster does not report its directory id`, hint)
 }
 
-/** Tells how many voters may fail afterwards. */
-function sentenceOf({ id, isLeader, voters }: Removal): string {
-  const which = isLeader ? `voter ${id}, the leader,` : `voter ${id},`
-  return `remove ${which} which leaves ${counted(voters.length, 'voter')}, of which ${bearable(voters.length)} may fail`
+/** Describes the removal and the resulting fault tolerance. */
+function describePlan({ id, isLeader, voters }: Removal): string {
+  const subject = isLeader ? `voter ${id}, the leader,` : `voter ${id},`
+  return `remove ${subject} which leaves ${pluralize(voters.length, 'voter')}, of which ${toleratedFailures(voters.length)} may fail`
 }
 
-function doneText({ id, voters }: Removal): string {
-  return `${done(`removed voter ${id}`)}  voters ${voters.join(', ')}, of which ${bearable(voters.length)} may fail\n`
+function formatResult({ id, voters }: Removal): string {
+  return `${successLine(`removed voter ${id}`)}  voters ${voters.join(', ')}, of which ${toleratedFailures(voters.length)} may fail\n`
 }
 
-function bearable(voters: number): string {
+function toleratedFailures(voters: number): string {
   const count = Math.max(0, Math.ceil(voters / 2) - 1)
   return count === 0 ? 'none' : String(count)
 }

@@ -2,7 +2,7 @@ import type { QuorumView } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type QuorumRow, quorumRows, votersText } from '../cluster/quorum-rows.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
-import { agoText } from '../output/ago-text.ts'
+import { formatAge } from '../output/format-age.ts'
 import { type Field, parts, printRows, table, type View } from '../output/output.ts'
 import { styled } from '../output/style.ts'
 
@@ -30,13 +30,13 @@ const replicaView: View<QuorumRow> = {
   ],
 }
 
-/** The same for people. */
+/** Variant of `replicaView` with human-readable ages. */
 const readableView: View<QuorumRow> = {
   ...replicaView,
   fields: [
     ...idFields,
-    { name: 'lastContact', type: 'string', value: ({ lastContactMs }) => agoText(lastContactMs) },
-    { name: 'caughtUp', type: 'string', value: ({ caughtUpMs }) => agoText(caughtUpMs) },
+    { name: 'lastContact', type: 'string', value: ({ lastContactMs }) => formatAge(lastContactMs) },
+    { name: 'caughtUp', type: 'string', value: ({ caughtUpMs }) => formatAge(caughtUpMs) },
   ],
 }
 
@@ -53,18 +53,18 @@ export const view: View<Status> = {
 
 export function run(options: ConnectionOptions): Promise<void> {
   const { format } = options
-  return withClient(options, 'show the quorum', async ({ admin }) => {
+  return withClient(options, 'describe the quorum', async ({ admin }) => {
     const quorum = await admin.cluster.quorum()
     const rows = quorumRows(quorum, Date.now())
     const status = { quorum, rows }
-    await printRows(view, [status], { format, text: () => textOf(status) })
+    await printRows(view, [status], { format, text: () => formatText(status) })
   })
 }
 
-function textOf({ quorum, rows }: Status): string {
+function formatText({ quorum, rows }: Status): string {
   const { leaderEpoch: term, highWatermark } = quorum
   const leader = nodeIdOrNull(quorum.leader)
-  const who = leader === null ? 'no leader' : `leader ${leader}`
-  const facts = [`term ${term}`, `high watermark ${highWatermark}`, votersText(rows)]
-  return `${styled('bold', who)} · ${facts.join(' · ')}\n\n${table(readableView, rows, 'table')}`
+  const leaderText = leader === null ? 'no leader' : `leader ${leader}`
+  const attributes = [`term ${term}`, `high watermark ${highWatermark}`, votersText(rows)]
+  return `${styled('bold', leaderText)} · ${attributes.join(' · ')}\n\n${table(readableView, rows, 'table')}`
 }

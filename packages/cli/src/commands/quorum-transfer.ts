@@ -1,14 +1,14 @@
-import { NaruError, type QuorumView, refusedBy } from '@naru/client'
+import { brokerError, NaruError, type QuorumView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { type ChangeOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
-import { done } from '../output/style.ts'
+import { successLine } from '../output/style.ts'
 import { confirm } from '../terminal/confirmation.ts'
 
 interface Transfer {
   readonly id: number
   readonly before: number
-  /** Of the new leader; with --dry-run, of the present one. */
+  /** The new leader's term, or the current term with `--dry-run`. */
   readonly term: number
 }
 
@@ -23,46 +23,56 @@ export const view: View<Transfer> = {
 }
 
 export function run(id: number, options: ChangeOptions): Promise<void> {
-  const { format, dryRun: isDry = false } = options
-  const activity = `make voter ${id} the leader`
-  return withClient(options, activity, async ({ admin: { cluster } }) => {
+  const { format, dryRun: isDryRun = false } = options
+  const operation = `transfer leadership to voter ${id}`
+  return withClient(options, operation, async ({ admin: { cluster } }) => {
     const quorum = await cluster.quorum()
-    check(id, quorum, activity)
+    validateTarget(id, quorum, operation)
     const plan = { id, before: quorum.leader, term: quorum.leaderEpoch }
-    await confirm(options, sentenceOf(plan), { answer: 'y', ask: 'Do it? (y/n)' })
-    if (!isDry) await cluster.transferLeader(id).catch(unlessUnknown)
-    const row = isDry ? plan : { ...plan, term: ledBy(id, await cluster.quorum(), activity) }
-    const text = () => (isDry ? `would ${sentenceOf(row)}\n` : doneText(row))
-    await printRows(view, [row], { format, text, document: { applied: !isDry } })
+    await confirm(options, describePlan(plan), {
+      expectedInput: 'y',
+      prompt: 'Transfer leadership? (y/n)',
+    })
+    if (!isDryRun) await cluster.transferLeader(id).catch(ignoreUnknownOutcome)
+    const row = isDryRun
+      ? plan
+      : { ...plan, term: verifyLeader(id, await cluster.quorum(), operation) }
+    const text = () => (isDryRun ? `would ${describePlan(row)}\n` : formatResult(row))
+    await printRows(view, [row], { format, text, document: { applied: !isDryRun } })
   })
 }
 
-/** An unknown outcome is no error here: `ledBy` looks who leads. */
-function unlessUnknown(error: unknown): void {
+/** An unknown outcome is not an error here, because `verifyLeader` checks the result. */
+function ignoreUnknownOutcome(error: unknown): void {
   if (!NaruError.is(error) || error.outcome !== 'unknown') throw error
 }
 
-function check(id: number, { voters, leader }: QuorumView, activity: string): void {
+function validateTarget(id: number, { voters, leader }: QuorumView, operation: string): void {
   const ids = voters.map(({ nodeId }) => nodeId)
   if (!ids.includes(id)) {
-    const hint = `Voters are ${ids.sort((a, b) => a - b).join(', ')}`
-    throw refusedBy(kafkaErrors.VOTER_NOT_FOUND, activity, { message: 'it is none', hint })
+    const hint = `Current voters: ${ids.sort((a, b) => a - b).join(', ')}`
+    throw brokerError(kafkaErrors.VOTER_NOT_FOUND, operation, {
+      message: `node ${id} is not a voter`,
+      hint,
+    })
   }
   if (id !== leader) return
-  throw refusedBy(kafkaErrors.ELECTION_NOT_NEEDED, activity, { message: 'it is the leader' })
+  throw brokerError(kafkaErrors.ELECTION_NOT_NEEDED, operation, {
+    message: `voter ${id} is already the leader`,
+  })
 }
 
-/** The term of `id`. Throws when another voter won the election. */
-function ledBy(id: number, { leader, leaderEpoch }: QuorumView, activity: string): number {
+/** Returns the term of leader `id`. Throws if another voter won the election. */
+function verifyLeader(id: number, { leader, leaderEpoch }: QuorumView, operation: string): number {
   if (leader === id) return leaderEpoch
-  const message = `voter ${leader} leads`
-  throw refusedBy(kafkaErrors.PREFERRED_LEADER_NOT_AVAILABLE, activity, { message })
+  const message = `voter ${leader} is the leader instead`
+  throw brokerError(kafkaErrors.PREFERRED_LEADER_NOT_AVAILABLE, operation, { message })
 }
 
-function sentenceOf({ id, before }: Transfer): string {
-  return `have voter ${id} lead the quorum instead of voter ${before}; until it does, nothing can be created or changed`
+function describePlan({ id, before }: Transfer): string {
+  return `transfer quorum leadership from voter ${before} to voter ${id}; metadata changes are blocked during the transfer`
 }
 
-function doneText({ id, before, term }: Transfer): string {
-  return `${done(`voter ${id} leads`)}  term ${term}, before it voter ${before}\n`
+function formatResult({ id, before, term }: Transfer): string {
+  return `${successLine(`voter ${id} is the leader`)}  term ${term}, previous leader ${before}\n`
 }

@@ -3,11 +3,11 @@ import type { Logger } from '@naru/base'
 import { type BrokerConfig, type BrokerOptions, createBroker } from '@naru/broker'
 import { type SupportedFeature, supportedFeatures } from '@naru/metadata'
 import { collectForThroughput, createPinoLogger } from '@naru/platform'
-import { surroundingsOf } from '../broker/broker-surroundings.ts'
+import { createBrokerDependencies } from '../broker/broker-dependencies.ts'
 import { readConfig, type StartOptions } from '../broker/read-config.ts'
-import { startFailure } from '../broker/start-failure.ts'
+import { startupFailure } from '../broker/startup-failure.ts'
 import { exitCodes } from '../exit-codes.ts'
-import { keptAlive } from '../kept-alive.ts'
+import { keepAlive } from '../keep-alive.ts'
 
 /** Ends a shutdown that hangs with no launcher left to kill it. Above the launcher's timeout. */
 const orphanTimeoutMs = 35_000
@@ -17,14 +17,14 @@ export async function start(
   options: StartOptions,
   features: readonly SupportedFeature[] = supportedFeatures,
 ): Promise<void> {
-  const { config, idleVariables } = await readConfig(options)
+  const { config, ignoredVariables } = await readConfig(options)
   const logger = await createLogger(config)
-  if (idleVariables.length > 0) {
-    logger.warn('variables-without-effect', Object.fromEntries(idleVariables))
+  if (ignoredVariables.length > 0) {
+    logger.warn('variables-without-effect', Object.fromEntries(ignoredVariables))
   }
-  // Listens for signals before the start: without a quorum that may take for ever.
+  // Install signal handlers first: without a quorum, startup can block indefinitely.
   using stop = stopRequested()
-  // Before the start, which may read hundreds of megabytes of journal.
+  // Tune the GC before startup, which may replay hundreds of megabytes of journal.
   collectForThroughput()
   const running = run({ config, logger, features })
   const broker = await Promise.race([running, stop.reason.then(() => undefined)])
@@ -50,29 +50,29 @@ function createLogger(config: BrokerConfig): Promise<Logger> {
   return createPinoLogger({ level: config.text('naru.log.level'), isPretty })
 }
 
-async function run(version: Pick<BrokerOptions, 'config' | 'logger' | 'features'>) {
-  const { config, logger } = version
+async function run(options: Pick<BrokerOptions, 'config' | 'logger' | 'features'>) {
+  const { config, logger } = options
   try {
     return await createBroker({
-      ...version,
-      ...(await surroundingsOf(config)),
+      ...options,
+      ...(await createBrokerDependencies(config)),
       onFatal: (error) => {
         logger.error('broker-failed', { err: error })
         process.exit(exitCodes.failed)
       },
     })
   } catch (error) {
-    throw startFailure(error)
+    throw startupFailure(error)
   }
 }
 
 /**
- * Keeps the process alive until it is disposed of. On a terminal SIGINT reaches launcher and broker alike: a forked broker leaves it to its
- * launcher.
+ * Keeps the process alive until disposed. On a terminal, SIGINT reaches both the launcher and its
+ * brokers, so a forked broker ignores it and lets the launcher coordinate shutdown.
  */
 function stopRequested(): Disposable & { readonly reason: Promise<string> } {
   const { promise: reason, resolve } = Promise.withResolvers<string>()
-  const launcherGone = () => {
+  const onLauncherExit = () => {
     resolve('launcher gone')
     setTimeout(() => process.kill(process.pid, 'SIGKILL'), orphanTimeoutMs).unref()
   }
@@ -81,15 +81,15 @@ function stopRequested(): Disposable & { readonly reason: Promise<string> } {
   if (process.send === undefined) process.on('SIGINT', () => resolve('SIGINT'))
   else {
     process.on('SIGINT', () => {})
-    process.on('disconnect', launcherGone)
-    if (!process.connected) launcherGone()
+    process.on('disconnect', onLauncherExit)
+    if (!process.connected) onLauncherExit()
   }
-  const alive = keptAlive()
+  const alive = keepAlive()
   return {
     reason,
     [Symbol.dispose]() {
       alive[Symbol.dispose]()
-      process.off('disconnect', launcherGone)
+      process.off('disconnect', onLauncherExit)
     },
   }
 }

@@ -1,22 +1,22 @@
 import { type ChangeOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
-import { counted, done } from '../output/style.ts'
+import { pluralize, successLine } from '../output/style.ts'
 
 export interface CreateOptions extends ChangeOptions {
-  /** Undefined leaves the number to the cluster. */
+  /** If undefined, the broker default applies. */
   readonly partitions?: number
   readonly replicas?: number
   readonly config?: Readonly<Record<string, string>>
 }
 
-interface Created {
+interface CreatedTopic {
   readonly name: string
   readonly partitions: number
   readonly replicas: number
   readonly settings: Readonly<Record<string, string>>
 }
 
-export const view: View<Created> = {
+export const view: View<CreatedTopic> = {
   kind: 'TopicCreation',
   name: ({ name }) => name,
   fields: [
@@ -28,23 +28,28 @@ export const view: View<Created> = {
 }
 
 export function run(name: string, options: CreateOptions): Promise<void> {
-  const { format, dryRun: isDry = false, config: settings = {} } = options
+  const { format, dryRun: isDryRun = false, config: settings = {} } = options
   return withClient(options, `create topic ${name}`, async ({ admin }) => {
     const created = await admin.createTopic(name, {
       partitions: options.partitions ?? -1,
       replicas: options.replicas ?? -1,
       configs: settings,
-      validateOnly: isDry,
+      validateOnly: isDryRun,
     })
     const row = { name, ...created, settings }
-    const document = { applied: !isDry }
-    await printRows(view, [row], { format, document, text: () => textOf(row, isDry) })
+    const document = { applied: !isDryRun }
+    await printRows(view, [row], { format, document, text: () => formatText(row, isDryRun) })
   })
 }
 
-function textOf({ name, partitions, replicas, settings }: Created, isDry: boolean): string {
-  const size = `${counted(partitions, 'partition')} · ${counted(replicas, 'replica')}`
-  const given = Object.entries(settings).map(([key, value]) => `  ${key}=${value}\n`)
-  const head = isDry ? `would create ${name} · ${size}\n` : done(`created ${name} · ${size}`)
-  return [head, ...given].join('')
+function formatText(
+  { name, partitions, replicas, settings }: CreatedTopic,
+  isDryRun: boolean,
+): string {
+  const size = `${pluralize(partitions, 'partition')} · ${pluralize(replicas, 'replica')}`
+  const configLines = Object.entries(settings).map(([key, value]) => `  ${key}=${value}\n`)
+  const head = isDryRun
+    ? `would create ${name} · ${size}\n`
+    : successLine(`created ${name} · ${size}`)
+  return [head, ...configLines].join('')
 }

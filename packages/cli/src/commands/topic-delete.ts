@@ -1,16 +1,16 @@
 import type { TopicView } from '@naru/client'
-import { type ChangeOptions, topicNamed, withClient } from '../connection.ts'
+import { type ChangeOptions, requireTopic, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
-import { counted, done } from '../output/style.ts'
-import { confirm, type Question } from '../terminal/confirmation.ts'
+import { pluralize, successLine } from '../output/style.ts'
+import { type Confirmation, confirm } from '../terminal/confirmation.ts'
 
 interface Deletion {
   readonly name: string
   readonly partitions: number
-  /** Of the partitions whose leader answers. */
+  /** Record count of the partitions whose leader responded. */
   readonly records: bigint
-  /** Those are all. */
-  readonly isCounted: boolean
+  /** Whether `records` covers all partitions. */
+  readonly isExact: boolean
 }
 
 export const view: View<Deletion> = {
@@ -22,21 +22,22 @@ export const view: View<Deletion> = {
     {
       name: 'records',
       type: 'int64',
-      value: ({ records, isCounted }) => (isCounted ? records : null),
+      value: ({ records, isExact }) => (isExact ? records : null),
     },
   ],
 }
 
 export function run(name: string, options: ChangeOptions): Promise<void> {
-  const { format, dryRun: isDry = false } = options
-  const activity = `delete topic ${name}`
-  return withClient(options, activity, async (client) => {
-    const topic = await topicNamed(client, name, activity)
-    const plan = planOf(topic, await client.admin.knownOffsets(topic))
-    await confirm(options, sentenceOf(plan), questionFor(plan))
-    if (!isDry) await client.admin.deleteTopic(name)
-    const text = () => (isDry ? `would delete ${lineOf(plan)}\n` : done(`deleted ${lineOf(plan)}`))
-    await printRows(view, [plan], { format, text, document: { applied: !isDry } })
+  const { format, dryRun: isDryRun = false } = options
+  const operation = `delete topic ${name}`
+  return withClient(options, operation, async (client) => {
+    const topic = await requireTopic(client, name, operation)
+    const plan = planOf(topic, await client.admin.availableOffsets(topic))
+    await confirm(options, describePlan(plan), confirmationPrompt(plan))
+    if (!isDryRun) await client.admin.deleteTopic(name)
+    const text = () =>
+      isDryRun ? `would delete ${lineOf(plan)}\n` : successLine(`deleted ${lineOf(plan)}`)
+    await printRows(view, [plan], { format, text, document: { applied: !isDryRun } })
   })
 }
 
@@ -46,25 +47,25 @@ function planOf(
 ): Deletion {
   const counts = [...offsets.values()].map(({ start, end }) => end - start)
   const records = counts.reduce((sum, count) => sum + count, 0n)
-  const isCounted = counts.length === partitions.length
-  return { name, partitions: partitions.length, records, isCounted }
+  const isExact = counts.length === partitions.length
+  return { name, partitions: partitions.length, records, isExact }
 }
 
 function lineOf(plan: Deletion): string {
-  return `${plan.name} · ${counted(plan.partitions, 'partition')} · ${recordsOf(plan)}`
+  return `${plan.name} · ${pluralize(plan.partitions, 'partition')} · ${recordsOf(plan)}`
 }
 
-function sentenceOf(plan: Deletion): string {
+function describePlan(plan: Deletion): string {
   const { name, partitions } = plan
-  return `delete topic ${name}, which has ${counted(partitions, 'partition')} and ${recordsOf(plan)}`
+  return `delete topic ${name}, which has ${pluralize(partitions, 'partition')} and ${recordsOf(plan)}`
 }
 
-function recordsOf({ records, isCounted }: Deletion): string {
-  return `${isCounted ? '' : 'at least '}${counted(records, 'record')}`
+function recordsOf({ records, isExact }: Deletion): string {
+  return `${isExact ? '' : 'at least '}${pluralize(records, 'record')}`
 }
 
-/** Where records would be lost, the name has to be typed: y is answered out of habit. */
-function questionFor({ name, records, isCounted }: Deletion): Question {
-  if (records === 0n && isCounted) return { answer: 'y', ask: 'Delete it? (y/n)' }
-  return { answer: name, ask: 'Type the name of the topic to delete it:' }
+/** Deleting records requires typing the topic name, because users type `y` out of habit. */
+function confirmationPrompt({ name, records, isExact }: Deletion): Confirmation {
+  if (records === 0n && isExact) return { expectedInput: 'y', prompt: 'Delete it? (y/n)' }
+  return { expectedInput: name, prompt: 'Type the name of the topic to delete it:' }
 }

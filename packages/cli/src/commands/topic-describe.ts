@@ -1,32 +1,32 @@
 import {
   type Client,
+  formatPartition,
   type PartitionView,
-  partitionText,
-  type TopicSetting,
+  type TopicConfigEntry,
   type TopicView,
 } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type PartitionState, statesOf } from '../cluster/partition-state.ts'
-import { type ConnectionOptions, topicNamed, withClient } from '../connection.ts'
+import { type ConnectionOptions, requireTopic, withClient } from '../connection.ts'
 import { type Format, jsonItem, parts, printRows, table, type View } from '../output/output.ts'
-import { counted, styled } from '../output/style.ts'
+import { pluralize, styled } from '../output/style.ts'
 
 type Partition = PartitionView & {
   readonly states: readonly PartitionState[]
-  /** Undefined while there is no leader to ask. */
+  /** Undefined while the partition has no leader. */
   readonly start: bigint | undefined
   readonly end: bigint | undefined
 }
 
-interface Described {
+interface TopicDescription {
   readonly name: string
   readonly topicId: string
-  readonly settings: readonly TopicSetting[]
+  readonly settings: readonly TopicConfigEntry[]
   readonly partitions: readonly Partition[]
   readonly topic: TopicView
 }
 
-const settingView: View<TopicSetting> = {
+const settingView: View<TopicConfigEntry> = {
   kind: 'Setting',
   name: ({ name }) => name,
   fields: [
@@ -38,7 +38,7 @@ const settingView: View<TopicSetting> = {
 
 const partitionView: View<Partition> = {
   kind: 'Partition',
-  name: partitionText,
+  name: formatPartition,
   fields: [
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
     { name: 'leader', type: 'int32', value: ({ leader }) => nodeIdOrNull(leader) },
@@ -53,7 +53,7 @@ const partitionView: View<Partition> = {
   ],
 }
 
-export const view: View<Described> = {
+export const view: View<TopicDescription> = {
   kind: 'TopicDescription',
   name: ({ name }) => name,
   parts: parts('partitions', partitionView, ({ partitions }) => partitions),
@@ -71,32 +71,32 @@ export const view: View<Described> = {
 
 export function run(name: string, options: ConnectionOptions): Promise<void> {
   const { format } = options
-  const activity = `describe topic ${name}`
-  return withClient(options, activity, async (client) => {
-    const described = await describe(client, await topicNamed(client, name, activity))
-    await printRows(view, [described], { format, text: () => textOf(described, format) })
+  const operation = `describe topic ${name}`
+  return withClient(options, operation, async (client) => {
+    const description = await describe(client, await requireTopic(client, name, operation))
+    await printRows(view, [description], { format, text: () => formatText(description, format) })
   })
 }
 
-async function describe({ admin }: Client, topic: TopicView): Promise<Described> {
-  const settings = await admin.describeSettings(topic.name)
+async function describe({ admin }: Client, topic: TopicView): Promise<TopicDescription> {
+  const settings = await admin.describeTopicConfigs(topic.name)
   const offsets = await admin.offsets(topic)
   const listed = await admin.partitions.list([topic.name])
   const partitions = listed.map((partition) => {
     const { start, end } = offsets.get(partition.partition) ?? {}
     return { ...partition, states: statesOf(partition), start, end }
   })
-  const changed = settings.filter(({ source }) => source !== 'default')
-  return { ...topic, topic, partitions, settings: changed }
+  const overrides = settings.filter(({ source }) => source !== 'default')
+  return { ...topic, topic, partitions, settings: overrides }
 }
 
-function textOf(described: Described, format: Format): string {
-  const { name, topicId, partitions, settings } = described
-  const replicas = counted(partitions[0]?.replicas.length ?? 0, 'replica')
-  const size = `${counted(partitions.length, 'partition')} · ${replicas}`
+function formatText(description: TopicDescription, format: Format): string {
+  const { name, topicId, partitions, settings } = description
+  const replicas = pluralize(partitions[0]?.replicas.length ?? 0, 'replica')
+  const size = `${pluralize(partitions.length, 'partition')} · ${replicas}`
   const head = `${styled('bold', name)} · ${size} · id ${topicId}\n`
-  const changed = settings.length === 0 ? [] : [table(settingView, settings, format)]
-  return [head, ...changed, table(partitionView, partitions, format)].join('\n')
+  const overrides = settings.length === 0 ? [] : [table(settingView, settings, format)]
+  return [head, ...overrides, table(partitionView, partitions, format)].join('\n')
 }
 
 function recordsOf({ start, end }: Partition): bigint | undefined {

@@ -2,7 +2,7 @@ import type { TopicView } from '@naru/client'
 import { isInternalTopic } from '@naru/model'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
-import { note } from '../output/style.ts'
+import { printHint } from '../output/style.ts'
 
 export const view: View<TopicView> = {
   kind: 'TopicList',
@@ -38,9 +38,9 @@ export interface ListOptions extends ConnectionOptions {
 
 export function run(options: ListOptions): Promise<void> {
   return withClient(options, 'list topics', async ({ admin }) => {
-    const found = await admin.listTopics()
-    const topics = found.filter(({ name }) => options.internal || !isInternalTopic(name))
+    const allTopics = await admin.listTopics()
+    const topics = allTopics.filter(({ name }) => options.internal || !isInternalTopic(name))
     await printRows(view, topics, options)
-    if (topics.length === 0) note('There are no topics yet: naru topic create NAME')
+    if (topics.length === 0) printHint('No topics found; create one with naru topic create NAME')
   })
 }

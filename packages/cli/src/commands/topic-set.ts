@@ -1,8 +1,8 @@
-import type { TopicSetting } from '@naru/client'
-import { type ChangeOptions, topicNamed, withClient } from '../connection.ts'
-import { usage } from '../failure.ts'
+import type { TopicConfigEntry } from '@naru/client'
+import { type ChangeOptions, requireTopic, withClient } from '../connection.ts'
+import { usageError } from '../failure.ts'
 import { printRows, type View } from '../output/output.ts'
-import { done } from '../output/style.ts'
+import { successLine } from '../output/style.ts'
 import { suggestion } from '../suggestion.ts'
 
 interface Change {
@@ -26,43 +26,47 @@ export const view: View<Change> = {
 
 export function run(
   name: string,
-  wanted: Readonly<Record<string, string>>,
+  requested: Readonly<Record<string, string>>,
   options: ChangeOptions,
 ): Promise<void> {
-  const { format, dryRun: isDry = false } = options
-  const activity = `configure topic ${name}`
-  return withClient(options, activity, async (client) => {
-    await topicNamed(client, name, activity)
-    const changes = changesOf(name, wanted, await client.admin.describeSettings(name))
+  const { format, dryRun: isDryRun = false } = options
+  const operation = `configure topic ${name}`
+  return withClient(options, operation, async (client) => {
+    await requireTopic(client, name, operation)
+    const changes = changesOf(name, requested, await client.admin.describeTopicConfigs(name))
     const settings = Object.fromEntries(changes.map(({ setting, after }) => [setting, after]))
-    await client.admin.alterSettings(name, settings, { validateOnly: isDry })
-    const document = { applied: !isDry }
-    await printRows(view, changes, { format, document, text: () => textOf(name, changes, isDry) })
+    await client.admin.alterTopicConfigs(name, settings, { validateOnly: isDryRun })
+    const document = { applied: !isDryRun }
+    await printRows(view, changes, {
+      format,
+      document,
+      text: () => formatText(name, changes, isDryRun),
+    })
   })
 }
 
-/** An empty value stands for the default. */
+/** An empty value resets the config to its default. */
 function changesOf(
   topic: string,
-  wanted: Readonly<Record<string, string>>,
-  settings: readonly TopicSetting[],
+  requested: Readonly<Record<string, string>>,
+  settings: readonly TopicConfigEntry[],
 ): Change[] {
   const current = new Map(settings.map((setting) => [setting.name, setting.value]))
-  return Object.entries(wanted).map(([setting, value]) => {
+  return Object.entries(requested).map(([setting, value]) => {
     const before = current.get(setting)
     if (before === undefined) {
       const known = [...current.keys()]
-      const hint = suggestion(setting, known, `Settings are ${known.join(', ')}`)
-      throw usage(`Cannot configure topic ${topic}: there is no setting ${setting}`, hint)
+      const hint = suggestion(setting, known, `Valid configs: ${known.join(', ')}`)
+      throw usageError(`Cannot configure topic ${topic}: unknown config ${setting}`, hint)
     }
     return { topic, setting, before, after: value === '' ? undefined : value }
   })
 }
 
-function textOf(topic: string, changes: readonly Change[], isDry: boolean): string {
+function formatText(topic: string, changes: readonly Change[], isDryRun: boolean): string {
   const rows = changes.map(({ setting, before, after }) => {
     return `  ${setting}  ${before ?? '-'} → ${after ?? 'the default'}\n`
   })
-  const head = isDry ? `would configure ${topic}\n` : done(`configured ${topic}`)
+  const head = isDryRun ? `would configure ${topic}\n` : successLine(`configured ${topic}`)
   return [head, ...rows].join('')
 }

@@ -1,7 +1,7 @@
-/** Finds the process that listens on a port, and how it was started, in /proc. */
+/** Uses /proc to find the process that listens on a port, and its command line. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 
-export interface FoundProcess {
+export interface ProcessInfo {
   readonly pid: number
   readonly parent: number
   /** The program and its arguments. */
@@ -12,57 +12,59 @@ export interface FoundProcess {
 
 const listening = '0A'
 
-/** Undefined when no process listens, or this user may not see it. */
-export function listenerOn(port: number): FoundProcess | undefined {
+/** Returns undefined if no process visible to this user listens on the port. */
+export function findListener(port: number): ProcessInfo | undefined {
   const sockets = new Set(listeningSockets(port).map((inode) => `socket:[${inode}]`))
-  const pids = entriesOf('/proc').filter((name) => /^\d+$/.test(name))
-  const found = pids.find((pid) =>
-    entriesOf(`/proc/${pid}/fd`).some((file) => sockets.has(linkOf(`/proc/${pid}/fd/${file}`))),
+  const pids = listDirectory('/proc').filter((name) => /^\d+$/.test(name))
+  const owner = pids.find((pid) =>
+    listDirectory(`/proc/${pid}/fd`).some((file) =>
+      sockets.has(readLink(`/proc/${pid}/fd/${file}`)),
+    ),
   )
-  return found === undefined ? undefined : processOf(Number(found))
+  return owner === undefined ? undefined : readProcessInfo(Number(owner))
 }
 
-/** Undefined when it has ended. */
-export function processOf(pid: number): FoundProcess | undefined {
-  const status = textOf(`/proc/${pid}/status`)
+/** Returns undefined if the process has exited. */
+export function readProcessInfo(pid: number): ProcessInfo | undefined {
+  const status = readText(`/proc/${pid}/status`)
   if (status === '' || /^State:\s+Z/m.test(status)) return undefined
-  const environment = partsOf(`/proc/${pid}/environ`).map((entry): [string, string] => {
-    const at = entry.indexOf('=')
-    return [entry.slice(0, at), entry.slice(at + 1)]
+  const environment = readNulSeparated(`/proc/${pid}/environ`).map((entry): [string, string] => {
+    const separator = entry.indexOf('=')
+    return [entry.slice(0, separator), entry.slice(separator + 1)]
   })
   return {
     pid,
     parent: Number(/^PPid:\s+(\d+)/m.exec(status)?.[1]),
-    command: partsOf(`/proc/${pid}/cmdline`),
-    directory: linkOf(`/proc/${pid}/cwd`),
+    command: readNulSeparated(`/proc/${pid}/cmdline`),
+    directory: readLink(`/proc/${pid}/cwd`),
     environment: Object.fromEntries(environment),
   }
 }
 
-/** Inodes of the sockets that listen on a port, on whatever address. */
+/** Inodes of the sockets that listen on a port, on any address. */
 function listeningSockets(port: number): string[] {
   const suffix = `:${port.toString(16).toUpperCase().padStart(4, '0')}`
-  const lines = ['tcp', 'tcp6'].flatMap((name) => textOf(`/proc/net/${name}`).split('\n'))
+  const lines = ['tcp', 'tcp6'].flatMap((name) => readText(`/proc/net/${name}`).split('\n'))
   return lines
     .map((line) => line.trim().split(/\s+/))
     .filter(([, local, , state]) => local?.endsWith(suffix) === true && state === listening)
     .map((columns) => columns[9] as string)
 }
 
-function partsOf(path: string): string[] {
-  return textOf(path).split('\0').filter(Boolean)
+function readNulSeparated(path: string): string[] {
+  return readText(path).split('\0').filter(Boolean)
 }
 
-/** Processes end meanwhile, and some belong to other users. */
-function readable<T>(read: () => T, otherwise: T): T {
+/** Reads of /proc fail if the process has exited or belongs to another user. */
+function readOrDefault<T>(read: () => T, fallback: T): T {
   try {
     return read()
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === undefined) throw error
-    return otherwise
+    return fallback
   }
 }
 
-const textOf = (path: string) => readable(() => readFileSync(path, 'utf8'), '')
-const linkOf = (path: string) => readable(() => readlinkSync(path), '')
-const entriesOf = (path: string) => readable(() => readdirSync(path), [])
+const readText = (path: string) => readOrDefault(() => readFileSync(path, 'utf8'), '')
+const readLink = (path: string) => readOrDefault(() => readlinkSync(path), '')
+const listDirectory = (path: string) => readOrDefault(() => readdirSync(path), [])

@@ -1,44 +1,48 @@
-/** One step of `naru demo rolling-restart`: a broker stops in order and starts again under load. */
-import { longestSilence, wholeAgain } from './failover-times.ts'
-import { replicas, type Stage } from './stage.ts'
+/** One step of `naru demo rolling-restart`: a controlled shutdown and restart under load. */
 
-/** Times are milliseconds since it was asked to stop. */
+import { type DemoContext, replicas } from './demo-context.ts'
+import { longestStall, recoveryTime } from './failover-times.ts'
+
+/** Times are milliseconds since the shutdown request. */
 export interface BrokerRestart {
   readonly broker: number
-  /** Its process has ended. */
+  /** Time until the process exited. */
   readonly stoppedMs: number
-  /** It serves again, and all replicas are in sync. */
-  readonly wholeMs: number
+  /** Time until the broker was unfenced and the ISR was full. */
+  readonly recoveredMs: number
   /** The longest time without an acknowledgement. */
-  readonly silentMs: number
+  readonly stallMs: number
 }
 
-const returnMsMax = 60_000
-/** Acknowledgements before and after: the load is steady when a broker is asked to stop. */
-const steadyCount = 20
+const recoveryTimeoutMs = 60_000
+/** Acknowledgements to wait for, so that the load is steady before the shutdown. */
+const warmUpAcks = 20
 
-/** The leader of the quorum comes last, so that its leadership moves only once. */
-export async function restartOrder({ client }: Stage): Promise<number[]> {
+/** Restarts the quorum leader last, so that leadership is transferred only once. */
+export async function restartOrder({ client }: DemoContext): Promise<number[]> {
   const { brokers } = await client.admin.cluster.describe()
   const { leader } = await client.admin.cluster.quorum()
   const others = brokers.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== leader)
   return [...others, leader]
 }
 
-export async function restartBroker(stage: Stage, broker: number): Promise<BrokerRestart> {
-  const { load, events, topic, cluster } = stage
-  await load.more(steadyCount)
-  const before = { answers: load.acknowledged.length - 1, events: events.count }
+export async function restartBroker(context: DemoContext, broker: number): Promise<BrokerRestart> {
+  const { load, events, topic, cluster } = context
+  await load.waitForAcks(warmUpAcks)
+  const before = { acks: load.acknowledged.length - 1, events: events.count }
   const atMs = Date.now()
   await cluster.control.stop(broker)
   const stoppedMs = Date.now() - atMs
   await cluster.control.restart(broker)
-  const whole = { nodeIds: [broker], topic, replicas }
-  const wholeMs = await events.until(() => wholeAgain(events.since(before.events), whole), {
-    what: `The return of broker ${broker} with all replicas in sync`,
-    withinMs: returnMsMax,
-  })
-  await load.more(1)
-  const { lengthMs: silentMs } = longestSilence(load.since(before.answers))
-  return { broker, stoppedMs, wholeMs: wholeMs - atMs, silentMs }
+  const expected = { nodeIds: [broker], topic, replicas }
+  const recoveredMs = await events.until(
+    () => recoveryTime(events.since(before.events), expected),
+    {
+      description: `broker ${broker} to rejoin the ISR`,
+      timeoutMs: recoveryTimeoutMs,
+    },
+  )
+  await load.waitForAcks(1)
+  const { durationMs: stallMs } = longestStall(load.since(before.acks))
+  return { broker, stoppedMs, recoveredMs: recoveredMs - atMs, stallMs }
 }

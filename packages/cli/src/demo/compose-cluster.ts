@@ -1,17 +1,17 @@
-/** The containers of the docker-compose file that `docker compose` finds from this folder. */
+/** Controls the containers of the Docker Compose project in the working directory. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { connect } from '@naru/client'
 import type { BrokerControl } from '../dev/broker-control.ts'
 import { Failure } from '../failure.ts'
-import { counted } from '../output/style.ts'
-import { fromHere } from '../working-directory.ts'
-import { BorrowedBrokers } from './borrowed-brokers.ts'
+import { pluralize } from '../output/style.ts'
+import { resolveUserPath } from '../working-directory.ts'
 import type { DemoCluster } from './demo-cluster.ts'
+import { RestoringBrokerControl } from './restoring-broker-control.ts'
 
 const execute = promisify(execFile)
 
-/** As `docker compose ps` tells it. */
+/** One entry of `docker compose ps --format json`. */
 interface Container {
   readonly ID: string
   readonly Service: string
@@ -23,15 +23,17 @@ export async function findComposeCluster(bootstrap: string): Promise<DemoCluster
     .split('\n')
     .filter((line) => line !== '')
     .map((line): Container => JSON.parse(line))
-  if (containers.length === 0) throw elsewhere('runs')
+  if (containers.length === 0) throw containerNotFound('is running')
   await using client = await connect(bootstrap, { clientId: 'naru-demo' })
   const { brokers } = await client.admin.cluster.describe()
-  const found = brokers.map(({ nodeId, port }) => [nodeId, publisher(containers, port)] as const)
-  const control = new BorrowedBrokers(new ComposeControl(new Map(found)))
+  const result = brokers.map(
+    ({ nodeId, port }) => [nodeId, containerForPort(containers, port)] as const,
+  )
+  const control = new RestoringBrokerControl(new ComposeControl(new Map(result)))
   return {
     bootstrap: brokers.map(({ host, port }) => `${host}:${port}`).join(','),
     control,
-    description: `${counted(brokers.length, 'broker')} in containers`,
+    description: `${pluralize(brokers.length, 'broker')} in containers`,
     [Symbol.asyncDispose]: () => control[Symbol.asyncDispose](),
   }
 }
@@ -43,7 +45,7 @@ class ComposeControl implements BrokerControl {
     this.#containers = containers
   }
 
-  /** The command returns late, so the time of death is the one that Docker has noted. */
+  /** `docker compose kill` returns late, so the exit time is read from the container state. */
   async kill(nodeId: number): Promise<number> {
     const { ID: id } = this.#containers.get(nodeId) as Container
     await this.#compose('kill', nodeId)
@@ -64,26 +66,27 @@ class ComposeControl implements BrokerControl {
 }
 
 /** The container that publishes a broker's port on this machine. */
-function publisher(containers: readonly Container[], port: number): Container {
-  const found = containers.find(({ Publishers: ports }) =>
+function containerForPort(containers: readonly Container[], port: number): Container {
+  const result = containers.find(({ Publishers: ports }) =>
     ports.some(({ PublishedPort }) => PublishedPort === port),
   )
-  if (found !== undefined) return found
-  throw elsewhere(`is the broker at port ${port}`)
+  if (result !== undefined) return result
+  throw containerNotFound(`publishes broker port ${port}`)
 }
 
-function elsewhere(what: string): Failure {
-  const message = `No container of the compose project in ${fromHere('.')} ${what}`
-  return new Failure('BROKERS_ELSEWHERE', message, { hint: 'docker compose up --wait starts them' })
+function containerNotFound(condition: string): Failure {
+  const message = `No container of the compose project in ${resolveUserPath('.')} ${condition}`
+  return new Failure('BROKERS_NOT_LOCAL', message, { hint: 'docker compose up --wait starts them' })
 }
 
 async function docker(...args: readonly string[]): Promise<string> {
   try {
-    return (await execute('docker', args, { cwd: fromHere('.') })).stdout.trim()
+    return (await execute('docker', args, { cwd: resolveUserPath('.') })).stdout.trim()
   } catch (error) {
     const { stderr = '', message } = error as Error & { stderr?: string }
-    const why = stderr.trim() === '' ? message : stderr.trim()
-    const hint = 'It needs Docker with compose, in the folder of docker-compose.yml'
-    throw new Failure('BROKERS_ELSEWHERE', `docker ${args.join(' ')} failed: ${why}`, { hint })
+    const reason = stderr.trim() === '' ? message : stderr.trim()
+    const hint =
+      '--compose requires Docker Compose and a docker-compose.yml in the working directory'
+    throw new Failure('BROKERS_NOT_LOCAL', `docker ${args.join(' ')} failed: ${reason}`, { hint })
   }
 }

@@ -1,30 +1,33 @@
 import { Failure } from '../failure.ts'
 
-/** Waits for conditions on something that changes. They are checked after each change. */
+/** A condition variable: waiters re-evaluate their predicate on each `notifyAll()`. */
 export class Conditions {
-  readonly #looks = new Set<() => void>()
+  readonly #waiters = new Set<() => void>()
 
-  changed(): void {
-    for (const look of [...this.#looks]) look()
+  notifyAll(): void {
+    for (const check of [...this.#waiters]) check()
   }
 
-  /** Resolves with the first defined result of `find`. Rejects after `withinMs`, naming `what`. */
-  until<T>(find: () => T | undefined, limit: { what: string; withinMs: number }): Promise<T> {
+  /** Resolves with the first defined result of `find`. Rejects after `timeoutMs`. */
+  until<T>(
+    find: () => T | undefined,
+    options: { description: string; timeoutMs: number },
+  ): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
-    const look = () => {
-      const found = find()
-      if (found !== undefined) resolve(found)
+    const check = () => {
+      const result = find()
+      if (result !== undefined) resolve(result)
     }
     const timer = setTimeout(() => {
-      const message = `${limit.what} did not come within ${limit.withinMs / 1000} s`
+      const message = `Timed out after ${options.timeoutMs / 1000} s waiting for ${options.description}`
       reject(new Failure('NO_RECOVERY', message))
-    }, limit.withinMs)
+    }, options.timeoutMs)
     timer.unref()
-    this.#looks.add(look)
-    look()
+    this.#waiters.add(check)
+    check()
     return promise.finally(() => {
       clearTimeout(timer)
-      this.#looks.delete(look)
+      this.#waiters.delete(check)
     })
   }
 }

@@ -1,9 +1,9 @@
-/** The cluster that a demonstration breaks. */
+/** The cluster into which a demo injects faults. */
 import type { BrokerControl } from '../dev/broker-control.ts'
 
 export interface DemoCluster extends AsyncDisposable {
   readonly bootstrap: string
   readonly control: BrokerControl
-  /** What it is, for people. */
+  /** Human-readable summary. */
   readonly description: string
 }

@@ -1,8 +1,8 @@
-/** The end of each demonstration: what became of its records, as a sentence and as fields. */
+/** Reports the record audit at the end of a demo. */
 import { Failure, messageOf } from '../failure.ts'
 import { type Field, type Format, printRows, table, type View } from '../output/output.ts'
-import { counted, done } from '../output/style.ts'
-import type { RecordsReport } from './stage.ts'
+import { pluralize, successLine } from '../output/style.ts'
+import type { RecordsReport } from './demo-context.ts'
 
 export interface DemoReport {
   readonly records: RecordsReport
@@ -11,63 +11,66 @@ export interface DemoReport {
 export const recordFields: readonly Field<DemoReport>[] = [
   { name: 'acknowledged', type: 'int32', value: ({ records }) => records.acknowledged },
   { name: 'lost', type: 'int32[]', value: ({ records }) => records.lost },
-  { name: 'doubled', type: 'int32[]', value: ({ records }) => records.doubled },
+  { name: 'duplicated', type: 'int32[]', value: ({ records }) => records.duplicated },
   { name: 'outOfOrder', type: 'int32[]', value: ({ records }) => records.outOfOrder },
   { name: 'failed', type: 'int32', value: ({ records }) => records.errors.length },
 ]
 
-const namedMax = 5
+const maxListed = 5
 
-/** One line of a table that grows, with the head before the first line. */
+/** Formats one row of a streamed table, with the header before the first row. */
 export function tableLine<Row>(view: View<Row>, row: Row, isFirst: boolean): string {
   const [head, line] = table(view, [row], 'table').split('\n')
   return isFirst ? `${head}\n${line}\n` : `${line}\n`
 }
 
-/** For people. */
-export function verdict(records: RecordsReport): string {
-  const { acknowledged, lost, doubled, outOfOrder, errors } = records
-  const found = [
-    `${counted(acknowledged, 'record')} acknowledged`,
+/** Human-readable audit summary. */
+export function formatAudit(records: RecordsReport): string {
+  const { acknowledged, lost, duplicated, outOfOrder, errors } = records
+  const items = [
+    `${pluralize(acknowledged, 'record')} acknowledged`,
     `${lost.length} lost`,
-    `${doubled.length} doubled`,
+    `${duplicated.length} duplicated`,
     `${outOfOrder.length} out of order`,
-    counted(errors.length, 'error'),
+    pluralize(errors.length, 'error'),
   ]
-  const isKept = brokenPromise(records) === undefined
-  return `${found.join(' · ')}\n${isKept ? done('nothing that was acknowledged is missing') : ''}`
+  const hasPassed = findViolation(records) === undefined
+  return `${items.join(' · ')}\n${hasPassed ? successLine('no acknowledged records were lost') : ''}`
 }
 
-/** Prints the report if the format is for programs. Throws when a promise was broken. */
-export async function conclude<Report extends DemoReport>(
+/** Prints the report in machine-readable formats. Throws if a delivery guarantee was violated. */
+export async function finishReport<Report extends DemoReport>(
   format: Format,
   report: Report,
   view: View<Report>,
 ): Promise<void> {
-  const broken = brokenPromise(report.records)
-  const document = { errors: broken === undefined ? [] : [broken] }
+  const violation = findViolation(report.records)
+  const document = { errors: violation === undefined ? [] : [violation] }
   if (format !== 'table') await printRows(view, [report], { format, document })
-  if (broken === undefined) return
-  broken.isInDocument = true
-  throw broken
+  if (violation === undefined) return
+  violation.isInDocument = true
+  throw violation
 }
 
-/** Undefined when every acknowledged record is there once, in order, and no client was given an error. */
-function brokenPromise(records: RecordsReport): Failure | undefined {
-  const { lost, doubled, outOfOrder, errors } = records
+/**
+ * Returns undefined if every acknowledged record was read exactly once and in order, with no client
+ * errors.
+ */
+function findViolation(records: RecordsReport): Failure | undefined {
+  const { lost, duplicated, outOfOrder, errors } = records
   const problems = [
-    ...textOf('missing', lost),
-    ...textOf('doubled', doubled),
-    ...textOf('out of order', outOfOrder),
-    ...textOf('not taken by the cluster', errors.map(messageOf)),
+    ...describeProblem('missing', lost),
+    ...describeProblem('duplicated', duplicated),
+    ...describeProblem('out of order', outOfOrder),
+    ...describeProblem('affected by client errors', errors.map(messageOf)),
   ]
   if (problems.length === 0) return undefined
-  return new Failure('PROMISE_BROKEN', `Of the numbered records ${problems.join('; ')}`)
+  return new Failure('GUARANTEE_VIOLATED', `Record audit failed: ${problems.join('; ')}`)
 }
 
-function textOf(what: string, found: readonly unknown[]): string[] {
-  if (found.length === 0) return []
-  const named = [...new Set(found)].slice(0, namedMax).join(', ')
-  const verb = found.length === 1 ? 'is' : 'are'
-  return [`${found.length} ${verb} ${what} (${named}${found.length > namedMax ? ', …' : ''})`]
+function describeProblem(label: string, items: readonly unknown[]): string[] {
+  if (items.length === 0) return []
+  const examples = [...new Set(items)].slice(0, maxListed).join(', ')
+  const verb = items.length === 1 ? 'is' : 'are'
+  return [`${items.length} ${verb} ${label} (${examples}${items.length > maxListed ? ', …' : ''})`]
 }

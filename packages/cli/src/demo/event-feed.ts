@@ -1,14 +1,14 @@
 import type { Client, ClusterEvent } from '@naru/client'
 import { Conditions } from './conditions.ts'
 
-/** The events of the cluster from now on, with the times of the controllers that decided them. */
+/** Collects new cluster events. Their timestamps come from the controller's clock. */
 export class EventFeed {
   readonly #events: ClusterEvent[] = []
   readonly #stop = new AbortController()
-  readonly #news = new Conditions()
+  readonly #conditions = new Conditions()
   readonly #reading: Promise<void>
   #fail: (error: unknown) => void = () => {}
-  /** Rejects when the events can be read no more. */
+  /** Rejects if the event stream fails. */
   readonly #failed = new Promise<never>((_, reject) => {
     this.#fail = reject
   })
@@ -23,13 +23,13 @@ export class EventFeed {
     return this.#events.length
   }
 
-  /** All but the first `count`. */
+  /** Returns the events after the first `count`. */
   since(count: number): readonly ClusterEvent[] {
     return this.#events.slice(count)
   }
 
-  until: Conditions['until'] = (find, limit) => {
-    return Promise.race([this.#news.until(find, limit), this.#failed])
+  until: Conditions['until'] = (find, options) => {
+    return Promise.race([this.#conditions.until(find, options), this.#failed])
   }
 
   async stop(): Promise<void> {
@@ -40,7 +40,7 @@ export class EventFeed {
   async #read(events: AsyncIterable<ClusterEvent>): Promise<void> {
     for await (const event of events) {
       this.#events.push(event)
-      this.#news.changed()
+      this.#conditions.notifyAll()
     }
   }
 }

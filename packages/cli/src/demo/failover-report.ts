@@ -1,6 +1,8 @@
-/** The output of `naru demo failover`: the events of a single round, or a line for each of several rounds, and the summary. */
+/**
+ * Output of `naru demo failover`: a timeline for one round or a table for several, and a summary.
+ */
 import { parts, type View } from '../output/output.ts'
-import { counted, styled } from '../output/style.ts'
+import { pluralize, styled } from '../output/style.ts'
 import { quantile } from '../quantile.ts'
 import { type DemoReport, recordFields } from './demo-report.ts'
 import type { FailoverRound } from './failover-round.ts'
@@ -20,12 +22,12 @@ export const roundView: View<FailoverRound> = {
     { name: 'controller', type: 'int32', in: 'json', value: ({ controller }) => controller },
     { name: 'controllerMs', type: 'int32', in: 'json', value: ({ controllerMs }) => controllerMs },
     { name: 'fencedMs', type: 'int32', value: ({ fencedMs }) => fencedMs },
-    { name: 'fencedBecause', type: 'string', in: 'json', value: (round) => round.fencedBecause },
+    { name: 'fenceReason', type: 'string', in: 'json', value: (round) => round.fenceReason },
     { name: 'electedMs', type: 'int32', value: ({ electedMs }) => electedMs },
     { name: 'leader', type: 'int32', value: ({ leader }) => leader },
     { name: 'writtenMs', type: 'int32', value: ({ writtenMs }) => writtenMs },
-    { name: 'silentMs', type: 'int32', value: ({ silentMs }) => silentMs },
-    { name: 'wholeMs', type: 'int32', value: ({ wholeMs }) => wholeMs },
+    { name: 'stallMs', type: 'int32', value: ({ stallMs }) => stallMs },
+    { name: 'recoveredMs', type: 'int32', value: ({ recoveredMs }) => recoveredMs },
   ],
 }
 
@@ -35,45 +37,45 @@ export const failoverView: View<FailoverReport> = {
   parts: parts('rounds', roundView, ({ rounds }) => rounds),
   fields: [
     ...recordFields,
-    { name: 'silentMedianMs', type: 'int32', value: ({ rounds }) => silences(rounds).median },
-    { name: 'silentMaxMs', type: 'int32', value: ({ rounds }) => silences(rounds).max },
+    { name: 'medianStallMs', type: 'int32', value: ({ rounds }) => stalls(rounds).median },
+    { name: 'maxStallMs', type: 'int32', value: ({ rounds }) => stalls(rounds).max },
   ],
 }
 
-/** Of the times without an acknowledgement. */
-function silences(rounds: readonly FailoverRound[]): { median: number; max: number } {
-  const lengths = rounds.map(({ silentMs }) => silentMs)
-  return { median: quantile(lengths, 0.5) ?? 0, max: quantile(lengths, 1) ?? 0 }
+/** Median and maximum write stall in milliseconds. */
+function stalls(rounds: readonly FailoverRound[]): { median: number; max: number } {
+  const durations = rounds.map(({ stallMs }) => stallMs)
+  return { median: quantile(durations, 0.5) ?? 0, max: quantile(durations, 1) ?? 0 }
 }
 
 const roles = {
-  leader: 'it led the partition',
-  controller: 'it led the quorum',
-  both: 'it led the partition and the quorum',
-  all: 'nobody is left',
+  leader: 'partition leader',
+  controller: 'active controller',
+  both: 'partition leader and active controller',
+  all: 'full outage',
 } as const
 
-export function deathLine(killed: readonly number[], target: FailoverTarget): string {
+export function killLine(killed: readonly number[], target: FailoverTarget): string {
   const text = `✗ ${brokersText(killed)} killed`
   return stepLine({ ms: 0, text, detail: `SIGKILL; ${roles[target]}` })
 }
 
-/** What followed, in the order in which it happened. */
-export function storyLines(round: FailoverRound): string {
-  const { killed, controllerMs, fencedMs, electedMs, leader, writtenMs, wholeMs } = round
+/** Formats the recovery steps in chronological order. */
+export function timelineLines(round: FailoverRound): string {
+  const { killed, controllerMs, fencedMs, electedMs, leader, writtenMs, recoveredMs } = round
   const steps = [
     {
       ms: controllerMs,
       text: `● broker ${round.controller} is controller`,
       detail: 'elected by the quorum',
     },
-    { ms: fencedMs, text: `! broker ${killed[0]} fenced`, detail: round.fencedBecause },
-    { ms: electedMs, text: `● broker ${leader} leads`, detail: 'elected among those in sync' },
-    { ms: writtenMs, text: '✓ writes go on', detail: `acknowledged by broker ${leader}` },
+    { ms: fencedMs, text: `! broker ${killed[0]} fenced`, detail: round.fenceReason },
+    { ms: electedMs, text: `● broker ${leader} is leader`, detail: 'elected from the ISR' },
+    { ms: writtenMs, text: '✓ writes resumed', detail: `acknowledged by broker ${leader}` },
     {
-      ms: wholeMs,
+      ms: recoveredMs,
       text: `○ ${brokersText(killed)} in sync`,
-      detail: 'started again, and caught up',
+      detail: 'restarted and caught up',
     },
   ]
   return steps
@@ -84,7 +86,7 @@ export function storyLines(round: FailoverRound): string {
 }
 
 interface Step {
-  /** After the kill. */
+  /** Milliseconds since the kill. */
   readonly ms: number
   readonly text: string
   readonly detail: string
@@ -95,15 +97,14 @@ function stepLine({ ms, text, detail }: Step): string {
   return `${time}  ${text.padEnd(24)}  ${styled('dim', detail)}\n`
 }
 
-/** One is killed, or all. */
+/** A round kills either one broker or all of them. */
 function brokersText(nodeIds: readonly number[]): string {
   return nodeIds.length === 1 ? `broker ${nodeIds[0]}` : 'all brokers'
 }
 
-/** How long nobody was answered. */
-export function silenceLine(rounds: readonly FailoverRound[]): string {
-  const { median, max } = silences(rounds)
-  if (rounds.length === 1) return `\n${median} ms without an acknowledgement\n`
-  const count = counted(rounds.length, 'round')
-  return `\n${median} ms without an acknowledgement in the median of ${count}, ${max} at most\n`
+export function stallSummary(rounds: readonly FailoverRound[]): string {
+  const { median, max } = stalls(rounds)
+  if (rounds.length === 1) return `\nwrite stall: ${median} ms\n`
+  const count = pluralize(rounds.length, 'round')
+  return `\nwrite stall over ${count}: median ${median} ms, max ${max} ms\n`
 }

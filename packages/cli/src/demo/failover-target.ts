@@ -1,3 +1,5 @@
-/** Which broker is killed: the leader of the partition, the leader of the quorum, a broker that is `both`, or `all` at once. */
+/**
+ * The broker to kill: the partition leader, the active controller, one that is `both`, or `all`.
+ */
 export const failoverTargets = ['leader', 'controller', 'both', 'all'] as const
 export type FailoverTarget = (typeof failoverTargets)[number]

@@ -1,65 +1,67 @@
-/** How long each part of a failover took, from the events of the cluster and the acknowledgements of a producer. */
+/**
+ * Derives the duration of each failover phase from cluster events and producer acknowledgements.
+ */
 import type { ClusterEvent } from '@naru/client'
-import type { Acknowledged } from './numbered-load.ts'
+import type { Acknowledgement } from './numbered-load.ts'
 
-export interface Silence {
-  /** When the first answer came that ended it. */
+export interface Stall {
+  /** Time of the acknowledgement that ended the stall. */
   readonly endMs: number
-  readonly lengthMs: number
+  readonly durationMs: number
 }
 
 /**
- * The longest time without an acknowledgement around a death at `atMs`. Undefined until a record is acknowledged that was sent after it:
- * only a living broker can have done that.
+ * Returns the longest write stall around a kill at `atMs`. Undefined until a record sent after the
+ * kill is acknowledged, which proves that a live broker accepted it.
  */
-export function silenceAfter(
+export function stallAfter(
   atMs: number,
-  acknowledged: readonly Acknowledged[],
-): Silence | undefined {
+  acknowledged: readonly Acknowledgement[],
+): Stall | undefined {
   const last = acknowledged.findIndex(({ sentMs }) => sentMs > atMs)
   if (last < 0) return undefined
-  const before = acknowledged.findLastIndex((each, index) => index < last && each.atMs <= atMs)
-  return longestSilence(acknowledged.slice(Math.max(0, before), last + 1))
+  const before = acknowledged.findLastIndex((ack, index) => index < last && ack.atMs <= atMs)
+  return longestStall(acknowledged.slice(Math.max(0, before), last + 1))
 }
 
-/** Between two answers that follow each other. */
-export function longestSilence(acknowledged: readonly Acknowledged[]): Silence {
-  let silence: Silence = { endMs: 0, lengthMs: 0 }
+/** Returns the longest gap between consecutive acknowledgements. */
+export function longestStall(acknowledged: readonly Acknowledgement[]): Stall {
+  let stall: Stall = { endMs: 0, durationMs: 0 }
   for (const [index, { atMs: endMs }] of acknowledged.entries()) {
-    const lengthMs = endMs - (acknowledged[index - 1]?.atMs ?? endMs)
-    if (lengthMs > silence.lengthMs || index === 0) silence = { endMs, lengthMs }
+    const durationMs = endMs - (acknowledged[index - 1]?.atMs ?? endMs)
+    if (durationMs > stall.durationMs || index === 0) stall = { endMs, durationMs }
   }
-  return silence
+  return stall
 }
 
-/** The lengths of all times without an acknowledgement that were longer than `longerThanMs`. The last may still go on at `endMs`. */
-export function silencesUntil(
+/** Returns the durations of stalls above `thresholdMs`. The last may be ongoing at `endMs`. */
+export function stallsUntil(
   endMs: number,
-  acknowledged: readonly Acknowledged[],
-  longerThanMs: number,
+  acknowledged: readonly Acknowledgement[],
+  thresholdMs: number,
 ): number[] {
   const times = [...acknowledged.map(({ atMs }) => atMs), endMs]
   return times
     .slice(1)
     .map((atMs, index) => atMs - (times[index] as number))
-    .filter((lengthMs) => lengthMs > longerThanMs)
+    .filter((durationMs) => durationMs > thresholdMs)
 }
 
 type EventOf<T extends ClusterEvent['type']> = ClusterEvent & { readonly type: T }
 
-/** The first event of a type that `isMeant` accepts. */
-export function firstOf<T extends ClusterEvent['type']>(
+/** Returns the first event of the given type that matches `predicate`. */
+export function findEvent<T extends ClusterEvent['type']>(
   type: T,
   events: readonly ClusterEvent[],
-  isMeant: (event: EventOf<T>) => boolean = () => true,
+  predicate: (event: EventOf<T>) => boolean = () => true,
 ): EventOf<T> | undefined {
   return events.find(
-    (event): event is EventOf<T> => event.type === type && isMeant(event as EventOf<T>),
+    (event): event is EventOf<T> => event.type === type && predicate(event as EventOf<T>),
   )
 }
 
-/** When all brokers served again and the topic's partition had all replicas in sync. */
-export function wholeAgain(
+/** Returns the time at which all brokers were unfenced and the partition's ISR was full. */
+export function recoveryTime(
   events: readonly ClusterEvent[],
   { nodeIds, topic, replicas }: { nodeIds: readonly number[]; topic: string; replicas: number },
 ): number | undefined {
@@ -74,40 +76,41 @@ export function wholeAgain(
   return undefined
 }
 
-interface Death {
+interface KillContext {
   readonly atMs: number
   readonly killed: readonly number[]
   readonly topic: string
-  /** Of the topic's partition and of the quorum, when they died. */
+  /** The partition leader and the quorum leader at the time of the kill. */
   readonly leader: number
   readonly controller: number
 }
 
-/** The decisions of the quorum: which brokers were fenced, and which lead where a leader died. */
-export function decisions(events: readonly ClusterEvent[], death: Death) {
-  const { atMs, killed, leader, controller, topic } = death
-  const fenced = firstOf('brokerFenced', events, ({ nodeId }) => nodeId === killed[0])
+/** Extracts the fencing and leader elections that followed a kill. */
+export function failoverTimeline(events: readonly ClusterEvent[], kill: KillContext) {
+  const { atMs, killed, leader, controller, topic } = kill
+  const fenced = findEvent('brokerFenced', events, ({ nodeId }) => nodeId === killed[0])
   const elected = killed.includes(leader)
-    ? firstOf('leaderElected', events, (event) => event.topic === topic && isLed(event))
+    ? findEvent('leaderElected', events, (event) => event.topic === topic && hasLeader(event))
     : undefined
-  // The last thing before the death may have been its own election. Where all died, any may be the next.
-  const isNext = ({ nodeId }: { readonly nodeId: number }) =>
+  // The killed controller may have been elected just before the kill, so ignore its election. After
+  // a full outage any broker may win.
+  const isSuccessor = ({ nodeId }: { readonly nodeId: number }) =>
     killed.length > 1 || nodeId !== controller
   const quorum = killed.includes(controller)
-    ? firstOf('quorumLeaderElected', events, isNext)
+    ? findEvent('quorumLeaderElected', events, isSuccessor)
     : undefined
-  // Docker may note the death of a container later than the cluster does.
+  // Docker may record a container's exit after the cluster has detected it.
   const elapsed = ({ timestampMs = atMs }: ClusterEvent) => Math.max(0, timestampMs - atMs)
   return {
     controller: quorum?.nodeId,
     controllerMs: quorum && elapsed(quorum),
     fencedMs: fenced && elapsed(fenced),
-    fencedBecause: fenced?.cause ?? '',
+    fenceReason: fenced?.cause ?? '',
     electedMs: elected && elapsed(elected),
     leader: elected?.leaderId ?? leader,
   }
 }
 
-function isLed({ leaderId }: { readonly leaderId?: number }): boolean {
+function hasLeader({ leaderId }: { readonly leaderId?: number }): boolean {
   return leaderId !== undefined
 }

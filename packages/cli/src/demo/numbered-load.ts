@@ -1,83 +1,85 @@
 import type { Producer } from '@naru/client'
 import { Conditions } from './conditions.ts'
 
-/** Times in milliseconds since 1970, as in the events of the cluster. */
-export interface Acknowledged {
+/** Times are epoch milliseconds, comparable to cluster event timestamps. */
+export interface Acknowledgement {
   readonly number: number
   readonly sentMs: number
   readonly atMs: number
 }
 
-export interface LoadPace {
+export interface LoadOptions {
   readonly topic: string
   readonly perSecond: number
-  /** Send the next record only when the last one is acknowledged. */
+  /** Wait for each acknowledgement before sending the next record. */
   readonly isAwaited?: boolean
 }
 
-/** Sends numbered records at a steady pace, and remembers what became of each. */
+/** Produces sequentially numbered records at a fixed rate and tracks their outcomes. */
 export class NumberedLoad {
-  /** As the answers came. */
-  readonly acknowledged: Acknowledged[] = []
+  /** In acknowledgement order. */
+  readonly acknowledged: Acknowledgement[] = []
   readonly failures: unknown[] = []
   readonly #producer: Producer
-  readonly #options: LoadPace
-  readonly #answers = new Conditions()
-  readonly #begunMs = performance.now()
+  readonly #options: LoadOptions
+  readonly #conditions = new Conditions()
+  readonly #startMs = performance.now()
   readonly #timer: NodeJS.Timeout
   #next = 0
-  #underWay = 0
+  #inFlight = 0
 
-  constructor(producer: Producer, options: LoadPace) {
+  constructor(producer: Producer, options: LoadOptions) {
     this.#producer = producer
     this.#options = options
     this.#timer = setInterval(() => this.#sendDue(), 1000 / options.perSecond)
   }
 
-  /** All answers but the first `count`. */
-  since(count: number): readonly Acknowledged[] {
+  /** Returns the acknowledgements after the first `count`. */
+  since(count: number): readonly Acknowledgement[] {
     return this.acknowledged.slice(count)
   }
 
-  until: Conditions['until'] = (find, limit) => this.#answers.until(find, limit)
+  until: Conditions['until'] = (find, options) => this.#conditions.until(find, options)
 
-  /** Resolves when `count` more are acknowledged. Rejects when the cluster has taken none so far. */
-  async more(count: number): Promise<void> {
-    const wanted = this.acknowledged.length + count
-    const what = 'The acknowledgement of the records that were sent'
-    const isInVain = () => this.acknowledged.length === 0 && this.failures.length > 0
-    const isThere = () => this.acknowledged.length >= wanted || isInVain() || undefined
-    await this.until(isThere, { what, withinMs: 30_000 })
-    if (isInVain()) throw this.failures[0]
+  /**
+   * Resolves after `count` more acknowledgements. Rejects if a send fails before any has succeeded.
+   */
+  async waitForAcks(count: number): Promise<void> {
+    const target = this.acknowledged.length + count
+    const description = `${count} more acknowledgements`
+    const hasOnlyFailures = () => this.acknowledged.length === 0 && this.failures.length > 0
+    const isDone = () => this.acknowledged.length >= target || hasOnlyFailures() || undefined
+    await this.until(isDone, { description, timeoutMs: 30_000 })
+    if (hasOnlyFailures()) throw this.failures[0]
   }
 
-  /** Sends no more. */
+  /** Stops sending. */
   end(): void {
     clearInterval(this.#timer)
   }
 
-  /** Resolves when everything that was sent is acknowledged or has failed. */
-  async settled(): Promise<void> {
+  /** Resolves when all in-flight records are acknowledged or have failed. */
+  async flush(): Promise<void> {
     await this.#producer.flush()
   }
 
-  /** Counts by the clock, not by timers, which come late on a busy machine. */
+  /** Derives the number of due records from the clock, because timers fire late under load. */
   #sendDue(): void {
     const { perSecond, isAwaited = false } = this.#options
-    const due = ((performance.now() - this.#begunMs) * perSecond) / 1000
-    while (this.#next < due && !(isAwaited && this.#underWay > 0)) void this.#send(this.#next++)
+    const due = ((performance.now() - this.#startMs) * perSecond) / 1000
+    while (this.#next < due && !(isAwaited && this.#inFlight > 0)) void this.#send(this.#next++)
   }
 
   async #send(number: number): Promise<void> {
     const sentMs = Date.now()
-    this.#underWay++
+    this.#inFlight++
     try {
       await this.#producer.send({ topic: this.#options.topic, value: String(number) })
       this.acknowledged.push({ number, sentMs, atMs: Date.now() })
     } catch (error) {
       this.failures.push(error)
     }
-    this.#underWay--
-    this.#answers.changed()
+    this.#inFlight--
+    this.#conditions.notifyAll()
   }
 }

@@ -1,32 +1,32 @@
 import { describe, expect, it } from 'vitest'
-import { auditRecords, bothAudits } from './record-audit.ts'
+import { auditRecords, mergeAudits } from './record-audit.ts'
 
-const clean = { lost: [], doubled: [], outOfOrder: [] }
+const clean = { lost: [], duplicated: [], outOfOrder: [] }
 
 describe('auditRecords()', () => {
-  it('finds nothing where all that was acknowledged is there, once and in order', () => {
+  it('passes when every acknowledged record is read once and in order', () => {
     expect(auditRecords([0, 1, 2], [0, 1, 2])).toEqual(clean)
   })
 
-  it('expects nothing of what was not acknowledged', () => {
+  it('allows unacknowledged records to be present or absent', () => {
     expect(auditRecords([0, 3], [0, 2, 3])).toEqual(clean)
   })
 
-  it('finds what is missing, at the end and in the middle', () => {
+  it('detects lost records in the middle and at the end', () => {
     expect(auditRecords([0, 1, 2, 3], [0, 2])).toEqual({ ...clean, lost: [1, 3] })
   })
 
-  it('finds what is there twice, and takes it for nothing else', () => {
-    expect(auditRecords([0, 1, 2], [0, 1, 2, 1, 2])).toEqual({ ...clean, doubled: [1, 2] })
+  it('detects duplicates without reporting them as out of order', () => {
+    expect(auditRecords([0, 1, 2], [0, 1, 2, 1, 2])).toEqual({ ...clean, duplicated: [1, 2] })
   })
 
-  it('finds what comes behind a later record', () => {
+  it('detects out-of-order records', () => {
     expect(auditRecords([0, 1, 2], [0, 2, 1])).toEqual({ ...clean, outOfOrder: [1] })
   })
 })
 
-it('counts once what two readers have found', () => {
-  const one = { lost: [1, 2], doubled: [], outOfOrder: [4] }
-  const other = { lost: [2, 3], doubled: [5], outOfOrder: [] }
-  expect(bothAudits(one, other)).toEqual({ lost: [1, 2, 3], doubled: [5], outOfOrder: [4] })
+it('mergeAudits() deduplicates findings', () => {
+  const first = { lost: [1, 2], duplicated: [], outOfOrder: [4] }
+  const second = { lost: [2, 3], duplicated: [5], outOfOrder: [] }
+  expect(mergeAudits(first, second)).toEqual({ lost: [1, 2, 3], duplicated: [5], outOfOrder: [4] })
 })

@@ -1,9 +1,9 @@
-/** Compares the numbered records that were read with those that were acknowledged. One producer sent them to one partition. */
+/** Compares consumed records with acknowledged ones. Assumes a single producer and partition. */
 export interface RecordAudit {
-  /** Acknowledged, and not there. */
+  /** Acknowledged but never read. */
   readonly lost: readonly number[]
-  readonly doubled: readonly number[]
-  /** Behind a record that was sent later. */
+  readonly duplicated: readonly number[]
+  /** Read after a record that was sent later. */
   readonly outOfOrder: readonly number[]
 }
 
@@ -12,24 +12,24 @@ export function auditRecords(
   read: readonly number[],
 ): RecordAudit {
   const seen = new Set<number>()
-  const doubled: number[] = []
+  const duplicated: number[] = []
   const outOfOrder: number[] = []
   let last = -1
   for (const number of read) {
-    if (seen.has(number)) doubled.push(number)
+    if (seen.has(number)) duplicated.push(number)
     else if (number < last) outOfOrder.push(number)
     seen.add(number)
     last = Math.max(last, number)
   }
-  return { lost: acknowledged.filter((number) => !seen.has(number)), doubled, outOfOrder }
+  return { lost: acknowledged.filter((number) => !seen.has(number)), duplicated, outOfOrder }
 }
 
-/** What either of two readers has found. */
-export function bothAudits(one: RecordAudit, other: RecordAudit): RecordAudit {
-  const merged = (kind: keyof RecordAudit) => [...new Set([...one[kind], ...other[kind]])]
+/** Returns the union of the findings of two audits. */
+export function mergeAudits(first: RecordAudit, second: RecordAudit): RecordAudit {
+  const merged = (kind: keyof RecordAudit) => [...new Set([...first[kind], ...second[kind]])]
   return {
     lost: merged('lost'),
-    doubled: merged('doubled'),
+    duplicated: merged('duplicated'),
     outOfOrder: merged('outOfOrder'),
   }
 }

@@ -1,24 +1,27 @@
 import { type Client, connect, NaruError } from '@naru/client'
 import { Conditions } from './conditions.ts'
 
-/** Reads the numbered records of a topic as they come. It has its own connections, since a fetch that waits holds up other answers. */
+/**
+ * Tails the numbered records of a topic. Uses its own client, because a long-polling fetch blocks
+ * other responses on the same connection.
+ */
 export class RecordReader {
   readonly numbers: number[] = []
-  /** The error that ended the reading. */
+  /** The error that stopped the consumer. */
   failure: unknown
   readonly #stop = new AbortController()
-  readonly #reads = new Conditions()
+  readonly #conditions = new Conditions()
   readonly #reading: Promise<void>
 
   constructor(bootstrap: string, topic: string) {
     this.#reading = this.#read(bootstrap, topic)
   }
 
-  /** Resolves when it has read `number`, or after `withinMs`. */
-  async reach(number: number, withinMs: number): Promise<void> {
-    const isThere = () => (this.numbers.at(-1) ?? -1) >= number || undefined
-    const what = `Record ${number}`
-    await this.#reads.until(isThere, { what, withinMs }).catch(() => {})
+  /** Resolves once record `number` has been read, or after `timeoutMs`. */
+  async waitFor(number: number, timeoutMs: number): Promise<void> {
+    const isReached = () => (this.numbers.at(-1) ?? -1) >= number || undefined
+    const description = `record ${number}`
+    await this.#conditions.until(isReached, { description, timeoutMs }).catch(() => {})
   }
 
   async stop(): Promise<void> {
@@ -28,20 +31,26 @@ export class RecordReader {
 
   async #read(bootstrap: string, topic: string): Promise<void> {
     try {
-      await using client = await connect(bootstrap, { clientId: 'naru-demo', retryMs: 60_000 })
-      while (!this.#stop.signal.aborted) await this.#readOn(client, topic)
+      await using client = await connect(bootstrap, {
+        clientId: 'naru-demo',
+        retryTimeoutMs: 60_000,
+      })
+      while (!this.#stop.signal.aborted) await this.#consume(client, topic)
     } catch (error) {
       this.failure = error
     }
   }
 
-  /** Returns when it has to begin anew, since the next records are deleted: the audit will miss these, and no others. */
-  async #readOn(client: Client, topic: string): Promise<void> {
+  /**
+   * Returns on OFFSET_OUT_OF_RANGE so that the caller resumes from the log start. The audit then
+   * reports only the deleted records as lost.
+   */
+  async #consume(client: Client, topic: string): Promise<void> {
     const { signal } = this.#stop
     try {
       for await (const { value } of client.consume(topic, { from: 'earliest', signal })) {
         this.numbers.push(Number(value))
-        this.#reads.changed()
+        this.#conditions.notifyAll()
       }
     } catch (error) {
       if (!(NaruError.is(error) && error.kafka?.name === 'OFFSET_OUT_OF_RANGE')) throw error
@@ -49,7 +58,7 @@ export class RecordReader {
   }
 }
 
-/** The numbers of all records that a topic has now. */
+/** Returns the sequence numbers of all records currently in the topic. */
 export async function storedNumbers(client: Client, topic: string): Promise<number[]> {
   const numbers: number[] = []
   for await (const { value } of client.consume(topic, { from: 'earliest', untilEnd: true })) {

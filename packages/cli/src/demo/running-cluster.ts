@@ -1,37 +1,37 @@
 import { spawn } from 'node:child_process'
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '@naru/client'
 import type { BrokerControl } from '../dev/broker-control.ts'
 import { Failure } from '../failure.ts'
-import { counted } from '../output/style.ts'
-import { forgetWrapper } from '../wrapper-watch.ts'
-import { BorrowedBrokers } from './borrowed-brokers.ts'
-import { type FoundProcess, listenerOn, processOf } from './broker-process.ts'
+import { pluralize } from '../output/style.ts'
+import { clearWrapperEnv } from '../wrapper-watch.ts'
+import { findListener, type ProcessInfo, readProcessInfo } from './broker-process.ts'
 import type { DemoCluster } from './demo-cluster.ts'
+import { RestoringBrokerControl } from './restoring-broker-control.ts'
 
-/** How often it looks at processes that are not its children. */
-const lookMs = 5
-/** How often a launcher is asked: it may not have noticed yet that its broker has ended. */
-const askMs = 200
-const startMsMax = 30_000
+/** Poll interval for the exit of a process that is not a child of this one. */
+const exitPollMs = 5
+/** The restart signal is repeated, because the launcher may not have seen the broker exit yet. */
+const restartRetryMs = 200
+const startupTimeoutMs = 30_000
 
-/** A cluster whose brokers are processes of this machine. */
+/** Attaches to a cluster whose brokers are local processes. */
 export async function findRunningCluster(bootstrap: string): Promise<DemoCluster> {
   await using client = await connect(bootstrap, { clientId: 'naru-demo' })
   const { brokers } = await client.admin.cluster.describe()
   const ports = new Map(brokers.map(({ nodeId, port }) => [nodeId, port]))
-  const control = new BorrowedBrokers(new ProcessControl(ports))
+  const control = new RestoringBrokerControl(new ProcessControl(ports))
   return {
     bootstrap: brokers.map(({ host, port }) => `${host}:${port}`).join(','),
     control,
-    description: `${counted(brokers.length, 'broker')} at ${bootstrap}`,
+    description: `${pluralize(brokers.length, 'broker')} at ${bootstrap}`,
     [Symbol.asyncDispose]: () => control[Symbol.asyncDispose](),
   }
 }
 
 class ProcessControl implements BrokerControl {
   readonly #ports: ReadonlyMap<number, number>
-  readonly #processes = new Map<number, FoundProcess>()
+  readonly #processes = new Map<number, ProcessInfo>()
 
   /** `ports`: the Kafka port of each broker. */
   constructor(ports: ReadonlyMap<number, number>) {
@@ -41,56 +41,59 @@ class ProcessControl implements BrokerControl {
 
   async kill(nodeId: number): Promise<number> {
     const atMs = Date.now()
-    await this.#end(nodeId, 'SIGKILL')
+    await this.#terminate(nodeId, 'SIGKILL')
     return atMs
   }
 
   async stop(nodeId: number): Promise<void> {
-    await this.#end(nodeId, 'SIGTERM')
+    await this.#terminate(nodeId, 'SIGTERM')
   }
 
-  /** Asks its launcher if that is `naru dev`. Else runs its original command in the background. */
+  /** Signals the launcher if it is `naru dev`; otherwise reruns the original command, detached. */
   async restart(nodeId: number): Promise<void> {
-    const before = this.#processes.get(nodeId) as FoundProcess
-    const hasLauncher = isNaru(processOf(before.parent)?.command, 'dev')
-    if (!hasLauncher) startAgain(before)
-    const deadline = performance.now() + startMsMax
-    while (listenerOn(this.#ports.get(nodeId) as number) === undefined) {
+    const previous = this.#processes.get(nodeId) as ProcessInfo
+    const hasLauncher = isNaru(readProcessInfo(previous.parent)?.command, 'dev')
+    if (!hasLauncher) respawn(previous)
+    const deadline = performance.now() + startupTimeoutMs
+    while (findListener(this.#ports.get(nodeId) as number) === undefined) {
       if (performance.now() > deadline) {
-        throw new Failure('NO_RECOVERY', `Broker ${nodeId} did not start in ${startMsMax / 1000} s`)
+        throw new Failure(
+          'NO_RECOVERY',
+          `Broker ${nodeId} did not start in ${startupTimeoutMs / 1000} s`,
+        )
       }
-      if (hasLauncher) process.kill(before.parent, 'SIGUSR2')
-      await pause(askMs)
+      if (hasLauncher) process.kill(previous.parent, 'SIGUSR2')
+      await sleep(restartRetryMs)
     }
     this.#find(nodeId)
   }
 
-  async #end(nodeId: number, signal: NodeJS.Signals): Promise<void> {
-    const { pid } = this.#processes.get(nodeId) as FoundProcess
+  async #terminate(nodeId: number, signal: NodeJS.Signals): Promise<void> {
+    const { pid } = this.#processes.get(nodeId) as ProcessInfo
     process.kill(pid, signal)
-    while (processOf(pid) !== undefined) await pause(lookMs)
+    while (readProcessInfo(pid) !== undefined) await sleep(exitPollMs)
   }
 
   #find(nodeId: number): void {
     const port = this.#ports.get(nodeId) as number
-    const found = listenerOn(port)
-    if (found === undefined || !isNaru(found.command, 'start')) {
-      const message = `No process of this user on this machine is broker ${nodeId} on port ${port}`
-      throw new Failure('BROKERS_ELSEWHERE', message)
+    const listener = findListener(port)
+    if (listener === undefined || !isNaru(listener.command, 'start')) {
+      const message = `Broker ${nodeId} on port ${port} is not a local process owned by the current user`
+      throw new Failure('BROKERS_NOT_LOCAL', message)
     }
-    this.#processes.set(nodeId, found)
+    this.#processes.set(nodeId, listener)
   }
 }
 
-function startAgain({ command, directory, environment }: FoundProcess): void {
+function respawn({ command, directory, environment }: ProcessInfo): void {
   const [program, ...args] = command as [string, ...string[]]
   const { NODE_CHANNEL_FD: _, ...env } = environment
-  forgetWrapper(env)
+  clearWrapperEnv(env)
   spawn(program, args, { cwd: directory, env, detached: true, stdio: 'ignore' }).unref()
 }
 
-/** Whether it is `naru` with this command. */
+/** Whether the command line runs the `naru` subcommand `name`. */
 function isNaru(command: readonly string[] | undefined, name: string): boolean {
-  const at = command?.findIndex((word) => /(^|\/)naru(\.js)?$/.test(word)) ?? -1
-  return at >= 0 && command?.[at + 1] === name
+  const index = command?.findIndex((arg) => /(^|\/)naru(\.js)?$/.test(arg)) ?? -1
+  return index >= 0 && command?.[index + 1] === name
 }

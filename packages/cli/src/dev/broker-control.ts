@@ -1,9 +1,9 @@
-/** Ends brokers and starts them again, be they processes of this machine or containers. */
+/** Stops and restarts brokers, which may be local processes or containers. */
 export interface BrokerControl {
-  /** SIGKILL. Resolves when the broker is gone, with the time of its death in milliseconds since 1970. */
+  /** Sends SIGKILL. Resolves after the broker exits, with the kill time in epoch milliseconds. */
   kill(nodeId: number): Promise<number>
-  /** Has it end in order. Resolves when it has. */
+  /** Requests a controlled shutdown. Resolves after the broker exits. */
   stop(nodeId: number): Promise<void>
-  /** Starts a broker that has ended. Resolves when it runs, before it has caught up. */
+  /** Restarts a stopped broker. Resolves once it is running, possibly before it has caught up. */
   restart(nodeId: number): Promise<void>
 }

@@ -1,97 +1,104 @@
-/** What the keys of `naru dev` do to its brokers. */
+/** Interactive key bindings of `naru dev`. */
 import { connect } from '@naru/client'
 import { messageOf } from '../failure.ts'
-import { done, warn } from '../output/style.ts'
+import { successLine, warn } from '../output/style.ts'
 import { onKeys } from '../terminal/terminal-keys.ts'
-import { answerMsMax, showBoard } from '../top/board.ts'
+import { sampleTimeoutMs, showDashboard } from '../top/dashboard.ts'
 import { keysText } from './dev-report.ts'
-import { EventLines } from './event-lines.ts'
+import { EventPrinter } from './event-printer.ts'
 import type { LocalCluster } from './local-cluster.ts'
 
 export class DevKeys implements Disposable {
   readonly #cluster: LocalCluster
   readonly #bootstrap: string
-  readonly #events: EventLines
+  readonly #events: EventPrinter
   readonly #keys: Disposable
-  #board: AbortController | undefined
-  #pressed: Promise<void> = Promise.resolve()
+  #dashboard: AbortController | undefined
+  #keyQueue: Promise<void> = Promise.resolve()
 
   constructor(cluster: LocalCluster, bootstrap: string) {
     this.#cluster = cluster
     this.#bootstrap = bootstrap
-    this.#events = new EventLines(bootstrap)
-    // One key after the other, so that two kills end two brokers.
+    this.#events = new EventPrinter(bootstrap)
+    // Handle keys sequentially, so that pressing `k` twice kills two different brokers.
     this.#keys = onKeys((key) => {
-      this.#pressed = this.#pressed.then(() => this.#press(key))
+      this.#keyQueue = this.#keyQueue.then(() => this.#handleKey(key))
     })
   }
 
-  /** The board fills the terminal, so no lines are printed meanwhile. */
-  get isBoardShown(): boolean {
-    return this.#board !== undefined
+  /** While the dashboard fills the terminal, other output is suppressed. */
+  get isDashboardShown(): boolean {
+    return this.#dashboard !== undefined
   }
 
   [Symbol.dispose](): void {
-    this.#board?.abort()
+    this.#dashboard?.abort()
     this.#events.hide()
     this.#keys[Symbol.dispose]()
   }
 
-  async #press(key: string): Promise<void> {
-    if (key === 't') this.#toggleBoard()
+  async #handleKey(key: string): Promise<void> {
+    if (key === 't') this.#toggleDashboard()
     else if (key === 'k') await this.#kill()
     else if (key === 'r') this.#restart()
-    // As Ctrl-C does.
+    // Same as Ctrl-C.
     else if (key === 'q') process.kill(process.pid, 'SIGINT')
-    else if (this.isBoardShown) return
+    else if (this.isDashboardShown) return
     else if (key === 'e') await this.#events.toggle()
     else if (key === '\r') console.log()
     else console.log(keysText)
   }
 
-  #toggleBoard(): void {
-    if (this.#board === undefined) {
+  #toggleDashboard(): void {
+    if (this.#dashboard === undefined) {
       this.#events.hide()
-      this.#board = new AbortController()
-      void this.#showBoard(this.#board)
+      this.#dashboard = new AbortController()
+      void this.#showDashboard(this.#dashboard)
     } else {
-      this.#board.abort()
-      this.#board = undefined
+      this.#dashboard.abort()
+      this.#dashboard = undefined
     }
   }
 
-  async #showBoard(board: AbortController): Promise<void> {
+  async #showDashboard(dashboard: AbortController): Promise<void> {
     try {
-      const options = { clientId: 'naru-dev', requestTimeoutMs: answerMsMax }
-      await using client = await connect(this.#bootstrap, { ...options, retryMs: answerMsMax / 2 })
-      await showBoard(client, { footer: keysText, signal: board.signal })
+      const options = { clientId: 'naru-dev', requestTimeoutMs: sampleTimeoutMs }
+      await using client = await connect(this.#bootstrap, {
+        ...options,
+        retryTimeoutMs: sampleTimeoutMs / 2,
+      })
+      await showDashboard(client, { footer: keysText, signal: dashboard.signal })
     } catch (error) {
-      if (this.#board === board) this.#board = undefined
-      warn(`the cluster cannot be shown: ${messageOf(error)}`)
+      if (this.#dashboard === dashboard) this.#dashboard = undefined
+      warn(`cannot show the dashboard: ${messageOf(error)}`)
     }
   }
 
-  /** Kills the broker that has run longest, so that each has its turn. */
+  /** Kills the longest-running broker, so that repeated kills rotate through the cluster. */
   async #kill(): Promise<void> {
     const [victim, ...others] = this.#cluster.running
     if (victim === undefined) return
     if (others.length === 0) {
-      this.#say(() => warn(`broker ${victim} is the last one: q stops it, r starts the others`))
+      this.#maybePrint(() =>
+        warn(
+          `broker ${victim} is the last one running: press q to stop it or r to restart the others`,
+        ),
+      )
       return
     }
-    // What comes of it is the point.
-    if (!this.isBoardShown) await this.#events.show()
+    // Show events so that the user can watch the failover.
+    if (!this.isDashboardShown) await this.#events.show()
     await this.#cluster.kill(victim)
   }
 
   #restart(): void {
-    if (this.#cluster.ended.length === 0) {
-      this.#say(() => process.stdout.write(done('all brokers run')))
+    if (this.#cluster.exited.length === 0) {
+      this.#maybePrint(() => process.stdout.write(successLine('all brokers are running')))
     }
-    this.#cluster.restartEnded()
+    this.#cluster.restartExited()
   }
 
-  #say(say: () => void): void {
-    if (!this.isBoardShown) say()
+  #maybePrint(print: () => void): void {
+    if (!this.isDashboardShown) print()
   }
 }

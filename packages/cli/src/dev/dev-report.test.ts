@@ -1,23 +1,23 @@
 import { stripVTControlCharacters } from 'node:util'
 import { describe, expect, it } from 'vitest'
-import { howItEnded, lastWords } from './broker-end.ts'
+import { describeExit, errorOutput } from './broker-exit.ts'
 import { readyText } from './dev-report.ts'
-import type { Ready } from './local-broker.ts'
+import type { ReadyBroker } from './local-broker.ts'
 
-function broker(nodeId: number, more: Partial<Ready> = {}): Ready {
+function broker(nodeId: number, overrides: Partial<ReadyBroker> = {}): ReadyBroker {
   const listeners = [{ listener: 'PLAINTEXT', host: 'localhost', port: 9091 + nodeId }]
-  return { event: 'ready', nodeId, pid: nodeId, clusterId: 'c', listeners, ...more }
+  return { event: 'ready', nodeId, pid: nodeId, clusterId: 'c', listeners, ...overrides }
 }
 
 const quorum = (leaderId: number, leaderEpoch: number) => ({
   quorum: { leaderId, leaderEpoch, voters: [1, 2, 3] },
 })
 
-const linesOf = (brokers: readonly Ready[]) =>
+const linesOf = (brokers: readonly ReadyBroker[]) =>
   stripVTControlCharacters(readyText(brokers, 1_096)).split('\n')
 
 describe('readyText()', () => {
-  it('shows one broker, and commands that need no address on the usual port', () => {
+  it('omits -b from the example commands on the default port', () => {
     const lines = linesOf([broker(1)])
     expect(lines.slice(0, 5)).toEqual([
       '  ✓ broker 1   kafka localhost:9092        ready in 1.1 s',
@@ -28,7 +28,7 @@ describe('readyText()', () => {
     ])
   })
 
-  it('shows each broker and the newest view of the quorum', () => {
+  it('lists each broker and the latest quorum state', () => {
     const grpc = (port: number) => ({ grpc: { host: 'localhost', port } })
     const lines = linesOf([
       broker(1, { ...grpc(9192), ...quorum(1, 1) }),
@@ -43,7 +43,7 @@ describe('readyText()', () => {
     ])
   })
 
-  it('names the address where the port is another', () => {
+  it('adds -b to the example commands on a non-default port', () => {
     const listeners = [{ listener: 'PLAINTEXT', host: 'localhost', port: 19092 }]
     expect(linesOf([broker(1, { listeners })]).join('\n')).toContain(
       'npx naru topic create orders -p 3 -b localhost:19092',
@@ -51,10 +51,10 @@ describe('readyText()', () => {
   })
 })
 
-it('tells how a broker ended, and its own failure where it has one', () => {
-  const end = { nodeId: 1, code: null, signal: 'SIGKILL', lastLines: ['a', '✗ b', 'c'] } as const
-  expect(howItEnded(end)).toBe('by SIGKILL')
-  expect(howItEnded({ ...end, code: 1 })).toBe('with code 1')
-  expect(lastWords(end)).toBe('✗ b\nc')
-  expect(lastWords({ ...end, lastLines: ['a', 'b'] })).toBe('a\nb')
+it('describes a broker exit and extracts its error message', () => {
+  const exit = { nodeId: 1, code: null, signal: 'SIGKILL', lastLines: ['a', '✗ b', 'c'] } as const
+  expect(describeExit(exit)).toBe('on SIGKILL')
+  expect(describeExit({ ...exit, code: 1 })).toBe('with code 1')
+  expect(errorOutput(exit)).toBe('✗ b\nc')
+  expect(errorOutput({ ...exit, lastLines: ['a', 'b'] })).toBe('a\nb')
 })

@@ -1,64 +1,66 @@
 /** The output of `naru dev`: text, or a line of JSON for each event. */
 
 import { join } from 'node:path'
-import { done, styled, warn } from '../output/style.ts'
-import { hasKeys } from '../terminal/terminal-keys.ts'
+import { styled, successLine, warn } from '../output/style.ts'
+import { isInteractiveTerminal } from '../terminal/terminal-keys.ts'
 import { version } from '../version.ts'
-import { type BrokerEnd, howItEnded, lastWords } from './broker-end.ts'
-import { logFileName, type Ready } from './local-broker.ts'
-import { defaultPort } from './port-rule.ts'
+import { type BrokerExit, describeExit, errorOutput } from './broker-exit.ts'
+import { logFileName, type ReadyBroker } from './local-broker.ts'
+import { defaultPort } from './port-layout.ts'
 
 export interface DevReport {
-  /** Whether keys can be pressed. */
-  readonly takesKeys: boolean
-  begins(): void
-  /** Also when it was started again. */
-  brokerReady(ready: Ready, readyMs: number): void
-  allReady(brokers: readonly Ready[], readyMs: number): void
-  /** These have not answered for long. */
-  overdue(nodeIds: readonly number[]): void
-  /** A broker has ended. `running`: how many still run. */
-  ended(end: BrokerEnd, running: number): void
-  stopped(): void
+  /** Whether key bindings are available. */
+  readonly isInteractive: boolean
+  onStarting(): void
+  /** Also called after a restart. */
+  onBrokerReady(ready: ReadyBroker, readyMs: number): void
+  onClusterReady(brokers: readonly ReadyBroker[], readyMs: number): void
+  /** Called with the brokers that are slow to start. */
+  onSlowStartup(nodeIds: readonly number[]): void
+  /** `running` is the number of brokers still running. */
+  onBrokerExit(exit: BrokerExit, running: number): void
+  onStopped(): void
 }
 
 export const keysText = 'Press t top · e events · k kill a broker · r restart it · q quit'
 
 export function textReport(directory: string): DevReport {
-  const takesKeys = hasKeys()
+  const isInteractive = isInteractiveTerminal()
   let areReady = false
   return {
-    takesKeys,
-    begins() {
+    isInteractive,
+    onStarting() {
       console.log(`naru ${version} · Node ${process.versions.node} · data in ${directory}`)
       console.log(`logs in ${logFile(directory, '*')}\n`)
     },
-    brokerReady({ nodeId }) {
-      if (areReady) process.stdout.write(done(`broker ${nodeId} serves again`))
+    onBrokerReady({ nodeId }) {
+      if (areReady) process.stdout.write(successLine(`broker ${nodeId} is ready again`))
     },
-    allReady(brokers, readyMs) {
+    onClusterReady(brokers, readyMs) {
       areReady = true
       console.log(readyText(brokers, readyMs))
-      console.log(takesKeys ? keysText : 'Press Ctrl-C to stop; the data stays.')
+      console.log(isInteractive ? keysText : 'Press Ctrl-C to stop; data is preserved.')
     },
-    overdue(nodeIds) {
-      const who =
+    onSlowStartup(nodeIds) {
+      const subject =
         nodeIds.length === 1 ? `broker ${nodeIds} is` : `brokers ${nodeIds.join(', ')} are`
-      warn(`${who} not ready yet; Ctrl-C stops all`)
+      warn(`${subject} not ready yet; press Ctrl-C to stop`)
     },
-    ended(end, running) {
-      // Else `naru dev` ends too, and its failure tells why.
+    onBrokerExit(exit, running) {
+      // In these cases `naru dev` exits too and reports the cause itself.
       if (!areReady || running === 0) return
-      if (end.signal === 'SIGKILL' || end.code === 0) {
-        const how = end.code === 0 ? 'has stopped' : 'was killed'
-        warn(`broker ${end.nodeId} ${how}; the others go on`)
+      if (exit.signal === 'SIGKILL' || exit.code === 0) {
+        const outcome = exit.code === 0 ? 'has stopped' : 'was killed'
+        warn(`broker ${exit.nodeId} ${outcome}; other brokers are still running`)
         return
       }
-      warn(`broker ${end.nodeId} ended ${howItEnded(end)}; the others go on. It said`)
-      process.stderr.write(`${indented(lastWords(end))}\n`)
+      warn(
+        `broker ${exit.nodeId} exited ${describeExit(exit)}; other brokers are still running. Last output:`,
+      )
+      process.stderr.write(`${indented(errorOutput(exit))}\n`)
     },
-    stopped() {
-      console.log('\nstopped; the data stays')
+    onStopped() {
+      console.log('\nstopped; data is preserved')
     },
   }
 }
@@ -66,9 +68,9 @@ export function textReport(directory: string): DevReport {
 export function jsonReport(directory: string): DevReport {
   const print = (event: object) => console.log(JSON.stringify(event))
   return {
-    takesKeys: false,
-    begins() {},
-    brokerReady(ready, readyMs) {
+    isInteractive: false,
+    onStarting() {},
+    onBrokerReady(ready, readyMs) {
       print({
         ...ready,
         bootstrap: bootstrapOf(ready),
@@ -77,7 +79,7 @@ export function jsonReport(directory: string): DevReport {
         readyMs: Math.round(readyMs),
       })
     },
-    allReady(brokers, readyMs) {
+    onClusterReady(brokers, readyMs) {
       print({
         event: 'cluster-ready',
         brokers: brokers.map(({ nodeId }) => nodeId),
@@ -87,20 +89,20 @@ export function jsonReport(directory: string): DevReport {
         readyMs: Math.round(readyMs),
       })
     },
-    overdue(brokers) {
+    onSlowStartup(brokers) {
       print({ event: 'overdue', brokers })
     },
-    ended(end) {
-      print({ event: 'ended', ...end })
+    onBrokerExit(exit) {
+      print({ event: 'ended', ...exit })
     },
-    stopped() {
+    onStopped() {
       print({ event: 'stopped' })
     },
   }
 }
 
-/** What a person sees when all are ready. */
-export function readyText(brokers: readonly Ready[], readyMs: number): string {
+/** Formats the banner shown once all brokers are ready. */
+export function readyText(brokers: readonly ReadyBroker[], readyMs: number): string {
   const check = styled('green', '✓')
   const lines = brokers.map((ready) => {
     const grpc = ready.grpc === undefined ? '' : `   grpc :${ready.grpc.port}`
@@ -109,29 +111,29 @@ export function readyText(brokers: readonly Ready[], readyMs: number): string {
   const quorum = brokers.length > 1 ? newestQuorum(brokers) : undefined
   if (quorum !== undefined) {
     const { leaderId, leaderEpoch, voters } = quorum
-    const present = voters.filter((id) => brokers.some(({ nodeId }) => nodeId === id)).length
-    const state = `leader ${leaderId} · epoch ${leaderEpoch} · ${present}/${voters.length} voters`
+    const readyVoters = voters.filter((id) => brokers.some(({ nodeId }) => nodeId === id)).length
+    const state = `leader ${leaderId} · epoch ${leaderEpoch} · ${readyVoters}/${voters.length} voters`
     lines.push(`  ${check} quorum     ${state}`)
   }
   const bootstrap = bootstrapOf(brokers[0])
-  const at = bootstrap === `localhost:${defaultPort}` ? '' : ` -b ${bootstrap}`
+  const bootstrapFlag = bootstrap === `localhost:${defaultPort}` ? '' : ` -b ${bootstrap}`
   return `${lines.join('\n')}        ready in ${(readyMs / 1000).toFixed(1)} s
 
   Bootstrap    ${bootstrap}
 
-  Try          npx naru topic create orders -p 3${at}
-               echo hello | npx naru produce orders${at}
-               npx naru consume orders -o start -n 1${at}
+  Try          npx naru topic create orders -p 3${bootstrapFlag}
+               echo hello | npx naru produce orders${bootstrapFlag}
+               npx naru consume orders -o start -n 1${bootstrapFlag}
   Or           kcat -b ${bootstrap} -L
 `
 }
 
-export function bootstrapOf(ready: Ready | undefined): string {
+export function bootstrapOf(ready: ReadyBroker | undefined): string {
   return `localhost:${ready?.listeners[0]?.port ?? 0}`
 }
 
-/** Brokers that were ready early may still name an earlier leader. */
-function newestQuorum(brokers: readonly Ready[]): Ready['quorum'] {
+/** Brokers that became ready early may report a stale leader. */
+function newestQuorum(brokers: readonly ReadyBroker[]): ReadyBroker['quorum'] {
   return brokers
     .map(({ quorum }) => quorum)
     .filter((quorum) => quorum !== undefined)

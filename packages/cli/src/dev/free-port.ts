@@ -1,22 +1,24 @@
 import { once } from 'node:events'
 import net from 'node:net'
-import { hasPorts, portsOf } from './port-rule.ts'
+import { hasPorts, portsOf } from './port-layout.ts'
 
-/** Below the range of outgoing connections, so that none takes the port of a broker that is restarting. */
+/**
+ * Below the ephemeral port range, so that no outgoing connection takes a restarting broker's port.
+ */
 const range = { first: 15_000, last: 19_600 } as const
 
-/** A Kafka port for broker 1 such that all ports of the brokers are free now. */
-export async function freeFirstPort(brokers: number): Promise<number> {
+/** Finds a base port for which all listener ports of all brokers are currently free. */
+export async function findFreeBasePort(brokers: number): Promise<number> {
   for (;;) {
-    const first = range.first + Math.floor(Math.random() * (range.last - range.first))
-    if (!hasPorts(brokers, first)) continue
+    const basePort = range.first + Math.floor(Math.random() * (range.last - range.first))
+    if (!hasPorts(brokers, basePort)) continue
     const ids = Array.from({ length: brokers }, (_, index) => index + 1)
-    const ports = ids.flatMap((nodeId) => Object.values(portsOf(nodeId, first)))
-    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return first
+    const ports = ids.flatMap((nodeId) => Object.values(portsOf(nodeId, basePort)))
+    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return basePort
   }
 }
 
-export async function isServed(port: number): Promise<boolean> {
+export async function isListening(port: number): Promise<boolean> {
   const socket = net.connect({ host: 'localhost', port })
   try {
     await once(socket, 'connect')
@@ -28,7 +30,7 @@ export async function isServed(port: number): Promise<boolean> {
   }
 }
 
-/** On every address of this machine. */
+/** Checks the wildcard address. */
 async function isFree(port: number): Promise<boolean> {
   const server = net.createServer().listen(port)
   try {

@@ -1,11 +1,11 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { dirname, join } from 'node:path'
-import type { BrokerEnd } from './broker-end.ts'
-import type { BrokerPlace } from './broker-places.ts'
+import type { BrokerExit } from './broker-exit.ts'
+import type { BrokerSpec } from './broker-specs.ts'
 import { RotatingLog } from './rotating-log.ts'
 
-/** The message of a forked broker to its launcher when it is ready. */
-interface Told {
+/** IPC message that a forked broker sends to its launcher when ready. */
+interface ReadyMessage {
   readonly event: 'ready'
   readonly nodeId: number
   readonly clusterId: string
@@ -19,45 +19,45 @@ interface Told {
   }
 }
 
-export interface Ready extends Told {
+export interface ReadyBroker extends ReadyMessage {
   readonly pid: number
 }
 
-/** Beside each broker's configuration file. */
+/** Created next to each broker's config file. */
 export const logFileName = 'broker.log'
-const keptLines = 20
-const keptCharacters = 65_536
+const maxTailLines = 20
+const maxTailCharacters = 65_536
 
 export class LocalBroker {
   readonly nodeId: number
-  readonly ready: Promise<Ready>
-  readonly ended: Promise<BrokerEnd>
+  readonly ready: Promise<ReadyBroker>
+  readonly exited: Promise<BrokerExit>
   isReady = false
   isRunning = true
   readonly #process: ChildProcess
   readonly #log: RotatingLog
   #tail = ''
 
-  constructor({ nodeId, file, settings }: BrokerPlace, entrance: string) {
+  constructor({ nodeId, file, settings }: BrokerSpec, entryPoint: string) {
     this.nodeId = nodeId
     this.#log = new RotatingLog(join(dirname(file), logFileName))
     const flags = settings.flatMap((setting) => ['--set', setting])
-    const child = fork(entrance, ['start', '-c', file, ...flags], { execArgv: [], silent: true })
+    const child = fork(entryPoint, ['start', '-c', file, ...flags], { execArgv: [], silent: true })
     this.#process = child
     for (const stream of [child.stdout, child.stderr]) {
-      stream?.setEncoding('utf8').on('data', (text: string) => this.#keep(text))
+      stream?.setEncoding('utf8').on('data', (text: string) => this.#captureOutput(text))
     }
     this.ready = new Promise((resolve) => {
       child.on('message', (message) => {
-        if ((message as Told).event !== 'ready') return
+        if ((message as ReadyMessage).event !== 'ready') return
         this.isReady = true
-        resolve({ ...(message as Told), pid: child.pid as number })
+        resolve({ ...(message as ReadyMessage), pid: child.pid as number })
       })
     })
-    this.ended = this.#end(child, nodeId)
+    this.exited = this.#waitForExit(child, nodeId)
   }
 
-  /** A broker stops when the pipe to its launcher closes. */
+  /** A broker shuts down when the IPC channel to its launcher closes. */
   stop(): void {
     if (this.#process.connected) this.#process.disconnect()
   }
@@ -66,26 +66,27 @@ export class LocalBroker {
     this.#process.kill('SIGKILL')
   }
 
-  async #end(child: ChildProcess, nodeId: number): Promise<BrokerEnd> {
+  async #waitForExit(child: ChildProcess, nodeId: number): Promise<BrokerExit> {
     const streams = [child.stdout, child.stderr].map(
       (stream) => new Promise((resolve) => stream?.on('close', resolve)),
     )
     const [code, signal] = await new Promise<[number | null, NodeJS.Signals | null]>((resolve) => {
-      child.on('exit', (...end) => resolve(end))
+      child.on('exit', (...exit) => resolve(exit))
       child.on('error', (error) => {
-        this.#keep(error.message)
+        this.#captureOutput(error.message)
         if (child.pid === undefined) resolve([null, null])
       })
     })
-    // Its last lines may arrive after its exit. (`close` is not emitted once this side has closed the IPC channel.)
+    // Output can arrive after `exit`, and the child does not emit `close` once the parent has
+    // closed the IPC channel.
     if (child.pid !== undefined) await Promise.all(streams)
     this.isRunning = false
-    const lastLines = this.#tail.trimEnd().split('\n').slice(-keptLines)
+    const lastLines = this.#tail.trimEnd().split('\n').slice(-maxTailLines)
     return { nodeId, code, signal, lastLines }
   }
 
-  #keep(text: string): void {
+  #captureOutput(text: string): void {
     this.#log.write(text)
-    this.#tail = `${this.#tail}${text}`.slice(-keptCharacters)
+    this.#tail = `${this.#tail}${text}`.slice(-maxTailCharacters)
   }
 }

@@ -1,73 +1,73 @@
-/** Brokers as processes of this machine. */
-import { entrance as ownEntrance } from '../entrance.ts'
+/** Runs brokers as local child processes. */
+import { entryPoint as defaultEntryPoint } from '../entry-point.ts'
 import type { BrokerControl } from './broker-control.ts'
-import { type BrokerEnd, brokerEnded } from './broker-end.ts'
-import type { BrokerPlace } from './broker-places.ts'
-import { LocalBroker, type Ready } from './local-broker.ts'
+import { type BrokerExit, brokerExitFailure } from './broker-exit.ts'
+import type { BrokerSpec } from './broker-specs.ts'
+import { LocalBroker, type ReadyBroker } from './local-broker.ts'
 
 interface AllReady {
   readonly state: 'ready'
-  readonly brokers: readonly Ready[]
+  readonly brokers: readonly ReadyBroker[]
 }
 
-interface Ended {
+interface Exited {
   readonly state: 'ended'
-  readonly end: BrokerEnd
+  readonly exit: BrokerExit
 }
 
 export interface LocalClusterOptions {
-  /** Program that is run with `start`, the file and the settings; by default this one. */
-  readonly entrance?: string
-  /** After each start, also a later one. */
-  readonly onReady?: (ready: Ready) => void
-  /** After each end, also one that was asked for. `running`: how many still run. */
-  readonly onEnd?: (end: BrokerEnd, running: number) => void
+  /** Script to fork with the `start` command. Defaults to this CLI. */
+  readonly entryPoint?: string
+  /** Called after every startup, including restarts. */
+  readonly onReady?: (ready: ReadyBroker) => void
+  /** Called after every exit, including requested ones. `running` counts the remaining brokers. */
+  readonly onExit?: (exit: BrokerExit, running: number) => void
 }
 
 export class LocalCluster implements BrokerControl {
-  readonly #places: readonly BrokerPlace[]
+  readonly #specs: readonly BrokerSpec[]
   readonly #options: LocalClusterOptions
-  /** The newest process of each broker, by node id. The one that has run longest comes first. */
+  /** The latest process of each broker by node id, in start order. */
   readonly #brokers = new Map<number, LocalBroker>()
   #isStopping = false
-  readonly #over = Promise.withResolvers<Ended>()
+  readonly #allExited = Promise.withResolvers<Exited>()
 
-  constructor(places: readonly BrokerPlace[], options: LocalClusterOptions = {}) {
-    this.#places = places
+  constructor(specs: readonly BrokerSpec[], options: LocalClusterOptions = {}) {
+    this.#specs = specs
     this.#options = options
-    for (const place of places) this.#launch(place)
+    for (const spec of specs) this.#launch(spec)
   }
 
-  /** Resolves when all are ready, or with the first that ended before. */
-  started(): Promise<AllReady | Ended> {
+  /** Resolves when all brokers are ready, or as soon as one exits. */
+  started(): Promise<AllReady | Exited> {
     const brokers = [...this.#brokers.values()]
     const all = Promise.all(brokers.map(({ ready }) => ready))
-    const ends = brokers.map(({ ended }) => ended)
+    const exits = brokers.map(({ exited }) => exited)
     return Promise.race([
       all.then((ready): AllReady => ({ state: 'ready', brokers: ready })),
-      Promise.race(ends).then((end): Ended => ({ state: 'ended', end })),
+      Promise.race(exits).then((exit): Exited => ({ state: 'ended', exit })),
     ])
   }
 
-  /** Resolves when none runs, with the one that ended last. */
-  over(): Promise<Ended> {
-    return this.#over.promise
+  /** Resolves with the last exit once no broker is running. */
+  allExited(): Promise<Exited> {
+    return this.#allExited.promise
   }
 
-  /** Node ids of those that run, the one that has run longest first. */
+  /** Ids of the running brokers, in start order. */
   get running(): number[] {
     return this.#running.map(({ nodeId }) => nodeId)
   }
 
-  /** Node ids of those that have ended. */
-  get ended(): number[] {
+  /** Ids of the brokers that have exited. */
+  get exited(): number[] {
     return [...this.#brokers.values()]
       .filter(({ isRunning }) => !isRunning)
       .map(({ nodeId }) => nodeId)
   }
 
   /** Node ids of the brokers that are not ready yet. */
-  get waitedFor(): number[] {
+  get notReady(): number[] {
     return [...this.#brokers.values()].filter(({ isReady }) => !isReady).map(({ nodeId }) => nodeId)
   }
 
@@ -75,33 +75,35 @@ export class LocalCluster implements BrokerControl {
     const broker = this.#brokers.get(nodeId)
     const atMs = Date.now()
     broker?.kill()
-    await broker?.ended
+    await broker?.exited
     return atMs
   }
 
   async stop(nodeId: number): Promise<void> {
     const broker = this.#brokers.get(nodeId)
     broker?.stop()
-    await broker?.ended
+    await broker?.exited
   }
 
-  /** Resolves when the broker is ready. Rejects when it ends instead. */
+  /** Resolves when the broker is ready. Rejects if it exits first. */
   async restart(nodeId: number): Promise<void> {
-    const place = this.#places.find((each) => each.nodeId === nodeId)
+    const spec = this.#specs.find((candidate) => candidate.nodeId === nodeId)
     const isRunning = this.#brokers.get(nodeId)?.isRunning
-    if (place === undefined || isRunning === true || this.#isStopping) return
-    const { ready, ended } = this.#launch(place)
-    const end = await Promise.race([ready.then(() => undefined), ended])
-    if (end !== undefined) throw brokerEnded(end)
+    if (spec === undefined || isRunning === true || this.#isStopping) return
+    const { ready, exited } = this.#launch(spec)
+    const exit = await Promise.race([ready.then(() => undefined), exited])
+    if (exit !== undefined) throw brokerExitFailure(exit)
   }
 
-  /** `onReady` and `onEnd` tell what becomes of them. */
-  restartEnded(): void {
-    for (const nodeId of this.ended) this.restart(nodeId).catch(() => {})
+  /** Outcomes are reported through `onReady` and `onExit`. */
+  restartExited(): void {
+    for (const nodeId of this.exited) this.restart(nodeId).catch(() => {})
   }
 
-  /** Stops all brokers at once and for good. Kills those that still run after `timeoutMs`. */
-  async stopAll(timeoutMs: number): Promise<{ ends: BrokerEnd[]; killed: number[] }> {
+  /**
+   * Stops all brokers in parallel and disables restarts. Kills any still running after `timeoutMs`.
+   */
+  async stopAll(timeoutMs: number): Promise<{ exits: BrokerExit[]; killed: number[] }> {
     this.#isStopping = true
     const running = this.#running
     const killed: number[] = []
@@ -112,25 +114,25 @@ export class LocalCluster implements BrokerControl {
         broker.kill()
       }
     }, timeoutMs)
-    const ends = await Promise.all(running.map(({ ended }) => ended))
+    const exits = await Promise.all(running.map(({ exited }) => exited))
     clearTimeout(timer)
-    return { ends, killed }
+    return { exits, killed }
   }
 
   get #running(): LocalBroker[] {
     return [...this.#brokers.values()].filter(({ isRunning }) => isRunning)
   }
 
-  #launch(place: BrokerPlace): LocalBroker {
-    const { entrance = ownEntrance, onReady, onEnd } = this.#options
-    const broker = new LocalBroker(place, entrance)
-    this.#brokers.delete(place.nodeId)
-    this.#brokers.set(place.nodeId, broker)
+  #launch(spec: BrokerSpec): LocalBroker {
+    const { entryPoint = defaultEntryPoint, onReady, onExit } = this.#options
+    const broker = new LocalBroker(spec, entryPoint)
+    this.#brokers.delete(spec.nodeId)
+    this.#brokers.set(spec.nodeId, broker)
     void broker.ready.then((ready) => onReady?.(ready))
-    void broker.ended.then((end) => {
+    void broker.exited.then((exit) => {
       const running = this.#running.length
-      onEnd?.(end, running)
-      if (running === 0) this.#over.resolve({ state: 'ended', end })
+      onExit?.(exit, running)
+      if (running === 0) this.#allExited.resolve({ state: 'ended', exit })
     })
     return broker
   }

@@ -1,4 +1,7 @@
-/** Prints the results of all commands. Only results go to standard output, everything else to standard error. */
+/**
+ * Prints the results of all commands. Only results go to standard output, everything else to
+ * standard error.
+ */
 import { once } from 'node:events'
 import type { Failure } from '../failure.ts'
 import { styled } from './style.ts'
@@ -11,24 +14,24 @@ export interface Field<Row> {
   readonly name: string
   readonly type: string
   readonly value: (row: Row) => unknown
-  /** `wide`: not in `table`. `json`: only in JSON. */
+  /** `wide` fields are omitted from the `table` format; `json` fields appear only in JSON. */
   readonly in?: 'wide' | 'json'
 }
 
-/** What a command gives, whatever the format. */
+/** Format-independent schema of a command's output. */
 export interface View<Row> {
   readonly kind: string
   readonly fields: readonly Field<Row>[]
-  /** The line of the format `name`. */
+  /** Renders a row for `--format name`. */
   readonly name: (row: Row) => string
-  /** The kind of the lines of `ndjson`, if these are not the items. */
+  /** Describes the `ndjson` lines if they differ from the JSON items. */
   readonly ndjson?: string
-  /** Formats without nesting print the parts of an item instead of the item. */
+  /** Nested rows. Flat formats print these instead of the parent row. */
   readonly parts?: Parts<Row>
 }
 
 export interface Parts<Row> {
-  /** The last field of the item in JSON. */
+  /** Name of the JSON field that holds the nested rows. */
   readonly field: string
   readonly view: View<unknown>
   readonly of: (row: Row) => readonly unknown[]
@@ -43,9 +46,9 @@ export function parts<Row, Part>(
 }
 
 export interface Document {
-  /** For commands that change something: whether they did. */
+  /** For mutating commands: false on a dry run. */
   readonly applied?: boolean
-  /** For commands that check something: the answer. */
+  /** For health checks: the overall result. */
   readonly healthy?: boolean
   readonly errors?: readonly unknown[]
 }
@@ -75,14 +78,14 @@ function render<Row>(
     case 'ndjson':
       return lines(rows.map((row) => JSON.stringify(jsonItem(view, row))))
     case 'tsv':
-      return lines(eachLine(view, rows, tsvLine))
+      return lines(renderLines(view, rows, tsvLine))
     case 'name':
-      return lines(eachLine(view, rows, ({ name }, row) => name(row)))
+      return lines(renderLines(view, rows, ({ name }, row) => name(row)))
   }
 }
 
-/** A line for each row, or for each of its parts where it has some. */
-function eachLine<Row>(
+/** Renders one line per row, or per nested row if the view has any. */
+function renderLines<Row>(
   view: View<Row>,
   rows: readonly Row[],
   line: <T>(view: View<T>, row: T) => string,
@@ -92,7 +95,7 @@ function eachLine<Row>(
   return rows.flatMap((row) => inner.of(row).map((part) => line(inner.view, part)))
 }
 
-/** The one document of the format `json`. */
+/** Serializes the envelope of `--format json`. */
 function documentText(
   kind: string,
   { items, errors = [], ...rest }: Document & { readonly items: readonly unknown[] },
@@ -124,11 +127,11 @@ function jsonValue(value: unknown): unknown {
 
 export function tsvLine<Row>(view: View<Row>, row: Row): string {
   return columnsOf(view, 'tsv')
-    .map(({ value }) => escaped(cell(value(row))))
+    .map(({ value }) => escapeText(cell(value(row))))
     .join('\t')
 }
 
-/** Columns without borders, two spaces apart, numbers to the right. */
+/** Renders a borderless table with two spaces between columns and right-aligned numbers. */
 export function table<Row>(view: View<Row>, rows: readonly Row[], format: Format): string {
   const columns = columnsOf(view, format)
   const texts = rows.map((row) => columns.map(({ value }) => cell(value(row))))
@@ -147,7 +150,7 @@ export function table<Row>(view: View<Row>, rows: readonly Row[], format: Format
   return lines([styled('bold', line(header)), ...texts.map(line)])
 }
 
-/** Writes to standard output; waits while its reader is slower. */
+/** Writes to stdout, respecting backpressure. */
 export async function print(data: string | Buffer): Promise<void> {
   if (data.length > 0 && !process.stdout.write(data)) await once(process.stdout, 'drain')
 }
@@ -175,8 +178,8 @@ function cell(value: unknown): string {
   return value === null || value === undefined || value === '' ? '-' : String(value)
 }
 
-/** One line for one record, whatever is in it. */
-export function escaped(text: string): string {
+/** Escapes control characters and backslashes, so that any value fits on one line. */
+export function escapeText(text: string): string {
   return text.replace(/[\p{Cc}\\]/gu, (character) => escapes[character] ?? hexEscape(character))
 }
 

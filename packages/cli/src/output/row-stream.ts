@@ -1,4 +1,4 @@
-/** Prints rows to standard output as they come, no faster than they are read. */
+/** Streams rows to stdout with backpressure. */
 import type { Failure } from '../failure.ts'
 import { print } from './output.ts'
 
@@ -6,22 +6,22 @@ const bufferBytes = 64 << 10
 
 export class RowStream<Row> {
   readonly #line: (row: Row) => string | Buffer
-  /** Kind of the one document that holds all rows. Undefined: each row is printed by itself. */
+  /** `kind` of the enclosing JSON document; undefined if rows are printed without one. */
   readonly #kind: string | undefined
   #parts: Buffer[] = []
   #bytes = 0
   #count = 0
   #isScheduled = false
-  /** Pending while the reader has not taken the last output. */
+  /** Pending until stdout has drained. */
   #printing: Promise<void> | undefined
 
-  /** `line` ends with a line feed, except within a document. */
+  /** `line` must include the trailing newline, except within a JSON document. */
   constructor(line: (row: Row) => string | Buffer, documentKind?: string) {
     this.#line = line
     this.#kind = documentKind
   }
 
-  /** Undefined when there is no need to wait. */
+  /** Returns a promise only if the caller must wait for stdout to drain. */
   write(row: Row): Promise<void> | undefined {
     if (this.#kind !== undefined) this.#add(this.#count === 0 ? this.#head : ',\n')
     this.#count++
@@ -31,11 +31,11 @@ export class RowStream<Row> {
       this.#isScheduled = true
       setImmediate(() => void this.flush())
     }
-    // Also for a small buffer: rows that come one by one would pile up behind a slow reader.
+    // Apply backpressure below the threshold too, or trickling rows would queue without bound.
     return this.#printing
   }
 
-  /** Completes a document that was begun, with the failure in it. */
+  /** Closes the JSON document, if any, and embeds `failure` in it. */
   async end(failure?: Failure): Promise<void> {
     if (this.#kind !== undefined && (failure === undefined || this.#count > 0)) {
       if (this.#count === 0) this.#add(this.#head)
@@ -55,7 +55,7 @@ export class RowStream<Row> {
     this.#bytes += bytes.length
   }
 
-  /** Resolves when the reader has taken everything. */
+  /** Resolves when stdout has drained. */
   flush(): Promise<void> {
     const data = Buffer.concat(this.#parts)
     this.#parts = []

@@ -1,33 +1,33 @@
-/** Styled text for people. Node decides about colour, by NO_COLOR, FORCE_COLOR and whether the output is a terminal. */
+/** Terminal styling. Node enables color based on NO_COLOR, FORCE_COLOR and TTY detection. */
 import { styleText } from 'node:util'
 
 export function styled(style: 'bold' | 'dim' | 'green' | 'yellow', text: string): string {
   return styleText(style, text, { stream: process.stdout })
 }
 
-/** `✓ created orders`: what was done. */
-export function done(text: string): string {
+/** Formats a success line such as `✓ created orders`. */
+export function successLine(text: string): string {
   return `${styled('green', '✓')} ${text}\n`
 }
 
 /** `1 record`, `5 records`. */
-export function counted(count: number | bigint, noun: string): string {
+export function pluralize(count: number | bigint, noun: string): string {
   return `${count} ${noun}${Number(count) === 1 ? '' : 's'}`
 }
 
-/** For people, not for programs: goes to standard error. */
+/** Prints a warning to stderr. */
 export function warn(text: string): void {
   process.stderr.write(`${styleText('yellow', '!', { stream: process.stderr })} ${text}\n`)
 }
 
-/** Only at a terminal: in a log it would be noise. */
-export function note(text: string): void {
+/** Prints a hint to stderr, but only on a terminal, to keep logs clean. */
+export function printHint(text: string): void {
   if (process.stderr.isTTY !== true) return
   process.stderr.write(`${styleText('dim', text, { stream: process.stderr })}\n`)
 }
 
-/** `--color`, set in the environment for this process and its children. */
-export function setColour(when: string): void {
+/** Applies `--color` through the environment, so that child processes inherit it. */
+export function setColor(when: string): void {
   if (when === 'auto') return
   delete process.env['NO_COLOR']
   delete process.env['FORCE_COLOR']

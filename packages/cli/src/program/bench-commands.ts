@@ -1,19 +1,18 @@
-/** The project's own benchmark, against any broker that speaks Kafka's protocol. */
+/** `naru bench`, which works against any Kafka-compatible broker. */
 import { type Command, Option } from 'commander'
 import { failoverTargets } from '../demo/failover-target.ts'
-import { connected, type Load, presented } from './command-views.ts'
-import { duration, keyValue, wholeNumber, wholeNumbers } from './options.ts'
+import { type CommandLoader, defineClientCommand, defineCommand } from './command-views.ts'
+import { duration, integer, integerList, keyValue } from './options.ts'
 
 const formats = ['table', 'wide', 'json', 'ndjson', 'tsv'] as const
-const partitionsMax = 100_000
-/** Options that say how a topic is made and written. */
-const ofOwnTopic = [
+const maxPartitions = 100_000
+/** Options that apply only when the benchmark creates its own topic. */
+const temporaryTopicOptions = [
   ...['partitions', 'replicas', 'config', 'againstConfig'],
   ...['batch', 'size', 'megabytes', 'acks'],
 ]
 
-/** What differs from one benchmark to the next. */
-interface Usual {
+interface BenchDefaults {
   readonly batch: number
   readonly size: number
   readonly megabytes: number
@@ -23,7 +22,7 @@ interface Usual {
 export function addBench(naru: Command): void {
   const bench = naru
     .command('bench')
-    .description('measure a cluster: produce, consume, e2e, partitions, failover')
+    .description('benchmark a cluster: produce, consume, e2e, partitions, failover')
   addProduceBench(bench)
   addConsumeBench(bench)
   addEndToEndBench(bench)
@@ -35,9 +34,9 @@ function addProduceBench(bench: Command): void {
   const load = () => import('../commands/bench-produce.ts')
   const command = bench
     .command('produce')
-    .description('write as fast as the cluster takes it, or at a fixed rate')
-  paced(written(command, { batch: 16, size: 1024, megabytes: 2000 }))
-  measured(spread(command, 6), load, [
+    .description('measure produce throughput and latency, unthrottled or at a fixed rate')
+  addRateOptions(addWriteOptions(command, { batch: 16, size: 1024, megabytes: 2000 }))
+  defineBenchmark(addPartitionsOption(command, 6), load, [
     'naru bench produce',
     'naru bench produce --rate 3000 --batch 1 --duration 30s',
     'naru bench produce --against localhost:19092 --rounds 5',
@@ -49,24 +48,30 @@ function addConsumeBench(bench: Command): void {
   const load = () => import('../commands/bench-consume.ts')
   const command = bench
     .command('consume')
-    .description('read a topic as fast as the cluster gives it, over and over')
+    .description('measure fetch throughput by reading a topic repeatedly')
     .addOption(
       new Option(
         '--topic <name>',
-        'one that exists (default: one of its own, written first)',
-      ).conflicts(ofOwnTopic),
+        'existing topic to read (default: populate a temporary topic)',
+      ).conflicts(temporaryTopicOptions),
     )
-  written(command, { batch: 64, size: 1024, megabytes: 500 })
-  measured(spread(command, 6), load, ['naru bench consume', 'naru bench consume --topic orders'])
+  addWriteOptions(command, { batch: 64, size: 1024, megabytes: 500 })
+  defineBenchmark(addPartitionsOption(command, 6), load, [
+    'naru bench consume',
+    'naru bench consume --topic orders',
+  ])
 }
 
 function addEndToEndBench(bench: Command): void {
   const load = () => import('../commands/bench-e2e.ts')
   const command = bench
     .command('e2e')
-    .description('how long from when a record is due until a consumer has it')
-  paced(written(command, { batch: 1, size: 256, megabytes: 2000, rate: 1000 }), 1000)
-  measured(spread(command, 1), load, [
+    .description('measure end-to-end latency from producer to consumer')
+  addRateOptions(
+    addWriteOptions(command, { batch: 1, size: 256, megabytes: 2000, rate: 1000 }),
+    1000,
+  )
+  defineBenchmark(addPartitionsOption(command, 1), load, [
     'naru bench e2e',
     'naru bench e2e --rate 5000 --partitions 6',
   ])
@@ -76,14 +81,14 @@ function addPartitionsBench(bench: Command): void {
   const load = () => import('../commands/bench-partitions.ts')
   const command = bench
     .command('partitions')
-    .description('the same writes spread over few partitions and over many')
+    .description('compare produce performance across partition counts')
     .addOption(
-      new Option('-p, --partitions <numbers>', 'of the topics, one after the other')
-        .argParser(wholeNumbers('--partitions', 1, partitionsMax))
+      new Option('-p, --partitions <numbers>', 'comma-separated partition counts')
+        .argParser(integerList('--partitions', 1, maxPartitions))
         .default([10, 1000], '10,1000'),
     )
-  paced(written(command, { batch: 16, size: 1024, megabytes: 2000 }))
-  measured(command, load, [
+  addRateOptions(addWriteOptions(command, { batch: 16, size: 1024, megabytes: 2000 }))
+  defineBenchmark(command, load, [
     'naru bench partitions',
     'naru bench partitions -p 10,10000 --timeout 1m',
   ]).action(async ({ partitions, ...options }) => (await load()).run(partitions, options))
@@ -93,106 +98,118 @@ function addFailoverBench(bench: Command): void {
   const load = () => import('../commands/bench-failover.ts')
   const command = bench
     .command('failover')
-    .description('how long writes stand still when a broker dies')
+    .description('measure how long writes stall when a broker fails')
     .addOption(
-      new Option('--rounds <n>', 'how often one of its own brokers is killed')
-        .argParser(wholeNumber('--rounds', 1, 10_000))
+      new Option('--rounds <n>', 'number of failovers in the temporary cluster')
+        .argParser(integer('--rounds', 1, 10_000))
         .default(10)
         .conflicts('bootstrap'),
     )
     .addOption(
-      new Option('--target <whom>', 'who of them: the leader of the partition, of the quorum, …')
+      new Option('--target <role>', 'broker to kill')
         .choices(failoverTargets)
         .default('leader')
         .conflicts('bootstrap'),
     )
-    .addOption(time('--duration', 'how long the cluster at --bootstrap is watched', '1m'))
-    .addOption(time('--longer-than', 'which silences of it are counted', '100ms'))
-  const address = 'a cluster that somebody else breaks (default: three brokers of its own)'
-  presented(command, ['table', 'json', 'tsv'], load, [
+    .addOption(durationOption('--duration', 'how long to observe the --bootstrap cluster', '1m'))
+    .addOption(durationOption('--longer-than', 'minimum write stall to report', '100ms'))
+  const address =
+    'observe an existing cluster while you inject faults (default: 3 temporary brokers)'
+  defineCommand(command, ['table', 'json', 'tsv'], load, [
     'naru bench failover --rounds 20',
     'naru bench failover -b localhost:9092 --duration 5m',
   ])
     .option('-b, --bootstrap <address>', address)
     .action(async (options) => {
       for (const name of ['duration', 'longerThan']) {
-        const isUsual = command.getOptionValueSource(name) === 'default'
-        if (options.bootstrap !== undefined || isUsual) continue
-        command.error('--duration and --longer-than are for a cluster at --bootstrap')
+        const isDefault = command.getOptionValueSource(name) === 'default'
+        if (options.bootstrap !== undefined || isDefault) continue
+        command.error('--duration and --longer-than require --bootstrap')
       }
       await (await load()).run(options)
     })
 }
 
-/** What is written, and how it is acknowledged. */
-function written(command: Command, { batch, size, megabytes }: Usual): Command {
+function addWriteOptions(command: Command, { batch, size, megabytes }: BenchDefaults): Command {
   return command
-    .option('--batch <n>', 'records in a request', wholeNumber('--batch', 1, 1_000_000), batch)
-    .option('--size <bytes>', 'of each record', wholeNumber('--size', 0, 64 << 20), size)
+    .option('--batch <n>', 'records per request', integer('--batch', 1, 1_000_000), batch)
+    .option('--size <bytes>', 'record value size', integer('--size', 0, 64 << 20), size)
     .option(
       '--megabytes <n>',
-      'how much is written at most for a measurement, and once more before it',
-      wholeNumber('--megabytes', 1, 1_000_000),
+      'maximum data to write per measurement, and per warm-up',
+      integer('--megabytes', 1, 1_000_000),
       megabytes,
     )
     .addOption(
-      new Option('--acks <who>', 'who has a record when it counts as written')
+      new Option('--acks <mode>', 'required acknowledgements')
         .choices(['all', 'leader'])
         .default('all'),
     )
 }
 
-function paced(command: Command, rate?: number): Command {
+function addRateOptions(command: Command, rate?: number): Command {
   return command
     .option(
       '--rate <n>',
-      'records a second, sent whether answers come or not; latencies count from when each was due',
-      wholeNumber('--rate', 1, 100_000_000),
+      'records per second (open loop); latency is measured from the scheduled send time',
+      integer('--rate', 1, 100_000_000),
       rate,
     )
     .option(
       '--in-flight <n>',
-      'requests under way to each broker (default: 5, with --rate 10000)',
-      wholeNumber('--in-flight', 1, 100_000),
+      'maximum in-flight requests per broker (default: 5, or 10000 with --rate)',
+      integer('--in-flight', 1, 100_000),
     )
 }
 
-function spread(command: Command, partitions: number): Command {
+function addPartitionsOption(command: Command, partitions: number): Command {
   return command.option(
     '-p, --partitions <n>',
-    'of the topic that is made for it',
-    wholeNumber('--partitions', 1, partitionsMax),
+    'partition count of the temporary topic',
+    integer('--partitions', 1, maxPartitions),
     partitions,
   )
 }
 
-/** On which clusters, how long and how often. */
-function measured(command: Command, load: Load, lines: readonly string[]): Command {
-  const config = 'a setting of the topic; may be repeated'
-  const pid = 'processes of the brokers, by node id (default: those that listen here)'
+/** Adds the cluster, duration and round options, and registers the command. */
+function defineBenchmark(
+  command: Command,
+  load: CommandLoader,
+  exampleLines: readonly string[],
+): Command {
+  const config = 'topic config; may be repeated'
+  const pid = 'broker PIDs in node id order (default: detected from local ports)'
   command
     .option(
       '-r, --replicas <n>',
-      'of the topic (default: 3, or one for each broker)',
-      wholeNumber('--replicas', 1, 32_767),
+      'replication factor (default: 3, capped at the broker count)',
+      integer('--replicas', 1, 32_767),
     )
     .option('-c, --config <key=value>', config, keyValue('--config'))
-    .option('--pid <numbers>', pid, wholeNumbers('--pid', 1))
-    .addOption(time('--warm-up', 'before it measures', '2s'))
-    .addOption(time('--duration', 'of a measurement', '10s'))
+    .option('--pid <numbers>', pid, integerList('--pid', 1))
+    .addOption(durationOption('--warm-up', 'warm-up time before each measurement', '2s'))
+    .addOption(durationOption('--duration', 'duration of each measurement', '10s'))
     .option(
       '--rounds <n>',
-      'how often; medians are printed (default: 1, with --against 3)',
-      wholeNumber('--rounds', 1, 1000),
+      'number of rounds; medians are reported (default: 1, or 3 with --against)',
+      integer('--rounds', 1, 1000),
     )
-    .option('--against <address>', 'another cluster, which takes turns with the first')
-    .option('--against-config <key=value>', 'as --config, there', keyValue('--against-config'))
-    .option('--against-pid <numbers>', 'as --pid, there', wholeNumbers('--against-pid', 1))
-  return connected(command, formats, load, lines)
+    .option('--against <address>', 'baseline cluster to compare with, in alternating runs')
+    .option(
+      '--against-config <key=value>',
+      '--config for the baseline cluster',
+      keyValue('--against-config'),
+    )
+    .option(
+      '--against-pid <numbers>',
+      '--pid for the baseline cluster',
+      integerList('--against-pid', 1),
+    )
+  return defineClientCommand(command, formats, load, exampleLines)
 }
 
-function time(flag: string, text: string, usual: string): Option {
+function durationOption(flag: string, text: string, defaultValue: string): Option {
   return new Option(`${flag} <time>`, text)
     .argParser(duration(flag))
-    .default(duration(flag)(usual), usual)
+    .default(duration(flag)(defaultValue), defaultValue)
 }

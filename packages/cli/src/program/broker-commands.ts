@@ -1,23 +1,23 @@
 import type { Command } from 'commander'
-import { brokersMax, portMax } from '../dev/port-rule.ts'
+import { maxBrokers, maxPort } from '../dev/port-layout.ts'
 import { examples } from './command-views.ts'
-import { wholeNumber } from './options.ts'
+import { integer } from './options.ts'
 
 export function addBrokerCommands(naru: Command): void {
   naru
     .command('dev')
-    .description('run brokers on this machine, data in .naru/')
+    .description('run a local cluster, with data in .naru/')
     .option(
       '-n, --brokers <n>',
-      'number of brokers (default: as before, or 3)',
-      wholeNumber('--brokers', 1, brokersMax),
+      'number of brokers (default: previous value, or 3)',
+      integer('--brokers', 1, maxBrokers),
     )
     .option(
       '--port <port>',
-      'Kafka port of the first broker (default: as before, or 9092)',
-      wholeNumber('--port', 1, portMax),
+      'Kafka port of the first broker (default: previous value, or 9092)',
+      integer('--port', 1, maxPort),
     )
-    .option('--directory <path>', 'where the data lies', '.naru')
+    .option('--directory <path>', 'data directory', '.naru')
     .option('--json', 'print a line of JSON for each event (the default without a terminal)')
     .option('--no-json', 'print text')
     .addHelpText(
@@ -28,8 +28,8 @@ export function addBrokerCommands(naru: Command): void {
   naru
     .command('start')
     .description('run one broker in this process')
-    .option('-c, --config <file>', 'configuration in the form of server.properties')
-    .option('--set <key=value>', 'one setting; may be repeated', collect, [])
+    .option('-c, --config <file>', 'config file in server.properties format')
+    .option('--set <key=value>', 'config override; may be repeated', collect, [])
     .addHelpText(
       'after',
       examples(
@@ -40,6 +40,6 @@ export function addBrokerCommands(naru: Command): void {
     .action(async (options) => (await import('../commands/start.ts')).start(options))
 }
 
-function collect(value: string, before: string[]): string[] {
-  return [...before, value]
+function collect(value: string, previous: string[]): string[] {
+  return [...previous, value]
 }

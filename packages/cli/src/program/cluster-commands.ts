@@ -1,35 +1,43 @@
-/** The cluster itself, and the brokers that it has. */
+/** `naru cluster` and `naru broker`. */
 import { type Command, Option } from 'commander'
 import { formats } from '../output/output.ts'
-import { connected } from './command-views.ts'
-import { wholeNumber } from './options.ts'
+import { defineClientCommand } from './command-views.ts'
+import { integer } from './options.ts'
 
 export function addClusterCommands(naru: Command): void {
   const cluster = naru.command('cluster').description('the cluster: info, health, id, features')
   const info = () => import('../commands/cluster-info.ts')
-  connected(cluster.command('info').description('id, controller and brokers'), formats, info, [
-    'naru cluster info',
-    'naru cluster info --format json',
-  ])
+  defineClientCommand(
+    cluster.command('info').description('show the cluster id, controller and brokers'),
+    formats,
+    info,
+    ['naru cluster info', 'naru cluster info --format json'],
+  )
 
   const health = () => import('../commands/cluster-health.ts')
-  const question = cluster
+  const healthCommand = cluster
     .command('health')
-    .description('whether all is well: quorum, brokers, partitions; ends with 10 when not')
-    .addOption(new Option('--until <state>', 'ask again until it is so').choices(['healthy']))
-  connected(question, formats, health, [
+    .description('check the quorum, brokers and partitions; exits with 10 if unhealthy')
+    .addOption(
+      new Option('--until <state>', 'poll until the cluster reaches this state').choices([
+        'healthy',
+      ]),
+    )
+  defineClientCommand(healthCommand, formats, health, [
     'naru cluster health',
     'naru cluster health --until healthy --timeout 30s',
   ])
 
   const id = () => import('../commands/cluster-id.ts')
-  connected(cluster.command('id').description('the id of the cluster'), formats, id, [
+  defineClientCommand(cluster.command('id').description('print the cluster id'), formats, id, [
     'naru cluster id',
   ])
 
   const features = () => import('../commands/cluster-features.ts')
-  const levels = cluster.command('features').description('features with the levels in use')
-  connected(levels, formats, features, [
+  const featuresCommand = cluster
+    .command('features')
+    .description('list finalized and supported feature levels')
+  defineClientCommand(featuresCommand, formats, features, [
     'naru cluster features',
     'naru cluster features --format json',
   ])
@@ -38,13 +46,16 @@ export function addClusterCommands(naru: Command): void {
 export function addBrokerViews(naru: Command): void {
   const broker = naru.command('broker').description('brokers: list, describe')
   const list = () => import('../commands/broker-list.ts')
-  const listing = broker.command('list').description('list brokers, fenced ones too')
-  connected(listing, formats, list, ['naru broker list', 'naru broker list --format wide'])
+  const listCommand = broker.command('list').description('list brokers, including fenced ones')
+  defineClientCommand(listCommand, formats, list, [
+    'naru broker list',
+    'naru broker list --format wide',
+  ])
 
   const describe = () => import('../commands/broker-describe.ts')
-  const description = broker
+  const describeCommand = broker
     .command('describe')
-    .description('one broker, and the replicas that it has')
-    .argument('<id>', 'number of the broker', wholeNumber('id', 0))
-  connected(description, formats, describe, ['naru broker describe 1'])
+    .description('describe a broker and its replicas')
+    .argument('<id>', 'broker id', integer('id', 0))
+  defineClientCommand(describeCommand, formats, describe, ['naru broker describe 1'])
 }

@@ -1,62 +1,62 @@
-/** What commands share: options for the cluster, formats of a result, examples. */
+/** Helpers for declaring commands: connection options, output formats and examples. */
 import { type Command, Option } from 'commander'
-import { usage } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import type { Format, View } from '../output/output.ts'
-import { duration, formatOf } from './options.ts'
+import { duration, outputFormat } from './options.ts'
 
-/** What a command does, and what it prints. */
+/** A command's implementation and output schema. */
 interface CommandModule {
   readonly view: View<never>
-  /** Takes the arguments of the command, then its options. */
-  run(...given: never[]): Promise<void>
+  /** Receives the positional arguments, followed by the options. */
+  run(...args: never[]): Promise<void>
 }
 
-export type Load = () => Promise<CommandModule>
+export type CommandLoader = () => Promise<CommandModule>
 
-/** Commands that print a result: their formats, and the module that is loaded when they run. */
-export const views = new Map<Command, { allowed: readonly Format[]; load: Load }>()
+/** The allowed formats and the lazy module loader of each command that prints a result. */
+export const views = new Map<Command, { allowed: readonly Format[]; load: CommandLoader }>()
 
-/** A command that asks a cluster. */
-export function connected(...given: Parameters<typeof presented>): Command {
+/** Declares a command that connects to a cluster. */
+export function defineClientCommand(...args: Parameters<typeof defineCommand>): Command {
   const address =
-    'host:port of one broker or several (default: NARU_BOOTSTRAP, KAFKA_BOOTSTRAP_SERVERS, localhost:9092)'
-  return presented(...given)
+    'comma-separated host:port list (default: NARU_BOOTSTRAP, KAFKA_BOOTSTRAP_SERVERS, localhost:9092)'
+  return defineCommand(...args)
     .option('-b, --bootstrap <address>', address)
-    .addOption(new Option('--bootstrap-server <address>', 'the same, by its name in Kafka'))
+    .addOption(new Option('--bootstrap-server <address>', 'alias for --bootstrap'))
     .addOption(
-      new Option('--timeout <time>', 'how long to wait for an answer')
+      new Option('--timeout <time>', 'request timeout')
         .argParser(duration('--timeout'))
         .default(10_000, '10s'),
     )
 }
 
-/** Declares a command that prints a result. `lines`: examples. */
-export function presented(
+/** Declares a command that prints a result. */
+export function defineCommand(
   command: Command,
   allowed: readonly Format[],
-  load: Load,
-  lines: readonly string[],
+  load: CommandLoader,
+  exampleLines: readonly string[],
 ): Command {
   views.set(command, { allowed, load })
-  const text = `${allowed.join(', ')}; help says what they print`
+  const text = `${allowed.join(', ')}; "help" describes the fields`
   return command
-    .option('--format <format>', text, formatOf(allowed), 'table')
-    .option('--json', 'the same as --format json')
-    .addHelpText('after', examples(...lines))
-    .hook('preAction', chooseJson)
-    .action(async (...given) => (await load()).run(...(given.slice(0, -1) as never[])))
+    .option('--format <format>', text, outputFormat(allowed), 'table')
+    .option('--json', 'alias for --format json')
+    .addHelpText('after', examples(...exampleLines))
+    .hook('preAction', applyJsonFlag)
+    .action(async (...args) => (await load()).run(...(args.slice(0, -1) as never[])))
 }
 
-/** `--json`, which many programs have. */
-function chooseJson(command: Command): void {
+/** Treats `--json` as `--format json`. */
+function applyJsonFlag(command: Command): void {
   const { json, format } = command.opts()
   if (json !== true) return
   if (format !== 'json' && command.getOptionValueSource('format') === 'cli') {
-    throw usage(`--json and --format ${format} contradict each other`, 'Use one of them')
+    throw usageError(`--json and --format ${format} are mutually exclusive`, 'Use one of them')
   }
   command.setOptionValue('format', 'json')
 }
 
-export function examples(...lines: readonly string[]): string {
-  return `\nExamples:\n${lines.map((line) => `  $ ${line}`).join('\n')}`
+export function examples(...exampleLines: readonly string[]): string {
+  return `\nExamples:\n${exampleLines.map((line) => `  $ ${line}`).join('\n')}`
 }

@@ -5,10 +5,10 @@ export function formatHelp(view: View<never>, allowed: readonly Format[]): strin
   const { parts } = view
   const rows =
     parts === undefined
-      ? fieldRows('', view, shown)
+      ? fieldRows('', view, visibleFormats)
       : [
           ...fieldRows('', view, () => 'json, ndjson'),
-          ...fieldRows(`${parts.field}[].`, parts.view, shown),
+          ...fieldRows(`${parts.field}[].`, parts.view, visibleFormats),
         ]
   const shape = { apiVersion: 'naru/v1', kind: view.kind, items: ['…'], errors: ['…'] }
   return [
@@ -20,9 +20,9 @@ export function formatHelp(view: View<never>, allowed: readonly Format[]): strin
     `        ${JSON.stringify(shape).replaceAll('"…"', '…')}`,
     '        int64 is a string, because JSON numbers are exact up to 2^53 only; a failure is',
     '        {"apiVersion":"naru/v1","kind":"Error","error":{"code":…,"reason":…,"message":…,"hint":…,"docs":…}}',
-    `ndjson  ${view.ndjson ?? 'one item a line'}`,
+    `ndjson  ${view.ndjson ?? 'one item per line'}`,
     'tsv     no header, columns in this order, - for empty; tab, newline and backslash as \\t, \\n, \\\\',
-    'name    one name a line',
+    'name    one name per line',
     '',
   ]
     .filter(
@@ -46,14 +46,14 @@ const helpFields: readonly Field<HelpRow>[] = [
 function fieldRows(
   prefix: string,
   view: View<never>,
-  where: (field: Field<never>) => string,
+  formatsOf: (field: Field<never>) => string,
 ): HelpRow[] {
   return jsonFields(view).map((field) => {
-    return { field: `${prefix}${field.name}`, type: field.type, in: where(field) }
+    return { field: `${prefix}${field.name}`, type: field.type, in: formatsOf(field) }
   })
 }
 
-function shown({ in: only }: Field<never>): string {
+function visibleFormats({ in: only }: Field<never>): string {
   if (only === 'json') return 'json, ndjson'
   return only === 'wide' ? 'all but table' : 'all'
 }

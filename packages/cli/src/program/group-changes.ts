@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import { topicParts } from '../cluster/partition-name.ts'
+import { collectTopicSelections } from '../cluster/partition-name.ts'
 import { formats } from '../output/output.ts'
-import { connected } from './command-views.ts'
+import { defineClientCommand } from './command-views.ts'
 import { position } from './options.ts'
 
 /** Commands that change the offsets or the members of a group. */
@@ -12,27 +12,27 @@ export function addGroupChanges(group: Command): void {
 
 const positions = `
 Positions:
-  earliest, latest   the oldest record that there is; the next one that comes
+  earliest, latest   the log start offset; the end of the log
   100, -10           offset 100; 10 records before the end
   -1h, -1d12h        the first record since then
   2026-01-31, 2026-01-31T12:00:00Z
-                     the first record from that time on (UTC, or with an offset)
-  Each partition goes to the nearest offset that it has.`
+                     the first record at or after that time (UTC, or with an offset)
+  The position is clamped to the offset range of each partition.`
 
 function addSeek(group: Command): void {
   const seek = () => import('../commands/group-seek.ts')
-  const seeking = group
+  const seekCommand = group
     .command('seek <group>')
-    .description('have a group without members go on from elsewhere')
-    .requiredOption('--to <position>', 'where to, see below', position('--to'))
+    .description('reset the committed offsets of an empty group')
+    .requiredOption('--to <position>', 'target position (see below)', position('--to'))
     .option(
       '--topic <topic[:partition]>',
-      'only there; may be repeated (default: where the group has committed)',
-      topicParts,
+      'topic or partition to reset; may be repeated (default: all with committed offsets)',
+      collectTopicSelections,
     )
-    .option('--dry-run', 'only say what would change')
+    .option('--dry-run', 'print the changes without applying them')
     .addHelpText('after', positions)
-  connected(seeking, formats, seek, [
+  defineClientCommand(seekCommand, formats, seek, [
     'naru group seek billing --to -1h --dry-run',
     'naru group seek billing --to earliest --topic orders:0',
     'naru group seek billing --to 2026-01-31T12:00:00Z',
@@ -41,36 +41,36 @@ function addSeek(group: Command): void {
 
 function addRemovals(group: Command): void {
   const remove = () => import('../commands/group-delete.ts')
-  const deletion = group
+  const deleteCommand = group
     .command('delete <group>')
-    .description('delete a group without members, and its offsets; asks before it does')
-    .option('-y, --yes', 'do not ask')
-    .option('--dry-run', 'only say what would be deleted')
-  connected(deletion, formats, remove, [
+    .description('delete an empty group and its offsets')
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .option('--dry-run', 'print the changes without applying them')
+  defineClientCommand(deleteCommand, formats, remove, [
     'naru group delete billing --dry-run',
     'naru group delete billing --yes',
   ])
 
-  const forget = () => import('../commands/group-delete-offsets.ts')
-  const forgetting = group
+  const deleteOffsets = () => import('../commands/group-delete-offsets.ts')
+  const deleteOffsetsCommand = group
     .command('delete-offsets')
-    .description('delete the offsets of a group in topics that it no longer reads; asks')
+    .description('delete committed offsets for topics that the group no longer subscribes to')
     .argument('<group>')
-    .argument('<topic[:partition]...>', 'such as orders, or orders:0', topicParts)
-    .option('-y, --yes', 'do not ask')
-    .option('--dry-run', 'only say what would be deleted')
-  connected(forgetting, formats, forget, [
+    .argument('<topic[:partition]...>', 'such as orders, or orders:0', collectTopicSelections)
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .option('--dry-run', 'print the changes without applying them')
+  defineClientCommand(deleteOffsetsCommand, formats, deleteOffsets, [
     'naru group delete-offsets billing orders --dry-run',
     'naru group delete-offsets billing orders:0 orders:1 --yes',
   ])
 
   const kick = () => import('../commands/group-kick.ts')
-  const kicking = group
+  const kickCommand = group
     .command('kick <group> [member...]')
-    .description('remove members from a group; one that still runs joins again')
-    .option('--all', 'all members')
-    .option('--dry-run', 'only say who would be removed')
-  connected(kicking, formats, kick, [
+    .description('remove members from a group; running consumers will rejoin')
+    .option('--all', 'remove all members')
+    .option('--dry-run', 'print the changes without applying them')
+  defineClientCommand(kickCommand, formats, kick, [
     'naru group kick billing worker-3',
     'naru group kick billing --all --dry-run',
   ])

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { formats } from '../output/output.ts'
-import { connected } from './command-views.ts'
+import { defineClientCommand } from './command-views.ts'
 import { addGroupChanges } from './group-changes.ts'
 
 export function addGroupCommands(naru: Command): void {
@@ -13,16 +13,16 @@ export function addGroupCommands(naru: Command): void {
 
 function addGroupViews(group: Command): void {
   const list = () => import('../commands/group-list.ts')
-  connected(group.command('list').description('list groups'), formats, list, [
+  defineClientCommand(group.command('list').description('list groups'), formats, list, [
     'naru group list',
     'naru group list --format name',
   ])
 
   const describe = () => import('../commands/group-describe.ts')
-  const description = group
+  const describeCommand = group
     .command('describe <group>')
-    .description('how far a group has read each partition, and who reads it')
-  connected(description, formats, describe, [
+    .description('show the committed offset, lag and owner of each partition')
+  defineClientCommand(describeCommand, formats, describe, [
     'naru group describe billing',
     'naru group describe billing --format json',
   ])
@@ -30,12 +30,17 @@ function addGroupViews(group: Command): void {
   const lag = () => import('../commands/group-lag.ts')
   const lags = group
     .command('lag [group...]')
-    .description('records that groups have still to read, by topic; of all groups without a name')
-  connected(lags, formats, lag, ['naru group lag', 'naru group lag billing --format json'])
+    .description('show consumer lag per topic (default: all groups)')
+  defineClientCommand(lags, formats, lag, [
+    'naru group lag',
+    'naru group lag billing --format json',
+  ])
 
   const members = () => import('../commands/group-members.ts')
-  const membership = group.command('members <group>').description('who is in a group, and where')
-  connected(membership, formats, members, [
+  const membership = group
+    .command('members <group>')
+    .description('list group members and their assignments')
+  defineClientCommand(membership, formats, members, [
     'naru group members billing',
     'naru group members billing --format wide',
   ])

@@ -1,7 +1,7 @@
-/** Parsers for the values of options. */
+/** Option value parsers. */
 import type { ConsumedRecord, Endpoint, Position } from '@naru/client'
 import { parseDuration } from '@naru/model'
-import { usage } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import type { Format } from '../output/output.ts'
 import {
   type OffsetRange,
@@ -13,27 +13,27 @@ import { parseTemplate, templateGrammar } from '../records/record-template.ts'
 
 const int32Max = 2 ** 31 - 1
 
-/** A whole number from `min` on, for the option of that name. */
-export function wholeNumber(flag: string, min: number, max = int32Max): (text: string) => number {
+/** Parses an integer in [`min`, `max`]. `flag` names the option in errors. */
+export function integer(flag: string, min: number, max = int32Max): (text: string) => number {
   return (text) => {
     const number = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN
     if (number >= min && number <= max) return number
-    throw usage(`${flag} takes a whole number from ${min} to ${max}, not "${text}"`)
+    throw usageError(`${flag} must be an integer from ${min} to ${max}, got "${text}"`)
   }
 }
 
-/** `1,2,3` */
-export function wholeNumbers(flag: string, min: number, max?: number): (text: string) => number[] {
-  const one = wholeNumber(flag, min, max)
-  return (text) => text.split(',').map((part) => one(part))
+/** Parses a comma-separated list such as `1,2,3`. */
+export function integerList(flag: string, min: number, max?: number): (text: string) => number[] {
+  const parseInteger = integer(flag, min, max)
+  return (text) => text.split(',').map((part) => parseInteger(part))
 }
 
-/** `1,2,3`: each once. */
+/** Parses a comma-separated list of distinct broker ids. */
 export function brokerIds(flag: string): (text: string) => number[] {
   return (text) => {
-    const ids = wholeNumbers(flag, 0)(text)
+    const ids = integerList(flag, 0)(text)
     if (new Set(ids).size === ids.length) return ids
-    throw usage(`${flag} names a broker twice: "${text}"`)
+    throw usageError(`${flag} has a duplicate broker id: "${text}"`)
   }
 }
 
@@ -41,55 +41,58 @@ export function duration(flag: string): (text: string) => number {
   return (text) => {
     const ms = parseDuration(text)
     if (ms !== undefined && ms > 0 && ms <= int32Max) return ms
-    throw usage(`${flag} takes a time like 500ms, 10s or 1m30s, not "${text}"`)
+    throw usageError(`${flag} must be a duration such as 500ms, 10s or 1m30s, got "${text}"`)
   }
 }
 
-/** One of `key=value`, added to those before it. */
+/** Accumulating parser for a repeatable `key=value` option. */
 export function keyValue(flag: string) {
-  return (text: string, before: Readonly<Record<string, string>> = {}): Record<string, string> => {
-    const at = text.indexOf('=')
-    if (at < 1) throw usage(`${flag} takes key=value, not "${text}"`)
-    const key = text.slice(0, at)
-    if (Object.hasOwn(before, key)) throw usage(`${flag} names ${key} twice`)
-    return { ...before, [key]: text.slice(at + 1) }
+  return (
+    text: string,
+    previous: Readonly<Record<string, string>> = {},
+  ): Record<string, string> => {
+    const separator = text.indexOf('=')
+    if (separator < 1) throw usageError(`${flag} must be key=value, got "${text}"`)
+    const key = text.slice(0, separator)
+    if (Object.hasOwn(previous, key)) throw usageError(`${flag} has duplicate key ${key}`)
+    return { ...previous, [key]: text.slice(separator + 1) }
   }
 }
 
-/** One of `NAME://host:port`, added to those before it. */
+/** Accumulating parser for a repeatable `NAME://host:port` option. */
 export function endpoint(flag: string) {
-  return (text: string, before: readonly Endpoint[] = []): Endpoint[] => {
+  return (text: string, previous: readonly Endpoint[] = []): Endpoint[] => {
     const match = /^(\w+):\/\/(?:\[([^\]]+)\]|([^:/\s]+)):(\d{1,5})$/.exec(text)
     const port = Number(match?.[4])
     if (match !== null && port > 0 && port < 65_536) {
       const host = (match[2] ?? match[3]) as string
-      return [...before, { listener: match[1] as string, host, port }]
+      return [...previous, { listener: match[1] as string, host, port }]
     }
-    throw usage(`${flag} takes NAME://host:port, not "${text}"`)
+    throw usageError(`${flag} must be NAME://host:port, got "${text}"`)
   }
 }
 
-export function formatOf(allowed: readonly Format[]): (text: string) => Format {
+export function outputFormat(allowed: readonly Format[]): (text: string) => Format {
   return (text) => {
-    const found = allowed.find((format) => format === text)
-    if (found !== undefined) return found
-    const hint = `Formats are ${allowed.join(', ')}; --format help says what they print`
-    throw usage(`There is no format "${text}" here`, hint)
+    const parsed = allowed.find((format) => format === text)
+    if (parsed !== undefined) return parsed
+    const hint = `Valid formats: ${allowed.join(', ')}; --format help describes them`
+    throw usageError(`Unsupported format "${text}"`, hint)
   }
 }
 
 export function offsetRange(text: string): OffsetRange {
   const range = parseOffsetRange(text, Date.now())
   if (range !== undefined) return range
-  throw usage(`Cannot read the offset "${text}"`, `Write one of\n${offsetGrammar}`)
+  throw usageError(`Invalid offset "${text}"`, `Expected one of\n${offsetGrammar}`)
 }
 
 export function position(flag: string): (text: string) => Position {
   return (text) => {
-    const found = parsePosition(text, Date.now())
-    if (found !== undefined) return found
-    throw usage(
-      `${flag} takes a position like earliest, latest, 100, -1h or 2026-01-31, not "${text}"`,
+    const parsed = parsePosition(text, Date.now())
+    if (parsed !== undefined) return parsed
+    throw usageError(
+      `${flag} must be a position such as earliest, latest, 100, -1h or 2026-01-31, got "${text}"`,
     )
   }
 }
@@ -97,5 +100,8 @@ export function position(flag: string): (text: string) => Position {
 export function template(text: string): (record: ConsumedRecord) => Buffer {
   const printer = parseTemplate(text)
   if (typeof printer !== 'string') return printer
-  throw usage(`Cannot read "${printer}" in the template "${text}"`, `Write\n${templateGrammar}`)
+  throw usageError(
+    `Invalid sequence "${printer}" in the template "${text}"`,
+    `Valid sequences:\n${templateGrammar}`,
+  )
 }

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
-import { partitionName, partitionNames } from '../cluster/partition-name.ts'
+import { collectPartitions, parsePartition } from '../cluster/partition-name.ts'
 import { formats } from '../output/output.ts'
-import { connected } from './command-views.ts'
-import { brokerIds, wholeNumber } from './options.ts'
+import { defineClientCommand } from './command-views.ts'
+import { brokerIds, integer } from './options.ts'
 
 export function addPartitionCommands(naru: Command): void {
   const partition = naru
@@ -14,36 +14,36 @@ export function addPartitionCommands(naru: Command): void {
 
 function addPartitionViews(partition: Command): void {
   const list = () => import('../commands/partition-list.ts')
-  const listing = partition
+  const listCommand = partition
     .command('list')
-    .description('leader, replicas and state of each partition; filters add up')
-    .option('--topic <name>', 'of this topic')
-    .option('--leader <id>', 'led by this broker', wholeNumber('--leader', 0))
-    .option('--offline', 'that nobody leads')
-    .option('--under-min-isr', 'of which too few replicas are in sync for acks=all')
-    .option('--under-replicated', 'of which some replica is not in sync')
-    .option('--moving', 'that are being reassigned')
-  connected(listing, formats, list, [
+    .description('list partitions with leader, replicas and state; all filters must match')
+    .option('--topic <name>', 'only partitions of this topic')
+    .option('--leader <id>', 'only partitions led by this broker', integer('--leader', 0))
+    .option('--offline', 'only partitions without a leader')
+    .option('--under-min-isr', 'only partitions whose ISR is below min.insync.replicas')
+    .option('--under-replicated', 'only partitions with an out-of-sync replica')
+    .option('--moving', 'only partitions being reassigned')
+  defineClientCommand(listCommand, formats, list, [
     'naru partition list --topic orders',
     'naru partition list --under-replicated',
   ])
 
   const describe = () => import('../commands/partition-describe.ts')
-  const description = partition
+  const describeCommand = partition
     .command('describe')
-    .description('each replica of a partition, and how far it is moved')
-    .argument('<topic:partition>', 'such as orders:0', partitionName)
-  connected(description, formats, describe, [
+    .description('show the replicas and reassignment progress of a partition')
+    .argument('<topic:partition>', 'such as orders:0', parsePartition)
+  defineClientCommand(describeCommand, formats, describe, [
     'naru partition describe orders:0',
     'naru partition describe orders:0 --format json',
   ])
 
   const why = () => import('../commands/partition-why.ts')
-  const reason = partition
+  const whyCommand = partition
     .command('why')
-    .description('why a partition has its leader and its replicas in sync, in words')
-    .argument('<topic:partition>', 'such as orders:0', partitionName)
-  connected(reason, formats, why, [
+    .description('explain the current leader and ISR of a partition')
+    .argument('<topic:partition>', 'such as orders:0', parsePartition)
+  defineClientCommand(whyCommand, formats, why, [
     'naru partition why orders:0',
     'naru partition why orders:0 --format json',
   ])
@@ -51,32 +51,32 @@ function addPartitionViews(partition: Command): void {
 
 function addPartitionChanges(partition: Command): void {
   const elect = () => import('../commands/partition-elect.ts')
-  const election = partition
+  const electCommand = partition
     .command('elect')
-    .description('have the preferred replica lead, which is the first one')
-    .argument('[topic:partition...]', 'such as orders:0', partitionNames)
-    .option('--all', 'all partitions that need it')
+    .description('run a preferred or unclean leader election')
+    .argument('[topic:partition...]', 'such as orders:0', collectPartitions)
+    .option('--all', 'all partitions that need an election')
     .option(
       '--unclean',
-      'where nobody leads: a replica that may lack acknowledged records; asks before it does',
+      'elect an out-of-sync replica for leaderless partitions; may lose acknowledged records',
     )
-    .option('-y, --yes', 'do not ask')
-    .option('--dry-run', 'only say what would happen')
-  connected(election, formats, elect, [
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .option('--dry-run', 'print the changes without applying them')
+  defineClientCommand(electCommand, formats, elect, [
     'naru partition elect --all',
     'naru partition elect orders:0 orders:1',
     'naru partition elect orders:0 --unclean --dry-run',
-  ]).action(async (named, options) => (await elect()).run(named ?? [], options))
+  ]).action(async (partitions, options) => (await elect()).run(partitions ?? [], options))
 
   const move = () => import('../commands/partition-move.ts')
-  const moving = partition
+  const moveCommand = partition
     .command('move')
-    .description('move a partition to other brokers, or take that back')
-    .argument('<topic:partition>', 'such as orders:0', partitionName)
-    .option('--to <ids>', 'brokers with commas between, the preferred one first', brokerIds('--to'))
-    .option('--cancel', 'stay where it was before it began to move')
-    .option('--dry-run', 'only say what would happen')
-  connected(moving, formats, move, [
+    .description('reassign a partition, or cancel its reassignment')
+    .argument('<topic:partition>', 'such as orders:0', parsePartition)
+    .option('--to <ids>', 'comma-separated broker ids, preferred leader first', brokerIds('--to'))
+    .option('--cancel', 'cancel the reassignment in progress')
+    .option('--dry-run', 'print the changes without applying them')
+  defineClientCommand(moveCommand, formats, move, [
     'naru partition move orders:0 --to 2,3,4 --dry-run',
     'naru partition move orders:0 --to 2,3,4',
     'naru partition move orders:0 --cancel',

@@ -1,6 +1,6 @@
 import { Command, Help, Option } from 'commander'
 import { exitCodesText } from '../exit-codes.ts'
-import { setColour, styled } from '../output/style.ts'
+import { setColor, styled } from '../output/style.ts'
 import { version } from '../version.ts'
 import { addBench } from './bench-commands.ts'
 import { addBrokerCommands } from './broker-commands.ts'
@@ -14,32 +14,34 @@ import { addConsume, addProduce } from './record-commands.ts'
 import { addReference } from './reference-commands.ts'
 import { addTopicCommands } from './topic-commands.ts'
 
-/** All commands with their options. The code of a command is loaded when it runs, so that help is fast. */
+/** Declares all commands. Implementations are loaded lazily to keep `--help` fast. */
 export function program(): Command {
   const naru = new Command('naru')
-    .description('An event-streaming platform that speaks the Kafka protocol')
+    .description('A Kafka-compatible event-streaming platform')
     .version(version, '-V, --version')
     .configureHelp({
       showGlobalOptions: true,
       styleTitle: (text) => styled('bold', text),
-      // Leaves out `[options]`, which every command has.
+      // Omit `[options]`, which every command has.
       subcommandTerm: (command) => new Help().subcommandTerm(command).replace(' [options]', ''),
       minWidthToWrap: 20,
     })
     .configureOutput({ outputError: () => {} })
     .exitOverride()
-    .on('option:color', setColour)
+    .on('option:color', setColor)
     .addOption(
-      new Option('--color <when>', 'colours').choices(['auto', 'always', 'never']).default('auto'),
+      new Option('--color <when>', 'colorize output')
+        .choices(['auto', 'always', 'never'])
+        .default('auto'),
     )
     .addHelpText('after', `\n${exitCodesText}`)
   naru.commandsGroup('Run brokers:')
   addBrokerCommands(naru)
   addDemos(naru)
-  naru.commandsGroup('Write and read:')
+  naru.commandsGroup('Produce and consume:')
   addProduce(naru)
   addConsume(naru)
-  naru.commandsGroup('Look after a cluster:')
+  naru.commandsGroup('Manage a cluster:')
   const topic = naru.command('topic').description('topics: create, list, describe, set, delete')
   addTopicCommands(topic)
   addPartitionCommands(naru)
@@ -47,12 +49,12 @@ export function program(): Command {
   addClusterCommands(naru)
   addBrokerViews(naru)
   addQuorumCommands(naru)
-  naru.commandsGroup('See what it does:')
+  naru.commandsGroup('Monitor and benchmark:')
   addTop(naru)
   addEvents(naru)
   addBench(naru)
-  naru.commandsGroup('Look something up:')
+  naru.commandsGroup('Reference:')
   addReference(naru)
-  naru.helpCommand('help [command]', 'what a command takes')
+  naru.helpCommand('help [command]', 'show help for a command')
   return naru
 }

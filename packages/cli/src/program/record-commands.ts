@@ -2,40 +2,39 @@ import { type Command, Option } from 'commander'
 import { formats } from '../output/output.ts'
 import { offsetGrammar } from '../records/offset-range.ts'
 import { templateGrammar } from '../records/record-template.ts'
-import { connected } from './command-views.ts'
-import { keyValue, offsetRange, template, wholeNumber } from './options.ts'
+import { defineClientCommand } from './command-views.ts'
+import { integer, keyValue, offsetRange, template } from './options.ts'
 
 export function addProduce(naru: Command): void {
   const produce = () => import('../commands/produce.ts')
   const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
   const command = naru
     .command('produce <topic> [file]')
-    .description('write one record for each line of a file or of standard input')
+    .description('produce one record per line of a file or standard input')
     .option('-k, --key <key>', 'key of every record')
     .addOption(
-      new Option('--key-separator <text>', 'what parts key and value in each line').conflicts(
-        'key',
-      ),
+      new Option(
+        '--key-separator <text>',
+        'separator between key and value in each line',
+      ).conflicts('key'),
     )
     .option(
       '-H, --header <key=value>',
-      'a header of every record; may be repeated',
+      'header to add to every record; may be repeated',
       keyValue('--header'),
     )
-    .option('-p, --partition <n>', 'write to this partition', wholeNumber('--partition', 0))
+    .option('-p, --partition <n>', 'write to this partition', integer('--partition', 0))
     .addOption(
-      new Option('-z, --compression <codec>', 'codec of the batches')
-        .choices(codecs)
-        .default('none'),
+      new Option('-z, --compression <codec>', 'compression codec').choices(codecs).default('none'),
     )
     .addOption(
-      new Option('--tombstone', 'write one record without a value, for --key').conflicts(
+      new Option('--tombstone', 'produce a single tombstone (null value) for --key').conflicts(
         'keySeparator',
       ),
     )
-  connected(
+  defineClientCommand(
     command,
-    formats.filter((each) => each !== 'wide'),
+    formats.filter((format) => format !== 'wide'),
     produce,
     [
       'echo hello | naru produce orders -k user-7',
@@ -43,9 +42,10 @@ export function addProduce(naru: Command): void {
     ],
   ).action(async (topic, file, options) => {
     if (options.tombstone === true && options.key === undefined) {
-      command.error('--tombstone needs the --key that it is for')
+      command.error('--tombstone requires --key')
     }
-    if (options.tombstone === true && file !== undefined) command.error('--tombstone reads no file')
+    if (options.tombstone === true && file !== undefined)
+      command.error(`--tombstone cannot be used with an input file, got ${file}`)
     await (await produce()).run(topic, file, options)
   })
 }
@@ -54,37 +54,34 @@ export function addConsume(naru: Command): void {
   const consume = () => import('../commands/consume.ts')
   const command = naru
     .command('consume <topic>')
-    .description('read records; follows the topic until it is interrupted')
+    .description('consume records; follows the topic until interrupted')
     .option(
       '-o, --offset <range>',
-      'what to read, see below (default: end, with --exit start)',
+      'start offset or range, see below (default: end, or start with --exit)',
       offsetRange,
     )
-    .option('-p, --partition <n>', 'read this partition only', wholeNumber('--partition', 0))
-    .option('-n, --number <n>', 'stop after so many records', wholeNumber('--number', 0))
-    .option('-e, --exit', 'stop at the end of the topic as it is now')
+    .option('-p, --partition <n>', 'read this partition only', integer('--partition', 0))
+    .option('-n, --number <n>', 'stop after this many records', integer('--number', 0))
+    .option('-e, --exit', 'stop at the current end of the topic')
     .addOption(
       new Option(
         '-g, --group <name>',
-        'share the topic with the others of this group, and go on where it was; -o is for where it never was',
+        'consume as a member of this group; -o applies to partitions without a committed offset',
       ).conflicts(['partition', 'exit']),
     )
     .addOption(
-      new Option('--group-protocol <name>', 'how the group shares, consumer being that of KIP-848')
+      new Option('--group-protocol <name>', 'rebalance protocol; consumer is KIP-848')
         .choices(['classic', 'consumer'])
         .default('classic'),
     )
-    .option(
-      '--rack <name>',
-      'where this reader is; a follower there is read from, if the brokers let it',
-    )
+    .option('--rack <name>', 'client rack, for fetching from a follower if the brokers allow it')
     .addOption(
-      new Option('-f, --template <text>', 'print this for each record, and nothing else')
+      new Option('-f, --template <text>', 'output template for each record')
         .argParser(template)
         .conflicts(['json', 'format']),
     )
     .addHelpText('after', `\nOffsets:\n${offsetGrammar}\n\nTemplates:\n${templateGrammar}`)
-  connected(command, formats, consume, [
+  defineClientCommand(command, formats, consume, [
     'naru consume orders -o start -n 5',
     "naru consume orders -o @-10m:end -f '%p %o %k %v\\n'",
     'naru consume orders -o start -e --rack eu-west-1a',

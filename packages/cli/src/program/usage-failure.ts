@@ -1,53 +1,53 @@
 import type { Command, CommanderError } from 'commander'
-import { type Failure, usage } from '../failure.ts'
+import { type Failure, usageError } from '../failure.ts'
 import { suggestion } from '../suggestion.ts'
 
-/** Options of Apache Kafka's tools and of others, and what to use here. */
-const habits: Readonly<Record<string, string>> = {
-  '--from-beginning': '-o start reads from the oldest record on',
-  '--max-messages': '-n stops after so many records',
-  '--replication-factor': '--replicas says how many there are',
-  '--topic': 'The name of the topic needs no option',
-  '-o': '--format chooses what is printed, as in --format json',
+/** Hints for options that users know from Apache Kafka's tools and other CLIs. */
+const foreignOptionHints: Readonly<Record<string, string>> = {
+  '--from-beginning': 'Use -o start to consume from the beginning',
+  '--max-messages': 'Use -n to limit the number of records',
+  '--replication-factor': 'Use --replicas to set the replication factor',
+  '--topic': 'Pass the topic name as a positional argument',
+  '-o': 'Use --format to select the output format, as in --format json',
 }
 
-/** An error of commander in the form of all failures. */
+/** Converts a commander error to a `Failure`. */
 export function usageFailure(
   error: CommanderError,
   program: Command,
-  words: readonly string[],
+  args: readonly string[],
 ): Failure {
   const [first = '', suggestion = ''] = error.message.replace(/^error: /, '').split('\n')
   const message = first.charAt(0).toUpperCase() + first.slice(1)
   const nearest = /^\((.*)\)$/.exec(suggestion)?.[1]
-  const habit = habits[/^unknown option '([^']*)'/.exec(first)?.[1] ?? '']
-  const { path } = commandAt(program, words)
-  return usage(message, habit ?? nearest ?? `\`${path} --help\` shows what it takes`)
+  const optionHint = foreignOptionHints[/^unknown option '([^']*)'/.exec(first)?.[1] ?? '']
+  const { path } = resolveCommand(program, args)
+  return usageError(message, optionHint ?? nearest ?? `\`${path} --help\` shows the usage`)
 }
 
-/** The command that a command line names. */
-export function commandAt(
+/** Resolves the subcommand that the arguments select. */
+export function resolveCommand(
   program: Command,
-  words: readonly string[],
+  args: readonly string[],
 ): { command: Command; path: string } {
   let command = program
   let path = program.name()
-  for (const word of words) {
-    const next = command.commands.find((each) => each.name() === word)
+  for (const arg of args) {
+    const next = command.commands.find((child) => child.name() === arg)
     if (next === undefined) continue
     command = next
-    path = `${path} ${word}`
+    path = `${path} ${arg}`
   }
   return { command, path }
 }
 
-/** What `naru help topic create` asks for. */
-export function commandNamed(program: Command, words: readonly string[]): Command {
-  return words.reduce((parent, word) => {
-    const names = parent.commands.map((each) => each.name())
-    const found = parent.commands.find((each) => each.name() === word)
-    if (found !== undefined) return found
-    const hint = suggestion(word, names, `Commands are ${names.join(', ')}`)
-    throw usage(`Unknown command '${word}'`, names.length === 0 ? undefined : hint)
+/** Resolves the target of `naru help topic create`. Throws on an unknown command. */
+export function requireCommand(program: Command, args: readonly string[]): Command {
+  return args.reduce((parent, arg) => {
+    const names = parent.commands.map((child) => child.name())
+    const command = parent.commands.find((child) => child.name() === arg)
+    if (command !== undefined) return command
+    const hint = suggestion(arg, names, `Available commands: ${names.join(', ')}`)
+    throw usageError(`Unknown command '${arg}'`, names.length === 0 ? undefined : hint)
   }, program)
 }

@@ -1,57 +1,58 @@
 import { addAbortSignal } from 'node:stream'
-import type { NewRecord, Producer, Sent } from '@naru/client'
+import type { Producer, ProducerRecord, RecordMetadata } from '@naru/client'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
 import { linesOf } from './input-lines.ts'
 import type { ProduceReport } from './produce-report.ts'
-import { type Input, unreadable } from './record-input.ts'
+import { type Input, readFailure } from './record-input.ts'
 import { SendWindow } from './send-window.ts'
 
-/** Bounds the memory. Brokers take far smaller records. */
-const lineBytesMax = 64 << 20
+/** Bounds memory only; broker record size limits are far lower. */
+const maxLineBytes = 64 << 20
 
 export interface LineSender {
   readonly producer: Producer
   readonly input: Input
   readonly report: ProduceReport
   readonly interrupted: AbortSignal
-  /** The record of a line, or why the line is refused. */
-  recordOf(line: Buffer): NewRecord | string
-  sent(line: number, sent: Sent): Promise<void>
-  lost(line: number, failure: Failure): Promise<void>
+  /** Converts a line to a record, or returns the reason that the line is invalid. */
+  recordOf(line: Buffer): ProducerRecord | string
+  onSent(line: number, sent: RecordMetadata): Promise<void>
+  onFailed(line: number, failure: Failure): Promise<void>
   asFailure(error: unknown): unknown
 }
 
 /**
- * Sends each line as a record, until the input ends, a line is refused or a person interrupts. The report counts every line that was read.
+ * Sends each line as a record until the input ends, a line fails or the user interrupts. The report
+ * accounts for every line read.
  */
 export async function sendLines(sender: LineSender): Promise<void> {
   const { input, report } = sender
   const stop = new AbortController()
   const signal = AbortSignal.any([stop.signal, sender.interrupted])
   const window = new SendWindow()
-  let bug: unknown
-  const send = async (line: Buffer, number: number) => {
+  let unexpectedError: unknown
+  const send = async (line: Buffer, lineNumber: number) => {
     try {
       const record = sender.recordOf(line)
       if (typeof record === 'string') throw invalidLine(record)
       const sent = await sender.producer.send(record)
-      report.sent(sent)
-      await sender.sent(number, sent)
+      report.recordSuccess(sent)
+      await sender.onSent(lineNumber, sent)
     } catch (error) {
       stop.abort()
       const failure = sender.asFailure(error)
-      if (!(failure instanceof Failure)) bug ??= failure
-      else await sender.lost(number, report.lose(number, failure))
+      if (!(failure instanceof Failure)) unexpectedError ??= failure
+      else await sender.onFailed(lineNumber, report.recordFailure(lineNumber, failure))
     } finally {
-      window.leave(line.length)
+      window.release(line.length)
     }
   }
   try {
-    for await (const line of linesOf(addAbortSignal(signal, input.stream), lineBytesMax)) {
-      await window.enter(line.length)
+    for await (const line of linesOf(addAbortSignal(signal, input.stream), maxLineBytes)) {
+      await window.acquire(line.length)
       if (signal.aborted) {
-        window.leave(line.length)
+        window.release(line.length)
         break
       }
       report.read++
@@ -59,12 +60,15 @@ export async function sendLines(sender: LineSender): Promise<void> {
     }
   } catch (error) {
     if (!signal.aborted) {
-      const number = report.read + 1
-      await sender.lost(number, report.lose(number, inputFailure(error as Error, input)))
+      const lineNumber = report.read + 1
+      await sender.onFailed(
+        lineNumber,
+        report.recordFailure(lineNumber, inputFailure(error as Error, input)),
+      )
     }
   }
   await window.idle()
-  if (bug !== undefined) throw bug
+  if (unexpectedError !== undefined) throw unexpectedError
 }
 
 function invalidLine(problem: string): Failure {
@@ -74,5 +78,5 @@ function invalidLine(problem: string): Failure {
 function inputFailure(error: NodeJS.ErrnoException, { name }: Input): Failure {
   if (error instanceof RangeError) return invalidLine(error.message)
   if (error.code === undefined) throw error
-  return unreadable(name, error, exitCodes.failed)
+  return readFailure(name, error, exitCodes.failed)
 }

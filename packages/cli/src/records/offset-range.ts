@@ -4,44 +4,44 @@ import { parseDuration } from '@naru/model'
 
 export interface OffsetRange {
   readonly from: Position
-  /** Exclusive; undefined to follow. */
+  /** Exclusive. If undefined, the consumer follows the log. */
   readonly until?: Position
 }
 
-export const offsetGrammar = `  start, end         the oldest record that there is; the next one that comes
-  +10, -10           from 10 records after the start; from 10 before the end
+export const offsetGrammar = `  start, end         the log start offset; the end of the log
+  +10, -10           10 records after the start; 10 records before the end
   100, 100:200       from offset 100; offsets 100 to 199
-  :100, :end         from the start to before offset 100; to the end as it is now
-  @TIME, @TIME:TIME  from a time; from one to before another
-  A TIME is 2026-01-31, 2026-01-31T12:00:00Z (UTC, or with an offset), 10m ago as -10m, or seconds or
-  milliseconds since 1970; after the colon also end, and 1h for an hour from the first.
-  With several partitions all this holds for each. A range never waits: it gives what there is.`
+  :100, :end         from the start up to offset 99; up to the current end
+  @TIME, @TIME:TIME  from a timestamp; between two timestamps (end exclusive)
+  TIME is 2026-01-31, 2026-01-31T12:00:00Z (UTC, or with an offset), -10m (10 minutes ago), or epoch
+  seconds or milliseconds. The upper bound may also be end, or a duration such as 1h.
+  Offsets apply to each partition. A range never waits for new records.`
 
-const offsetMax = 2n ** 63n - 1n
+const maxOffset = 2n ** 63n - 1n
 
-/** Undefined for other text. */
+/** Returns undefined for invalid input. */
 export function parseOffsetRange(text: string, nowMs: number): OffsetRange | undefined {
   const from = parseFrom(text, nowMs)
   if (from !== undefined) return { from }
-  // Times contain colons too: the right one has a valid position on both sides.
-  for (let at = text.indexOf(':'); at >= 0; at = text.indexOf(':', at + 1)) {
-    const range = parseHalves(text.slice(0, at), text.slice(at + 1), nowMs)
+  // Timestamps contain colons too, so try each colon until both sides parse.
+  for (let colon = text.indexOf(':'); colon >= 0; colon = text.indexOf(':', colon + 1)) {
+    const range = parseBounds(text.slice(0, colon), text.slice(colon + 1), nowMs)
     if (range !== undefined) return range
   }
   return undefined
 }
 
-/** Parses a single position, in which times need no `@`: `-1h`, `2026-01-31`. Undefined for other text. */
+/** Parses a single position. Times need no `@` (`-1h`, `2026-01-31`). Undefined if invalid. */
 export function parsePosition(text: string, nowMs: number): Position | undefined {
   return parseFrom(text, nowMs) ?? timestamp(parseTime(text, nowMs))
 }
 
-function parseHalves(left: string, right: string, nowMs: number): OffsetRange | undefined {
+function parseBounds(left: string, right: string, nowMs: number): OffsetRange | undefined {
   const from = left === '' || left === '@' ? 'earliest' : parseFrom(left, nowMs)
   if (from === undefined) return undefined
   if (right === '') return left === '' || left === '@' ? undefined : { from }
   const until = parseUntil(right, { isTime: left.startsWith('@'), from, nowMs })
-  if (until === undefined || isBackwards(from, until)) return undefined
+  if (until === undefined || isEmptyRange(from, until)) return undefined
   return { from, until }
 }
 
@@ -51,7 +51,7 @@ function parseFrom(text: string, nowMs: number): Position | undefined {
   if (text.startsWith('@')) return timestamp(parseTime(text.slice(1), nowMs))
   if (!/^[+-]?\d{1,19}$/.test(text)) return undefined
   const count = BigInt(text.replace(/^\+/, ''))
-  if (count > offsetMax) return undefined
+  if (count > maxOffset) return undefined
   if (text.startsWith('+')) return { afterStart: count }
   return text.startsWith('-') && count === 0n ? 'latest' : count
 }
@@ -84,14 +84,14 @@ function parseTime(text: string, nowMs: number): number | undefined {
   const [, date = '', clock = 'T00:00', , , zone = 'Z'] = match
   const ms = Date.parse(`${date}${clock}${zone}`)
   // Date.parse reads February 31 as a day in March.
-  const isDay = new Date(`${date}T00:00Z`).getUTCDate() === Number(date.slice(8))
-  return Number.isNaN(ms) || !isDay ? undefined : ms
+  const isValidDate = new Date(`${date}T00:00Z`).getUTCDate() === Number(date.slice(8))
+  return Number.isNaN(ms) || !isValidDate ? undefined : ms
 }
 
-function isBackwards(from: Position, until: Position): boolean {
+function isEmptyRange(from: Position, until: Position): boolean {
   if (typeof from === 'bigint' && typeof until === 'bigint') return from >= 0n && until <= from
-  const times = [from, until].map((each) => {
-    return typeof each === 'object' && 'timestamp' in each ? each.timestamp : undefined
+  const times = [from, until].map((position) => {
+    return typeof position === 'object' && 'timestamp' in position ? position.timestamp : undefined
   })
   return times[0] !== undefined && times[1] !== undefined && times[1] <= times[0]
 }

@@ -1,27 +1,27 @@
-/** What became of each line: written, refused or unknown. */
-import { type NamedPartition, NaruError, type Sent } from '@naru/client'
+/** Tracks the outcome of each input line: written, rejected or unknown. */
+import { NaruError, type RecordMetadata, type TopicPartition } from '@naru/client'
 import type { Failure } from '../failure.ts'
-import { counted } from '../output/style.ts'
+import { pluralize } from '../output/style.ts'
 
-export interface WrittenRange extends NamedPartition {
+export interface WrittenRange extends TopicPartition {
   readonly records: bigint
   readonly first: bigint
   readonly last: bigint
 }
 
-interface LostLine {
+interface FailedLine {
   readonly line: number
   readonly failure: Failure
-  /** No answer came: the broker may have written it or not. */
+  /** No response was received, so the record may or may not have been written. */
   readonly isUnknown: boolean
 }
 
-const namedLines = 10
+const maxListedLines = 10
 
 export class ProduceReport {
   readonly #ranges = new Map<number, WrittenRange>()
-  readonly #lost: LostLine[] = []
-  /** Lines that were read. */
+  readonly #failed: FailedLine[] = []
+  /** Number of lines read. */
   read = 0
 
   get written(): number {
@@ -33,47 +33,47 @@ export class ProduceReport {
   }
 
   get errors(): readonly Record<string, unknown>[] {
-    return this.#lost.map(({ line, failure, isUnknown }) => {
-      const outcome = isUnknown ? 'perhaps written' : 'not written'
+    return this.#failed.map(({ line, failure, isUnknown }) => {
+      const outcome = isUnknown ? 'possibly written' : 'not written'
       return { line: String(line), ...failure.toJSON(), outcome }
     })
   }
 
-  sent({ topic, partition, offset }: Sent): void {
+  recordSuccess({ topic, partition, offset }: RecordMetadata): void {
     const { records, first } = this.#ranges.get(partition) ?? { records: 0n, first: offset }
     this.#ranges.set(partition, { topic, partition, records: records + 1n, first, last: offset })
   }
 
-  /** Returns the failure, with the number of the line. */
-  lose(line: number, failure: Failure): Failure {
+  /** Records a failed line and returns the failure annotated with the line number. */
+  recordFailure(line: number, failure: Failure): Failure {
     const isUnknown = NaruError.is(failure.cause) && failure.cause.outcome !== 'not-applied'
     const message = failure.message.replace(/^Cannot write/, `Cannot write line ${line}`)
-    const numbered = failure.rephrased(message, {})
-    this.#lost.push({ line, failure: numbered, isUnknown })
+    const numbered = failure.withMessage(message, {})
+    this.#failed.push({ line, failure: numbered, isUnknown })
     return numbered
   }
 
-  /** The failure of the first lost line, with what became of the others. */
+  /** Returns the failure of the first failed line, with a summary of all outcomes. */
   failure(inputName: string): Failure | undefined {
-    const [first] = this.#lost.sort((a, b) => a.line - b.line)
+    const [first] = this.#failed.sort((a, b) => a.line - b.line)
     if (first === undefined) return undefined
     const { line, failure } = first
     const where = [`line ${line} of ${inputName}`, failure.where].filter(Boolean).join('; ')
-    return failure.rephrased(failure.message, { where, outcome: this.#outcome() })
+    return failure.withMessage(failure.message, { where, outcome: this.#outcome() })
   }
 
   #outcome(): string {
-    const refused = this.#lost.filter((each) => !each.isUnknown)
-    const unknown = this.#lost.filter((each) => each.isUnknown)
-    const parts = [`${counted(this.read, 'line')} read, ${this.written} written`]
-    if (refused.length > 0) parts.push(`not written: ${numbersOf(refused)}`)
-    if (unknown.length > 0) parts.push(`perhaps written: ${numbersOf(unknown)}`)
+    const rejected = this.#failed.filter((entry) => !entry.isUnknown)
+    const unknown = this.#failed.filter((entry) => entry.isUnknown)
+    const parts = [`${pluralize(this.read, 'line')} read, ${this.written} written`]
+    if (rejected.length > 0) parts.push(`not written: ${formatLineNumbers(rejected)}`)
+    if (unknown.length > 0) parts.push(`possibly written: ${formatLineNumbers(unknown)}`)
     return `${parts.join('; ')}; nothing after line ${this.read} was sent`
   }
 }
 
-function numbersOf(lost: readonly LostLine[]): string {
-  const named = lost.slice(0, namedLines).map(({ line }) => line)
-  const more = lost.length > namedLines ? ` and ${lost.length - namedLines} more` : ''
-  return `${lost.length === 1 ? 'line' : 'lines'} ${named.join(', ')}${more}`
+function formatLineNumbers(failed: readonly FailedLine[]): string {
+  const listed = failed.slice(0, maxListedLines).map(({ line }) => line)
+  const more = failed.length > maxListedLines ? ` and ${failed.length - maxListedLines} more` : ''
+  return `${failed.length === 1 ? 'line' : 'lines'} ${listed.join(', ')}${more}`
 }

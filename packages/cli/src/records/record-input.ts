@@ -1,54 +1,54 @@
-/** Records from the lines of a file or of standard input. */
+/** Reads records from the lines of a file or standard input. */
 import { open } from 'node:fs/promises'
 import type { Readable } from 'node:stream'
-import type { NewRecord } from '@naru/client'
+import type { ProducerRecord } from '@naru/client'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
-import { fromHere } from '../working-directory.ts'
+import { resolveUserPath } from '../working-directory.ts'
 
 export interface Input {
-  /** For people: a path, or `standard input`. */
+  /** Display name: a path or `standard input`. */
   readonly name: string
   readonly stream: Readable
   readonly isTerminal: boolean
 }
 
-/** Called before anything is sent, so that a wrong name has no effect. */
+/** Called before connecting, so that an invalid path has no side effects. */
 export async function openInput(file: string | undefined): Promise<Input> {
   if (file === undefined || file === '-') {
     const { stdin } = process
     return { name: 'standard input', stream: stdin, isTerminal: stdin.isTTY === true }
   }
   try {
-    const handle = await open(fromHere(file))
-    if ((await handle.stat()).isDirectory()) throw unreadable(file, { code: 'EISDIR' })
+    const handle = await open(resolveUserPath(file))
+    if ((await handle.stat()).isDirectory()) throw readFailure(file, { code: 'EISDIR' })
     return { name: file, stream: handle.createReadStream(), isTerminal: false }
   } catch (error) {
     if (error instanceof Failure) throw error
-    throw unreadable(file, error as NodeJS.ErrnoException)
+    throw readFailure(file, error as NodeJS.ErrnoException)
   }
 }
 
-/** The record of a line; undefined when the separator of key and value is not in it. */
-export function recordOfLine(
+/** Converts a line to a record. Returns undefined if the key separator is missing. */
+export function parseRecordLine(
   line: Buffer,
-  template: NewRecord,
+  template: ProducerRecord,
   separator: string | undefined,
-): NewRecord | undefined {
+): ProducerRecord | undefined {
   if (separator === undefined) return { ...template, value: line }
-  const at = line.indexOf(separator)
-  if (at < 0) return undefined
-  const value = line.subarray(at + Buffer.byteLength(separator))
-  return { ...template, key: line.subarray(0, at), value }
+  const index = line.indexOf(separator)
+  if (index < 0) return undefined
+  const value = line.subarray(index + Buffer.byteLength(separator))
+  return { ...template, key: line.subarray(0, index), value }
 }
 
 const reasons: Partial<Record<string, string>> = {
-  EACCES: 'it may not be read',
-  EISDIR: 'it is a directory',
-  ENOENT: 'there is no such file',
+  EACCES: 'permission denied',
+  EISDIR: 'is a directory',
+  ENOENT: 'no such file',
 }
 
-export function unreadable(
+export function readFailure(
   name: string,
   error: { readonly code?: string | undefined; readonly message?: string },
   exitCode: number = exitCodes.usage,

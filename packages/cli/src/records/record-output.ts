@@ -1,7 +1,7 @@
-/** Records on standard output, in each format. */
+/** Formats consumed records for stdout. */
 import { isUtf8 } from 'node:buffer'
-import { type ConsumedRecord, partitionText } from '@naru/client'
-import { escaped, type Format, jsonItem, tsvLine, type View } from '../output/output.ts'
+import { type ConsumedRecord, formatPartition } from '@naru/client'
+import { escapeText, type Format, jsonItem, tsvLine, type View } from '../output/output.ts'
 import { RowStream } from '../output/row-stream.ts'
 import { styled } from '../output/style.ts'
 
@@ -14,27 +14,27 @@ export const recordView: View<ConsumedRecord> = {
     { name: 'offset', type: 'int64', value: ({ offset }) => offset },
     {
       name: 'timestamp',
-      type: 'int64, milliseconds since 1970',
+      type: 'int64, epoch milliseconds',
       value: ({ timestamp }) => timestamp,
     },
-    { name: 'key', type: 'string or null', value: ({ key }) => textOf(key) },
-    { name: 'value', type: 'string or null', value: ({ value }) => textOf(value) },
+    { name: 'key', type: 'string or null', value: ({ key }) => formatText(key) },
+    { name: 'value', type: 'string or null', value: ({ value }) => formatText(value) },
     {
       name: 'headers',
       type: 'object[] of key and value',
       in: 'json',
-      value: ({ headers }) => headers.map(({ key, value }) => ({ key, value: textOf(value) })),
+      value: ({ headers }) => headers.map(({ key, value }) => ({ key, value: formatText(value) })),
     },
     {
       name: 'base64',
-      type: 'string[]: which of key, value and headers are in base64, because they are not UTF-8',
+      type: 'string[]: fields that are base64-encoded because they are not valid UTF-8',
       in: 'json',
       value: binaryFields,
     },
   ],
 }
 
-/** `template` takes the place of the format. */
+/** `template` overrides `format`. */
 export function recordOutput(
   format: Format,
   template?: (record: ConsumedRecord) => Buffer,
@@ -46,9 +46,9 @@ export function recordOutput(
 function lineOf(format: Format): (record: ConsumedRecord) => string {
   switch (format) {
     case 'table':
-      return (record) => `${personLine(record)}\n`
+      return (record) => `${formatHumanLine(record)}\n`
     case 'wide':
-      return (record) => `${personLine(record)}${detailsOf(record)}\n`
+      return (record) => `${formatHumanLine(record)}${detailsOf(record)}\n`
     case 'json':
       return (record) => JSON.stringify(jsonItem(recordView, record))
     case 'ndjson':
@@ -61,36 +61,38 @@ function lineOf(format: Format): (record: ConsumedRecord) => string {
 }
 
 function positionOf({ topic, partition, offset }: ConsumedRecord): string {
-  return `${partitionText({ topic, partition })}@${offset}`
+  return `${formatPartition({ topic, partition })}@${offset}`
 }
 
-function personLine(record: ConsumedRecord): string {
-  const value = record.value === null ? styled('dim', '(tombstone)') : readable(record.value)
-  const key = record.key === null ? '-' : readable(record.key)
+function formatHumanLine(record: ConsumedRecord): string {
+  const value = record.value === null ? styled('dim', '(tombstone)') : toPrintable(record.value)
+  const key = record.key === null ? '-' : toPrintable(record.key)
   return `${styled('dim', positionOf(record))}  ${key}  ${value}`
 }
 
 function detailsOf({ timestamp, headers }: ConsumedRecord): string {
   const time = timestamp < 0n ? '-' : new Date(Number(timestamp)).toISOString()
-  const texts = headers.map(({ key, value }) => `${key}=${value === null ? '' : readable(value)}`)
+  const texts = headers.map(
+    ({ key, value }) => `${key}=${value === null ? '' : toPrintable(value)}`,
+  )
   return `  ${styled('dim', [time, ...texts].join('  '))}`
 }
 
-/** One line, harmless to the terminal. */
-function readable(bytes: Buffer): string {
-  return isUtf8(bytes) ? escaped(bytes.toString('utf8')) : `0x${bytes.toString('hex')}`
+/** Renders bytes on a single line, without terminal control characters. */
+function toPrintable(bytes: Buffer): string {
+  return isUtf8(bytes) ? escapeText(bytes.toString('utf8')) : `0x${bytes.toString('hex')}`
 }
 
-function textOf(bytes: Buffer | null): string | null {
+function formatText(bytes: Buffer | null): string | null {
   return bytes?.toString(isUtf8(bytes) ? 'utf8' : 'base64') ?? null
 }
 
 function binaryFields({ key, value, headers }: ConsumedRecord): string[] {
-  const found: string[] = []
-  if (key !== null && !isUtf8(key)) found.push('key')
-  if (value !== null && !isUtf8(value)) found.push('value')
+  const fields: string[] = []
+  if (key !== null && !isUtf8(key)) fields.push('key')
+  if (value !== null && !isUtf8(value)) fields.push('value')
   for (const header of headers) {
-    if (header.value !== null && !isUtf8(header.value)) found.push(`headers.${header.key}`)
+    if (header.value !== null && !isUtf8(header.value)) fields.push(`headers.${header.key}`)
   }
-  return found
+  return fields
 }

@@ -14,19 +14,19 @@ const record = {
   ],
 }
 
-function printed(template: string): Buffer {
+function render(template: string): Buffer {
   const printer = parseTemplate(template)
   if (typeof printer === 'string') throw new Error(printer)
   return printer(record)
 }
 
-it('prints each verb and escape', () => {
-  const text = printed('%t/%p@%o %T %k [%h] 100%%\\n\\t\\\\').toString()
+it('expands every placeholder and escape sequence', () => {
+  const text = render('%t/%p@%o %T %k [%h] 100%%\\n\\t\\\\').toString()
   expect(text).toBe('orders/2@9007199254740993 1700000000000 k [a=1,b=] 100%\n\t\\')
 })
 
-it('prints bytes as they are', () => {
-  expect(printed('%v')).toEqual(record.value)
+it('prints binary values unchanged', () => {
+  expect(render('%v')).toEqual(record.value)
 })
 
 it.each([
@@ -34,6 +34,6 @@ it.each([
   ['50%', '%'],
   ['a\\', '\\'],
   ['\\x', '\\x'],
-])('says what it cannot read in %s', (template, part) => {
+])('returns the invalid sequence in %s', (template, part) => {
   expect(parseTemplate(template)).toBe(part)
 })

@@ -5,7 +5,7 @@ type Part = (record: ConsumedRecord) => string | Buffer
 
 const empty = Buffer.alloc(0)
 
-const verbs: Readonly<Record<string, Part>> = {
+const placeholders: Readonly<Record<string, Part>> = {
   k: ({ key }) => key ?? empty,
   v: ({ value }) => value ?? empty,
   o: ({ offset }) => offset.toString(),
@@ -25,15 +25,15 @@ const escapes: Readonly<Record<string, string>> = {
 }
 
 export const templateGrammar = `  %k key  %v value  %o offset  %p partition  %t topic  %T timestamp in ms  %h headers  %% a percent sign
-  \\n \\t \\r \\0 \\\\ as usual; bytes are printed as they are`
+  \\n \\t \\r \\0 \\\\ are escape sequences; keys and values are printed as raw bytes`
 
-/** The printer of a template, or the part of it that is invalid. */
+/** Compiles a template to a formatter, or returns its first invalid sequence. */
 export function parseTemplate(text: string): ((record: ConsumedRecord) => Buffer) | string {
   const parts: Part[] = []
-  for (const [piece] of text.matchAll(/[%\\].?|[^%\\]+/gsu)) {
-    const known = piece.startsWith('%') ? verbs[piece[1] ?? ''] : literal(piece)
-    if (known === undefined) return piece
-    parts.push(known)
+  for (const [token] of text.matchAll(/[%\\].?|[^%\\]+/gsu)) {
+    const compiled = token.startsWith('%') ? placeholders[token[1] ?? ''] : literal(token)
+    if (compiled === undefined) return token
+    parts.push(compiled)
   }
   return (record) =>
     Buffer.concat(
@@ -44,8 +44,8 @@ export function parseTemplate(text: string): ((record: ConsumedRecord) => Buffer
     )
 }
 
-function literal(piece: string): Part | undefined {
-  if (!piece.startsWith('\\')) return () => piece
-  const meant = escapes[piece[1] ?? '']
-  return meant === undefined ? undefined : () => meant
+function literal(token: string): Part | undefined {
+  if (!token.startsWith('\\')) return () => token
+  const character = escapes[token[1] ?? '']
+  return character === undefined ? undefined : () => character
 }

@@ -1,22 +1,22 @@
-const countMax = 10_000
-const bytesMax = 16 << 20
+const maxCount = 10_000
+const maxBytes = 16 << 20
 
-/** Bounds the bytes on their way to the cluster. For a single sender. */
+/** Limits the number and total size of in-flight records. Supports a single sender. */
 export class SendWindow {
   #count = 0
   #bytes = 0
   #wake: () => void = () => {}
 
-  /** Resolves when there is room. A record of any size fits when nothing else is on its way. */
-  async enter(bytes: number): Promise<void> {
-    const hasRoom = () =>
-      this.#count === 0 || (this.#count < countMax && this.#bytes + bytes <= bytesMax)
-    await this.#until(hasRoom)
+  /** Waits for capacity. A record of any size is admitted when the window is empty. */
+  async acquire(bytes: number): Promise<void> {
+    const hasCapacity = () =>
+      this.#count === 0 || (this.#count < maxCount && this.#bytes + bytes <= maxBytes)
+    await this.#until(hasCapacity)
     this.#count++
     this.#bytes += bytes
   }
 
-  leave(bytes: number): void {
+  release(bytes: number): void {
     this.#count--
     this.#bytes -= bytes
     this.#wake()

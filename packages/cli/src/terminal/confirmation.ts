@@ -3,44 +3,50 @@ import type { ChangeOptions } from '../connection.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
 
-export interface Question {
-  /** What is to be typed. */
-  readonly answer: string
-  readonly ask: string
+export interface Confirmation {
+  /** The input that confirms the action. */
+  readonly expectedInput: string
+  readonly prompt: string
 }
 
-/** Asks for confirmation, unless the options give it. Throws on a no, and when there is no terminal. */
+/**
+ * Prompts for confirmation unless `--yes` or `--dry-run` is set. Throws if the user declines or
+ * stdin is not a terminal.
+ */
 export async function confirm(
   { yes = false, dryRun = false }: Pick<ChangeOptions, 'yes' | 'dryRun'>,
   plan: string,
-  { answer, ask }: Question,
+  { expectedInput, prompt }: Confirmation,
 ): Promise<void> {
   if (yes || dryRun) return
   const { stdin, stderr } = process
   if (stdin.isTTY !== true) {
-    throw refused(`Cannot ${plan}: it is not confirmed, and no terminal is there to ask`, {
-      hint: 'Add --yes to do it without asking, or --dry-run to see what would be done',
-    })
+    throw notConfirmed(
+      `Cannot ${plan}: confirmation is required, but standard input is not a terminal`,
+      {
+        hint: 'Add --yes to skip the confirmation, or --dry-run to preview the changes',
+      },
+    )
   }
   stderr.write(`This would ${plan}.\n`)
-  const given = await question(`${ask} `)
-  if (given === undefined)
-    throw refused(`Interrupted: nothing was done`, { exitCode: exitCodes.interrupted })
-  if (given !== answer) throw refused(`Not confirmed: nothing was done`, {})
+  const input = await readLine(`${prompt} `)
+  if (input === undefined)
+    throw notConfirmed(`Interrupted: no changes were made`, { exitCode: exitCodes.interrupted })
+  if (input !== expectedInput) throw notConfirmed(`Not confirmed: no changes were made`, {})
 }
 
-function refused(message: string, options: { hint?: string; exitCode?: number }): Failure {
-  return new Failure('NOT_CONFIRMED', message, { exitCode: exitCodes.refused, ...options })
+function notConfirmed(message: string, options: { hint?: string; exitCode?: number }): Failure {
+  return new Failure('NOT_CONFIRMED', message, { exitCode: exitCodes.notConfirmed, ...options })
 }
 
-/** A line, empty at the end of the input, undefined on Ctrl-C. */
-function question(text: string): Promise<string | undefined> {
+/** Reads one line. Returns an empty string on EOF and undefined on Ctrl-C. */
+function readLine(text: string): Promise<string | undefined> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   return new Promise((resolve) => {
-    const end = (answer: string | undefined) => {
+    const end = (input: string | undefined) => {
       terminal.removeAllListeners('close')
       process.stderr.write('\n')
-      resolve(answer)
+      resolve(input)
       terminal.close()
     }
     terminal.once('SIGINT', () => end(undefined)).once('close', () => end(''))

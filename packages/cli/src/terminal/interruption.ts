@@ -1,17 +1,17 @@
 import { exitCodes } from '../exit-codes.ts'
 
-/** Ctrl-C reaches all processes of the terminal, and npm passes it on as well: two within this time are one. */
-const sameMs = 500
+/** Ctrl-C reaches the whole process group and npm forwards it too, so signals are debounced. */
+const debounceMs = 500
 
-/** Aborted by the first Ctrl-C or SIGTERM. A second one ends the process at once. */
-export function interruption(): AbortSignal {
+/** Returns a signal that aborts on the first SIGINT or SIGTERM. A second one exits immediately. */
+export function interruptSignal(): AbortSignal {
   const controller = new AbortController()
   let firstAt = 0
   const stop = () => {
     if (!controller.signal.aborted) {
       firstAt = performance.now()
       controller.abort()
-    } else if (performance.now() - firstAt > sameMs) {
+    } else if (performance.now() - firstAt > debounceMs) {
       process.exit(exitCodes.interrupted)
     }
   }

@@ -1,22 +1,22 @@
-/** Key presses at the terminal. */
+/** Raw-mode keyboard input. */
 import { readFileSync } from 'node:fs'
 
 const interrupt = '\u0003'
 const escapeKey = '\u001b'
 
-export function hasKeys(): boolean {
+export function isInteractiveTerminal(): boolean {
   return process.stdin.isTTY === true && process.stdout.isTTY === true && isInForeground()
 }
 
-/** Calls `press` for each key, until it is disposed of. Ctrl-C still interrupts. */
-export function onKeys(press: (key: string) => void): Disposable {
+/** Calls `onKey` for each key press until disposed. Ctrl-C still raises SIGINT. */
+export function onKeys(onKey: (key: string) => void): Disposable {
   const { stdin } = process
   const read = (text: string) => {
-    // Special keys like arrows, which come as several characters, are ignored.
+    // Ignore escape sequences, such as arrow keys.
     if (text.startsWith(escapeKey) && text.length > 1) return
     for (const key of text) {
       if (key === interrupt) process.kill(process.pid, 'SIGINT')
-      else press(key)
+      else onKey(key)
     }
   }
   stdin.setRawMode(true).setEncoding('utf8').on('data', read)
@@ -31,7 +31,7 @@ export function onKeys(press: (key: string) => void): Disposable {
 /** A background process (`npm start &`) that reads from the terminal would be stopped. */
 function isInForeground(): boolean {
   if (process.platform !== 'linux') return true
-  // proc(5): after the name in brackets come state, parent, group, session, terminal and foreground group of the terminal.
+  // proc(5): `comm` is followed by state, ppid, pgrp, session, tty_nr and tpgid.
   const stat = readFileSync('/proc/self/stat', 'utf8')
   const [, , group, , , foreground] = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   return group === foreground

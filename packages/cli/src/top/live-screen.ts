@@ -5,7 +5,7 @@ const home = '\u001b[H'
 const clearLine = '\u001b[K'
 const clearBelow = '\u001b[J'
 
-/** The terminal's alternate screen. Closing it brings back what was there before. */
+/** The terminal's alternate screen. Disposing it restores the previous contents. */
 export class LiveScreen implements Disposable {
   readonly #restore = () => process.stdout.write(close)
 
@@ -22,10 +22,10 @@ export class LiveScreen implements Disposable {
     return process.stdout.columns || 80
   }
 
-  /** `footer`: the last line. */
+  /** Draws `footer` on the last row. */
   draw(lines: readonly string[], footer: string): void {
-    const missing = Array<string>(Math.max(0, this.rows - 1 - lines.length)).fill('')
-    const all = [...lines, ...missing, footer]
+    const padding = Array<string>(Math.max(0, this.rows - 1 - lines.length)).fill('')
+    const all = [...lines, ...padding, footer]
     process.stdout.write(`${home}${all.join(`${clearLine}\r\n`)}${clearLine}${clearBelow}`)
   }
 

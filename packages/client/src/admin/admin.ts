@@ -1,23 +1,25 @@
 import { zeroTopicId } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
-import { checkAnswer } from '../errors.ts'
-import { knownOffsetBounds, type OffsetBounds } from '../offsets.ts'
+import { checkErrorCode } from '../errors.ts'
+import { availableOffsetBounds, type OffsetBounds } from '../offsets.ts'
 import type { TopicView } from '../topic-view.ts'
 import { ClusterAdmin } from './cluster-admin.ts'
 import { ConfigAdmin } from './config-admin.ts'
+import { deleteRecords, dryRunDeleteRecords } from './delete-records.ts'
 import { GroupAdmin } from './group-admin.ts'
 import { PartitionAdmin } from './partition-admin.ts'
-import { foreseeTrim, trim } from './trim.ts'
 
-export interface TopicSetting {
+export interface TopicConfigEntry {
   readonly name: string
   readonly value: string | null
-  /** Where the value is set. `default`: nowhere. */
+  /** The level at which the value is configured. */
   readonly source: 'topic' | 'broker' | 'default'
 }
 
-/** Administers topics, partitions, groups and the cluster. Each call resolves when the change is in force. */
+/**
+ * Administers topics, partitions, groups and the cluster. Calls resolve once the change is applied.
+ */
 export class Admin {
   readonly #cluster: Cluster
   readonly cluster: ClusterAdmin
@@ -37,17 +39,17 @@ export class Admin {
     return this.#cluster.topics()
   }
 
-  /** Undefined when there is no topic of that name. */
+  /** Resolves with undefined if the topic does not exist. */
   findTopic(name: string): Promise<TopicView | undefined> {
     return this.#cluster.find(name)
   }
 
-  /** Waits for a topic that is still being created. Rejects when there is none. */
+  /** Waits for a topic that is still being created. Rejects if the topic does not exist. */
   describeTopic(name: string): Promise<TopicView> {
-    return this.#cluster.topic(name, { isStale: true })
+    return this.#cluster.topic(name, { forceRefresh: true })
   }
 
-  /** -1 for the cluster's default number of partitions or replicas. */
+  /** Omit `partitions` or `replicas`, or pass -1, to use the cluster default. */
   async createTopic(
     name: string,
     options: {
@@ -60,7 +62,7 @@ export class Admin {
     const configs = Object.entries(options.configs ?? {}).map(([key, value]) => {
       return { name: key, value }
     })
-    const answer = await this.#cluster.any(apis.createTopics, {
+    const response = await this.#cluster.sendToAnyBroker(apis.createTopics, {
       topics: [
         {
           name,
@@ -70,63 +72,67 @@ export class Admin {
           configs,
         },
       ],
-      timeoutMs: this.#cluster.workTimeoutMs,
+      timeoutMs: this.#cluster.brokerTimeoutMs,
       validateOnly: options.validateOnly ?? false,
     })
-    const created = answer.topics[0]
-    checkAnswer(created?.errorCode ?? -1, `create topic ${name}`, {
+    const created = response.topics[0]
+    checkErrorCode(created?.errorCode ?? -1, `create topic ${name}`, {
       message: created?.errorMessage,
     })
     return { partitions: created?.numPartitions ?? -1, replicas: created?.replicationFactor ?? -1 }
   }
 
   async deleteTopic(name: string): Promise<void> {
-    const answer = await this.#cluster.any(apis.deleteTopics, {
+    const response = await this.#cluster.sendToAnyBroker(apis.deleteTopics, {
       topics: [{ name, topicId: zeroTopicId }],
       topicNames: [name],
-      timeoutMs: this.#cluster.workTimeoutMs,
+      timeoutMs: this.#cluster.brokerTimeoutMs,
     })
-    const deleted = answer.responses[0]
-    checkAnswer(deleted?.errorCode ?? -1, `delete topic ${name}`, {
+    const deleted = response.responses[0]
+    checkErrorCode(deleted?.errorCode ?? -1, `delete topic ${name}`, {
       message: deleted?.errorMessage,
     })
   }
 
-  /** Gives a topic more partitions; `partitions` is the new number. */
-  async growTopic(name: string, partitions: number, { validateOnly = false } = {}): Promise<void> {
-    const answer = await this.#cluster.any(apis.createPartitions, {
+  /** Increases the partition count of a topic to `partitions`. */
+  async createPartitions(
+    name: string,
+    partitions: number,
+    { validateOnly = false } = {},
+  ): Promise<void> {
+    const response = await this.#cluster.sendToAnyBroker(apis.createPartitions, {
       topics: [{ name, count: partitions, assignments: null }],
-      timeoutMs: this.#cluster.workTimeoutMs,
+      timeoutMs: this.#cluster.brokerTimeoutMs,
       validateOnly,
     })
-    const result = answer.results[0]
-    checkAnswer(result?.errorCode ?? -1, `give topic ${name} more partitions`, {
+    const result = response.results[0]
+    checkErrorCode(result?.errorCode ?? -1, `add partitions to topic ${name}`, {
       message: result?.errorMessage,
     })
   }
 
-  /** Deletes the oldest records: see {@link trim}. */
-  async trimTopic(
+  /** Deletes the records before the given offsets. See {@link deleteRecords}. */
+  async deleteRecords(
     name: string,
     offsets: ReadonlyMap<number, bigint>,
     { validateOnly = false } = {},
   ): Promise<Map<number, bigint>> {
-    if (!validateOnly) return trim(this.#cluster, name, offsets)
-    const settings = await this.describeSettings(name)
-    const policy = settings.find((setting) => setting.name === 'cleanup.policy')?.value ?? ''
-    return foreseeTrim(this.#cluster, { topic: name, policy }, offsets)
+    if (!validateOnly) return deleteRecords(this.#cluster, name, offsets)
+    const configs = await this.describeTopicConfigs(name)
+    const policy = configs.find((config) => config.name === 'cleanup.policy')?.value ?? ''
+    return dryRunDeleteRecords(this.#cluster, { topic: name, policy }, offsets)
   }
 
-  async describeSettings(topic: string): Promise<TopicSetting[]> {
+  async describeTopicConfigs(topic: string): Promise<TopicConfigEntry[]> {
     const configs = await this.configs.describe({ kind: 'topic', name: topic })
     return configs.map(({ name, value, source }) => {
-      const isHere = source === 'topic' || source === 'default'
-      return { name, value, source: isHere ? source : 'broker' }
+      const isTopicOrDefault = source === 'topic' || source === 'default'
+      return { name, value, source: isTopicOrDefault ? source : 'broker' }
     })
   }
 
-  /** Undefined resets a setting to its default. */
-  alterSettings(
+  /** An undefined value resets a config to its default. */
+  alterTopicConfigs(
     topic: string,
     changes: Readonly<Record<string, string | undefined>>,
     options: { readonly validateOnly?: boolean } = {},
@@ -134,20 +140,22 @@ export class Admin {
     return this.configs.alter({ kind: 'topic', name: topic }, changes, options)
   }
 
-  /** First and next offset of each partition with a leader. Rejects when a leader does not answer. */
+  /**
+   * Returns the start and end offset of each online partition. Rejects if a leader is unreachable.
+   */
   async offsets(topic: TopicView): Promise<ReadonlyMap<number, OffsetBounds>> {
-    const { bounds, unreached } = await this.#knownOffsets(topic)
-    if (unreached !== undefined) throw unreached
+    const { bounds, leaderError } = await this.#availableOffsets(topic)
+    if (leaderError !== undefined) throw leaderError
     return bounds
   }
 
-  /** The same of those whose leader answers. */
-  async knownOffsets(topic: TopicView): Promise<ReadonlyMap<number, OffsetBounds>> {
-    return (await this.#knownOffsets(topic)).bounds
+  /** Like `offsets`, but omits partitions whose leader is unreachable. */
+  async availableOffsets(topic: TopicView): Promise<ReadonlyMap<number, OffsetBounds>> {
+    return (await this.#availableOffsets(topic)).bounds
   }
 
-  #knownOffsets({ name, partitions }: TopicView) {
-    const numbers = partitions.map(({ partition }) => partition)
-    return knownOffsetBounds(this.#cluster, { topic: name, partitions: numbers })
+  #availableOffsets({ name, partitions }: TopicView) {
+    const partitionIds = partitions.map(({ partition }) => partition)
+    return availableOffsetBounds(this.#cluster, { topic: name, partitions: partitionIds })
   }
 }

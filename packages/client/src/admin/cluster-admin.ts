@@ -2,7 +2,7 @@ import { upgradeTypes } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { clientSoftware } from '../connection/connection.ts'
-import { checkAnswer, NaruError } from '../errors.ts'
+import { checkErrorCode, NaruError } from '../errors.ts'
 import type { ClusterEvent } from '../events/cluster-events.ts'
 import { type EventsRequest, watchEvents } from '../events/event-watch.ts'
 import { callAnyBroker } from '../grpc/grpc-broker.ts'
@@ -17,7 +17,7 @@ import {
   quorumViewOf,
 } from './cluster-views.ts'
 
-const brokersType = 1
+const brokerEndpointType = 1
 const quorumTopic = '__cluster_metadata'
 
 export interface VoterKey {
@@ -27,9 +27,9 @@ export interface VoterKey {
 
 export interface FeatureUpdate {
   readonly feature: string
-  /** 0 takes the feature away. */
+  /** Level 0 disables the feature. */
   readonly level: number
-  /** Whether the level may be lowered, and whether metadata may be lost by that. Default: `upgrade`. */
+  /** Whether a downgrade is allowed, and whether it may lose metadata. Default: `upgrade`. */
   readonly kind?: keyof typeof upgradeTypes
 }
 
@@ -42,17 +42,17 @@ export class ClusterAdmin {
   }
 
   async describe(): Promise<ClusterView> {
-    const answer = await this.#cluster.any(apis.describeCluster, {
+    const response = await this.#cluster.sendToAnyBroker(apis.describeCluster, {
       includeClusterAuthorizedOperations: false,
-      endpointType: brokersType,
+      endpointType: brokerEndpointType,
       includeFencedBrokers: true,
     })
-    checkAnswer(answer.errorCode, 'describe the cluster', { message: answer.errorMessage })
-    const brokers = answer.brokers.map(({ brokerId: nodeId, host, port, rack, isFenced }) => {
+    checkErrorCode(response.errorCode, 'describe the cluster', { message: response.errorMessage })
+    const brokers = response.brokers.map(({ brokerId: nodeId, host, port, rack, isFenced }) => {
       return { nodeId, host, port, rack, isFenced }
     })
     brokers.sort((a, b) => a.nodeId - b.nodeId)
-    return { clusterId: answer.clusterId, controller: answer.controllerId, brokers }
+    return { clusterId: response.clusterId, controller: response.controllerId, brokers }
   }
 
   /**
@@ -76,91 +76,91 @@ export class ClusterAdmin {
     return (await Promise.all(probes)).flat()
   }
 
-  /** Tries again while there is no leader. */
+  /** Describes the metadata quorum, retrying while it has no leader. */
   quorum(): Promise<QuorumView> {
-    const what = 'describe the quorum'
+    const operation = 'describe the quorum'
     return this.#cluster.retry(async () => {
-      const answer = await this.#cluster.any(apis.describeQuorum, {
+      const response = await this.#cluster.sendToAnyBroker(apis.describeQuorum, {
         topics: [{ topicName: quorumTopic, partitions: [{ partitionIndex: 0 }] }],
       })
-      checkAnswer(answer.errorCode, what, { message: answer.errorMessage })
-      const [partition] = answer.topics[0]?.partitions ?? []
-      checkAnswer(partition?.errorCode ?? -1, what, { message: partition?.errorMessage })
-      return quorumViewOf(partition as NonNullable<typeof partition>, answer.nodes)
+      checkErrorCode(response.errorCode, operation, { message: response.errorMessage })
+      const [partition] = response.topics[0]?.partitions ?? []
+      checkErrorCode(partition?.errorCode ?? -1, operation, { message: partition?.errorMessage })
+      return quorumViewOf(partition as NonNullable<typeof partition>, response.nodes)
     })
   }
 
-  /** Makes a node that follows the quorum a voter. `endpoints`: of its controller, for Apache Kafka only. */
+  /** Promotes an observer to voter. Only Apache Kafka needs the controller `endpoints`. */
   async addVoter(voter: VoterKey, endpoints: readonly Endpoint[] = []): Promise<void> {
-    const { errorCode, errorMessage } = await this.#cluster.any(apis.addRaftVoter, {
+    const { errorCode, errorMessage } = await this.#cluster.sendToAnyBroker(apis.addRaftVoter, {
       clusterId: null,
-      timeoutMs: this.#cluster.workTimeoutMs,
+      timeoutMs: this.#cluster.brokerTimeoutMs,
       voterId: voter.nodeId,
       voterDirectoryId: voter.directoryId,
       listeners: endpoints.map(({ listener: name, host, port }) => ({ name, host, port })),
       ackWhenCommitted: true,
     })
-    checkAnswer(errorCode, `add voter ${voter.nodeId}`, { message: errorMessage })
+    checkErrorCode(errorCode, `add voter ${voter.nodeId}`, { message: errorMessage })
   }
 
   async removeVoter(voter: VoterKey): Promise<void> {
-    const { errorCode, errorMessage } = await this.#cluster.any(apis.removeRaftVoter, {
+    const { errorCode, errorMessage } = await this.#cluster.sendToAnyBroker(apis.removeRaftVoter, {
       clusterId: null,
       voterId: voter.nodeId,
       voterDirectoryId: voter.directoryId,
     })
-    checkAnswer(errorCode, `remove voter ${voter.nodeId}`, { message: errorMessage })
+    checkErrorCode(errorCode, `remove voter ${voter.nodeId}`, { message: errorMessage })
   }
 
   /**
-   * The events of the cluster, in order and each once. They are read from a voter over gRPC, and from another one when that fails. Ends
-   * when the loop is left or the signal is given.
+   * Streams cluster events in order, without duplicates, over gRPC. Fails over between voters. Ends
+   * when the caller stops iterating or the signal aborts.
    */
   events(request: EventsRequest): AsyncGenerator<ClusterEvent> {
     return watchEvents(this.#cluster, request)
   }
 
-  /** Makes another voter the leader. Uses gRPC, since the Kafka protocol has no such request. */
+  /** Transfers quorum leadership. Uses gRPC, since the Kafka protocol has no such request. */
   async transferLeader(nodeId: number): Promise<void> {
     await callAnyBroker(this.#cluster, {
       service: 'ClusterService',
       method: 'TransferQuorumLeader',
       request: { nodeId },
-      what: `make voter ${nodeId} the leader`,
+      operation: `transfer leadership to voter ${nodeId}`,
     })
   }
 
-  /** The log directories of a broker, with their partitions. */
+  /** Describes the log directories of a broker. */
   async logDirectories(nodeId: number): Promise<LogDirectoryView[]> {
     const connection = await this.#cluster.refreshedBroker(nodeId)
-    const answer = await connection.request(apis.describeLogDirs, { topics: null })
-    const told = { at: connection.address }
-    checkAnswer(answer.errorCode, `describe the log directories of broker ${nodeId}`, told)
-    return answer.results.map(logDirectoryViewOf)
+    const response = await connection.request(apis.describeLogDirs, { topics: null })
+    const details = { address: connection.address }
+    checkErrorCode(response.errorCode, `describe the log directories of broker ${nodeId}`, details)
+    return response.results.map(logDirectoryViewOf)
   }
 
-  /** Removes a broker that will not come back. */
+  /** Unregisters a decommissioned broker. */
   async unregisterBroker(nodeId: number): Promise<void> {
-    const { errorCode, errorMessage } = await this.#cluster.any(apis.unregisterBroker, {
+    const { errorCode, errorMessage } = await this.#cluster.sendToAnyBroker(apis.unregisterBroker, {
       brokerId: nodeId,
     })
-    checkAnswer(errorCode, `unregister broker ${nodeId}`, { message: errorMessage })
+    checkErrorCode(errorCode, `unregister broker ${nodeId}`, { message: errorMessage })
   }
 
   async features(): Promise<FeatureView[]> {
-    const answer = await this.#cluster.any(apis.apiVersions, clientSoftware)
-    checkAnswer(answer.errorCode, 'list features')
-    return featureViewsOf(answer)
+    const response = await this.#cluster.sendToAnyBroker(apis.apiVersions, clientSoftware)
+    checkErrorCode(response.errorCode, 'list features')
+    return featureViewsOf(response)
   }
 
-  /** Changes levels, all of them or none. */
+  /** Updates feature levels atomically. */
   async updateFeatures(
     updates: readonly FeatureUpdate[],
     { validateOnly = false } = {},
   ): Promise<void> {
     const names = updates.map(({ feature }) => feature).join(', ')
-    const answer = await this.#cluster.any(apis.updateFeatures, {
-      timeoutMs: this.#cluster.workTimeoutMs,
+    const response = await this.#cluster.sendToAnyBroker(apis.updateFeatures, {
+      timeoutMs: this.#cluster.brokerTimeoutMs,
       featureUpdates: updates.map(({ feature, level, kind = 'upgrade' }) => ({
         feature,
         maxVersionLevel: level,
@@ -169,9 +169,9 @@ export class ClusterAdmin {
       })),
       validateOnly,
     })
-    const failed = answer.results.find(({ errorCode }) => errorCode !== 0)
+    const failed = response.results.find(({ errorCode }) => errorCode !== 0)
     const { errorCode, errorMessage: message } =
-      answer.errorCode !== 0 ? answer : (failed ?? answer)
-    checkAnswer(errorCode, `update ${names}`, { message })
+      response.errorCode !== 0 ? response : (failed ?? response)
+    checkErrorCode(errorCode, `update ${names}`, { message })
   }
 }

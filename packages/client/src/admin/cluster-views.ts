@@ -1,4 +1,4 @@
-/** What administrators see of a cluster: its quorum, brokers and features. */
+/** Admin descriptions of the quorum, brokers and features. */
 import { type KafkaError, kafkaErrorByCode, zeroTopicId } from '@naru/model'
 import type { apis, ResponseOf } from '@naru/protocol'
 
@@ -7,13 +7,13 @@ export interface BrokerView {
   readonly host: string
   readonly port: number
   readonly rack: string | null
-  /** Registered, but kept out of service. Brokers before Kafka 4.0 do not list fenced brokers. */
+  /** Brokers before Kafka 4.0 do not list fenced brokers. */
   readonly isFenced: boolean
 }
 
 export interface ClusterView {
   readonly clusterId: string
-  /** -1 when there is none at the moment. Apache Kafka names any broker, which forwards requests. */
+  /** -1 if there is no active controller. Apache Kafka reports an arbitrary broker instead. */
   readonly controller: number
   readonly brokers: readonly BrokerView[]
 }
@@ -22,9 +22,9 @@ export interface QuorumReplica {
   readonly nodeId: number
   /** Undefined from brokers before Kafka 3.9. */
   readonly directoryId: string | undefined
-  /** Offset after its last entry. This and the times are undefined when the leader does not know them. */
+  /** Log end offset. This field and the timestamps are undefined if unknown to the leader. */
   readonly logEnd: bigint | undefined
-  /** By the leader's clock, in milliseconds since 1970. */
+  /** Epoch milliseconds on the leader's clock. */
   readonly lastContactMs: number | undefined
   readonly caughtUpMs: number | undefined
 }
@@ -46,28 +46,31 @@ export interface Endpoint {
 
 export interface FeatureView {
   readonly feature: string
-  /** Undefined when it is not in use. */
+  /** Undefined if the feature is not finalized. */
   readonly level: number | undefined
-  /** What the broker that was asked can do. */
+  /** The levels that the responding broker supports. */
   readonly supported: { readonly min: number; readonly max: number } | undefined
 }
 
 export interface LogDirectoryView {
-  /** On the broker's machine. */
+  /** Path on the broker's host. */
   readonly path: string
-  /** Undefined where it can be used. */
+  /** Undefined while the directory is online. */
   readonly failure: KafkaError | undefined
-  /** Of the partitions in it. */
+  /** Total size of the partitions in the directory. */
   readonly sizeBytes: bigint
-  /** Of its disk. This and the next are undefined for a failed directory, and from brokers before Kafka 3.3. */
+  /** Volume size. Like `usableBytes`, undefined for an offline directory or before Kafka 3.3. */
   readonly totalBytes: bigint | undefined
   readonly usableBytes: bigint | undefined
 }
 
-type QuorumAnswer = ResponseOf<typeof apis.describeQuorum>
-type QuorumPartition = QuorumAnswer['topics'][number]['partitions'][number]
+type QuorumResponse = ResponseOf<typeof apis.describeQuorum>
+type QuorumPartition = QuorumResponse['topics'][number]['partitions'][number]
 
-export function quorumViewOf(partition: QuorumPartition, nodes: QuorumAnswer['nodes']): QuorumView {
+export function quorumViewOf(
+  partition: QuorumPartition,
+  nodes: QuorumResponse['nodes'],
+): QuorumView {
   return {
     leader: partition.leaderId,
     leaderEpoch: partition.leaderEpoch,
@@ -93,13 +96,13 @@ function replicaOf(replica: QuorumPartition['currentVoters'][number]): QuorumRep
   }
 }
 
-/** By name. */
-export function featureViewsOf(answer: ResponseOf<typeof apis.apiVersions>): FeatureView[] {
+/** Returns the features sorted by name. */
+export function featureViewsOf(response: ResponseOf<typeof apis.apiVersions>): FeatureView[] {
   const views = new Map<string, FeatureView>()
-  for (const { name, minVersion: min, maxVersion: max } of answer.supportedFeatures) {
+  for (const { name, minVersion: min, maxVersion: max } of response.supportedFeatures) {
     views.set(name, { feature: name, level: undefined, supported: { min, max } })
   }
-  for (const { name, maxVersionLevel: level } of answer.finalizedFeatures) {
+  for (const { name, maxVersionLevel: level } of response.finalizedFeatures) {
     views.set(name, { feature: name, supported: views.get(name)?.supported, level })
   }
   return [...views.values()].sort((a, b) => (a.feature < b.feature ? -1 : 1))
@@ -109,12 +112,14 @@ export function logDirectoryViewOf(
   directory: ResponseOf<typeof apis.describeLogDirs>['results'][number],
 ): LogDirectoryView {
   const { errorCode, logDir, topics, totalBytes, usableBytes } = directory
-  const known = (bytes: bigint) => (bytes < 0n ? undefined : bytes)
-  const sizes = topics.flatMap(({ partitions }) => partitions.map((each) => each.partitionSize))
+  const optionalSize = (bytes: bigint) => (bytes < 0n ? undefined : bytes)
+  const sizes = topics.flatMap(({ partitions }) =>
+    partitions.map((partition) => partition.partitionSize),
+  )
   return {
     path: logDir,
     failure: errorCode === 0 ? undefined : kafkaErrorByCode(errorCode),
     sizeBytes: sizes.reduce((sum, size) => sum + size, 0n),
-    ...{ totalBytes: known(totalBytes), usableBytes: known(usableBytes) },
+    ...{ totalBytes: optionalSize(totalBytes), usableBytes: optionalSize(usableBytes) },
   }
 }

@@ -1,27 +1,27 @@
-/** Settings of topics and brokers, by Kafka's names. */
+/** Describes and alters topic and broker configs. */
 import { resourceTypes } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
-import { checkAnswer } from '../errors.ts'
+import { checkErrorCode } from '../errors.ts'
 
-/** By Kafka's numbers. */
+/** Indexed by Kafka's ConfigSource id. */
 const sources = [undefined, 'topic', 'broker', 'allBrokers', 'brokerFile', 'default'] as const
 const operations = { set: 0, delete: 1 } as const
 
 export interface ConfigResource {
   readonly kind: 'topic' | 'broker'
-  /** Name of the topic, or node id of the broker. Empty: the settings of all brokers. */
+  /** Topic name or broker id. An empty name selects the cluster-wide broker defaults. */
   readonly name: string
 }
 
 export interface ConfigView {
   readonly name: string
-  /** Null where there is none, or it is a secret. */
+  /** Null if the value is unset or sensitive. */
   readonly value: string | null
-  /** Where it is set. Undefined: in a place that this version does not know. */
+  /** Undefined if this client does not recognize the source. */
   readonly source: (typeof sources)[number]
-  /** A broker reads it at its start only. */
+  /** Whether a change requires a broker restart. */
   readonly isReadOnly: boolean
   /** Null from brokers before Kafka 2.6. */
   readonly documentation: string | null
@@ -34,18 +34,18 @@ export class ConfigAdmin {
     this.#cluster = cluster
   }
 
-  /** `keys`: only these. */
+  /** Describes the given keys, or all keys if `keys` is null. */
   async describe(
     resource: ConfigResource,
     keys: readonly string[] | null = null,
   ): Promise<ConfigView[]> {
-    const wanted = { ...addressed(resource), configurationKeys: keys && [...keys] }
+    const requested = { ...toRequestResource(resource), configurationKeys: keys && [...keys] }
     const connection = await this.#connectionTo(resource)
-    const answer = await connection.request(apis.describeConfigs, {
-      ...{ resources: [wanted], includeSynonyms: false, includeDocumentation: true },
+    const response = await connection.request(apis.describeConfigs, {
+      ...{ resources: [requested], includeSynonyms: false, includeDocumentation: true },
     })
-    const result = answer.results[0]
-    checkAnswer(result?.errorCode ?? -1, `describe ${textOf(resource)}`, {
+    const result = response.results[0]
+    checkErrorCode(result?.errorCode ?? -1, `describe ${formatResource(resource)}`, {
       message: result?.errorMessage,
     })
     return (result?.configs ?? []).map(({ name, value, ...config }) => {
@@ -54,7 +54,7 @@ export class ConfigAdmin {
     })
   }
 
-  /** Undefined resets a setting to its default. */
+  /** An undefined value resets a config to its default. */
   async alter(
     resource: ConfigResource,
     changes: Readonly<Record<string, string | undefined>>,
@@ -65,26 +65,26 @@ export class ConfigAdmin {
       return { name, configOperation, value: value ?? null }
     })
     const connection = await this.#connectionTo(resource)
-    const answer = await connection.request(apis.incrementalAlterConfigs, {
-      ...{ resources: [{ ...addressed(resource), configs }], validateOnly },
+    const response = await connection.request(apis.incrementalAlterConfigs, {
+      ...{ resources: [{ ...toRequestResource(resource), configs }], validateOnly },
     })
-    const result = answer.responses[0]
-    checkAnswer(result?.errorCode ?? -1, `configure ${textOf(resource)}`, {
+    const result = response.responses[0]
+    checkErrorCode(result?.errorCode ?? -1, `configure ${formatResource(resource)}`, {
       message: result?.errorMessage,
     })
   }
 
-  /** A broker knows its own settings only. */
+  /** Per-broker configs must be requested from that broker. */
   #connectionTo({ kind, name }: ConfigResource): Promise<Connection> {
     const isOneBroker = kind === 'broker' && name !== ''
     return isOneBroker ? this.#cluster.refreshedBroker(Number(name)) : this.#cluster.anyBroker()
   }
 }
 
-function addressed({ kind, name }: ConfigResource) {
+function toRequestResource({ kind, name }: ConfigResource) {
   return { resourceType: resourceTypes[kind], resourceName: name }
 }
 
-function textOf({ kind, name }: ConfigResource): string {
+function formatResource({ kind, name }: ConfigResource): string {
   return kind === 'broker' && name === '' ? 'all brokers' : `${kind} ${name}`
 }

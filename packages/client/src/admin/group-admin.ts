@@ -4,10 +4,10 @@ import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
-import { checkAnswer, NaruError, refusedBy } from '../errors.ts'
+import { brokerError, checkErrorCode, NaruError } from '../errors.ts'
 import { type CommittedOffset, commitOffsets, fetchOffsets } from '../groups/committed-offsets.ts'
 import {
-  knownOffsetBounds,
+  availableOffsetBounds,
   type OffsetBounds,
   offsetBounds,
   type Position,
@@ -16,9 +16,9 @@ import {
 import {
   byPartition,
   byTopic,
-  type NamedPartition,
+  formatPartition,
   type PartitionOutcome,
-  partitionText,
+  type TopicPartition,
 } from '../partition-views.ts'
 import {
   classicGroupView,
@@ -30,18 +30,18 @@ import {
 
 const { GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP } = kafkaErrors
 
-/** How far a group has read a partition. */
-export interface PartitionLag extends NamedPartition {
-  /** Undefined where nothing is committed. */
+/** The consumer lag of a group on one partition. */
+export interface PartitionLag extends TopicPartition {
+  /** Undefined if no offset is committed. */
   readonly committed: bigint | undefined
-  /** This and the next are undefined when the partition was deleted or has no leader. */
+  /** End offset. Like `lag`, undefined if the partition is deleted or has no leader. */
   readonly end: bigint | undefined
-  /** Records that are still to be read: all of them where nothing is committed. */
+  /** Counted from the log start offset if no offset is committed. */
   readonly lag: bigint | undefined
 }
 
-/** The next offset of a group, before and after a change. */
-export interface MovedOffset extends NamedPartition {
+/** The committed offset before and after a reset. */
+export interface OffsetReset extends TopicPartition {
   readonly before: bigint | undefined
   readonly after: bigint
 }
@@ -53,19 +53,19 @@ export class GroupAdmin {
     this.#cluster = cluster
   }
 
-  /** The groups of all brokers, by id. */
+  /** Lists the groups of all brokers, sorted by id. */
   async list(): Promise<GroupListing[]> {
     const { brokers } = await this.#cluster.metadata([])
     const lists = await Promise.all(
       brokers.map(({ nodeId }) =>
-        this.#cluster.retry(async (tries) => {
-          // A broker that has died meanwhile coordinates no groups any more.
-          if (tries > 0 && !(await this.#isThere(nodeId))) return []
+        this.#cluster.retry(async (retries) => {
+          // A broker that has left the cluster no longer coordinates any group.
+          if (retries > 0 && !(await this.#isBrokerAlive(nodeId))) return []
           const connection = await this.#cluster.broker(nodeId)
-          const asked = { statesFilter: [], typesFilter: [] }
-          const answer = await connection.request(apis.listGroups, asked)
-          checkAnswer(answer.errorCode, 'list groups', { at: connection.address })
-          return answer.groups.map(({ groupId, groupType, protocolType, groupState }) => {
+          const request = { statesFilter: [], typesFilter: [] }
+          const response = await connection.request(apis.listGroups, request)
+          checkErrorCode(response.errorCode, 'list groups', { address: connection.address })
+          return response.groups.map(({ groupId, groupType, protocolType, groupState }) => {
             return { groupId, type: groupType.toLowerCase(), protocolType, state: groupState }
           })
         }),
@@ -74,25 +74,27 @@ export class GroupAdmin {
     return lists.flat().sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
   }
 
-  async #isThere(nodeId: number): Promise<boolean> {
+  async #isBrokerAlive(nodeId: number): Promise<boolean> {
     const { brokers } = await this.#cluster.metadata([])
     return brokers.some((broker) => broker.nodeId === nodeId)
   }
 
   /** Rejects with GROUP_ID_NOT_FOUND for an unknown group. */
   describe(groupId: string): Promise<GroupView> {
-    return this.#atCoordinator(groupId, async (connection, coordinator) => {
-      const found =
+    return this.#withCoordinator(groupId, async (connection, coordinator) => {
+      const result =
         (await describeConsumerGroup(connection, groupId, coordinator)) ??
         (await describeClassicGroup(connection, groupId, coordinator))
-      if (found !== undefined) return found
-      throw refusedBy(GROUP_ID_NOT_FOUND, `describe group ${groupId}`, { at: connection.address })
+      if (result !== undefined) return result
+      throw brokerError(GROUP_ID_NOT_FOUND, `describe group ${groupId}`, {
+        address: connection.address,
+      })
     })
   }
 
-  /** What the group has committed, in order. */
+  /** Returns the committed offsets, sorted by partition. */
   async offsets(groupId: string): Promise<CommittedOffset[]> {
-    const offsets = await this.#atCoordinator(groupId, (connection) =>
+    const offsets = await this.#withCoordinator(groupId, (connection) =>
       fetchOffsets(connection, groupId),
     )
     return offsets.sort(byPartition)
@@ -103,27 +105,27 @@ export class GroupAdmin {
     return this.lagOf(await this.describe(groupId))
   }
 
-  /** The same of a group that was just described. */
+  /** Like `lag`, for an already described group. */
   async lagOf({ groupId, members }: GroupView): Promise<PartitionLag[]> {
     const committed = new Map(
-      (await this.offsets(groupId)).map((each) => [partitionText(each), each]),
+      (await this.offsets(groupId)).map((entry) => [formatPartition(entry), entry]),
     )
     const assigned = members.flatMap((member) => member.assigned)
     const all = new Map(
-      [...assigned, ...committed.values()].map((each) => [partitionText(each), each]),
+      [...assigned, ...committed.values()].map((entry) => [formatPartition(entry), entry]),
     )
     const lags = await Promise.all(
-      byTopic([...all.values()]).map(async ([topic, named]) => {
-        const bounds = await this.#boundsOf(topic, named)
-        return named.map(({ partition }): PartitionLag => {
-          const offset = committed.get(partitionText({ topic, partition }))?.offset
+      byTopic([...all.values()]).map(async ([topic, entries]) => {
+        const bounds = await this.#boundsOf(topic, entries)
+        return entries.map(({ partition }): PartitionLag => {
+          const offset = committed.get(formatPartition({ topic, partition }))?.offset
           const { start, end } = bounds.get(partition) ?? {}
-          const known = { topic, partition, committed: offset }
+          const base = { topic, partition, committed: offset }
           if (start === undefined || end === undefined) {
-            return { ...known, end: undefined, lag: undefined }
+            return { ...base, end: undefined, lag: undefined }
           }
           const next = max(offset ?? start, start)
-          return { ...known, end, lag: next > end ? 0n : end - next }
+          return { ...base, end, lag: next > end ? 0n : end - next }
         })
       }),
     )
@@ -131,83 +133,88 @@ export class GroupAdmin {
   }
 
   /**
-   * Moves the committed offsets of a group without members, in `topics` or in all where it has committed. `dryRun` only tells what would
-   * change.
+   * Resets the offsets of an empty group for `topics` (default: all committed partitions). `dryRun`
+   * returns the plan without committing it.
    */
-  async seek(
+  async resetOffsets(
     groupId: string,
-    { to, topics }: { to: Position; topics?: readonly NamedTopic[] },
+    { to, topics }: { to: Position; topics?: readonly TopicSelection[] },
     { dryRun = false } = {},
-  ): Promise<MovedOffset[]> {
+  ): Promise<OffsetReset[]> {
     const committed = await this.offsets(groupId)
-    const wanted = topics ?? byTopic(committed).map(([topic, named]) => ({ topic, of: named }))
-    const moved = await Promise.all(wanted.map((each) => this.#moved(each, to, committed)))
-    const plan = moved.flat().sort(byPartition)
+    const requested =
+      topics ?? byTopic(committed).map(([topic, entries]) => ({ topic, partitions: entries }))
+    const resets = await Promise.all(
+      requested.map((entry) => this.#planReset(entry, to, committed)),
+    )
+    const plan = resets.flat().sort(byPartition)
     await this.#checkEmpty(groupId)
     if (!dryRun) await this.commit(groupId, plan.map(asCommitted))
     return plan
   }
 
-  /** Commits offsets for a group without members. With members the coordinator refuses. */
+  /** Commits offsets for an empty group. The coordinator rejects this if the group has members. */
   async commit(groupId: string, offsets: readonly CommittedOffset[]): Promise<void> {
     if (offsets.length === 0) return
-    await this.#atCoordinator(groupId, (connection) =>
+    await this.#withCoordinator(groupId, (connection) =>
       commitOffsets(connection, groupId, { offsets }),
     )
   }
 
-  /** Deletes committed offsets, of topics that no member reads. */
+  /** Deletes committed offsets of topics to which no member subscribes. */
   deleteOffsets(
     groupId: string,
-    partitions: readonly NamedPartition[],
+    partitions: readonly TopicPartition[],
   ): Promise<PartitionOutcome[]> {
-    return this.#atCoordinator(groupId, async (connection) => {
-      const answer = await connection.request(apis.offsetDelete, {
+    return this.#withCoordinator(groupId, async (connection) => {
+      const response = await connection.request(apis.offsetDelete, {
         groupId,
-        topics: byTopic(partitions).map(([name, named]) => {
+        topics: byTopic(partitions).map(([name, entries]) => {
           return {
             name,
-            partitions: named.map(({ partition: partitionIndex }) => ({ partitionIndex })),
+            partitions: entries.map(({ partition: partitionIndex }) => ({ partitionIndex })),
           }
         }),
       })
-      const what = `delete offsets of group ${groupId}`
-      checkAnswer(answer.errorCode, what, { at: connection.address })
-      return answer.topics.flatMap(({ name: topic, partitions: named }) =>
-        named.map(({ partitionIndex: partition, errorCode }) => {
+      const operation = `delete offsets of group ${groupId}`
+      checkErrorCode(response.errorCode, operation, { address: connection.address })
+      return response.topics.flatMap(({ name: topic, partitions: entries }) =>
+        entries.map(({ partitionIndex: partition, errorCode }) => {
           return { topic, partition, errorCode, errorMessage: null }
         }),
       )
     })
   }
 
-  /** Deletes a group without members, with its offsets. `dryRun` only checks whether it could. */
+  /** Deletes an empty group and its offsets. `dryRun` only validates the request. */
   async delete(groupId: string, { dryRun = false } = {}): Promise<void> {
-    const what = `delete group ${groupId}`
+    const operation = `delete group ${groupId}`
     if (dryRun) {
       const { members } = await this.describe(groupId)
-      if (members.length > 0) throw occupied(what, members)
+      if (members.length > 0) throw nonEmptyGroupError(operation, members)
       return
     }
     try {
-      await this.#atCoordinator(groupId, async (connection) => {
-        const answer = await connection.request(apis.deleteGroups, { groupsNames: [groupId] })
-        checkAnswer(answer.results[0]?.errorCode ?? -1, what, { at: connection.address })
+      await this.#withCoordinator(groupId, async (connection) => {
+        const response = await connection.request(apis.deleteGroups, { groupsNames: [groupId] })
+        checkErrorCode(response.results[0]?.errorCode ?? -1, operation, {
+          address: connection.address,
+        })
       })
     } catch (error) {
       if (!NaruError.is(error) || error.kafka !== NON_EMPTY_GROUP) throw error
-      throw occupied(what, (await this.describe(groupId)).members)
+      throw nonEmptyGroupError(operation, (await this.describe(groupId)).members)
     }
   }
 
-  /** Removes members. One that still runs joins again, unless it is a static member that was replaced. */
+  /** Removes members. A live member rejoins, unless it is a fenced static member. */
   removeMembers(
     groupId: string,
     members: readonly Pick<GroupMemberView, 'memberId' | 'instanceId'>[],
   ): Promise<void> {
-    return this.#atCoordinator(groupId, async (connection) => {
-      const what = `remove members of group ${groupId}`
-      const answer = await connection.request(apis.leaveGroup, {
+    return this.#withCoordinator(groupId, async (connection) => {
+      const operation = `remove members of group ${groupId}`
+      const response = await connection.request(apis.leaveGroup, {
         groupId,
         memberId: members[0]?.memberId ?? '',
         members: members.map(({ memberId, instanceId: groupInstanceId }) => {
@@ -219,86 +226,86 @@ export class GroupAdmin {
           }
         }),
       })
-      checkAnswer(answer.errorCode, what, { at: connection.address })
-      for (const { errorCode, memberId, groupInstanceId } of answer.members) {
+      checkErrorCode(response.errorCode, operation, { address: connection.address })
+      for (const { errorCode, memberId, groupInstanceId } of response.members) {
         const name = groupInstanceId ?? memberId
-        checkAnswer(errorCode, `${what}: ${name}`, { at: connection.address })
+        checkErrorCode(errorCode, `${operation}: ${name}`, { address: connection.address })
       }
     })
   }
 
   async #boundsOf(
     topic: string,
-    named: readonly NamedPartition[],
+    entries: readonly TopicPartition[],
   ): Promise<ReadonlyMap<number, OffsetBounds>> {
     if ((await this.#cluster.find(topic)) === undefined) return new Map()
-    const partitions = named.map(({ partition }) => partition)
-    return (await knownOffsetBounds(this.#cluster, { topic, partitions })).bounds
+    const partitions = entries.map(({ partition }) => partition)
+    return (await availableOffsetBounds(this.#cluster, { topic, partitions })).bounds
   }
 
-  /** Rejects with NON_EMPTY_GROUP, naming the members. A group that does not exist has none. */
+  /** Rejects with NON_EMPTY_GROUP if the group has members. An unknown group counts as empty. */
   async #checkEmpty(groupId: string): Promise<void> {
     const { members } = await this.describe(groupId).catch((error: unknown) => {
       if (NaruError.is(error) && error.kafka === GROUP_ID_NOT_FOUND) return { members: [] }
       throw error
     })
-    if (members.length > 0) throw occupied(`move group ${groupId}`, members)
+    if (members.length > 0) throw nonEmptyGroupError(`reset offsets of group ${groupId}`, members)
   }
 
-  async #moved(
-    { topic, of: named }: NamedTopic,
+  async #planReset(
+    { topic, partitions: entries }: TopicSelection,
     to: Position,
     committed: readonly CommittedOffset[],
-  ): Promise<MovedOffset[]> {
+  ): Promise<OffsetReset[]> {
     const view = await this.#cluster.topic(topic)
-    const partitions = (named ?? view.partitions).map(({ partition }) => partition)
-    const where = { topic, partitions }
-    const found = await resolvePosition(this.#cluster, where, to)
-    const bounds = await offsetBounds(this.#cluster, where)
-    const before = new Map(committed.map((each) => [partitionText(each), each.offset]))
+    const partitions = (entries ?? view.partitions).map(({ partition }) => partition)
+    const target = { topic, partitions }
+    const result = await resolvePosition(this.#cluster, target, to)
+    const bounds = await offsetBounds(this.#cluster, target)
+    const before = new Map(committed.map((entry) => [formatPartition(entry), entry.offset]))
     return [...bounds].map(([partition, { start, end }]) => {
-      const after = clamp(found.get(partition) ?? start, start, end)
-      return { topic, partition, before: before.get(partitionText({ topic, partition })), after }
+      const after = clamp(result.get(partition) ?? start, start, end)
+      return { topic, partition, before: before.get(formatPartition({ topic, partition })), after }
     })
   }
 
-  #atCoordinator<T>(
+  #withCoordinator<T>(
     groupId: string,
-    ask: (connection: Connection, coordinator: number) => Promise<T>,
+    send: (connection: Connection, coordinator: number) => Promise<T>,
   ): Promise<T> {
     return this.#cluster.retry(async () => {
       const coordinator = await this.#cluster.coordinatorOf(groupId)
-      return ask(await this.#cluster.broker(coordinator), coordinator)
+      return send(await this.#cluster.broker(coordinator), coordinator)
     })
   }
 }
 
-/** A topic, or some partitions of it. */
-export interface NamedTopic {
+/** A topic, optionally restricted to some partitions. */
+export interface TopicSelection {
   readonly topic: string
-  readonly of?: readonly { readonly partition: number }[]
+  readonly partitions?: readonly { readonly partition: number }[]
 }
 
-/** Undefined for a group of the classic protocol, and from brokers without consumer groups. */
+/** Returns undefined for a classic group, or if the broker does not support KIP-848. */
 async function describeConsumerGroup(
   connection: Connection,
   groupId: string,
   coordinator: number,
 ): Promise<GroupView | undefined> {
-  const asked = { groupIds: [groupId], includeAuthorizedOperations: false }
-  const answer = await unlessUnsupported(() =>
-    connection.request(apis.consumerGroupDescribe, asked),
+  const request = { groupIds: [groupId], includeAuthorizedOperations: false }
+  const response = await unlessUnsupported(() =>
+    connection.request(apis.consumerGroupDescribe, request),
   )
-  const group = answer?.groups[0]
+  const group = response?.groups[0]
   if (group === undefined || group.errorCode === GROUP_ID_NOT_FOUND.code) return undefined
-  const told = { message: group.errorMessage, at: connection.address }
-  checkAnswer(group.errorCode, `describe group ${groupId}`, told)
+  const details = { message: group.errorMessage, address: connection.address }
+  checkErrorCode(group.errorCode, `describe group ${groupId}`, details)
   return consumerGroupView(group, coordinator)
 }
 
-async function unlessUnsupported<T>(ask: () => Promise<T>): Promise<T | undefined> {
+async function unlessUnsupported<T>(send: () => Promise<T>): Promise<T | undefined> {
   try {
-    return await ask()
+    return await send()
   } catch (error) {
     if (NaruError.is(error, 'NARU_UNSUPPORTED')) return undefined
     throw error
@@ -310,23 +317,24 @@ async function describeClassicGroup(
   groupId: string,
   coordinator: number,
 ): Promise<GroupView | undefined> {
-  const asked = { groups: [groupId], includeAuthorizedOperations: false }
-  const { groups } = await connection.request(apis.describeGroups, asked)
+  const request = { groups: [groupId], includeAuthorizedOperations: false }
+  const { groups } = await connection.request(apis.describeGroups, request)
   const group = groups[0]
   // Before version 6 an unknown group is described as dead (KIP-1043).
   if (group === undefined || group.groupState === 'Dead') return undefined
-  const told = { message: group.errorMessage, at: connection.address }
-  checkAnswer(group.errorCode, `describe group ${groupId}`, told)
+  const details = { message: group.errorMessage, address: connection.address }
+  checkErrorCode(group.errorCode, `describe group ${groupId}`, details)
   return classicGroupView(group, coordinator)
 }
 
-function occupied(what: string, members: readonly GroupMemberView[]): NaruError {
-  const named = members.slice(0, 5).map(({ clientId, host }) => `${clientId} at ${host}`)
-  const more = members.length > named.length ? ` and ${members.length - named.length} more` : ''
-  const message = `it has members: ${named.join(', ')}${more}`
-  return refusedBy(NON_EMPTY_GROUP, what, { message })
+function nonEmptyGroupError(operation: string, members: readonly GroupMemberView[]): NaruError {
+  const entries = members.slice(0, 5).map(({ clientId, host }) => `${clientId} at ${host}`)
+  const suffix =
+    members.length > entries.length ? ` and ${members.length - entries.length} more` : ''
+  const message = `the group has active members: ${entries.join(', ')}${suffix}`
+  return brokerError(NON_EMPTY_GROUP, operation, { message })
 }
 
-function asCommitted({ topic, partition, after }: MovedOffset): CommittedOffset {
+function asCommitted({ topic, partition, after }: OffsetReset): CommittedOffset {
   return { topic, partition, offset: after, leaderEpoch: -1, metadata: '' }
 }

@@ -1,17 +1,19 @@
-/** Groups as an administrator sees them. */
+/** Admin descriptions of groups. */
 import {
   type apis,
   consumerAssignment,
   consumerSubscription,
   type ResponseOf,
 } from '@naru/protocol'
-import { type NamedPartition, namedPartitions } from '../partition-views.ts'
+import { flattenPartitions, type TopicPartition } from '../partition-views.ts'
 
 export interface GroupListing {
   readonly groupId: string
   /** `classic`, `consumer` and others. Empty from brokers before Kafka 3.8. */
   readonly type: string
-  /** `consumer` for consumers. Others, such as Kafka Connect, assign other things than partitions. */
+  /**
+   * `consumer` for consumer groups; `connect` and others assign resources other than partitions.
+   */
   readonly protocolType: string
   /** Empty from brokers before Kafka 2.6. */
   readonly state: string
@@ -19,12 +21,12 @@ export interface GroupListing {
 
 export interface GroupMemberView {
   readonly memberId: string
-  /** Of static members. */
+  /** The `group.instance.id` of a static member. */
   readonly instanceId: string | null
   readonly clientId: string
   readonly host: string
-  /** Empty during a rebalance, and for other things than partitions. */
-  readonly assigned: readonly NamedPartition[]
+  /** Empty during a rebalance and for non-consumer protocols. */
+  readonly assigned: readonly TopicPartition[]
   readonly subscribed: readonly string[]
 }
 
@@ -33,11 +35,11 @@ export interface GroupView {
   readonly type: 'classic' | 'consumer'
   readonly protocolType: string
   readonly state: string
-  /** How partitions are assigned; empty without members. */
+  /** The partition assignor; empty if the group has no members. */
   readonly assignor: string
   /** Undefined for classic groups. */
   readonly epoch: number | undefined
-  /** Node id of the broker. */
+  /** Node id of the group coordinator. */
   readonly coordinator: number
   readonly members: readonly GroupMemberView[]
 }
@@ -55,28 +57,28 @@ export function classicGroupView(group: ClassicGroup, coordinator: number): Grou
     const subscription = isConsumer ? consumerSubscription.tryDecode(memberMetadata) : undefined
     return {
       ...{ memberId, instanceId, clientId, host: clientHost },
-      assigned: namedPartitions(assignment?.assignedPartitions ?? []),
+      assigned: flattenPartitions(assignment?.assignedPartitions ?? []),
       subscribed: subscription?.topics ?? [],
     }
   })
-  const known = { groupId, protocolType, state, assignor, coordinator }
-  return { ...known, type: 'classic', epoch: undefined, members }
+  const base = { groupId, protocolType, state, assignor, coordinator }
+  return { ...base, type: 'classic', epoch: undefined, members }
 }
 
 export function consumerGroupView(group: ConsumerGroup, coordinator: number): GroupView {
   const { groupId, groupState: state, groupEpoch: epoch, assignorName: assignor } = group
   const members = group.members.map((member): GroupMemberView => {
     const { memberId, instanceId, clientId, clientHost, subscribedTopicNames } = member
-    const { subscribedTopicRegex: expression, assignment } = member
-    const partitions = assignment.topicPartitions.map(({ topicName, partitions: numbers }) => {
-      return { topic: topicName, partitions: numbers }
+    const { subscribedTopicRegex: regex, assignment } = member
+    const partitions = assignment.topicPartitions.map(({ topicName, partitions: partitionIds }) => {
+      return { topic: topicName, partitions: partitionIds }
     })
     return {
       ...{ memberId, instanceId, clientId, host: clientHost },
-      assigned: namedPartitions(partitions),
-      subscribed: expression ? [...subscribedTopicNames, expression] : subscribedTopicNames,
+      assigned: flattenPartitions(partitions),
+      subscribed: regex ? [...subscribedTopicNames, regex] : subscribedTopicNames,
     }
   })
-  const known = { groupId, protocolType: 'consumer', state, assignor, coordinator }
-  return { ...known, type: 'consumer', epoch, members }
+  const base = { groupId, protocolType: 'consumer', state, assignor, coordinator }
+  return { ...base, type: 'consumer', epoch, members }
 }

@@ -2,29 +2,33 @@
 import { kafkaErrors, resourceTypes } from '@naru/model'
 import { apis, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
-import { checkAnswer, NaruError } from '../errors.ts'
+import { checkErrorCode, NaruError } from '../errors.ts'
 import { callAnyBroker, callEachBroker } from '../grpc/grpc-broker.ts'
 import {
   byPartition,
   type DescribedPartition,
   describedPartitions,
-  type NamedPartition,
+  formatPartition,
   type PartitionOutcome,
   type PartitionView,
-  partitionText,
-  shownPartitions,
+  partitionsFromMetadata,
+  type TopicPartition,
 } from '../partition-views.ts'
 import {
-  type ExplainAnswer,
-  explanationIn,
+  type ExplainResponse,
   type PartitionExplanation,
+  toPartitionExplanation,
 } from './partition-explanation.ts'
-import { type PartitionProgress, type ProgressAnswer, progressIn } from './partition-progress.ts'
+import {
+  type PartitionProgress,
+  type ProgressResponse,
+  toPartitionProgress,
+} from './partition-progress.ts'
 
 const minIsrKey = 'min.insync.replicas'
-/** Topics in one request for configurations, and partitions in one answer. */
-const topicsAtOnce = 500
-const partitionsAtOnce = 2_000
+/** Page sizes of DescribeConfigs and DescribeTopicPartitions. */
+const maxTopicsPerRequest = 500
+const maxPartitionsPerResponse = 2_000
 const electionTypes = { preferred: 0, unclean: 1 } as const
 
 type Page = ResponseOf<typeof apis.describeTopicPartitions>
@@ -36,43 +40,46 @@ export class PartitionAdmin {
     this.#cluster = cluster
   }
 
-  /** The partitions of these topics, or of all. Unknown topics are left out. */
+  /** Lists the partitions of `topics`, or of all topics if null. Unknown topics are omitted. */
   async list(topics: readonly string[] | null = null): Promise<PartitionView[]> {
     const described = await this.#describe(topics)
-    const [minIsrs, moving] = await Promise.all([
+    const [minIsrs, reassignments] = await Promise.all([
       this.#minIsrs([...new Set(described.map(({ topic }) => topic))]),
-      this.#reassignments(topics === null ? null : described).catch(unlessUnsupported),
+      this.#reassignments(topics === null ? null : described).catch(emptyIfUnsupported),
     ])
     return described.sort(byPartition).map((partition) => {
       const { topic, replicas } = partition
-      const { adding, removing } = moving.get(partitionText(partition)) ?? {
+      const { adding, removing } = reassignments.get(formatPartition(partition)) ?? {
         adding: [],
         removing: [],
       }
-      const setting = minIsrs.get(topic)
-      // Like the controller: at most the number of replicas, without those that are being added.
-      const minIsr = setting && Math.min(setting, replicas.length - adding.length)
+      const configured = minIsrs.get(topic)
+      // As in the controller, min ISR is capped at the replica count, excluding adding replicas.
+      const minIsr = configured && Math.min(configured, replicas.length - adding.length)
       return { ...partition, adding, removing, minIsr }
     })
   }
 
-  /** Elects leaders of these partitions, or of all that need it (null). Each partition has its own outcome. */
+  /**
+   * Elects leaders for `partitions`, or for all eligible ones if null. Returns a result per
+   * partition.
+   */
   async elect(
     kind: keyof typeof electionTypes,
-    partitions: readonly NamedPartition[] | null,
+    partitions: readonly TopicPartition[] | null,
   ): Promise<PartitionOutcome[]> {
     const byTopic = partitions && Map.groupBy(partitions, ({ topic }) => topic)
-    const answer = await this.#cluster.any(apis.electLeaders, {
+    const response = await this.#cluster.sendToAnyBroker(apis.electLeaders, {
       electionType: electionTypes[kind],
       topicPartitions:
         byTopic &&
-        [...byTopic].map(([topic, named]) => {
-          return { topic, partitions: named.map(({ partition }) => partition) }
+        [...byTopic].map(([topic, selection]) => {
+          return { topic, partitions: selection.map(({ partition }) => partition) }
         }),
-      timeoutMs: this.#cluster.workTimeoutMs,
+      timeoutMs: this.#cluster.brokerTimeoutMs,
     })
-    checkAnswer(answer.errorCode, 'elect leaders')
-    return answer.replicaElectionResults
+    checkErrorCode(response.errorCode, 'elect leaders')
+    return response.replicaElectionResults
       .flatMap(({ topic, partitionResult }) =>
         partitionResult.map(({ partitionId, errorCode, errorMessage }) => {
           return { topic, partition: partitionId, errorCode, errorMessage }
@@ -81,42 +88,47 @@ export class PartitionAdmin {
       .sort(byPartition)
   }
 
-  /** Begins to move a partition to these brokers, the preferred leader first. Undefined cancels a move. */
-  async move(named: NamedPartition, replicas: readonly number[] | undefined): Promise<void> {
-    const { topic, partition } = named
-    const what = `${replicas === undefined ? 'stop moving' : 'move'} ${partitionText(named)}`
-    const wanted = replicas === undefined ? null : [...replicas]
-    const answer = await this.#cluster.any(apis.alterPartitionReassignments, {
-      timeoutMs: this.#cluster.workTimeoutMs,
+  /** Starts a reassignment to `replicas` (preferred leader first), or cancels it if undefined. */
+  async reassign(
+    selection: TopicPartition,
+    replicas: readonly number[] | undefined,
+  ): Promise<void> {
+    const { topic, partition } = selection
+    const operation = `${replicas === undefined ? 'cancel the reassignment of' : 'reassign'} ${formatPartition(selection)}`
+    const targetReplicas = replicas === undefined ? null : [...replicas]
+    const response = await this.#cluster.sendToAnyBroker(apis.alterPartitionReassignments, {
+      timeoutMs: this.#cluster.brokerTimeoutMs,
       allowReplicationFactorChange: true,
-      topics: [{ name: topic, partitions: [{ partitionIndex: partition, replicas: wanted }] }],
+      topics: [
+        { name: topic, partitions: [{ partitionIndex: partition, replicas: targetReplicas }] },
+      ],
     })
-    checkAnswer(answer.errorCode, what, { message: answer.errorMessage })
-    const outcome = answer.responses[0]?.partitions[0]
-    checkAnswer(outcome?.errorCode ?? -1, what, { message: outcome?.errorMessage })
+    checkErrorCode(response.errorCode, operation, { message: response.errorMessage })
+    const outcome = response.responses[0]?.partitions[0]
+    checkErrorCode(outcome?.errorCode ?? -1, operation, { message: outcome?.errorMessage })
   }
 
   /** Uses gRPC, since the Kafka protocol has no such request. */
-  async explain(named: NamedPartition): Promise<PartitionExplanation> {
-    const { topic, partition } = named
-    const answer = await callAnyBroker(this.#cluster, {
+  async explain(selection: TopicPartition): Promise<PartitionExplanation> {
+    const { topic, partition } = selection
+    const response = await callAnyBroker(this.#cluster, {
       service: 'PartitionService',
       method: 'ExplainPartition',
       request: { topic, partition },
-      what: `explain ${partitionText(named)}`,
+      operation: `explain ${formatPartition(selection)}`,
     })
-    return explanationIn(answer as ExplainAnswer)
+    return toPartitionExplanation(response as ExplainResponse)
   }
 
-  /** The progress of all partitions, as their leaders see it. Those of brokers that do not answer are missing. */
+  /** Returns each leader's replication progress. Partitions of unreachable brokers are omitted. */
   async progress(): Promise<PartitionProgress[]> {
-    const answers = await callEachBroker(this.#cluster, {
+    const responses = await callEachBroker(this.#cluster, {
       service: 'PartitionService',
       method: 'GetProgress',
       request: {},
-      what: 'tell how far partitions have come',
+      operation: 'get replication progress',
     })
-    return answers.flatMap((answer) => progressIn(answer as ProgressAnswer))
+    return responses.flatMap((response) => toPartitionProgress(response as ProgressResponse))
   }
 
   async #describe(topics: readonly string[] | null): Promise<DescribedPartition[]> {
@@ -125,7 +137,7 @@ export class PartitionAdmin {
     } catch (error) {
       if (!NaruError.is(error, 'NARU_UNSUPPORTED')) throw error
       const all = await this.#cluster.topics()
-      return shownPartitions(all.filter(({ name }) => topics?.includes(name) ?? true))
+      return partitionsFromMetadata(all.filter(({ name }) => topics?.includes(name) ?? true))
     }
   }
 
@@ -134,28 +146,28 @@ export class PartitionAdmin {
     const described: DescribedPartition[] = []
     let cursor: Page['nextCursor'] = null
     do {
-      const answer: Page = await this.#cluster.any(apis.describeTopicPartitions, {
+      const response: Page = await this.#cluster.sendToAnyBroker(apis.describeTopicPartitions, {
         topics: (topics ?? []).map((name) => ({ name })),
-        responsePartitionLimit: partitionsAtOnce,
+        responsePartitionLimit: maxPartitionsPerResponse,
         cursor,
       })
-      const known = answer.topics.filter(({ errorCode, name }) => {
+      const existing = response.topics.filter(({ errorCode, name }) => {
         if (errorCode === kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code) return false
-        checkAnswer(errorCode, `describe topic ${name}`)
+        checkErrorCode(errorCode, `describe topic ${name}`)
         return true
       })
-      described.push(...describedPartitions(known))
-      cursor = answer.nextCursor
+      described.push(...describedPartitions(existing))
+      cursor = response.nextCursor
     } while (cursor !== null)
     return described
   }
 
-  /** The setting of each topic. */
+  /** Returns `min.insync.replicas` by topic. */
   async #minIsrs(topics: readonly string[]): Promise<Map<string, number>> {
-    const settings = new Map<string, number>()
-    for (let from = 0; from < topics.length; from += topicsAtOnce) {
-      const { results } = await this.#cluster.any(apis.describeConfigs, {
-        resources: topics.slice(from, from + topicsAtOnce).map((resourceName) => {
+    const minIsrs = new Map<string, number>()
+    for (let from = 0; from < topics.length; from += maxTopicsPerRequest) {
+      const { results } = await this.#cluster.sendToAnyBroker(apis.describeConfigs, {
+        resources: topics.slice(from, from + maxTopicsPerRequest).map((resourceName) => {
           return { resourceType: resourceTypes.topic, resourceName, configurationKeys: [minIsrKey] }
         }),
         includeSynonyms: false,
@@ -163,38 +175,38 @@ export class PartitionAdmin {
       })
       for (const { resourceName, configs } of results) {
         const value = Number(configs.find(({ name }) => name === minIsrKey)?.value)
-        if (Number.isInteger(value)) settings.set(resourceName, value)
+        if (Number.isInteger(value)) minIsrs.set(resourceName, value)
       }
     }
-    return settings
+    return minIsrs
   }
 
-  /** What is under way, of these or of all. */
+  /** Lists the ongoing reassignments of `partitions`, or of all partitions if null. */
   async #reassignments(
-    partitions: readonly NamedPartition[] | null,
+    partitions: readonly TopicPartition[] | null,
   ): Promise<Map<string, Pick<PartitionView, 'adding' | 'removing'>>> {
     const byTopic = partitions && Map.groupBy(partitions, ({ topic }) => topic)
-    const answer = await this.#cluster.any(apis.listPartitionReassignments, {
-      timeoutMs: this.#cluster.workTimeoutMs,
+    const response = await this.#cluster.sendToAnyBroker(apis.listPartitionReassignments, {
+      timeoutMs: this.#cluster.brokerTimeoutMs,
       topics:
         byTopic &&
-        [...byTopic].map(([name, named]) => {
-          return { name, partitionIndexes: named.map(({ partition }) => partition) }
+        [...byTopic].map(([name, selection]) => {
+          return { name, partitionIndexes: selection.map(({ partition }) => partition) }
         }),
     })
-    checkAnswer(answer.errorCode, 'list reassignments', { message: answer.errorMessage })
-    const moving = answer.topics.flatMap(({ name: topic, partitions: listed }) =>
+    checkErrorCode(response.errorCode, 'list reassignments', { message: response.errorMessage })
+    const reassignments = response.topics.flatMap(({ name: topic, partitions: listed }) =>
       listed.map(({ partitionIndex, addingReplicas: adding, removingReplicas: removing }) => {
-        const key = partitionText({ topic, partition: partitionIndex })
+        const key = formatPartition({ topic, partition: partitionIndex })
         return [key, { adding, removing }] as const
       }),
     )
-    return new Map(moving)
+    return new Map(reassignments)
   }
 }
 
-/** Older brokers have no such request. */
-function unlessUnsupported(error: unknown) {
+/** Older brokers do not support ListPartitionReassignments. */
+function emptyIfUnsupported(error: unknown) {
   if (!NaruError.is(error, 'NARU_UNSUPPORTED')) throw error
   return new Map<string, never>()
 }

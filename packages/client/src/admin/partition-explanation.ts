@@ -1,4 +1,4 @@
-/** Why a partition has its state, as a broker explains it over gRPC. */
+/** Decodes the ExplainPartition response, which gives the causes of a partition's state. */
 
 export type ReplicaStateName =
   | 'leader'
@@ -19,26 +19,26 @@ export interface ReplicaExplanation {
 export interface PartitionExplanation {
   readonly topic: string
   readonly partition: number
-  /** -1 while nobody leads. */
+  /** -1 if the partition has no leader. */
   readonly leader: number
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   readonly minIsr: number
   readonly replicas: readonly ReplicaExplanation[]
-  /** Undefined when it is older than the broker's metadata log. */
+  /** Undefined if the election predates the broker's retained metadata log. */
   readonly lastElection: LastElection | undefined
   readonly lastIsrChange: LastIsrChange | undefined
   readonly sentences: readonly string[]
 }
 
 interface Change {
-  /** Milliseconds since 1970; undefined when not known. */
+  /** Epoch milliseconds; undefined if unknown. */
   readonly atMs: number | undefined
   readonly cause: string
 }
 
 export interface LastElection extends Change {
-  /** -1 when nobody could lead. */
+  /** -1 if no replica was eligible. */
   readonly leader: number
   readonly previous: number
   readonly leaderEpoch: number
@@ -56,7 +56,7 @@ interface Timestamp {
 }
 
 /** `naru.admin.v1.ExplainPartitionResponse`, decoded. */
-export interface ExplainAnswer {
+export interface ExplainResponse {
   readonly topic: string
   readonly partition: number
   readonly leaderId?: number
@@ -89,14 +89,14 @@ const states: Readonly<Record<string, ReplicaStateName>> = {
   REPLICA_STATE_OUT_OF_SYNC: 'out-of-sync',
 }
 
-export function explanationIn(answer: ExplainAnswer): PartitionExplanation {
-  const { topic, partition, leaderEpoch, partitionEpoch, sentences } = answer
-  const { lastElection: election, lastIsrChange: isrChange } = answer
+export function toPartitionExplanation(response: ExplainResponse): PartitionExplanation {
+  const { topic, partition, leaderEpoch, partitionEpoch, sentences } = response
+  const { lastElection: election, lastIsrChange: isrChange } = response
   return {
     ...{ topic, partition, leaderEpoch, partitionEpoch, sentences },
-    leader: answer.leaderId ?? -1,
-    minIsr: answer.minInsyncReplicas,
-    replicas: answer.replicas.map(({ state, ...replica }) => {
+    leader: response.leaderId ?? -1,
+    minIsr: response.minInsyncReplicas,
+    replicas: response.replicas.map(({ state, ...replica }) => {
       return { ...replica, state: states[state] ?? 'unknown' }
     }),
     lastElection:
@@ -107,7 +107,7 @@ export function explanationIn(answer: ExplainAnswer): PartitionExplanation {
             previous: election.previousLeaderId ?? -1,
             leaderEpoch: election.leaderEpoch,
             isUnclean: election.isUnclean,
-            atMs: msOf(election.time),
+            atMs: toEpochMs(election.time),
             cause: election.cause,
           },
     lastIsrChange:
@@ -116,12 +116,12 @@ export function explanationIn(answer: ExplainAnswer): PartitionExplanation {
         : {
             left: isrChange.leftIds,
             joined: isrChange.joinedIds,
-            atMs: msOf(isrChange.time),
+            atMs: toEpochMs(isrChange.time),
             cause: isrChange.cause,
           },
   }
 }
 
-function msOf(time: Timestamp | null): number | undefined {
+function toEpochMs(time: Timestamp | null): number | undefined {
   return time === null ? undefined : Number(time.seconds) * 1_000 + Math.floor(time.nanos / 1e6)
 }

@@ -1,20 +1,19 @@
-/** The end of a log and the lag of its followers, as the leader tells it over gRPC. */
-import type { NamedPartition } from '../partition-views.ts'
+/** Log end offsets and follower lag, as reported by the leader over gRPC. */
+import type { TopicPartition } from '../partition-views.ts'
 
-export interface PartitionProgress extends NamedPartition {
-  /** Behind the last record that the leader has. */
+export interface PartitionProgress extends TopicPartition {
+  /** The leader's log end offset. */
   readonly logEnd: bigint
-  /** Behind the last record that may be read. */
   readonly highWatermark: bigint
-  /** On the leader's disk. */
+  /** Log size on the leader. */
   readonly sizeBytes: number
-  /** End of the log of each follower that the leader has heard of, by node id. */
+  /** Log end offset by node id, for each follower that has fetched from this leader. */
   readonly followers: ReadonlyMap<number, bigint>
 }
 
 /** `naru.admin.v1.GetProgressResponse`, decoded. */
-export interface ProgressAnswer {
-  readonly partitions: readonly (NamedPartition & {
+export interface ProgressResponse {
+  readonly partitions: readonly (TopicPartition & {
     readonly logEndOffset: string
     readonly highWatermark: string
     readonly sizeBytes: string
@@ -22,13 +21,13 @@ export interface ProgressAnswer {
   })[]
 }
 
-export function progressIn({ partitions }: ProgressAnswer): PartitionProgress[] {
-  return partitions.map(({ topic, partition, followers, ...far }) => ({
+export function toPartitionProgress({ partitions }: ProgressResponse): PartitionProgress[] {
+  return partitions.map(({ topic, partition, followers, ...progress }) => ({
     topic,
     partition,
-    logEnd: BigInt(far.logEndOffset),
-    highWatermark: BigInt(far.highWatermark),
-    sizeBytes: Number(far.sizeBytes),
+    logEnd: BigInt(progress.logEndOffset),
+    highWatermark: BigInt(progress.highWatermark),
+    sizeBytes: Number(progress.sizeBytes),
     followers: new Map(followers.map(({ nodeId, logEndOffset }) => [nodeId, BigInt(logEndOffset)])),
   }))
 }

@@ -1,40 +1,46 @@
-// Against the connections of a broker, whose writes are answered when the test says so.
+// Runs against a real listener whose Produce responses are released by the test.
 import { type Address, MemoryPool, silentLogger } from '@naru/base'
-import { type Answer, Dispatcher, defineHandler, type Handler, Listener } from '@naru/network'
+import {
+  Dispatcher,
+  defineHandler,
+  type Handler,
+  type HandlerResult,
+  Listener,
+} from '@naru/network'
 import { systemClock, tcpTransport } from '@naru/platform'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { SimulatedClock } from '@naru/simulator'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { Connection } from './connection.ts'
 
-type Written = ResponseOf<typeof apis.produce>
+type ProduceResponse = ResponseOf<typeof apis.produce>
 
-const written: Written = { responses: [], throttleTimeMs: 0, nodeEndpoints: [] }
-const offered = [apis.apiVersions, apis.produce].map(({ key, minVersion, maxVersion }) => {
+const produceResponse: ProduceResponse = { responses: [], throttleTimeMs: 0, nodeEndpoints: [] }
+const supportedApis = [apis.apiVersions, apis.produce].map(({ key, minVersion, maxVersion }) => {
   return { apiKey: key, minVersion, maxVersion }
 })
 const versions: ResponseOf<typeof apis.apiVersions> = {
-  ...{ errorCode: 0, apiKeys: offered, throttleTimeMs: 0, zkMigrationReady: false },
+  ...{ errorCode: 0, apiKeys: supportedApis, throttleTimeMs: 0, zkMigrationReady: false },
   ...{ supportedFeatures: [], finalizedFeaturesEpoch: -1n, finalizedFeatures: [] },
 }
 
 let listener: Listener
 let connection: Connection
 let clock: SimulatedClock
-/** Writes that have no answer yet, by their time-out. */
-let waiting: Map<number, (answer: Answer<Written>) => void>
+/** Pending Produce requests, keyed by their `timeoutMs`. */
+let pending: Map<number, (response: HandlerResult<ProduceResponse>) => void>
 
 beforeEach(async () => {
-  waiting = new Map()
+  pending = new Map()
   const handlers = [
     defineHandler(apis.apiVersions, () => versions),
     defineHandler(
       apis.produce,
-      ({ timeoutMs }) => new Promise((resolve) => waiting.set(timeoutMs, resolve)),
+      ({ timeoutMs }) => new Promise((resolve) => pending.set(timeoutMs, resolve)),
       { isPipelined: true },
     ),
   ] as unknown as Handler[]
-  const sizes = { requestBytesMax: 10_000, inWorkBytesMax: 10_000 }
+  const sizes = { maxRequestBytes: 10_000, maxInFlightBytes: 10_000 }
   listener = new Listener({
     memory: new MemoryPool(256 << 20, systemClock),
     ...{ name: 'L', transport: tcpTransport, clock: systemClock, logger: silentLogger },
@@ -58,26 +64,26 @@ const write = (timeoutMs: number) => {
   return connection.request(apis.produce, request, { isUnordered: true })
 }
 
-async function answer(timeoutMs: number): Promise<void> {
-  while (!waiting.has(timeoutMs)) await new Promise(setImmediate)
-  waiting.get(timeoutMs)?.(written)
+async function respond(timeoutMs: number): Promise<void> {
+  while (!pending.has(timeoutMs)) await new Promise(setImmediate)
+  pending.get(timeoutMs)?.(produceResponse)
 }
 
-it('a write that waits holds up no other, nor ends the connection when its time is over', async () => {
+it('a stalled write neither blocks other writes nor closes the connection on timeout', async () => {
   const stuck = write(1)
   const other = write(2)
-  await answer(2)
-  expect(await other).toEqual(written)
+  await respond(2)
+  expect(await other).toEqual(produceResponse)
 
-  const late = expect(stuck).rejects.toMatchObject({ code: 'NARU_TIMEOUT', outcome: 'unknown' })
+  const timedOut = expect(stuck).rejects.toMatchObject({ code: 'NARU_TIMEOUT', outcome: 'unknown' })
   clock.run()
-  await late
+  await timedOut
   const next = write(3)
-  await answer(3)
-  expect(await next).toEqual(written)
+  await respond(3)
+  expect(await next).toEqual(produceResponse)
 })
 
-it('a broker that answers nothing in time is left', async () => {
+it('closes the connection when the broker responds to no request in time', async () => {
   const first = expect(write(1)).rejects.toMatchObject({ code: 'NARU_TIMEOUT' })
   const second = expect(write(2)).rejects.toMatchObject({ code: 'NARU_TIMEOUT' })
   clock.run()

@@ -20,22 +20,22 @@ import {
   writeRequestHeader,
 } from '@naru/protocol'
 import { NaruError } from '../errors.ts'
-import { addressText, notKafka, unreachable } from './diagnosis.ts'
+import { formatAddress, notKafkaError, unreachableError } from './diagnosis.ts'
 
-const responseBytesMax = 256 << 20
-/** What brokers note of who asks. */
+const maxResponseBytes = 256 << 20
+/** Identifies this client in ApiVersions requests (KIP-511). */
 export const clientSoftware = { clientSoftwareName: 'naru', clientSoftwareVersion: '0.1.0' }
 
 export interface RequestOptions {
-  /** How long the broker may wait by request, on top of the request timeout. */
-  readonly waitMs?: number
-  /** Allows later answers to overtake this one, on brokers of Naru. */
+  /** Time for which the broker may delay the response; added to the request timeout. */
+  readonly maxWaitMs?: number
+  /** Lets a Naru broker send later responses ahead of this one. */
   readonly isUnordered?: boolean
 }
 
-interface Waiting {
-  /** Grows with each request. */
-  readonly number: number
+interface InFlightRequest {
+  /** Increases with each request. */
+  readonly sequence: number
   readonly deliver: (frame: Buffer) => void
   readonly fail: (error: NaruError) => void
   readonly timer: Timer
@@ -52,15 +52,15 @@ export class Connection {
   readonly address: Address
   readonly #options: ConnectionOptions
   readonly #socket: ByteSocket
-  readonly #splitter = new FrameSplitter(responseBytesMax)
-  readonly #waiting = new Map<number, Waiting>()
+  readonly #splitter = new FrameSplitter(maxResponseBytes)
+  readonly #inFlight = new Map<number, InFlightRequest>()
   readonly #versions = new Map<number, { min: number; max: number }>()
-  #nextNumber = 1
-  /** Highest correlation id that was answered. */
-  #lastAnswered = 0
-  /** First bytes that were received, which tell a broker from another server. */
-  #heard: Buffer | undefined
-  #ended: NaruError | undefined
+  #nextSequence = 1
+  /** Highest request sequence that has received a response. */
+  #lastCompletedSequence = 0
+  /** The first bytes received, used to diagnose a server that is not a Kafka broker. */
+  #firstBytes: Buffer | undefined
+  #closeError: NaruError | undefined
 
   private constructor(address: Address, socket: ByteSocket, options: ConnectionOptions) {
     this.address = address
@@ -69,11 +69,11 @@ export class Connection {
     socket.handle({
       data: (chunk) => this.#receive(chunk),
       drain() {},
-      close: (error) => this.#end(this.#lost(error)),
+      close: (error) => this.#markClosed(this.#disconnectError(error)),
     })
   }
 
-  /** Connects and agrees on versions. The signal gives that up. */
+  /** Connects and negotiates API versions, unless `signal` aborts first. */
   static async open(
     address: Address,
     options: ConnectionOptions,
@@ -83,14 +83,14 @@ export class Connection {
     try {
       socket = await options.transport.connect(address, options.requestTimeoutMs)
     } catch (error) {
-      throw unreachable(address, error)
+      throw unreachableError(address, error)
     }
     const connection = new Connection(address, socket, options)
     const abort = () => connection.close()
     signal.addEventListener('abort', abort)
     try {
       if (signal.aborted) abort()
-      await connection.#agree()
+      await connection.#negotiateVersions()
     } catch (error) {
       socket.reset()
       throw error
@@ -101,17 +101,18 @@ export class Connection {
   }
 
   get isOpen(): boolean {
-    return this.#ended === undefined
+    return this.#closeError === undefined
   }
 
-  /** The highest version that both sides have. */
+  /** Returns the highest version that both client and broker support. */
   versionOf<Q, R>(api: Api<Q, R>, maxVersion = api.maxVersion): number {
-    const offered = this.#versions.get(api.key)
-    const version = Math.min(maxVersion, offered?.max ?? -1)
-    if (offered !== undefined && version >= Math.max(api.minVersion, offered.min)) return version
-    throw new NaruError('NARU_UNSUPPORTED', `${this.#name} does not offer ${api.name}`, {
+    const supported = this.#versions.get(api.key)
+    const version = Math.min(maxVersion, supported?.max ?? -1)
+    if (supported !== undefined && version >= Math.max(api.minVersion, supported.min))
+      return version
+    throw new NaruError('NARU_UNSUPPORTED', `${this.#name} does not support ${api.name}`, {
       reason: 'UNSUPPORTED_API',
-      at: this.address,
+      address: this.address,
     })
   }
 
@@ -126,41 +127,41 @@ export class Connection {
 
   close(): void {
     const closed = new NaruError('NARU_CLOSED', 'the connection was closed', { reason: 'CLOSED' })
-    if (this.#waiting.size > 0) this.#breakOff(closed)
-    this.#end(closed)
+    if (this.#inFlight.size > 0) this.#abort(closed)
+    this.#markClosed(closed)
     this.#socket.end()
   }
 
   get #name(): string {
-    return addressText(this.address)
+    return formatAddress(this.address)
   }
 
-  get #isAgreed(): boolean {
+  get #isNegotiated(): boolean {
     return this.#versions.size > 0
   }
 
-  async #agree(): Promise<void> {
+  async #negotiateVersions(): Promise<void> {
     const api = apis.apiVersions
-    let answer = await this.#send(api, 3, clientSoftware)
-    // A broker that does not know this version answers in version 0, with the versions that it has (KIP-511).
-    if (answer.errorCode === kafkaErrors.UNSUPPORTED_VERSION.code) {
-      answer = await this.#send(api, 0, clientSoftware)
+    let response = await this.#send(api, 3, clientSoftware)
+    // A broker that does not support this version responds with a v0 error (KIP-511).
+    if (response.errorCode === kafkaErrors.UNSUPPORTED_VERSION.code) {
+      response = await this.#send(api, 0, clientSoftware)
     }
-    for (const { apiKey, minVersion, maxVersion } of answer.apiKeys) {
+    for (const { apiKey, minVersion, maxVersion } of response.apiKeys) {
       this.#versions.set(apiKey, { min: minVersion, max: maxVersion })
     }
-    this.#heard = undefined
+    this.#firstBytes = undefined
   }
 
   #send<Q, R>(
     api: Api<Q, R>,
     apiVersion: number,
     request: Q,
-    { waitMs = 0, isUnordered = false }: RequestOptions = {},
+    { maxWaitMs = 0, isUnordered = false }: RequestOptions = {},
   ): Promise<R> {
-    if (this.#ended !== undefined) return Promise.reject(this.#ended)
-    const number = this.#nextNumber++
-    const correlationId = number & 0x7fffffff
+    if (this.#closeError !== undefined) return Promise.reject(this.#closeError)
+    const sequence = this.#nextSequence++
+    const correlationId = sequence & 0x7fffffff
     const writer = new ByteWriter(256)
     const { clientId } = this.#options
     try {
@@ -174,83 +175,89 @@ export class Connection {
     const length = Buffer.alloc(4)
     length.writeInt32BE(writer.position)
     return new Promise((resolve, reject) => {
-      const timeoutMs = this.#options.requestTimeoutMs + waitMs
+      const timeoutMs = this.#options.requestTimeoutMs + maxWaitMs
       const timer = this.#options.clock.setTimer(timeoutMs, () => {
-        const what = `${this.#name} did not answer ${api.name} in ${timeoutMs} ms`
-        const options = { at: this.address, reason: 'REQUEST_TIMEOUT', outcome: 'unknown' } as const
-        const late = new NaruError('NARU_TIMEOUT', what, options)
-        if (this.#lastAnswered < number) return this.#breakOff(late)
-        this.#waiting.delete(correlationId)
-        reject(late)
+        const message = `${this.#name} did not respond to ${api.name} in ${timeoutMs} ms`
+        const options = {
+          address: this.address,
+          reason: 'REQUEST_TIMEOUT',
+          outcome: 'unknown',
+        } as const
+        const timeoutError = new NaruError('NARU_TIMEOUT', message, options)
+        if (this.#lastCompletedSequence < sequence) return this.#abort(timeoutError)
+        this.#inFlight.delete(correlationId)
+        reject(timeoutError)
       })
       const deliver = (frame: Buffer) => {
         try {
           resolve(decode(api, apiVersion, frame))
         } catch (error) {
-          reject(this.#unreadable(error))
+          reject(this.#malformedResponseError(error))
         }
       }
-      this.#waiting.set(correlationId, { number, deliver, fail: reject, timer })
+      this.#inFlight.set(correlationId, { sequence, deliver, fail: reject, timer })
       this.#socket.write([length, ...writer.finishChunks()])
     })
   }
 
   #receive(chunk: Buffer): void {
-    if (!this.#isAgreed) this.#heard ??= chunk
+    if (!this.#isNegotiated) this.#firstBytes ??= chunk
     try {
       for (const frame of this.#splitter.push(chunk)) this.#deliver(frame)
     } catch (error) {
-      this.#breakOff(this.#unreadable(error))
+      this.#abort(this.#malformedResponseError(error))
     }
   }
 
   #deliver(frame: Buffer): void {
     const correlationId = new ByteReader(frame).int32()
-    const waiting = this.#waiting.get(correlationId)
-    // An answer that nobody has asked for.
-    if (waiting === undefined) return
-    this.#waiting.delete(correlationId)
-    this.#lastAnswered = Math.max(this.#lastAnswered, waiting.number)
-    waiting.timer.cancel()
-    waiting.deliver(frame)
+    const inFlight = this.#inFlight.get(correlationId)
+    // Ignore a response with no matching in-flight request.
+    if (inFlight === undefined) return
+    this.#inFlight.delete(correlationId)
+    this.#lastCompletedSequence = Math.max(this.#lastCompletedSequence, inFlight.sequence)
+    inFlight.timer.cancel()
+    inFlight.deliver(frame)
   }
 
   /**
-   * Closes the connection after a timeout. Brokers answer in order, so no later answer would come either, unless one has overtaken this
-   * one.
+   * Resets the connection and fails all in-flight requests. Responses are ordered, so one that
+   * never arrives would block the rest.
    */
-  #breakOff(error: NaruError): void {
-    this.#end(error)
+  #abort(error: NaruError): void {
+    this.#markClosed(error)
     this.#socket.reset()
   }
 
-  #end(error: NaruError): void {
-    if (this.#ended !== undefined) return
-    this.#ended = error
-    for (const { fail, timer } of this.#waiting.values()) {
+  #markClosed(error: NaruError): void {
+    if (this.#closeError !== undefined) return
+    this.#closeError = error
+    for (const { fail, timer } of this.#inFlight.values()) {
       timer.cancel()
       fail(error)
     }
-    this.#waiting.clear()
+    this.#inFlight.clear()
   }
 
-  #lost(cause: TransportError | undefined): NaruError {
-    const at = this.address
-    if (!this.#isAgreed && this.#heard !== undefined) return notKafka(at, this.#heard, cause)
-    const [reason, how] = this.#isAgreed
+  #disconnectError(cause: TransportError | undefined): NaruError {
+    const address = this.address
+    if (!this.#isNegotiated && this.#firstBytes !== undefined)
+      return notKafkaError(address, this.#firstBytes, cause)
+    const [reason, suffix] = this.#isNegotiated
       ? (['CONNECTION_LOST', ''] as const)
-      : (['CLOSED_WITHOUT_ANSWER', ' without an answer'] as const)
-    const text = `${this.#name} closed the connection${how}`
-    return new NaruError('NARU_UNREACHABLE', text, { reason, at, outcome: 'unknown', cause })
+      : (['CLOSED_WITHOUT_RESPONSE', ' without a response'] as const)
+    const text = `${this.#name} closed the connection${suffix}`
+    return new NaruError('NARU_UNREACHABLE', text, { reason, address, outcome: 'unknown', cause })
   }
 
-  #unreadable(cause: unknown): NaruError {
-    const at = this.address
-    if (!this.#isAgreed) return notKafka(at, this.#heard ?? Buffer.alloc(0), cause)
-    const why = cause instanceof DecodeError ? cause.message : String(cause)
-    const text = `${this.#name} sent an answer that cannot be read: ${why}`
-    const reason = 'UNREADABLE_ANSWER'
-    return new NaruError('NARU_NOT_KAFKA', text, { reason, at, outcome: 'unknown', cause })
+  #malformedResponseError(cause: unknown): NaruError {
+    const address = this.address
+    if (!this.#isNegotiated)
+      return notKafkaError(address, this.#firstBytes ?? Buffer.alloc(0), cause)
+    const detail = cause instanceof DecodeError ? cause.message : String(cause)
+    const text = `${this.#name} sent a malformed response: ${detail}`
+    const reason = 'MALFORMED_RESPONSE'
+    return new NaruError('NARU_NOT_KAFKA', text, { reason, address, outcome: 'unknown', cause })
   }
 }
 
@@ -261,9 +268,9 @@ function decode<Q, R>(api: Api<Q, R>, version: number, frame: Buffer): R {
   try {
     return api.decodeResponse(reader, version)
   } catch (error) {
-    // The version 0 body of a refusal (KIP-511).
+    // An UNSUPPORTED_VERSION response has a v0 body (KIP-511).
     if (api.key !== apis.apiVersions.key || !(error instanceof DecodeError)) throw error
-    const again = new ByteReader(frame, 4)
-    return api.decodeResponse(again, 0)
+    const v0Reader = new ByteReader(frame, 4)
+    return api.decodeResponse(v0Reader, 0)
   }
 }

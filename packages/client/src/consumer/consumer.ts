@@ -1,4 +1,4 @@
-/** Reads partitions as an async iterator, which fetches only when the loop asks for more. */
+/** Consumes partitions as an async iterator, with fetching driven by the caller. */
 import { clamp } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import {
@@ -9,9 +9,9 @@ import {
   type StoredRecord,
 } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
-import { refusedBy } from '../errors.ts'
+import { brokerError } from '../errors.ts'
 import { offsetBounds, type Position, resolvePosition } from '../offsets.ts'
-import { type NamedPartition, partitionText } from '../partition-views.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { type AbortedTransaction, AbortedTransactions } from './aborted-transactions.ts'
 import { Fetcher } from './fetcher.ts'
 import type { Cursor } from './fetches.ts'
@@ -20,8 +20,8 @@ import { ReadReplicas } from './read-replicas.ts'
 
 /** A batch with more records is delivered in parts, which bounds the time to decode each. */
 const maxDecodedRecords = 16_384
-/** How long a broker may wait for records of a quiet topic. A broker that hangs is noticed this much later. */
-const waitMsMax = 4_000
+/** Maximum fetch wait on an idle topic. Detection of a hung broker is delayed by this much. */
+const maxIdleWaitMs = 4_000
 
 export interface ConsumedRecord extends StoredRecord {
   readonly topic: string
@@ -29,29 +29,29 @@ export interface ConsumedRecord extends StoredRecord {
 }
 
 export interface ConsumeOptions {
-  /** A position in all partitions, or an offset in each. */
+  /** One start position for all partitions, or an offset per partition. */
   readonly from: Position | Map<number, bigint>
   /** Default: all partitions of the topic. */
   readonly partitions?: readonly number[]
-  /** Stop at the end that each partition has now. */
+  /** Stops at the current end offset of each partition. */
   readonly untilEnd?: boolean
-  /** Stops before this position, and at the present end of each partition. */
+  /** Stops before this position, or at the current end offset if that comes first. */
   readonly until?: Position
-  /** Ends the loop at once. */
+  /** Ends the iteration immediately when aborted. */
   readonly signal?: AbortSignal
   readonly isReadCommitted?: boolean
-  /** Limit for one answer. Up to two answers of each broker are kept in memory. Default: 16 MiB. */
-  readonly fetchBytes?: number
+  /** `fetch.max.bytes`. Up to two responses per broker are buffered. Default: 16 MiB. */
+  readonly fetchMaxBytes?: number
   /** Bounds memory across readers. Default: unlimited. */
   readonly budget?: ReadBudget
-  /** The reader's rack, in terms of `broker.rack`: a cluster may then let it read from the nearest replica (KIP-392). */
+  /** `client.rack`. Allows fetching from the closest replica (KIP-392). */
   readonly rack?: string
-  /** How long a follower is read from before the leader is asked again, in milliseconds. Default: five minutes. */
+  /** Time after which a preferred read replica expires. Default: 5 minutes. */
   readonly replicaMaxAgeMs?: number
 }
 
 /** Records of one partition, in order. */
-export interface ConsumedBatch extends NamedPartition {
+export interface ConsumedBatch extends TopicPartition {
   readonly records: readonly StoredRecord[]
 }
 
@@ -68,7 +68,7 @@ export async function* consume(
   }
 }
 
-/** The same by batches, as they were written. */
+/** Like `consume`, but yields record batches. */
 export async function* consumeBatches(
   cluster: Cluster,
   topic: string,
@@ -76,14 +76,14 @@ export async function* consumeBatches(
 ): AsyncGenerator<ConsumedBatch> {
   const { signal, rack = '', isReadCommitted = false, budget = unlimitedBudget } = options
   const replicas = new ReadReplicas(cluster.clock, options.replicaMaxAgeMs)
-  const cursors = await unlessAborted(cursorsOf(cluster, topic, options), signal)
+  const cursors = await unlessAborted(createCursors(cluster, topic, options), signal)
   if (cursors === undefined) return
-  const limits = options.fetchBytes === undefined ? {} : { fetchBytes: options.fetchBytes }
+  const limits = options.fetchMaxBytes === undefined ? {} : { fetchMaxBytes: options.fetchMaxBytes }
   const fetcher = new Fetcher(cluster, {
     replicas,
     rack,
     isReadCommitted,
-    waitMsMax,
+    maxIdleWaitMs,
     budget,
     ...limits,
   })
@@ -101,9 +101,9 @@ async function* readAll(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<ConsumedBatch> {
   for (;;) {
-    const open = cursors.filter(({ offset, end }) => end === undefined || offset < end)
-    if (open.length === 0) return
-    const fetched = await unlessAborted(fetcher.next(open), signal)
+    const active = cursors.filter(({ offset, end }) => end === undefined || offset < end)
+    if (active.length === 0) return
+    const fetched = await unlessAborted(fetcher.next(active), signal)
     if (fetched === undefined) return
     for (const [cursor, bytes, aborted] of fetched) {
       const { topic, partition } = cursor
@@ -117,7 +117,7 @@ async function* readAll(
   }
 }
 
-/** The result of `work`, or undefined as soon as the signal is given. */
+/** Resolves with the result of `work`, or with undefined as soon as `signal` aborts. */
 export function unlessAborted<T>(
   work: Promise<T>,
   signal: AbortSignal | undefined,
@@ -131,21 +131,23 @@ export function unlessAborted<T>(
   })
 }
 
-async function cursorsOf(
+async function createCursors(
   cluster: Cluster,
   topic: string,
   options: ConsumeOptions,
 ): Promise<Cursor[]> {
   const all = (await cluster.topic(topic)).partitions.map(({ partition }) => partition)
   const { partitions = all, isReadCommitted } = options
-  const where = { topic, partitions, isReadCommitted }
+  const target = { topic, partitions, isReadCommitted }
   const from =
-    options.from instanceof Map ? options.from : await resolvePosition(cluster, where, options.from)
+    options.from instanceof Map
+      ? options.from
+      : await resolvePosition(cluster, target, options.from)
   if (options.untilEnd !== true && options.until === undefined) {
     return [...from].map(([partition, offset]) => ({ topic, partition, offset, end: undefined }))
   }
-  const bounds = await offsetBounds(cluster, where)
-  const until = await resolvePosition(cluster, where, options.until ?? 'latest')
+  const bounds = await offsetBounds(cluster, target)
+  const until = await resolvePosition(cluster, target, options.until ?? 'latest')
   return [...bounds].map(([partition, { start, end }]) => {
     const offset = from.get(partition) ?? start
     const last = clamp(until.get(partition) ?? end, start, end)
@@ -170,20 +172,22 @@ export function* batchesFrom(
   const transactions = new AbortedTransactions(aborted)
   for (const batch of batchesOf(bytes)) {
     if (!isCrcValid(batch, 0, batch.length)) {
-      const what = `read ${partitionText(cursor)} at offset ${cursor.offset}`
-      throw refusedBy(kafkaErrors.CORRUPT_MESSAGE, what, { message: 'invalid record batch CRC' })
+      const operation = `read ${formatPartition(cursor)} at offset ${cursor.offset}`
+      throw brokerError(kafkaErrors.CORRUPT_MESSAGE, operation, {
+        message: 'invalid record batch CRC',
+      })
     }
     const header = readBatchHeader(batch)
     const range = { fromOffset: cursor.offset, maxRecords: maxDecodedRecords }
     for (const records of transactions.accept(header) ? recordChunksOf(batch, header, range) : []) {
-      const wanted = wantedOf(cursor, records)
-      if (wanted.length > 0) yield wanted
+      const inRange = filterToRange(cursor, records)
+      if (inRange.length > 0) yield inRange
     }
     cursor.offset = header.lastOffset + 1n
   }
 }
 
-function wantedOf({ offset, end }: Cursor, records: readonly StoredRecord[]): StoredRecord[] {
+function filterToRange({ offset, end }: Cursor, records: readonly StoredRecord[]): StoredRecord[] {
   return records.filter(
     (record) => record.offset >= offset && (end === undefined || record.offset < end),
   )

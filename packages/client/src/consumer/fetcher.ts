@@ -1,47 +1,47 @@
 import { endOffsetOf } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
-import { partitionText } from '../partition-views.ts'
+import { formatPartition } from '../partition-views.ts'
 import { type Cursor, type Fetched, type FetchOptions, fetchAll } from './fetches.ts'
 import { type ReadBudget, unlimitedBudget } from './read-budget.ts'
 
-/** A cursor, and its offset when the answer will be read. */
-type Place = readonly [cursor: Cursor, offset: bigint]
+/** A cursor and the offset it is expected to have when the response is consumed. */
+type FetchPosition = readonly [cursor: Cursor, offset: bigint]
 
-/** A request under way, or its answer until `next` takes it. */
-interface Asked {
-  readonly places: readonly Place[]
-  readonly answered: Promise<Answered>
+/** A fetch that is in flight, or completed but not yet returned by `next`. */
+interface PendingFetch {
+  readonly positions: readonly FetchPosition[]
+  readonly completion: Promise<CompletedFetch>
 }
 
-interface Answered {
+interface CompletedFetch {
   readonly broker: number
-  readonly found: readonly (readonly [Place, Fetched])[]
+  readonly results: readonly (readonly [FetchPosition, Fetched])[]
   readonly memory: Disposable
 }
 
-/** After an answer of this size there are probably more records. */
-const aheadBytesMin = 256 << 10
-/** How long a broker waits for records after it had some. */
-const waitMsMin = 500
+/** A response of this size suggests a backlog and triggers a prefetch. */
+const prefetchThresholdBytes = 256 << 10
+/** The fetch wait after a non-empty response. */
+const minWaitMs = 500
 
-export interface FetcherOptions extends Omit<FetchOptions, 'connections' | 'waitMs'> {
-  /** A broker without records waits twice as long each time, up to this. */
-  readonly waitMsMax?: number
+export interface FetcherOptions extends Omit<FetchOptions, 'connections' | 'maxWaitMs'> {
+  /** The fetch wait doubles after each empty response, up to this limit. */
+  readonly maxIdleWaitMs?: number
   readonly budget?: ReadBudget | undefined
 }
 
 /**
- * Reads from several brokers at once, so that one without records does not hold up the others. Fetches ahead from a broker that has many
- * records: a slow reader keeps two answers of each broker in memory.
+ * Fetches from several brokers concurrently, so that an idle broker does not block the others.
+ * Prefetches from brokers with a backlog, buffering at most two responses per broker.
  */
 export class Fetcher {
   readonly #cluster: Cluster
   readonly #options: FetcherOptions & Pick<FetchOptions, 'connections'>
-  /** How long to wait at each broker that had no records the last time. */
+  /** The next fetch wait for each broker whose last response was empty. */
   readonly #waits = new Map<number, number>()
-  readonly #asked = new Map<number, Asked>()
+  readonly #pending = new Map<number, PendingFetch>()
   readonly #budget: ReadBudget
-  /** Of the response that the caller is reading. */
+  /** The memory reservation of the response that the caller is consuming. */
   #memory: Disposable | undefined
 
   constructor(cluster: Cluster, options: FetcherOptions) {
@@ -51,41 +51,41 @@ export class Fetcher {
   }
 
   /**
-   * The answer of the first broker that has one; without records after a while. The caller has read the previous answer and moved the
-   * cursors.
+   * Returns the first available response, which is empty if the fetch wait expired. The caller must
+   * have consumed the previous response and advanced the cursors.
    */
   async next(cursors: readonly Cursor[]): Promise<readonly Fetched[]> {
     this.#memory?.[Symbol.dispose]()
     const waiting = new Set(
-      [...this.#asked.values()].flatMap(({ places }) => places.map(([cursor]) => cursor)),
+      [...this.#pending.values()].flatMap(({ positions }) => positions.map(([cursor]) => cursor)),
     )
     const idle = cursors.filter((cursor) => !waiting.has(cursor))
     const brokers = await Promise.all(idle.map((cursor) => this.#brokerOf(cursor)))
     for (const [broker, indexes] of Map.groupBy(idle.keys(), (index) => brokers[index] as number)) {
-      if (this.#asked.has(broker)) continue
-      const wanted = indexes.map((index) => idle[index] as Cursor)
-      this.#ask(
+      if (this.#pending.has(broker)) continue
+      const requested = indexes.map((index) => idle[index] as Cursor)
+      this.#sendFetch(
         broker,
-        wanted.map((cursor) => [cursor, cursor.offset]),
+        requested.map((cursor) => [cursor, cursor.offset]),
       )
     }
-    const answers = [...this.#asked.values()].map(({ answered }) => answered)
-    const { broker, found, memory } = await Promise.race(answers)
+    const responses = [...this.#pending.values()].map(({ completion }) => completion)
+    const { broker, results, memory } = await Promise.race(responses)
     this.#memory = memory
-    this.#asked.delete(broker)
-    // Records that were fetched ahead are dropped when the cursor has gone elsewhere.
-    const fetched = found.flatMap(([[cursor, offset], [, records, aborted]]): Fetched[] =>
+    this.#pending.delete(broker)
+    // Discard prefetched records if the cursor has moved to another offset.
+    const fetched = results.flatMap(([[cursor, offset], [, records, aborted]]): Fetched[] =>
       cursor.offset === offset ? [[cursor, records, aborted]] : [],
     )
-    this.#noteWait(broker, fetched)
-    this.#askAhead(broker, fetched)
+    this.#updateWait(broker, fetched)
+    this.#maybePrefetch(broker, fetched)
     return fetched
   }
 
   close(): Promise<void> {
     this.#memory?.[Symbol.dispose]()
-    for (const { answered } of this.#asked.values()) {
-      answered.then(
+    for (const { completion } of this.#pending.values()) {
+      completion.then(
         ({ memory }) => memory[Symbol.dispose](),
         () => {},
       )
@@ -93,54 +93,58 @@ export class Fetcher {
     return this.#options.connections.close()
   }
 
-  #noteWait(broker: number, fetched: readonly Fetched[]): void {
-    const { waitMsMax = waitMsMin } = this.#options
-    const waitedMs = this.#waits.get(broker) ?? waitMsMin
-    const isQuiet = fetched.every(([, { length }]) => length === 0)
-    if (isQuiet) this.#waits.set(broker, Math.min(2 * waitedMs, waitMsMax))
+  #updateWait(broker: number, fetched: readonly Fetched[]): void {
+    const { maxIdleWaitMs = minWaitMs } = this.#options
+    const waitedMs = this.#waits.get(broker) ?? minWaitMs
+    const isEmpty = fetched.every(([, { length }]) => length === 0)
+    if (isEmpty) this.#waits.set(broker, Math.min(2 * waitedMs, maxIdleWaitMs))
     else this.#waits.delete(broker)
   }
 
-  #askAhead(broker: number, fetched: readonly Fetched[]): void {
-    if (sizeOf(fetched) < aheadBytesMin || !this.#budget.allowsPrefetch) return
-    const places = fetched.flatMap(([cursor, records]): Place[] => {
+  #maybePrefetch(broker: number, fetched: readonly Fetched[]): void {
+    if (sizeOf(fetched) < prefetchThresholdBytes || !this.#budget.allowsPrefetch) return
+    const positions = fetched.flatMap(([cursor, records]): FetchPosition[] => {
       const next = endOffsetOf(records) ?? cursor.offset
       return cursor.end === undefined || next < cursor.end ? [[cursor, next]] : []
     })
-    if (places.length > 0) this.#ask(broker, places)
+    if (positions.length > 0) this.#sendFetch(broker, positions)
   }
 
-  #ask(broker: number, places: readonly Place[]): void {
+  #sendFetch(broker: number, positions: readonly FetchPosition[]): void {
     const { onOutOfRange } = this.#options
-    const asked = new Map(places.map((place) => [{ ...place[0], offset: place[1] }, place]))
-    const placeOf = (cursor: Cursor) => asked.get(cursor) as Place
+    const byCursor = new Map(
+      positions.map((position) => [{ ...position[0], offset: position[1] }, position]),
+    )
+    const positionOf = (cursor: Cursor) => byCursor.get(cursor) as FetchPosition
     const options = {
       ...this.#options,
-      waitMs: this.#waits.get(broker) ?? waitMsMin,
-      ...(onOutOfRange && { onOutOfRange: (cursor: Cursor) => onOutOfRange(placeOf(cursor)[0]) }),
+      maxWaitMs: this.#waits.get(broker) ?? minWaitMs,
+      ...(onOutOfRange && {
+        onOutOfRange: (cursor: Cursor) => onOutOfRange(positionOf(cursor)[0]),
+      }),
     }
-    const fetch = () => fetchAll(this.#cluster, [...asked.keys()], options)
-    const answered = this.#budget.fetch(fetch, sizeOf).then(
-      (response): Answered => ({
+    const fetch = () => fetchAll(this.#cluster, [...byCursor.keys()], options)
+    const completion = this.#budget.fetch(fetch, sizeOf).then(
+      (response): CompletedFetch => ({
         broker,
         memory: response,
-        found: response.value.map((fetched) => [placeOf(fetched[0]), fetched]),
+        results: response.value.map((fetched) => [positionOf(fetched[0]), fetched]),
       }),
       (error: unknown) => {
-        this.#asked.delete(broker)
+        this.#pending.delete(broker)
         throw error
       },
     )
-    // Who has stopped reading does not hear of it.
-    answered.catch(() => {})
-    this.#asked.set(broker, { places, answered })
+    // Avoid an unhandled rejection if the caller has stopped consuming.
+    completion.catch(() => {})
+    this.#pending.set(broker, { positions, completion })
   }
 
-  /** -1 where nobody leads. */
+  /** Returns -1 if the partition has no leader. */
   async #brokerOf(cursor: Cursor): Promise<number> {
     const { partitions } = await this.#cluster.topic(cursor.topic)
-    const found = partitions.find(({ partition }) => partition === cursor.partition)
-    return this.#options.replicas.of(partitionText(cursor)) ?? found?.leader ?? -1
+    const partitionInfo = partitions.find(({ partition }) => partition === cursor.partition)
+    return this.#options.replicas.get(formatPartition(cursor)) ?? partitionInfo?.leader ?? -1
   }
 }
 

@@ -1,10 +1,10 @@
-// Whom a round of fetching asks, by what the brokers answered before.
+// Tests how earlier responses determine the replica that a fetch is sent to.
 import { kafkaErrors } from '@naru/model'
 import type { apis, RequestOf } from '@naru/protocol'
 import { SimulatedClock } from '@naru/simulator'
 import { beforeEach, expect, it } from 'vitest'
 import type { Cluster } from '../cluster.ts'
-import type { Connections } from '../connection/connections.ts'
+import type { ConnectionPool } from '../connection/connection-pool.ts'
 import { NaruError } from '../errors.ts'
 import type { TopicView } from '../topic-view.ts'
 import { type Cursor, fetchAll } from './fetches.ts'
@@ -18,34 +18,37 @@ const { OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH } = kaf
 const { UNKNOWN_LEADER_EPOCH } = kafkaErrors
 
 type Request = RequestOf<typeof apis.fetch>
-interface Answer {
+interface FakeResponse {
   readonly errorCode?: number
-  readonly sentTo?: number
-  readonly fails?: NaruError
+  readonly preferredReplica?: number
+  readonly error?: NaruError
 }
 
-/** Two partitions that broker 1 leads, and what each broker answers for partition 0; for the other there are always records. */
+/**
+ * Broker 1 leads two partitions. Partition 0 has scripted responses; partition 1 always has
+ * records.
+ */
 class FakeCluster {
   readonly clock = new SimulatedClock()
-  readonly answers = new Map<number, Answer>()
+  readonly responses = new Map<number, FakeResponse>()
   /** Broker, rack and partitions of each request. */
-  readonly asked: [nodeId: number, rack: string, partitions: number[]][] = []
+  readonly requests: [nodeId: number, rack: string, partitions: number[]][] = []
   readonly epochs: number[] = []
   leaderEpoch = 5
   lookups = 0
 
-  async retry<T>(attempt: (tries: number) => Promise<T>): Promise<T> {
-    for (let tries = 0; ; tries++) {
+  async retry<T>(attempt: (retries: number) => Promise<T>): Promise<T> {
+    for (let retries = 0; ; retries++) {
       try {
-        return await attempt(tries)
+        return await attempt(retries)
       } catch (error) {
-        if (!NaruError.is(error) || !error.isRetriable || tries === 3) throw error
+        if (!NaruError.is(error) || !error.isRetriable || retries === 3) throw error
       }
     }
   }
 
-  async topic(name: string, { isStale }: { isStale: boolean }): Promise<TopicView> {
-    if (isStale) this.lookups++
+  async topic(name: string, { forceRefresh }: { forceRefresh: boolean }): Promise<TopicView> {
+    if (forceRefresh) this.lookups++
     const { leaderEpoch } = this
     const partitions = [0, 1].map((partition) => {
       return { partition, leader, leaderEpoch, replicas: [1, 2], isr: [1, 2] }
@@ -59,7 +62,7 @@ class FakeCluster {
   }
 
   async broker(nodeId: number) {
-    if (nodeId > follower) throw new NaruError('NARU_UNREACHABLE', 'not known')
+    if (nodeId > follower) throw new NaruError('NARU_UNREACHABLE', 'unknown broker')
     return this.#connection(nodeId)
   }
 
@@ -67,16 +70,21 @@ class FakeCluster {
     return {
       address: { host: 'h', port: nodeId },
       request: async (_: unknown, { rackId, topics: [topic] }: Request) => {
-        const wanted = topic?.partitions ?? []
-        this.asked.push([nodeId, rackId, wanted.map(({ partition }) => partition)])
-        this.epochs.push(...wanted.map(({ currentLeaderEpoch }) => currentLeaderEpoch))
-        const { errorCode = 0, sentTo = -1, fails } = this.answers.get(nodeId) ?? {}
-        if (fails !== undefined) throw fails
-        const partitions = wanted.map(({ partition: partitionIndex }) => {
+        const requested = topic?.partitions ?? []
+        this.requests.push([nodeId, rackId, requested.map(({ partition }) => partition)])
+        this.epochs.push(...requested.map(({ currentLeaderEpoch }) => currentLeaderEpoch))
+        const { errorCode = 0, preferredReplica = -1, error } = this.responses.get(nodeId) ?? {}
+        if (error !== undefined) throw error
+        const partitions = requested.map(({ partition: partitionIndex }) => {
           const isOther = partitionIndex !== 0
           if (isOther) return { partitionIndex, errorCode: 0, preferredReadReplica: -1, records }
-          const given = errorCode === 0 && sentTo < 0 ? records : null
-          return { partitionIndex, errorCode, preferredReadReplica: sentTo, records: given }
+          const payload = errorCode === 0 && preferredReplica < 0 ? records : null
+          return {
+            partitionIndex,
+            errorCode,
+            preferredReadReplica: preferredReplica,
+            records: payload,
+          }
         })
         return { errorCode: 0, responses: [{ topic: 't', partitions }] }
       },
@@ -92,22 +100,22 @@ beforeEach(() => {
   replicas = new ReadReplicas(cluster.clock)
 })
 
-/** The partitions that came with records. */
-async function round(...partitions: readonly number[]): Promise<number[]> {
+/** Fetches once and returns the partitions that had records. */
+async function fetchRound(...partitions: readonly number[]): Promise<number[]> {
   const cursors = partitions.map((partition): Cursor => {
     return { topic: 't', partition, offset: 7n, end: undefined }
   })
-  const connections = {} as Connections
-  const options = { connections, replicas, rack, isReadCommitted: false, waitMs: 500 }
+  const connections = {} as ConnectionPool
+  const options = { connections, replicas, rack, isReadCommitted: false, maxWaitMs: 500 }
   const fetched = await fetchAll(cluster as unknown as Cluster, cursors, options)
   return fetched.filter(([, { length }]) => length > 0).map(([{ partition }]) => partition)
 }
 
-it('goes where the leader sends it, with one partition and not with the other', async () => {
-  cluster.answers.set(leader, { sentTo: follower })
-  expect(await round(0, 1)).toEqual([1])
-  expect((await round(0, 1)).toSorted()).toEqual([0, 1])
-  expect(cluster.asked.toSorted()).toEqual([
+it('follows the preferred read replica per partition', async () => {
+  cluster.responses.set(leader, { preferredReplica: follower })
+  expect(await fetchRound(0, 1)).toEqual([1])
+  expect((await fetchRound(0, 1)).toSorted()).toEqual([0, 1])
+  expect(cluster.requests.toSorted()).toEqual([
     [leader, rack, [0, 1]],
     [leader, rack, [1]],
     [follower, rack, [0]],
@@ -117,55 +125,52 @@ it('goes where the leader sends it, with one partition and not with the other', 
 })
 
 it.each([
-  ['says OFFSET_OUT_OF_RANGE', { errorCode: OFFSET_OUT_OF_RANGE.code }],
-  ['says NOT_LEADER_OR_FOLLOWER', { errorCode: NOT_LEADER_OR_FOLLOWER.code }],
-  ['says FENCED_LEADER_EPOCH', { errorCode: FENCED_LEADER_EPOCH.code }],
-  ['says UNKNOWN_LEADER_EPOCH', { errorCode: UNKNOWN_LEADER_EPOCH.code }],
-  ['breaks off', { fails: new NaruError('NARU_UNREACHABLE', 'gone') }],
-  ['is silent', { fails: new NaruError('NARU_TIMEOUT', 'silent') }],
-])(
-  'comes back to the leader when the follower %s, and does not say where it is',
-  async (_, how) => {
-    cluster.answers.set(leader, { sentTo: follower }).set(follower, how)
-    await round(0)
-    expect(await round(0)).toEqual([])
-    cluster.answers.delete(leader)
-    cluster.asked.length = 0
-    expect((await round(0, 1)).toSorted()).toEqual([0, 1])
-    expect(cluster.asked.toSorted()).toEqual([
-      [leader, '', [0]],
-      [leader, rack, [1]],
-    ])
-    // The follower may have another address by now.
-    expect(cluster.lookups).toBe(1)
-    await cluster.clock.drive(cluster.clock.pause(6_000))
-    cluster.asked.length = 0
-    await round(0)
-    expect(cluster.asked).toEqual([[leader, rack, [0]]])
-    expect(cluster.lookups).toBe(1)
-  },
-)
+  ['returns OFFSET_OUT_OF_RANGE', { errorCode: OFFSET_OUT_OF_RANGE.code }],
+  ['returns NOT_LEADER_OR_FOLLOWER', { errorCode: NOT_LEADER_OR_FOLLOWER.code }],
+  ['returns FENCED_LEADER_EPOCH', { errorCode: FENCED_LEADER_EPOCH.code }],
+  ['returns UNKNOWN_LEADER_EPOCH', { errorCode: UNKNOWN_LEADER_EPOCH.code }],
+  ['disconnects', { error: new NaruError('NARU_UNREACHABLE', 'gone') }],
+  ['times out', { error: new NaruError('NARU_TIMEOUT', 'silent') }],
+])('falls back to the leader and omits the rack when the follower %s', async (_, response) => {
+  cluster.responses.set(leader, { preferredReplica: follower }).set(follower, response)
+  await fetchRound(0)
+  expect(await fetchRound(0)).toEqual([])
+  cluster.responses.delete(leader)
+  cluster.requests.length = 0
+  expect((await fetchRound(0, 1)).toSorted()).toEqual([0, 1])
+  expect(cluster.requests.toSorted()).toEqual([
+    [leader, '', [0]],
+    [leader, rack, [1]],
+  ])
+  // Metadata is refreshed because the follower's address may have changed.
+  expect(cluster.lookups).toBe(1)
+  await cluster.clock.drive(cluster.clock.sleep(6_000))
+  cluster.requests.length = 0
+  await fetchRound(0)
+  expect(cluster.requests).toEqual([[leader, rack, [0]]])
+  expect(cluster.lookups).toBe(1)
+})
 
-it('comes back to the leader that sent it to a broker that nobody knows', async () => {
-  cluster.answers.set(leader, { sentTo: 9 })
-  await round(0)
-  expect(await round(0)).toEqual([])
-  cluster.answers.delete(leader)
-  expect(await round(0)).toEqual([0])
+it('falls back to the leader when the preferred read replica is unknown', async () => {
+  cluster.responses.set(leader, { preferredReplica: 9 })
+  await fetchRound(0)
+  expect(await fetchRound(0)).toEqual([])
+  cluster.responses.delete(leader)
+  expect(await fetchRound(0)).toEqual([0])
 })
 
 it.each([FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER])(
-  'looks at the metadata when the leader says $name',
+  'refreshes metadata when the leader returns $name',
   async ({ code, name }) => {
-    cluster.answers.set(leader, { errorCode: code })
-    const failed = await round(0).catch((error: unknown) => error)
+    cluster.responses.set(leader, { errorCode: code })
+    const failed = await fetchRound(0).catch((error: unknown) => error)
     expect(failed).toMatchObject({ kafka: { name } })
-    expect([cluster.asked.length, cluster.lookups]).toEqual([4, 3])
+    expect([cluster.requests.length, cluster.lookups]).toEqual([4, 3])
   },
 )
 
-it('fails with what the leader says of an offset', async () => {
-  cluster.answers.set(leader, { errorCode: OFFSET_OUT_OF_RANGE.code })
-  await expect(round(0)).rejects.toMatchObject({ kafka: { name: 'OFFSET_OUT_OF_RANGE' } })
-  expect(cluster.asked).toHaveLength(1)
+it('fails when the leader returns OFFSET_OUT_OF_RANGE', async () => {
+  cluster.responses.set(leader, { errorCode: OFFSET_OUT_OF_RANGE.code })
+  await expect(fetchRound(0)).rejects.toMatchObject({ kafka: { name: 'OFFSET_OUT_OF_RANGE' } })
+  expect(cluster.requests).toHaveLength(1)
 })

@@ -1,33 +1,33 @@
-/** One round of fetching: all partitions of a consumer at once, each from its leader or a nearer replica. */
+/** One fetch round: fetches each partition from its leader or preferred read replica. */
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
-import type { Connections } from '../connection/connections.ts'
-import { checkAnswer, NaruError } from '../errors.ts'
-import { byTopic, type NamedPartition, partitionText } from '../partition-views.ts'
+import type { ConnectionPool } from '../connection/connection-pool.ts'
+import { checkErrorCode, NaruError } from '../errors.ts'
+import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
 import type { TopicView } from '../topic-view.ts'
 import type { AbortedTransaction } from './aborted-transactions.ts'
 import type { ReadReplicas } from './read-replicas.ts'
 
-export interface Cursor extends NamedPartition {
+export interface Cursor extends TopicPartition {
   offset: bigint
-  /** Exclusive; undefined to follow. */
+  /** Exclusive end offset; undefined to consume indefinitely. */
   readonly end: bigint | undefined
 }
 
 export interface FetchOptions {
-  /** Of this consumer alone: brokers hold back answers until there are records. */
-  readonly connections: Connections
+  /** Dedicated to this consumer, because a long poll blocks its connection. */
+  readonly connections: ConnectionPool
   readonly replicas: ReadReplicas
-  /** Empty where it does not matter who answers. */
+  /** `client.rack`, or empty for no preference. */
   readonly rack: string
   readonly isReadCommitted: boolean
-  /** Limit for one answer. Default: 16 MiB. */
-  readonly fetchBytes?: number
-  /** How long a broker may wait for records. */
-  readonly waitMs: number
-  /** Called for a cursor whose offset the log does not have. Without it, that is an error. */
+  /** `fetch.max.bytes`. Default: 16 MiB. */
+  readonly fetchMaxBytes?: number
+  /** `fetch.max.wait.ms`. */
+  readonly maxWaitMs: number
+  /** Handles OFFSET_OUT_OF_RANGE for a cursor. If absent, the fetch fails. */
   readonly onOutOfRange?: (cursor: Cursor) => void
 }
 
@@ -38,44 +38,44 @@ export type Fetched = readonly [
 ]
 type FetchedPartition = ResponseOf<typeof apis.fetch>['responses'][number]['partitions'][number]
 
-const fetchBytesDefault = 16 << 20
-const partitionBytes = 1 << 20
+const defaultFetchMaxBytes = 16 << 20
+const maxPartitionFetchBytes = 1 << 20
 const noBytes = Buffer.alloc(0)
 
-/** What there is from each cursor on. */
+/** Fetches records from the offset of each cursor. */
 export function fetchAll(
   cluster: Cluster,
   cursors: readonly Cursor[],
   options: FetchOptions,
 ): Promise<Fetched[]> {
   const { replicas, connections } = options
-  return cluster.retry(async (tries) => {
-    const isStale = replicas.takeDoubt() || tries > 0
+  return cluster.retry(async (retries) => {
+    const forceRefresh = replicas.pollRefreshNeeded() || retries > 0
     const names = [...new Set(cursors.map(({ topic }) => topic))]
-    const views = await Promise.all(names.map((name) => cluster.topic(name, { isStale })))
+    const views = await Promise.all(names.map((name) => cluster.topic(name, { forceRefresh })))
     const round = new FetchRound(views, options)
-    const byReplica = Map.groupBy(cursors, (cursor) => replicas.of(partitionText(cursor)))
-    const atLeaders = byReplica.get(undefined) ?? []
+    const byReplica = Map.groupBy(cursors, (cursor) => replicas.get(formatPartition(cursor)))
+    const leaderCursors = byReplica.get(undefined) ?? []
     byReplica.delete(undefined)
-    const elsewhere = [...byReplica].map(([nodeId, mine]) =>
-      round.fromReplica(cluster.broker(nodeId as number, connections), mine),
+    const followerFetches = [...byReplica].map(([nodeId, group]) =>
+      round.fetchFromFollower(cluster.broker(nodeId as number, connections), group),
     )
-    const fetches = await fromLeaders(cluster, atLeaders, { round, connections })
-    return (await Promise.all([...elsewhere, ...fetches])).flat()
+    const fetches = await fetchFromLeaders(cluster, leaderCursors, { round, connections })
+    return (await Promise.all([...followerFetches, ...fetches])).flat()
   })
 }
 
-/** Partitions that have to stay at the leader for now are fetched without a rack, in a request of their own. */
-async function fromLeaders(
+/** Partitions pinned to the leader are fetched in a separate request without a rack id. */
+async function fetchFromLeaders(
   cluster: Cluster,
   cursors: readonly Cursor[],
-  { round, connections: through }: { round: FetchRound; connections: Connections },
+  { round, connections }: { round: FetchRound; connections: ConnectionPool },
 ): Promise<Promise<Fetched[]>[]> {
-  const led = await Promise.all(
-    byTopic(cursors).map(async ([topic, mine]) => {
-      const byPartition = new Map(mine.map((cursor) => [cursor.partition, cursor]))
-      const where = { topic, partitions: [...byPartition.keys()] }
-      const leaders = await cluster.leaders(where, { through })
+  const routes = await Promise.all(
+    byTopic(cursors).map(async ([topic, group]) => {
+      const byPartition = new Map(group.map((cursor) => [cursor.partition, cursor]))
+      const target = { topic, partitions: [...byPartition.keys()] }
+      const leaders = await cluster.leaders(target, { connections })
       return leaders.flatMap(({ connection, partitions }) =>
         partitions.map((partition) => {
           return { connection, cursor: byPartition.get(partition) as Cursor }
@@ -83,11 +83,11 @@ async function fromLeaders(
       )
     }),
   )
-  const byLeader = Map.groupBy(led.flat(), ({ connection }) => connection)
-  return [...byLeader].flatMap(([connection, mine]) =>
+  const byLeader = Map.groupBy(routes.flat(), ({ connection }) => connection)
+  return [...byLeader].flatMap(([connection, group]) =>
     round
-      .byRack(mine.map(({ cursor }) => cursor))
-      .map(([rackId, near]) => round.fromLeader(connection, near, rackId)),
+      .byRack(group.map(({ cursor }) => cursor))
+      .map(([rackId, rackCursors]) => round.fetchFromLeader(connection, rackCursors, rackId)),
   )
 }
 
@@ -100,129 +100,136 @@ class FetchRound {
     this.#options = options
   }
 
-  /** Groups cursors by whether the leader is told the rack. */
+  /** Groups cursors by the rack id to send to the leader. */
   byRack(cursors: readonly Cursor[]): [string, Cursor[]][] {
     const { replicas, rack } = this.#options
     return [
-      ...Map.groupBy(cursors, (cursor) => (replicas.tellsRack(partitionText(cursor)) ? rack : '')),
+      ...Map.groupBy(cursors, (cursor) =>
+        replicas.shouldSendRack(formatPartition(cursor)) ? rack : '',
+      ),
     ]
   }
 
-  async fromLeader(
+  async fetchFromLeader(
     connection: Connection,
     cursors: readonly Cursor[],
     rackId: string,
   ): Promise<Fetched[]> {
     const { onOutOfRange } = this.#options
-    const answered = await this.#ask(connection, cursors, rackId)
-    return answered.map(([cursor, found]) => {
-      const { errorCode } = found
+    const results = await this.#send(connection, cursors, rackId)
+    return results.map(([cursor, result]) => {
+      const { errorCode } = result
       if (errorCode === kafkaErrors.OFFSET_OUT_OF_RANGE.code && onOutOfRange !== undefined) {
         onOutOfRange(cursor)
         return [cursor, noBytes, []]
       }
-      const what = `read ${partitionText(cursor)} at offset ${cursor.offset}`
-      checkAnswer(errorCode, what, { at: connection.address })
-      return this.#taken(cursor, found)
+      const operation = `read ${formatPartition(cursor)} at offset ${cursor.offset}`
+      checkErrorCode(errorCode, operation, { address: connection.address })
+      return this.#handlePartition(cursor, result)
     })
   }
 
   /** Never rejects: after any failure the partition is read from its leader. */
-  async fromReplica(
+  async fetchFromFollower(
     connecting: Promise<Connection>,
     cursors: readonly Cursor[],
   ): Promise<Fetched[]> {
     const { replicas, rack } = this.#options
     try {
-      const answered = await this.#ask(await connecting, cursors, rack)
-      return answered.map(([cursor, found]) => {
-        if (found.errorCode !== 0) replicas.leave(partitionText(cursor))
-        return this.#taken(cursor, found)
+      const results = await this.#send(await connecting, cursors, rack)
+      return results.map(([cursor, result]) => {
+        if (result.errorCode !== 0) replicas.fallBackToLeader(formatPartition(cursor))
+        return this.#handlePartition(cursor, result)
       })
     } catch (error) {
       if (!(error instanceof NaruError)) throw error
-      for (const cursor of cursors) replicas.leave(partitionText(cursor))
+      for (const cursor of cursors) replicas.fallBackToLeader(formatPartition(cursor))
       return []
     }
   }
 
-  #taken(cursor: Cursor, found: FetchedPartition): Fetched {
-    const { errorCode, preferredReadReplica, records, abortedTransactions } = found
-    const isSentOn = errorCode === 0 && preferredReadReplica >= 0
-    if (isSentOn) this.#options.replicas.prefer(partitionText(cursor), preferredReadReplica)
+  #handlePartition(cursor: Cursor, result: FetchedPartition): Fetched {
+    const { errorCode, preferredReadReplica, records, abortedTransactions } = result
+    const isRedirected = errorCode === 0 && preferredReadReplica >= 0
+    if (isRedirected) this.#options.replicas.prefer(formatPartition(cursor), preferredReadReplica)
     return [cursor, records ?? noBytes, abortedTransactions ?? []]
   }
 
-  async #ask(
+  async #send(
     connection: Connection,
     cursors: readonly Cursor[],
     rackId: string,
   ): Promise<[Cursor, FetchedPartition][]> {
-    const { isReadCommitted, fetchBytes, waitMs } = this.#options
+    const { isReadCommitted, fetchMaxBytes, maxWaitMs } = this.#options
     const limits = {
       rackId,
       isReadCommitted,
-      waitMs,
-      partitionBytes,
-      ...(fetchBytes && { fetchBytes }),
+      maxWaitMs,
+      maxPartitionFetchBytes,
+      ...(fetchMaxBytes && { fetchMaxBytes }),
     }
-    const asked = fetchRequest(this.#views, cursors, limits)
-    const answer = await connection.request(apis.fetch, asked, { waitMs })
-    const names = asked.topics.map(({ topic }) => topic).join(', ')
-    checkAnswer(answer.errorCode, `read ${names}`, { at: connection.address })
-    const byName = new Map(cursors.map((cursor) => [partitionText(cursor), cursor]))
-    // From version 13 on answers have topic ids instead of names.
+    const request = fetchRequest(this.#views, cursors, limits)
+    const response = await connection.request(apis.fetch, request, { maxWaitMs })
+    const names = request.topics.map(({ topic }) => topic).join(', ')
+    checkErrorCode(response.errorCode, `read ${names}`, { address: connection.address })
+    const byName = new Map(cursors.map((cursor) => [formatPartition(cursor), cursor]))
+    // From version 13, responses carry topic ids instead of names.
     const nameOf = new Map([...this.#views.values()].map(({ topicId, name }) => [topicId, name]))
-    return answer.responses.flatMap(({ topic: name, topicId, partitions }) =>
-      partitions.map((found): [Cursor, FetchedPartition] => {
+    return response.responses.flatMap(({ topic: name, topicId, partitions }) =>
+      partitions.map((result): [Cursor, FetchedPartition] => {
         const topic = name || (nameOf.get(topicId) ?? '')
-        const cursor = byName.get(partitionText({ topic, partition: found.partitionIndex }))
-        return [cursor as Cursor, found]
+        const cursor = byName.get(formatPartition({ topic, partition: result.partitionIndex }))
+        return [cursor as Cursor, result]
       }),
     )
   }
 }
 
-export interface AskedFetch {
+export interface FetchRequestOptions {
   readonly rackId: string
   readonly isReadCommitted: boolean
-  readonly waitMs: number
-  /** Limits for each partition and for the answer. The first batch comes whatever its size. */
-  readonly partitionBytes: number
-  readonly fetchBytes?: number
+  readonly maxWaitMs: number
+  /** Size limits per partition and per response. The first batch may exceed them (KIP-74). */
+  readonly maxPartitionFetchBytes: number
+  readonly fetchMaxBytes?: number
 }
 
 export function fetchRequest(
   views: ReadonlyMap<string, TopicView>,
   cursors: readonly Cursor[],
-  asked: AskedFetch,
+  options: FetchRequestOptions,
 ): RequestOf<typeof apis.fetch> {
-  const { rackId, isReadCommitted, partitionBytes, fetchBytes = fetchBytesDefault } = asked
+  const {
+    rackId,
+    isReadCommitted,
+    maxPartitionFetchBytes,
+    fetchMaxBytes = defaultFetchMaxBytes,
+  } = options
   return {
     clusterId: null,
     replicaState: null,
     replicaId: -1,
-    maxWaitMs: asked.waitMs,
+    maxWaitMs: options.maxWaitMs,
     minBytes: 1,
-    maxBytes: fetchBytes,
+    maxBytes: fetchMaxBytes,
     isolationLevel: isReadCommitted ? 1 : 0,
     sessionId: 0,
     sessionEpoch: -1,
-    topics: byTopic(cursors).map(([topic, mine]) =>
-      fetchedTopic(views.get(topic) as TopicView, mine, partitionBytes),
+    topics: byTopic(cursors).map(([topic, group]) =>
+      fetchedTopic(views.get(topic) as TopicView, group, maxPartitionFetchBytes),
     ),
     forgottenTopicsData: [],
     rackId,
   }
 }
 
-/** Sends the leader epoch that this client knows: a broker with another one refuses (KIP-320). */
+/** Includes the current leader epoch, so that the broker can reject a mismatch (KIP-320). */
 function fetchedTopic(
   { name: topic, topicId, partitions }: TopicView,
   cursors: readonly Cursor[],
   partitionMaxBytes: number,
 ) {
-  const epochs = new Map(partitions.map((each) => [each.partition, each.leaderEpoch]))
+  const epochs = new Map(partitions.map((entry) => [entry.partition, entry.leaderEpoch]))
   return {
     topic,
     topicId,

@@ -8,9 +8,9 @@ export interface Budgeted<T> extends Disposable {
 /** Lets a process with many readers bound their memory together. Methods may wait, or reject. */
 export interface ReadBudget {
   readonly allowsPrefetch: boolean
-  /** May discard the result of `run` and repeat it once there is room. */
+  /** May discard the result of `run` and repeat it once memory is available. */
   fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>>
-  /** Calls `run` once, when there is room. Its result holds memory until the next `decode`. */
+  /** Calls `run` once memory is available. The result holds memory until the next `decode`. */
   decode<T>(run: () => T, sizeOf: (value: T) => number): Promise<T>
 }
 

@@ -10,40 +10,40 @@ beforeEach(() => {
   replicas = new ReadReplicas(clock)
 })
 
-const after = (delayMs: number) => clock.drive(clock.pause(delayMs))
+const advance = (delayMs: number) => clock.drive(clock.sleep(delayMs))
 
-it('reads from the leader until that names another', () => {
-  expect(replicas.of('0')).toBeUndefined()
+it('uses the leader until it returns a preferred read replica', () => {
+  expect(replicas.get('0')).toBeUndefined()
   replicas.prefer('0', 7)
-  expect(replicas.of('0')).toBe(7)
-  expect(replicas.of('1')).toBeUndefined()
+  expect(replicas.get('0')).toBe(7)
+  expect(replicas.get('1')).toBeUndefined()
   replicas.prefer('0', 8)
-  expect(replicas.of('0')).toBe(8)
+  expect(replicas.get('0')).toBe(8)
 })
 
-it('asks the leader again after a while', async () => {
+it('expires the preferred read replica', async () => {
   replicas.prefer('0', 7)
-  await after(299_000)
-  expect(replicas.of('0')).toBe(7)
-  await after(2_000)
-  expect(replicas.of('0')).toBeUndefined()
-  expect(replicas.tellsRack('0')).toBe(true)
+  await advance(299_000)
+  expect(replicas.get('0')).toBe(7)
+  await advance(2_000)
+  expect(replicas.get('0')).toBeUndefined()
+  expect(replicas.shouldSendRack('0')).toBe(true)
 })
 
-it('stays at the leader for a while after a failure elsewhere', async () => {
+it('pins a partition to the leader temporarily after a follower failure', async () => {
   replicas.prefer('0', 7)
   replicas.prefer('1', 7)
-  replicas.leave('0')
-  expect([replicas.of('0'), replicas.of('1')]).toEqual([undefined, 7])
-  expect([replicas.tellsRack('0'), replicas.tellsRack('1')]).toEqual([false, true])
-  await after(4_000)
-  expect(replicas.tellsRack('0')).toBe(false)
-  await after(2_000)
-  expect(replicas.tellsRack('0')).toBe(true)
+  replicas.fallBackToLeader('0')
+  expect([replicas.get('0'), replicas.get('1')]).toEqual([undefined, 7])
+  expect([replicas.shouldSendRack('0'), replicas.shouldSendRack('1')]).toEqual([false, true])
+  await advance(4_000)
+  expect(replicas.shouldSendRack('0')).toBe(false)
+  await advance(2_000)
+  expect(replicas.shouldSendRack('0')).toBe(true)
 })
 
-it('doubts what it knows of the brokers once for each failure', () => {
-  expect(replicas.takeDoubt()).toBe(false)
-  replicas.leave('0')
-  expect([replicas.takeDoubt(), replicas.takeDoubt()]).toEqual([true, false])
+it('requests one metadata refresh per failure', () => {
+  expect(replicas.pollRefreshNeeded()).toBe(false)
+  replicas.fallBackToLeader('0')
+  expect([replicas.pollRefreshNeeded(), replicas.pollRefreshNeeded()]).toEqual([true, false])
 })

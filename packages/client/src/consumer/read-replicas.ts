@@ -1,57 +1,61 @@
-/** Which replica a consumer reads each partition from: the leader, or a follower that the leader has named (KIP-392). */
+/** Tracks the preferred read replica of each partition (KIP-392). */
 import type { Clock } from '@naru/base'
 
-/** After this the leader is asked again for a nearer replica, as with Kafka's `metadata.max.age.ms`. */
-const preferredMsMax = 300_000
-/** How long to stay at the leader after a failure at a follower, which the leader may not have noticed yet. */
-const shyMs = 5_000
+/** The Java consumer expires preferred read replicas after `metadata.max.age.ms`. */
+const defaultMaxAgeMs = 300_000
+/** How long to use the leader after a follower failure, which the leader may not have detected. */
+const leaderPinMs = 5_000
 
 export class ReadReplicas {
   readonly #clock: Clock
   readonly #maxAgeMs: number
-  readonly #preferred = new Map<string, { readonly nodeId: number; readonly untilMs: number }>()
-  /** Partitions that stay at their leader, with the time until when. */
-  readonly #shy = new Map<string, number>()
-  #isDoubtful = false
+  readonly #preferred = new Map<string, { readonly nodeId: number; readonly expiresAtMs: number }>()
+  /** The expiry time of each partition that is pinned to its leader. */
+  readonly #pinnedToLeader = new Map<string, number>()
+  #needsRefresh = false
 
-  constructor(clock: Clock, maxAgeMs = preferredMsMax) {
+  constructor(clock: Clock, maxAgeMs = defaultMaxAgeMs) {
     this.#clock = clock
     this.#maxAgeMs = maxAgeMs
   }
 
   /** Node id of the replica; undefined for the leader. */
-  of(partition: string): number | undefined {
-    const found = this.#preferred.get(partition)
-    if (found === undefined || this.#clock.monotonic() < found.untilMs) return found?.nodeId
+  get(partition: string): number | undefined {
+    const preferred = this.#preferred.get(partition)
+    if (preferred === undefined || this.#clock.monotonic() < preferred.expiresAtMs)
+      return preferred?.nodeId
     this.#preferred.delete(partition)
     return undefined
   }
 
-  /** Whether to tell the leader the rack, and so to ask for a nearer replica. */
-  tellsRack(partition: string): boolean {
-    const untilMs = this.#shy.get(partition)
-    if (untilMs === undefined) return true
-    if (this.#clock.monotonic() < untilMs) return false
-    this.#shy.delete(partition)
+  /** Whether to send the rack id, which lets the leader select a closer replica. */
+  shouldSendRack(partition: string): boolean {
+    const expiresAtMs = this.#pinnedToLeader.get(partition)
+    if (expiresAtMs === undefined) return true
+    if (this.#clock.monotonic() < expiresAtMs) return false
+    this.#pinnedToLeader.delete(partition)
     return true
   }
 
-  /** A leader names who is nearer. */
+  /** Records the preferred read replica returned by the leader. */
   prefer(partition: string, nodeId: number): void {
-    this.#preferred.set(partition, { nodeId, untilMs: this.#clock.monotonic() + this.#maxAgeMs })
+    this.#preferred.set(partition, {
+      nodeId,
+      expiresAtMs: this.#clock.monotonic() + this.#maxAgeMs,
+    })
   }
 
-  /** After a failure at the follower: back to the leader. */
-  leave(partition: string): void {
+  /** Pins the partition to its leader after a follower failure. */
+  fallBackToLeader(partition: string): void {
     this.#preferred.delete(partition)
-    this.#shy.set(partition, this.#clock.monotonic() + shyMs)
-    this.#isDoubtful = true
+    this.#pinnedToLeader.set(partition, this.#clock.monotonic() + leaderPinMs)
+    this.#needsRefresh = true
   }
 
-  /** Whether a failure since the last call suggests that the metadata is old. */
-  takeDoubt(): boolean {
-    const isDoubtful = this.#isDoubtful
-    this.#isDoubtful = false
-    return isDoubtful
+  /** Returns and clears the flag that a follower failure sets to request a metadata refresh. */
+  pollRefreshNeeded(): boolean {
+    const needsRefresh = this.#needsRefresh
+    this.#needsRefresh = false
+    return needsRefresh
   }
 }

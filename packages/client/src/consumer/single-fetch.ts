@@ -3,22 +3,22 @@ import { apis } from '@naru/protocol'
 import type { StoredRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
-import { checkAnswer } from '../errors.ts'
-import { type NamedPartition, partitionText } from '../partition-views.ts'
+import { checkErrorCode } from '../errors.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import type { AbortedTransaction } from './aborted-transactions.ts'
 import { batchesFrom } from './consumer.ts'
 import { fetchRequest } from './fetches.ts'
 import { type ReadBudget, retainedBytes, unlimitedBudget } from './read-budget.ts'
 
-export interface FetchFrom extends NamedPartition {
+export interface FetchFrom extends TopicPartition {
   readonly offset: bigint
 }
 
 export interface FetchLimits {
-  /** Limits the decompressed records. The first one is returned whatever its size. */
+  /** Maximum decompressed size. The first record is returned even if it is larger. */
   readonly maxBytes?: number
-  /** How long to wait for records when there are none. */
-  readonly waitMs?: number
+  /** Maximum time to wait for records (`fetch.max.wait.ms`). Default: 0. */
+  readonly maxWaitMs?: number
   readonly isReadCommitted?: boolean
   /** Bounds memory across readers. Default: unlimited. */
   readonly budget?: ReadBudget
@@ -31,7 +31,7 @@ export interface FetchedRecords {
   readonly logStartOffset: bigint
 }
 
-const maxBytesDefault = 1 << 20
+const defaultMaxBytes = 1 << 20
 /** Counted for each record and header besides its content, so that empty ones are limited too. */
 const overheadBytes = 16
 
@@ -40,7 +40,7 @@ export async function fetchOnce(
   from: FetchFrom,
   limits: FetchLimits,
 ): Promise<FetchedRecords> {
-  const { maxBytes = maxBytesDefault, budget = unlimitedBudget } = limits
+  const { maxBytes = defaultMaxBytes, budget = unlimitedBudget } = limits
   using fetched = await budget.fetch(
     () => fetchBatches(cluster, from, limits),
     ({ batches }) => batches.length,
@@ -82,29 +82,31 @@ function sizeOf({ key, value, headers }: StoredRecord): number {
 async function fetchBatches(
   cluster: Cluster,
   from: FetchFrom,
-  { maxBytes = maxBytesDefault, waitMs = 0, isReadCommitted = false }: FetchLimits,
+  { maxBytes = defaultMaxBytes, maxWaitMs = 0, isReadCommitted = false }: FetchLimits,
 ) {
   const { topic, partition } = from
-  // Who waits does not hold up others.
-  const dedicated = waitMs > 0 ? cluster.dedicatedConnections() : undefined
+  // A long poll gets its own connection so that it does not block other requests.
+  const dedicated = maxWaitMs > 0 ? cluster.dedicatedConnections() : undefined
   try {
-    return await cluster.retry(async (tries) => {
-      const where = { isStale: tries > 0, ...(dedicated && { through: dedicated }) }
-      const [leader] = await cluster.leaders({ topic, partitions: [partition] }, where)
+    return await cluster.retry(async (retries) => {
+      const options = { forceRefresh: retries > 0, ...(dedicated && { connections: dedicated }) }
+      const [leader] = await cluster.leaders({ topic, partitions: [partition] }, options)
       const { connection } = leader as { connection: Connection }
       const view = await cluster.topic(topic)
       const cursor = { ...from, end: undefined }
-      const limits = { rackId: '', isReadCommitted, waitMs, partitionBytes: maxBytes }
-      const asked = fetchRequest(new Map([[topic, view]]), [cursor], limits)
-      const answer = await connection.request(apis.fetch, asked, { waitMs })
-      const found = answer.responses[0]?.partitions[0]
-      const what = `read ${partitionText(from)} at offset ${from.offset}`
-      checkAnswer(answer.errorCode || (found?.errorCode ?? -1), what, { at: connection.address })
+      const limits = { rackId: '', isReadCommitted, maxWaitMs, maxPartitionFetchBytes: maxBytes }
+      const request = fetchRequest(new Map([[topic, view]]), [cursor], limits)
+      const response = await connection.request(apis.fetch, request, { maxWaitMs })
+      const result = response.responses[0]?.partitions[0]
+      const operation = `read ${formatPartition(from)} at offset ${from.offset}`
+      checkErrorCode(response.errorCode || (result?.errorCode ?? -1), operation, {
+        address: connection.address,
+      })
       return {
-        batches: found?.records ?? Buffer.alloc(0),
-        aborted: found?.abortedTransactions ?? [],
-        highWatermark: found?.highWatermark ?? -1n,
-        logStartOffset: found?.logStartOffset ?? -1n,
+        batches: result?.records ?? Buffer.alloc(0),
+        aborted: result?.abortedTransactions ?? [],
+        highWatermark: result?.highWatermark ?? -1n,
+        logStartOffset: result?.logStartOffset ?? -1n,
       }
     })
   } finally {

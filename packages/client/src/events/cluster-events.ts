@@ -1,37 +1,37 @@
 /** The events of a cluster, as in `naru.admin.v1`. */
 
-interface PartitionName {
+interface TopicIdPartition {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
 }
 
-type Happening =
+type EventPayload =
   /** The events of the entries from `fromIndex` to the event's index are lost. */
   | { readonly type: 'eventsMissing'; readonly fromIndex: bigint; readonly reason: string }
-  | (PartitionName & {
+  | (TopicIdPartition & {
       readonly type: 'leaderElected'
-      /** Absent for none. */
+      /** Absent if the partition has no leader. */
       readonly leaderId?: number
       readonly previousLeaderId?: number
       readonly leaderEpoch: number
     })
-  | (PartitionName & {
+  | (TopicIdPartition & {
       readonly type: 'isrShrunk'
       readonly isrIds: readonly number[]
       readonly leftIds: readonly number[]
     })
-  | (PartitionName & {
+  | (TopicIdPartition & {
       readonly type: 'isrGrown'
       readonly isrIds: readonly number[]
       readonly joinedIds: readonly number[]
     })
-  | (PartitionName & {
+  | (TopicIdPartition & {
       readonly type: 'uncleanElection'
       readonly leaderId: number
       readonly commanded: boolean
     })
-  | (PartitionName & {
+  | (TopicIdPartition & {
       readonly type: 'reassignmentStarted' | 'reassignmentEnded'
       readonly replicaIds: readonly number[]
     })
@@ -62,15 +62,15 @@ type Happening =
       readonly leaderEpoch: number
     }
 
-export type ClusterEvent = Happening & {
-  /** Of the entry in the metadata log. */
+export type ClusterEvent = EventPayload & {
+  /** Index of the metadata log entry. */
   readonly index: bigint
-  /** By the clock of the controller that decided it. Undefined when not known. */
+  /** Epoch milliseconds on the controller's clock; undefined if unknown. */
   readonly timestampMs: number | undefined
   readonly cause: string
 }
 
-/** `WatchEventsResponse` as it is loaded. */
+/** A decoded `WatchEventsResponse`. */
 export interface EventsMessage {
   readonly events: readonly EventMessage[]
   readonly nextIndex: string
@@ -80,7 +80,7 @@ interface EventMessage {
   readonly index: string
   readonly time: { readonly seconds: string; readonly nanos: number } | null
   readonly cause: string
-  /** The member of the `oneof`; absent for an event that this version does not know. */
+  /** The `oneof` case; absent for an event type unknown to this client. */
   readonly event?: ClusterEvent['type']
 }
 
@@ -96,18 +96,18 @@ export function eventsOf({ events }: EventsMessage): ClusterEvent[] {
       timestampMs: time === null ? undefined : Number(time.seconds) * 1000 + time.nanos / 1e6,
       cause,
       ...partition,
-      ...withNumbers(details),
+      ...normalizeFields(details),
     }
     return [event as unknown as ClusterEvent]
   })
 }
 
 type Details = Readonly<
-  Record<string, { readonly partition?: PartitionName; readonly [field: string]: unknown }>
+  Record<string, { readonly partition?: TopicIdPartition; readonly [field: string]: unknown }>
 >
 
-/** Converts what the decoder gives: 64-bit numbers are texts, enum values have a prefix, optional fields have a presence mark. */
-function withNumbers(details: Readonly<Record<string, unknown>>): object {
+/** Parses int64 strings, strips enum prefixes and drops the decoder's presence markers. */
+function normalizeFields(details: Readonly<Record<string, unknown>>): object {
   const { fromIndex, brokerEpoch, reason, _leaderId, _previousLeaderId, ...others } = details
   return {
     ...others,

@@ -1,35 +1,35 @@
 import { type ClusterEvent, type EventsMessage, eventsOf } from './cluster-events.ts'
 
 /**
- * How far events were read, across several brokers. Each broker begins with the first event of an entry: those that were read before are
- * skipped.
+ * Tracks the position in the event stream across failovers. A new stream starts at the first event
+ * of a log entry, so events that were already delivered are skipped.
  */
 export class EventProgress {
   #nextIndex = 0n
   /** The last entry, and how many of its events were read. */
   #last = { index: -1n, count: 0 }
-  /** How many of them the present broker has sent. */
-  #passed = 0
+  /** How many events of the last entry the current stream has sent. */
+  #receivedCount = 0
 
-  /** Where the next broker is to begin. */
+  /** The index at which to resume. */
   get nextIndex(): bigint {
     return this.#nextIndex
   }
 
-  /** Another broker is asked. */
-  begin(): void {
-    this.#passed = 0
+  /** Must be called when a new stream is opened. */
+  startStream(): void {
+    this.#receivedCount = 0
   }
 
-  *news(message: EventsMessage): Generator<ClusterEvent> {
+  *deduplicate(message: EventsMessage): Generator<ClusterEvent> {
     for (const event of eventsOf(message)) {
-      const isOfLast = event.index === this.#last.index
-      if (isOfLast && this.#passed < this.#last.count) {
-        this.#passed++
+      const isSameEntry = event.index === this.#last.index
+      if (isSameEntry && this.#receivedCount < this.#last.count) {
+        this.#receivedCount++
         continue
       }
-      this.#last = { index: event.index, count: isOfLast ? this.#last.count + 1 : 1 }
-      this.#passed = this.#last.count
+      this.#last = { index: event.index, count: isSameEntry ? this.#last.count + 1 : 1 }
+      this.#receivedCount = this.#last.count
       yield event
     }
     this.#nextIndex = BigInt(message.nextIndex)

@@ -1,101 +1,107 @@
 /**
- * Reads events from one voter, and from the next when it fails. The position is an index of the metadata log, which is the same on all
- * voters.
+ * Reads events from one voter, and from the next when it fails. The position is an index of the
+ * metadata log, which is the same on all voters.
  */
-import { type Address, pause } from '@naru/base'
+import { type Address, sleep } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
-import { grpcAddresses, withoutGrpc } from '../grpc/grpc-address.ts'
+import { grpcAddresses, noGrpcError } from '../grpc/grpc-address.ts'
 import type { ClusterEvent, EventsMessage } from './cluster-events.ts'
 import { EventProgress } from './event-progress.ts'
 
 export interface EventsRequest {
-  /** Age of the first event, by the clock of the broker. */
+  /** Skips events older than this, measured on the broker's clock. */
   readonly maxAgeMs?: number
-  /** Continues with new events. */
+  /** Keeps streaming new events. */
   readonly isFollowing?: boolean
   readonly signal?: AbortSignal
 }
 
-/** Pause before all brokers are tried again. */
-const pauseMs = 250
-const what = 'read the events of the cluster'
+/** Backoff before all brokers are retried. */
+const retryBackoffMs = 250
+const operation = 'read cluster events'
 
-/** Errors after which another broker may have the events. */
-const elsewhere: readonly KafkaError[] = [
+/** Errors that are retried on another broker. */
+const failoverErrors: readonly KafkaError[] = [
   kafkaErrors.NOT_CONTROLLER,
   kafkaErrors.BROKER_NOT_AVAILABLE,
   kafkaErrors.THROTTLING_QUOTA_EXCEEDED,
   kafkaErrors.KAFKA_STORAGE_ERROR,
 ]
 
-/** Rejects when no broker answers. While following it keeps trying for the time of a request. */
+/**
+ * Rejects if no broker responds. In follow mode, a broken stream is retried for the request
+ * timeout.
+ */
 export async function* watchEvents(
   cluster: Cluster,
   request: EventsRequest,
 ): AsyncGenerator<ClusterEvent> {
   const { clock, requestTimeoutMs } = cluster
   const { isFollowing = false, signal = new AbortController().signal } = request
-  const reading = new EventReading(cluster, { ...request, isFollowing, signal })
-  let failingMs: number | undefined
+  const reader = new EventReader(cluster, { ...request, isFollowing, signal })
+  let failingSinceMs: number | undefined
   for (let isFirst = true; !signal.aborted; isFirst = false) {
-    const failure = yield* reading.once()
+    const failure = yield* reader.readRound()
     if (failure === undefined) return
-    if (reading.hasBegun) failingMs = undefined
+    if (reader.wasServed) failingSinceMs = undefined
     else if (isFirst || !isFollowing) throw failure
-    failingMs ??= clock.monotonic()
-    if (clock.monotonic() - failingMs >= requestTimeoutMs) throw failure
-    await pause(clock, pauseMs, signal)
+    failingSinceMs ??= clock.monotonic()
+    if (clock.monotonic() - failingSinceMs >= requestTimeoutMs) throw failure
+    await sleep(clock, retryBackoffMs, signal)
   }
 }
 
-type Reading = EventsRequest & { readonly isFollowing: boolean; readonly signal: AbortSignal }
+type ResolvedRequest = EventsRequest & {
+  readonly isFollowing: boolean
+  readonly signal: AbortSignal
+}
 
-class EventReading {
+class EventReader {
   readonly #cluster: Cluster
-  readonly #request: Reading
-  readonly #begunMs: number
+  readonly #request: ResolvedRequest
+  readonly #startMs: number
   readonly #progress = new EventProgress()
-  /** A broker has served the last round. */
-  hasBegun = false
+  /** Whether any broker served the stream in the last round. */
+  wasServed = false
 
-  constructor(cluster: Cluster, request: Reading) {
+  constructor(cluster: Cluster, request: ResolvedRequest) {
     this.#cluster = cluster
     this.#request = request
-    this.#begunMs = cluster.clock.monotonic()
+    this.#startMs = cluster.clock.monotonic()
   }
 
-  /** Tries one broker after the other. Returns the reason when none has sent everything. */
-  async *once(): AsyncGenerator<ClusterEvent, NaruError | undefined> {
-    this.hasBegun = false
+  /** Tries each broker in sequence. Returns the last error if none completed the stream. */
+  async *readRound(): AsyncGenerator<ClusterEvent, NaruError | undefined> {
+    this.wasServed = false
     let failure: NaruError | undefined
     try {
       for await (const address of grpcAddresses(this.#cluster)) {
-        failure = yield* this.#at(address)
+        failure = yield* this.#readFrom(address)
         if (failure === undefined) return undefined
       }
     } catch (error) {
-      // Nobody could be asked where the brokers are.
+      // No broker was reachable for address discovery.
       if (!NaruError.is(error, 'NARU_UNREACHABLE') && !NaruError.is(error, 'NARU_TIMEOUT')) {
         throw error
       }
       failure ??= error
     }
-    return failure ?? withoutGrpc()
+    return failure ?? noGrpcError()
   }
 
-  async *#at(address: Address): AsyncGenerator<ClusterEvent, NaruError | undefined> {
+  async *#readFrom(address: Address): AsyncGenerator<ClusterEvent, NaruError | undefined> {
     const { watchService } = await import('../grpc/grpc-client.ts')
     const { clock, requestTimeoutMs: timeoutMs } = this.#cluster
     const { signal } = this.#request
     let isOpen = false
-    this.#progress.begin()
+    this.#progress.startStream()
     const call = {
       service: 'ClusterService' as const,
       method: 'WatchEvents',
-      request: this.#message(),
-      what,
+      request: this.#buildRequest(),
+      operation,
       clock,
       timeoutMs,
       signal,
@@ -105,25 +111,25 @@ class EventReading {
     }
     try {
       for await (const message of watchService(address, call)) {
-        this.hasBegun = true
-        yield* this.#progress.news(message as EventsMessage)
+        this.wasServed = true
+        yield* this.#progress.deduplicate(message as EventsMessage)
       }
       return undefined
     } catch (error) {
       if (!(error instanceof NaruError)) throw error
-      if (error.kafka !== undefined && !elsewhere.includes(error.kafka)) throw error
-      // It served, and had nothing to tell.
-      if (isOpen && error.kafka === undefined) this.hasBegun = true
+      if (error.kafka !== undefined && !failoverErrors.includes(error.kafka)) throw error
+      // The stream was established but had no events.
+      if (isOpen && error.kafka === undefined) this.wasServed = true
       return error
     }
   }
 
-  #message(): object {
+  #buildRequest(): object {
     const { maxAgeMs, isFollowing: follow } = this.#request
     const fromIndex = String(this.#progress.nextIndex)
     if (maxAgeMs === undefined) return { fromIndex, follow }
     // The age grows while this runs, so that the same events stay included.
-    const ageMs = Math.ceil(maxAgeMs + this.#cluster.clock.monotonic() - this.#begunMs)
+    const ageMs = Math.ceil(maxAgeMs + this.#cluster.clock.monotonic() - this.#startMs)
     const seconds = Math.floor(ageMs / 1000)
     const maxAge = { seconds: String(seconds), nanos: (ageMs - seconds * 1000) * 1_000_000 }
     return { fromIndex, maxAge, follow }

@@ -1,37 +1,50 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type NamedPartition, partitionText } from '../partition-views.ts'
-import { type AssignorName, assignors, type Shares, type Subscriber } from './assignors.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
+import { type Assignments, type AssignorName, assignors, type Subscriber } from './assignors.ts'
 
 const names = Object.keys(assignors) as AssignorName[]
 const topics = ['a', 'b', 'c']
 
-function member(memberId: string, subscribed: readonly string[], more: Partial<Subscriber> = {}) {
-  return { memberId, instanceId: null, topics: subscribed, owned: [], generationId: -1, ...more }
+function member(
+  memberId: string,
+  subscribed: readonly string[],
+  overrides: Partial<Subscriber> = {},
+) {
+  return {
+    memberId,
+    instanceId: null,
+    topics: subscribed,
+    owned: [],
+    generationId: -1,
+    ...overrides,
+  }
 }
 
-function texts(shares: Shares): Record<string, string[]> {
-  return Object.fromEntries([...shares].map(([id, share]) => [id, share.map(partitionText).sort()]))
+function format(assignments: Assignments): Record<string, string[]> {
+  return Object.fromEntries(
+    [...assignments].map(([id, assignment]) => [id, assignment.map(formatPartition).sort()]),
+  )
 }
 
-const partition = (text: string): NamedPartition => {
+const partition = (text: string): TopicPartition => {
   return { topic: text[0] as string, partition: Number(text.slice(2)) }
 }
 
-it('range gives neighbours, and the same numbers of each topic to the same member', () => {
+it('range assigns contiguous partitions of each topic in member order', () => {
   const members = [member('2', ['a', 'b']), member('1', ['a', 'b']), member('3', ['a'])]
   const counts = new Map(Object.entries({ a: 5, b: 2 }))
-  expect(texts(assignors.range(members, counts))).toEqual({
+  expect(format(assignors.range(members, counts))).toEqual({
     1: ['a:0', 'a:1', 'b:0'],
     2: ['a:2', 'a:3', 'b:1'],
     3: ['a:4'],
   })
 })
 
-it('round robin gives one after the other, and passes over who does not read the topic', () => {
+it('round robin alternates members and skips those not subscribed to the topic', () => {
   const members = [member('1', ['a', 'b']), member('2', ['b']), member('3', ['a', 'b'])]
   const counts = new Map(Object.entries({ a: 3, b: 3 }))
-  expect(texts(assignors.roundrobin(members, counts))).toEqual({
+  expect(format(assignors.roundrobin(members, counts))).toEqual({
     1: ['a:0', 'a:2', 'b:2'],
     2: ['b:0'],
     3: ['a:1', 'b:1'],
@@ -42,24 +55,24 @@ describe('cooperative sticky', () => {
   const assign = assignors['cooperative-sticky']
   const counts = new Map([['a', 4]])
 
-  it('leaves out what has to be given back first (KIP-429)', () => {
+  it('withholds partitions that must be revoked first (KIP-429)', () => {
     const owned = ['a:0', 'a:1', 'a:2', 'a:3'].map(partition)
     const old = member('old', ['a'], { owned, generationId: 1 })
     const first = assign([old, member('new', ['a'])], counts)
-    expect(texts(first)).toEqual({ old: ['a:0', 'a:1'], new: [] })
-    const kept = { owned: first.get('old') as NamedPartition[], generationId: 2 }
+    expect(format(first)).toEqual({ old: ['a:0', 'a:1'], new: [] })
+    const kept = { owned: first.get('old') as TopicPartition[], generationId: 2 }
     const second = assign([member('old', ['a'], kept), member('new', ['a'])], counts)
-    expect(texts(second)).toEqual({ old: ['a:0', 'a:1'], new: ['a:2', 'a:3'] })
+    expect(format(second)).toEqual({ old: ['a:0', 'a:1'], new: ['a:2', 'a:3'] })
   })
 
-  it('believes the later generation where two say that they have a partition', () => {
+  it('prefers the later generation when two members claim a partition', () => {
     const claim = (generationId: number) => ({ owned: [partition('a:0')], generationId })
     const members = [member('late', ['a'], claim(7)), member('early', ['a'], claim(6))]
-    expect(texts(assign(members, counts))['late']).toContain('a:0')
+    expect(format(assign(members, counts))['late']).toContain('a:0')
   })
 })
 
-/** Members that read some of the topics; what they say they have may be anything. */
+/** Members with arbitrary subscriptions and arbitrary, possibly invalid, owned partitions. */
 const group = fc
   .uniqueArray(fc.integer({ min: 0, max: 99 }), { minLength: 1, maxLength: 8 })
   .chain((ids) =>
@@ -78,49 +91,57 @@ const group = fc
     ),
   )
 const sizes = fc.record({ a: fc.nat(9), b: fc.nat(9), c: fc.nat(9) })
-const few = { numRuns: 50 }
+const runOptions = { numRuns: 50 }
 
 describe.each(names)('%s', (name) => {
-  it('gives no partition twice, and none to who does not read it', () => {
+  it('assigns each partition at most once, and only to a subscriber', () => {
     fc.assert(
       fc.property(group, sizes, (members, counts) => {
-        const shares = assignors[name](members, new Map(Object.entries(counts)))
-        const given = [...shares.values()].flat().map(partitionText)
-        expect(new Set(given).size).toBe(given.length)
+        const assignments = assignors[name](members, new Map(Object.entries(counts)))
+        const assigned = [...assignments.values()].flat().map(formatPartition)
+        expect(new Set(assigned).size).toBe(assigned.length)
         for (const { memberId, topics: subscribed } of members) {
-          for (const { topic } of shares.get(memberId) ?? []) expect(subscribed).toContain(topic)
+          for (const { topic } of assignments.get(memberId) ?? [])
+            expect(subscribed).toContain(topic)
         }
       }),
-      few,
+      runOptions,
     )
   })
 
-  it('gives everything that is read, as soon as nobody has to give anything back', () => {
+  it('assigns every subscribed partition once no revocation is pending', () => {
     fc.assert(
       fc.property(group, sizes, (members, counts) => {
         const all = new Map(Object.entries(counts))
-        let current: Subscriber[] = members.map((each) => ({ ...each, owned: [] }))
+        let current: Subscriber[] = members.map((subscriber) => ({ ...subscriber, owned: [] }))
         for (let generationId = 0; generationId < 3; generationId++) {
-          const shares = assignors[name](current, all)
-          current = current.map((each) => {
-            return { ...each, generationId, owned: shares.get(each.memberId) ?? [] }
+          const assignments = assignors[name](current, all)
+          current = current.map((subscriber) => {
+            return {
+              ...subscriber,
+              generationId,
+              owned: assignments.get(subscriber.memberId) ?? [],
+            }
           })
         }
-        const read = new Set(members.flatMap((each) => each.topics))
-        const wanted = [...all].reduce((sum, [t, count]) => sum + (read.has(t) ? count : 0), 0)
-        expect(current.flatMap(({ owned }) => owned)).toHaveLength(wanted)
+        const subscribed = new Set(members.flatMap((subscriber) => subscriber.topics))
+        const expected = [...all].reduce(
+          (sum, [t, count]) => sum + (subscribed.has(t) ? count : 0),
+          0,
+        )
+        expect(current.flatMap(({ owned }) => owned)).toHaveLength(expected)
       }),
-      few,
+      runOptions,
     )
   })
 
-  it('gives members that read the same about as much', () => {
+  it('balances partitions across members with the same subscription', () => {
     const count = fc.integer({ min: 1, max: 8 })
     fc.assert(
       fc.property(count, fc.nat(30), (size, partitions) => {
         const members = Array.from({ length: size }, (_, id) => member(`${id}`, ['a']))
-        const shares = assignors[name](members, new Map([['a', partitions]]))
-        const lengths = [...shares.values()].map(({ length }) => length)
+        const assignments = assignors[name](members, new Map([['a', partitions]]))
+        const lengths = [...assignments.values()].map(({ length }) => length)
         expect(Math.max(...lengths) - Math.min(...lengths)).toBeLessThanOrEqual(1)
       }),
     )

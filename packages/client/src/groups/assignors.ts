@@ -1,18 +1,21 @@
-/** The assignment strategies of classic groups, which the leading member applies. The names are Apache Kafka's. */
-import { byPartition, type NamedPartition, partitionText } from '../partition-views.ts'
+/** Kafka's partition assignors for classic groups, run by the group leader. */
+import { byPartition, formatPartition, type TopicPartition } from '../partition-views.ts'
 
 export interface Subscriber {
   readonly memberId: string
   readonly instanceId: string | null
   readonly topics: readonly string[]
-  /** What it still reads, since which generation. Empty for members that give everything back first. */
-  readonly owned: readonly NamedPartition[]
+  /** The partitions owned as of `generationId`. Empty under the eager protocol. */
+  readonly owned: readonly TopicPartition[]
   readonly generationId: number
 }
 
-/** What each member reads, by its id. */
-export type Shares = Map<string, NamedPartition[]>
-type Assignor = (members: readonly Subscriber[], counts: ReadonlyMap<string, number>) => Shares
+/** Assigned partitions by member id. */
+export type Assignments = Map<string, TopicPartition[]>
+type Assignor = (
+  members: readonly Subscriber[],
+  partitionCounts: ReadonlyMap<string, number>,
+) => Assignments
 
 export const assignors = {
   range,
@@ -22,79 +25,93 @@ export const assignors = {
 
 export type AssignorName = keyof typeof assignors
 
-/** Assigns a range of each topic to each member, so that partitions with the same number stay together. */
-function range(members: readonly Subscriber[], counts: ReadonlyMap<string, number>): Shares {
-  const shares = noShares(members)
-  for (const [topic, count] of counts) {
-    const readers = inOrder(members).filter(({ topics }) => topics.includes(topic))
-    const size = Math.floor(count / readers.length)
-    const larger = count % readers.length
+/**
+ * Assigns a range of each topic to each member, so that partitions with the same number stay
+ * together.
+ */
+function range(
+  members: readonly Subscriber[],
+  partitionCounts: ReadonlyMap<string, number>,
+): Assignments {
+  const assignments = emptyAssignments(members)
+  for (const [topic, count] of partitionCounts) {
+    const subscribers = sortMembers(members).filter(({ topics }) => topics.includes(topic))
+    const size = Math.floor(count / subscribers.length)
+    const remainder = count % subscribers.length
     let next = 0
-    for (const [index, { memberId }] of readers.entries()) {
-      const end = next + size + (index < larger ? 1 : 0)
-      for (; next < end; next++) shares.get(memberId)?.push({ topic, partition: next })
+    for (const [index, { memberId }] of subscribers.entries()) {
+      const end = next + size + (index < remainder ? 1 : 0)
+      for (; next < end; next++) assignments.get(memberId)?.push({ topic, partition: next })
     }
   }
-  return shares
+  return assignments
 }
 
-function roundRobin(members: readonly Subscriber[], counts: ReadonlyMap<string, number>): Shares {
-  const shares = noShares(members)
-  const circle = inOrder(members)
-  let turn = 0
-  for (const partition of allPartitions(counts)) {
-    const readers = circle.filter(({ topics }) => topics.includes(partition.topic))
-    if (readers.length === 0) continue
-    while (!readers.includes(circle[turn % circle.length] as Subscriber)) turn++
-    shares.get((circle[turn++ % circle.length] as Subscriber).memberId)?.push(partition)
+function roundRobin(
+  members: readonly Subscriber[],
+  partitionCounts: ReadonlyMap<string, number>,
+): Assignments {
+  const assignments = emptyAssignments(members)
+  const ring = sortMembers(members)
+  let cursor = 0
+  for (const partition of allPartitions(partitionCounts)) {
+    const subscribers = ring.filter(({ topics }) => topics.includes(partition.topic))
+    if (subscribers.length === 0) continue
+    while (!subscribers.includes(ring[cursor % ring.length] as Subscriber)) cursor++
+    assignments.get((ring[cursor++ % ring.length] as Subscriber).memberId)?.push(partition)
   }
-  return shares
+  return assignments
 }
 
 /**
- * Balances with as few moves as possible. A partition that moves is assigned to nobody at first: its member gives it back and joins again,
- * and then another member gets it (KIP-429).
+ * Balances with minimal partition movement. A partition that changes owner stays unassigned until
+ * the old owner revokes it and triggers a second rebalance (KIP-429).
  */
 function cooperativeSticky(
   members: readonly Subscriber[],
-  counts: ReadonlyMap<string, number>,
-): Shares {
-  const owners = ownersOf(members, counts)
-  const shares = noShares(members)
-  const free: NamedPartition[] = []
-  for (const partition of allPartitions(counts)) {
-    const owner = owners.get(partitionText(partition))
-    if (owner === undefined) free.push(partition)
-    else shares.get(owner)?.push(partition)
+  partitionCounts: ReadonlyMap<string, number>,
+): Assignments {
+  const owners = ownersOf(members, partitionCounts)
+  const assignments = emptyAssignments(members)
+  const unassigned: TopicPartition[] = []
+  for (const partition of allPartitions(partitionCounts)) {
+    const owner = owners.get(formatPartition(partition))
+    if (owner === undefined) unassigned.push(partition)
+    else assignments.get(owner)?.push(partition)
   }
-  const readers = readersOf(members)
-  for (const partition of free) lightest(shares, readers.get(partition.topic))?.push(partition)
-  even(shares, readers)
-  for (const [memberId, share] of shares) {
-    const isFree = (partition: NamedPartition) => {
-      const owner = owners.get(partitionText(partition))
+  const subscribers = subscribersByTopic(members)
+  for (const partition of unassigned)
+    leastLoaded(assignments, subscribers.get(partition.topic))?.push(partition)
+  balance(assignments, subscribers)
+  for (const [memberId, assignment] of assignments) {
+    const isAssignable = (partition: TopicPartition) => {
+      const owner = owners.get(formatPartition(partition))
       return owner === undefined || owner === memberId
     }
-    shares.set(memberId, share.filter(isFree))
+    assignments.set(memberId, assignment.filter(isAssignable))
   }
-  return shares
+  return assignments
 }
 
-/** The present owner of each partition. Of two members that claim it, the one of the later generation; of the same generation, neither. */
+/**
+ * Returns the current owner of each partition. Conflicting claims go to the later generation; a tie
+ * leaves the partition unowned.
+ */
 function ownersOf(
   members: readonly Subscriber[],
-  counts: ReadonlyMap<string, number>,
+  partitionCounts: ReadonlyMap<string, number>,
 ): Map<string, string> {
   const claims = new Map<string, { memberId: string | undefined; generationId: number }>()
   for (const { memberId, owned, topics, generationId } of members) {
     for (const partition of owned) {
       const { topic } = partition
-      if (!topics.includes(topic) || partition.partition >= (counts.get(topic) ?? 0)) continue
-      const key = partitionText(partition)
-      const known = claims.get(key)
-      if (known === undefined || known.generationId < generationId) {
+      if (!topics.includes(topic) || partition.partition >= (partitionCounts.get(topic) ?? 0))
+        continue
+      const key = formatPartition(partition)
+      const existing = claims.get(key)
+      if (existing === undefined || existing.generationId < generationId) {
         claims.set(key, { memberId, generationId })
-      } else if (known.generationId === generationId) known.memberId = undefined
+      } else if (existing.generationId === generationId) existing.memberId = undefined
     }
   }
   return new Map(
@@ -102,49 +119,57 @@ function ownersOf(
   )
 }
 
-/** Moves partitions from members to those that have at least two fewer. */
-function even(shares: Shares, readers: ReadonlyMap<string, readonly string[]>): void {
-  for (const [, share] of [...shares].sort(([, a], [, b]) => b.length - a.length)) {
-    for (const partition of share.toReversed()) {
-      const other = lightest(shares, readers.get(partition.topic))
-      if (other === undefined || other.length + 1 >= share.length) continue
-      share.splice(share.indexOf(partition), 1)
+/** Moves partitions to members that own at least two fewer. */
+function balance(
+  assignments: Assignments,
+  subscribers: ReadonlyMap<string, readonly string[]>,
+): void {
+  for (const [, assignment] of [...assignments].sort(([, a], [, b]) => b.length - a.length)) {
+    for (const partition of assignment.toReversed()) {
+      const other = leastLoaded(assignments, subscribers.get(partition.topic))
+      if (other === undefined || other.length + 1 >= assignment.length) continue
+      assignment.splice(assignment.indexOf(partition), 1)
       other.push(partition)
     }
   }
 }
 
-function lightest(shares: Shares, memberIds: readonly string[] = []): NamedPartition[] | undefined {
-  const candidates = memberIds.map((memberId) => shares.get(memberId) as NamedPartition[])
-  return candidates.reduce<NamedPartition[] | undefined>(
-    (least, share) => (least === undefined || share.length < least.length ? share : least),
+function leastLoaded(
+  assignments: Assignments,
+  memberIds: readonly string[] = [],
+): TopicPartition[] | undefined {
+  const candidates = memberIds.map((memberId) => assignments.get(memberId) as TopicPartition[])
+  return candidates.reduce<TopicPartition[] | undefined>(
+    (least, assignment) =>
+      least === undefined || assignment.length < least.length ? assignment : least,
     undefined,
   )
 }
 
-function readersOf(members: readonly Subscriber[]): Map<string, string[]> {
-  const readers = new Map<string, string[]>()
-  for (const { memberId, topics } of inOrder(members)) {
-    for (const topic of topics) readers.set(topic, [...(readers.get(topic) ?? []), memberId])
+function subscribersByTopic(members: readonly Subscriber[]): Map<string, string[]> {
+  const subscribers = new Map<string, string[]>()
+  for (const { memberId, topics } of sortMembers(members)) {
+    for (const topic of topics)
+      subscribers.set(topic, [...(subscribers.get(topic) ?? []), memberId])
   }
-  return readers
+  return subscribers
 }
 
 /** Static members first, by their instance ids, which survive restarts. */
-function inOrder(members: readonly Subscriber[]): Subscriber[] {
+function sortMembers(members: readonly Subscriber[]): Subscriber[] {
   const nameOf = ({ instanceId, memberId }: Subscriber) =>
     instanceId === null ? `1${memberId}` : `0${instanceId}`
   return members.toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))
 }
 
-function allPartitions(counts: ReadonlyMap<string, number>): NamedPartition[] {
-  return [...counts]
+function allPartitions(partitionCounts: ReadonlyMap<string, number>): TopicPartition[] {
+  return [...partitionCounts]
     .flatMap(([topic, count]) =>
       Array.from({ length: count }, (_, partition) => ({ topic, partition })),
     )
     .sort(byPartition)
 }
 
-function noShares(members: readonly Subscriber[]): Shares {
+function emptyAssignments(members: readonly Subscriber[]): Assignments {
   return new Map(members.map(({ memberId }) => [memberId, []]))
 }

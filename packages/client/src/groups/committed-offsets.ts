@@ -2,43 +2,45 @@
 import { zeroTopicId } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Connection } from '../connection/connection.ts'
-import { checkAnswer } from '../errors.ts'
-import { byTopic, type NamedPartition } from '../partition-views.ts'
+import { checkErrorCode } from '../errors.ts'
+import { byTopic, type TopicPartition } from '../partition-views.ts'
 
-export interface CommittedOffset extends NamedPartition {
-  /** Of the next record to read. */
+export interface CommittedOffset extends TopicPartition {
+  /** Offset of the next record to consume. */
   readonly offset: bigint
-  /** Of the last record that was read; -1 when not known. */
+  /** Leader epoch of the last consumed record; -1 if unknown. */
   readonly leaderEpoch: number
   readonly metadata: string
 }
 
-/** The member that asks. By default, no member. */
+/** Identifies the group member in offset requests. */
 export interface MemberIdentity {
   readonly memberId: string
-  /** Or the member's epoch (KIP-848). */
+  /** The generation id, or the member epoch under KIP-848. */
   readonly generationId: number
   readonly instanceId: string | null
 }
 
-const outsider: MemberIdentity = { memberId: '', generationId: -1, instanceId: null }
+const nonMember: MemberIdentity = { memberId: '', generationId: -1, instanceId: null }
 
 /** Later versions have topic ids instead of names. */
-const lastWithNames = 9
+const maxVersionWithTopicNames = 9
 
-/** The offsets of these partitions, or of all. Partitions without one are left out. */
+/**
+ * Fetches committed offsets for `partitions`, or all if null. Uncommitted partitions are omitted.
+ */
 export async function fetchOffsets(
   connection: Connection,
   groupId: string,
   {
     partitions = null,
-    member = outsider,
-  }: { partitions?: readonly NamedPartition[] | null; member?: MemberIdentity } = {},
+    member = nonMember,
+  }: { partitions?: readonly TopicPartition[] | null; member?: MemberIdentity } = {},
 ): Promise<CommittedOffset[]> {
   const topics =
     partitions &&
-    byTopic(partitions).map(([name, named]) => {
-      const partitionIndexes = named.map(({ partition }) => partition)
+    byTopic(partitions).map(([name, topicPartitions]) => {
+      const partitionIndexes = topicPartitions.map(({ partition }) => partition)
       return { name, topicId: zeroTopicId, partitionIndexes }
     })
   const { memberId, generationId: memberEpoch } = member
@@ -46,13 +48,17 @@ export async function fetchOffsets(
     ...{ groupId, topics, requireStable: true },
     groups: [{ groupId, memberId: memberId || null, memberEpoch, topics }],
   }
-  const answer = await connection.request(apis.offsetFetch, request, { maxVersion: lastWithNames })
-  const group = answer.groups[0] ?? answer
-  const what = `read the offsets of group ${groupId}`
-  checkAnswer(group.errorCode, what, { at: connection.address })
-  return group.topics.flatMap(({ name: topic, partitions: found }) =>
-    found.flatMap(({ partitionIndex: partition, errorCode, ...committed }) => {
-      checkAnswer(errorCode, `${what} in ${topic}:${partition}`, { at: connection.address })
+  const response = await connection.request(apis.offsetFetch, request, {
+    maxVersion: maxVersionWithTopicNames,
+  })
+  const group = response.groups[0] ?? response
+  const operation = `read the offsets of group ${groupId}`
+  checkErrorCode(group.errorCode, operation, { address: connection.address })
+  return group.topics.flatMap(({ name: topic, partitions: results }) =>
+    results.flatMap(({ partitionIndex: partition, errorCode, ...committed }) => {
+      checkErrorCode(errorCode, `${operation} in ${topic}:${partition}`, {
+        address: connection.address,
+      })
       const { committedOffset: offset, committedLeaderEpoch: leaderEpoch, metadata } = committed
       return offset < 0n
         ? []
@@ -64,9 +70,9 @@ export async function fetchOffsets(
 export async function commitOffsets(
   connection: Connection,
   groupId: string,
-  { offsets, member = outsider }: { offsets: readonly CommittedOffset[]; member?: MemberIdentity },
+  { offsets, member = nonMember }: { offsets: readonly CommittedOffset[]; member?: MemberIdentity },
 ): Promise<void> {
-  const answer = await connection.request(
+  const response = await connection.request(
     apis.offsetCommit,
     {
       groupId,
@@ -85,12 +91,12 @@ export async function commitOffsets(
         })),
       })),
     },
-    { maxVersion: lastWithNames },
+    { maxVersion: maxVersionWithTopicNames },
   )
-  for (const { name, partitions } of answer.topics) {
+  for (const { name, partitions } of response.topics) {
     for (const { partitionIndex, errorCode } of partitions) {
-      const what = `commit an offset of ${name}:${partitionIndex} for group ${groupId}`
-      checkAnswer(errorCode, what, { at: connection.address })
+      const operation = `commit an offset of ${name}:${partitionIndex} for group ${groupId}`
+      checkErrorCode(errorCode, operation, { address: connection.address })
     }
   }
 }

@@ -1,66 +1,68 @@
 /**
- * A member of a group with the consumer protocol (KIP-848): the coordinator assigns the partitions, and heartbeats are the only requests.
+ * Group membership under the consumer protocol (KIP-848): server-side assignment over heartbeats.
  */
-import { pause } from '@naru/base'
+import { sleep } from '@naru/base'
 import { kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
-import { checkAnswer, refusedBy } from '../errors.ts'
-import { byTopic, type NamedPartition, namedPartitions } from '../partition-views.ts'
+import { brokerError, checkErrorCode } from '../errors.ts'
+import { byTopic, flattenPartitions, type TopicPartition } from '../partition-views.ts'
 import type { MemberIdentity } from './committed-offsets.ts'
-import type { CoordinatorLink } from './coordinator-link.ts'
-import { type Membership, type Share, without } from './membership.ts'
+import type { CoordinatorClient } from './coordinator-client.ts'
+import { type AssignmentHandler, difference, type Membership } from './membership.ts'
 
 export interface ConsumerMemberOptions {
   readonly groupId: string
   readonly memberId: string
   readonly topics: readonly string[]
   readonly instanceId: string | null
-  /** Null for what the broker prefers. */
+  /** Null selects the broker's default. */
   readonly assignor: string | null
   readonly rebalanceTimeoutMs: number
   readonly rack: string | null
-  /** Called at the end: whether the group should wait for this member. */
-  readonly comesBack: () => Promise<boolean>
+  /** Called on close. If true, the member skips leaving the group and keeps its assignment. */
+  readonly willRejoin: () => Promise<boolean>
 }
 
-type Request = RequestOf<typeof apis.consumerGroupHeartbeat>
-type Answer = ResponseOf<typeof apis.consumerGroupHeartbeat>
-type Assignment = NonNullable<Answer['assignment']>
+type HeartbeatRequest = RequestOf<typeof apis.consumerGroupHeartbeat>
+type HeartbeatResponse = ResponseOf<typeof apis.consumerGroupHeartbeat>
+type Assignment = NonNullable<HeartbeatResponse['assignment']>
 
-/** Epochs that say something else. */
-const joining = 0
-const leaving = -1
-const leavingForNow = -2
+/** Sentinel member epochs. */
+const joinEpoch = 0
+const leaveEpoch = -1
+const staticLeaveEpoch = -2
 const { FENCED_MEMBER_EPOCH, UNKNOWN_MEMBER_ID, UNKNOWN_TOPIC_ID } = kafkaErrors
 
 export class ConsumerMember implements Membership {
   readonly #cluster: Cluster
   readonly #options: ConsumerMemberOptions
-  readonly #link: CoordinatorLink
-  readonly #share: Share
+  readonly #coordinator: CoordinatorClient
+  readonly #handler: AssignmentHandler
   readonly #topicIds = new Map<string, string>()
-  #epoch = joining
-  /** Whether the coordinator knows this member. Unchanged fields are left out then. */
-  #isKnown = false
-  #hasNews = false
-  #target: readonly NamedPartition[] | undefined
-  /** Until the member has what it is to have. */
-  #settling: Promise<void> = Promise.resolve()
-  /** Ends the pause between two heartbeats. */
-  #waking = new AbortController()
+  #epoch = joinEpoch
+  /**
+   * Whether the coordinator has this member's full state, so that heartbeats can be incremental.
+   */
+  #hasSentFullState = false
+  #needsAck = false
+  #target: readonly TopicPartition[] | undefined
+  /** Resolves when the target assignment is reconciled. */
+  #reconciliation: Promise<void> = Promise.resolve()
+  /** Aborted to send the next heartbeat immediately. */
+  #wakeup = new AbortController()
   #failure: { readonly error: unknown } | undefined
   #isStopped = false
 
   constructor(
     cluster: Cluster,
     options: ConsumerMemberOptions,
-    { link, share }: { link: CoordinatorLink; share: Share },
+    { coordinator, handler }: { coordinator: CoordinatorClient; handler: AssignmentHandler },
   ) {
     this.#cluster = cluster
     this.#options = options
-    this.#link = link
-    this.#share = share
+    this.#coordinator = coordinator
+    this.#handler = handler
   }
 
   get identity(): MemberIdentity {
@@ -71,94 +73,101 @@ export class ConsumerMember implements Membership {
   async run(): Promise<void> {
     while (!this.#isStopped) {
       try {
-        const intervalMs = await this.#exchange()
-        await pause(this.#cluster.clock, intervalMs, this.#waking.signal)
-        this.#waking = new AbortController()
+        const intervalMs = await this.#sendHeartbeat()
+        await sleep(this.#cluster.clock, intervalMs, this.#wakeup.signal)
+        this.#wakeup = new AbortController()
       } catch (error) {
-        this.#isKnown = false
-        if (!this.#isStopped) await this.#link.backOff(error)
+        this.#hasSentFullState = false
+        if (!this.#isStopped) await this.#coordinator.backOff(error)
       }
       if (this.#failure !== undefined) throw this.#failure.error
-      if (this.#share.isStalled) await this.#leaveWhileStalled()
+      if (this.#handler.isStalled) await this.#leaveWhileStalled()
     }
-    await this.#settling
-    await this.#share.giveBack(this.#share.partitions)
-    // A static member will be back.
-    if (this.#options.instanceId !== null || !(await this.#options.comesBack())) await this.#leave()
+    await this.#reconciliation
+    await this.#handler.revoke(this.#handler.partitions)
+    // A static member always leaves, since its leave epoch preserves the assignment.
+    if (this.#options.instanceId !== null || !(await this.#options.willRejoin()))
+      await this.#leave()
   }
 
   stop(): void {
     this.#isStopped = true
-    this.#waking.abort()
+    this.#wakeup.abort()
   }
 
   /** Sends one heartbeat. Returns the time until the next. */
-  async #exchange(): Promise<number> {
-    const connection = await this.#link.connection()
-    const hadNews = this.#hasNews
-    this.#hasNews = false
-    const answer = await connection.request(
+  async #sendHeartbeat(): Promise<number> {
+    const connection = await this.#coordinator.connection()
+    const needsAck = this.#needsAck
+    this.#needsAck = false
+    const response = await connection.request(
       apis.consumerGroupHeartbeat,
-      this.#isKnown ? this.#brief(hadNews) : this.#full(this.#epoch),
+      this.#hasSentFullState ? this.#incrementalRequest(needsAck) : this.#fullRequest(this.#epoch),
     )
-    const error = kafkaErrorByCode(answer.errorCode)
+    const error = kafkaErrorByCode(response.errorCode)
     if (error === FENCED_MEMBER_EPOCH || error === UNKNOWN_MEMBER_ID) {
-      await this.#settling
-      await this.#share.lose()
-      this.#beginAnew()
+      await this.#reconciliation
+      await this.#handler.lose()
+      this.#resetEpoch()
       return 0
     }
-    const what = `take part in group ${this.#options.groupId}`
-    checkAnswer(answer.errorCode, what, { message: answer.errorMessage, at: connection.address })
-    this.#epoch = answer.memberEpoch
-    if (answer.assignment !== null) this.#aim(await this.#named(answer.assignment))
-    this.#isKnown = true
-    this.#link.succeeded()
-    return this.#hasNews ? 0 : answer.heartbeatIntervalMs
+    const operation = `heartbeat to group ${this.#options.groupId}`
+    checkErrorCode(response.errorCode, operation, {
+      message: response.errorMessage,
+      address: connection.address,
+    })
+    this.#epoch = response.memberEpoch
+    if (response.assignment !== null)
+      this.#reconcile(await this.#resolveTopicNames(response.assignment))
+    this.#hasSentFullState = true
+    this.#coordinator.resetBackoff()
+    return this.#needsAck ? 0 : response.heartbeatIntervalMs
   }
 
-  /** Moves to the new assignment, beside the heartbeats: records that are being processed may take long. */
-  #aim(target: readonly NamedPartition[]): void {
+  /** Reconciles in the background, because revocation waits for in-flight records. */
+  #reconcile(target: readonly TopicPartition[]): void {
     this.#target = target
-    this.#settling = this.#settling
+    this.#reconciliation = this.#reconciliation
       .then(async () => {
         if (this.#target !== target || this.#isStopped) return
-        await this.#share.giveBack(without(this.#share.partitions, target))
-        await this.#share.add(without(target, this.#share.partitions))
-        this.#hasNews = true
+        await this.#handler.revoke(difference(this.#handler.partitions, target))
+        await this.#handler.add(difference(target, this.#handler.partitions))
+        this.#needsAck = true
       })
       .catch((error: unknown) => {
         this.#failure = { error }
       })
-      .then(() => this.#waking.abort())
+      .then(() => this.#wakeup.abort())
   }
 
   /** Leaves the group until the slow record is processed. */
   async #leaveWhileStalled(): Promise<void> {
-    await this.#share.lose()
+    await this.#handler.lose()
     await this.#leave()
-    this.#beginAnew()
-    await this.#share.idle()
+    this.#resetEpoch()
+    await this.#handler.idle()
   }
 
   async #leave(): Promise<void> {
-    const epoch = this.#options.instanceId === null ? leaving : leavingForNow
-    if (this.#epoch > joining) {
-      await this.#link
+    const epoch = this.#options.instanceId === null ? leaveEpoch : staticLeaveEpoch
+    if (this.#epoch > joinEpoch) {
+      await this.#coordinator
         .connection()
-        .then((connection) => connection.request(apis.consumerGroupHeartbeat, this.#full(epoch)))
-        // Without this request the session expires.
+        .then((connection) =>
+          connection.request(apis.consumerGroupHeartbeat, this.#fullRequest(epoch)),
+        )
+        // Best effort: otherwise the session timeout removes the member.
         .catch(() => {})
     }
   }
 
-  #beginAnew(): void {
-    this.#epoch = joining
-    this.#isKnown = false
+  #resetEpoch(): void {
+    this.#epoch = joinEpoch
+    this.#hasSentFullState = false
     this.#target = undefined
   }
 
-  #brief(hasNews: boolean): Request {
+  #incrementalRequest(needsAck: boolean): HeartbeatRequest {
     return {
       groupId: this.#options.groupId,
       memberId: this.#options.memberId,
@@ -169,35 +178,35 @@ export class ConsumerMember implements Membership {
       subscribedTopicNames: null,
       subscribedTopicRegex: null,
       serverAssignor: null,
-      topicPartitions: hasNews ? this.#owned : null,
+      topicPartitions: needsAck ? this.#owned : null,
     }
   }
 
-  #full(memberEpoch: number): Request {
+  #fullRequest(memberEpoch: number): HeartbeatRequest {
     const { rack: rackId, rebalanceTimeoutMs, topics, assignor: serverAssignor } = this.#options
     return {
-      ...this.#brief(true),
+      ...this.#incrementalRequest(true),
       ...{ memberEpoch, rackId, rebalanceTimeoutMs, serverAssignor },
       subscribedTopicNames: [...topics],
     }
   }
 
   get #owned(): Assignment['topicPartitions'] {
-    return byTopic(this.#share.partitions).map(([topic, mine]) => ({
+    return byTopic(this.#handler.partitions).map(([topic, entries]) => ({
       topicId: this.#topicIds.get(topic) as string,
-      partitions: mine.map(({ partition }) => partition),
+      partitions: entries.map(({ partition }) => partition),
     }))
   }
 
-  /** Finds the names of topic ids. Asks again for a topic that the broker does not know yet. */
-  async #named({ topicPartitions }: Assignment): Promise<NamedPartition[]> {
+  /** Resolves topic ids to names. Throws a retriable error if the metadata is missing a topic. */
+  async #resolveTopicNames({ topicPartitions }: Assignment): Promise<TopicPartition[]> {
     const { topics } = await this.#cluster.metadata(this.#options.topics)
     for (const { name, topicId } of topics) this.#topicIds.set(name ?? '', topicId)
-    const named = topicPartitions.map(({ topicId, partitions }) => {
-      const topic = topics.find((each) => each.topicId === topicId)?.name ?? undefined
+    const resolved = topicPartitions.map(({ topicId, partitions }) => {
+      const topic = topics.find((entry) => entry.topicId === topicId)?.name ?? undefined
       if (topic !== undefined) return { topic, partitions }
-      throw refusedBy(UNKNOWN_TOPIC_ID, `find the topic with id ${topicId}`)
+      throw brokerError(UNKNOWN_TOPIC_ID, `find the topic with id ${topicId}`)
     })
-    return namedPartitions(named)
+    return flattenPartitions(resolved)
   }
 }

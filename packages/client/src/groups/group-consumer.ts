@@ -1,15 +1,15 @@
-/** Reads topics as a member of a group, for as long as the loop over the records runs. */
+/** A group consumer. It is a member of the group while its records are being iterated. */
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
 import type { Position } from '../offsets.ts'
-import type { NamedPartition } from '../partition-views.ts'
+import type { TopicPartition } from '../partition-views.ts'
 import type { MemberIdentity } from './committed-offsets.ts'
-import { CoordinatorLink } from './coordinator-link.ts'
-import { type GroupConsumerOptions, groupDefaults, memberOf } from './group-member.ts'
+import { CoordinatorClient } from './coordinator-client.ts'
+import { createMember, type GroupConsumerOptions, groupDefaults } from './group-member.ts'
 import type { GroupBatch, GroupRecord, SubscribeOptions } from './group-record.ts'
 import { OwnedPartitions } from './owned-partitions.ts'
+import { type PollOptions, pollBatches, pollRecords } from './poll.ts'
 import { type ProcessOptions, RecordTasks } from './record-tasks.ts'
-import { type TakeOptions, takeBatches, takeRecords } from './taken-records.ts'
 
 export class GroupConsumer {
   readonly #cluster: Cluster
@@ -21,36 +21,38 @@ export class GroupConsumer {
     this.#options = options
   }
 
-  /** What it reads at the moment. */
-  get assignment(): readonly NamedPartition[] {
+  /** The currently assigned partitions. */
+  get assignment(): readonly TopicPartition[] {
     return this.#owned?.partitions ?? []
   }
 
   /**
-   * Joins the group; leaving the loop commits what was processed and leaves the group. A record counts as processed when the loop asks for
-   * the next one.
+   * Joins the group and yields records. A record counts as processed when the next one is
+   * requested. Ending the iteration commits the processed offsets and leaves the group.
    */
   async *subscribe(
     topics: string | readonly string[],
     options: SubscribeOptions = {},
   ): AsyncGenerator<GroupRecord> {
-    for await (const { record, end } of this.#take(topics, options, takeRecords)) {
+    for await (const { record, end } of this.#consume(topics, options, pollRecords)) {
       yield record
       end()
     }
   }
 
-  /** The same by batches, as they were written. Several may be processed at once: each has its own `processed`. */
+  /**
+   * Like `subscribe`, but yields batches, which are acknowledged independently with `processed`.
+   */
   batches(
     topics: string | readonly string[],
     options: SubscribeOptions = {},
   ): AsyncGenerator<GroupBatch> {
-    return this.#take(topics, options, takeBatches)
+    return this.#consume(topics, options, pollBatches)
   }
 
   /**
-   * The same without a loop. `handle` runs for many records at once, but in order for each partition or key. The offset before the first
-   * unprocessed record is committed. Resolves at the signal. Rejects when a record has failed for good.
+   * Calls `handle` concurrently, preserving order per partition or key, and commits up to the first
+   * unprocessed record. Resolves when the signal aborts; rejects if a record fails permanently.
    */
   async process(
     topics: string | readonly string[],
@@ -60,73 +62,82 @@ export class GroupConsumer {
     const tasks = new RecordTasks(this.#cluster, handle, options)
     const signals = options.signal === undefined ? [] : [options.signal]
     const signal = AbortSignal.any([...signals, tasks.failed])
-    const taken = this.#take(topics, { ...options, signal }, takeRecords, () => tasks.idle())
-    for await (const { record, end } of taken) await tasks.add(record, end)
-    tasks.check()
+    const deliveries = this.#consume(topics, { ...options, signal }, pollRecords, () =>
+      tasks.idle(),
+    )
+    for await (const { record, end } of deliveries) await tasks.add(record, end)
+    tasks.throwIfFailed()
   }
 
-  /** Commits how far the loop is, in all partitions. */
+  /** Commits the processed offsets of all assigned partitions. */
   async commit(): Promise<void> {
     await this.#subscribed.commit()
   }
 
-  /** Continues from another position of an assigned partition. Resolves with the offset. */
-  seek(partition: NamedPartition, position: Position): Promise<bigint> {
+  /** Seeks an assigned partition. Resolves with the new offset. */
+  seek(partition: TopicPartition, position: Position): Promise<bigint> {
     return this.#subscribed.seek(partition, position)
   }
 
-  /** Stops reading these partitions until `resume`, or until they are assigned anew. */
-  pause(partitions: readonly NamedPartition[]): void {
+  /** Suspends fetching from the partitions until `resume` or until they are reassigned. */
+  pause(partitions: readonly TopicPartition[]): void {
     this.#subscribed.setPaused(partitions, true)
   }
 
-  resume(partitions: readonly NamedPartition[]): void {
+  resume(partitions: readonly TopicPartition[]): void {
     this.#subscribed.setPaused(partitions, false)
   }
 
-  /** For `onRevoking`: stops waiting for records that are being processed. The next reader of the partitions gets them again. */
-  release(partitions: readonly NamedPartition[]): void {
+  /**
+   * After `onRevoking`, stops waiting for in-flight records. The next owner receives them again.
+   */
+  release(partitions: readonly TopicPartition[]): void {
     this.#subscribed.release(partitions)
   }
 
   get #subscribed(): OwnedPartitions {
-    if (this.#owned === undefined) throw invalid('this consumer has no loop')
+    if (this.#owned === undefined)
+      throw invalid(`the consumer of group ${this.#options.groupId} is not subscribed`)
     return this.#owned
   }
 
-  /** Is a member of the group while the loop runs. `settle` is awaited before the member leaves. */
-  async *#take<T>(
+  /** Holds group membership during the iteration. Awaits `drain` before leaving. */
+  async *#consume<T>(
     topics: string | readonly string[],
-    { orElse = 'latest', signal }: SubscribeOptions,
-    take: (cluster: Cluster, owned: OwnedPartitions, options: TakeOptions) => AsyncGenerator<T>,
-    settle?: () => Promise<void>,
+    { autoOffsetReset = 'latest', signal }: SubscribeOptions,
+    poll: (cluster: Cluster, owned: OwnedPartitions, options: PollOptions) => AsyncGenerator<T>,
+    drain?: () => Promise<void>,
   ): AsyncGenerator<T> {
-    if (this.#owned !== undefined) throw invalid('this consumer has a loop already')
-    const link = new CoordinatorLink(this.#cluster, this.#options.group)
-    const owned = this.#ownedBy(() => member.identity, { link, orElse })
+    if (this.#owned !== undefined)
+      throw invalid(`the consumer of group ${this.#options.groupId} is already subscribed`)
+    const coordinator = new CoordinatorClient(this.#cluster, this.#options.groupId)
+    const owned = this.#createOwnedPartitions(() => member.identity, {
+      coordinator,
+      autoOffsetReset,
+    })
     const options = { ...this.#options, topics: typeof topics === 'string' ? [topics] : topics }
-    const member = memberOf(this.#cluster, options, { link, share: owned })
+    const member = createMember(this.#cluster, options, { coordinator, handler: owned })
     this.#owned = owned
     const membership = member.run()
     membership.catch((error: unknown) => owned.fail(error))
     try {
-      yield* take(this.#cluster, owned, { ...this.#options, signal })
+      yield* poll(this.#cluster, owned, { ...this.#options, signal })
     } finally {
-      await settle?.()
+      await drain?.()
       owned.finish()
       member.stop()
       this.#owned = undefined
-      await membership.finally(() => link.close())
+      await membership.finally(() => coordinator.close())
     }
   }
 
-  #ownedBy(
+  #createOwnedPartitions(
     identity: () => MemberIdentity,
-    { link, orElse }: { link: CoordinatorLink; orElse: Position },
+    { coordinator, autoOffsetReset }: { coordinator: CoordinatorClient; autoOffsetReset: Position },
   ): OwnedPartitions {
-    const isAutomatic = this.#options.commit !== 'manual'
-    const options = { ...groupDefaults, ...this.#options, orElse, isAutomatic }
-    return new OwnedPartitions(this.#cluster, options, { link, identity })
+    const enableAutoCommit = this.#options.commit !== 'manual'
+    const options = { ...groupDefaults, ...this.#options, autoOffsetReset, enableAutoCommit }
+    return new OwnedPartitions(this.#cluster, options, { coordinator, identity })
   }
 }
 

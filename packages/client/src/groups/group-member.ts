@@ -1,82 +1,85 @@
 import { randomId } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
 import type { ReadBudget } from '../consumer/read-budget.ts'
-import type { NamedPartition } from '../partition-views.ts'
+import type { TopicPartition } from '../partition-views.ts'
 import type { AssignorName } from './assignors.ts'
 import { ClassicMember } from './classic-member.ts'
 import { ConsumerMember } from './consumer-member.ts'
-import type { CoordinatorLink } from './coordinator-link.ts'
-import type { Membership, Share } from './membership.ts'
+import type { CoordinatorClient } from './coordinator-client.ts'
+import type { AssignmentHandler, Membership } from './membership.ts'
 
-export interface AssignedPartition extends NamedPartition {
-  /** Where it begins to read. */
+export interface AssignedPartition extends TopicPartition {
+  /** The offset at which consumption starts. */
   readonly offset: bigint
 }
 
 export interface GroupConsumerOptions {
-  readonly group: string
-  /** `classic` works with every broker. With `consumer` the broker assigns the partitions (KIP-848, since Kafka 4.0). */
+  readonly groupId: string
+  /** `group.protocol`. `consumer` (KIP-848) requires Kafka 4.0 or later. Default: `classic`. */
   readonly protocol?: 'classic' | 'consumer'
-  /** Assignment strategies by preference, for the classic protocol. */
+  /** `partition.assignment.strategy`, in order of preference. Classic protocol only. */
   readonly strategies?: readonly AssignorName[]
-  /** `uniform` or `range`, for the consumer protocol. Default: the broker's choice. */
+  /** `group.remote.assignor`: `uniform` or `range`. Consumer protocol only. */
   readonly serverAssignor?: string
   /**
-   * For the consumer protocol: a member that returns with the same id, from any process, keeps its partitions. Default: a new id each time.
+   * A member that rejoins with the same id, from any process, keeps its assignment. Consumer
+   * protocol only. Default: a random id.
    */
   readonly memberId?: string
   /**
-   * Called when the loop has ended: whether this member will return with its `memberId`. If so, it does not leave, and keeps its partitions
-   * until its session expires.
+   * Called when the iteration ends. Return true if the member will rejoin with the same `memberId`;
+   * it then keeps its assignment until the session expires.
    */
-  readonly comesBack?: () => Promise<boolean>
-  /** Makes it a static member, which keeps its partitions if it returns within its session timeout (KIP-345). */
+  readonly willRejoin?: () => Promise<boolean>
+  /** `group.instance.id`. A static member keeps its assignment across restarts (KIP-345). */
   readonly instanceId?: string
-  /** `processed` commits processed records in the background and at the end. `manual` commits only on request. */
+  /** `processed` (default) auto-commits periodically and on revocation; `manual` disables that. */
   readonly commit?: 'processed' | 'manual'
-  readonly commitIntervalMs?: number
-  readonly heartbeatMs?: number
+  readonly autoCommitIntervalMs?: number
+  readonly heartbeatIntervalMs?: number
   readonly sessionTimeoutMs?: number
-  /** How long one record may take before its partitions go to other members, like Kafka's `max.poll.interval.ms`. */
-  readonly processingMsMax?: number
+  /**
+   * `max.poll.interval.ms`: how long a record may be processed before the member leaves the group.
+   */
+  readonly maxPollIntervalMs?: number
   readonly isReadCommitted?: boolean
-  /** Limit for one answer. Up to two answers of each broker are kept in memory. Default: 16 MiB. */
-  readonly fetchBytes?: number
+  /** `fetch.max.bytes`. Up to two responses per broker are buffered. Default: 16 MiB. */
+  readonly fetchMaxBytes?: number
   /** Bounds memory across readers; decoding counts only in `batches`. Default: unlimited. */
   readonly budget?: ReadBudget
   readonly rack?: string
   readonly onAssigned?: (partitions: readonly AssignedPartition[]) => void | Promise<void>
-  /** These partitions go to other members. No more records come; those in processing may still finish. */
-  readonly onRevoking?: (partitions: readonly NamedPartition[], withinMs: number) => void
-  /** The last call before the final commit: no record of these partitions is being processed any more. */
-  readonly onRevoked?: (partitions: readonly NamedPartition[]) => void | Promise<void>
-  /** The group has removed this member, and others read these partitions already. */
-  readonly onLost?: (partitions: readonly NamedPartition[]) => void | Promise<void>
+  /** Called when revocation waits for in-flight records, which have `timeoutMs` to complete. */
+  readonly onRevoking?: (partitions: readonly TopicPartition[], timeoutMs: number) => void
+  /** Called before the final commit, once no record of these partitions is in flight. */
+  readonly onRevoked?: (partitions: readonly TopicPartition[]) => void | Promise<void>
+  /** Called when partitions are lost without revocation; other members may already own them. */
+  readonly onLost?: (partitions: readonly TopicPartition[]) => void | Promise<void>
 }
 
-/** Those of Apache Kafka's consumer. */
+/** The defaults of Kafka's Java consumer. */
 export const groupDefaults = {
   strategies: ['range', 'cooperative-sticky'],
-  commitIntervalMs: 5_000,
-  heartbeatMs: 3_000,
+  autoCommitIntervalMs: 5_000,
+  heartbeatIntervalMs: 3_000,
   sessionTimeoutMs: 45_000,
-  processingMsMax: 300_000,
+  maxPollIntervalMs: 300_000,
 } as const
 
-/** Creates the member. It joins when it runs. */
-export function memberOf(
+/** Creates a member, which joins the group on `run`. */
+export function createMember(
   cluster: Cluster,
   options: GroupConsumerOptions & { readonly topics: readonly string[] },
-  reached: { readonly link: CoordinatorLink; readonly share: Share },
+  deps: { readonly coordinator: CoordinatorClient; readonly handler: AssignmentHandler },
 ): Membership {
-  const { group: groupId, instanceId = null, rack = null, topics } = options
-  const rebalanceTimeoutMs = options.processingMsMax ?? groupDefaults.processingMsMax
+  const { groupId, instanceId = null, rack = null, topics } = options
+  const rebalanceTimeoutMs = options.maxPollIntervalMs ?? groupDefaults.maxPollIntervalMs
   const common = { groupId, topics, instanceId, rebalanceTimeoutMs }
   if (options.protocol === 'consumer') {
     const { memberId = randomId(cluster.random), serverAssignor: assignor = null } = options
-    const { comesBack = async () => false } = options
-    const own = { memberId, assignor, rack, comesBack }
-    return new ConsumerMember(cluster, { ...common, ...own }, reached)
+    const { willRejoin = async () => false } = options
+    const consumerOptions = { memberId, assignor, rack, willRejoin }
+    return new ConsumerMember(cluster, { ...common, ...consumerOptions }, deps)
   }
-  return new ClassicMember(cluster, { ...groupDefaults, ...options, ...common }, reached)
+  return new ClassicMember(cluster, { ...groupDefaults, ...options, ...common }, deps)
 }

@@ -1,78 +1,78 @@
-// Members of both protocols and a coordinator that answers by a script: what they say to it, and what they do with their share.
+// Checks the requests and assignment changes of both member types against a scripted coordinator.
 import { kafkaErrors } from '@naru/model'
 import { type Api, consumerAssignment } from '@naru/protocol'
 import { SimulatedClock } from '@naru/simulator'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Cluster } from '../cluster.ts'
-import { type NamedPartition, partitionText } from '../partition-views.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { ClassicMember } from './classic-member.ts'
 import { ConsumerMember } from './consumer-member.ts'
-import type { CoordinatorLink } from './coordinator-link.ts'
-import { type Membership, type Share, without } from './membership.ts'
+import type { CoordinatorClient } from './coordinator-client.ts'
+import { type AssignmentHandler, difference, type Membership } from './membership.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAEA'
 const { REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID, MEMBER_ID_REQUIRED } = kafkaErrors
 const { FENCED_MEMBER_EPOCH, ILLEGAL_GENERATION } = kafkaErrors
 
 let clock: SimulatedClock
-/** Everything that happened, in order. */
-let story: string[]
-let share: FakeShare
-/** What the coordinator answers next, by API; the last answer stays. */
+/** Requests and assignment changes, in order. */
+let trace: string[]
+let handler: FakeAssignmentHandler
+/** Queued responses by API name. The last response repeats. */
 let script: Map<string, object[]>
 
-class FakeShare implements Share {
-  partitions: NamedPartition[] = []
+class FakeAssignmentHandler implements AssignmentHandler {
+  partitions: TopicPartition[] = []
   isStalled = false
-  /** How long the record takes that is being processed. */
+  /** Processing time of the in-flight record. */
   busyMs = 0
 
-  async add(partitions: readonly NamedPartition[]) {
-    if (partitions.length > 0) story.push(`add ${texts(partitions)}`)
+  async add(partitions: readonly TopicPartition[]) {
+    if (partitions.length > 0) trace.push(`add ${format(partitions)}`)
     this.partitions = [...this.partitions, ...partitions]
   }
 
-  async giveBack(partitions: readonly NamedPartition[]) {
+  async revoke(partitions: readonly TopicPartition[]) {
     if (partitions.length === 0) return
-    await clock.pause(this.busyMs)
-    story.push(`give back ${texts(partitions)}`)
-    this.partitions = without(this.partitions, partitions)
+    await clock.sleep(this.busyMs)
+    trace.push(`revoke ${format(partitions)}`)
+    this.partitions = difference(this.partitions, partitions)
   }
 
   async lose() {
-    if (this.partitions.length > 0) story.push(`lose ${texts(this.partitions)}`)
+    if (this.partitions.length > 0) trace.push(`lose ${format(this.partitions)}`)
     this.partitions = []
   }
 
   async idle() {
-    await clock.pause(this.busyMs)
+    await clock.sleep(this.busyMs)
     this.isStalled = false
   }
 }
 
-const texts = (partitions: readonly NamedPartition[]) => partitions.map(partitionText).join(' ')
+const format = (partitions: readonly TopicPartition[]) => partitions.map(formatPartition).join(' ')
 
-function answer(api: Api<never, unknown>, request: Record<string, unknown>): object {
-  const told = ['memberId', 'generationId', 'memberEpoch', 'topicPartitions']
+function respond(api: Api<never, unknown>, request: Record<string, unknown>): object {
+  const entries = ['memberId', 'generationId', 'memberEpoch', 'topicPartitions']
     .filter((name) => name in request)
     .map((name) => JSON.stringify(request[name]))
-  story.push(`${api.name} ${told.join(' ')}`)
-  const answers = script.get(api.name) ?? []
-  return (answers.length > 1 ? answers.shift() : answers[0]) ?? { errorCode: 0 }
+  trace.push(`${api.name} ${entries.join(' ')}`)
+  const responses = script.get(api.name) ?? []
+  return (responses.length > 1 ? responses.shift() : responses[0]) ?? { errorCode: 0 }
 }
 
-const link = {
+const coordinator = {
   connection: async () => ({
     request: async (api: Api<never, unknown>, request: Record<string, unknown>) =>
-      answer(api, request),
+      respond(api, request),
   }),
-  requestSlowly: async (api: Api<never, unknown>, request: Record<string, unknown>) => {
-    await clock.pause(1)
-    return answer(api, request)
+  requestBlocking: async (api: Api<never, unknown>, request: Record<string, unknown>) => {
+    await clock.sleep(1)
+    return respond(api, request)
   },
   backOff: (error: unknown) => Promise.reject(error),
-  succeeded() {},
-} as unknown as CoordinatorLink
+  resetBackoff() {},
+} as unknown as CoordinatorClient
 
 function cluster(): Cluster {
   const topic = { name: 't', topicId, errorCode: 0, partitions: [] }
@@ -82,29 +82,33 @@ function cluster(): Cluster {
 
 beforeEach(() => {
   clock = new SimulatedClock()
-  story = []
-  share = new FakeShare()
+  trace = []
+  handler = new FakeAssignmentHandler()
   script = new Map()
 })
 
-/** What happens in so many milliseconds, and when the member is stopped after them. */
-async function play(member: Membership, ms: number): Promise<string[]> {
+/** Runs the member for `ms`, stops it and returns the trace. */
+async function runFor(member: Membership, ms: number): Promise<string[]> {
   const running = member.run()
-  await clock.drive(clock.pause(ms))
+  await clock.drive(clock.sleep(ms))
   member.stop()
   await clock.drive(running)
-  return story
+  return trace
 }
 
 describe('classic', () => {
   function member(options: { instanceId?: string; isCooperative?: boolean } = {}) {
     const strategies = options.isCooperative ? ['cooperative-sticky' as const] : ['range' as const]
-    const times = { heartbeatMs: 100, sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 60_000 }
+    const timeouts = {
+      heartbeatIntervalMs: 100,
+      sessionTimeoutMs: 10_000,
+      rebalanceTimeoutMs: 60_000,
+    }
     const { instanceId = null } = options
     return new ClassicMember(
       cluster(),
-      { groupId: 'g', topics: ['t'], strategies, instanceId, ...times },
-      { link, share },
+      { groupId: 'g', topics: ['t'], strategies, instanceId, ...timeouts },
+      { coordinator, handler },
     )
   }
 
@@ -117,44 +121,44 @@ describe('classic', () => {
     return { errorCode: 0, assignment }
   }
 
-  it('joins again with the id that it is given (KIP-394), and leaves', async () => {
+  it('rejoins with the assigned member id (KIP-394) and leaves on stop', async () => {
     script.set('JoinGroup', [{ errorCode: MEMBER_ID_REQUIRED.code, memberId: 'm' }, joined(1)])
     script.set('SyncGroup', [synced(0)])
-    expect(await play(member(), 50)).toEqual([
+    expect(await runFor(member(), 50)).toEqual([
       'JoinGroup ""',
       'JoinGroup "m"',
       'SyncGroup "m" 1',
       'add t:0',
-      'give back t:0',
+      'revoke t:0',
       'LeaveGroup "m"',
     ])
   })
 
-  it('gives everything back before the members meet, and lives on while that takes its time', async () => {
+  it('revokes all partitions before rejoining, and heartbeats during revocation', async () => {
     script.set('JoinGroup', [joined(1), joined(2)])
     script.set('SyncGroup', [synced(0, 1), synced(1)])
     script.set('Heartbeat', [{ errorCode: REBALANCE_IN_PROGRESS.code }, { errorCode: 0 }])
-    share.busyMs = 250
-    expect((await play(member(), 380)).slice(3, 9)).toEqual([
+    handler.busyMs = 250
+    expect((await runFor(member(), 380)).slice(3, 9)).toEqual([
       'Heartbeat "m" 1',
       'Heartbeat "m" 1',
       'Heartbeat "m" 1',
-      'give back t:0 t:1',
+      'revoke t:0 t:1',
       'JoinGroup "m"',
       'SyncGroup "m" 2',
     ])
   })
 
-  it('keeps what stays its own with a cooperative strategy (KIP-429), and meets again for the rest', async () => {
+  it('revokes only migrating partitions under a cooperative strategy, then rejoins (KIP-429)', async () => {
     script.set('JoinGroup', [joined(1), joined(2), joined(3)])
     script.set('SyncGroup', [synced(0, 1), synced(1), synced(1)])
     script.set('Heartbeat', [{ errorCode: REBALANCE_IN_PROGRESS.code }, { errorCode: 0 }])
-    expect((await play(member({ isCooperative: true }), 150)).slice(2, -2)).toEqual([
+    expect((await runFor(member({ isCooperative: true }), 150)).slice(2, -2)).toEqual([
       'add t:0 t:1',
       'Heartbeat "m" 1',
       'JoinGroup "m"',
       'SyncGroup "m" 2',
-      'give back t:0',
+      'revoke t:0',
       'JoinGroup "m"',
       'SyncGroup "m" 3',
     ])
@@ -163,32 +167,32 @@ describe('classic', () => {
   it.each([
     [UNKNOWN_MEMBER_ID, '""'],
     [ILLEGAL_GENERATION, '"m"'],
-  ])('begins anew when its heartbeat is answered $name', async (error, id) => {
+  ])('loses its partitions and rejoins when a heartbeat returns $name', async (error, id) => {
     script.set('JoinGroup', [joined(1)])
     script.set('SyncGroup', [synced(0)])
     script.set('Heartbeat', [{ errorCode: error.code }, { errorCode: 0 }])
-    expect((await play(member(), 150)).slice(3, 6)).toEqual([
+    expect((await runFor(member(), 150)).slice(3, 6)).toEqual([
       'Heartbeat "m" 1',
       'lose t:0',
       `JoinGroup ${id}`,
     ])
   })
 
-  it('stays in the group as a static member (KIP-345)', async () => {
+  it('sends no LeaveGroup as a static member (KIP-345)', async () => {
     script.set('JoinGroup', [joined(1)])
     script.set('SyncGroup', [synced(0)])
-    expect((await play(member({ instanceId: 'i' }), 50)).at(-1)).toBe('give back t:0')
+    expect((await runFor(member({ instanceId: 'i' }), 50)).at(-1)).toBe('revoke t:0')
   })
 
-  it('stands back while one record takes too long', async () => {
+  it('leaves the group while processing is stalled, then rejoins', async () => {
     script.set('JoinGroup', [joined(1)])
     script.set('SyncGroup', [synced(0)])
-    share.busyMs = 500
+    handler.busyMs = 500
     const running = member()
-    void clock.pause(50).then(() => {
-      share.isStalled = true
+    void clock.sleep(50).then(() => {
+      handler.isStalled = true
     })
-    expect((await play(running, 700)).slice(2, 6)).toEqual([
+    expect((await runFor(running, 700)).slice(2, 6)).toEqual([
       'add t:0',
       'lose t:0',
       'LeaveGroup "m"',
@@ -196,66 +200,78 @@ describe('classic', () => {
     ])
   })
 
-  it('fails with what it cannot change', async () => {
+  it('fails on a non-retriable error', async () => {
     script.set('JoinGroup', [{ errorCode: kafkaErrors.INCONSISTENT_GROUP_PROTOCOL.code }])
-    const refused = { kafka: { name: 'INCONSISTENT_GROUP_PROTOCOL' } }
-    await expect(clock.drive(member().run())).rejects.toMatchObject(refused)
+    const expected = { kafka: { name: 'INCONSISTENT_GROUP_PROTOCOL' } }
+    await expect(clock.drive(member().run())).rejects.toMatchObject(expected)
   })
 })
 
 describe('consumer (KIP-848)', () => {
   const id = '"AQEBAQEBAQEBAQEBAQEBAQ"'
 
-  function member(instanceId: string | null = null, comesBack = async () => false) {
+  function member(instanceId: string | null = null, willRejoin = async () => false) {
     const options = { groupId: 'g', topics: ['t'], instanceId, assignor: null, rack: null }
-    const own = { memberId: JSON.parse(id), rebalanceTimeoutMs: 60_000, comesBack }
-    return new ConsumerMember(cluster(), { ...options, ...own }, { link, share })
+    const memberOptions = { memberId: JSON.parse(id), rebalanceTimeoutMs: 60_000, willRejoin }
+    return new ConsumerMember(cluster(), { ...options, ...memberOptions }, { coordinator, handler })
   }
 
-  function beat(memberEpoch: number, partitions?: readonly number[]) {
+  function heartbeatResponse(memberEpoch: number, partitions?: readonly number[]) {
     const topicPartitions = partitions && [{ topicId, partitions }]
     const assignment = topicPartitions === undefined ? null : { topicPartitions }
     return { errorCode: 0, errorMessage: null, memberEpoch, heartbeatIntervalMs: 100, assignment }
   }
   const owned = (...partitions: number[]) => JSON.stringify([{ topicId, partitions }])
 
-  it('says at once what it has taken and given back, and says nothing twice', async () => {
+  it('acknowledges each assignment change immediately and only once', async () => {
     script.set('ConsumerGroupHeartbeat', [
-      ...[beat(1, [0, 1]), beat(1), beat(1, [1]), beat(2), beat(2)],
+      ...[
+        heartbeatResponse(1, [0, 1]),
+        heartbeatResponse(1),
+        heartbeatResponse(1, [1]),
+        heartbeatResponse(2),
+        heartbeatResponse(2),
+      ],
     ])
-    expect(await play(member(), 250)).toEqual([
+    expect(await runFor(member(), 250)).toEqual([
       `ConsumerGroupHeartbeat ${id} 0 []`,
       'add t:0 t:1',
       `ConsumerGroupHeartbeat ${id} 1 ${owned(0, 1)}`,
       `ConsumerGroupHeartbeat ${id} 1 null`,
-      'give back t:0',
+      'revoke t:0',
       `ConsumerGroupHeartbeat ${id} 1 ${owned(1)}`,
       `ConsumerGroupHeartbeat ${id} 2 null`,
-      'give back t:1',
+      'revoke t:1',
       `ConsumerGroupHeartbeat ${id} -1 []`,
     ])
   })
 
-  it('loses its share when it is fenced, and joins again', async () => {
+  it('loses its partitions and rejoins when fenced', async () => {
     const fenced = { errorCode: FENCED_MEMBER_EPOCH.code }
-    script.set('ConsumerGroupHeartbeat', [beat(1, [0]), beat(1), fenced, beat(3, [0]), beat(3)])
-    expect((await play(member(), 150)).slice(3, 6)).toEqual([
+    script.set('ConsumerGroupHeartbeat', [
+      heartbeatResponse(1, [0]),
+      heartbeatResponse(1),
+      fenced,
+      heartbeatResponse(3, [0]),
+      heartbeatResponse(3),
+    ])
+    expect((await runFor(member(), 150)).slice(3, 6)).toEqual([
       `ConsumerGroupHeartbeat ${id} 1 null`,
       'lose t:0',
       `ConsumerGroupHeartbeat ${id} 0 []`,
     ])
   })
 
-  it('leaves for a while only as a static member', async () => {
-    script.set('ConsumerGroupHeartbeat', [beat(1)])
-    expect((await play(member('i'), 50)).at(-1)).toBe(`ConsumerGroupHeartbeat ${id} -2 []`)
+  it('leaves with epoch -2 as a static member', async () => {
+    script.set('ConsumerGroupHeartbeat', [heartbeatResponse(1)])
+    expect((await runFor(member('i'), 50)).at(-1)).toBe(`ConsumerGroupHeartbeat ${id} -2 []`)
   })
 
-  it('says nothing in the end when it goes on elsewhere', async () => {
-    script.set('ConsumerGroupHeartbeat', [beat(1)])
+  it('does not leave the group when it will rejoin', async () => {
+    script.set('ConsumerGroupHeartbeat', [heartbeatResponse(1)])
     expect(
       (
-        await play(
+        await runFor(
           member(null, async () => true),
           50,
         )
@@ -263,14 +279,19 @@ describe('consumer (KIP-848)', () => {
     ).not.toContain('-1')
   })
 
-  it('lives on while it gives back what is being processed', async () => {
-    script.set('ConsumerGroupHeartbeat', [beat(1, [0]), beat(1), beat(1, []), beat(1)])
-    share.busyMs = 250
-    const told = await play(member(), 420)
-    const from = told.indexOf(`ConsumerGroupHeartbeat ${id} 1 null`)
-    expect(told.slice(from, from + 4)).toEqual([
+  it('keeps heartbeating while revocation waits for in-flight records', async () => {
+    script.set('ConsumerGroupHeartbeat', [
+      heartbeatResponse(1, [0]),
+      heartbeatResponse(1),
+      heartbeatResponse(1, []),
+      heartbeatResponse(1),
+    ])
+    handler.busyMs = 250
+    const entries = await runFor(member(), 420)
+    const from = entries.indexOf(`ConsumerGroupHeartbeat ${id} 1 null`)
+    expect(entries.slice(from, from + 4)).toEqual([
       ...[1, 2, 3].map(() => `ConsumerGroupHeartbeat ${id} 1 null`),
-      'give back t:0',
+      'revoke t:0',
     ])
   })
 })

@@ -1,34 +1,37 @@
-import type { NamedPartition } from '../partition-views.ts'
+import type { TopicPartition } from '../partition-views.ts'
 import type { MemberIdentity } from './committed-offsets.ts'
 
 /** A member of a group, of either protocol. */
 export interface Membership {
-  /** As whom offsets are committed. */
+  /** The identity used in offset commits. */
   readonly identity: MemberIdentity
-  /** Takes part until it is stopped, then leaves. Rejects after a fatal error. */
+  /** Participates in the group until stopped, then leaves. Rejects on a fatal error. */
   run(): Promise<void>
   stop(): void
 }
 
-/** The partitions that a member reads. */
-export interface Share {
-  readonly partitions: readonly NamedPartition[]
-  /** A record takes so long that other members should get the partitions. */
+/** Applies assignment changes to the partitions that a member consumes. */
+export interface AssignmentHandler {
+  readonly partitions: readonly TopicPartition[]
+  /** Whether processing a record has exceeded `maxPollIntervalMs`. */
   readonly isStalled: boolean
-  add(partitions: readonly NamedPartition[]): Promise<void>
-  /** Resolves when no record of these partitions is being processed, and their offsets are committed. */
-  giveBack(partitions: readonly NamedPartition[]): Promise<void>
-  /** Others may read them already. */
+  add(partitions: readonly TopicPartition[]): Promise<void>
+  /**
+   * Resolves when no record of these partitions is being processed, and their offsets are
+   * committed.
+   */
+  revoke(partitions: readonly TopicPartition[]): Promise<void>
+  /** Drops all partitions without committing; other members may already own them. */
   lose(): Promise<void>
   /** Resolves when no record is being processed. */
   idle(): Promise<void>
 }
 
-/** What is in `a` and not in `b`. */
-export function without(
-  a: readonly NamedPartition[],
-  b: readonly NamedPartition[],
-): NamedPartition[] {
+/** Returns the partitions of `a` that are not in `b`. */
+export function difference(
+  a: readonly TopicPartition[],
+  b: readonly TopicPartition[],
+): TopicPartition[] {
   return a.filter(
     ({ topic, partition }) =>
       !b.some((other) => other.topic === topic && other.partition === partition),

@@ -1,170 +1,174 @@
-/** The partitions that a member reads: their positions, records in processing, and committed offsets. */
-import { pause } from '@naru/base'
+/** Tracks the position, in-flight records and committed offset of each assigned partition. */
+import { sleep } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import type { Cursor } from '../consumer/fetches.ts'
-import { NaruError, refusedBy } from '../errors.ts'
+import { brokerError, NaruError } from '../errors.ts'
 import { type Position, resolvePosition } from '../offsets.ts'
-import { byTopic, type NamedPartition, partitionText } from '../partition-views.ts'
+import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
 import {
   type CommittedOffset,
   commitOffsets,
   fetchOffsets,
   type MemberIdentity,
 } from './committed-offsets.ts'
-import type { CoordinatorLink } from './coordinator-link.ts'
+import type { CoordinatorClient } from './coordinator-client.ts'
 import type { AssignedPartition } from './group-member.ts'
-import type { Share } from './membership.ts'
+import type { AssignmentHandler } from './membership.ts'
 
 export interface OwnedPartitionsOptions {
-  readonly group: string
-  readonly orElse: Position
+  readonly groupId: string
+  readonly autoOffsetReset: Position
   readonly isReadCommitted?: boolean
-  /** Whether processed records are committed automatically. */
-  readonly isAutomatic: boolean
-  readonly commitIntervalMs: number
-  readonly processingMsMax: number
+  readonly enableAutoCommit: boolean
+  readonly autoCommitIntervalMs: number
+  readonly maxPollIntervalMs: number
   readonly onAssigned?: (partitions: readonly AssignedPartition[]) => void | Promise<void>
-  readonly onRevoking?: (partitions: readonly NamedPartition[], withinMs: number) => void
-  readonly onRevoked?: (partitions: readonly NamedPartition[]) => void | Promise<void>
-  readonly onLost?: (partitions: readonly NamedPartition[]) => void | Promise<void>
+  readonly onRevoking?: (partitions: readonly TopicPartition[], timeoutMs: number) => void
+  readonly onRevoked?: (partitions: readonly TopicPartition[]) => void | Promise<void>
+  readonly onLost?: (partitions: readonly TopicPartition[]) => void | Promise<void>
 }
 
-interface Owned {
-  /** Where the next record is taken. `seek` replaces it. */
+interface PartitionState {
+  /** The fetch position. `seek` replaces the object. */
   cursor: Cursor
-  /** Undefined: the next position is committed even if it is lower. */
+  /** If undefined, as after a seek, the next commit may move the offset backward. */
   committed: bigint | undefined
   isPaused: boolean
-  isLeaving: boolean
+  isRevoking: boolean
 }
 
-/** Records that somebody has taken. */
-export interface Processing {
+/** Records that were delivered to the application and are not yet processed. */
+export interface InFlightRecords {
   readonly cursor: Cursor
-  /** Of the first one that is not processed. */
+  /** Offset of the first unprocessed record. */
   offset: bigint
-  readonly sinceMs: number
-  /** A batch does not hold up the loop. It is given up when its partition is revoked or `seek` moves on. */
+  readonly startMs: number
+  /** A batch does not block the iteration, so it is abandoned on partition loss or seek. */
   readonly isBatch: boolean
-  /** Resolves when it is processed or given up. */
+  /** Resolves when the records are processed or abandoned. */
   readonly ended: PromiseWithResolvers<void>
 }
 
 const { ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH } = kafkaErrors
 /** Errors for a member that the coordinator has removed. */
-const fenced = [ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH]
+const fencedErrors = [ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH]
 
-export class OwnedPartitions implements Share {
+export class OwnedPartitions implements AssignmentHandler {
   readonly #cluster: Cluster
   readonly #options: OwnedPartitionsOptions
-  readonly #link: CoordinatorLink
+  readonly #coordinator: CoordinatorClient
   readonly #identity: () => MemberIdentity
-  readonly #owned = new Map<string, Owned>()
-  /** In the order in which they were taken, including those that were given up. */
-  readonly #processing = new Set<Processing>()
-  /** Cursors at which the log has no record. */
-  readonly #missed = new WeakSet<Cursor>()
+  readonly #owned = new Map<string, PartitionState>()
+  /** In delivery order, including abandoned deliveries. */
+  readonly #inFlight = new Set<InFlightRecords>()
+  /** Cursors awaiting an offset reset. */
+  readonly #outOfRange = new WeakSet<Cursor>()
   #changed = Promise.withResolvers<void>()
   #failure: { readonly error: unknown } | undefined
   #committing: Promise<void> = Promise.resolve()
-  readonly #over = new AbortController()
+  readonly #closed = new AbortController()
 
   constructor(
     cluster: Cluster,
     options: OwnedPartitionsOptions,
-    { link, identity }: { link: CoordinatorLink; identity: () => MemberIdentity },
+    { coordinator, identity }: { coordinator: CoordinatorClient; identity: () => MemberIdentity },
   ) {
     this.#cluster = cluster
     this.#options = options
-    this.#link = link
+    this.#coordinator = coordinator
     this.#identity = identity
-    if (options.isAutomatic) this.#commitSteadily().catch((error: unknown) => this.fail(error))
+    if (options.enableAutoCommit) this.#runAutoCommit().catch((error: unknown) => this.fail(error))
   }
 
-  get partitions(): readonly NamedPartition[] {
+  get partitions(): readonly TopicPartition[] {
     return partitionsOf([...this.#owned.values()])
   }
 
   get isStalled(): boolean {
-    const [oldest] = this.#processing
-    return oldest !== undefined && this.#patienceMs(oldest) <= 0
+    const [oldest] = this.#inFlight
+    return oldest !== undefined && this.#remainingMs(oldest) <= 0
   }
 
-  /** The cursors to read from. Waits until there is one. Rejects when the member has failed. */
-  async readable(): Promise<Cursor[]> {
+  /**
+   * Returns the fetchable cursors, waiting until there is one. Rejects if the member has failed.
+   */
+  async fetchable(): Promise<Cursor[]> {
     for (;;) {
       if (this.#failure !== undefined) throw this.#failure.error
-      const cursors = [...this.#owned.values()].filter(isOpen).map(({ cursor }) => cursor)
-      const open = cursors.filter((cursor) => !this.#missed.has(cursor))
-      if (open.length > 0) return open
+      const cursors = [...this.#owned.values()].filter(isFetchable).map(({ cursor }) => cursor)
+      const fetchable = cursors.filter((cursor) => !this.#outOfRange.has(cursor))
+      if (fetchable.length > 0) return fetchable
       await this.#changed.promise
     }
   }
 
-  /** Takes a record, or a batch up to `batchEnd`. Undefined when the cursor is no longer current. */
-  begin(cursor: Cursor, offset: bigint, batchEnd?: bigint): Processing | undefined {
-    const part = this.#of(cursor)
-    if (part === undefined || !isOpen(part)) return undefined
-    const sinceMs = this.#cluster.clock.monotonic()
+  /** Marks a record, or a batch up to `batchEnd`, as in flight. Undefined for a stale cursor. */
+  begin(cursor: Cursor, offset: bigint, batchEnd?: bigint): InFlightRecords | undefined {
+    const state = this.#stateOf(cursor)
+    if (state === undefined || !isFetchable(state)) return undefined
+    const startMs = this.#cluster.clock.monotonic()
     const isBatch = batchEnd !== undefined
-    const begun = { cursor, offset, sinceMs, isBatch, ended: Promise.withResolvers<void>() }
-    this.#processing.add(begun)
+    const delivery = { cursor, offset, startMs, isBatch, ended: Promise.withResolvers<void>() }
+    this.#inFlight.add(delivery)
     cursor.offset = batchEnd ?? offset + 1n
-    return begun
+    return delivery
   }
 
-  /** All of it is processed. */
-  end(processed: Processing): void {
-    this.#processing.delete(processed)
+  /** Marks a delivery as fully processed. */
+  end(processed: InFlightRecords): void {
+    this.#inFlight.delete(processed)
     processed.ended.resolve()
   }
 
-  /** Gives up records in processing of partitions that are being revoked. */
-  release(partitions: readonly NamedPartition[]): void {
-    const leaving = partitions.flatMap((each) => this.#owned.get(partitionText(each)) ?? [])
-    const cursors = new Set(leaving.filter((part) => part.isLeaving).map(({ cursor }) => cursor))
-    for (const taken of this.#processing) if (cursors.has(taken.cursor)) taken.ended.resolve()
+  /** Abandons the in-flight records of partitions that are being revoked. */
+  release(partitions: readonly TopicPartition[]): void {
+    const revoking = partitions.flatMap((entry) => this.#owned.get(formatPartition(entry)) ?? [])
+    const cursors = new Set(
+      revoking.filter((state) => state.isRevoking).map(({ cursor }) => cursor),
+    )
+    for (const delivery of this.#inFlight)
+      if (cursors.has(delivery.cursor)) delivery.ended.resolve()
   }
 
   fail(error: unknown): void {
     this.#failure ??= { error }
-    this.#change()
+    this.#notifyChange()
   }
 
-  /** Gives up all records in processing. */
+  /** Stops auto-commit and abandons all in-flight records. */
   finish(): void {
-    this.#over.abort()
-    for (const { ended } of this.#processing) ended.resolve()
+    this.#closed.abort()
+    for (const { ended } of this.#inFlight) ended.resolve()
   }
 
-  async add(partitions: readonly NamedPartition[]): Promise<void> {
+  async add(partitions: readonly TopicPartition[]): Promise<void> {
     if (partitions.length === 0) return
-    const known = await this.#link.ask((connection) =>
-      fetchOffsets(connection, this.#options.group, { partitions, member: this.#identity() }),
+    const fetched = await this.#coordinator.withRetries((connection) =>
+      fetchOffsets(connection, this.#options.groupId, { partitions, member: this.#identity() }),
     )
-    const committed = new Map(known.map((each) => [partitionText(each), each.offset]))
-    const unknown = partitions.filter((each) => !committed.has(partitionText(each)))
-    const resolved = await this.#resolve(unknown, this.#options.orElse)
-    const assigned = partitions.map((each): AssignedPartition => {
-      const key = partitionText(each)
+    const committed = new Map(fetched.map((entry) => [formatPartition(entry), entry.offset]))
+    const uncommitted = partitions.filter((entry) => !committed.has(formatPartition(entry)))
+    const resolved = await this.#resolve(uncommitted, this.#options.autoOffsetReset)
+    const assigned = partitions.map((entry): AssignedPartition => {
+      const key = formatPartition(entry)
       const offset = committed.get(key) ?? resolved.get(key) ?? 0n
-      this.#owned.set(key, ownedFrom(each, offset, committed.get(key)))
-      return { topic: each.topic, partition: each.partition, offset }
+      this.#owned.set(key, initialState(entry, offset, committed.get(key)))
+      return { topic: entry.topic, partition: entry.partition, offset }
     })
     await this.#options.onAssigned?.(assigned)
-    this.#change()
+    this.#notifyChange()
   }
 
-  async giveBack(partitions: readonly NamedPartition[]): Promise<void> {
-    const leaving = partitions.flatMap((each) => this.#owned.get(partitionText(each)) ?? [])
-    if (leaving.length === 0) return
-    for (const part of leaving) part.isLeaving = true
-    if (!(await this.#settled(leaving))) return this.#drop(leaving)
-    await this.#options.onRevoked?.(partitionsOf(leaving))
-    if (this.#options.isAutomatic) await this.#commitProcessed(leaving)
-    for (const each of partitionsOf(leaving)) this.#owned.delete(partitionText(each))
-    for (const left of this.#processingOf(leaving)) this.#processing.delete(left)
+  async revoke(partitions: readonly TopicPartition[]): Promise<void> {
+    const revoking = partitions.flatMap((entry) => this.#owned.get(formatPartition(entry)) ?? [])
+    if (revoking.length === 0) return
+    for (const state of revoking) state.isRevoking = true
+    if (!(await this.#awaitInFlight(revoking))) return this.#drop(revoking)
+    await this.#options.onRevoked?.(partitionsOf(revoking))
+    if (this.#options.enableAutoCommit) await this.#commitProcessed(revoking)
+    for (const entry of partitionsOf(revoking)) this.#owned.delete(formatPartition(entry))
+    for (const delivery of this.#inFlightOf(revoking)) this.#inFlight.delete(delivery)
   }
 
   lose(): Promise<void> {
@@ -172,181 +176,187 @@ export class OwnedPartitions implements Share {
   }
 
   async idle(): Promise<void> {
-    await Promise.all([...this.#processing].map(({ ended }) => ended.promise))
+    await Promise.all([...this.#inFlight].map(({ ended }) => ended.promise))
   }
 
   /** Commits everything that was processed. */
   commit(): Promise<void> {
-    return this.#commit(() => [...this.#owned.values()].map((part) => [part, this.#position(part)]))
+    return this.#commit(() =>
+      [...this.#owned.values()].map((state) => [state, this.#position(state)]),
+    )
   }
 
   /** Commits one partition up to this offset. */
   commitUpTo(cursor: Cursor, offset: bigint): Promise<void> {
     return this.#commit(() => {
-      const part = this.#of(cursor)
-      if (part !== undefined) return [[part, offset]]
-      const message = 'another member of the group reads it now'
-      throw refusedBy(ILLEGAL_GENERATION, `commit ${partitionText(cursor)}@${offset}`, { message })
+      const state = this.#stateOf(cursor)
+      if (state !== undefined) return [[state, offset]]
+      const message = 'the partition is now assigned to another member'
+      throw brokerError(ILLEGAL_GENERATION, `commit ${formatPartition(cursor)}@${offset}`, {
+        message,
+      })
     })
   }
 
-  /** Continues from another position of an assigned partition. Resolves with the offset. */
-  async seek(where: NamedPartition, position: Position): Promise<bigint> {
-    this.#require(where)
-    const offset = (await this.#resolve([where], position)).get(partitionText(where)) ?? 0n
-    const part = this.#require(where)
-    this.#endBatches([part])
-    Object.assign(part, { cursor: cursorAt(where, offset), committed: undefined })
-    this.#change()
+  /** Seeks an assigned partition. Resolves with the new offset. */
+  async seek(target: TopicPartition, position: Position): Promise<bigint> {
+    this.#require(target)
+    const offset = (await this.#resolve([target], position)).get(formatPartition(target)) ?? 0n
+    const state = this.#require(target)
+    this.#endBatches([state])
+    Object.assign(state, { cursor: cursorAt(target, offset), committed: undefined })
+    this.#notifyChange()
     return offset
   }
 
-  setPaused(partitions: readonly NamedPartition[], isPaused: boolean): void {
-    for (const part of partitions.map((each) => this.#require(each))) part.isPaused = isPaused
-    this.#change()
+  setPaused(partitions: readonly TopicPartition[], isPaused: boolean): void {
+    for (const state of partitions.map((entry) => this.#require(entry))) state.isPaused = isPaused
+    this.#notifyChange()
   }
 
-  /** The cursor's offset is out of range. */
-  missed(cursor: Cursor): void {
-    if (this.#of(cursor) === undefined || this.#missed.has(cursor)) return
-    this.#missed.add(cursor)
-    this.seek(cursor, this.#options.orElse).catch((error: unknown) => this.fail(error))
+  /** Applies `autoOffsetReset` to an out-of-range cursor. */
+  handleOutOfRange(cursor: Cursor): void {
+    if (this.#stateOf(cursor) === undefined || this.#outOfRange.has(cursor)) return
+    this.#outOfRange.add(cursor)
+    this.seek(cursor, this.#options.autoOffsetReset).catch((error: unknown) => this.fail(error))
   }
 
-  #of(cursor: Cursor): Owned | undefined {
-    const part = this.#owned.get(partitionText(cursor))
-    return part?.cursor === cursor ? part : undefined
+  #stateOf(cursor: Cursor): PartitionState | undefined {
+    const state = this.#owned.get(formatPartition(cursor))
+    return state?.cursor === cursor ? state : undefined
   }
 
-  #require(partition: NamedPartition): Owned {
-    const part = this.#owned.get(partitionText(partition))
-    if (part !== undefined) return part
-    const message = `this member of the group does not read ${partitionText(partition)}`
-    throw new NaruError('NARU_INVALID', message, { hint: 'onAssigned tells what it reads' })
+  #require(partition: TopicPartition): PartitionState {
+    const state = this.#owned.get(formatPartition(partition))
+    if (state !== undefined) return state
+    const message = `partition ${formatPartition(partition)} is not assigned to this consumer`
+    throw new NaruError('NARU_INVALID', message, {
+      hint: 'Use onAssigned to track the current assignment',
+    })
   }
 
-  #patienceMs({ sinceMs }: Processing): number {
-    return sinceMs + this.#options.processingMsMax - this.#cluster.clock.monotonic()
+  #remainingMs({ startMs }: InFlightRecords): number {
+    return startMs + this.#options.maxPollIntervalMs - this.#cluster.clock.monotonic()
   }
 
-  /** Everything before it is processed. */
-  #position({ cursor }: Owned): bigint {
-    for (const taken of this.#processing) if (taken.cursor === cursor) return taken.offset
+  /** Returns the offset of the first unprocessed record. */
+  #position({ cursor }: PartitionState): bigint {
+    for (const delivery of this.#inFlight) if (delivery.cursor === cursor) return delivery.offset
     return cursor.offset
   }
 
-  /** Waits for records in processing. False when they took too long. */
-  async #settled(leaving: readonly Owned[]): Promise<boolean> {
-    const processing = this.#processingOf(leaving)
-    const [oldest] = processing
+  /** Waits for in-flight records. Returns false on timeout. */
+  async #awaitInFlight(revoking: readonly PartitionState[]): Promise<boolean> {
+    const inFlight = this.#inFlightOf(revoking)
+    const [oldest] = inFlight
     if (oldest === undefined) return true
-    const late = Promise.withResolvers<boolean>()
-    const patienceMs = Math.max(0, this.#patienceMs(oldest))
-    this.#options.onRevoking?.(partitionsOf(leaving), patienceMs)
-    const timer = this.#cluster.clock.setTimer(patienceMs, () => late.resolve(false))
-    const done = Promise.all(processing.map(({ ended }) => ended.promise)).then(() => true)
-    const isDone = await Promise.race([done, late.promise])
+    const timeout = Promise.withResolvers<boolean>()
+    const remainingMs = Math.max(0, this.#remainingMs(oldest))
+    this.#options.onRevoking?.(partitionsOf(revoking), remainingMs)
+    const timer = this.#cluster.clock.setTimer(remainingMs, () => timeout.resolve(false))
+    const done = Promise.all(inFlight.map(({ ended }) => ended.promise)).then(() => true)
+    const isDone = await Promise.race([done, timeout.promise])
     timer.cancel()
     return isDone
   }
 
-  #processingOf(parts: readonly Owned[]): Processing[] {
-    const cursors = new Set(parts.map(({ cursor }) => cursor))
-    return [...this.#processing].filter(({ cursor }) => cursors.has(cursor))
+  #inFlightOf(states: readonly PartitionState[]): InFlightRecords[] {
+    const cursors = new Set(states.map(({ cursor }) => cursor))
+    return [...this.#inFlight].filter(({ cursor }) => cursors.has(cursor))
   }
 
-  #endBatches(parts: readonly Owned[]): void {
-    for (const taken of this.#processingOf(parts)) if (taken.isBatch) this.end(taken)
+  #endBatches(states: readonly PartitionState[]): void {
+    for (const delivery of this.#inFlightOf(states)) if (delivery.isBatch) this.end(delivery)
   }
 
-  async #drop(parts: readonly Owned[]): Promise<void> {
-    if (parts.length === 0) return
-    this.#endBatches(parts)
-    const partitions = partitionsOf(parts)
-    for (const each of partitions) this.#owned.delete(partitionText(each))
+  async #drop(states: readonly PartitionState[]): Promise<void> {
+    if (states.length === 0) return
+    this.#endBatches(states)
+    const partitions = partitionsOf(states)
+    for (const entry of partitions) this.#owned.delete(formatPartition(entry))
     await this.#options.onLost?.(partitions)
   }
 
   async #resolve(
-    partitions: readonly NamedPartition[],
+    partitions: readonly TopicPartition[],
     position: Position,
   ): Promise<Map<string, bigint>> {
-    const found = await Promise.all(
-      byTopic(partitions).map(async ([topic, named]) => {
-        const where = {
+    const result = await Promise.all(
+      byTopic(partitions).map(async ([topic, topicPartitions]) => {
+        const target = {
           topic,
-          partitions: named.map(({ partition }) => partition),
+          partitions: topicPartitions.map(({ partition }) => partition),
           isReadCommitted: this.#options.isReadCommitted,
         }
-        const offsets = await resolvePosition(this.#cluster, where, position)
+        const offsets = await resolvePosition(this.#cluster, target, position)
         return [...offsets].map(
-          ([partition, offset]) => [partitionText({ topic, partition }), offset] as const,
+          ([partition, offset]) => [formatPartition({ topic, partition }), offset] as const,
         )
       }),
     )
-    return new Map(found.flat())
+    return new Map(result.flat())
   }
 
-  async #commitSteadily(): Promise<void> {
-    const { signal } = this.#over
+  async #runAutoCommit(): Promise<void> {
+    const { signal } = this.#closed
     while (!signal.aborted) {
-      await pause(this.#cluster.clock, this.#options.commitIntervalMs, signal)
+      await sleep(this.#cluster.clock, this.#options.autoCommitIntervalMs, signal)
       if (!signal.aborted) await this.#commitProcessed([...this.#owned.values()])
     }
   }
 
-  /** A member that was removed learns it from its next heartbeat. */
-  async #commitProcessed(parts: readonly Owned[]): Promise<void> {
+  /** Ignores fencing errors, which the next heartbeat handles. */
+  async #commitProcessed(states: readonly PartitionState[]): Promise<void> {
     try {
-      await this.#commit(() => parts.map((part) => [part, this.#position(part)]))
+      await this.#commit(() => states.map((state) => [state, this.#position(state)]))
     } catch (error) {
-      if (!NaruError.is(error) || !fenced.some((each) => each === error.kafka)) throw error
+      if (!NaruError.is(error) || !fencedErrors.some((entry) => entry === error.kafka)) throw error
     }
   }
 
-  /** One commit after the other, so that an older offset never overwrites a newer one. */
-  #commit(choose: () => [Owned, bigint][]): Promise<void> {
-    const { group } = this.#options
+  /** Serializes commits, so that an older offset never overwrites a newer one. */
+  #commit(selectOffsets: () => [PartitionState, bigint][]): Promise<void> {
+    const { groupId } = this.#options
     const committed = this.#committing.then(() =>
-      this.#link.ask(async (connection) => {
-        const news = choose().filter(
+      this.#coordinator.withRetries(async (connection) => {
+        const advanced = selectOffsets().filter(
           ([{ committed: before }, offset]) => before === undefined || offset > before,
         )
-        if (news.length === 0) return
-        const offsets = news.map(([{ cursor }, offset]): CommittedOffset => {
+        if (advanced.length === 0) return
+        const offsets = advanced.map(([{ cursor }, offset]): CommittedOffset => {
           const { topic, partition } = cursor
           return { topic, partition, offset, leaderEpoch: -1, metadata: '' }
         })
-        await commitOffsets(connection, group, { offsets, member: this.#identity() })
-        for (const [part, offset] of news) part.committed = offset
+        await commitOffsets(connection, groupId, { offsets, member: this.#identity() })
+        for (const [state, offset] of advanced) state.committed = offset
       }),
     )
     this.#committing = committed.catch(() => {})
     return committed
   }
 
-  #change(): void {
+  #notifyChange(): void {
     this.#changed.resolve()
     this.#changed = Promise.withResolvers()
   }
 }
 
-function isOpen({ isPaused, isLeaving }: Owned): boolean {
-  return !isPaused && !isLeaving
+function isFetchable({ isPaused, isRevoking }: PartitionState): boolean {
+  return !isPaused && !isRevoking
 }
 
-function partitionsOf(parts: readonly Owned[]): NamedPartition[] {
-  return parts.map(({ cursor: { topic, partition } }) => ({ topic, partition }))
+function partitionsOf(states: readonly PartitionState[]): TopicPartition[] {
+  return states.map(({ cursor: { topic, partition } }) => ({ topic, partition }))
 }
 
-function ownedFrom(
-  partition: NamedPartition,
+function initialState(
+  partition: TopicPartition,
   offset: bigint,
   committed: bigint | undefined,
-): Owned {
-  return { cursor: cursorAt(partition, offset), committed, isPaused: false, isLeaving: false }
+): PartitionState {
+  return { cursor: cursorAt(partition, offset), committed, isPaused: false, isRevoking: false }
 }
 
-function cursorAt({ topic, partition }: NamedPartition, offset: bigint): Cursor {
+function cursorAt({ topic, partition }: TopicPartition, offset: bigint): Cursor {
   return { topic, partition, offset, end: undefined }
 }

@@ -1,18 +1,18 @@
-/** Processes many records at once, but in order within each partition or key. */
+/** Processes records concurrently, preserving order per partition or key. */
 import type { Cluster } from '../cluster.ts'
-import { partitionText } from '../partition-views.ts'
-import { type NewRecord, Producer } from '../producer.ts'
+import { formatPartition } from '../partition-views.ts'
+import { Producer, type ProducerRecord } from '../producer.ts'
 import type { GroupRecord, SubscribeOptions } from './group-record.ts'
 
 export interface ProcessOptions extends SubscribeOptions {
-  /** How many records at once. */
+  /** Maximum number of records in flight. Default: 16. */
   readonly concurrency?: number
   /** Records of the same partition, or of the same key in it, are processed in order. */
   readonly orderBy?: 'partition' | 'key'
-  /** How often a failing record is tried, with growing pauses. */
+  /** Maximum attempts per record, with exponential backoff. Default: 1. */
   readonly attempts?: number
-  /** Topic for records that have failed each time. Without it, the first such record ends processing. */
-  readonly deadLetter?: string
+  /** Receives records that exhaust their attempts. If unset, such a record stops processing. */
+  readonly deadLetterTopic?: string
 }
 
 const defaults = { concurrency: 16, orderBy: 'partition', attempts: 1 } as const
@@ -23,7 +23,7 @@ export class RecordTasks {
   readonly #options: ProcessOptions & typeof defaults
   readonly #producer: Producer
   readonly #running = new Set<Promise<void>>()
-  /** The last one of those that belong together. */
+  /** The most recent task of each ordering key. */
   readonly #last = new Map<string, Promise<void>>()
   readonly #failing = new AbortController()
 
@@ -34,27 +34,26 @@ export class RecordTasks {
     this.#producer = new Producer(cluster)
   }
 
-  /** Given when a record has failed for good. */
+  /** Aborts when a record fails permanently. */
   get failed(): AbortSignal {
     return this.#failing.signal
   }
 
-  /** Throws what a record has failed with. */
-  check(): void {
+  throwIfFailed(): void {
     this.failed.throwIfAborted()
   }
 
-  /** Resolves when there is room for another record. Calls `end` when this one is processed. */
+  /** Schedules a record and resolves when there is capacity for another. Calls `end` on success. */
   async add(record: GroupRecord, end: () => void): Promise<void> {
-    const order = this.#orderOf(record)
-    const task = (this.#last.get(order) ?? Promise.resolve()).then(async () => {
-      // Records after a failed one are left to the next reader.
-      if (!this.failed.aborted && (await this.#isDone(record))) end()
+    const orderingKey = this.#orderingKeyOf(record)
+    const task = (this.#last.get(orderingKey) ?? Promise.resolve()).then(async () => {
+      // After a failure, the remaining records stay uncommitted and are redelivered.
+      if (!this.failed.aborted && (await this.#tryProcess(record))) end()
       this.#running.delete(task)
-      if (this.#last.get(order) === task) this.#last.delete(order)
+      if (this.#last.get(orderingKey) === task) this.#last.delete(orderingKey)
     })
     this.#running.add(task)
-    this.#last.set(order, task)
+    this.#last.set(orderingKey, task)
     while (this.#running.size >= this.#options.concurrency) await Promise.race(this.#running)
   }
 
@@ -62,35 +61,45 @@ export class RecordTasks {
     await Promise.all(this.#running)
   }
 
-  #orderOf(record: GroupRecord): string {
-    const partition = partitionText(record)
+  #orderingKeyOf(record: GroupRecord): string {
+    const partition = formatPartition(record)
     if (this.#options.orderBy === 'partition') return partition
-    // Without a key it belongs to no other.
+    // Records without a key have no ordering constraint.
     return `${partition} ${record.key === null ? `@${record.offset}` : record.key.toString('latin1')}`
   }
 
-  async #isDone(record: GroupRecord): Promise<boolean> {
-    const { attempts, deadLetter } = this.#options
-    for (let tries = 1; ; tries++) {
+  async #tryProcess(record: GroupRecord): Promise<boolean> {
+    const { attempts, deadLetterTopic } = this.#options
+    for (let attempt = 1; ; attempt++) {
       try {
         await this.#handle(record)
         return true
       } catch (error) {
-        if (tries < attempts) await this.#cluster.pause(tries)
-        else if (deadLetter !== undefined) return this.#setAside(record, error, deadLetter)
+        if (attempt < attempts) await this.#cluster.backOff(attempt)
+        else if (deadLetterTopic !== undefined)
+          return this.#sendToDeadLetterTopic(record, error, deadLetterTopic)
         else return this.#fail(error)
       }
     }
   }
 
-  async #setAside(record: GroupRecord, error: unknown, topic: string): Promise<boolean> {
+  async #sendToDeadLetterTopic(
+    record: GroupRecord,
+    error: unknown,
+    topic: string,
+  ): Promise<boolean> {
     const { key, value, headers, offset } = record
-    const told = [
-      { key: 'naru-origin', value: Buffer.from(`${partitionText(record)}@${offset}`) },
+    const errorHeaders = [
+      { key: 'naru-origin', value: Buffer.from(`${formatPartition(record)}@${offset}`) },
       { key: 'naru-error', value: Buffer.from(String(error)) },
     ]
-    const dead: NewRecord = { topic, key, value, headers: [...headers, ...told] }
-    return this.#producer.send(dead).then(
+    const failedRecord: ProducerRecord = {
+      topic,
+      key,
+      value,
+      headers: [...headers, ...errorHeaders],
+    }
+    return this.#producer.send(failedRecord).then(
       () => true,
       (failure: unknown) => this.#fail(failure),
     )

@@ -4,20 +4,20 @@ import { grpcAddresses } from './grpc-address.ts'
 
 const name = 'naru.grpc.advertised.listeners'
 
-/** Brokers by what they say in that key, reached at `broker-1`, `broker-2` and so on. */
-function clusterOf(told: readonly string[]): Cluster {
+/** A fake cluster whose hosts `broker-1`, `broker-2`, ... advertise the given gRPC listeners. */
+function clusterOf(advertised: readonly string[]): Cluster {
   const cluster = {
     retry: (attempt: () => unknown) => attempt(),
-    metadata: async () => ({ brokers: told.map((_, index) => ({ nodeId: index + 1 })) }),
+    metadata: async () => ({ brokers: advertised.map((_, index) => ({ nodeId: index + 1 })) }),
     broker: async (nodeId: number) => ({
       address: { host: `broker-${nodeId}`, port: 9092 },
-      request: async () => ({ results: [{ configs: [{ name, value: told[nodeId - 1] }] }] }),
+      request: async () => ({ results: [{ configs: [{ name, value: advertised[nodeId - 1] }] }] }),
     }),
   }
   return cluster as unknown as Cluster
 }
 
-it('takes the host at which a broker was reached where it tells none', async () => {
+it("uses the Kafka connection's host when the advertised host is empty", async () => {
   const addresses = await Array.fromAsync(
     grpcAddresses(clusterOf(['a:1', ':9193', '', '[::1]:2', 'a:0', 'nonsense'])),
   )

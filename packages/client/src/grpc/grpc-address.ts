@@ -1,4 +1,4 @@
-/** Finds the gRPC addresses of a cluster in the configurations of its brokers. */
+/** Discovers the brokers' gRPC addresses through DescribeConfigs. */
 import type { Address } from '@naru/base'
 import { resourceTypes } from '@naru/model'
 import { apis } from '@naru/protocol'
@@ -7,9 +7,9 @@ import { NaruError } from '../errors.ts'
 
 const key = 'naru.grpc.advertised.listeners'
 
-/** One address after the other, in the order of node ids. Brokers that do not answer are left out. */
+/** Yields addresses in node id order, skipping unreachable brokers. */
 export async function* grpcAddresses(cluster: Cluster): AsyncGenerator<Address> {
-  // Retries: the first broker may just have died.
+  // Retry, since the bootstrap broker may have just failed.
   const { brokers } = await cluster.retry(() => cluster.metadata([]))
   const ids = brokers.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
   for (const nodeId of ids) {
@@ -18,16 +18,16 @@ export async function* grpcAddresses(cluster: Cluster): AsyncGenerator<Address> 
   }
 }
 
-export function withoutGrpc(): NaruError {
-  const text = 'no broker that answers offers gRPC, which this needs'
+export function noGrpcError(): NaruError {
+  const text = 'this operation requires gRPC, but no reachable broker has a gRPC listener'
   return new NaruError('NARU_UNSUPPORTED', text, { reason: 'NO_GRPC' })
 }
 
-/** Undefined for a broker without gRPC, and for one that does not answer. */
+/** Returns undefined if the broker is unreachable or has no gRPC listener. */
 async function addressOf(cluster: Cluster, nodeId: number): Promise<Address | undefined> {
   try {
     const connection = await cluster.broker(nodeId)
-    const answer = await connection.request(apis.describeConfigs, {
+    const response = await connection.request(apis.describeConfigs, {
       resources: [
         {
           resourceType: resourceTypes.broker,
@@ -38,18 +38,18 @@ async function addressOf(cluster: Cluster, nodeId: number): Promise<Address | un
       includeSynonyms: false,
       includeDocumentation: false,
     })
-    const told = answer.results[0]?.configs.find(({ name }) => name === key)?.value ?? ''
-    return parsed(told, connection.address.host)
+    const advertised = response.results[0]?.configs.find(({ name }) => name === key)?.value ?? ''
+    return parseAddress(advertised, connection.address.host)
   } catch (error) {
     if (error instanceof NaruError) return undefined
     throw error
   }
 }
 
-/** `reachedAt`: replaces an empty host, as a broker may have another name in each network. */
-function parsed(text: string, reachedAt: string): Address | undefined {
+/** `defaultHost` replaces an empty host, since a broker's name may differ between networks. */
+function parseAddress(text: string, defaultHost: string): Address | undefined {
   const match = /^(?:\[([^\]]+)\]|([^:/\s]*)):(\d{1,5})$/.exec(text)
   const port = Number(match?.[3])
   if (match === null || port === 0) return undefined
-  return { host: match[1] || match[2] || reachedAt, port }
+  return { host: match[1] || match[2] || defaultHost, port }
 }

@@ -1,45 +1,45 @@
 /** Calls `naru.admin.v1` on the brokers of a cluster. */
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
-import { grpcAddresses, withoutGrpc } from './grpc-address.ts'
+import { grpcAddresses, noGrpcError } from './grpc-address.ts'
 import type { GrpcCall } from './grpc-client.ts'
 
-/** Tries the next broker only when the one before could not be reached. */
+/** Fails over to the next broker only if the request was never sent. */
 export async function callAnyBroker(
   cluster: Cluster,
   call: Omit<GrpcCall, 'clock' | 'timeoutMs'>,
 ): Promise<object> {
   const { callService } = await import('./grpc-client.ts')
   const { clock, requestTimeoutMs: timeoutMs } = cluster
-  let unreached: NaruError | undefined
+  let lastError: NaruError | undefined
   for await (const address of grpcAddresses(cluster)) {
     try {
       return await callService(address, { ...call, clock, timeoutMs })
     } catch (error) {
       const isUnsent = NaruError.is(error, 'NARU_UNREACHABLE') && error.outcome === 'not-applied'
       if (!isUnsent) throw error
-      unreached = error
+      lastError = error
     }
   }
-  throw unreached ?? withoutGrpc()
+  throw lastError ?? noGrpcError()
 }
 
-/** Calls all brokers at once. Those that fail are left out, unless all do. */
+/** Calls all brokers concurrently and returns the successful responses. Rejects if all fail. */
 export async function callEachBroker(
   cluster: Cluster,
   call: Omit<GrpcCall, 'clock' | 'timeoutMs'>,
 ): Promise<object[]> {
   const { callService } = await import('./grpc-client.ts')
   const { clock, requestTimeoutMs: timeoutMs } = cluster
-  const asked: Promise<object>[] = []
+  const calls: Promise<object>[] = []
   for await (const address of grpcAddresses(cluster)) {
-    const answer = callService(address, { ...call, clock, timeoutMs })
-    answer.catch(() => {})
-    asked.push(answer)
+    const response = callService(address, { ...call, clock, timeoutMs })
+    response.catch(() => {})
+    calls.push(response)
   }
-  const outcomes = await Promise.allSettled(asked)
-  const answers = outcomes.filter((outcome) => outcome.status === 'fulfilled')
+  const outcomes = await Promise.allSettled(calls)
+  const responses = outcomes.filter((outcome) => outcome.status === 'fulfilled')
   const [failed] = outcomes.filter((outcome) => outcome.status === 'rejected')
-  if (answers.length === 0) throw failed?.reason ?? withoutGrpc()
-  return answers.map(({ value }) => value)
+  if (responses.length === 0) throw failed?.reason ?? noGrpcError()
+  return responses.map(({ value }) => value)
 }

@@ -1,14 +1,16 @@
-/** Calls of `naru.admin.v1`, for what the Kafka protocol has no request. Imported on first use, since it loads gRPC. */
+/**
+ * Calls `naru.admin.v1` for operations outside the Kafka protocol. Imported lazily: it loads gRPC.
+ */
 import { fileURLToPath } from 'node:url'
 import { type ChannelOptions, Client, credentials, type ServiceError, status } from '@grpc/grpc-js'
 import { loadSync, type MethodDefinition } from '@grpc/proto-loader'
 import type { Address, Clock } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
-import { addressText } from '../connection/diagnosis.ts'
-import { NaruError, refusedBy } from '../errors.ts'
+import { formatAddress } from '../connection/diagnosis.ts'
+import { brokerError, NaruError } from '../errors.ts'
 import { errorReason } from './error-reason.ts'
 
-export const protoFolder = fileURLToPath(new URL('../../../../proto', import.meta.url))
+export const protoDirectory = fileURLToPath(new URL('../../../../proto', import.meta.url))
 /** The services, and the files that define them. */
 const files = { ClusterService: 'cluster', PartitionService: 'partition' } as const
 
@@ -16,32 +18,32 @@ export interface GrpcCall {
   readonly service: keyof typeof files
   readonly method: string
   readonly request: object
-  /** Completes "Cannot …". */
-  readonly what: string
+  /** Names the operation in error messages: "Cannot <operation>". */
+  readonly operation: string
   readonly clock: Clock
   readonly timeoutMs: number
 }
 
 export interface GrpcWatch extends GrpcCall {
   readonly signal: AbortSignal
-  /** The broker has taken the call. */
+  /** Called when the broker accepts the call. */
   readonly onOpen: () => void
 }
 
 type Method = MethodDefinition<object, object>
 
-/** Makes one call on its own connection. Rejects with the errors of the Kafka protocol. */
-export async function callService(at: Address, call: GrpcCall): Promise<object> {
+/** Makes a unary call on a new connection. Maps gRPC errors to `NaruError`. */
+export async function callService(address: Address, call: GrpcCall): Promise<object> {
   const { path, requestSerialize, responseDeserialize } = methodOf(call)
-  const client = clientAt(at)
+  const client = createGrpcClient(address)
   const options = { deadline: call.clock.now() + call.timeoutMs }
   try {
     return await new Promise((resolve, reject) => {
-      const answered = (error: ServiceError | null, answer: object | undefined) =>
-        error === null ? resolve(answer ?? {}) : reject(failureOf(error, at, call))
+      const callback = (error: ServiceError | null, response: object | undefined) =>
+        error === null ? resolve(response ?? {}) : reject(toNaruError(error, address, call))
       client.makeUnaryRequest(
         ...([path, requestSerialize, responseDeserialize, call.request] as const),
-        ...([options, answered] as const),
+        ...([options, callback] as const),
       )
     })
   } finally {
@@ -49,11 +51,14 @@ export async function callService(at: Address, call: GrpcCall): Promise<object> 
   }
 }
 
-/** Makes a call with a stream of answers, which ends at the signal. Fails when the broker does not answer at first, or a ping later. */
-export async function* watchService(at: Address, call: GrpcWatch): AsyncGenerator<object> {
+/**
+ * Makes a server-streaming call that ends when the signal aborts. Fails if the response headers or
+ * a keepalive ping time out.
+ */
+export async function* watchService(address: Address, call: GrpcWatch): AsyncGenerator<object> {
   const { clock, timeoutMs, signal, onOpen } = call
   const { path, requestSerialize, responseDeserialize } = methodOf(call)
-  const client = clientAt(at, {
+  const client = createGrpcClient(address, {
     'grpc.keepalive_time_ms': timeoutMs,
     'grpc.keepalive_timeout_ms': timeoutMs,
   })
@@ -61,9 +66,9 @@ export async function* watchService(at: Address, call: GrpcWatch): AsyncGenerato
     ...([path, requestSerialize, responseDeserialize, call.request] as const),
   )
   const cancel = () => stream.cancel()
-  let isLate = false
+  let isTimedOut = false
   const timer = clock.setTimer(timeoutMs, () => {
-    isLate = true
+    isTimedOut = true
     cancel()
   })
   stream.once('metadata', () => {
@@ -75,8 +80,8 @@ export async function* watchService(at: Address, call: GrpcWatch): AsyncGenerato
   try {
     for await (const message of stream) yield message
   } catch (error) {
-    if (isLate) throw unanswered(at, timeoutMs, error)
-    if (!signal.aborted) throw failureOf(error as ServiceError, at, call)
+    if (isTimedOut) throw timeoutError(address, timeoutMs, error)
+    if (!signal.aborted) throw toNaruError(error as ServiceError, address, call)
   } finally {
     timer.cancel()
     signal.removeEventListener('abort', cancel)
@@ -85,8 +90,8 @@ export async function* watchService(at: Address, call: GrpcWatch): AsyncGenerato
   }
 }
 
-function clientAt(at: Address, options: ChannelOptions = {}): Client {
-  return new Client(addressText(at), credentials.createInsecure(), {
+function createGrpcClient(address: Address, options: ChannelOptions = {}): Client {
+  return new Client(formatAddress(address), credentials.createInsecure(), {
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_retries': 0,
     ...options,
@@ -95,7 +100,7 @@ function clientAt(at: Address, options: ChannelOptions = {}): Client {
 
 function methodOf({ service: name, method }: GrpcCall): Method {
   const loaded = loadSync(`naru/admin/v1/${files[name]}.proto`, {
-    includeDirs: [protoFolder],
+    includeDirs: [protoDirectory],
     longs: String,
     enums: String,
     defaults: true,
@@ -105,30 +110,38 @@ function methodOf({ service: name, method }: GrpcCall): Method {
   return service[method] as Method
 }
 
-function failureOf(error: ServiceError, at: Address, { what, timeoutMs }: GrpcCall): NaruError {
+function toNaruError(
+  error: ServiceError,
+  address: Address,
+  { operation, timeoutMs }: GrpcCall,
+): NaruError {
   const [bytes] = error.metadata.get('grpc-status-details-bin')
   const reason = Buffer.isBuffer(bytes) ? errorReason(bytes) : undefined
   const kafka = (kafkaErrors as Readonly<Record<string, KafkaError>>)[reason ?? '']
-  const where = `gRPC at ${addressText(at)}`
-  if (kafka !== undefined) return refusedBy(kafka, what, { message: error.details, at })
-  if (error.code === status.DEADLINE_EXCEEDED) return unanswered(at, timeoutMs, error)
+  const endpoint = `gRPC at ${formatAddress(address)}`
+  if (kafka !== undefined) return brokerError(kafka, operation, { message: error.details, address })
+  if (error.code === status.DEADLINE_EXCEEDED) return timeoutError(address, timeoutMs, error)
   if (error.code === status.UNIMPLEMENTED) {
-    const text = `${where} does not know what was asked: ${error.details}`
-    return new NaruError('NARU_UNSUPPORTED', text, { reason: 'UNSUPPORTED_API', at, cause: error })
+    const text = `${endpoint} does not implement the method: ${error.details}`
+    return new NaruError('NARU_UNSUPPORTED', text, {
+      reason: 'UNSUPPORTED_API',
+      address,
+      cause: error,
+    })
   }
   const isUnsent = error.code === status.UNAVAILABLE && neverConnected.test(error.details)
-  const text = `${where} ${isUnsent ? 'cannot be reached' : 'broke off'}: ${error.details}`
-  const known = isUnsent
+  const text = `${endpoint} ${isUnsent ? 'cannot be reached' : 'closed the connection'}: ${error.details}`
+  const details = isUnsent
     ? ({ reason: 'NO_ROUTE', outcome: 'not-applied' } as const)
     : ({ reason: 'CONNECTION_LOST', outcome: 'unknown' } as const)
-  return new NaruError('NARU_UNREACHABLE', text, { ...known, at, cause: error })
+  return new NaruError('NARU_UNREACHABLE', text, { ...details, address, cause: error })
 }
 
-function unanswered(at: Address, timeoutMs: number, cause: unknown): NaruError {
-  const text = `gRPC at ${addressText(at)} did not answer in ${timeoutMs} ms`
-  const options = { reason: 'REQUEST_TIMEOUT', at, outcome: 'unknown', cause } as const
+function timeoutError(address: Address, timeoutMs: number, cause: unknown): NaruError {
+  const text = `gRPC at ${formatAddress(address)} did not respond in ${timeoutMs} ms`
+  const options = { reason: 'REQUEST_TIMEOUT', address, outcome: 'unknown', cause } as const
   return new NaruError('NARU_TIMEOUT', text, options)
 }
 
-/** Messages of gRPC when it never had a connection. */
+/** Matches the grpc-js errors for a connection that was never established. */
 const neverConnected = /^(No connection established|Name resolution failed)/

@@ -1,6 +1,7 @@
 /**
- * The controller, while this node leads the quorum. It decides on a copy of the metadata that includes uncommitted changes, so that
- * commands need not wait for each other. It answers when the records are applied. A new leader starts with a fresh copy.
+ * The active controller, which runs while this node leads the quorum. Commands are decided against
+ * an image that includes uncommitted records, so they can be pipelined; responses wait until the
+ * records are applied. Each new leader starts from a copy of the committed image.
  */
 import { type Clock, TimeSlicer } from '@naru/base'
 import {
@@ -11,6 +12,7 @@ import {
   decide,
   encodeMetadataRecords,
   encodeResult,
+  encodingLevel,
   isActive,
   type LogEnds,
   leaderRecords,
@@ -18,10 +20,9 @@ import {
   type MetadataRecord,
   replay,
   type SupportedFeature,
-  writtenLevel,
 } from '@naru/metadata'
 import { ConsensusError } from '../errors.ts'
-import type { Proposed, RaftNode } from '../quorum/raft-node.ts'
+import type { PendingProposal, RaftNode } from '../quorum/raft-node.ts'
 import { ControllerSessions, type SessionPorts } from './controller-sessions.ts'
 import { LeaderRebalance } from './leader-rebalance.ts'
 import { rejectOversized } from './payload-limit.ts'
@@ -29,28 +30,27 @@ import { UncleanElections } from './unclean-elections.ts'
 
 export interface ActiveControllerOptions {
   readonly nodeId: number
-  /** Of this process. */
   readonly incarnationId: string
   readonly node: Pick<RaftNode, 'propose' | 'nextIndex' | 'readBarrier' | 'raft'>
-  /** What is applied here. */
+  /** The committed metadata, as applied on this node. */
   readonly image: MetadataImage
   readonly clock: Clock
   readonly settings: ControllerSettings
   readonly features: readonly SupportedFeature[]
   readonly sessions: SessionPorts
-  /** How often preferred leaders are elected. Undefined: never. */
-  readonly rebalanceMs: number | undefined
-  /** Asks replicas for the ends of their logs. Without it there are no unclean elections except by command. */
+  /** Interval between preferred leader elections. Undefined disables them. */
+  readonly rebalanceIntervalMs: number | undefined
+  /** Queries the log end offsets of replicas. Required for automatic unclean elections. */
   readonly logEnds: LogEnds | undefined
-  /** The first records of a new cluster. */
-  readonly firstRecords: () => readonly MetadataRecord[]
-  /** Called when it knows what is committed, and can take heartbeats. */
+  /** The records that bootstrap a new cluster. */
+  readonly bootstrapRecords: () => readonly MetadataRecord[]
+  /** Called once the controller has applied all committed entries and accepts heartbeats. */
   readonly onReady: () => void
 }
 
 interface Outcome {
-  /** Undefined when nothing changes. */
-  readonly proposed: Proposed | undefined
+  /** Undefined if the command produced no records. */
+  readonly proposed: PendingProposal | undefined
   readonly result: object
 }
 
@@ -61,32 +61,33 @@ interface EncodedDecision extends Decision<object> {
 
 export class ActiveController {
   readonly #options: ActiveControllerOptions
-  /** Rejects with NOT_LEADER when the leadership ends first. */
+  /** Rejects with NOT_LEADER if leadership is lost before activation completes. */
   readonly #ready: Promise<MetadataImage>
   readonly #slicer: TimeSlicer
   #sessions: ControllerSessions | undefined
   #rebalance: LeaderRebalance | undefined
   #elections: UncleanElections | undefined
-  #last: Proposed | undefined
-  /** Pending while a decision in several batches is under way. */
-  #inParts: Promise<void> | undefined
+  #lastProposal: PendingProposal | undefined
+  /** Pending while a multi-batch decision is in progress. */
+  #multiBatchDecision: Promise<void> | undefined
   #isStopped = false
 
   constructor(options: ActiveControllerOptions) {
     this.#options = options
     this.#slicer = new TimeSlicer(options.clock)
-    this.#ready = this.#begin()
+    this.#ready = this.#activate()
     this.#ready.catch(() => {})
   }
 
-  /** Undefined until this controller knows what is committed. */
+  /** Undefined until activation completes. */
   get sessions(): ControllerSessions | undefined {
     return this.#sessions
   }
 
   /**
-   * Decides a command. Resolves when the decision is committed, with its index. A decision without records waits until the state that it is
-   * based on is committed and this node is known to lead still. Rejects like `RaftNode.propose`.
+   * Decides a command and resolves with its log index once committed. A command without records
+   * waits until the state it read is committed and leadership is confirmed. Rejects like
+   * `RaftNode.propose`.
    */
   async submit(command: Command): Promise<{ index: bigint; result: object }> {
     const image = await this.#ready
@@ -95,7 +96,7 @@ export class ActiveController {
     const isCostly = command.type === 'createTopic' || command.type === 'createPartitions'
     if (isCostly && this.#slicer.shouldYield()) {
       await this.#slicer.yield()
-      this.#mustLead()
+      this.#ensureActive()
     }
     const { proposed, result } = await this.#decide(image, command)
     if (proposed !== undefined) {
@@ -103,25 +104,25 @@ export class ActiveController {
       await applied
       return { index, result }
     }
-    await this.#last?.applied
+    await this.#lastProposal?.applied
     return { index: await node.readBarrier(), result }
   }
 
-  /** Resolves when this controller knows what is committed, and takes commands. Rejects with NOT_LEADER when it never will. */
-  async begun(): Promise<void> {
+  /** Resolves once the controller accepts commands. Rejects with NOT_LEADER if it resigns first. */
+  async awaitActive(): Promise<void> {
     await this.#ready
   }
 
-  /** Resolves with the index up to which everything is committed that was acknowledged before the call. */
+  /** Resolves with a commit index that covers every write acknowledged before the call. */
   async readIndex(): Promise<bigint> {
     await this.#ready
     return this.#options.node.readBarrier()
   }
 
-  /** After a change of the metadata. */
-  changed(records: readonly MetadataRecord[]): void {
-    this.#sessions?.changed(records)
-    this.#elections?.changed(records)
+  /** Called after metadata records are applied. */
+  onMetadataApplied(records: readonly MetadataRecord[]): void {
+    this.#sessions?.onMetadataApplied(records)
+    this.#elections?.onMetadataApplied(records)
   }
 
   stop(): void {
@@ -131,36 +132,35 @@ export class ActiveController {
     this.#elections?.stop()
   }
 
-  async #begin(): Promise<MetadataImage> {
-    const { nodeId, node, clock, image: committed, firstRecords } = this.#options
+  async #activate(): Promise<MetadataImage> {
+    const { nodeId, node, clock, image: committed, bootstrapRecords } = this.#options
     await node.readBarrier()
     const image = cloneImage(committed)
-    if (image.clusterId === '') await this.#propose(image, firstRecords()).applied
+    if (image.clusterId === '') await this.#propose(image, bootstrapRecords()).applied
     const { term } = node.raft
     const records = leaderRecords(image, { nodeId, term, nowMs: clock.now() })
     if (records.length > 0) this.#propose(image, records)
     await this.#finishElections(image)
     if (!this.#isStopped) {
-      this.#startDuties()
+      this.#startBackgroundTasks()
       this.#options.onReady()
     }
     return image
   }
 
-  /** What a controller does without being asked. */
-  #startDuties(): void {
-    const { nodeId, image, clock, settings, sessions, rebalanceMs, logEnds } = this.#options
+  #startBackgroundTasks(): void {
+    const { nodeId, image, clock, settings, sessions, rebalanceIntervalMs, logEnds } = this.#options
     const shared = { clock, image, submit: (command: Command) => this.submit(command) }
     this.#sessions = new ControllerSessions({ ...sessions, ...shared, nodeId })
-    if (rebalanceMs !== undefined) {
-      this.#rebalance = new LeaderRebalance({ ...shared, intervalMs: rebalanceMs })
+    if (rebalanceIntervalMs !== undefined) {
+      this.#rebalance = new LeaderRebalance({ ...shared, intervalMs: rebalanceIntervalMs })
     }
     if (logEnds !== undefined) {
       this.#elections = new UncleanElections({ ...shared, settings, logEnds })
     }
   }
 
-  /** Finishes elections that the previous controller had begun when it unfenced brokers. */
+  /** Completes the leader elections that the previous controller started when unfencing brokers. */
   async #finishElections(image: MetadataImage): Promise<void> {
     for (const broker of [...image.brokers.values()].filter(isActive)) {
       const { nodeId, brokerEpoch } = broker
@@ -168,37 +168,38 @@ export class ActiveController {
     }
   }
 
-  /** Decides in one batch, or in several for large changes, so that other commands are served in between. */
+  /** Splits large changes into several batches, so that other commands can interleave. */
   async #decide(image: MetadataImage, command: Command): Promise<Outcome> {
-    let decision = this.#decision(image, command)
-    // One at a time: two brokers that stop would move shared partitions to each other, over and over.
-    while (decision.isPart === true && this.#inParts !== undefined) {
-      await this.#inParts
-      this.#mustLead()
-      decision = this.#decision(image, command)
+    let decision = this.#decideBatch(image, command)
+    // Serialized: two brokers in controlled shutdown would otherwise keep transferring leadership
+    // of shared partitions to each other.
+    while (decision.isPartial === true && this.#multiBatchDecision !== undefined) {
+      await this.#multiBatchDecision
+      this.#ensureActive()
+      decision = this.#decideBatch(image, command)
     }
-    if (decision.isPart !== true) return this.#outcome(image, decision)
+    if (decision.isPartial !== true) return this.#proposeDecision(image, decision)
     const { promise, resolve } = Promise.withResolvers<void>()
-    this.#inParts = promise
+    this.#multiBatchDecision = promise
     try {
-      while (decision.isPart === true) {
+      while (decision.isPartial === true) {
         this.#propose(image, decision.records, decision.entry)
-        await new Promise<void>((next) => this.#options.clock.afterTurn(next))
-        this.#mustLead()
-        decision = this.#decision(image, command)
+        await new Promise<void>((next) => this.#options.clock.setImmediate(next))
+        this.#ensureActive()
+        decision = this.#decideBatch(image, command)
       }
-      return this.#outcome(image, decision)
+      return this.#proposeDecision(image, decision)
     } finally {
-      this.#inParts = undefined
+      this.#multiBatchDecision = undefined
       resolve()
     }
   }
 
   /** Rejects a decision whose log entry or response could not be sent to other nodes. */
-  #decision(image: MetadataImage, command: Command): EncodedDecision {
+  #decideBatch(image: MetadataImage, command: Command): EncodedDecision {
     const { node, clock, settings, features } = this.#options
     const context = { index: node.nextIndex, nowMs: clock.now(), settings, features }
-    const decision = decide(image, this.#completed(command), context)
+    const decision = decide(image, this.#withSessionState(command), context)
     const { type } = command
     const entry = encodeEntry(image, decision.records)
     const rejection =
@@ -207,39 +208,48 @@ export class ActiveController {
     return rejection === undefined ? { ...decision, entry } : { records: [], response: rejection }
   }
 
-  #outcome(image: MetadataImage, { records, response, entry }: EncodedDecision): Outcome {
+  #proposeDecision(image: MetadataImage, { records, response, entry }: EncodedDecision): Outcome {
     const proposed = records.length > 0 ? this.#propose(image, records, entry) : undefined
     return { proposed, result: response }
   }
 
-  /** Another controller may have made decisions that this image lacks. */
-  #mustLead(): void {
-    if (this.#isStopped) throw new ConsensusError('NOT_LEADER', 'This node leads no more')
+  /**
+   * After resignation the image may be stale, because another controller may have written records.
+   */
+  #ensureActive(): void {
+    if (this.#isStopped)
+      throw new ConsensusError(
+        'NOT_LEADER',
+        `Node ${this.#options.nodeId} is no longer the active controller`,
+      )
   }
 
-  /** What only the controller knows of a request. */
-  #completed(command: Command): Command {
+  /** Fills in the command fields that depend on the controller's session state. */
+  #withSessionState(command: Command): Command {
     if (command.type !== 'registerBroker') return command
     const { nodeId, incarnationId } = command
-    // This process holds the lock on the directory, so the previous process is gone.
-    const isOwn = incarnationId === this.#options.incarnationId
-    return { ...command, isPreviousSilent: isOwn || (this.#sessions?.isSilent(nodeId) ?? true) }
+    // This process holds the directory lock, so the previous incarnation has exited.
+    const isLocalBroker = incarnationId === this.#options.incarnationId
+    return {
+      ...command,
+      isPreviousSilent: isLocalBroker || (this.#sessions?.isSilent(nodeId) ?? true),
+    }
   }
 
   #propose(
     image: MetadataImage,
     records: readonly MetadataRecord[],
     entry = encodeEntry(image, records),
-  ): Proposed {
+  ): PendingProposal {
     const proposed = this.#options.node.propose(entry)
     for (const record of records) replay(image, record)
-    this.#last = proposed
-    // Avoids an unhandled rejection if nobody waits.
+    this.#lastProposal = proposed
+    // Avoids an unhandled rejection if no caller awaits the proposal.
     proposed.applied.catch(() => {})
     return proposed
   }
 }
 
 function encodeEntry(image: MetadataImage, records: readonly MetadataRecord[]): Buffer {
-  return encodeMetadataRecords(records, writtenLevel(image, records))
+  return encodeMetadataRecords(records, encodingLevel(image, records))
 }

@@ -4,79 +4,79 @@ import type { CallOutcome } from '../peers/frame.ts'
 import { ControllerChannel } from './controller-channel.ts'
 
 const timeoutMs = 30_000
-const payload = Buffer.from('asked')
+const payload = Buffer.from('request')
 
-/** A channel of node 1 to a leader that can be replaced, and who was asked what. */
-function channelTo(first: number | undefined) {
+/** A channel on node 1 with a replaceable leader. `calls` records the remote requests. */
+function channelTo(initialLeader: number | undefined) {
   const clock = new SimulatedClock()
-  const calls: { at: number; answer: (outcome: CallOutcome) => void }[] = []
-  const now = { leader: first }
+  const calls: { nodeId: number; respond: (outcome: CallOutcome) => void }[] = []
+  const state = { leader: initialLeader }
   const channel = new ControllerChannel({
     clock,
     nodeId: 1,
-    leader: () => now.leader,
-    here: () => Promise.resolve({ index: 7n, payload: Buffer.from('here') }),
-    there: (at) => new Promise((resolve) => calls.push({ at, answer: resolve })),
+    leader: () => state.leader,
+    callLocal: () => Promise.resolve({ index: 7n, payload: Buffer.from('here') }),
+    callRemote: (nodeId) => new Promise((resolve) => calls.push({ nodeId, respond: resolve })),
   })
-  const lead = (leader: number | undefined) => {
-    now.leader = leader
+  const setLeader = (leader: number | undefined) => {
+    state.leader = leader
     channel.leaderChanged()
   }
   const settle = async () => {
-    for (let moreMs = 1_000; moreMs > 0; moreMs -= 50) {
+    for (let remainingMs = 1_000; remainingMs > 0; remainingMs -= 50) {
       clock.setTimer(50, () => {})
       await clock.step()
     }
   }
-  return { channel, calls, lead, settle, clock, now }
+  return { channel, calls, setLeader, settle, clock, state }
 }
 
-const asked = (isRepeatable: boolean) =>
+const createRequest = (isRepeatable: boolean) =>
   ({ operation: 'submit', payload, timeoutMs, isRepeatable }) as const
 
-it('asks the next leader what can be repeated when the one that was asked is silent', async () => {
-  const { channel, calls, lead, settle } = channelTo(2)
-  const answer = channel.ask(asked(true))
-  lead(undefined)
-  lead(3)
+it('retries an idempotent request on the new leader when the old one does not respond', async () => {
+  const { channel, calls, setLeader, settle } = channelTo(2)
+  const response = channel.send(createRequest(true))
+  setLeader(undefined)
+  setLeader(3)
   await settle()
-  expect(calls.map(({ at }) => at)).toEqual([2, 3])
-  calls[1]?.answer({ index: 9n, payload })
-  expect(await answer).toMatchObject({ index: 9n })
+  expect(calls.map(({ nodeId }) => nodeId)).toEqual([2, 3])
+  calls[1]?.respond({ index: 9n, payload })
+  expect(await response).toMatchObject({ index: 9n })
 })
 
-it('says that nobody knows what cannot be repeated, and does not wait for its deadline', async () => {
-  const { channel, calls, lead, settle, clock } = channelTo(2)
-  const answer = channel.ask(asked(false))
-  const failed = expect(answer).rejects.toMatchObject({ code: 'LEADERSHIP_LOST' })
-  lead(3)
+it('fails a non-idempotent request with an unknown outcome soon after a leader change', async () => {
+  const { channel, calls, setLeader, settle, clock } = channelTo(2)
+  const response = channel.send(createRequest(false))
+  const failed = expect(response).rejects.toMatchObject({ code: 'LEADERSHIP_LOST' })
+  setLeader(3)
   await settle()
   await failed
   expect(clock.monotonic()).toBeLessThan(timeoutMs)
-  expect(calls.map(({ at }) => at)).toEqual([2])
+  expect(calls.map(({ nodeId }) => nodeId)).toEqual([2])
 })
 
-it('finds out that another one leads without being told', async () => {
-  const { channel, calls, lead, settle, now } = channelTo(2)
-  const answer = channel.ask(asked(true))
-  lead(undefined)
-  now.leader = 3
+it('detects a new leader without a notification', async () => {
+  const { channel, calls, setLeader, settle, state } = channelTo(2)
+  const response = channel.send(createRequest(true))
+  setLeader(undefined)
+  state.leader = 3
   await settle()
-  expect(calls.map(({ at }) => at)).toEqual([2, 3])
-  calls[1]?.answer({ index: 9n, payload })
-  expect(await answer).toMatchObject({ index: 9n })
+  expect(calls.map(({ nodeId }) => nodeId)).toEqual([2, 3])
+  calls[1]?.respond({ index: 9n, payload })
+  expect(await response).toMatchObject({ index: 9n })
 })
 
-it('waits while nobody else leads, and takes an answer that was on its way', async () => {
-  const { channel, calls, lead, settle } = channelTo(2)
-  const silent = channel.ask(asked(false))
-  lead(undefined)
+it('keeps waiting while there is no new leader, and accepts an in-flight response', async () => {
+  const { channel, calls, setLeader, settle } = channelTo(2)
+  const pending = channel.send(createRequest(false))
+  setLeader(undefined)
   await settle()
-  lead(2)
+  setLeader(2)
   await settle()
-  const late = channel.ask(asked(false))
-  lead(3)
-  for (const { answer } of calls) answer({ index: 5n, payload })
-  expect(await silent).toMatchObject({ index: 5n })
+  const late = channel.send(createRequest(false))
+  setLeader(3)
+  for (const { respond } of calls) respond({ index: 5n, payload })
+  expect(await pending).toMatchObject({ index: 5n })
   expect(await late).toMatchObject({ index: 5n })
 })

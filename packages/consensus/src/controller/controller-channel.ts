@@ -1,6 +1,6 @@
 /**
- * Sends requests to the controller, on this node or over the link to the leader. Without a leader, or after an answer of one that leads no
- * more, it waits for another one, until a deadline.
+ * Routes requests to the active controller, local or remote. If there is no leader, or the target
+ * responds NOT_LEADER, the request is retried until its deadline.
  */
 import type { Clock, Timer } from '@naru/base'
 import { ConsensusError } from '../errors.ts'
@@ -8,34 +8,34 @@ import type { CallOutcome } from '../peers/frame.ts'
 
 export interface ControllerRequest {
   readonly operation: string
-  /** The bytes, or a function for requests that contain the remaining time. */
-  readonly payload: Buffer | ((leftMs: number) => Buffer)
+  /** The encoded request, or an encoder for requests that carry their remaining timeout. */
+  readonly payload: Buffer | ((remainingMs: number) => Buffer)
   readonly timeoutMs: number
-  /** The request is idempotent, and is repeated after an unknown outcome. */
+  /** Whether the request is safe to retry after an unknown outcome. */
   readonly isRepeatable: boolean
 }
 
 export interface ControllerChannelOptions {
   readonly clock: Clock
   readonly nodeId: number
-  /** Who leads as far as this node knows. */
+  /** Node ID of the last known leader. */
   readonly leader: () => number | undefined
-  readonly here: (operation: string, payload: Buffer) => Promise<CallOutcome>
-  readonly there: (
+  readonly callLocal: (operation: string, payload: Buffer) => Promise<CallOutcome>
+  readonly callRemote: (
     nodeId: number,
     request: { operation: string; payload: Buffer; timeoutMs: number },
   ) => Promise<CallOutcome>
 }
 
-/** Before the same node is asked once more. */
-const retryMs = 50
-/** How long to wait for an answer of the old leader when there is a new one. */
-const lateMs = 300
+/** Backoff before retrying on the same node. */
+const retryBackoffMs = 50
+/** How long to wait for the old leader's response after a leader change. */
+const responseGraceMs = 300
 
 export class ControllerChannel {
   readonly #options: ControllerChannelOptions
-  readonly #wakes = new Set<() => void>()
-  readonly #pending = new Set<() => void>()
+  readonly #leaderWaiters = new Set<() => void>()
+  readonly #inFlightChecks = new Set<() => void>()
   #isStopped = false
 
   constructor(options: ControllerChannelOptions) {
@@ -43,30 +43,30 @@ export class ControllerChannel {
   }
 
   /**
-   * Rejects with NOT_LEADER without an answer in time, with REFUSED by a controller of another version, and with LEADERSHIP_LOST when the
-   * outcome is unknown.
+   * Rejects with NOT_LEADER on timeout, REFUSED if the controller's version does not support the
+   * request, and LEADERSHIP_LOST if the outcome is unknown.
    */
-  async ask(request: ControllerRequest): Promise<{ index: bigint; payload: Buffer }> {
+  async send(request: ControllerRequest): Promise<{ index: bigint; payload: Buffer }> {
     const { clock } = this.#options
     const deadlineMs = clock.monotonic() + request.timeoutMs
     for (;;) {
-      const leftMs = deadlineMs - clock.monotonic()
-      const outcome = await this.#try(request, leftMs)
+      const remainingMs = deadlineMs - clock.monotonic()
+      const outcome = await this.#attempt(request, remainingMs)
       if ('payload' in outcome) return outcome
-      if (outcome.failure === 'REFUSED') throw refused(request)
+      if (outcome.failure === 'REFUSED') throw unsupportedError(request)
       const isUnknown = outcome.failure === 'LEADERSHIP_LOST'
-      if (isUnknown && !request.isRepeatable) throw unknown()
-      if (this.#isStopped || clock.monotonic() + retryMs >= deadlineMs) {
-        throw isUnknown ? unknown() : unanswered(request)
+      if (isUnknown && !request.isRepeatable) throw unknownOutcomeError()
+      if (this.#isStopped || clock.monotonic() + retryBackoffMs >= deadlineMs) {
+        throw isUnknown ? unknownOutcomeError() : timeoutError(request)
       }
-      await this.#another(retryMs)
+      await this.#awaitLeaderChange(retryBackoffMs)
     }
   }
 
-  /** There may be another leader. */
+  /** Signals that the leader may have changed. */
   leaderChanged(): void {
-    for (const wake of [...this.#wakes]) wake()
-    for (const look of this.#pending) look()
+    for (const wake of [...this.#leaderWaiters]) wake()
+    for (const checkLeader of this.#inFlightChecks) checkLeader()
   }
 
   stop(): void {
@@ -74,69 +74,73 @@ export class ControllerChannel {
     this.leaderChanged()
   }
 
-  async #try(request: ControllerRequest, leftMs: number): Promise<CallOutcome> {
-    const { leader, nodeId, here, there } = this.#options
-    const at = leader()
-    if (at === undefined) return { index: 0n, failure: 'NOT_LEADER' }
-    const { operation, payload: asked } = request
-    const payload = typeof asked === 'function' ? asked(leftMs) : asked
-    if (at === nodeId) return here(operation, payload)
-    return this.#untilReplaced(at, there(at, { operation, payload, timeoutMs: leftMs }))
+  async #attempt(request: ControllerRequest, remainingMs: number): Promise<CallOutcome> {
+    const { leader, nodeId, callLocal, callRemote } = this.#options
+    const leaderId = leader()
+    if (leaderId === undefined) return { index: 0n, failure: 'NOT_LEADER' }
+    const { operation, payload: source } = request
+    const payload = typeof source === 'function' ? source(remainingMs) : source
+    if (leaderId === nodeId) return callLocal(operation, payload)
+    return this.#untilReplaced(
+      leaderId,
+      callRemote(leaderId, { operation, payload, timeoutMs: remainingMs }),
+    )
   }
 
-  /** The result of `call`, or an unknown outcome soon after another node than `at` leads. */
-  #untilReplaced(at: number, call: Promise<CallOutcome>): Promise<CallOutcome> {
+  /** The result of `call`, or an unknown outcome shortly after `leaderId` is replaced as leader. */
+  #untilReplaced(leaderId: number, call: Promise<CallOutcome>): Promise<CallOutcome> {
     return new Promise((resolve) => {
       let timer: Timer | undefined
       let isReplaced = false
       const settle = (outcome: CallOutcome) => {
         timer?.cancel()
-        this.#pending.delete(look)
+        this.#inFlightChecks.delete(checkLeader)
         resolve(outcome)
       }
-      const look = () => {
+      const checkLeader = () => {
         const { clock, leader } = this.#options
-        const now = leader()
-        if (isReplaced || now === at) return
-        isReplaced = now !== undefined
+        const currentLeader = leader()
+        if (isReplaced || currentLeader === leaderId) return
+        isReplaced = currentLeader !== undefined
         timer?.cancel()
-        // There is no event for this, so it is polled.
-        if (!isReplaced) timer = clock.setTimer(retryMs, look)
-        else timer = clock.setTimer(lateMs, () => settle(lostLeader))
+        // Discovering a leader raises no event, so poll.
+        if (!isReplaced) timer = clock.setTimer(retryBackoffMs, checkLeader)
+        else timer = clock.setTimer(responseGraceMs, () => settle(leadershipLost))
       }
-      this.#pending.add(look)
+      this.#inFlightChecks.add(checkLeader)
       void call.then(settle)
     })
   }
 
-  /** Resolves when there may be another leader, or after `delayMs`. */
-  #another(delayMs: number): Promise<void> {
+  /** Resolves on a possible leader change, or after `delayMs`. */
+  #awaitLeaderChange(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
         timer.cancel()
-        this.#wakes.delete(wake)
+        this.#leaderWaiters.delete(wake)
         resolve()
       }
       const timer = this.#options.clock.setTimer(delayMs, wake)
-      this.#wakes.add(wake)
+      this.#leaderWaiters.add(wake)
     })
   }
 }
 
-const lostLeader = { index: 0n, failure: 'LEADERSHIP_LOST' } as const
+const leadershipLost = { index: 0n, failure: 'LEADERSHIP_LOST' } as const
 
-function unknown(): ConsensusError {
-  const message = 'Nobody knows whether it happened: the controller went away before it answered'
+function unknownOutcomeError(): ConsensusError {
+  const message =
+    'The outcome of the request is unknown: the controller became unavailable before responding'
   return new ConsensusError('LEADERSHIP_LOST', message)
 }
 
-function refused({ operation }: ControllerRequest): ConsensusError {
-  const message = `The controller does not know this form of ${operation}: it runs another version`
+function unsupportedError({ operation }: ControllerRequest): ConsensusError {
+  const message = `The controller does not support this ${operation} request: it runs a different version`
   return new ConsensusError('REFUSED', message)
 }
 
-/** Most people see this error when too many voters are down. */
-function unanswered({ timeoutMs }: ControllerRequest): ConsensusError {
-  const message = `No controller answered in ${Math.round(timeoutMs)} ms: does a majority of the voters run?`
+/** The usual cause is that a majority of the voters is down. */
+function timeoutError({ timeoutMs }: ControllerRequest): ConsensusError {
+  const message = `No controller responded within ${Math.round(timeoutMs)} ms; check that a majority of the voters is running`
   return new ConsensusError('NOT_LEADER', message)
 }

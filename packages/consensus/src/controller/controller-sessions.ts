@@ -1,9 +1,12 @@
-/** The sessions of brokers with this controller: passes their heartbeats to `BrokerLiveness`, and carries out its commands. */
-import { type Clock, pause, type Timer } from '@naru/base'
+/**
+ * Controller side of broker sessions: feeds heartbeats to `BrokerLiveness` and executes its
+ * outputs.
+ */
+import { type Clock, sleep, type Timer } from '@naru/base'
 import {
   BrokerLiveness,
   type Command,
-  isRefusal,
+  isRejection,
   type LivenessOutput,
   type LivenessTiming,
   type MetadataImage,
@@ -13,17 +16,17 @@ import {
 } from '@naru/metadata'
 import { ConsensusError } from '../errors.ts'
 import type { Frame, Hello } from '../peers/frame.ts'
-import type { LinkEnd } from '../peers/peer-link.ts'
+import type { LinkCloseReason } from '../peers/peer-link.ts'
 
 export interface SessionPorts {
   readonly timing: LivenessTiming
   readonly post: (nodeId: number, frame: Frame) => void
-  /** Says it along with what is said next. */
-  readonly enclose: (nodeId: number, frame: Frame) => void
-  /** Who answers at a node's address now. */
-  readonly probe: (nodeId: number) => Promise<Hello | LinkEnd>
-  /** The answer to the broker in this process. */
-  readonly answerHere: (state: SessionState) => void
+  /** Queues a frame to be sent with the next message to the node. */
+  readonly piggyback: (nodeId: number, frame: Frame) => void
+  /** Connects to the node's address to identify the process listening there. */
+  readonly probe: (nodeId: number) => Promise<Hello | LinkCloseReason>
+  /** Delivers a heartbeat response to the broker in this process. */
+  readonly respondLocally: (state: SessionState) => void
 }
 
 export interface ControllerSessionsOptions extends SessionPorts {
@@ -33,8 +36,8 @@ export interface ControllerSessionsOptions extends SessionPorts {
   readonly submit: (command: Command) => Promise<{ index: bigint; result: object }>
 }
 
-/** Pause before a refused command is repeated. */
-const retryMs = 50
+/** Backoff before retrying a rejected command. */
+const retryBackoffMs = 50
 
 export class ControllerSessions {
   readonly #options: ControllerSessionsOptions
@@ -47,70 +50,71 @@ export class ControllerSessions {
     this.#options = options
     const { nodeId, timing, image, clock } = options
     this.#liveness = new BrokerLiveness(nodeId, timing)
-    this.#liveness.activated(image.brokers.values(), clock.monotonic())
-    this.#work()
+    this.#liveness.activate(image.brokers.values(), clock.monotonic())
+    this.#processOutputs()
   }
 
   isSilent(nodeId: number): boolean {
-    return this.#liveness.isSilent(nodeId, this.#nowMs)
+    return this.#liveness.isUnresponsive(nodeId, this.#nowMs)
   }
 
   heartbeat(nodeId: number, heartbeat: SessionHeartbeat): void {
     this.#liveness.heartbeat(nodeId, heartbeat, this.#nowMs)
-    this.#work()
+    this.#processOutputs()
   }
 
-  hello({ nodeId, incarnationId }: Hello): void {
-    this.#liveness.hello(nodeId, incarnationId, this.#nowMs)
-    this.#work()
+  onPeerConnected({ nodeId, incarnationId }: Hello): void {
+    this.#liveness.onHello(nodeId, incarnationId, this.#nowMs)
+    this.#processOutputs()
   }
 
-  down({ nodeId, incarnationId }: Hello, end: LinkEnd): void {
-    if (end === 'goodbye') this.#liveness.goodbye(nodeId, incarnationId)
-    // A stream that broke in another way tells nothing about the process.
-    else if (end !== 'lost') this.#liveness.streamClosed(nodeId, incarnationId, this.#nowMs)
-    this.#work()
+  onPeerDisconnected({ nodeId, incarnationId }: Hello, end: LinkCloseReason): void {
+    if (end === 'goodbye') this.#liveness.onGoodbye(nodeId, incarnationId)
+    // A network failure does not imply that the process has exited.
+    else if (end !== 'lost') this.#liveness.onStreamClosed(nodeId, incarnationId, this.#nowMs)
+    this.#processOutputs()
   }
 
-  /** After a change of the metadata. */
-  changed(records: readonly MetadataRecord[]): void {
+  /** Called after metadata records are applied. */
+  onMetadataApplied(records: readonly MetadataRecord[]): void {
     const { brokers } = this.#options.image
     for (const record of records) {
       const { type } = record
       if (type === 'broker' || type === 'brokerState' || type === 'unregisterBroker') {
         const { nodeId } = record
-        this.#liveness.brokerChanged(nodeId, brokers.get(nodeId), this.#nowMs)
+        this.#liveness.onBrokerChanged(nodeId, brokers.get(nodeId), this.#nowMs)
       }
     }
-    this.#work()
+    this.#processOutputs()
   }
 
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()
-    this.#liveness.deactivated()
+    this.#liveness.deactivate()
   }
 
   get #nowMs(): number {
     return this.#options.clock.monotonic()
   }
 
-  #work(): void {
+  #processOutputs(): void {
     if (this.#isStopped) return
-    for (const output of this.#liveness.takeOutputs()) this.#do(output)
+    for (const output of this.#liveness.takeOutputs()) this.#execute(output)
     this.#armTimer()
   }
 
-  #do(output: LivenessOutput): void {
-    const { nodeId, post, enclose, answerHere } = this.#options
+  #execute(output: LivenessOutput): void {
+    const { nodeId, post, piggyback, respondLocally } = this.#options
     if (output.type === 'submit') void this.#submit(output.nodeId, output.command)
     else if (output.type === 'probe') void this.#probe(output)
-    else if (output.nodeId === nodeId) answerHere(output.answer)
+    else if (output.nodeId === nodeId) respondLocally(output.response)
     else {
-      // An answer without news waits for the next heartbeat of the quorum, which halves the messages of an idle cluster.
-      const { isFenced, mayStop, isStale } = output.answer
-      const say = isFenced || mayStop || isStale ? post : enclose
-      say(output.nodeId, { session: output.answer })
+      // Routine responses are piggybacked on the next Raft heartbeat, which halves the message
+      // count of an idle cluster.
+      const { isFenced, mayStop, isStale } = output.response
+      const send = isFenced || mayStop || isStale ? post : piggyback
+      send(output.nodeId, { session: output.response })
     }
   }
 
@@ -118,25 +122,26 @@ export class ControllerSessions {
     const brokerEpoch = 'brokerEpoch' in command ? command.brokerEpoch : -1n
     try {
       const { index, result } = await this.#options.submit(command)
-      if (command.type === 'controlledShutdown' && !isRefusal(result) && 'movable' in result) {
+      if (command.type === 'controlledShutdown' && !isRejection(result) && 'movable' in result) {
         const movable = Number(result.movable)
-        this.#liveness.shutdownDecided(nodeId, { brokerEpoch, index, movable })
+        this.#liveness.onShutdownResult(nodeId, { brokerEpoch, index, movable })
       }
     } catch (error) {
       if (!(error instanceof ConsensusError)) throw error
-      // The leadership is over, and the next controller does the same; or it is being handed over, and may stay.
-      await pause(this.#options.clock, retryMs)
+      // Either leadership was lost and the next controller repeats the work, or a leadership
+      // transfer is in progress and may still abort.
+      await sleep(this.#options.clock, retryBackoffMs)
     }
-    this.#liveness.settled(nodeId, brokerEpoch)
-    this.#work()
+    this.#liveness.onCommandSettled(nodeId, brokerEpoch)
+    this.#processOutputs()
   }
 
   async #probe({ nodeId, incarnationId }: { nodeId: number; incarnationId: string }) {
     const outcome = await this.#options.probe(nodeId)
-    // The link itself reports a Hello. Only a refusal matters here.
+    // The link reports a successful handshake itself; only a failed connection matters here.
     if (outcome === 'refused' || outcome === 'ended') {
-      this.#liveness.probeFailed(nodeId, incarnationId, this.#nowMs)
-      this.#work()
+      this.#liveness.onProbeFailed(nodeId, incarnationId, this.#nowMs)
+      this.#processOutputs()
     }
   }
 
@@ -149,8 +154,8 @@ export class ControllerSessions {
     if (deadlineMs === undefined) return
     this.#timer = clock.setTimer(Math.max(0, deadlineMs - this.#nowMs), () => {
       this.#timerMs = undefined
-      this.#liveness.elapsed(this.#nowMs)
-      this.#work()
+      this.#liveness.tick(this.#nowMs)
+      this.#processOutputs()
     })
   }
 }

@@ -1,11 +1,11 @@
-/** Answers requests of other nodes to the leader of the quorum. */
+/** Handles the requests that only the quorum leader can serve. */
 import type { Clock, Logger } from '@naru/base'
-import { type Command, decodeCommand, encodeResult, refusal } from '@naru/metadata'
+import { type Command, decodeCommand, encodeResult, rejectWith } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { ConsensusError } from '../errors.ts'
 import type { CallOutcome } from '../peers/frame.ts'
 import type { QuorumMember } from '../quorum/quorum-member.ts'
-import { type AskedChange, quorumCodecs } from '../quorum/quorum-operations.ts'
+import { type QuorumChangeRequest, quorumCodecs } from '../quorum/quorum-operations.ts'
 import { quorumView } from '../quorum/quorum-view.ts'
 import type { ActiveController } from './active-controller.ts'
 
@@ -14,13 +14,16 @@ export type Operation = 'submit' | 'readIndex' | 'quorumStatus' | 'quorumChange'
 export interface LeaderOperationsOptions {
   readonly clock: Clock
   readonly logger: Logger
-  /** Undefined until it runs. Others may still take this node for the leader, from its previous process. */
+  /**
+   * Undefined during startup, when peers may still regard this node's previous incarnation as
+   * leader.
+   */
   readonly member: () => QuorumMember | undefined
-  /** Undefined while this node does not lead. */
+  /** Undefined unless this node is the leader. */
   readonly controller: () => ActiveController | undefined
 }
 
-const nothing = Buffer.alloc(0)
+const emptyPayload = Buffer.alloc(0)
 const notLeader = { index: 0n, failure: 'NOT_LEADER' } as const
 
 export class LeaderOperations {
@@ -36,15 +39,15 @@ export class LeaderOperations {
     this.#options = options
   }
 
-  /** Rejects with DecodeError for a payload that the operation does not know. */
-  async answer(operation: string, payload: Buffer): Promise<CallOutcome> {
+  /** Rejects with DecodeError if the payload is malformed. */
+  async handle(operation: string, payload: Buffer): Promise<CallOutcome> {
     if (!Object.hasOwn(this.#operations, operation)) return { index: 0n, failure: 'REFUSED' }
     try {
       return await this.#operations[operation as Operation](payload)
     } catch (error) {
       if (!(error instanceof ConsensusError)) throw error
-      const isBefore = error.code === 'NOT_LEADER' || error.code === 'REFUSED'
-      return isBefore ? notLeader : { index: 0n, failure: 'LEADERSHIP_LOST' }
+      const hadNoEffect = error.code === 'NOT_LEADER' || error.code === 'REFUSED'
+      return hadNoEffect ? notLeader : { index: 0n, failure: 'LEADERSHIP_LOST' }
     }
   }
 
@@ -59,32 +62,33 @@ export class LeaderOperations {
       // Safe to continue: deciding is pure, and records are encoded before they are proposed.
       this.#options.logger.error('command-failed', { command: command.type, err: error })
       const message = `The controller failed to process ${command.type}; see its log`
-      const failed = refusal(kafkaErrors.UNKNOWN_SERVER_ERROR, message)
-      return { index: 0n, payload: encodeResult(command.type, failed) }
+      const failure = rejectWith(kafkaErrors.UNKNOWN_SERVER_ERROR, message)
+      return { index: 0n, payload: encodeResult(command.type, failure) }
     }
   }
 
   async #readIndex(): Promise<CallOutcome> {
     const index = await this.#options.controller()?.readIndex()
-    return index === undefined ? notLeader : { index, payload: nothing }
+    return index === undefined ? notLeader : { index, payload: emptyPayload }
   }
 
   async #quorumStatus(): Promise<CallOutcome> {
     const member = this.#options.member()
     if (member === undefined) return notLeader
-    // Confirms the leadership first: a leader that was cut off would describe an old quorum.
+    // Confirm leadership first: a partitioned leader would describe a stale quorum.
     const index = await member.node.readBarrier()
     const view = quorumView(member.node, member.self, this.#options.clock)
     return { index, payload: quorumCodecs.status.encode(view) }
   }
 
   async #changeQuorum(payload: Buffer): Promise<CallOutcome> {
-    const change = quorumCodecs.change.decode(payload) as AskedChange
-    // Who hands over takes no records: a controller that has not begun never would, should the other one not take the lead.
-    await this.#options.controller()?.begun()
+    const change = quorumCodecs.change.decode(payload) as QuorumChangeRequest
+    // A leader rejects proposals during a transfer, so a controller that is still activating would
+    // never become active if the transfer aborted.
+    await this.#options.controller()?.awaitActive()
     const member = this.#options.member()
-    const refused = member === undefined ? 'notLeader' : await member.change(change)
-    if (refused === 'notLeader') return notLeader
-    return { index: 0n, payload: quorumCodecs.answer.encode({ refusal: refused ?? '' }) }
+    const rejection = member === undefined ? 'notLeader' : await member.change(change)
+    if (rejection === 'notLeader') return notLeader
+    return { index: 0n, payload: quorumCodecs.response.encode({ refusal: rejection ?? '' }) }
   }
 }

@@ -1,10 +1,17 @@
-/** Elects preferred leaders again after brokers have stopped and returned (`auto.leader.rebalance.enable`). */
+/**
+ * Periodically restores preferred leaders after broker restarts (`auto.leader.rebalance.enable`).
+ */
 import type { Clock, Timer } from '@naru/base'
-import { type Command, type LedElsewhere, ledElsewhere, type MetadataImage } from '@naru/metadata'
+import {
+  type Command,
+  type ImbalancedPartition,
+  imbalancedPartitions,
+  type MetadataImage,
+} from '@naru/metadata'
 import { ConsensusError } from '../errors.ts'
 
-/** Partitions in one command, so that others are decided in between. */
-const partitionsMax = 500
+/** Partitions per command, so that other commands can interleave. */
+const maxPartitions = 500
 
 export interface LeaderRebalanceOptions {
   readonly clock: Clock
@@ -20,18 +27,18 @@ export class LeaderRebalance {
 
   constructor(options: LeaderRebalanceOptions) {
     this.#options = options
-    this.#arm()
+    this.#schedule()
   }
 
   stop(): void {
     this.#timer?.cancel()
   }
 
-  #arm(): void {
+  #schedule(): void {
     const { clock, intervalMs } = this.#options
     this.#timer = clock.setTimer(intervalMs, () => {
-      this.#arm()
-      // Errors end with the leadership. The next controller tries again.
+      this.#schedule()
+      // A ConsensusError means that leadership was lost. The next controller retries.
       this.#rebalance().catch((error: unknown) => {
         if (!(error instanceof ConsensusError)) throw error
       })
@@ -39,18 +46,18 @@ export class LeaderRebalance {
   }
 
   async #rebalance(): Promise<void> {
-    const due = [...ledElsewhere(this.#options.image)]
-    for (let at = 0; at < due.length; at += partitionsMax) {
-      await this.#options.submit(electPreferred(due.slice(at, at + partitionsMax)))
+    const imbalanced = [...imbalancedPartitions(this.#options.image)]
+    for (let start = 0; start < imbalanced.length; start += maxPartitions) {
+      await this.#options.submit(electPreferred(imbalanced.slice(start, start + maxPartitions)))
     }
   }
 }
 
-function electPreferred(partitions: readonly LedElsewhere[]): Command {
+function electPreferred(partitions: readonly ImbalancedPartition[]): Command {
   return {
     type: 'electLeaders',
     kind: 'preferred',
-    isCommanded: false,
-    partitions: partitions.map((each) => ({ ...each, candidates: [] })),
+    isManual: false,
+    partitions: partitions.map((partition) => ({ ...partition, candidates: [] })),
   }
 }

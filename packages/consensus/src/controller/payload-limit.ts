@@ -1,4 +1,4 @@
-import { type Refusal, refusal } from '@naru/metadata'
+import { type Rejection, rejectWith } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 
 /**
@@ -7,8 +7,8 @@ import { kafkaErrors } from '@naru/model'
  */
 const maxPayloadBytes = 8 << 20
 
-export function rejectOversized(subject: string, { length }: Buffer): Refusal | undefined {
+export function rejectOversized(subject: string, { length }: Buffer): Rejection | undefined {
   if (length <= maxPayloadBytes) return undefined
   const message = `${subject} must be <= ${maxPayloadBytes} bytes, got ${length}; split the request`
-  return refusal(kafkaErrors.POLICY_VIOLATION, message)
+  return rejectWith(kafkaErrors.POLICY_VIOLATION, message)
 }

@@ -1,34 +1,35 @@
 /**
- * Elects leaders that may lack records, for partitions without a complete replica whose topics allow it (`unclean.leader.election.enable`).
- * Checks at the start and after relevant changes. Replicas are asked for the ends of their logs first, then the controller decides.
+ * Runs unclean leader elections for partitions that have no eligible replica and allow data loss
+ * (`unclean.leader.election.enable`). Checks on activation and after relevant metadata changes. The
+ * replicas' log end offsets are queried first, so that the controller can pick the best one.
  */
 import type { Clock, Timer } from '@naru/base'
 import {
-  type AskedReplicas,
   type Command,
   type ControllerSettings,
-  electableUncleanly,
+  type LogEndQuery,
   type LogEnds,
   type MetadataImage,
   type MetadataRecord,
-  mayNeedUnclean,
+  mayNeedUncleanElection,
+  uncleanElectionCandidates,
 } from '@naru/metadata'
 import { ConsensusError } from '../errors.ts'
 
-/** Partitions in one command, so that others are decided in between. */
-const partitionsMax = 500
+/** Partitions per command, so that other commands can interleave. */
+const maxPartitions = 500
 /**
- * How long nothing must have changed before an election, and how long to wait for that. A complete replica may return a moment after the
- * others.
+ * Debounce delay before an election, and its upper bound. A replica with all committed records may
+ * come back shortly after the others.
  */
-const settleMs = 300
-const settleMsMax = 1_000
-/** Pause while replicas do not answer. */
-const retryMs = 1_000
+const debounceMs = 300
+const maxDebounceMs = 1_000
+/** Backoff while replicas do not respond. */
+const retryBackoffMs = 1_000
 
 export interface UncleanElectionsOptions {
   readonly clock: Clock
-  /** What is committed. */
+  /** The committed metadata. */
   readonly image: MetadataImage
   readonly settings: ControllerSettings
   readonly logEnds: LogEnds
@@ -38,23 +39,23 @@ export interface UncleanElectionsOptions {
 export class UncleanElections {
   readonly #options: UncleanElectionsOptions
   #timer: Timer | undefined
-  /** When it looks, whatever changes until then. */
-  #latestMs: number | undefined
-  #isBusy = false
-  /** Something has changed while it was at work. */
-  #isDue = false
+  /** Deadline for the next run, regardless of further changes. */
+  #deadlineMs: number | undefined
+  #isRunning = false
+  /** Whether the metadata changed during the current run. */
+  #needsRerun = false
   #isStopped = false
 
   constructor(options: UncleanElectionsOptions) {
     this.#options = options
-    this.#settle()
+    this.#debounce()
   }
 
-  /** After a change of the metadata. */
-  changed(records: readonly MetadataRecord[]): void {
-    if (!mayNeedUnclean(records)) return
-    if (this.#isBusy) this.#isDue = true
-    else this.#settle()
+  /** Called after metadata records are applied. */
+  onMetadataApplied(records: readonly MetadataRecord[]): void {
+    if (!mayNeedUncleanElection(records)) return
+    if (this.#isRunning) this.#needsRerun = true
+    else this.#debounce()
   }
 
   stop(): void {
@@ -62,66 +63,72 @@ export class UncleanElections {
     this.#timer?.cancel()
   }
 
-  #settle(): void {
+  #debounce(): void {
     const nowMs = this.#options.clock.monotonic()
-    this.#latestMs ??= nowMs + settleMsMax
-    this.#arm(Math.min(settleMs, this.#latestMs - nowMs))
+    this.#deadlineMs ??= nowMs + maxDebounceMs
+    this.#schedule(Math.min(debounceMs, this.#deadlineMs - nowMs))
   }
 
-  #arm(waitMs: number): void {
+  #schedule(waitMs: number): void {
     if (this.#isStopped) return
     this.#timer?.cancel()
-    this.#timer = this.#options.clock.setTimer(waitMs, () => void this.#work())
+    this.#timer = this.#options.clock.setTimer(waitMs, () => void this.#run())
   }
 
-  async #work(): Promise<void> {
-    this.#isBusy = true
-    this.#isDue = false
-    this.#latestMs = undefined
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    this.#needsRerun = false
+    this.#deadlineMs = undefined
     try {
       await this.#electAll()
     } catch (error) {
-      // The leadership is over, and the next controller does the same; or it is being handed over, and may stay.
+      // Either leadership was lost and the next controller repeats the work, or a leadership
+      // transfer is in progress and may still abort.
       if (!(error instanceof ConsensusError)) throw error
     } finally {
-      this.#isBusy = false
+      this.#isRunning = false
     }
     const { image, settings } = this.#options
-    if (this.#isDue) this.#settle()
-    else if (electableUncleanly(image, settings).next().done !== true) this.#arm(retryMs)
+    if (this.#needsRerun) this.#debounce()
+    else if (uncleanElectionCandidates(image, settings).next().done !== true)
+      this.#schedule(retryBackoffMs)
   }
 
-  /** Each that there is now once, some at a time. */
+  /** Attempts each electable partition once, in batches. */
   async #electAll(): Promise<void> {
-    const tried = new Set<string>()
+    const attempted = new Set<string>()
     while (!this.#isStopped) {
-      const some = this.#some(tried)
-      if (some.length === 0) return
-      await this.#elect(some)
+      const batch = this.#nextBatch(attempted)
+      if (batch.length === 0) return
+      await this.#elect(batch)
     }
   }
 
-  async #elect(asked: readonly AskedReplicas[]): Promise<void> {
+  async #elect(queries: readonly LogEndQuery[]): Promise<void> {
     const { logEnds, submit } = this.#options
-    const ends = await logEnds(asked)
-    const partitions = asked
-      .map(({ topicId, partition }, at) => ({ topicId, partition, candidates: ends[at] ?? [] }))
+    const ends = await logEnds(queries)
+    const partitions = queries
+      .map(({ topicId, partition }, index) => ({
+        topicId,
+        partition,
+        candidates: ends[index] ?? [],
+      }))
       .filter(({ candidates }) => candidates.length > 0)
     if (partitions.length === 0 || this.#isStopped) return
-    await submit({ type: 'electLeaders', kind: 'unclean', isCommanded: false, partitions })
+    await submit({ type: 'electLeaders', kind: 'unclean', isManual: false, partitions })
   }
 
-  /** Looked up each time: a silent replica may be fenced by now, and is not waited for again. */
-  #some(tried: Set<string>): AskedReplicas[] {
+  /** Recomputed per batch, so that an unresponsive replica is skipped once it has been fenced. */
+  #nextBatch(attempted: Set<string>): LogEndQuery[] {
     const { image, settings } = this.#options
-    const some: AskedReplicas[] = []
-    for (const each of electableUncleanly(image, settings)) {
-      const key = `${each.topicId}-${each.partition}`
-      if (tried.has(key)) continue
-      tried.add(key)
-      some.push(each)
-      if (some.length >= partitionsMax) break
+    const batch: LogEndQuery[] = []
+    for (const query of uncleanElectionCandidates(image, settings)) {
+      const key = `${query.topicId}-${query.partition}`
+      if (attempted.has(key)) continue
+      attempted.add(key)
+      batch.push(query)
+      if (batch.length >= maxPartitions) break
     }
-    return some
+    return batch
   }
 }

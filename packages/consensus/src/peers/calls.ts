@@ -1,21 +1,21 @@
-/** Requests between brokers, each with a deadline, over the existing links. */
+/** Inter-broker RPCs with deadlines, multiplexed over the peer links. */
 import { type Clock, DecodeError, type Timer } from '@naru/base'
 import type { Call, CallOutcome, Frame, Hello } from './frame.ts'
 import type { PeerLink } from './peer-link.ts'
 
-/** Limits for calls of this node without an answer, and for calls of one other node in work. */
-const outgoingMax = 4_096
-const incomingMax = 1_024
+/** Limits on in-flight calls: outgoing in total, incoming per peer. */
+const maxOutgoing = 4_096
+const maxIncoming = 1_024
 
 export interface CallsOptions {
   readonly clock: Clock
   readonly post: (nodeId: number, frame: Frame) => void
-  /** Answers what came over a link. */
+  /** Sends the response to a call received on `link`. */
   readonly reply: (link: PeerLink, frame: Frame) => void
-  readonly answer: (operation: string, payload: Buffer, from: Hello) => Promise<CallOutcome>
+  readonly handleCall: (operation: string, payload: Buffer, from: Hello) => Promise<CallOutcome>
 }
 
-interface Waiting {
+interface PendingCall {
   readonly nodeId: number
   readonly timer: Timer
   readonly settle: (outcome: CallOutcome) => void
@@ -23,7 +23,7 @@ interface Waiting {
 
 export class Calls {
   readonly #options: CallsOptions
-  readonly #waiting = new Map<number, Waiting>()
+  readonly #pending = new Map<number, PendingCall>()
   readonly #incoming = new Map<number, number>()
   #nextId = 1
 
@@ -31,73 +31,75 @@ export class Calls {
     this.#options = options
   }
 
-  /** Resolves with the answer of the other node, or LEADERSHIP_LOST when the outcome is unknown. Never rejects. */
+  /**
+   * Resolves with the peer's response, or LEADERSHIP_LOST if the outcome is unknown. Never rejects.
+   */
   call(
     nodeId: number,
     request: { operation: string; payload: Buffer; timeoutMs: number },
   ): Promise<CallOutcome> {
     const { operation, payload, timeoutMs } = request
-    if (this.#waiting.size >= outgoingMax) return Promise.resolve({ index: 0n, failure: 'BUSY' })
+    if (this.#pending.size >= maxOutgoing) return Promise.resolve({ index: 0n, failure: 'BUSY' })
     const id = this.#nextId
     this.#nextId = (id % 0x7fff_ffff) + 1
     return new Promise((resolve) => {
       const timer = this.#options.clock.setTimer(timeoutMs, () => this.#settle(id, unknownOutcome))
-      this.#waiting.set(id, { nodeId, timer, settle: resolve })
+      this.#pending.set(id, { nodeId, timer, settle: resolve })
       this.#options.post(nodeId, { calls: [{ id, operation, payload }] })
     })
   }
 
-  /** What a frame has for calls. */
-  frame(peer: Hello, { calls = [], results = [] }: Frame, link: PeerLink): void {
+  /** Handles the calls and results in a received frame. */
+  handleFrame(peer: Hello, { calls = [], results = [] }: Frame, link: PeerLink): void {
     for (const result of results) this.#settle(result.id, result)
-    for (const call of calls) void this.#answer(peer, call, link)
+    for (const call of calls) void this.#serve(peer, call, link)
   }
 
   /** Fails calls that were never delivered: they had no effect. */
-  undelivered({ calls = [] }: Frame): void {
+  failUndelivered({ calls = [] }: Frame): void {
     for (const { id } of calls) this.#settle(id, { index: 0n, failure: 'BUSY' })
   }
 
-  /** The called process or its link is gone. */
-  down({ nodeId }: Hello): void {
-    for (const [id, waiting] of this.#waiting) {
-      if (waiting.nodeId === nodeId) this.#settle(id, unknownOutcome)
+  /** Fails the calls in flight to a disconnected peer. */
+  onPeerDisconnected({ nodeId }: Hello): void {
+    for (const [id, pending] of this.#pending) {
+      if (pending.nodeId === nodeId) this.#settle(id, unknownOutcome)
     }
   }
 
   stop(): void {
-    for (const id of [...this.#waiting.keys()]) this.#settle(id, unknownOutcome)
+    for (const id of [...this.#pending.keys()]) this.#settle(id, unknownOutcome)
   }
 
-  async #answer(peer: Hello, { id, operation, payload }: Call, link: PeerLink): Promise<void> {
+  async #serve(peer: Hello, { id, operation, payload }: Call, link: PeerLink): Promise<void> {
     const { nodeId } = peer
     const count = this.#incoming.get(nodeId) ?? 0
-    if (count >= incomingMax) {
+    if (count >= maxIncoming) {
       this.#options.reply(link, { results: [{ id, index: 0n, failure: 'BUSY' }] })
       return
     }
     this.#incoming.set(nodeId, count + 1)
-    const outcome = await this.#outcomeOf(peer, operation, payload)
+    const outcome = await this.#invokeHandler(peer, operation, payload)
     this.#incoming.set(nodeId, (this.#incoming.get(nodeId) ?? 1) - 1)
     this.#options.reply(link, { results: [{ id, ...outcome }] })
   }
 
-  async #outcomeOf(peer: Hello, operation: string, payload: Buffer): Promise<CallOutcome> {
+  async #invokeHandler(peer: Hello, operation: string, payload: Buffer): Promise<CallOutcome> {
     try {
-      return await this.#options.answer(operation, payload, peer)
+      return await this.#options.handleCall(operation, payload, peer)
     } catch (error) {
-      // The sender is of another version, or broken.
+      // The sender runs a different version or is faulty.
       if (error instanceof DecodeError) return { index: 0n, failure: 'REFUSED' }
       throw error
     }
   }
 
   #settle(id: number, outcome: CallOutcome): void {
-    const waiting = this.#waiting.get(id)
-    if (waiting === undefined) return
-    this.#waiting.delete(id)
-    waiting.timer.cancel()
-    waiting.settle(outcome)
+    const pending = this.#pending.get(id)
+    if (pending === undefined) return
+    this.#pending.delete(id)
+    pending.timer.cancel()
+    pending.settle(outcome)
   }
 }
 

@@ -1,10 +1,13 @@
 import { entryBytes, type Message } from '@naru/raft'
 import type { Call, CallOutcome, Frame, NodeAddress } from './frame.ts'
 
-/** Messages that wait to be sent to one broker. Bounded: Raft messages beyond the limit are dropped, and repeated later. */
+/**
+ * The bounded send queue for one peer. Raft messages beyond the limit are dropped; Raft retransmits
+ * them.
+ */
 export class FrameOutbox {
-  readonly #itemsMax: number
-  readonly #bytesMax: number
+  readonly #maxItems: number
+  readonly #maxBytes: number
   #raft: Message[] = []
   #calls: Call[] = []
   #results: (CallOutcome & { readonly id: number })[] = []
@@ -13,8 +16,8 @@ export class FrameOutbox {
   #bytes = 0
 
   constructor(limits: { readonly items: number; readonly bytes: number }) {
-    this.#itemsMax = limits.items
-    this.#bytesMax = limits.bytes
+    this.#maxItems = limits.items
+    this.#maxBytes = limits.bytes
   }
 
   get bytes(): number {
@@ -25,7 +28,8 @@ export class FrameOutbox {
   add({ raft = [], calls = [], results = [], addresses = [], ...latest }: Frame): void {
     this.#latest = { ...this.#latest, ...latest }
     for (const address of addresses) this.#addresses.set(address.nodeId, address)
-    // Calls are never dropped, since somebody waits for them. Their number is limited elsewhere.
+    // Calls and results are never dropped, because a caller awaits each. `Calls` bounds their
+    // number.
     this.#bytes += payloadBytes(calls) + payloadBytes(results)
     this.#calls.push(...calls)
     this.#results.push(...results)
@@ -56,7 +60,7 @@ export class FrameOutbox {
   }
 
   get #isFull(): boolean {
-    return this.#raft.length >= this.#itemsMax || this.#bytes >= this.#bytesMax
+    return this.#raft.length >= this.#maxItems || this.#bytes >= this.#maxBytes
   }
 }
 

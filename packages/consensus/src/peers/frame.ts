@@ -1,4 +1,7 @@
-/** The message between brokers: all that is sent in one turn of the event loop. Converts it to `naru.internal.v1.Frame`. */
+/**
+ * A frame batches everything sent to a peer in one event-loop tick. This module converts frames to
+ * and from `naru.internal.v1.Frame`.
+ */
 import type { SessionHeartbeat, SessionState } from '@naru/metadata'
 import type { Message } from '@naru/raft'
 import { raftFromWire, raftToWire } from './raft-wire.ts'
@@ -14,17 +17,17 @@ import {
   textElement,
 } from './wire-fields.ts'
 
-/** Who speaks. */
+/** The handshake message, which identifies the sender. */
 export interface Hello {
-  /** Empty while the sender belongs to no cluster. */
+  /** Empty until the sender has joined a cluster. */
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
-  /** Of one process. */
+  /** Unique per process start. */
   readonly incarnationId: string
-  /** Nothing is in its metadata log. */
+  /** Whether the sender's metadata log is empty. */
   readonly isEmpty: boolean
-  /** Where others reach it. */
+  /** The sender's advertised inter-broker address. */
   readonly host: string
   readonly port: number
 }
@@ -37,7 +40,7 @@ export interface Call {
 
 export type CallFailure = 'NOT_LEADER' | 'LEADERSHIP_LOST' | 'REFUSED' | 'BUSY'
 
-/** `index`: the metadata entry that has to be applied before the answer is used. */
+/** `index` is the metadata entry that the caller must apply before using the response. */
 export type CallOutcome =
   | { readonly index: bigint; readonly payload: Buffer }
   | { readonly index: bigint; readonly failure: CallFailure }
@@ -50,7 +53,7 @@ export interface Frame {
   readonly calls?: readonly Call[]
   readonly results?: readonly (CallOutcome & { readonly id: number })[]
   readonly isGoodbye?: boolean
-  /** Addresses of nodes that the messages name. */
+  /** Addresses of the nodes referenced by the messages. */
   readonly addresses?: readonly NodeAddress[]
 }
 
@@ -75,7 +78,7 @@ export function frameToWire(frame: Frame): object {
   }
 }
 
-/** Throws DecodeError for what no broker says. */
+/** Throws DecodeError if the frame is malformed. */
 export function frameFromWire(wire: object): Frame {
   const hello = optional(wire, 'hello')
   const heartbeat = optional(wire, 'heartbeat')
@@ -160,7 +163,7 @@ function resultFromWire(wire: object): CallOutcome & { readonly id: number } {
     return { id, index, payload: bytes(wire, 'payload') }
   }
   const failure = text(wire, 'failure')
-  // An unknown reason, of a newer version: treated as not done.
+  // An unrecognized failure from a newer version is treated as an unknown outcome.
   const isKnown = failures.includes(failure)
   return { id, index, failure: isKnown ? (failure as CallFailure) : 'LEADERSHIP_LOST' }
 }

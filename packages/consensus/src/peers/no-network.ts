@@ -6,7 +6,7 @@ export function noNetwork(clock: Clock): MessageNetwork {
     listen: () =>
       Promise.reject(new TransportError('EOPNOTSUPP', 'This broker has no internal listener')),
     open: () => ({
-      handle: ({ close }) => clock.afterTurn(() => close('lost')),
+      handle: ({ close }) => clock.setImmediate(() => close('lost')),
       send: () => true,
       end() {},
       reset() {},

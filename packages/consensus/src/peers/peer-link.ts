@@ -1,4 +1,7 @@
-/** One stream to another broker. Begins with a Hello, then sends the messages of each turn of the event loop as one frame. */
+/**
+ * One stream to another broker. After a Hello handshake, the messages of each event-loop tick are
+ * sent as one frame.
+ */
 import {
   type Clock,
   DecodeError,
@@ -9,28 +12,31 @@ import {
 import { type Frame, frameFromWire, frameToWire, type Hello } from './frame.ts'
 import { FrameOutbox } from './frame-outbox.ts'
 
-/** A process without a Hello in this time is not running. */
-const helloMs = 2_000
-/** A link to a process without an answer for this long is broken. TCP alone would try for a quarter of an hour. */
-const silentMs = 5_000
-/** A frame of this size is sent before the end of the turn. */
+/** A peer that sends no Hello within this time is considered down. */
+const handshakeTimeoutMs = 2_000
+/**
+ * The link is reset if the peer is unresponsive for this long. TCP alone would retry for 15
+ * minutes.
+ */
+const responseTimeoutMs = 5_000
+/** A frame that reaches this size is flushed before the end of the tick. */
 const frameBytes = 4 << 20
 
-export type LinkEnd = StreamClose | 'goodbye'
+export type LinkCloseReason = StreamClose | 'goodbye'
 
 export interface LinkEvents {
-  /** The other side has sent its Hello. False refuses it. */
+  /** Called with the peer's Hello. Return false to reject the peer. */
   hello(link: PeerLink, hello: Hello): boolean
   frame(link: PeerLink, frame: Frame): void
-  close(link: PeerLink, end: LinkEnd): void
+  close(link: PeerLink, reason: LinkCloseReason): void
 }
 
 export interface LinkOptions {
   readonly stream: MessageStream
   readonly clock: Clock
   readonly self: () => Hello
-  /** This side has opened the stream, and sends its Hello first. */
-  readonly isOpener: boolean
+  /** Whether this side opened the stream and therefore sends its Hello first. */
+  readonly isInitiator: boolean
   readonly events: LinkEvents
 }
 
@@ -40,17 +46,17 @@ export class PeerLink {
   readonly #outbox = new FrameOutbox({ items: 4_096, bytes: 4 * frameBytes })
   #isScheduled = false
   #isBlocked = false
-  #isOver = false
+  #isStreamClosed = false
   #isRetired = false
-  #saidGoodbye = false
-  /** Since when messages to that process have had no answer, over whichever link. */
-  #silence: { sinceMs: number | undefined } = { sinceMs: undefined }
-  readonly #helloTimer: Timer
+  #receivedGoodbye = false
+  /** Time of the first send since the peer's last message. Shared by all links to that process. */
+  #awaitingResponse: { sinceMs: number | undefined } = { sinceMs: undefined }
+  readonly #handshakeTimer: Timer
 
   constructor(options: LinkOptions) {
     this.#options = options
-    const { stream, clock, isOpener, self } = options
-    this.#helloTimer = clock.setTimer(helloMs, () => stream.reset())
+    const { stream, clock, isInitiator, self } = options
+    this.#handshakeTimer = clock.setTimer(handshakeTimeoutMs, () => stream.reset())
     stream.handle({
       message: (message) => this.#receive(message),
       drain: () => {
@@ -59,39 +65,42 @@ export class PeerLink {
       },
       close: (reason) => this.#close(reason),
     })
-    if (isOpener) stream.send(frameToWire({ hello: self() }))
+    if (isInitiator) stream.send(frameToWire({ hello: self() }))
   }
 
-  /** Known after it has introduced itself. */
+  /** Undefined until the handshake completes. */
   get peer(): Hello | undefined {
     return this.#peer
   }
 
-  get isOpener(): boolean {
-    return this.#options.isOpener
+  get isInitiator(): boolean {
+    return this.#options.isInitiator
   }
 
-  /** This side has closed it, since there is another one. */
+  /** Whether this side closed the link in favor of a newer one. */
   get isRetired(): boolean {
     return this.#isRetired
   }
 
-  /** Nothing more can be said over it. */
+  /** Whether the link no longer accepts frames for sending. */
   get isClosed(): boolean {
-    return this.#isOver || this.#isRetired
+    return this.#isStreamClosed || this.#isRetired
   }
 
-  /** Joins another link to the same process: what is said over one may be answered over the other. */
-  join(other: PeerLink): void {
-    this.#silence = other.#silence
-    this.#silence.sinceMs = undefined
+  /**
+   * Shares liveness tracking with another link to the same process, because a request on one link
+   * may get its response on the other.
+   */
+  shareLiveness(other: PeerLink): void {
+    this.#awaitingResponse = other.#awaitingResponse
+    this.#awaitingResponse.sinceMs = undefined
   }
 
-  /** Adds a message to the frame of this turn. */
+  /** Adds to the frame that is sent at the end of this tick. */
   post(frame: Frame): void {
     if (this.isClosed) return
     const nowMs = this.#options.clock.monotonic()
-    if (nowMs - (this.#silence.sinceMs ?? nowMs) > silentMs) {
+    if (nowMs - (this.#awaitingResponse.sinceMs ?? nowMs) > responseTimeoutMs) {
       this.reset()
       return
     }
@@ -100,12 +109,12 @@ export class PeerLink {
     else this.#schedule()
   }
 
-  /** Adds to what is said next, whenever that is. */
-  enclose(frame: Frame): void {
+  /** Adds to the next frame without scheduling a flush. */
+  piggyback(frame: Frame): void {
     if (!this.isClosed) this.#outbox.add(frame)
   }
 
-  /** Closes the link in order, so that the other side sees no failure. */
+  /** Closes the link gracefully, so that the peer does not see a failure. */
   end(): void {
     if (this.isClosed) return
     this.#outbox.add({ isGoodbye: true })
@@ -114,7 +123,7 @@ export class PeerLink {
     this.#options.stream.end()
   }
 
-  /** Closes a link that another one to the same process has replaced. */
+  /** Closes a link that has been superseded by another link to the same process. */
   retire(): void {
     this.#isRetired = true
     this.#options.stream.end()
@@ -132,7 +141,7 @@ export class PeerLink {
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    this.#options.clock.afterTurn(() => {
+    this.#options.clock.setImmediate(() => {
       this.#isScheduled = false
       this.#flush()
     })
@@ -142,18 +151,18 @@ export class PeerLink {
     while (!this.isClosed && !this.#isBlocked && this.#peer !== undefined) {
       const frame = this.#outbox.take(frameBytes)
       if (frame === undefined) return
-      this.#silence.sinceMs ??= this.#options.clock.monotonic()
+      this.#awaitingResponse.sinceMs ??= this.#options.clock.monotonic()
       this.#isBlocked = !this.#options.stream.send(frameToWire(frame))
     }
   }
 
   #receive(message: object): void {
-    if (this.#isOver) return
-    this.#silence.sinceMs = undefined
+    if (this.#isStreamClosed) return
+    this.#awaitingResponse.sinceMs = undefined
     try {
       const frame = frameFromWire(message)
-      if (this.#peer === undefined && !this.#greet(frame.hello)) return
-      if (frame.isGoodbye === true) this.#saidGoodbye = true
+      if (this.#peer === undefined && !this.#handleHello(frame.hello)) return
+      if (frame.isGoodbye === true) this.#receivedGoodbye = true
       this.#options.events.frame(this, frame)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
@@ -161,15 +170,16 @@ export class PeerLink {
     }
   }
 
-  #greet(hello: Hello | undefined): boolean {
-    const { stream, self, isOpener, events } = this.#options
-    if (hello === undefined) throw new DecodeError('A stream that does not begin with a hello')
-    // Sent before a refusal, so that the other side learns who is here.
-    if (!isOpener) stream.send(frameToWire({ hello: self() }))
-    this.#helloTimer.cancel()
+  #handleHello(hello: Hello | undefined): boolean {
+    const { stream, self, isInitiator, events } = this.#options
+    if (hello === undefined)
+      throw new DecodeError('The first frame of a peer stream must contain a Hello')
+    // Sent even if the peer is then rejected, so that it learns this node's identity.
+    if (!isInitiator) stream.send(frameToWire({ hello: self() }))
+    this.#handshakeTimer.cancel()
     this.#peer = hello
     if (!events.hello(this, hello)) {
-      // A refused peer counts as never connected.
+      // A rejected peer counts as never connected.
       this.#peer = undefined
       stream.end()
       return false
@@ -179,8 +189,8 @@ export class PeerLink {
   }
 
   #close(reason: StreamClose): void {
-    this.#isOver = true
-    this.#helloTimer.cancel()
-    this.#options.events.close(this, this.#saidGoodbye ? 'goodbye' : reason)
+    this.#isStreamClosed = true
+    this.#handshakeTimer.cancel()
+    this.#options.events.close(this, this.#receivedGoodbye ? 'goodbye' : reason)
   }
 }

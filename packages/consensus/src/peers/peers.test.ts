@@ -1,15 +1,15 @@
-// Calls over links that come and go: an answer finds its way, and what nobody got is known to have had no effect.
+// Calls across link replacement and failure.
 import { type Address, silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/simulator'
 import { beforeEach, expect, it } from 'vitest'
 import { Calls } from './calls.ts'
 import type { CallOutcome, Frame } from './frame.ts'
-import type { LinkEnd } from './peer-link.ts'
+import type { LinkCloseReason } from './peer-link.ts'
 import { Peers } from './peers.ts'
 
-const payload = Buffer.from('asked')
+const payload = Buffer.from('request')
 const timeoutMs = 30_000
-const said: Frame = {
+const sessionFrame: Frame = {
   session: { brokerEpoch: 1n, isFenced: false, mayStop: false, isStale: false, sequence: 1n },
 }
 const addresses = new Map<number, Address>([
@@ -20,10 +20,10 @@ const addresses = new Map<number, Address>([
 let clock: SimulatedClock
 let network: SimulatedNetwork
 
-/** A node that answers calls when the test says so. */
-async function node(nodeId: number) {
+/** A node whose responses are released by the test. */
+async function startNode(nodeId: number) {
   const { host, port } = addresses.get(nodeId) as Address
-  const asked: ((outcome: CallOutcome) => void)[] = []
+  const responders: ((outcome: CallOutcome) => void)[] = []
   const peers = new Peers({
     network: network.start(host).network,
     clock,
@@ -43,92 +43,92 @@ async function node(nodeId: number) {
     clock,
     post: (id, frame) => peers.post(id, frame),
     reply: (link, frame) => peers.reply(link, frame),
-    answer: () => new Promise((resolve) => asked.push(resolve)),
+    handleCall: () => new Promise((resolve) => responders.push(resolve)),
   })
-  const seen: (LinkEnd | 'frame')[] = []
+  const events: (LinkCloseReason | 'frame')[] = []
   peers.handle({
     hello() {},
     frame: (peer, frame, link) => {
-      seen.push('frame')
-      calls.frame(peer, frame, link)
+      events.push('frame')
+      calls.handleFrame(peer, frame, link)
     },
     down: (peer, end) => {
-      seen.push(end)
-      calls.down(peer)
+      events.push(end)
+      calls.onPeerDisconnected(peer)
     },
-    undelivered: (frame) => calls.undelivered(frame),
+    undelivered: (frame) => calls.failUndelivered(frame),
   })
   await peers.listen({ host, port })
-  const call = (to: number) => calls.call(to, { operation: 'ask', payload, timeoutMs })
-  return { peers, call, asked, seen }
+  const call = (to: number) => calls.call(to, { operation: 'test', payload, timeoutMs })
+  return { peers, call, responders, events }
 }
 
-const pass = (ms: number) => clock.drive(clock.pause(ms))
+const advance = (ms: number) => clock.drive(clock.sleep(ms))
 
 beforeEach(() => {
   clock = new SimulatedClock()
   network = new SimulatedNetwork(clock, new SeededRandom(5))
 })
 
-it('an answer comes over the link that has replaced the one of the call', async () => {
-  const [caller, called] = [await node(1), await node(2)]
+it('delivers a response over the link that replaced the link of the request', async () => {
+  const [caller, callee] = [await startNode(1), await startNode(2)]
   const outcome = caller.call(2)
-  await pass(100)
-  void caller.peers.greet(addresses.get(2) as Address)
-  await pass(10_000)
-  called.asked[0]?.({ index: 7n, payload })
+  await advance(100)
+  void caller.peers.handshake(addresses.get(2) as Address)
+  await advance(10_000)
+  callee.responders[0]?.({ index: 7n, payload })
   expect(await clock.drive(outcome)).toMatchObject({ index: 7n })
   expect(clock.monotonic()).toBeLessThan(timeoutMs)
 })
 
-it('a call that could not be sent is answered as one that had no effect', async () => {
-  const caller = await node(1)
+it('fails an undeliverable call with BUSY', async () => {
+  const caller = await startNode(1)
   const first = await clock.drive(caller.call(2))
   expect(first).toMatchObject({ failure: 'BUSY' })
-  // Now it waits before it dials again, and says so at once.
+  // During the reconnect backoff, calls fail immediately.
   expect(await clock.drive(caller.call(2))).toMatchObject({ failure: 'BUSY' })
   expect(clock.monotonic()).toBeLessThan(timeoutMs)
 })
 
 it.each([1, 2, 3, 4, 5, 6])(
-  'a death is seen as one, whichever of two links ends first (%i)',
+  'reports a peer crash once, whichever of two links closes first (%i)',
   async (seed) => {
     network = new SimulatedNetwork(clock, new SeededRandom(seed))
-    const [one, other] = [await node(1), await node(2)]
-    one.peers.post(2, said)
-    await pass(100)
-    // What was said over the first link is answered over the second one.
-    void other.peers.greet(addresses.get(1) as Address)
-    await pass(100)
-    for (let beat = 0; beat < 60; beat++) {
-      one.peers.post(2, said)
-      other.peers.post(1, said)
-      await pass(100)
+    const [local, remote] = [await startNode(1), await startNode(2)]
+    local.peers.post(2, sessionFrame)
+    await advance(100)
+    // Requests on the first link get their responses on the second.
+    void remote.peers.handshake(addresses.get(1) as Address)
+    await advance(100)
+    for (let round = 0; round < 60; round++) {
+      local.peers.post(2, sessionFrame)
+      remote.peers.post(1, sessionFrame)
+      await advance(100)
     }
-    one.peers.enclose(2, said)
+    local.peers.piggyback(2, sessionFrame)
     network.kill('b')
-    await pass(1_000)
-    expect(one.seen.filter((each) => each !== 'frame')).toEqual(['refused'])
+    await advance(1_000)
+    expect(local.events.filter((event) => event !== 'frame')).toEqual(['refused'])
   },
 )
 
-it('a death is seen beside a link that has just been replaced, and nothing is heard after it', async () => {
+it('reports a peer crash during link replacement, and delivers no frames afterwards', async () => {
   for (let seed = 1; seed <= 100; seed++) {
     network = new SimulatedNetwork(clock, new SeededRandom(seed))
-    const [one, other] = [await node(1), await node(2)]
-    one.peers.post(2, said)
-    await pass(100)
+    const [local, remote] = [await startNode(1), await startNode(2)]
+    local.peers.post(2, sessionFrame)
+    await advance(100)
     let isReplaced = false
-    void one.peers.greet(addresses.get(2) as Address).then(() => {
+    void local.peers.handshake(addresses.get(2) as Address).then(() => {
       isReplaced = true
     })
     while (!isReplaced) {
-      other.peers.post(1, said)
-      await pass(0.05)
+      remote.peers.post(1, sessionFrame)
+      await advance(0.05)
     }
     network.kill('b', 0)
-    await pass(1_000)
-    expect(one.seen.filter((each) => each !== 'frame')).toEqual(['refused'])
-    expect(one.seen.at(-1)).toBe('refused')
+    await advance(1_000)
+    expect(local.events.filter((event) => event !== 'frame')).toEqual(['refused'])
+    expect(local.events.at(-1)).toBe('refused')
   }
 })

@@ -1,4 +1,7 @@
-/** Links to the other brokers, opened on demand. Messages may get lost without notice, so requests have deadlines. */
+/**
+ * Links to the other brokers, opened on demand. Delivery is best effort, so requests need
+ * deadlines.
+ */
 import type {
   Address,
   Clock,
@@ -9,49 +12,49 @@ import type {
 } from '@naru/base'
 import type { Frame, Hello } from './frame.ts'
 import { FrameOutbox } from './frame-outbox.ts'
-import { type LinkEnd, PeerLink } from './peer-link.ts'
+import { type LinkCloseReason, PeerLink } from './peer-link.ts'
 
 export interface PeersOptions {
   readonly network: MessageNetwork
   readonly clock: Clock
   readonly logger: Logger
-  /** Takes streams of followers of partitions on this broker. Without it they are refused. */
+  /** Accepts replication streams from partition followers. If omitted, they are reset. */
   readonly acceptReplication?: (stream: MessageStream) => void
-  /** What this node says of itself. */
+  /** This node's handshake message. */
   readonly self: () => Hello
-  /** A known address of a node. `attempt`: number of failed attempts. */
+  /** A known address of the node. `attempt` is the number of failed connection attempts. */
   addressOf(nodeId: number, attempt: number): Address | undefined
 }
 
 export interface PeersEvents {
-  /** A process has introduced itself. */
+  /** A peer completed the handshake. */
   hello(peer: Hello): void
   frame(peer: Hello, frame: Frame, link: PeerLink): void
-  /** The last link to a process is gone. */
-  down(peer: Hello, end: LinkEnd): void
-  /** Nobody has got it, nor will. */
+  /** The last link to a peer process closed. */
+  down(peer: Hello, reason: LinkCloseReason): void
+  /** The frame was dropped without being sent. */
   undelivered(frame: Frame): void
 }
 
-/** Pause between attempts to reach a node; doubles each time. */
-const backoffMs = { first: 50, last: 500 } as const
-/** Limits for messages that wait for a link. */
-const waitingLimits = { items: 256, bytes: 8 << 20 } as const
+/** Exponential reconnect backoff. */
+const backoffMs = { initial: 50, max: 500 } as const
+/** Limits on the messages queued while connecting. */
+const pendingLimits = { items: 256, bytes: 8 << 20 } as const
 
-interface Dialing {
-  readonly waiting: FrameOutbox
-  isUnderWay: boolean
+interface DialState {
+  readonly pending: FrameOutbox
+  isConnecting: boolean
   failures: number
-  nextMs: number
+  nextAttemptMs: number
 }
 
 export class Peers implements AsyncDisposable {
   readonly #options: PeersOptions
   #events: PeersEvents = { hello() {}, frame() {}, down() {}, undelivered() {} }
-  /** All open links, also before the Hello. The one that was heard last comes last. */
+  /** All open links, including those still in the handshake, ordered by last receive time. */
   readonly #links = new Set<PeerLink>()
-  readonly #dialing = new Map<number, Dialing>()
-  readonly #attempts = new Map<PeerLink, (outcome: Hello | LinkEnd) => void>()
+  readonly #dialing = new Map<number, DialState>()
+  readonly #attempts = new Map<PeerLink, (outcome: Hello | LinkCloseReason) => void>()
   #server: MessageServer | undefined
   #isStopped = false
 
@@ -63,40 +66,43 @@ export class Peers implements AsyncDisposable {
     this.#events = events
   }
 
-  /** Accepts streams of others. Returns the bound address. */
+  /** Accepts streams from peers. Returns the bound address. */
   async listen(address: Address): Promise<Address> {
-    const refuse = (stream: MessageStream) => stream.reset()
-    const { network, acceptReplication = refuse } = this.#options
+    const reject = (stream: MessageStream) => stream.reset()
+    const { network, acceptReplication = reject } = this.#options
     this.#server = await network.listen(address, (stream, service) => {
       if (this.#isStopped) stream.reset()
       else if (service === 'replication') acceptReplication(stream)
-      else this.#link(stream, false)
+      else this.#addLink(stream, false)
     })
     return this.#server.address
   }
 
-  /** Sends a frame to a node, and opens a link if needed. If two processes claim to be that node, the one with `directoryId` gets it. */
+  /**
+   * Sends a frame to a node, and opens a link if needed. If two processes claim to be that node,
+   * the one with `directoryId` gets it.
+   */
   post(nodeId: number, frame: Frame, directoryId?: string): void {
     const link = this.#linkTo(nodeId, directoryId) ?? this.#linkTo(nodeId)
     if (link !== undefined) link.post(frame)
     else this.#dial(nodeId, frame)
   }
 
-  /** Answers over the same link, or another one to the same process. */
+  /** Responds on the same link or, if it is closed, on another link to the same process. */
   reply(link: PeerLink, frame: Frame): void {
-    const way = link.isClosed ? this.#otherLink(link) : link
-    way?.post(frame)
+    const route = link.isClosed ? this.#otherLink(link) : link
+    route?.post(frame)
   }
 
-  /** Adds something to the next frame for a node. Does nothing without a link. */
-  enclose(nodeId: number, frame: Frame): void {
-    this.#linkTo(nodeId)?.enclose(frame)
+  /** Adds to the next frame for a node. Does nothing if there is no link. */
+  piggyback(nodeId: number, frame: Frame): void {
+    this.#linkTo(nodeId)?.piggyback(frame)
   }
 
-  /** Opens a new link to an address, and resolves with the Hello from there. Never rejects. */
-  greet(address: Address): Promise<Hello | LinkEnd> {
+  /** Opens a new link and resolves with the peer's Hello or the close reason. Never rejects. */
+  handshake(address: Address): Promise<Hello | LinkCloseReason> {
     if (this.#isStopped) return Promise.resolve('lost')
-    const link = this.#link(this.#options.network.open(address, 'peer'), true)
+    const link = this.#addLink(this.#options.network.open(address, 'peer'), true)
     return new Promise((resolve) => this.#attempts.set(link, resolve))
   }
 
@@ -106,21 +112,21 @@ export class Peers implements AsyncDisposable {
     await this.#server?.close()
   }
 
-  #link(stream: MessageStream, isOpener: boolean) {
+  #addLink(stream: MessageStream, isInitiator: boolean) {
     const { clock, self } = this.#options
     const link: PeerLink = new PeerLink({
       stream,
       clock,
       self,
-      isOpener,
+      isInitiator,
       events: {
-        hello: (_, hello) => this.#greeted(link, hello),
+        hello: (_, hello) => this.#handleHello(link, hello),
         frame: (_, frame) => {
-          if (link.peer === undefined || this.#isLeftOver(link)) return
-          this.#heard(link)
+          if (link.peer === undefined || this.#isOrphaned(link)) return
+          this.#markActive(link)
           this.#events.frame(link.peer, frame, link)
         },
-        close: (_, end) => this.#closed(link, end),
+        close: (_, reason) => this.#handleClose(link, reason),
       },
     })
     this.#links.add(link)
@@ -136,117 +142,121 @@ export class Peers implements AsyncDisposable {
     return last
   }
 
-  /** Prefers the link that was heard last: others may be dead without notice. */
-  #heard(link: PeerLink): void {
+  /** Prefers the most recently active link, because the others may be half-open. */
+  #markActive(link: PeerLink): void {
     this.#links.delete(link)
     this.#links.add(link)
   }
 
   #dial(nodeId: number, frame: Frame): void {
     const { clock, addressOf } = this.#options
-    const dialing = this.#dialing.get(nodeId) ?? newDialing()
+    const dialing = this.#dialing.get(nodeId) ?? newDialState()
     this.#dialing.set(nodeId, dialing)
-    dialing.waiting.add(frame)
-    if (dialing.isUnderWay) return
+    dialing.pending.add(frame)
+    if (dialing.isConnecting) return
     const address = addressOf(nodeId, dialing.failures)
-    if (address === undefined || clock.monotonic() < dialing.nextMs) {
+    if (address === undefined || clock.monotonic() < dialing.nextAttemptMs) {
       this.#drop(dialing)
       return
     }
-    dialing.isUnderWay = true
-    void this.greet(address).then((outcome) => {
-      dialing.isUnderWay = false
+    dialing.isConnecting = true
+    void this.handshake(address).then((outcome) => {
+      dialing.isConnecting = false
       if (typeof outcome === 'object' && outcome.nodeId === nodeId) return
-      const delayMs = Math.min(backoffMs.first * 2 ** dialing.failures++, backoffMs.last)
-      dialing.nextMs = clock.monotonic() + delayMs
+      const delayMs = Math.min(backoffMs.initial * 2 ** dialing.failures++, backoffMs.max)
+      dialing.nextAttemptMs = clock.monotonic() + delayMs
       this.#drop(dialing)
     })
   }
 
-  #drop({ waiting }: Dialing): void {
-    const frame = waiting.take()
+  #drop({ pending }: DialState): void {
+    const frame = pending.take()
     if (frame !== undefined) this.#events.undelivered(frame)
   }
 
-  #greeted(link: PeerLink, hello: Hello): boolean {
-    // One of the addresses is that of this node itself.
+  #handleHello(link: PeerLink, hello: Hello): boolean {
+    // The node has connected to itself.
     if (hello.incarnationId === this.#options.self().incarnationId) return false
-    const problem = this.#problemWith(hello)
+    const problem = this.#validatePeer(hello)
     if (problem !== undefined) {
       this.#options.logger.error(problem, { peer: hello.nodeId, at: `${hello.host}:${hello.port}` })
       return false
     }
     if (this.#attempts.has(link)) this.#retireOlder(link, hello)
     const other = this.#otherLink(link)
-    if (other !== undefined) link.join(other)
+    if (other !== undefined) link.shareLiveness(other)
     this.#settle(link, hello)
-    const waiting = this.#dialing.get(hello.nodeId)?.waiting.take()
+    const pending = this.#dialing.get(hello.nodeId)?.pending.take()
     this.#dialing.delete(hello.nodeId)
     this.#events.hello(hello)
-    if (waiting !== undefined) link.post(waiting)
+    if (pending !== undefined) link.post(pending)
     return true
   }
 
-  /** Closes older links to the same process: one is enough. */
+  /** Closes older, redundant links to the same process. */
   #retireOlder(link: PeerLink, { incarnationId }: Hello): void {
     for (const other of this.#links) {
-      if (other !== link && other.isOpener && other.peer?.incarnationId === incarnationId) {
+      if (other !== link && other.isInitiator && other.peer?.incarnationId === incarnationId) {
         other.retire()
-        this.#sayOver(link, other)
+        this.#requeueUnsent(link, other)
       }
     }
   }
 
-  /** What a link that is closed still had to say. */
-  #sayOver(link: PeerLink | undefined, closed: PeerLink): void {
+  /** Moves the unsent messages of a closed link to `link`. */
+  #requeueUnsent(link: PeerLink | undefined, closed: PeerLink): void {
     const unsent = closed.takeUnsent()
     if (unsent !== undefined) link?.post(unsent)
   }
 
   /** The newest other link to the same process. */
-  #otherLink(one: PeerLink): PeerLink | undefined {
+  #otherLink(current: PeerLink): PeerLink | undefined {
     let newest: PeerLink | undefined
     for (const link of this.#links) {
-      if (link === one || one.peer === undefined || link.isClosed) continue
-      if (link.peer?.incarnationId === one.peer.incarnationId) newest = link
+      if (link === current || current.peer === undefined || link.isClosed) continue
+      if (link.peer?.incarnationId === current.peer.incarnationId) newest = link
     }
     return newest
   }
 
-  #problemWith(hello: Hello): string | undefined {
+  #validatePeer(hello: Hello): string | undefined {
     const { clusterId, nodeId } = this.#options.self()
     if (hello.nodeId === nodeId) return 'peer-with-own-id'
-    const isOther = clusterId !== '' && hello.clusterId !== '' && clusterId !== hello.clusterId
-    return isOther ? 'peer-of-another-cluster' : undefined
+    const isOtherCluster =
+      clusterId !== '' && hello.clusterId !== '' && clusterId !== hello.clusterId
+    return isOtherCluster ? 'peer-of-another-cluster' : undefined
   }
 
-  #closed(link: PeerLink, end: LinkEnd): void {
+  #handleClose(link: PeerLink, reason: LinkCloseReason): void {
     this.#links.delete(link)
-    this.#settle(link, end)
+    this.#settle(link, reason)
     const { peer } = link
     if (peer === undefined || this.#isStopped) return
     const other = this.#otherLink(link)
-    this.#sayOver(other, link)
-    // The end of a link that this side has replaced says nothing of the process, whenever it comes.
-    if (other === undefined && !link.isRetired) this.#events.down(peer, end)
+    this.#requeueUnsent(other, link)
+    // The close of a retired link does not indicate that the peer is down.
+    if (other === undefined && !link.isRetired) this.#events.down(peer, reason)
   }
 
-  /** It was replaced, and its replacement is over: the process counts as gone, and what it has sent before must not revive it. */
-  #isLeftOver(link: PeerLink): boolean {
+  /**
+   * Whether the link is retired and its replacement has closed. The peer is then considered down,
+   * and its late frames must not revive it.
+   */
+  #isOrphaned(link: PeerLink): boolean {
     return link.isRetired && this.#otherLink(link) === undefined
   }
 
-  #settle(link: PeerLink, outcome: Hello | LinkEnd): void {
+  #settle(link: PeerLink, outcome: Hello | LinkCloseReason): void {
     this.#attempts.get(link)?.(outcome)
     this.#attempts.delete(link)
   }
 }
 
-function newDialing(): Dialing {
+function newDialState(): DialState {
   return {
-    waiting: new FrameOutbox(waitingLimits),
-    isUnderWay: false,
+    pending: new FrameOutbox(pendingLimits),
+    isConnecting: false,
     failures: 0,
-    nextMs: Number.NEGATIVE_INFINITY,
+    nextAttemptMs: Number.NEGATIVE_INFINITY,
   }
 }

@@ -5,13 +5,13 @@ import type { CallOutcome } from './frame.ts'
 import { QuorumLinks } from './quorum-links.ts'
 
 const port = 9_291
-const payload = Buffer.from('answered')
+const payload = Buffer.from('response')
 
-/** Two nodes, of which the second answers calls when it is told to. */
+/** Two nodes. The test releases the responses of the second. */
 async function twoNodes() {
   const clock = new SimulatedClock()
   const network = new SimulatedNetwork(clock, new SeededRandom(1))
-  const inWork: ((outcome: CallOutcome) => void)[] = []
+  const inFlight: ((outcome: CallOutcome) => void)[] = []
   const settings = {
     voters: new Map(['a', 'b'].map((host, index) => [index + 1, { host, port }])),
     bootstrapServers: [],
@@ -35,7 +35,7 @@ async function twoNodes() {
       registeredAddress: () => undefined,
       hasLeader: () => true,
       events: {
-        call: () => new Promise((resolve) => inWork.push(resolve)),
+        call: () => new Promise((resolve) => inFlight.push(resolve)),
         frame() {},
         hello() {},
         down() {},
@@ -45,37 +45,37 @@ async function twoNodes() {
     await clock.drive(links.listen())
     return links
   }
-  const [asking, asked] = [await start(1, 'a'), await start(2, 'b')]
-  return { clock, asking, asked, inWork }
+  const [caller, callee] = [await start(1, 'a'), await start(2, 'b')]
+  return { clock, caller, callee, inFlight }
 }
 
 const request = { operation: 'readIndex', payload: Buffer.alloc(0), timeoutMs: 5_000 }
 
-it('answers a call whose link has been replaced meanwhile', async () => {
-  const { clock, asking, inWork } = await twoNodes()
-  await clock.drive(asking.greet(2))
-  const call = asking.calls.call(2, request)
-  await clock.drive(clock.pause(100))
-  expect(inWork).toHaveLength(1)
-  await clock.drive(asking.greet(2))
-  await clock.drive(clock.pause(100))
-  inWork[0]?.({ index: 7n, payload })
+it('responds to a call whose link was replaced while it was in flight', async () => {
+  const { clock, caller, inFlight } = await twoNodes()
+  await clock.drive(caller.handshake(2))
+  const call = caller.calls.call(2, request)
+  await clock.drive(clock.sleep(100))
+  expect(inFlight).toHaveLength(1)
+  await clock.drive(caller.handshake(2))
+  await clock.drive(clock.sleep(100))
+  inFlight[0]?.({ index: 7n, payload })
   expect(await clock.drive(call)).toMatchObject({ index: 7n, payload })
 })
 
-it('says what it has to say over the link that replaces another one', async () => {
-  const { clock, asking, inWork } = await twoNodes()
-  await clock.drive(asking.greet(2))
-  const greeting = asking.greet(2)
+it('sends queued calls over the replacement link', async () => {
+  const { clock, caller, inFlight } = await twoNodes()
+  await clock.drive(caller.handshake(2))
+  const handshake = caller.handshake(2)
   const calls = Array.from({ length: 40 }, async (_, index) => {
-    await clock.pause(0.05 * index)
-    return asking.calls.call(2, request)
+    await clock.sleep(0.05 * index)
+    return caller.calls.call(2, request)
   })
-  await clock.drive(greeting)
-  const late = asking.calls.call(2, request)
-  await clock.drive(clock.pause(100))
-  expect(inWork).toHaveLength(calls.length + 1)
-  for (const answer of inWork) answer({ index: 7n, payload })
+  await clock.drive(handshake)
+  const late = caller.calls.call(2, request)
+  await clock.drive(clock.sleep(100))
+  expect(inFlight).toHaveLength(calls.length + 1)
+  for (const respond of inFlight) respond({ index: 7n, payload })
   for (const outcome of await clock.drive(Promise.all([...calls, late]))) {
     expect(outcome).toMatchObject({ index: 7n })
   }

@@ -1,14 +1,14 @@
-/** The links to the other nodes of the cluster, with their addresses and processes. */
+/** Connectivity to the other nodes: links, address resolution and exit detection. */
 import type { Address, Clock, Logger, MessageNetwork, MessageStream } from '@naru/base'
 import type { ReplicaKey } from '@naru/raft'
 import type { QuorumSettings } from '../quorum/quorum-settings.ts'
 import { nodeOf, replicaKey } from '../quorum/replica-key.ts'
 import { Calls } from './calls.ts'
 import type { CallOutcome, Frame, Hello, NodeAddress } from './frame.ts'
-import type { LinkEnd } from './peer-link.ts'
+import { LeaderDiscovery } from './leader-discovery.ts'
+import { PeerExitDetector } from './peer-exit-detector.ts'
+import type { LinkCloseReason } from './peer-link.ts'
 import { Peers } from './peers.ts'
-import { ProcessWatch } from './process-watch.ts'
-import { SeedSearch } from './seed-search.ts'
 
 export interface QuorumLinksOptions {
   readonly nodeId: number
@@ -18,36 +18,36 @@ export interface QuorumLinksOptions {
   readonly logger: Logger
   /** The Hello of this node, without its address. */
   readonly self: () => Omit<Hello, 'host' | 'port'>
-  /** Where the metadata says that a node is. */
+  /** The node's address according to its broker registration. */
   readonly registeredAddress: (nodeId: number) => Address | undefined
   readonly hasLeader: () => boolean
-  /** Takes streams of followers of partitions on this broker. Without it they are refused. */
+  /** Accepts replication streams from partition followers. If omitted, they are reset. */
   readonly acceptReplication?: (stream: MessageStream) => void
   readonly events: LinksEvents
 }
 
 export interface LinksEvents {
-  /** A request of another node. */
+  /** Handles a request from a peer. */
   call(operation: string, payload: Buffer, from: Hello): Promise<CallOutcome>
   frame(peer: Hello, frame: Frame): void
-  /** A process has sent its Hello. */
+  /** A peer completed the handshake. */
   hello(peer: Hello): void
-  down(peer: Hello, end: LinkEnd): void
-  /** A process is surely gone. */
+  down(peer: Hello, reason: LinkCloseReason): void
+  /** A peer process has definitely exited. */
   gone(peer: Hello): void
 }
 
 export class QuorumLinks implements AsyncDisposable {
   readonly calls: Calls
-  /** Replicas that have sent their Hello, and may be asked for the log. */
+  /** Replicas that have completed a handshake. An observer contacts them to find the leader. */
   readonly contacts: ReplicaKey[] = []
   readonly #options: QuorumLinksOptions
   readonly #peers: Peers
-  readonly #watch: ProcessWatch
-  readonly #seeds: SeedSearch
-  /** The last that each node said of itself. */
-  readonly #known = new Map<number, Hello>()
-  /** Where others say that nodes are. */
+  readonly #exitDetector: PeerExitDetector
+  readonly #discovery: LeaderDiscovery
+  /** The latest Hello from each node. */
+  readonly #hellos = new Map<number, Hello>()
+  /** Node addresses reported by third parties. */
   readonly #hints = new Map<number, Address>()
   #advertised: Address
 
@@ -67,37 +67,38 @@ export class QuorumLinks implements AsyncDisposable {
       clock,
       post: (id, frame) => this.post(id, frame),
       reply: (link, frame) => this.#peers.reply(link, frame),
-      answer: (operation, payload, from) => events.call(operation, payload, from),
+      handleCall: (operation, payload, from) => events.call(operation, payload, from),
     })
-    this.#watch = new ProcessWatch({
+    this.#exitDetector = new PeerExitDetector({
       clock,
-      greet: ({ nodeId }) => this.greet(nodeId),
-      onGone: (peer) => events.gone(peer),
+      handshake: ({ nodeId }) => this.handshake(nodeId),
+      onExit: (peer) => events.gone(peer),
     })
-    this.#seeds = new SeedSearch({
+    this.#discovery = new LeaderDiscovery({
       clock,
       intervalMs: settings.electionTimeoutMs,
       isNeeded: () => !options.hasLeader(),
-      ask: () => this.#askSeeds(),
+      contactSeeds: () => this.#contactSeeds(),
     })
     this.#peers.handle({
-      hello: (peer) => this.#met(peer),
+      hello: (peer) => this.#handleHello(peer),
       frame: (peer, frame, link) => {
-        for (const { nodeId, ...address } of frame.addresses ?? []) this.hint(nodeId, address)
-        this.calls.frame(peer, frame, link)
+        for (const { nodeId, ...address } of frame.addresses ?? [])
+          this.addAddressHint(nodeId, address)
+        this.calls.handleFrame(peer, frame, link)
         events.frame(peer, frame)
       },
-      down: (peer, end) => this.#down(peer, end),
-      undelivered: (frame) => this.calls.undelivered(frame),
+      down: (peer, reason) => this.#handleDisconnect(peer, reason),
+      undelivered: (frame) => this.calls.failUndelivered(frame),
     })
   }
 
-  /** Where the other nodes reach this one. */
+  /** The advertised inter-broker address. */
   get advertised(): Address {
     return this.#advertised
   }
 
-  /** Accepts links of others, if there is a listener. */
+  /** Accepts links from peers if an internal listener is configured. */
   async listen(): Promise<void> {
     const { listen, advertised } = this.#options.settings
     if (listen === undefined) return
@@ -109,36 +110,38 @@ export class QuorumLinks implements AsyncDisposable {
     this.#peers.post(nodeId, frame, directoryId)
   }
 
-  /** Adds something to the next frame for that node. */
-  enclose(nodeId: number, frame: Frame): void {
-    this.#peers.enclose(nodeId, frame)
+  /** Adds to the next frame for the node. */
+  piggyback(nodeId: number, frame: Frame): void {
+    this.#peers.piggyback(nodeId, frame)
   }
 
-  /** Somebody says that a node is there. */
-  hint(nodeId: number, address: Address): void {
+  /** Records a node address learned from a peer or the log. */
+  addAddressHint(nodeId: number, address: Address): void {
     this.#hints.set(nodeId, address)
   }
 
-  /** The known address of a node, for other nodes. */
+  /** The node's known address, if any, for sharing with peers. */
   addressesOf(nodeId: number): NodeAddress[] {
     const { nodeId: self } = this.#options
     const address = nodeId === self ? this.#advertised : this.#addressOf(nodeId)
     return address === undefined ? [] : [{ nodeId, host: address.host, port: address.port }]
   }
 
-  /** Opens a new link to the address of a node, and resolves with the Hello from there. Never rejects. */
-  greet(nodeId: number): Promise<Hello | LinkEnd> {
+  /**
+   * Opens a new link to the node and resolves with its Hello or the close reason. Never rejects.
+   */
+  handshake(nodeId: number): Promise<Hello | LinkCloseReason> {
     const address = this.#addressOf(nodeId)
-    return address === undefined ? Promise.resolve('lost') : this.#peers.greet(address)
+    return address === undefined ? Promise.resolve('lost') : this.#peers.handshake(address)
   }
 
-  /** Looks for a leader at the configured addresses, while none is known. */
-  search(): void {
-    this.#seeds.check()
+  /** Starts or stops leader discovery, depending on whether a leader is known. */
+  updateDiscovery(): void {
+    this.#discovery.check()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#seeds.stop()
+    this.#discovery.stop()
     this.calls.stop()
     await this.#peers[Symbol.asyncDispose]()
   }
@@ -149,7 +152,7 @@ export class QuorumLinks implements AsyncDisposable {
     const override = settings.peerAddresses.get(nodeId)
     if (override !== undefined) return override
     const candidates = [
-      this.#known.get(nodeId),
+      this.#hellos.get(nodeId),
       this.#hints.get(nodeId),
       registeredAddress(nodeId),
       settings.voters.get(nodeId),
@@ -157,22 +160,22 @@ export class QuorumLinks implements AsyncDisposable {
     return candidates[attempt % Math.max(1, candidates.length)]
   }
 
-  #askSeeds(): void {
+  #contactSeeds(): void {
     const { settings, nodeId } = this.#options
-    for (const id of settings.voters.keys()) if (id !== nodeId) void this.greet(id)
-    for (const address of settings.bootstrapServers) void this.#peers.greet(address)
+    for (const id of settings.voters.keys()) if (id !== nodeId) void this.handshake(id)
+    for (const address of settings.bootstrapServers) void this.#peers.handshake(address)
   }
 
-  #met(peer: Hello): void {
-    this.#known.set(peer.nodeId, peer)
+  #handleHello(peer: Hello): void {
+    this.#hellos.set(peer.nodeId, peer)
     const others = this.contacts.filter((key) => nodeOf(key) !== peer.nodeId)
     this.contacts.splice(0, this.contacts.length, ...others, replicaKey(peer))
     this.#options.events.hello(peer)
   }
 
-  #down(peer: Hello, end: LinkEnd): void {
-    this.calls.down(peer)
-    this.#watch.down(peer, end)
-    this.#options.events.down(peer, end)
+  #handleDisconnect(peer: Hello, reason: LinkCloseReason): void {
+    this.calls.onPeerDisconnected(peer)
+    this.#exitDetector.onPeerDisconnected(peer, reason)
+    this.#options.events.down(peer, reason)
   }
 }

@@ -1,6 +1,6 @@
 /** Raft messages in the shape of `naru.internal.v1.RaftMessage`: 64-bit integers as strings. */
 import { DecodeError } from '@naru/base'
-import type { Draft, Entry, Message, MessageType, Snapshot } from '@naru/raft'
+import type { Entry, Message, MessageBody, MessageType, Snapshot } from '@naru/raft'
 import {
   bool,
   bytes,
@@ -15,7 +15,7 @@ import {
   textElement,
 } from './wire-fields.ts'
 
-type Bodies = { [T in MessageType]: Omit<Extract<Draft, { type: T }>, 'type'> }
+type Bodies = { [T in MessageType]: Omit<Extract<MessageBody, { type: T }>, 'type'> }
 interface Codec<Body> {
   toWire(body: Body): object
   fromWire(wire: object): Body
@@ -138,10 +138,10 @@ export function raftToWire(message: Message): object {
   return { from, to, term: `${term}`, [type]: codec.toWire(message) }
 }
 
-/** Throws DecodeError for what no replica says. */
+/** Throws DecodeError if the message is malformed. */
 export function raftFromWire(wire: object): Message {
-  const type = types.find((each) => optional(wire, each) !== undefined)
-  if (type === undefined) throw new DecodeError('A Raft message without a body')
+  const type = types.find((candidate) => optional(wire, candidate) !== undefined)
+  if (type === undefined) throw new DecodeError('Raft message has no body of a known type')
   const envelope = { from: text(wire, 'from'), to: text(wire, 'to'), term: int64(wire, 'term') }
   return { ...envelope, type, ...codecs[type].fromWire(nested(wire, type)) } as Message
 }

@@ -1,6 +1,6 @@
 import type { Message } from '@naru/raft'
 
-/** The port between replicas. Messages may get lost without notice. */
+/** Best-effort transport between replicas: messages may be dropped silently. */
 export interface PeerTransport {
   send(message: Message): void
 }

@@ -1,23 +1,26 @@
-/** This node in the quorum: its replica of the metadata log, and the links to the others. Independent of the content of the log. */
+/**
+ * A quorum member: the local replica of the metadata log and its links to peers. Entries are opaque
+ * here.
+ */
 import {
   type Address,
   type Clock,
   type Logger,
   type MessageNetwork,
   type MessageStream,
-  pause,
   type Random,
+  sleep,
 } from '@naru/base'
-import type { Entry, Message, RaftEvent, Refusal, ReplicaKey } from '@naru/raft'
+import type { Entry, Message, RaftEvent, RejectionReason, ReplicaKey } from '@naru/raft'
 import { ConsensusError } from '../errors.ts'
 import type { Frame, Hello, NodeAddress } from '../peers/frame.ts'
 import { type LinksEvents, QuorumLinks } from '../peers/quorum-links.ts'
 import type { RaftStorage } from '../storage/raft-storage.ts'
-import { foundedStorage, isEmptyLog } from './first-quorum.ts'
-import type { AskedChange } from './quorum-operations.ts'
+import { isEmptyLog, maybeBootstrap } from './bootstrap.ts'
+import type { QuorumChangeRequest } from './quorum-operations.ts'
 import type { QuorumSettings } from './quorum-settings.ts'
 import { type LogLimits, RaftNode } from './raft-node.ts'
-import { diskOf, nodeOf, replicaKey } from './replica-key.ts'
+import { directoryIdOf, nodeOf, replicaKey } from './replica-key.ts'
 import type { StateMachine } from './state-machine.ts'
 
 export interface QuorumMemberOptions {
@@ -35,12 +38,12 @@ export interface QuorumMemberOptions {
   readonly onStorage: (log: { readonly isEmpty: boolean }) => Promise<void> | undefined
   readonly stateMachine: StateMachine
   readonly clusterId: () => string
-  /** Addresses of nodes in entries that are not applied yet, to find these nodes. */
+  /** Extracts node addresses from unapplied entries, for reaching those nodes at startup. */
   readonly addressesIn: (entries: readonly Entry[]) => Iterable<NodeAddress>
-  /** Where the metadata says that a node is. */
+  /** The node's address according to its broker registration. */
   readonly registeredAddress: (nodeId: number) => Address | undefined
   readonly network: MessageNetwork
-  /** Takes streams of followers of partitions on this broker. Without it they are refused. */
+  /** Accepts replication streams from partition followers. If omitted, they are reset. */
   readonly acceptReplication?: (stream: MessageStream) => void
   readonly clock: Clock
   readonly random: Random
@@ -52,20 +55,25 @@ export interface QuorumMemberOptions {
 export interface QuorumEvents extends Omit<LinksEvents, 'gone'> {
   raft(event: RaftEvent): void
   /** Added to each heartbeat reply to the leader. */
-  besideHeartbeatReply(): Frame
+  heartbeatPiggyback(): Frame
 }
 
-const heartbeatMsMax = 150
+const maxHeartbeatMs = 150
 const changeRetryMs = 50
-const passing: ReadonlySet<Refusal> = new Set(['lagging', 'changeInProgress', 'notReady', 'busy'])
+const retriableRejections: ReadonlySet<RejectionReason> = new Set([
+  'lagging',
+  'changeInProgress',
+  'notReady',
+  'busy',
+])
 
 export class QuorumMember implements AsyncDisposable {
   readonly self: ReplicaKey
   readonly links: QuorumLinks
   readonly #options: QuorumMemberOptions
-  /** The log had nothing at the start. */
+  /** Whether the log was empty at startup. */
   #isEmpty = true
-  #leadsNoMore: () => void = () => {}
+  #onStepDown: () => void = () => {}
   #storage: RaftStorage | undefined
   #node: RaftNode | undefined
 
@@ -86,27 +94,27 @@ export class QuorumMember implements AsyncDisposable {
         },
         hello: (peer) => events.hello(peer),
         down: (peer, end) => events.down(peer, end),
-        gone: (peer) => this.#node?.forget(replicaKey(peer)),
+        gone: (peer) => this.#node?.onPeerExit(replicaKey(peer)),
       },
     })
   }
 
-  /** Resolves when the replica runs. There may be no leader yet. */
+  /** Resolves once the replica is running. There may be no leader yet. */
   static async start(options: QuorumMemberOptions): Promise<QuorumMember> {
     await using onFailure = new AsyncDisposableStack()
     const member = onFailure.use(new QuorumMember(options))
-    // Before other nodes can ask whether the log is empty.
+    // Opened before listening, because the handshake reports whether the log is empty.
     const storage = await options.openStorage()
     member.#storage = storage
     member.#isEmpty = isEmptyLog(storage)
     await options.onStorage({ isEmpty: member.#isEmpty })
-    member.#hintAddresses(storage)
+    member.#loadAddressHints(storage)
     await member.links.listen()
-    member.#storage = await foundedStorage(storage, {
+    member.#storage = await maybeBootstrap(storage, {
       ...options,
       self: member.self,
-      greet: (nodeId) => member.links.greet(nodeId),
-      onFounding: () => {
+      handshake: (nodeId) => member.links.handshake(nodeId),
+      onBootstrap: () => {
         member.#isEmpty = false
       },
     })
@@ -119,7 +127,7 @@ export class QuorumMember implements AsyncDisposable {
     return this.#node as RaftNode
   }
 
-  /** Node id of the leader, as far as this node knows. */
+  /** Node ID of the last known leader. */
   get leader(): number | undefined {
     const key = this.#node?.raft.leader
     return key === undefined ? undefined : nodeOf(key)
@@ -129,38 +137,37 @@ export class QuorumMember implements AsyncDisposable {
     return this.#node?.raft.voters.includes(this.self) ?? false
   }
 
-  /** Node ids. */
   get voterIds(): readonly number[] {
     return this.node.raft.voters.map(nodeOf)
   }
 
-  /** Changes the quorum, if this node leads. Resolves when that is committed, or with a refusal. */
+  /** Changes the quorum on the leader. Resolves once committed, or with the rejection reason. */
   async change({
     kind,
     nodeId,
     directoryId,
-    patienceMs,
-  }: AskedChange): Promise<Refusal | undefined> {
+    maxWaitMs,
+  }: QuorumChangeRequest): Promise<RejectionReason | undefined> {
     if (kind === 'transfer') {
       const target = this.node.raft.voters.find((key) => nodeOf(key) === nodeId)
-      return target === undefined ? 'unknownVoter' : this.#handOver(target)
+      return target === undefined ? 'unknownVoter' : this.#transferLeadership(target)
     }
     const key = replicaKey({ nodeId, directoryId })
     const change = kind === 'add' ? { add: key } : { remove: key }
     const { clock } = this.#options
-    const deadlineMs = clock.monotonic() + patienceMs
+    const deadlineMs = clock.monotonic() + maxWaitMs
     for (;;) {
-      const refusal = await this.#changeVoters(change)
-      const isOver = refusal === undefined || !passing.has(refusal)
-      if (isOver || clock.monotonic() >= deadlineMs) return refusal
-      await pause(clock, changeRetryMs)
+      const rejection = await this.#changeVoters(change)
+      const isDone = rejection === undefined || !retriableRejections.has(rejection)
+      if (isDone || clock.monotonic() >= deadlineMs) return rejection
+      await sleep(clock, changeRetryMs)
     }
   }
 
-  /** Stops in order: a leader hands over first. */
+  /** Shuts down gracefully: a leader transfers leadership first. */
   async [Symbol.asyncDispose](): Promise<void> {
     const successor = this.#node === undefined ? undefined : successorOf(this.node.raft, this.self)
-    if (successor !== undefined) await this.#handOver(successor)
+    if (successor !== undefined) await this.#transferLeadership(successor)
     await this.#node?.[Symbol.asyncDispose]()
     await this.links[Symbol.asyncDispose]()
     await this.#storage?.[Symbol.asyncDispose]()
@@ -171,33 +178,36 @@ export class QuorumMember implements AsyncDisposable {
       await this.node.changeVoters(change).applied
       return undefined
     } catch (error) {
-      if (error instanceof ConsensusError && error.refusal !== undefined) return error.refusal
+      if (error instanceof ConsensusError && error.rejection !== undefined) return error.rejection
       throw error
     }
   }
 
-  /** Resolves when this node leads no more, or after a timeout. */
-  async #handOver(target: ReplicaKey): Promise<Refusal | undefined> {
+  /** Resolves when this node steps down, or after an election timeout. */
+  async #transferLeadership(target: ReplicaKey): Promise<RejectionReason | undefined> {
     if (target === this.self) return undefined
-    const refusal = this.node.transferLeadership(target)
-    if (refusal !== undefined) return refusal
+    const rejection = this.node.transferLeadership(target)
+    if (rejection !== undefined) return rejection
     const { clock, quorum } = this.#options
     await new Promise<void>((resolve) => {
-      this.#leadsNoMore = resolve
+      this.#onStepDown = resolve
       clock.setTimer(quorum.electionTimeoutMs, resolve)
     })
     return this.node.isLeader ? 'lagging' : undefined
   }
 
-  /** Finds addresses of voters in the stored entries, unless the configuration names all: a long log takes time to read. */
-  #hintAddresses({ stored }: RaftStorage): void {
+  /**
+   * Scans the stored entries for voter addresses. Skipped if all are configured, because a long log
+   * is slow to decode.
+   */
+  #loadAddressHints({ stored }: RaftStorage): void {
     const { nodeId: self, quorum, addressesIn } = this.#options
     const others = votersOf(stored)
       .map(nodeOf)
       .filter((nodeId) => nodeId !== self)
     if (others.every((nodeId) => quorum.voters.has(nodeId))) return
     for (const { nodeId, ...address } of addressesIn(stored.entries)) {
-      this.links.hint(nodeId, address)
+      this.links.addAddressHint(nodeId, address)
     }
   }
 
@@ -213,28 +223,30 @@ export class QuorumMember implements AsyncDisposable {
       stateMachine,
       transport: {
         send: (message) => {
-          const frame = { raft: [message], ...this.#beside(message) }
-          this.links.post(nodeOf(message.to), frame, diskOf(message.to))
+          const frame = { raft: [message], ...this.#piggybackFor(message) }
+          this.links.post(nodeOf(message.to), frame, directoryIdOf(message.to))
         },
       },
       contacts: this.links.contacts,
       electionBaseMs: electionTimeoutMs,
-      heartbeatMs: Math.min(heartbeatMsMax, electionTimeoutMs / 4),
+      heartbeatMs: Math.min(maxHeartbeatMs, electionTimeoutMs / 4),
       onEvent: (event) => {
         if (event.type === 'role') {
-          this.links.search()
-          this.#leadsNoMore()
+          this.links.updateDiscovery()
+          this.#onStepDown()
         }
         events.raft(event)
       },
       onFatal,
     })
-    this.links.search()
+    this.links.updateDiscovery()
   }
 
-  /** Additions to a message: the heartbeat of the broker, and the address of a leader that the message names. */
-  #beside(message: Message): Frame {
-    if (message.type === 'heartbeatReply') return this.#options.events.besideHeartbeatReply()
+  /**
+   * Data piggybacked on a message: the broker heartbeat, or the leader's address for a redirect.
+   */
+  #piggybackFor(message: Message): Frame {
+    if (message.type === 'heartbeatReply') return this.#options.events.heartbeatPiggyback()
     if (message.type !== 'redirect') return {}
     return { addresses: this.links.addressesOf(nodeOf(message.leader)) }
   }
@@ -246,13 +258,13 @@ export class QuorumMember implements AsyncDisposable {
   }
 }
 
-/** The voters, by the log on the disk. */
+/** The voter set according to the persisted log. */
 function votersOf({ entries, snapshot }: RaftStorage['stored']): readonly ReplicaKey[] {
   const last = entries.findLast(({ kind }) => kind === 'voters')
   return last?.kind === 'voters' ? last.voters : (snapshot?.voters ?? [])
 }
 
-/** Of the other voters the one that has most. */
+/** The other voter with the highest match index. */
 function successorOf({ role, voters, progress }: RaftNode['raft'], self: ReplicaKey) {
   if (role !== 'leader') return undefined
   const matchOf = (key: ReplicaKey) => progress.get(key)?.matchIndex ?? 0n

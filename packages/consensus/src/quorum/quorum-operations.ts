@@ -1,20 +1,20 @@
-/** Encodes requests about the quorum to its leader. */
+/** Codecs for quorum administration requests and responses. */
 import { array, boolean, int32, int64, string, struct, tagged, type ValueOf } from '@naru/protocol'
 import { coder } from '../coder.ts'
 
 const status = struct({
   leaderId: int32,
   leaderEpoch: int32,
-  /** The offset behind the last committed entry. */
+  /** The offset after the last committed entry. */
   highWatermark: int64,
   replicas: array(
     struct({
       nodeId: int32,
       directoryId: string,
       isVoter: boolean,
-      /** Offset after the last entry on its disk; -1 when not known. */
+      /** The offset after the replica's last durable entry; -1 if unknown. */
       logEndOffset: int64,
-      /** By the leader's clock, in milliseconds since 1970; -1 when not known. */
+      /** Epoch milliseconds on the leader's clock; -1 if unknown. */
       lastFetchMs: int64,
       lastCaughtUpMs: int64,
     }),
@@ -28,17 +28,19 @@ const change = struct({
   nodeId: int32,
   /** Empty for a transfer. */
   directoryId: string,
-  /** How long the leader may wait for another change to end, or for a replica to catch up. */
-  patienceMs: tagged(0, 0, int32, 3_000),
+  /** How long the leader may wait for a pending change to commit or for a replica to catch up. */
+  maxWaitMs: tagged(0, 0, int32, 3_000),
 })
-export type AskedChange = ValueOf<typeof change> & { readonly kind: 'add' | 'remove' | 'transfer' }
-export type QuorumChange = Omit<AskedChange, 'patienceMs'>
+export type QuorumChangeRequest = ValueOf<typeof change> & {
+  readonly kind: 'add' | 'remove' | 'transfer'
+}
+export type QuorumChange = Omit<QuorumChangeRequest, 'maxWaitMs'>
 
-/** Why it was not done; empty when it was. */
-const answer = struct({ refusal: string })
+/** The rejection reason; empty on success. */
+const response = struct({ refusal: string })
 
 export const quorumCodecs = {
   status: coder(status),
   change: coder(change),
-  answer: coder(answer),
+  response: coder(response),
 }

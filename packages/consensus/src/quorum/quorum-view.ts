@@ -2,12 +2,12 @@ import type { Clock } from '@naru/base'
 import type { Progress } from '@naru/raft'
 import type { QuorumView } from './quorum-operations.ts'
 import type { RaftNode } from './raft-node.ts'
-import { diskOf, nodeOf } from './replica-key.ts'
+import { directoryIdOf, nodeOf } from './replica-key.ts'
 
-/** A replica without a vote that is silent for longer is left out. */
-const silentMsMax = 2_000
+/** Observers that have been inactive for longer are omitted. */
+const observerTimeoutMs = 2_000
 
-/** The quorum as its leader sees it. */
+/** The leader's view of the quorum. */
 export function quorumView({ raft }: RaftNode, self: string, clock: Clock): QuorumView {
   const { log, voters, progress } = raft
   const keys = new Set([...voters, ...observersOf(raft, clock.monotonic())])
@@ -16,13 +16,13 @@ export function quorumView({ raft }: RaftNode, self: string, clock: Clock): Quor
       ? -1n
       : BigInt(Math.round(clock.now() - (clock.monotonic() - monotonicMs)))
   const nowMs = clock.monotonic()
-  const replicaOf = (key: string, known: Progress | undefined) => ({
+  const replicaOf = (key: string, tracked: Progress | undefined) => ({
     nodeId: nodeOf(key),
-    directoryId: diskOf(key),
+    directoryId: directoryIdOf(key),
     isVoter: voters.includes(key),
-    logEndOffset: (key === self ? log.lastIndex : (known?.matchIndex ?? -2n)) + 1n,
-    lastFetchMs: wallMs(key === self ? nowMs : known?.heardMs),
-    lastCaughtUpMs: wallMs(key === self ? nowMs : known?.caughtUpMs),
+    logEndOffset: (key === self ? log.lastIndex : (tracked?.matchIndex ?? -2n)) + 1n,
+    lastFetchMs: wallMs(key === self ? nowMs : tracked?.lastContactMs),
+    lastCaughtUpMs: wallMs(key === self ? nowMs : tracked?.caughtUpMs),
   })
   return {
     leaderId: nodeOf(self),
@@ -32,14 +32,15 @@ export function quorumView({ raft }: RaftNode, self: string, clock: Clock): Quor
   }
 }
 
-/** Replicas without a vote. Of a node whose disk was replaced, only the present one. */
+/** The active observers. If a node's disk was replaced, only its current replica is included. */
 function observersOf({ voters, progress }: RaftNode['raft'], nowMs: number): string[] {
   const newest = new Map<number, string>()
-  const heardMsOf = (key: string) => progress.get(key)?.heardMs ?? Number.NEGATIVE_INFINITY
-  for (const [key, { heardMs }] of progress) {
-    if (voters.includes(key) || nowMs - heardMs >= silentMsMax) continue
+  const lastContactMsOf = (key: string) =>
+    progress.get(key)?.lastContactMs ?? Number.NEGATIVE_INFINITY
+  for (const [key, { lastContactMs }] of progress) {
+    if (voters.includes(key) || nowMs - lastContactMs >= observerTimeoutMs) continue
     const other = newest.get(nodeOf(key))
-    if (other === undefined || heardMsOf(other) < heardMs) newest.set(nodeOf(key), key)
+    if (other === undefined || lastContactMsOf(other) < lastContactMs) newest.set(nodeOf(key), key)
   }
   return [...newest.values()]
 }

@@ -1,6 +1,6 @@
 /**
- * The shell of one replica, which carries out each `Ready` of the core. Inputs of one turn of the event loop are handled together. One
- * write is under way at a time. A disk error ends the process.
+ * The I/O shell of a replica, which processes each `Ready` from the Raft core. Inputs are batched
+ * per event-loop tick, at most one write is in flight, and a disk error is fatal.
  */
 import type { Clock, Random, Timer } from '@naru/base'
 import {
@@ -13,7 +13,7 @@ import {
   type RaftEvent,
   type RaftLimits,
   type Ready,
-  type Refusal,
+  type RejectionReason,
   type ReplicaKey,
   reachedByMajority,
 } from '@naru/raft'
@@ -26,11 +26,13 @@ import type { StateMachine } from './state-machine.ts'
 export interface LogLimits {
   /** Entries after which a snapshot is taken. */
   readonly snapshotEntries?: number
-  /** Bytes of entries after which a snapshot is taken, or twice the size of the last snapshot if that is more. */
+  /**
+   * Entry bytes that trigger a snapshot, or twice the size of the last snapshot if that is larger.
+   */
   readonly snapshotBytes?: number
-  /** Entries that are kept below a snapshot. */
+  /** Entries retained before the snapshot index, for lagging followers. */
   readonly trailingEntries?: number
-  /** Of a snapshot, in one message. */
+  /** Maximum snapshot bytes per message. */
   readonly chunkBytes?: number
   readonly limits?: RaftLimits
 }
@@ -46,12 +48,12 @@ export interface RaftNodeOptions extends LogLimits {
   readonly electionBaseMs: number
   readonly heartbeatMs: number
   readonly onEvent: (event: RaftEvent) => void
-  /** The disk has failed, or an invariant is broken. The process has to end. */
+  /** Called on a disk failure or invariant violation. The process must exit. */
   readonly onFatal: (error: unknown) => void
 }
 
-/** An entry on its way. */
-export interface Proposed {
+/** An in-flight proposal. */
+export interface PendingProposal {
   readonly index: bigint
   readonly applied: Promise<void>
 }
@@ -71,7 +73,7 @@ export class RaftNode implements AsyncDisposable {
     number,
     { resolve: (index: bigint) => void; reject: (error: unknown) => void }
   >()
-  #nextRead = 0
+  #nextReadId = 0
   #appliedIndex: bigint
   #appliedBytes = 0
   #isScheduled = false
@@ -80,7 +82,7 @@ export class RaftNode implements AsyncDisposable {
   #timerMs = Number.POSITIVE_INFINITY
   #writing: Promise<void> = Promise.resolve()
   readonly #snapshots: SnapshotExchange
-  /** Who waits until an index is applied. */
+  /** Callers waiting for an index to be applied. */
   #appliedWaiters: {
     readonly index: bigint
     readonly resolve: () => void
@@ -112,7 +114,7 @@ export class RaftNode implements AsyncDisposable {
     })
   }
 
-  /** Starts from what the disk holds. Throws SNAPSHOT_LOST when the snapshot cannot be read. */
+  /** Starts from the persisted state. Throws SNAPSHOT_LOST if the snapshot cannot be read. */
   static async start(options: RaftNodeOptions): Promise<RaftNode> {
     const { storage, stateMachine } = options
     const { snapshot } = storage.stored
@@ -140,77 +142,82 @@ export class RaftNode implements AsyncDisposable {
     return this.#raft.role === 'leader'
   }
 
-  /** Whether this node leads, and was heard by a majority of the voters within that time. */
+  /**
+   * Whether this node is the leader and a majority of the voters has responded within `withinMs`.
+   */
   leadsMajority(withinMs: number): boolean {
     if (!this.isLeader) return false
     const { voters, progress } = this.#raft
     const { self } = this.#options
-    const heardMs = reachedByMajority(voters, (voter) =>
-      voter === self ? this.#nowMs : (progress.get(voter)?.heardMs ?? Number.NEGATIVE_INFINITY),
+    const lastContactMs = reachedByMajority(voters, (voter) =>
+      voter === self
+        ? this.#nowMs
+        : (progress.get(voter)?.lastContactMs ?? Number.NEGATIVE_INFINITY),
     )
-    return heardMs !== undefined && this.#nowMs - heardMs < withinMs
+    return lastContactMs !== undefined && this.#nowMs - lastContactMs < withinMs
   }
 
   get appliedIndex(): bigint {
     return this.#appliedIndex
   }
 
-  /** Index that the next proposal of a leader gets. */
+  /** The index that the leader assigns to the next proposal. */
   get nextIndex(): bigint {
     return this.#raft.log.lastIndex + 1n
   }
 
   /**
-   * Appends an entry if this node leads, else throws NOT_LEADER or REFUSED. `applied` resolves when the entry is applied here, and rejects
-   * with LEADERSHIP_LOST when its fate is unknown.
+   * Appends an entry on the leader; otherwise throws NOT_LEADER or REFUSED. `applied` resolves once
+   * the entry is applied locally, and rejects with LEADERSHIP_LOST if its outcome is unknown.
    */
-  propose(payload: Buffer): Proposed {
-    return this.#proposed(this.#raft.propose([{ kind: 'data', payload }]))
+  propose(payload: Buffer): PendingProposal {
+    return this.#trackProposal(this.#raft.propose([{ kind: 'data', payload }]))
   }
 
   /** Adds or removes a voter, like `propose`. */
-  changeVoters(change: { add: ReplicaKey } | { remove: ReplicaKey }): Proposed {
-    return this.#proposed(this.#raft.changeVoters(change))
+  changeVoters(change: { add: ReplicaKey } | { remove: ReplicaKey }): PendingProposal {
+    return this.#trackProposal(this.#raft.changeVoters(change))
   }
 
-  /** Resolves when the entry at `index` is applied here. */
+  /** Resolves once the entry at `index` is applied locally. */
   async applied(index: bigint): Promise<void> {
     if (this.#appliedIndex >= index) return
-    if (this.#isStopped) throw lost('the node stops')
+    if (this.#isStopped) throw leadershipLostError('the node is shutting down')
     await new Promise<void>((resolve, reject) => {
       this.#appliedWaiters.push({ index, resolve, reject })
     })
   }
 
-  /** Resolves when everything that was acknowledged before the call is applied here, with its index. */
+  /**
+   * Resolves with the read index once every write acknowledged before the call is applied locally.
+   */
   async readBarrier(): Promise<bigint> {
-    const id = this.#nextRead++
-    const refusal = this.#raft.read(id)
-    if (refusal !== undefined) throw refused(refusal)
+    const id = this.#nextReadId++
+    const rejection = this.#raft.read(id)
+    if (rejection !== undefined) throw rejectionError(rejection)
     const index = await new Promise<bigint>((resolve, reject) => {
       this.#reads.set(id, { resolve, reject })
       this.#schedule()
     })
-    // The entries that the read has to see are applied first.
+    // A linearizable read must observe all entries up to the read index.
     await this.applied(index)
     return index
   }
 
-  transferLeadership(target: ReplicaKey): Refusal | undefined {
-    const refusal = this.#raft.transferLeadership(target)
+  transferLeadership(target: ReplicaKey): RejectionReason | undefined {
+    const rejection = this.#raft.transferLeadership(target)
     this.#schedule()
-    return refusal
+    return rejection
   }
 
-  /** A message has arrived. */
   receive(message: Message): void {
     if (this.#isStopped) return
     this.#raft.step(message, this.#nowMs)
     this.#schedule()
   }
 
-  /** The process of that replica is surely gone. */
-  forget(peer: ReplicaKey): void {
+  /** Reports that the peer's process has definitely exited. */
+  onPeerExit(peer: ReplicaKey): void {
     if (this.#isStopped) return
     this.#raft.forgetLeader(peer, this.#nowMs)
     this.#schedule()
@@ -219,7 +226,7 @@ export class RaftNode implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isStopped = true
     this.#timer?.cancel()
-    this.#failAll('the node stops')
+    this.#failAll('the node is shutting down')
     await this.#writing.catch(() => {})
     await this.#snapshots.stop()
   }
@@ -228,8 +235,8 @@ export class RaftNode implements AsyncDisposable {
     return this.#options.clock.monotonic()
   }
 
-  #proposed(result: { index: bigint; term: bigint } | Refusal): Proposed {
-    if (typeof result === 'string') throw refused(result)
+  #trackProposal(result: { index: bigint; term: bigint } | RejectionReason): PendingProposal {
+    if (typeof result === 'string') throw rejectionError(result)
     this.#schedule()
     const { index, term } = result
     const applied = new Promise<void>((resolve, reject) => {
@@ -238,39 +245,39 @@ export class RaftNode implements AsyncDisposable {
     return { index, applied }
   }
 
-  /** Handles all inputs of this turn together at its end. */
+  /** Processes all inputs of this event-loop tick in one batch. */
   #schedule(): void {
     if (this.#isScheduled || this.#isStopped) return
     this.#isScheduled = true
-    this.#options.clock.afterTurn(() => {
+    this.#options.clock.setImmediate(() => {
       this.#isScheduled = false
       if (this.#isStopped) return
       try {
-        this.#work()
+        this.#processReady()
       } catch (error) {
         this.#fail(error)
       }
     })
   }
 
-  #work(): void {
-    if (this.#raft.deadlineMs <= this.#nowMs) this.#raft.elapsed(this.#nowMs)
-    // The rest waits for the next turn: thousands of entries at once would delay heartbeats.
-    if (this.#handle(this.#raft.takeReady())) this.#schedule()
+  #processReady(): void {
+    if (this.#raft.deadlineMs <= this.#nowMs) this.#raft.tick(this.#nowMs)
+    // Remaining work waits for the next tick: applying thousands of entries would delay heartbeats.
+    if (this.#handleReady(this.#raft.takeReady())) this.#schedule()
     this.#armTimer()
   }
 
-  /** Returns whether more may be ready at once. */
-  #handle(ready: Ready): boolean {
+  /** Returns whether more work may be ready immediately. */
+  #handleReady(ready: Ready): boolean {
     if (ready.persist !== undefined) this.#write(ready.persist)
     for (const message of ready.messages) this.#options.transport.send(message)
     for (const entry of ready.committed) this.#apply(entry)
-    for (const event of ready.events) this.#note(event)
+    for (const event of ready.events) this.#handleEvent(event)
     for (const { id, index } of ready.reads) this.#settleRead(id)?.resolve(index)
-    for (const id of ready.failedReads) this.#settleRead(id)?.reject(refused('notLeader'))
+    for (const id of ready.failedReads) this.#settleRead(id)?.reject(rejectionError('notLeader'))
     for (const chunk of ready.chunks) this.#snapshots.send(chunk)
     for (const chunk of ready.received) this.#snapshots.store(chunk)
-    this.#considerSnapshot()
+    this.#maybeSnapshot()
     return ready.committed.length > 0
   }
 
@@ -295,14 +302,14 @@ export class RaftNode implements AsyncDisposable {
     if (waiter === undefined) return
     this.#waiters.delete(entry.index)
     if (waiter.term === entry.term) waiter.resolve()
-    else waiter.reject(lost('another entry took its place'))
+    else waiter.reject(leadershipLostError('the entry was overwritten by another leader'))
   }
 
-  #note(event: RaftEvent): void {
+  #handleEvent(event: RaftEvent): void {
     if (event.type === 'role' && event.role !== 'leader')
       this.#failWaiters('the leader has changed')
     if (event.type === 'recovered') {
-      this.#options.storage.noteRecovered().catch((error: unknown) => this.#fail(error))
+      this.#options.storage.markRecovered().catch((error: unknown) => this.#fail(error))
     }
     this.#options.onEvent(event)
   }
@@ -321,23 +328,23 @@ export class RaftNode implements AsyncDisposable {
   }
 
   #failWaiters(reason: string): void {
-    for (const { reject } of this.#waiters.values()) reject(lost(reason))
+    for (const { reject } of this.#waiters.values()) reject(leadershipLostError(reason))
     this.#waiters.clear()
-    for (const { reject } of this.#reads.values()) reject(lost(reason))
+    for (const { reject } of this.#reads.values()) reject(leadershipLostError(reason))
     this.#reads.clear()
   }
 
   #failAll(reason: string): void {
     this.#failWaiters(reason)
-    for (const { reject } of this.#appliedWaiters.splice(0)) reject(lost(reason))
+    for (const { reject } of this.#appliedWaiters.splice(0)) reject(leadershipLostError(reason))
   }
 
-  #considerSnapshot(): void {
-    const since = this.#appliedIndex - (this.#raft.snapshot?.index ?? 0n)
+  #maybeSnapshot(): void {
+    const entriesSinceSnapshot = this.#appliedIndex - (this.#raft.snapshot?.index ?? 0n)
     const { snapshotEntries = 5_000, snapshotBytes = 1 << 20 } = this.#options
-    // Keeps the entries after a snapshot in proportion to its size, since a start has to read both.
+    // Keeps the log suffix proportional to the snapshot size, because startup reads both.
     const bytes = Math.max(snapshotBytes, 2 * this.#snapshots.stateBytes)
-    if (since < BigInt(snapshotEntries) && this.#appliedBytes < bytes) return
+    if (entriesSinceSnapshot < BigInt(snapshotEntries) && this.#appliedBytes < bytes) return
     this.#appliedBytes = 0
     this.#snapshots.take(this.#appliedIndex)
   }
@@ -363,14 +370,14 @@ export class RaftNode implements AsyncDisposable {
   }
 }
 
-function refused(refusal: Refusal): ConsensusError {
+function rejectionError(rejection: RejectionReason): ConsensusError {
   return new ConsensusError(
-    refusal === 'notLeader' ? 'NOT_LEADER' : 'REFUSED',
-    `Refused: ${refusal}`,
-    refusal,
+    rejection === 'notLeader' ? 'NOT_LEADER' : 'REFUSED',
+    `Raft rejected the request: ${rejection}`,
+    rejection,
   )
 }
 
-function lost(reason: string): ConsensusError {
-  return new ConsensusError('LEADERSHIP_LOST', `What became of it is not known: ${reason}`)
+function leadershipLostError(reason: string): ConsensusError {
+  return new ConsensusError('LEADERSHIP_LOST', `The outcome of the request is unknown: ${reason}`)
 }

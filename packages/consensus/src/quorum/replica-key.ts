@@ -1,4 +1,4 @@
-/** The parts of `NODE/DIRECTORY`. */
+/** Builds and parses replica keys of the form `NODE/DIRECTORY`. */
 import type { ReplicaKey } from '@naru/raft'
 
 export function replicaKey({
@@ -15,6 +15,6 @@ export function nodeOf(key: ReplicaKey): number {
   return Number(key.slice(0, key.indexOf('/')))
 }
 
-export function diskOf(key: ReplicaKey): string {
+export function directoryIdOf(key: ReplicaKey): string {
   return key.slice(key.indexOf('/') + 1)
 }

@@ -1,6 +1,6 @@
 /**
- * Takes snapshots of the state machine, sends them in pieces to replicas that are far behind, and installs received ones. One step after
- * the other, beside the loop of the node.
+ * Takes state machine snapshots, sends them in chunks to lagging replicas, and installs received
+ * snapshots. Steps run serially, outside the node's main loop.
  */
 import type { Raft, Ready, ReceivedChunk } from '@naru/raft'
 import type { RaftStorage } from '../storage/raft-storage.ts'
@@ -10,21 +10,21 @@ export interface SnapshotExchangeOptions {
   readonly raft: Raft
   readonly storage: RaftStorage
   readonly stateMachine: StateMachine
-  /** Sent in one message. */
+  /** Maximum snapshot bytes per message. */
   readonly chunkBytes: number
-  /** Of the snapshot on the disk; 0 without one. */
+  /** Size of the persisted snapshot; 0 if there is none. */
   readonly stateBytes: number
-  /** The state machine was set to the entry at `index`. */
+  /** Called after the state machine is restored to `index`. */
   readonly onRestored: (index: bigint) => void
-  /** The core has got an input, and may have more to do. */
+  /** Called after an input to the Raft core, which may have produced a new `Ready`. */
   readonly onProgress: () => void
   readonly onError: (error: unknown) => void
 }
 
 export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions
-  #last: Promise<void> = Promise.resolve()
-  #isTaking = false
+  #queue: Promise<void> = Promise.resolve()
+  #isSnapshotting = false
   #isStopped = false
   #stateBytes: number
 
@@ -38,37 +38,40 @@ export class SnapshotExchange {
     return this.#stateBytes
   }
 
-  /** Takes a snapshot of the present state. The log is compacted once it is on the disk. Does nothing while another one is being stored. */
+  /**
+   * Snapshots the current state and compacts the log once the snapshot is durable. Does nothing
+   * while another snapshot is in progress.
+   */
   take(index: bigint): void {
     const { raft, storage, stateMachine } = this.#options
     const term = raft.log.termAt(index)
-    if (this.#isTaking || term === undefined) return
+    if (this.#isSnapshotting || term === undefined) return
     const snapshot = { index, term, voters: raft.votersAt(index) }
-    const taken = stateMachine.snapshot(index)
-    this.#isTaking = true
-    this.#inTurn(async () => {
-      const state = await taken
+    const pendingState = stateMachine.snapshot(index)
+    this.#isSnapshotting = true
+    this.#enqueue(async () => {
+      const state = await pendingState
       this.#stateBytes = state.length
       await storage.saveSnapshot(snapshot, state)
       raft.snapshotTaken(snapshot)
       await storage.compact(raft.log.baseIndex)
-      this.#isTaking = false
+      this.#isSnapshotting = false
     })
   }
 
   send({ to, snapshot, offset }: Ready['chunks'][number]): void {
     const { raft, storage, chunkBytes } = this.#options
-    this.#inTurn(async () => {
-      const piece = await storage.readSnapshot(snapshot.index, offset, chunkBytes)
-      if (piece === undefined) raft.chunkUnavailable(to)
-      else raft.sendChunk(to, { snapshot, offset, ...piece })
+    this.#enqueue(async () => {
+      const chunk = await storage.readSnapshot(snapshot.index, offset, chunkBytes)
+      if (chunk === undefined) raft.chunkUnavailable(to)
+      else raft.sendChunk(to, { snapshot, offset, ...chunk })
     })
   }
 
   store(chunk: ReceivedChunk): void {
     const { raft, storage } = this.#options
     const { snapshot, offset, data, isLast } = chunk
-    this.#inTurn(async () => {
+    this.#enqueue(async () => {
       await storage.receive(snapshot, offset, data)
       if (!isLast) raft.chunkStored(chunk, true)
       else if (snapshot.index <= raft.log.commitIndex) raft.snapshotInstalled(snapshot)
@@ -76,10 +79,10 @@ export class SnapshotExchange {
     })
   }
 
-  /** Waits for the present step, and begins no other. */
+  /** Waits for the current step and skips the queued ones. */
   async stop(): Promise<void> {
     this.#isStopped = true
-    await this.#last
+    await this.#queue
   }
 
   async #install(chunk: ReceivedChunk): Promise<void> {
@@ -90,7 +93,7 @@ export class SnapshotExchange {
       raft.chunkStored(chunk, false)
       return
     }
-    // The log may have overtaken the snapshot meanwhile: then it is not needed.
+    // The snapshot is obsolete if the commit index has passed it in the meantime.
     if (snapshot.index > raft.log.commitIndex) {
       stateMachine.restore(state, snapshot.index)
       this.#stateBytes = state.length
@@ -99,8 +102,8 @@ export class SnapshotExchange {
     raft.snapshotInstalled(snapshot)
   }
 
-  #inTurn(work: () => Promise<void>): void {
-    this.#last = this.#last
+  #enqueue(work: () => Promise<void>): void {
+    this.#queue = this.#queue
       .then(async () => {
         if (this.#isStopped) return
         await work()

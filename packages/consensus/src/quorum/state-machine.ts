@@ -1,9 +1,9 @@
-/** The state that the log is applied to. Calls come one after the other, in the order of the log. */
+/** The replicated state machine. Calls are serialized in log order. */
 export interface StateMachine {
   /** Applies the payload of one entry. */
   apply(payload: Buffer, index: bigint): void
-  /** The present state as bytes, after the entry at `index`. May take several turns of the event loop. */
+  /** Serializes the state as of the entry at `index`. May span several event-loop ticks. */
   snapshot(index: bigint): Promise<Buffer>
-  /** Restores such a state. */
+  /** Restores a state produced by `snapshot`. */
   restore(state: Buffer, index: bigint): void
 }

@@ -1,20 +1,20 @@
 /**
- * A log entry as a value of the store: term (8), CRC-32C of all that follows (4), then a mark, the kind, the hash of the entry before
- * (4) and the payload. The hashes form a chain, so an entry of another history cannot pass for one of this.
- * Values without the mark are those of the one-broker log: term, CRC, payload.
+ * Stored format of a log entry: term (8), CRC-32C of the remainder (4), marker (2), kind (1), hash
+ * of the previous entry (4), payload. The hash chain detects entries from a divergent history.
+ * Values without the marker use the legacy single-broker format: term, CRC, payload.
  */
 import { crc32c, DecodeError } from '@naru/base'
 import type { Entry, ReplicaKey } from '@naru/raft'
 
 const headerBytes = 12
 const chainedBytes = 3 + 4
-/** No payload of the old format begins like this: it would be an overlong varint. */
-const mark = 0x8000
+/** No legacy payload starts with these bytes, which would be an overlong varint. */
+const formatMarker = 0x8000
 const kinds = ['data', 'noop', 'voters'] as const
 
 export interface StoredEntry {
   readonly entry: Entry
-  /** Stands for the log up to here. */
+  /** Chained hash of the log up to and including this entry. */
   readonly hash: number
 }
 
@@ -22,7 +22,7 @@ export function encodeEntry(entry: Entry, previousHash: number): { value: Buffer
   const payload = payloadOf(entry)
   const value = Buffer.allocUnsafe(headerBytes + chainedBytes + payload.length)
   value.writeBigUInt64BE(entry.term, 0)
-  value.writeUInt16BE(mark, headerBytes)
+  value.writeUInt16BE(formatMarker, headerBytes)
   value.writeUInt8(kinds.indexOf(entry.kind), headerBytes + 2)
   value.writeUInt32BE(previousHash, headerBytes + 3)
   payload.copy(value, headerBytes + chainedBytes)
@@ -30,23 +30,31 @@ export function encodeEntry(entry: Entry, previousHash: number): { value: Buffer
   return { value, hash: hashOf(value) }
 }
 
-/** Throws DecodeError when the bytes are damaged or do not follow the entry that `previousHash` stands for; undefined is not checked. */
+/**
+ * Throws DecodeError if the value is corrupt or does not chain to `previousHash`. An undefined
+ * `previousHash` skips the chain check.
+ */
 export function decodeEntry(
   index: bigint,
   value: Buffer,
   previousHash: number | undefined,
 ): StoredEntry {
   if (value.length < headerBytes || crc32c(value.subarray(headerBytes)) !== value.readUInt32BE(8)) {
-    throw new DecodeError(`Entry ${index} is damaged`)
+    throw new DecodeError(`Entry ${index} is corrupt: truncated or CRC mismatch`)
   }
   const term = value.readBigUInt64BE(0)
   const hash = hashOf(value)
-  if (value.length < headerBytes + chainedBytes || value.readUInt16BE(headerBytes) !== mark) {
+  if (
+    value.length < headerBytes + chainedBytes ||
+    value.readUInt16BE(headerBytes) !== formatMarker
+  ) {
     return { entry: { index, term, kind: 'data', payload: value.subarray(headerBytes) }, hash }
   }
-  const found = value.readUInt32BE(headerBytes + 3)
-  if (found !== (previousHash ?? found)) {
-    throw new DecodeError(`Entry ${index} does not follow the one before it`)
+  const storedHash = value.readUInt32BE(headerBytes + 3)
+  if (storedHash !== (previousHash ?? storedHash)) {
+    throw new DecodeError(
+      `Entry ${index} breaks the hash chain: expected previous hash ${previousHash}, got ${storedHash}`,
+    )
   }
   const kind = kinds[value.readUInt8(headerBytes + 2)]
   const payload = value.subarray(headerBytes + chainedBytes)
@@ -63,14 +71,17 @@ function payloadOf(entry: Entry): Buffer {
 }
 
 function entryOf(
-  place: { index: bigint; term: bigint },
+  position: { index: bigint; term: bigint },
   kind: (typeof kinds)[number] | undefined,
   payload: Buffer,
 ): Entry {
-  if (kind === 'data') return { ...place, kind, payload }
-  if (kind === 'noop') return { ...place, kind }
-  if (kind === undefined) throw new DecodeError(`Entry ${place.index} is of a later version`)
-  return { ...place, kind, voters: decodeVoters(payload) }
+  if (kind === 'data') return { ...position, kind, payload }
+  if (kind === 'noop') return { ...position, kind }
+  if (kind === undefined)
+    throw new DecodeError(
+      `Entry ${position.index} has an unknown kind; it was written by a newer version`,
+    )
+  return { ...position, kind, voters: decodeVoters(payload) }
 }
 
 function encodeVoters(voters: readonly ReplicaKey[]): Buffer {

@@ -1,21 +1,22 @@
 /**
- * Term and vote in a file of their own, since LevelDB may lose data without an error. Two slots are written in turn, each with a counter
- * and a CRC-32C. They also have an index that the log has reached, to detect a store that has lost its end.
+ * Stores term and vote in a separate file, because LevelDB can lose data silently. Writes alternate
+ * between two slots, each with a sequence number and a CRC-32C. A slot also records a flushed log
+ * index, to detect a store that has lost its tail.
  */
 import { crc32c, type File, type FileSystem } from '@naru/base'
 import type { HardState } from '@naru/raft'
 
 const slotBytes = 4096
 const magic = 0x4e524853
-const textMax = 1024
+const maxJsonBytes = 1024
 
 export interface HardStateRecord {
   readonly hardState: HardState
-  /** An index that the log had reached on the disk. */
+  /** A lower bound on the last durable log index. */
   readonly flushedIndex: bigint
-  /** How often acknowledged entries were lost. */
+  /** Number of times this replica has lost acknowledged entries. */
   readonly recoveries: number
-  /** They are not all back yet. */
+  /** Whether lost entries are still being recovered. */
   readonly isRecovering: boolean
 }
 
@@ -31,13 +32,13 @@ export class HardStateFile implements AsyncDisposable {
   #sequence: bigint
   #record: HardStateRecord
 
-  private constructor(file: File, found: { sequence: bigint; record: HardStateRecord }) {
+  private constructor(file: File, decoded: { sequence: bigint; record: HardStateRecord }) {
     this.#file = file
-    this.#sequence = found.sequence
-    this.#record = found.record
+    this.#sequence = decoded.sequence
+    this.#record = decoded.record
   }
 
-  /** Undefined when the file exists and both slots are damaged: term and vote are lost. */
+  /** Undefined if the file exists and both slots are corrupt: term and vote are lost. */
   static async open(fileSystem: FileSystem, path: string): Promise<HardStateFile | undefined> {
     const isNew = (await fileSystem.stat(path)) === undefined
     const file = await fileSystem.open(path, 'write')
@@ -45,8 +46,8 @@ export class HardStateFile implements AsyncDisposable {
     for (const position of [0, slotBytes]) {
       const slot = Buffer.alloc(slotBytes)
       await file.read(slot, position)
-      const found = decodeSlot(slot)
-      if (found !== undefined) slots.push(found)
+      const decoded = decodeSlot(slot)
+      if (decoded !== undefined) slots.push(decoded)
     }
     const newest = slots.sort((a, b) => (a.sequence > b.sequence ? -1 : 1))[0]
     // An empty file has no term and vote yet.
@@ -62,7 +63,7 @@ export class HardStateFile implements AsyncDisposable {
     return this.#record
   }
 
-  /** Durable when it resolves. The slot that holds the present record is not touched. */
+  /** Resolves once durable. Never overwrites the slot that holds the current record. */
   async write(change: Partial<HardStateRecord>): Promise<void> {
     const record = { ...this.#record, ...change }
     const sequence = this.#sequence + 1n
@@ -102,7 +103,7 @@ function decodeSlot(slot: Buffer): { sequence: bigint; record: HardStateRecord }
   if (slot.readUInt32BE(0) !== magic || crc32c(slot.subarray(8)) !== slot.readUInt32BE(4)) {
     return undefined
   }
-  const length = Math.min(slot.readUInt32BE(16), textMax)
+  const length = Math.min(slot.readUInt32BE(16), maxJsonBytes)
   const text = JSON.parse(slot.subarray(20, 20 + length).toString())
   const record = {
     hardState: { term: BigInt(text.term), vote: text.vote ?? undefined },

@@ -1,13 +1,14 @@
 /**
- * The storage of a replica in one directory: entries in LevelDB, term and vote in a file of their own, snapshots as files. Term and vote
- * are durable before the entries of the same write, so no entry is newer than the term.
+ * Raft storage in one directory: entries in LevelDB, hard state and snapshots in separate files.
+ * The hard state is made durable before the entries of the same write, so no entry's term exceeds
+ * the stored term.
  */
 import { DecodeError, type FileSystem, type Logger } from '@naru/base'
 import { type Entry, entriesAfter, type Persist, type Snapshot, type StoredState } from '@naru/raft'
 import { MetadataStoreError } from '../errors.ts'
 import { decodeEntry, encodeEntry, type StoredEntry } from './entry-codec.ts'
 import { HardStateFile } from './hard-state-file.ts'
-import { isLevelLogDamaged } from './level-damage.ts'
+import { isLevelLogCorrupt } from './level-corruption.ts'
 import { type BinaryLevel, openLevel } from './level-store.ts'
 import type { RaftStorage } from './raft-storage.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
@@ -27,11 +28,11 @@ type Operation =
   | { readonly type: 'del'; readonly key: Buffer }
   | { readonly type: 'put'; readonly key: Buffer; readonly value: Buffer }
 
-interface Found {
+interface ScanResult {
   readonly entries: StoredEntry[]
-  /** Keys of what cannot be used. */
+  /** Keys of corrupt or superseded entries. */
   readonly unusable: Buffer[]
-  readonly isDamaged: boolean
+  readonly isCorrupt: boolean
 }
 
 export class LevelRaftStorage implements RaftStorage {
@@ -43,14 +44,14 @@ export class LevelRaftStorage implements RaftStorage {
   /** Hash of the log up to each stored entry, from `#firstIndex` on. */
   #hashes: number[]
   #firstIndex: bigint
-  /** Keys of unusable entries, which stay for analysis until the log grows again. */
+  /** Keys of unusable entries, which are retained for diagnosis until the next append. */
   #unusable: Buffer[]
 
   private constructor(parts: {
     level: BinaryLevel
     hardState: HardStateFile
     snapshots: SnapshotFiles
-    found: Found
+    scanned: ScanResult
     ensureSpace: RaftStorageOptions['ensureSpace']
   }) {
     this.#ensureSpace = parts.ensureSpace
@@ -58,11 +59,11 @@ export class LevelRaftStorage implements RaftStorage {
     this.#hardState = parts.hardState
     this.#snapshots = parts.snapshots
     const { newest: snapshot } = parts.snapshots
-    const { entries: found, unusable } = parts.found
-    this.#firstIndex = found[0]?.entry.index ?? (snapshot?.index ?? 0n) + 1n
-    this.#hashes = found.map(({ hash }) => hash)
+    const { entries: scanned, unusable } = parts.scanned
+    this.#firstIndex = scanned[0]?.entry.index ?? (snapshot?.index ?? 0n) + 1n
+    this.#hashes = scanned.map(({ hash }) => hash)
     this.#unusable = unusable
-    const entries = found.map(({ entry }) => entry)
+    const entries = scanned.map(({ entry }) => entry)
     const { hardState, recoveries, isRecovering } = parts.hardState.record
     this.stored = {
       hardState,
@@ -78,22 +79,22 @@ export class LevelRaftStorage implements RaftStorage {
     const { directory, fileSystem, logger, ensureSpace } = options
     await fileSystem.makeDirectory(directory)
     const hardState = await HardStateFile.open(fileSystem, `${directory}/hard-state`)
-    if (hardState === undefined) throw promisesLost(directory)
+    if (hardState === undefined) throw hardStateLostError(directory)
     await fileSystem.syncDirectory(directory)
     const snapshots = await SnapshotFiles.open(fileSystem, `${directory}/snapshots`)
-    const isLogDamaged = await isLevelLogDamaged(fileSystem, directory)
+    const isLogCorrupt = await isLevelLogCorrupt(fileSystem, directory)
     await ensureSpace?.()
     const level = await openLevel(directory)
-    const found = await readEntries(level, snapshots.newest)
-    const last = found.entries.at(-1)?.entry.index ?? snapshots.newest?.index ?? 0n
-    const isBehind = last < hardState.record.flushedIndex
-    if (isLogDamaged || found.isDamaged || isBehind) {
-      logger.error('metadata-log-damaged', { directory, usableTo: last })
+    const scanned = await readEntries(level, snapshots.newest)
+    const last = scanned.entries.at(-1)?.entry.index ?? snapshots.newest?.index ?? 0n
+    const hasLostTail = last < hardState.record.flushedIndex
+    if (isLogCorrupt || scanned.isCorrupt || hasLostTail) {
+      logger.error('metadata-log-corrupt', { directory, usableTo: last })
       // Stored before anything is changed, so that a crash does not hide the loss.
       const { recoveries } = hardState.record
       await hardState.write({ recoveries: recoveries + 1, isRecovering: true, flushedIndex: last })
     }
-    return new LevelRaftStorage({ level, hardState, snapshots, found, ensureSpace })
+    return new LevelRaftStorage({ level, hardState, snapshots, scanned, ensureSpace })
   }
 
   async persist({ hardState, reset, entries }: Persist): Promise<void> {
@@ -102,7 +103,7 @@ export class LevelRaftStorage implements RaftStorage {
     const operations: Operation[] = []
     if (from !== undefined) operations.push(...this.#takeUnusable())
     if (from !== undefined)
-      for (const key of this.#cutFrom(from)) operations.push({ type: 'del', key })
+      for (const key of this.#truncateFrom(from)) operations.push({ type: 'del', key })
     if (reset !== undefined) this.#firstIndex = reset.index + 1n
     let hash = this.#hashes.at(-1) ?? 0
     for (const entry of entries) {
@@ -118,14 +119,16 @@ export class LevelRaftStorage implements RaftStorage {
     }
   }
 
-  async noteRecovered(): Promise<void> {
+  async markRecovered(): Promise<void> {
     await this.#hardState.write({ isRecovering: false })
   }
 
   async compact(index: bigint): Promise<void> {
     const count = Number(index - this.#firstIndex + 1n)
     if (count <= 0) return
-    const keys = this.#hashes.slice(0, count).map((_, at) => keyOf(this.#firstIndex + BigInt(at)))
+    const keys = this.#hashes
+      .slice(0, count)
+      .map((_, position) => keyOf(this.#firstIndex + BigInt(position)))
     this.#hashes = this.#hashes.slice(count)
     this.#firstIndex = index + 1n
     await this.#write(
@@ -143,13 +146,12 @@ export class LevelRaftStorage implements RaftStorage {
     return this.#snapshots.save(snapshot, data)
   }
 
-  /** The state to start from. */
   loadSnapshot(index: bigint): Promise<Buffer | undefined> {
     return this.#snapshots.load(index)
   }
 
-  readSnapshot(index: bigint, offset: number, bytesMax: number) {
-    return this.#snapshots.read(index, offset, bytesMax)
+  readSnapshot(index: bigint, offset: number, maxBytes: number) {
+    return this.#snapshots.read(index, offset, maxBytes)
   }
 
   receive(_: Snapshot, offset: number, data: Buffer): Promise<void> {
@@ -169,24 +171,26 @@ export class LevelRaftStorage implements RaftStorage {
     return this.#firstIndex + BigInt(this.#hashes.length) - 1n
   }
 
-  /** Lowers the index in the hard state first, or a later start would miss the removed entries. */
+  /**
+   * Lowers `flushedIndex` before truncating; otherwise a restart would report the entries as lost.
+   */
   async #persistHardState(
     hardState: Persist['hardState'],
     from: bigint | undefined,
   ): Promise<void> {
     const { flushedIndex } = this.#hardState.record
-    const isCut = from !== undefined && from <= flushedIndex
-    if (hardState === undefined && !isCut) return
-    const keep = isCut ? from - 1n : this.#lastIndex
-    await this.#hardState.write({ ...(hardState && { hardState }), flushedIndex: keep })
+    const isTruncating = from !== undefined && from <= flushedIndex
+    if (hardState === undefined && !isTruncating) return
+    const retainedIndex = isTruncating ? from - 1n : this.#lastIndex
+    await this.#hardState.write({ ...(hardState && { hardState }), flushedIndex: retainedIndex })
   }
 
   #takeUnusable(): Operation[] {
     return this.#unusable.splice(0).map((key) => ({ type: 'del', key }))
   }
 
-  /** Forgets the stored entries from `from` on. Returns their keys. */
-  #cutFrom(from: bigint): Buffer[] {
+  /** Truncates the in-memory hashes from index `from`. Returns the keys to delete. */
+  #truncateFrom(from: bigint): Buffer[] {
     const keys: Buffer[] = []
     for (let index = from; index <= this.#lastIndex; index++) keys.push(keyOf(index))
     this.#hashes.length -= keys.length
@@ -201,26 +205,29 @@ function keyOf(index: bigint): Buffer {
 }
 
 /** The valid contiguous entries after the snapshot. */
-async function readEntries(level: BinaryLevel, snapshot: Snapshot | undefined): Promise<Found> {
+async function readEntries(
+  level: BinaryLevel,
+  snapshot: Snapshot | undefined,
+): Promise<ScanResult> {
   const stored: StoredEntry[] = []
   const unusable: Buffer[] = []
-  let isDamaged = false
+  let isCorrupt = false
   for await (const [key, value] of level.iterator()) {
-    const next = isDamaged ? undefined : decodeNext(key, value, stored.at(-1))
+    const next = isCorrupt ? undefined : decodeNext(key, value, stored.at(-1))
     if (next === undefined) {
-      isDamaged = true
+      isCorrupt = true
       unusable.push(key)
     } else stored.push(next)
   }
   const entries = stored.map(({ entry }) => entry)
   const firstIndex = entries[0]?.index ?? (snapshot?.index ?? 0n) + 1n
   if (firstIndex > (snapshot?.index ?? 0n) + 1n) {
-    return { entries: [], unusable: [...keysOf(entries), ...unusable], isDamaged: true }
+    return { entries: [], unusable: [...keysOf(entries), ...unusable], isCorrupt: true }
   }
-  // The process died after a snapshot was installed, before the old entries were removed.
+  // The process crashed after installing a snapshot but before deleting the old entries.
   const isReplaced = snapshot !== undefined && entriesAfter(snapshot, entries).length === 0
-  if (isReplaced) return { entries: [], unusable: [...keysOf(entries), ...unusable], isDamaged }
-  return { entries: stored, unusable, isDamaged }
+  if (isReplaced) return { entries: [], unusable: [...keysOf(entries), ...unusable], isCorrupt }
+  return { entries: stored, unusable, isCorrupt }
 }
 
 function keysOf(entries: readonly Entry[]): Buffer[] {
@@ -242,10 +249,10 @@ function decodeNext(
   }
 }
 
-function promisesLost(directory: string): MetadataStoreError {
+function hardStateLostError(directory: string): MetadataStoreError {
   return new MetadataStoreError('METADATA_CORRUPT', {
     directory,
-    message: `Cannot read ${directory}/hard-state: what this node has voted for is not known any more`,
-    hint: 'Empty the directory: the node joins anew as an observer, and can be added as a voter again',
+    message: `Cannot read ${directory}/hard-state: the term and vote of this node are lost`,
+    hint: 'Empty the directory: the node rejoins as an observer and can then be added as a voter',
   })
 }

@@ -4,12 +4,15 @@ import { MetadataStoreError } from '../errors.ts'
 
 export type BinaryLevel = Level<Buffer, Buffer>
 
-/** Opens a LevelDB with binary keys and values. A second process on the same directory gets DIRECTORY_LOCKED. */
+/**
+ * Opens a LevelDB with binary keys and values. A second process on the same directory gets
+ * DIRECTORY_LOCKED.
+ */
 export async function openLevel(directory: string): Promise<BinaryLevel> {
   const level: BinaryLevel = new Level(directory, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
-    // The metadata of one broker is small: the default of 8 MB cache and 4 MB buffer is memory for nothing.
+    // The metadata log is small, so the default 8 MB cache and 4 MB write buffer would be wasted.
     cacheSize: 1 << 20,
     writeBufferSize: 1 << 20,
   })
@@ -24,8 +27,8 @@ export async function openLevel(directory: string): Promise<BinaryLevel> {
 function directoryLocked(directory: string, cause?: unknown): MetadataStoreError {
   return new MetadataStoreError('DIRECTORY_LOCKED', {
     directory,
-    message: `Cannot open ${directory}: another process uses it`,
-    hint: 'Stop the other broker, or give this one a directory of its own (log.dirs)',
+    message: `Cannot open ${directory}: the directory is locked by another process`,
+    hint: 'Stop the other broker, or configure a different log.dirs for this one',
     cause,
   })
 }
@@ -36,8 +39,8 @@ function isLocked(error: unknown): boolean {
 }
 
 /**
- * Locks a directory until it is disposed of or the process ends. Node has no flock, and process ids differ between containers, but LevelDB
- * holds a kernel lock on a file.
+ * Locks a directory until it is disposed of or the process ends. Node has no flock, and process ids
+ * differ between containers, but LevelDB holds a kernel lock on a file.
  */
 export async function lockDirectory(directory: string): Promise<AsyncDisposable> {
   const level = await openLevel(`${directory}/.lock`).catch((error: Error) => {

@@ -1,8 +1,8 @@
-/** A storage in memory, for tests. It can be reopened, and never fails. */
+/** In-memory storage for tests. It can be reopened and never fails. */
 import { entriesAfter, type Persist, type Snapshot, type StoredState } from '@naru/raft'
 import type { RaftStorage } from './raft-storage.ts'
 
-/** What outlives the storage. */
+/** The state that survives reopening the storage. */
 export class MemoryDisk {
   state: StoredState = {
     hardState: { term: 0n, vote: undefined },
@@ -31,18 +31,18 @@ export class MemoryRaftStorage implements RaftStorage {
   async persist({ hardState, reset, entries }: Persist): Promise<void> {
     const { state } = this.#disk
     const first = entries[0]?.index
-    const kept =
+    const retained =
       reset === undefined
         ? state.entries.filter(({ index }) => first === undefined || index < first)
         : []
     this.#disk.state = {
       ...state,
       hardState: hardState ?? state.hardState,
-      entries: [...kept, ...entries],
+      entries: [...retained, ...entries],
     }
   }
 
-  async noteRecovered(): Promise<void> {
+  async markRecovered(): Promise<void> {
     this.#disk.state = { ...this.#disk.state, isRecovering: false }
   }
 
@@ -61,10 +61,10 @@ export class MemoryRaftStorage implements RaftStorage {
     return this.#disk.snapshots.get(index)?.data
   }
 
-  async readSnapshot(index: bigint, offset: number, bytesMax: number) {
+  async readSnapshot(index: bigint, offset: number, maxBytes: number) {
     const bytes = this.#disk.snapshots.get(index)?.data
     if (bytes === undefined) return undefined
-    const data = bytes.subarray(offset, offset + bytesMax)
+    const data = bytes.subarray(offset, offset + maxBytes)
     return { data, isLast: offset + data.length >= bytes.length }
   }
 

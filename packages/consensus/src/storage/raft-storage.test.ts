@@ -1,4 +1,4 @@
-// The contract of a replica's disk on memory and on real files, and real files that are damaged (R12).
+// The storage contract for both implementations, and corruption of real files (R12).
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -25,14 +25,14 @@ function newDirectory(): string {
   return directory
 }
 
-describe('in memory', () => {
+describe('MemoryRaftStorage', () => {
   raftStorageContract(async () => {
     const disk = new MemoryDisk()
     return { storage: new MemoryRaftStorage(disk), reopen: async () => new MemoryRaftStorage(disk) }
   })
 })
 
-describe('in level', () => {
+describe('LevelRaftStorage', () => {
   raftStorageContract(async () => {
     const directory = newDirectory()
     let storage = await openLevelStorage(directory)
@@ -45,9 +45,9 @@ describe('in level', () => {
   })
 })
 
-describe('damage on real files', () => {
-  /** A closed storage with forty entries of term 3, each in a write of its own. */
-  async function filled(): Promise<string> {
+describe('corruption on disk', () => {
+  /** A closed storage with 40 entries of term 3, one per write. */
+  async function createPopulated(): Promise<string> {
     const directory = newDirectory()
     const storage = await openLevelStorage(directory)
     await storage.persist(write({ hardState: { term: 3n, vote: '1/a' } }))
@@ -59,26 +59,25 @@ describe('damage on real files', () => {
   }
 
   function levelLog(directory: string): string {
-    const folder = directory
-    const logs = readdirSync(folder).filter((name) => name.endsWith('.log'))
+    const logs = readdirSync(directory).filter((name) => name.endsWith('.log'))
     const largest = logs.sort(
-      (a, b) => statSync(join(folder, b)).size - statSync(join(folder, a)).size,
+      (a, b) => statSync(join(directory, b)).size - statSync(join(directory, a)).size,
     )[0]
-    return join(folder, largest as string)
+    return join(directory, largest as string)
   }
 
-  function flip(path: string, position: number): void {
+  function flipBit(path: string, position: number): void {
     const bytes = readFileSync(path)
     bytes[position] = (bytes[position] as number) ^ 0x10
     writeFileSync(path, bytes)
   }
 
-  it.each(Array.from({ length: 12 }, (_, at) => at))(
-    'at byte %i of a record in the middle is noticed, although LevelDB opens it without a word',
-    async (at) => {
-      const directory = await filled()
+  it.each(Array.from({ length: 12 }, (_, offset) => offset))(
+    'detects a bit flip at byte %i of a mid-log record, which LevelDB ignores',
+    async (offset) => {
+      const directory = await createPopulated()
       const log = levelLog(directory)
-      flip(log, Math.floor(statSync(log).size / 2) + at)
+      flipBit(log, Math.floor(statSync(log).size / 2) + offset)
       const storage = await openLevelStorage(directory)
       expect(storage.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
       expect(storage.stored.hardState).toEqual({ term: 3n, vote: '1/a' })
@@ -86,19 +85,19 @@ describe('damage on real files', () => {
       expect(length).toBeLessThan(40)
       expect(storage.stored.entries).toEqual(entries(1, length, 3))
       await storage[Symbol.asyncDispose]()
-      // And it is not forgotten by the next start, until the replica has everything back.
-      const again = await openLevelStorage(directory)
-      expect(again.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
-      await again.noteRecovered()
-      await again[Symbol.asyncDispose]()
-      const third = await openLevelStorage(directory)
-      expect(third.stored).toMatchObject({ isRecovering: false, recoveries: 1 })
-      await third[Symbol.asyncDispose]()
+      // The recovering flag survives restarts until the lost entries are recovered.
+      const reopened = await openLevelStorage(directory)
+      expect(reopened.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
+      await reopened.markRecovered()
+      await reopened[Symbol.asyncDispose]()
+      const reopenedTwice = await openLevelStorage(directory)
+      expect(reopenedTwice.stored).toMatchObject({ isRecovering: false, recoveries: 1 })
+      await reopenedTwice[Symbol.asyncDispose]()
     },
   )
 
-  it('at the very end is a write that was cut off, and nobody was told of it', async () => {
-    const directory = await filled()
+  it('treats a truncated tail as an unacknowledged torn write', async () => {
+    const directory = await createPopulated()
     const log = levelLog(directory)
     writeFileSync(log, readFileSync(log).subarray(0, statSync(log).size - 5))
     const storage = await openLevelStorage(directory)
@@ -107,27 +106,27 @@ describe('damage on real files', () => {
     await storage[Symbol.asyncDispose]()
   })
 
-  it('of the newer slot leaves the older term and vote, never none', async () => {
+  it('falls back to the older hard state slot when the newer one is corrupt', async () => {
     const directory = newDirectory()
     const storage = await openLevelStorage(directory)
     for (const term of [1n, 2n, 3n]) {
       await storage.persist(write({ hardState: { term, vote: '1/a' } }))
     }
     await storage[Symbol.asyncDispose]()
-    // The third write went to the second slot. Cut off in its middle, as by a loss of power.
-    flip(join(directory, 'hard-state'), 4096 + 30)
-    const again = await openLevelStorage(directory)
-    expect(again.stored.hardState.term).toBe(2n)
-    await again[Symbol.asyncDispose]()
+    // The third write went to the second slot. Simulate a write torn by power loss.
+    flipBit(join(directory, 'hard-state'), 4096 + 30)
+    const reopened = await openLevelStorage(directory)
+    expect(reopened.stored.hardState.term).toBe(2n)
+    await reopened[Symbol.asyncDispose]()
   })
 
-  it('of both slots stops the start: what was voted for is not known', async () => {
-    const directory = await filled()
-    for (const position of [30, 4096 + 30]) flip(join(directory, 'hard-state'), position)
+  it('fails to open when both hard state slots are corrupt', async () => {
+    const directory = await createPopulated()
+    for (const position of [30, 4096 + 30]) flipBit(join(directory, 'hard-state'), position)
     await expect(openLevelStorage(directory)).rejects.toMatchObject({ code: 'METADATA_CORRUPT' })
   })
 
-  it('of a snapshot leaves the one before', async () => {
+  it('falls back to the previous snapshot when the latest is corrupt', async () => {
     const directory = newDirectory()
     const storage = await openLevelStorage(directory)
     await storage.persist(write({ entries: entries(1, 9, 1) }))
@@ -136,14 +135,14 @@ describe('damage on real files', () => {
     }
     await storage[Symbol.asyncDispose]()
     const file = join(directory, 'snapshots', 'snapshot-6-1')
-    flip(file, statSync(file).size - 2)
-    const again = await openLevelStorage(directory)
-    expect(again.stored.snapshot?.index).toBe(3n)
-    expect(again.stored.entries).toEqual(entries(4, 9, 1))
-    await again[Symbol.asyncDispose]()
+    flipBit(file, statSync(file).size - 2)
+    const reopened = await openLevelStorage(directory)
+    expect(reopened.stored.snapshot?.index).toBe(3n)
+    expect(reopened.stored.entries).toEqual(entries(4, 9, 1))
+    await reopened[Symbol.asyncDispose]()
   })
 
-  it('that took the whole store away is noticed by the slots', async () => {
+  it('detects the loss of the entire LevelDB store from the flushed index', async () => {
     const directory = newDirectory()
     const storage = await openLevelStorage(directory)
     await storage.persist(
@@ -153,8 +152,8 @@ describe('damage on real files', () => {
     for (const name of readdirSync(directory)) {
       if (!/^(hard-state|snapshots)$/.test(name)) rmSync(join(directory, name))
     }
-    const again = await openLevelStorage(directory)
-    expect(again.stored).toMatchObject({ isRecovering: true, entries: [] })
-    await again[Symbol.asyncDispose]()
+    const reopened = await openLevelStorage(directory)
+    expect(reopened.stored).toMatchObject({ isRecovering: true, entries: [] })
+    await reopened[Symbol.asyncDispose]()
   })
 })

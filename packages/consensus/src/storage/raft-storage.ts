@@ -1,27 +1,33 @@
-/** The storage of a replica. An operation is durable when it resolves. After a rejection the process ends (R13). */
+/**
+ * Durable storage of a replica. An operation is durable once it resolves; any failure is fatal
+ * (R13).
+ */
 import type { Persist, Snapshot, StoredState } from '@naru/raft'
 
 export interface RaftStorage extends AsyncDisposable {
-  /** What was found at the start. */
+  /** The state loaded at startup. */
   readonly stored: StoredState
-  /** Writes in one batch: the reset, the entries, which replace those from their index on, and term and vote. */
+  /**
+   * Persists the hard state, the log reset and the entries, which overwrite the log from their
+   * first index.
+   */
   persist(write: Persist): Promise<void>
-  /** The replica has recovered all lost entries. */
-  noteRecovered(): Promise<void>
-  /** Forgets the entries up to `index`, which a snapshot holds. */
+  /** Records that all lost entries have been recovered. */
+  markRecovered(): Promise<void>
+  /** Deletes the entries up to `index`, which a snapshot must cover. */
   compact(index: bigint): Promise<void>
-  /** Stores a snapshot, beside the one before. */
+  /** Stores a snapshot, retaining the previous one. */
   saveSnapshot(snapshot: Snapshot, data: Buffer): Promise<void>
-  /** The state in a snapshot. Undefined when it is missing or damaged. */
+  /** The state in a snapshot. Undefined if the snapshot is missing or corrupt. */
   loadSnapshot(index: bigint): Promise<Buffer | undefined>
-  /** A piece of a snapshot. Undefined when it no longer exists. */
+  /** Reads a snapshot chunk. Undefined if the snapshot no longer exists. */
   readSnapshot(
     index: bigint,
     offset: number,
-    bytesMax: number,
+    maxBytes: number,
   ): Promise<{ data: Buffer; isLast: boolean } | undefined>
-  /** Adds a received piece; offset 0 begins anew. */
+  /** Stores a received chunk. Offset 0 restarts the transfer. */
   receive(snapshot: Snapshot, offset: number, data: Buffer): Promise<void>
-  /** Verifies and installs the received snapshot. Undefined when it is damaged and has to be sent again. */
+  /** Verifies and installs the received snapshot. Undefined if it is corrupt and must be resent. */
   finishReceived(snapshot: Snapshot): Promise<Buffer | undefined>
 }

@@ -1,15 +1,16 @@
 /**
- * Snapshots as files, `snapshot-INDEX-TERM`: a header of JSON with the voters, the size and the CRC-32C of the state, then the state.
- * Written aside, synced, renamed, and the directory synced, so a file with that name is whole. The two newest are kept: one may be
- * on its way to another replica.
+ * Snapshot files named `snapshot-INDEX-TERM`: a JSON header with the voters and the state's size
+ * and CRC-32C, followed by the state. Files are written atomically (temporary file, fsync, rename,
+ * directory fsync). The latest two are retained, because the older one may still be in transfer to
+ * another replica.
  */
 import { crc32c, type FileSystem } from '@naru/base'
 import { replaceFile } from '@naru/log'
 import type { Snapshot } from '@naru/raft'
 
-const kept = 2
+const retainedSnapshots = 2
 const receivedName = 'snapshot.received'
-const ownName = /^snapshot(-\d+-\d+(\.tmp)?|\.received)$/
+const fileNamePattern = /^snapshot(-\d+-\d+(\.tmp)?|\.received)$/
 
 interface Header {
   readonly voters: readonly string[]
@@ -33,7 +34,7 @@ export class SnapshotFiles {
     const files = new SnapshotFiles(fileSystem, directory)
     await fileSystem.makeDirectory(directory)
     for (const name of await fileSystem.list(directory)) {
-      if (!ownName.test(name)) continue
+      if (!fileNamePattern.test(name)) continue
       const match = /^snapshot-(\d+)-(\d+)$/.exec(name)
       const content =
         match === null ? undefined : decode(await fileSystem.readFile(`${directory}/${name}`))
@@ -60,28 +61,29 @@ export class SnapshotFiles {
     const path = this.#pathOf(snapshot)
     await replaceFile(this.#fileSystem, path, Buffer.concat([length, Buffer.from(header), data]))
     this.#snapshots = [snapshot, ...this.#snapshots.filter(({ index }) => index !== snapshot.index)]
-    for (const old of this.#snapshots.splice(kept)) await this.#fileSystem.remove(this.#pathOf(old))
+    for (const old of this.#snapshots.splice(retainedSnapshots))
+      await this.#fileSystem.remove(this.#pathOf(old))
   }
 
-  /** The state in a snapshot. Undefined when it is missing or damaged. */
+  /** The state in a snapshot. Undefined if the snapshot is missing or corrupt. */
   async load(index: bigint): Promise<Buffer | undefined> {
-    const snapshot = this.#snapshots.find((each) => each.index === index)
+    const snapshot = this.#snapshots.find((candidate) => candidate.index === index)
     if (snapshot === undefined) return undefined
     return decode(await this.#fileSystem.readFile(this.#pathOf(snapshot)))?.data
   }
 
-  /** Bytes of the file as it is sent to others. */
+  /** Reads a chunk of the raw file, including its header, for transfer. */
   async read(
     index: bigint,
     offset: number,
-    bytesMax: number,
+    maxBytes: number,
   ): Promise<{ data: Buffer; isLast: boolean } | undefined> {
-    const snapshot = this.#snapshots.find((each) => each.index === index)
+    const snapshot = this.#snapshots.find((candidate) => candidate.index === index)
     if (snapshot === undefined) return undefined
     const file = await this.#fileSystem.open(this.#pathOf(snapshot), 'read')
     try {
       const size = await file.sizeBytes()
-      const data = Buffer.allocUnsafe(Math.max(0, Math.min(bytesMax, size - offset)))
+      const data = Buffer.allocUnsafe(Math.max(0, Math.min(maxBytes, size - offset)))
       await file.read(data, offset)
       return { data, isLast: offset + data.length >= size }
     } finally {
@@ -89,7 +91,7 @@ export class SnapshotFiles {
     }
   }
 
-  /** Adds a piece of a file that another replica sends. */
+  /** Stores a chunk received from another replica. */
   async receive(offset: number, data: Buffer): Promise<void> {
     const path = `${this.#directory}/${receivedName}`
     if (offset === 0) await this.#fileSystem.remove(path)
@@ -122,8 +124,8 @@ function decode(bytes: Buffer): { header: Header; data: Buffer } | undefined {
   try {
     const header = JSON.parse(bytes.subarray(4, start).toString()) as Header
     const data = bytes.subarray(start)
-    const isWhole = data.length === header.sizeBytes && crc32c(data) === header.crc
-    return isWhole ? { header, data } : undefined
+    const isValid = data.length === header.sizeBytes && crc32c(data) === header.crc
+    return isValid ? { header, data } : undefined
   } catch (error) {
     if (error instanceof SyntaxError) return undefined
     throw error

@@ -1,47 +1,51 @@
 /**
- * The files of the timeline: segments `events-INDEX`, named by their first entry. The oldest one is removed when all are too large or it is
- * too old. Nothing is synced: after a crash the end may be missing, and a start continues from the last valid frame.
+ * Timeline segment files, named `events-INDEX` after their first entry, with size- and time-based
+ * retention. Writes are not fsynced: a crash may lose the tail, and startup resumes from the last
+ * valid frame.
  */
 import type { File, FileSystem } from '@naru/base'
 import { type Frame, frameAt } from './frame.ts'
 
 export interface TimelineLimits {
-  /** Of all segments together. */
-  readonly bytesMax: number
-  /** Events are kept at least this long, unless there are too many. */
-  readonly ageMsMax: number
-  /** From which on a segment is closed. */
+  /** Maximum total size of all segments. */
+  readonly maxBytes: number
+  /** Retention time. The size limit may remove events earlier. */
+  readonly maxAgeMs: number
+  /** Size at which a segment is rolled. */
   readonly segmentBytes: number
 }
 
 const dayMs = 86_400_000
 export const defaultTimelineLimits: TimelineLimits = {
-  bytesMax: 64 << 20,
-  ageMsMax: 7 * dayMs,
+  maxBytes: 64 << 20,
+  maxAgeMs: 7 * dayMs,
   segmentBytes: 8 << 20,
 }
 
-/** A segment is closed when it spans this part of the longest age: old events go in such steps. */
-const stepsOfAge = 7
+/**
+ * A segment is rolled once it spans 1/N of the retention time, which sets the granularity of
+ * expiry.
+ */
+const segmentsPerRetention = 7
 const chunkBytes = 256 << 10
 
 export interface EventSegment {
   readonly path: string
   readonly firstIndex: bigint
   readonly sizeBytes: number
-  /** Infinite while nobody knows. */
+  /** Timestamp of the first frame; Infinity if unknown. */
   readonly firstMs: number
-  /** Zero while nobody knows. */
+  /** Timestamp of the last frame; 0 if unknown. */
   readonly lastMs: number
 }
 
 /** Frames that are written together. */
 export interface FrameBatch {
   readonly frames: readonly Buffer[]
-  /** The batch begins with the first frame of an entry, so a segment may begin here. */
-  readonly isStart: boolean
-  /** The last index that is told with it. */
-  readonly through: bigint
+  /** Whether the batch starts at an entry boundary, where a segment may be rolled. */
+  readonly startsEntry: boolean
+  /** The last index that the batch fully covers. */
+  readonly lastIndex: bigint
   readonly firstMs: number
   readonly lastMs: number
 }
@@ -54,9 +58,9 @@ export class EventSegments {
   readonly #fileSystem: FileSystem
   readonly #directory: string
   readonly #limits: TimelineLimits
-  /** Oldest first; the last one grows. */
+  /** Oldest first. The last one is the active segment. */
   readonly #segments: Mutable<EventSegment>[] = []
-  #through = 0n
+  #lastIndex = 0n
   #active: File | undefined
 
   private constructor(fileSystem: FileSystem, directory: string, limits: TimelineLimits) {
@@ -79,24 +83,24 @@ export class EventSegments {
     limits: TimelineLimits,
   ): Promise<EventSegments> {
     const segments = new EventSegments(fileSystem, directory, limits)
-    await segments.#find()
+    await segments.#load()
     return segments
   }
 
-  /** Everything up to here is covered, by events or gaps. */
-  get through(): bigint {
-    return this.#through
+  /** The last index covered by events or gaps. */
+  get lastIndex(): bigint {
+    return this.#lastIndex
   }
 
   get segments(): readonly EventSegment[] {
     return this.#segments
   }
 
-  /** After a failure the same batch, or another one in its place, may be appended. */
+  /** After a failure, the caller may retry the batch or append a different one. */
   async append(batch: FrameBatch, nowMs: number): Promise<void> {
-    const { frames, isStart, through, firstMs, lastMs } = batch
+    const { frames, startsEntry, lastIndex, firstMs, lastMs } = batch
     const addedBytes = frames.reduce((sum, { length }) => sum + length, 0)
-    if (isStart && this.#isFull(nowMs)) await this.#close()
+    if (startsEntry && this.#shouldRoll(nowMs)) await this.#roll()
     this.#active ??= await this.#openNewest()
     await this.#expire(addedBytes, nowMs)
     const newest = this.#segments.at(-1) as Mutable<EventSegment>
@@ -104,7 +108,7 @@ export class EventSegments {
     if (newest.sizeBytes === 0) newest.firstMs = firstMs
     newest.sizeBytes += addedBytes
     newest.lastMs = lastMs
-    if (through > this.#through) this.#through = through
+    if (lastIndex > this.#lastIndex) this.#lastIndex = lastIndex
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -113,35 +117,38 @@ export class EventSegments {
     await active?.close()
   }
 
-  #isFull(nowMs: number): boolean {
+  #shouldRoll(nowMs: number): boolean {
     const newest = this.#segments.at(-1)
     if (newest === undefined || newest.sizeBytes === 0) return false
-    const isOld = nowMs - newest.firstMs > this.#limits.ageMsMax / stepsOfAge
+    const isOld = nowMs - newest.firstMs > this.#limits.maxAgeMs / segmentsPerRetention
     return isOld || newest.sizeBytes >= this.#limits.segmentBytes
   }
 
-  /** Closes the newest segment. The name of the next one tells how far it reached, which shows whether its end is missing. */
-  async #close(): Promise<void> {
+  /**
+   * Rolls the active segment. The next segment's name records where this one ended, so a lost tail
+   * is detectable.
+   */
+  async #roll(): Promise<void> {
     await this[Symbol.asyncDispose]()
-    this.#segments.push(this.#segmentFrom(this.#through + 1n))
+    this.#segments.push(this.#segmentFrom(this.#lastIndex + 1n))
   }
 
   async #openNewest(): Promise<File> {
     if (this.#segments.length === 0) {
       await this.#fileSystem.makeDirectory(this.#directory)
-      this.#segments.push(this.#segmentFrom(this.#through + 1n))
+      this.#segments.push(this.#segmentFrom(this.#lastIndex + 1n))
     }
     return this.#fileSystem.open((this.#segments.at(-1) as EventSegment).path, 'write')
   }
 
-  /** Removes old segments, after readers cannot see them any more. */
+  /** Applies retention. A segment is hidden from readers before its file is deleted. */
   async #expire(addedBytes: number, nowMs: number): Promise<void> {
-    const { bytesMax, ageMsMax } = this.#limits
-    const isOver = () => {
+    const { maxBytes, maxAgeMs } = this.#limits
+    const exceedsRetention = () => {
       const bytes = this.#segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, addedBytes)
-      return bytes > bytesMax || (this.#segments[0] as EventSegment).lastMs < nowMs - ageMsMax
+      return bytes > maxBytes || (this.#segments[0] as EventSegment).lastMs < nowMs - maxAgeMs
     }
-    while (this.#segments.length > 1 && isOver()) {
+    while (this.#segments.length > 1 && exceedsRetention()) {
       const oldest = this.#segments.shift() as EventSegment
       try {
         await this.#fileSystem.remove(oldest.path)
@@ -157,9 +164,9 @@ export class EventSegments {
     return { path, firstIndex, sizeBytes: 0, firstMs: Number.POSITIVE_INFINITY, lastMs: 0 }
   }
 
-  async #find(): Promise<void> {
-    const isThere = (await this.#fileSystem.stat(this.#directory)) !== undefined
-    const names = isThere ? await this.#fileSystem.list(this.#directory) : []
+  async #load(): Promise<void> {
+    const exists = (await this.#fileSystem.stat(this.#directory)) !== undefined
+    const names = exists ? await this.#fileSystem.list(this.#directory) : []
     const indexes = names.flatMap((name) => {
       const match = segmentName.exec(name)
       return match === null ? [] : [BigInt(match[1] as string)]
@@ -167,62 +174,63 @@ export class EventSegments {
     for (const index of indexes.sort((a, b) => (a < b ? -1 : 1))) {
       this.#segments.push(this.#segmentFrom(index))
     }
-    for (const segment of this.#segments) await this.#measure(segment)
+    for (const segment of this.#segments) await this.#recover(segment)
   }
 
-  /** Reads the bounds of a segment. Cuts the newest one after its last complete entry. */
-  async #measure(segment: Mutable<EventSegment>): Promise<void> {
+  /** Loads a segment's bounds. Truncates the active segment after its last complete entry. */
+  async #recover(segment: Mutable<EventSegment>): Promise<void> {
     const isNewest = segment === this.#segments.at(-1)
     const file = await this.#fileSystem.open(segment.path, 'update')
     try {
-      const foundBytes = await file.sizeBytes()
-      segment.sizeBytes = isNewest ? await this.#scan(file, foundBytes, segment) : foundBytes
+      const fileBytes = await file.sizeBytes()
+      segment.sizeBytes = isNewest ? await this.#scan(file, fileBytes, segment) : fileBytes
       const [first] = await framesAt(file, 0, segment.sizeBytes)
       segment.firstMs = first?.timeMs ?? segment.firstMs
       if (!isNewest) segment.lastMs = first?.timeMs ?? 0
-      else if (segment.sizeBytes < foundBytes) await file.truncate(segment.sizeBytes)
-      const before = this.#segments[this.#segments.indexOf(segment) - 1]
-      if (before !== undefined) before.lastMs = first?.timeMs ?? before.lastMs
+      else if (segment.sizeBytes < fileBytes) await file.truncate(segment.sizeBytes)
+      const previous = this.#segments[this.#segments.indexOf(segment) - 1]
+      if (previous !== undefined) previous.lastMs = first?.timeMs ?? previous.lastMs
     } finally {
       await file.close()
     }
   }
 
-  /** Where the last whole entry ends. */
+  /** Returns the position after the last complete entry. */
   async #scan(file: File, endBytes: number, segment: Mutable<EventSegment>): Promise<number> {
-    this.#through = segment.firstIndex - 1n
-    let wholeBytes = 0
+    this.#lastIndex = segment.firstIndex - 1n
+    let validBytes = 0
     for (let position = 0; position < endBytes; ) {
       const frames = await framesAt(file, position, endBytes)
       if (frames.length === 0) break
       for (const { sizeBytes, isLast, index, timeMs } of frames) {
         position += sizeBytes
         if (!isLast) continue
-        wholeBytes = position
+        validBytes = position
         segment.lastMs = timeMs
-        if (index > this.#through) this.#through = index
+        if (index > this.#lastIndex) this.#lastIndex = index
       }
     }
-    return wholeBytes
+    return validBytes
   }
 }
 
-/** The complete frames in a piece of a segment. */
+/** Reads the complete frames in the chunk at `position`. */
 export async function framesAt(file: File, position: number, endBytes: number): Promise<Frame[]> {
-  for (let wanted = chunkBytes; ; ) {
-    const bytes = Buffer.allocUnsafe(Math.min(wanted, endBytes - position))
+  for (let readBytes = chunkBytes; ; ) {
+    const bytes = Buffer.allocUnsafe(Math.min(readBytes, endBytes - position))
     const read = bytes.subarray(0, await file.read(bytes, position))
     const frames: Frame[] = []
-    for (let at = 0; ; ) {
-      const found = frameAt(read, at)
-      if (typeof found !== 'object') {
-        const isLarger = frames.length === 0 && typeof found === 'number' && found > wanted
-        if (!isLarger || read.length < wanted) return frames
-        wanted = found
+    for (let offset = 0; ; ) {
+      const result = frameAt(read, offset)
+      if (typeof result !== 'object') {
+        const needsLargerRead =
+          frames.length === 0 && typeof result === 'number' && result > readBytes
+        if (!needsLargerRead || read.length < readBytes) return frames
+        readBytes = result
         break
       }
-      frames.push(found)
-      at += found.sizeBytes
+      frames.push(result)
+      offset += result.sizeBytes
     }
   }
 }

@@ -1,6 +1,7 @@
 /**
- * A record of the event file: length (4), CRC-32C of all that follows (4), kind (1), whether the entry ends with it (1), index (8),
- * time in milliseconds (8), content. Events of one entry; a gap; or a mark, which says that up to its index nothing is missing.
+ * A timeline file record: length (4), CRC-32C of the remainder (4), kind (1), end-of-entry flag
+ * (1), index (8), timestamp in ms (8), content. A frame holds events of one entry, a gap, or a mark
+ * stating that no events are missing up to its index.
  */
 import { crc32c, DecodeError } from '@naru/base'
 import { decodeTimelineEvents, encodeTimelineEvents } from '@naru/metadata'
@@ -12,15 +13,15 @@ import {
 } from './timeline-item.ts'
 
 const prefixBytes = 8
-const headBytes = 18
-/** Limit for a frame, in case its length is damaged. Real ones are below 200 KB. */
-const bodyBytesMax = 4 << 20
+const headerBytes = 18
+/** Guards against a corrupt length. Real frames are smaller than 200 KB. */
+const maxBodyBytes = 4 << 20
 const kinds = ['events', 'gap', 'mark'] as const
 
 export interface Frame {
   readonly kind: (typeof kinds)[number]
   readonly isLast: boolean
-  /** Everything up to here is covered after this frame; for events, after the last one of the entry. */
+  /** The last index that the frame covers. For events, the entry is complete only if `isLast`. */
   readonly index: bigint
   readonly timeMs: number
   readonly content: Buffer
@@ -34,23 +35,26 @@ export interface Mark {
 
 export function encodeFrame(item: TimelineItem | Mark, timeMs: number): Buffer {
   const content = contentOf(item)
-  const frame = Buffer.allocUnsafe(prefixBytes + headBytes + content.length)
-  frame.writeUInt32BE(headBytes + content.length, 0)
+  const frame = Buffer.allocUnsafe(prefixBytes + headerBytes + content.length)
+  frame.writeUInt32BE(headerBytes + content.length, 0)
   frame.writeUInt8(kinds.indexOf(item.kind), 8)
   frame.writeUInt8(item.kind !== 'events' || item.isLast ? 1 : 0, 9)
   frame.writeBigUInt64BE(item.index, 10)
   frame.writeBigInt64BE(BigInt(timeMs), 18)
-  content.copy(frame, prefixBytes + headBytes)
+  content.copy(frame, prefixBytes + headerBytes)
   frame.writeUInt32BE(crc32c(frame.subarray(prefixBytes)), 4)
   return frame
 }
 
-/** The frame at `position`, or how many bytes it needs. Undefined for invalid bytes. */
+/**
+ * The frame at `position`, the required byte count if it is incomplete, or undefined if it is
+ * invalid.
+ */
 export function frameAt(bytes: Buffer, position: number): Frame | number | undefined {
   const remaining = bytes.length - position
   if (remaining < prefixBytes) return prefixBytes
   const bodyBytes = bytes.readUInt32BE(position)
-  if (bodyBytes < headBytes || bodyBytes > bodyBytesMax) return undefined
+  if (bodyBytes < headerBytes || bodyBytes > maxBodyBytes) return undefined
   const sizeBytes = prefixBytes + bodyBytes
   if (remaining < sizeBytes) return sizeBytes
   const body = bytes.subarray(position + prefixBytes, position + sizeBytes)
@@ -61,16 +65,16 @@ export function frameAt(bytes: Buffer, position: number): Frame | number | undef
     isLast: body.readUInt8(1) === 1,
     index: body.readBigUInt64BE(2),
     timeMs: Number(body.readBigInt64BE(10)),
-    content: body.subarray(headBytes),
+    content: body.subarray(headerBytes),
     sizeBytes,
   }
 }
 
-export function eventsIn({ index, isLast, content }: Frame): EntryEvents | TimelineGap {
+export function decodeEvents({ index, isLast, content }: Frame): EntryEvents | TimelineGap {
   try {
     return { kind: 'events', index, isLast, events: decodeTimelineEvents(content) }
   } catch (error) {
-    // A valid frame of a newer version.
+    // The frame is intact but was written by a newer version.
     if (error instanceof DecodeError) {
       return { kind: 'gap', fromIndex: index, index, reason: 'unreadable' }
     }
@@ -78,7 +82,7 @@ export function eventsIn({ index, isLast, content }: Frame): EntryEvents | Timel
   }
 }
 
-export function gapIn({ index, content }: Frame): TimelineGap {
+export function decodeGap({ index, content }: Frame): TimelineGap {
   const reason = gapReasons[content.readUInt8(8)] ?? 'unreadable'
   return { kind: 'gap', fromIndex: content.readBigUInt64BE(0), index, reason }
 }

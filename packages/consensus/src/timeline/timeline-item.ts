@@ -1,8 +1,8 @@
 import type { TimelineEvent } from '@naru/metadata'
 
 /**
- * Why events are missing: a snapshot replaced the entries, this node did not vote, it could not keep up, the disk failed, the file is
- * damaged, or the events have expired.
+ * Why events are missing, in order: a snapshot replaced the entries, this node was an observer, the
+ * write queue overflowed, the disk failed, the file is corrupt, or retention deleted them.
  */
 export const gapReasons = [
   'snapshot',
@@ -14,7 +14,7 @@ export const gapReasons = [
 ] as const
 export type GapReason = (typeof gapReasons)[number]
 
-/** A range of entries, both ends included, whose events are missing here. */
+/** An inclusive range of entries whose events are missing on this node. */
 export interface TimelineGap {
   readonly kind: 'gap'
   readonly fromIndex: bigint
@@ -26,22 +26,24 @@ export interface TimelineGap {
 export interface EntryEvents {
   readonly kind: 'events'
   readonly index: bigint
-  /** The entry has no more. */
+  /** Whether this is the entry's last item. */
   readonly isLast: boolean
   readonly events: readonly TimelineEvent[]
 }
 
 export type TimelineItem = EntryEvents | TimelineGap
 
-/** Where to continue: an index of the metadata log, which all voters share, and a position in the file of this one. */
+/**
+ * A resume position: a metadata log index, valid on any voter, and an optional local file position.
+ */
 export interface TimelinePosition {
   readonly index: bigint
-  readonly place?: { readonly path: string; readonly position: number }
+  readonly cursor?: { readonly path: string; readonly position: number }
 }
 
 export interface TimelinePage {
   readonly items: readonly TimelineItem[]
   readonly next: TimelinePosition
-  /** There was no more when it was read. */
+  /** Whether the read reached the end of the timeline. */
   readonly isEnd: boolean
 }

@@ -1,21 +1,22 @@
 /**
- * Reads the timeline in pages. A reader is only a position, so a slow one costs nothing. Events that expire before it gets there are a gap.
+ * Paginated timeline reads. A reader holds only a position, so slow readers use no resources.
+ * Events that expire before they are read are reported as a gap.
  */
 import { type File, type FileSystem, FileSystemError } from '@naru/base'
 import { type EventSegment, framesAt } from './event-segments.ts'
-import { eventsIn, type Frame, gapIn } from './frame.ts'
+import { decodeEvents, decodeGap, type Frame } from './frame.ts'
 import type { GapReason, TimelineGap, TimelineItem, TimelinePosition } from './timeline-item.ts'
 
 export interface SegmentsToRead {
-  readonly through: bigint
+  readonly lastIndex: bigint
   readonly segments: readonly EventSegment[]
 }
 
 export interface PageRequest {
   readonly from: TimelinePosition
-  /** Of events; the last item may go beyond. */
+  /** Maximum number of events. The last item may exceed it. */
   readonly limit: number
-  /** What was decided before is left out. */
+  /** Events with an earlier timestamp are skipped. */
   readonly sinceMs: number
 }
 
@@ -24,7 +25,9 @@ export interface PagePart {
   readonly next: TimelinePosition
 }
 
-/** One piece of the file. Undefined at its end. May have no items, only a later position. */
+/**
+ * Reads one chunk; undefined at the end of the timeline. The result may advance without any items.
+ */
 export async function readPart(
   fileSystem: FileSystem,
   file: SegmentsToRead,
@@ -33,30 +36,30 @@ export async function readPart(
   const { from } = request
   const [oldest] = file.segments
   if (oldest === undefined) return undefined
-  if (from.index < oldest.firstIndex) return expired(from.index, oldest, request.sinceMs)
+  if (from.index < oldest.firstIndex) return skipExpired(from.index, oldest, request.sinceMs)
   const segment = segmentOf(file.segments, from)
-  const position = from.place?.path === segment.path ? from.place.position : 0
+  const position = from.cursor?.path === segment.path ? from.cursor.position : 0
   if (position >= segment.sizeBytes) return afterSegment(file, segment, from.index)
   const frames = await framesOf(fileSystem, file, { segment, position })
   if (frames === undefined) return { items: [], next: { index: from.index } }
-  if (frames.length === 0) return unreadable(file, segment, from.index)
+  if (frames.length === 0) return skipUnreadable(file, segment, from.index)
   return itemsOf(frames, { ...request, path: segment.path, position })
 }
 
-function expired(index: bigint, oldest: EventSegment, sinceMs: number): PagePart {
+function skipExpired(index: bigint, oldest: EventSegment, sinceMs: number): PagePart {
   const next = { index: oldest.firstIndex }
-  const isAskedFor = oldest.firstMs > sinceMs
+  const isInRange = oldest.firstMs > sinceMs
   const gap = gapOf(index, oldest.firstIndex - 1n, 'retention')
-  return { items: isAskedFor ? [gap] : [], next }
+  return { items: isInRange ? [gap] : [], next }
 }
 
-/** The segment of the position, or the last one that may have the index. */
+/** The segment of the position's cursor, or else the last one that may contain its index. */
 function segmentOf(segments: readonly EventSegment[], from: TimelinePosition): EventSegment {
-  const open = segments.find(({ path }) => path === from.place?.path)
+  const open = segments.find(({ path }) => path === from.cursor?.path)
   return (open ?? segments.findLast(({ firstIndex }) => firstIndex <= from.index)) as EventSegment
 }
 
-/** The name of the next segment tells how far this one should have reached. */
+/** Advances to the next segment, whose first index reveals whether this one lost its tail. */
 function afterSegment(
   { segments }: SegmentsToRead,
   segment: EventSegment,
@@ -64,33 +67,34 @@ function afterSegment(
 ): PagePart | undefined {
   const next = segments[segments.indexOf(segment) + 1]
   if (next === undefined) return undefined
-  const place = { path: next.path, position: 0 }
-  if (index >= next.firstIndex) return { items: [], next: { index, place } }
+  const cursor = { path: next.path, position: 0 }
+  if (index >= next.firstIndex) return { items: [], next: { index, cursor } }
   const gap = gapOf(index, next.firstIndex - 1n, 'unreadable')
-  return { items: [gap], next: { index: next.firstIndex, place } }
+  return { items: [gap], next: { index: next.firstIndex, cursor } }
 }
 
-/** The rest of a damaged segment is lost. Continues with the next one. */
-function unreadable(
-  { segments, through }: SegmentsToRead,
+/** Skips the remainder of a corrupt segment. */
+function skipUnreadable(
+  { segments, lastIndex }: SegmentsToRead,
   segment: EventSegment,
   index: bigint,
 ): PagePart {
-  const place = { path: segment.path, position: segment.sizeBytes }
-  if (segment !== segments.at(-1) || index > through) return { items: [], next: { index, place } }
+  const cursor = { path: segment.path, position: segment.sizeBytes }
+  if (segment !== segments.at(-1) || index > lastIndex)
+    return { items: [], next: { index, cursor } }
   return {
-    items: [gapOf(index, through, 'unreadable')],
-    next: { index: through + 1n, place },
+    items: [gapOf(index, lastIndex, 'unreadable')],
+    next: { index: lastIndex + 1n, cursor },
   }
 }
 
-/** Undefined when the segment has gone meanwhile. */
+/** Undefined if the segment was deleted concurrently. */
 async function framesOf(
   fileSystem: FileSystem,
   { segments }: SegmentsToRead,
-  at: { segment: EventSegment; position: number },
+  location: { segment: EventSegment; position: number },
 ): Promise<Frame[] | undefined> {
-  const { segment, position } = at
+  const { segment, position } = location
   const { path, sizeBytes } = segment
   let file: File
   try {
@@ -125,13 +129,13 @@ function itemsOf(
     if (item?.kind === 'events') count += item.events.length
     index = frame.isLast ? frame.index + 1n : frame.index
   }
-  return { items, next: { index, place: { path, position } } }
+  return { items, next: { index, cursor: { path, position } } }
 }
 
 function itemOf(frame: Frame, index: bigint): TimelineItem | undefined {
   if (frame.kind === 'mark') return undefined
-  if (frame.kind === 'events') return eventsIn(frame)
-  const gap = gapIn(frame)
+  if (frame.kind === 'events') return decodeEvents(frame)
+  const gap = decodeGap(frame)
   return gap.fromIndex < index ? { ...gap, fromIndex: index } : gap
 }
 

@@ -1,4 +1,3 @@
-// The timeline on real files.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,14 +6,14 @@ import { afterAll, describe } from 'vitest'
 import { timelineContract } from './timeline.contract.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'naru-timeline-'))
-let worlds = 0
+let nextDirectoryId = 0
 
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 
 describe('on real files', () => {
   timelineContract(() => ({
     fileSystem: nodeFileSystem,
-    directory: join(root, String(worlds++), 'timeline'),
+    directory: join(root, String(nextDirectoryId++), 'timeline'),
     clock: systemClock,
     drive: (promise) => promise,
   }))

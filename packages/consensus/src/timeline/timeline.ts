@@ -1,6 +1,7 @@
 /**
- * The events of the cluster, which each voter derives from the entries that it applies and stores beside the log. Nothing depends on it: it
- * is written later, in batches, without a sync, and a disk error leaves a gap.
+ * The cluster event history, which each voter derives from applied entries and stores next to the
+ * log. It is best effort: writes are asynchronous, batched and not fsynced, and a disk error leaves
+ * a gap.
  */
 import { type Clock, type FileSystem, FileSystemError, type Logger, max } from '@naru/base'
 import type { TimelineEvent } from '@naru/metadata'
@@ -11,7 +12,7 @@ import { type PageRequest, readPart } from './timeline-reader.ts'
 
 export interface TimelineFiles {
   readonly fileSystem: FileSystem
-  /** Of its own; made with the first event. */
+  /** A dedicated directory, created on the first write. */
   readonly directory: string
   readonly limits?: TimelineLimits
 }
@@ -19,28 +20,28 @@ export interface TimelineFiles {
 export interface TimelineOptions extends TimelineFiles {
   readonly clock: Clock
   readonly logger: Logger
-  /** Only a voter writes. */
+  /** Only voters store events. */
   readonly isVoter: () => boolean
-  /** Something that must not happen has happened. */
-  readonly onBug: (error: unknown) => void
+  /** Called for errors other than file system failures. */
+  readonly onUnexpectedError: (error: unknown) => void
 }
 
-/** How long events wait before they are written together. */
-const delayMs = 100
-/** The same while somebody waits to read them. */
-const awaitedDelayMs = 10
-/** Pause after a disk error. */
-const retryMs = 60_000
+/** Batching delay for writes. */
+const lingerMs = 100
+/** Batching delay while a reader is waiting. */
+const readerLingerMs = 10
+/** Backoff after a disk error. */
+const retryBackoffMs = 60_000
 
 export class Timeline {
   readonly #options: TimelineOptions
   readonly #pending = new PendingItems()
-  readonly #wakes = new Set<() => void>()
+  readonly #waiters = new Set<() => void>()
   #segments: EventSegments | undefined
-  /** The files in the directory are of another cluster. */
+  /** Whether the existing files belong to a previous cluster. */
   #isStale = false
-  /** Up to where entries have been seen, in this process or before it. */
-  #through = 0n
+  /** The last index processed, including before a restart. */
+  #lastIndex = 0n
   #version = 0
   #failedMs: number | undefined
   #isScheduled = false
@@ -50,28 +51,31 @@ export class Timeline {
     this.#options = options
   }
 
-  /** Reads the existing files, before the first entry is applied. Files beside an empty log are old. */
+  /**
+   * Loads existing segments; call before applying any entry. They are discarded if the log is
+   * empty.
+   */
   open(log: { readonly isEmpty: boolean }): Promise<void> {
     this.#isStale = log.isEmpty
     return this.#attempt(async () => {
-      this.#segments = await this.#opened()
-      this.#through = this.#segments.through
+      this.#segments = await this.#openSegments()
+      this.#lastIndex = this.#segments.lastIndex
     })
   }
 
-  /** What the entry at `index` did. */
+  /** Records the events of the entry at `index`. */
   apply(index: bigint, events: readonly TimelineEvent[]): void {
-    // A start applies entries again whose events are stored already.
-    if (index <= this.#through) return
-    this.#through = index
+    // Startup replays entries whose events are already stored.
+    if (index <= this.#lastIndex) return
+    this.#lastIndex = index
     if (!this.#options.isVoter()) {
-      this.#pending.miss(index, index, 'observer')
+      this.#pending.recordGap(index, index, 'observer')
       this.#wake()
       return
     }
     if (events.length === 0) return
     if (this.#isPaused) {
-      this.#pending.miss(index, index, 'disk')
+      this.#pending.recordGap(index, index, 'disk')
       this.#wake()
       return
     }
@@ -81,16 +85,16 @@ export class Timeline {
 
   /** A snapshot has replaced the entries up to `index`. */
   restored(index: bigint): void {
-    if (index <= this.#through) return
-    this.#pending.miss(this.#through + 1n, index, 'snapshot')
-    this.#through = index
+    if (index <= this.#lastIndex) return
+    this.#pending.recordGap(this.#lastIndex + 1n, index, 'snapshot')
+    this.#lastIndex = index
     this.#wake()
   }
 
-  /** Before entries up to `index` are removed from the log: notes that their events are stored. */
-  passed(index: bigint): void {
-    if (index < this.#through || !this.#options.isVoter() || this.#isPaused) return
-    this.#through = index
+  /** Records that the timeline is complete up to `index`. Call before compacting the log. */
+  checkpoint(index: bigint): void {
+    if (index < this.#lastIndex || !this.#options.isVoter() || this.#isPaused) return
+    this.#lastIndex = index
     this.#pending.mark(index)
     this.#schedule()
   }
@@ -117,41 +121,41 @@ export class Timeline {
     return { items, next: from, isEnd: false }
   }
 
-  /** Resolves when what is applied can be read. */
-  written(): Promise<void> {
+  /** Resolves once all applied events are readable. */
+  flush(): Promise<void> {
     this.#writing = this.#writing.then(() => this.#write())
     return this.#writing
   }
 
-  /** Another one when there may be more to read. */
+  /** Incremented whenever there may be more to read. */
   get version(): number {
     return this.#version
   }
 
-  /** Resolves when the version differs from `version`, or at the signal. */
+  /** Resolves when the version differs from `version`, or on abort. */
   changed(version: number, signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
-        this.#wakes.delete(wake)
+        this.#waiters.delete(wake)
         signal.removeEventListener('abort', wake)
         resolve()
       }
-      this.#wakes.add(wake)
+      this.#waiters.add(wake)
       signal.addEventListener('abort', wake)
       if (signal.aborted || version !== this.#version) wake()
     })
   }
 
-  /** Writes the rest. `index`: the last applied entry. */
+  /** Flushes and closes. `index` is the last applied entry. */
   async close(index: bigint): Promise<void> {
-    this.passed(index)
-    await this.written()
+    this.checkpoint(index)
+    await this.flush()
     await this.#attempt(async () => this.#segments?.[Symbol.asyncDispose]())
   }
 
   get #isPaused(): boolean {
     const { clock } = this.#options
-    return this.#failedMs !== undefined && clock.monotonic() < this.#failedMs + retryMs
+    return this.#failedMs !== undefined && clock.monotonic() < this.#failedMs + retryBackoffMs
   }
 
   /** Adds a gap that is not in the file yet. */
@@ -168,21 +172,21 @@ export class Timeline {
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    this.#options.clock.setTimer(this.#wakes.size > 0 ? awaitedDelayMs : delayMs, () => {
+    this.#options.clock.setTimer(this.#waiters.size > 0 ? readerLingerMs : lingerMs, () => {
       this.#isScheduled = false
-      void this.written()
+      void this.flush()
     })
   }
 
   #write(): Promise<void> {
     return this.#attempt(async () => {
       while (!this.#pending.isEmpty) {
-        this.#segments ??= await this.#opened()
+        this.#segments ??= await this.#openSegments()
         const nowMs = this.#options.clock.now()
-        const batch = this.#pending.next(this.#segments.through, nowMs)
+        const batch = this.#pending.next(this.#segments.lastIndex, nowMs)
         if (batch === undefined) return
         await this.#segments.append(batch, nowMs)
-        this.#pending.written()
+        this.#pending.markWritten()
         if (this.#failedMs !== undefined) this.#options.logger.info('timeline-resumed')
         this.#failedMs = undefined
         this.#wake()
@@ -190,26 +194,26 @@ export class Timeline {
     })
   }
 
-  async #opened(): Promise<EventSegments> {
+  async #openSegments(): Promise<EventSegments> {
     const { fileSystem, directory, limits = defaultTimelineLimits } = this.#options
     if (this.#isStale) await EventSegments.removeAll(fileSystem, directory)
     this.#isStale = false
     return EventSegments.open(fileSystem, directory, limits)
   }
 
-  /** Never rejects: the metadata works without a timeline. */
+  /** Never rejects: a timeline failure must not affect the metadata log. */
   async #attempt(work: () => Promise<void>): Promise<void> {
     try {
       await work()
     } catch (error) {
       if (error instanceof FileSystemError) this.#fail(error)
-      else this.#options.onBug(error)
+      else this.#options.onUnexpectedError(error)
     }
   }
 
   #fail(error: FileSystemError): void {
     const { clock, logger, directory } = this.#options
-    this.#pending.giveUp()
+    this.#pending.dropAll()
     if (this.#failedMs === undefined) {
       logger.warn('timeline-incomplete', { directory, reason: error.message })
     }
@@ -219,6 +223,6 @@ export class Timeline {
 
   #wake(): void {
     this.#version++
-    for (const wake of [...this.#wakes]) wake()
+    for (const wake of [...this.#waiters]) wake()
   }
 }

@@ -1,19 +1,28 @@
-/** The state of a group with the classic protocol, in which one of the members assigns the partitions. */
+/**
+ * The state of a group with the classic protocol, in which one of the members assigns the
+ * partitions.
+ */
 import { assert } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { ClassicMember, MemberProtocol } from './classic-member.ts'
 
 /**
- *     Empty ──join──> PreparingRebalance ──all are here──> CompletingRebalance ──the leader's assignments──> Stable
- *       ^                  │        ^                             │                                           │
- *       └──nobody is left──┘        └──────── a member joins, leaves, expires or wants something else ────────┘
+ * State transitions:
+ * - Empty -> PreparingRebalance: a member joins.
+ * - PreparingRebalance -> CompletingRebalance: all members have joined.
+ * - PreparingRebalance -> Empty: no members remain.
+ * - CompletingRebalance -> Stable: the leader sends the assignments.
+ * - CompletingRebalance, Stable -> PreparingRebalance: membership or member metadata changes.
  */
 export type ClassicState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
 
 /** The phase of a rebalance in which members join. */
 export interface JoinPhase {
   deadlineMs: number
-  /** Set for a group that was empty: it waits longer while more members join (KIP-134). */
+  /**
+   * Set for the initial rebalance of an empty group, which is extended while new members join
+   * (KIP-134).
+   */
   readonly initial?: { readonly remainingMs: number; hasNewMember: boolean }
 }
 
@@ -21,27 +30,27 @@ export class ClassicGroup {
   readonly kind = 'classic'
   readonly groupId: string
   generationId = 0
-  /** `consumer`, `connect` or another. Null for a group that only commits offsets. */
+  /** For example `consumer` or `connect`. Null for a group that only commits offsets. */
   protocolType: string | null = null
   protocolName: string | null = null
   leaderId: string | null = null
-  joining: JoinPhase | undefined
-  /** Ids that were given to members that have not joined with them yet, with the deadline (KIP-394). */
+  joinPhase: JoinPhase | undefined
+  /** Deadlines of member ids that were issued but not yet used to join (KIP-394). */
   readonly pendingMembers = new Map<string, number>()
   /** Members of this generation that have not sent SyncGroup yet. */
   readonly pendingSync = new Set<string>()
   syncDeadlineMs = Number.POSITIVE_INFINITY
-  /** In the order in which they joined. */
+  /** In join order. */
   readonly #members = new Map<string, ClassicMember>()
-  readonly #idsOfInstances = new Map<string, string>()
+  readonly #staticMembers = new Map<string, string>()
   /** How many members support each protocol. */
-  readonly #supporters = new Map<string, number>()
+  readonly #supportedProtocols = new Map<string, number>()
   #state: ClassicState = 'Empty'
-  #stateSinceMs: number
+  #stateTimestampMs: number
 
   constructor(groupId: string, timestampMs: number) {
     this.groupId = groupId
-    this.#stateSinceMs = timestampMs
+    this.#stateTimestampMs = timestampMs
   }
 
   get state(): ClassicState {
@@ -49,55 +58,59 @@ export class ClassicGroup {
   }
 
   /** Milliseconds since the epoch. */
-  get stateSinceMs(): number {
-    return this.#stateSinceMs
+  get stateTimestampMs(): number {
+    return this.#stateTimestampMs
   }
 
   get members(): ReadonlyMap<string, ClassicMember> {
     return this.#members
   }
 
-  enter(state: ClassicState, timestampMs: number): void {
+  transitionTo(state: ClassicState, timestampMs: number): void {
     this.#state = state
-    this.#stateSinceMs = timestampMs
+    this.#stateTimestampMs = timestampMs
   }
 
   add(member: ClassicMember): void {
     const { memberId, groupInstanceId } = member
     if (groupInstanceId !== null) {
-      assert(!this.#idsOfInstances.has(groupInstanceId), `Two members are ${groupInstanceId}`)
-      this.#idsOfInstances.set(groupInstanceId, memberId)
+      assert(
+        !this.#staticMembers.has(groupInstanceId),
+        `Duplicate group instance id ${groupInstanceId}`,
+      )
+      this.#staticMembers.set(groupInstanceId, memberId)
     }
     this.pendingMembers.delete(memberId)
     this.#members.set(memberId, member)
-    this.#count(member.protocols, 1)
+    this.#updateProtocolCounts(member.protocols, 1)
     this.leaderId ??= memberId
   }
 
   remove({ memberId, groupInstanceId, protocols }: ClassicMember): void {
     this.#members.delete(memberId)
-    this.#count(protocols, -1)
+    this.#updateProtocolCounts(protocols, -1)
     this.pendingSync.delete(memberId)
-    if (groupInstanceId !== null) this.#idsOfInstances.delete(groupInstanceId)
+    if (groupInstanceId !== null) this.#staticMembers.delete(groupInstanceId)
     if (this.leaderId === memberId) this.leaderId = this.#members.keys().next().value ?? null
   }
 
   setProtocols(member: ClassicMember, protocols: readonly MemberProtocol[]): void {
-    this.#count(member.protocols, -1)
-    this.#count(protocols, 1)
+    this.#updateProtocolCounts(member.protocols, -1)
+    this.#updateProtocolCounts(protocols, 1)
     member.protocols = protocols
   }
 
-  memberOfInstance(groupInstanceId: string): ClassicMember | undefined {
-    return this.#members.get(this.#idsOfInstances.get(groupInstanceId) ?? '')
+  staticMember(groupInstanceId: string): ClassicMember | undefined {
+    return this.#members.get(this.#staticMembers.get(groupInstanceId) ?? '')
   }
 
-  /** The member, or an error for a wrong id. */
-  member(memberId: string, groupInstanceId: string | null): ClassicMember | KafkaError {
+  /** Returns the member, or UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID. */
+  validateMember(memberId: string, groupInstanceId: string | null): ClassicMember | KafkaError {
     if (groupInstanceId !== null) {
-      const known = this.memberOfInstance(groupInstanceId)
-      if (known !== undefined && known.memberId !== memberId) return kafkaErrors.FENCED_INSTANCE_ID
-      return known ?? kafkaErrors.UNKNOWN_MEMBER_ID
+      const existing = this.staticMember(groupInstanceId)
+      if (existing !== undefined && existing.memberId !== memberId)
+        return kafkaErrors.FENCED_INSTANCE_ID
+      return existing ?? kafkaErrors.UNKNOWN_MEMBER_ID
     }
     return this.#members.get(memberId) ?? kafkaErrors.UNKNOWN_MEMBER_ID
   }
@@ -112,34 +125,37 @@ export class ClassicGroup {
   }
 
   /** Whether a member with these protocols has one in common with all others. */
-  accepts(protocolType: string, protocols: readonly MemberProtocol[]): boolean {
+  supportsProtocols(protocolType: string, protocols: readonly MemberProtocol[]): boolean {
     if (this.#members.size === 0) return protocolType !== '' && protocols.length > 0
-    return protocolType === this.protocolType && protocols.some(({ name }) => this.#isCommon(name))
+    return (
+      protocolType === this.protocolType &&
+      protocols.some(({ name }) => this.#isSupportedByAll(name))
+    )
   }
 
   /** The protocol with the most votes among those that all members support. */
-  preferredProtocol(): string {
+  selectProtocol(): string {
     const votes = new Map<string, number>()
     for (const { protocols } of this.#members.values()) {
-      const vote = protocols.find(({ name }) => this.#isCommon(name))
+      const vote = protocols.find(({ name }) => this.#isSupportedByAll(name))
       assert(vote !== undefined, `A member of ${this.groupId} shares no protocol with the others`)
       votes.set(vote.name, (votes.get(vote.name) ?? 0) + 1)
     }
-    const [first] = [...votes].sort(([, some], [, others]) => others - some)
-    assert(first !== undefined, `${this.groupId} has no members`)
+    const [first] = [...votes].sort(([, a], [, b]) => b - a)
+    assert(first !== undefined, `Cannot select a protocol for empty group ${this.groupId}`)
     return first[0]
   }
 
-  #isCommon(protocolName: string): boolean {
-    return this.#supporters.get(protocolName) === this.#members.size
+  #isSupportedByAll(protocolName: string): boolean {
+    return this.#supportedProtocols.get(protocolName) === this.#members.size
   }
 
-  #count(protocols: readonly MemberProtocol[], change: 1 | -1): void {
-    // A member may name one twice.
+  #updateProtocolCounts(protocols: readonly MemberProtocol[], delta: 1 | -1): void {
+    // A member may list a protocol twice.
     for (const name of new Set(protocols.map((protocol) => protocol.name))) {
-      const count = (this.#supporters.get(name) ?? 0) + change
-      if (count === 0) this.#supporters.delete(name)
-      else this.#supporters.set(name, count)
+      const count = (this.#supportedProtocols.get(name) ?? 0) + delta
+      if (count === 0) this.#supportedProtocols.delete(name)
+      else this.#supportedProtocols.set(name, count)
     }
   }
 }

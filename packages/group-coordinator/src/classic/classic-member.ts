@@ -1,4 +1,4 @@
-import type { Answer } from '../outbox.ts'
+import type { Responder } from '../outbox.ts'
 
 /** An assignment strategy of a member, with its metadata for the leader. */
 export interface MemberProtocol {
@@ -14,15 +14,17 @@ export interface ClassicMember {
   clientHost: string
   rebalanceTimeoutMs: number
   sessionTimeoutMs: number
-  /** The one that it likes best comes first. */
+  /** In order of preference. */
   protocols: readonly MemberProtocol[]
   assignment: Buffer
-  /** It has not been in a generation yet, and does not send heartbeats. */
+  /** True until the member completes its first join. New members do not send heartbeats. */
   isNew: boolean
-  /** When the member expires without a heartbeat. Ignored while it waits for an answer, unless it is new. */
+  /**
+   * Session expiration time. Ignored while the member awaits a response, unless the member is new.
+   */
   sessionDeadlineMs: number
-  awaitingJoin: Answer<JoinedGroup> | undefined
-  awaitingSync: Answer<SyncedGroup> | undefined
+  awaitingJoin: Responder<JoinedGroup> | undefined
+  awaitingSync: Responder<SyncedGroup> | undefined
 }
 
 export interface JoinedGroup {
@@ -31,7 +33,7 @@ export interface JoinedGroup {
   readonly protocolType: string | null
   readonly protocolName: string | null
   readonly leaderId: string
-  /** The leader keeps the present assignment (KIP-814). */
+  /** Tells the leader to keep the current assignment (KIP-814). */
   readonly skipsAssignment: boolean
   /** For the leader, which assigns the partitions. Empty for others. */
   readonly members: readonly {
@@ -47,29 +49,29 @@ export interface SyncedGroup {
   readonly assignment: Buffer
 }
 
-export const noBytes = Buffer.alloc(0)
+export const emptyBuffer = Buffer.alloc(0)
 
 function isAwaiting({ awaitingJoin, awaitingSync }: ClassicMember): boolean {
   return awaitingJoin !== undefined || awaitingSync !== undefined
 }
 
 /** When the member expires. */
-export function expiryOf(member: ClassicMember): number {
+export function memberDeadline(member: ClassicMember): number {
   return isAwaiting(member) && !member.isNew ? Number.POSITIVE_INFINITY : member.sessionDeadlineMs
 }
 
-export function metadataOf({ protocols }: ClassicMember, protocolName: string | null): Buffer {
-  return protocols.find(({ name }) => name === protocolName)?.metadata ?? noBytes
+export function memberMetadata({ protocols }: ClassicMember, protocolName: string | null): Buffer {
+  return protocols.find(({ name }) => name === protocolName)?.metadata ?? emptyBuffer
 }
 
-export function areSameProtocols(
-  some: readonly MemberProtocol[],
-  others: readonly MemberProtocol[],
+export function protocolsEqual(
+  left: readonly MemberProtocol[],
+  right: readonly MemberProtocol[],
 ): boolean {
   return (
-    some.length === others.length &&
-    some.every(({ name, metadata }, i) => {
-      const other = others[i] as MemberProtocol
+    left.length === right.length &&
+    left.every(({ name, metadata }, i) => {
+      const other = right[i] as MemberProtocol
       return name === other.name && metadata.equals(other.metadata)
     })
   )

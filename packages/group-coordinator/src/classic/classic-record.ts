@@ -1,7 +1,10 @@
-/** Converts a generation to its record and back. Members that are still joining are not in it, and join again after a failover. */
+/**
+ * The persisted form of a generation. Members that are still joining are omitted and rejoin after a
+ * failover.
+ */
 import type { ClassicGroupRecord } from '../records.ts'
 import { ClassicGroup } from './classic-group.ts'
-import { metadataOf } from './classic-member.ts'
+import { memberMetadata } from './classic-member.ts'
 
 export interface ClassicGroupValue {
   readonly protocolType: string
@@ -17,14 +20,14 @@ export interface ClassicGroupValue {
     readonly clientHost: string
     readonly rebalanceTimeout: number
     readonly sessionTimeout: number
-    /** Its metadata for the protocol of the group. */
+    /** The member's metadata for the selected protocol. */
     readonly subscription: Buffer
     readonly assignment: Buffer
   }[]
 }
 
-export function recordOf(group: ClassicGroup): ClassicGroupRecord {
-  const { groupId, protocolType, protocolName, generationId, leaderId, stateSinceMs } = group
+export function toGroupRecord(group: ClassicGroup): ClassicGroupRecord {
+  const { groupId, protocolType, protocolName, generationId, leaderId, stateTimestampMs } = group
   const members = [...group.members.values()].map((member) => ({
     memberId: member.memberId,
     groupInstanceId: member.groupInstanceId,
@@ -32,7 +35,7 @@ export function recordOf(group: ClassicGroup): ClassicGroupRecord {
     clientHost: member.clientHost,
     rebalanceTimeout: member.rebalanceTimeoutMs,
     sessionTimeout: member.sessionTimeoutMs,
-    subscription: metadataOf(member, protocolName),
+    subscription: memberMetadata(member, protocolName),
     assignment: member.assignment,
   }))
   return {
@@ -43,14 +46,14 @@ export function recordOf(group: ClassicGroup): ClassicGroupRecord {
       generation: generationId,
       protocol: protocolName,
       leader: leaderId,
-      currentStateTimestamp: BigInt(stateSinceMs),
+      currentStateTimestamp: BigInt(stateTimestampMs),
       members,
     },
   }
 }
 
-/** Restores a group. The session timeouts of its members start anew. */
-export function groupOf(groupId: string, value: ClassicGroupValue): ClassicGroup {
+/** Restores a group from its record. Session timeouts start once loading completes. */
+export function fromGroupRecord(groupId: string, value: ClassicGroupValue): ClassicGroup {
   const timestampMs = Number(value.currentStateTimestamp)
   const group = new ClassicGroup(groupId, timestampMs)
   group.protocolType = value.protocolType === '' ? null : value.protocolType
@@ -73,6 +76,6 @@ export function groupOf(groupId: string, value: ClassicGroupValue): ClassicGroup
     })
   }
   group.leaderId = value.leader
-  if (value.members.length > 0) group.enter('Stable', timestampMs)
+  if (value.members.length > 0) group.transitionTo('Stable', timestampMs)
   return group
 }

@@ -1,23 +1,23 @@
-/** Heartbeats, and members that leave or expire. */
+/** Heartbeat handling, LeaveGroup and member expiration. */
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import { expiryOf } from './classic-member.ts'
-import { joinTimeIsOver, rebalance, removeMember } from './rebalance.ts'
+import { memberDeadline } from './classic-member.ts'
+import { onJoinTimeout, rebalance, removeMember } from './rebalance.ts'
 
-export interface MemberClaim {
+export interface MemberIdentity {
   readonly memberId: string
   readonly groupInstanceId: string | null
   readonly generationId: number
 }
 
-/** REBALANCE_IN_PROGRESS asks the member to join again. */
+/** REBALANCE_IN_PROGRESS signals the member to rejoin. */
 export function heartbeat(
   group: ClassicGroup,
-  { memberId, groupInstanceId, generationId }: MemberClaim,
+  { memberId, groupInstanceId, generationId }: MemberIdentity,
   { nowMs }: GroupContext,
 ): KafkaError | undefined {
-  const member = group.member(memberId, groupInstanceId)
+  const member = group.validateMember(memberId, groupInstanceId)
   if ('code' in member) return member
   if (generationId !== group.generationId) return kafkaErrors.ILLEGAL_GENERATION
   member.sessionDeadlineMs = nowMs + member.sessionTimeoutMs
@@ -25,56 +25,61 @@ export function heartbeat(
   return isJoining ? kafkaErrors.REBALANCE_IN_PROGRESS : undefined
 }
 
-/** Why a commit is refused. Allowed for members of the generation, and for everybody while the group is empty. */
+/**
+ * Accepts commits from members of the current generation, and from non-members while the group is
+ * empty.
+ */
 export function commitRefusal(
   group: ClassicGroup,
-  claim: MemberClaim,
+  identity: MemberIdentity,
   context: GroupContext,
 ): KafkaError | undefined {
-  const { memberId, groupInstanceId, generationId } = claim
+  const { memberId, groupInstanceId, generationId } = identity
   if (generationId < 0 && group.state === 'Empty') return undefined
   if (generationId < 0 && memberId === '' && groupInstanceId === null) {
     return kafkaErrors.UNKNOWN_MEMBER_ID
   }
-  const refused = heartbeat(group, claim, context)
-  // A member may commit before it joins again. After that its partitions may belong to others.
-  if (refused !== kafkaErrors.REBALANCE_IN_PROGRESS) {
+  const error = heartbeat(group, identity, context)
+  // Members may commit until the join phase completes. After that, their partitions may have been
+  // reassigned.
+  if (error !== kafkaErrors.REBALANCE_IN_PROGRESS) {
     return (
-      refused ??
+      error ??
       (group.state === 'CompletingRebalance' ? kafkaErrors.REBALANCE_IN_PROGRESS : undefined)
     )
   }
   return undefined
 }
 
-/** An administrator names a static member by its instance id only. */
+/** Admin clients identify a static member by instance id alone. */
 export function leaveGroup(
   group: ClassicGroup,
-  { memberId, groupInstanceId }: Pick<MemberClaim, 'memberId' | 'groupInstanceId'>,
+  { memberId, groupInstanceId }: Pick<MemberIdentity, 'memberId' | 'groupInstanceId'>,
   context: GroupContext,
 ): KafkaError | undefined {
   if (group.pendingMembers.delete(memberId)) {
     if (group.state === 'PreparingRebalance') rebalance(group, context)
     return undefined
   }
-  const isOfInstance = groupInstanceId !== null && memberId === ''
-  const member = isOfInstance
-    ? (group.memberOfInstance(groupInstanceId) ?? kafkaErrors.UNKNOWN_MEMBER_ID)
-    : group.member(memberId, groupInstanceId)
+  const byInstanceId = groupInstanceId !== null && memberId === ''
+  const member = byInstanceId
+    ? (group.staticMember(groupInstanceId) ?? kafkaErrors.UNKNOWN_MEMBER_ID)
+    : group.validateMember(memberId, groupInstanceId)
   if ('code' in member) return member
   removeMember(group, member, context)
   return undefined
 }
 
-/** When to call `expire` next. It may find nothing to do. */
+/** A lower bound on the time at which `expire` must next be called. */
 export function nextDeadlineOf(group: ClassicGroup): number {
   let deadlineMs = Math.min(
-    group.joining?.deadlineMs ?? Number.POSITIVE_INFINITY,
+    group.joinPhase?.deadlineMs ?? Number.POSITIVE_INFINITY,
     syncDeadlineOf(group),
   )
   for (const pendingMs of group.pendingMembers.values())
     deadlineMs = Math.min(deadlineMs, pendingMs)
-  for (const member of group.members.values()) deadlineMs = Math.min(deadlineMs, expiryOf(member))
+  for (const member of group.members.values())
+    deadlineMs = Math.min(deadlineMs, memberDeadline(member))
   return deadlineMs
 }
 
@@ -84,17 +89,17 @@ export function expire(group: ClassicGroup, context: GroupContext): void {
     if (deadlineMs <= nowMs) leaveGroup(group, { memberId, groupInstanceId: null }, context)
   }
   for (const member of [...group.members.values()]) {
-    if (expiryOf(member) <= nowMs) removeMember(group, member, context)
+    if (memberDeadline(member) <= nowMs) removeMember(group, member, context)
   }
   if (syncDeadlineOf(group) <= nowMs) {
-    // They live, and do not take part.
+    // Remove members that did not send SyncGroup within the rebalance timeout.
     for (const memberId of [...group.pendingSync]) {
       const member = group.members.get(memberId)
       if (member !== undefined) removeMember(group, member, context)
     }
   }
-  if (group.joining !== undefined && group.joining.deadlineMs <= nowMs)
-    joinTimeIsOver(group, context)
+  if (group.joinPhase !== undefined && group.joinPhase.deadlineMs <= nowMs)
+    onJoinTimeout(group, context)
 }
 
 function syncDeadlineOf({ pendingSync, syncDeadlineMs }: ClassicGroup): number {

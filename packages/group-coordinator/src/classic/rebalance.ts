@@ -1,51 +1,62 @@
-/** The rebalance of a classic group: all members join again, and the leader assigns the partitions. */
+/**
+ * The rebalance of a classic group: all members join again, and the leader assigns the partitions.
+ */
 import { assert } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import { type ClassicMember, type JoinedGroup, metadataOf, noBytes } from './classic-member.ts'
-import { recordOf } from './classic-record.ts'
+import {
+  type ClassicMember,
+  emptyBuffer,
+  type JoinedGroup,
+  memberMetadata,
+} from './classic-member.ts'
+import { toGroupRecord } from './classic-record.ts'
 
-/** Something about the members has changed. */
+/** Starts a rebalance after a membership change, or tries to complete the one in progress. */
 export function rebalance(group: ClassicGroup, context: GroupContext): void {
-  if (group.state === 'PreparingRebalance') completeIfAllAreHere(group, context)
-  else prepare(group, context)
+  if (group.state === 'PreparingRebalance') maybeCompleteJoin(group, context)
+  else prepareRebalance(group, context)
 }
 
-/** Removes a member, answers its waiting requests, and begins a rebalance. */
+/** Removes a member, fails its pending requests, and triggers a rebalance. */
 export function removeMember(
   group: ClassicGroup,
   member: ClassicMember,
   context: GroupContext,
 ): void {
-  release(member, kafkaErrors.UNKNOWN_MEMBER_ID, context)
+  failPendingRequests(member, kafkaErrors.UNKNOWN_MEMBER_ID, context)
   group.remove(member)
   rebalance(group, context)
 }
 
-/** Answers the waiting requests of a member with an error. */
-export function release(member: ClassicMember, error: KafkaError, { outbox }: GroupContext): void {
-  outbox.answer(member.awaitingJoin, error)
-  outbox.answer(member.awaitingSync, error)
+/** Fails the member's pending JoinGroup and SyncGroup requests. */
+export function failPendingRequests(
+  member: ClassicMember,
+  error: KafkaError,
+  { outbox }: GroupContext,
+): void {
+  outbox.respond(member.awaitingJoin, error)
+  outbox.respond(member.awaitingSync, error)
   member.awaitingJoin = undefined
   member.awaitingSync = undefined
 }
 
-/** The time that members had to join is over. */
-export function joinTimeIsOver(group: ClassicGroup, context: GroupContext): void {
+/** Completes the join phase, or extends the initial delay if new members have joined. */
+export function onJoinTimeout(group: ClassicGroup, context: GroupContext): void {
   const { nowMs, settings } = context
-  const { initial } = group.joining ?? {}
+  const { initial } = group.joinPhase ?? {}
   if (initial === undefined || !initial.hasNewMember || initial.remainingMs <= 0) {
-    complete(group, context)
+    completeJoin(group, context)
     return
   }
   const delayMs = Math.min(settings.initialRebalanceDelayMs, initial.remainingMs)
   const remainingMs = initial.remainingMs - delayMs
-  group.joining = { deadlineMs: nowMs + delayMs, initial: { remainingMs, hasNewMember: false } }
+  group.joinPhase = { deadlineMs: nowMs + delayMs, initial: { remainingMs, hasNewMember: false } }
 }
 
-/** The answer to JoinGroup. The leader also gets the other members, if it has to assign partitions. */
-export function joinedGroup(
+/** Builds the JoinGroup result. Only the leader needs the member list. */
+export function joinResult(
   group: ClassicGroup,
   { memberId }: ClassicMember,
   { withMembers, skipsAssignment = false }: { withMembers: boolean; skipsAssignment?: boolean },
@@ -54,78 +65,88 @@ export function joinedGroup(
   const members = [...(withMembers ? group.members.values() : [])].map((member) => ({
     memberId: member.memberId,
     groupInstanceId: member.groupInstanceId,
-    metadata: metadataOf(member, protocolName),
+    metadata: memberMetadata(member, protocolName),
   }))
   const generation = { generationId, protocolType, protocolName, leaderId: leaderId ?? '' }
   return { memberId, ...generation, skipsAssignment, members }
 }
 
-function prepare(group: ClassicGroup, context: GroupContext): void {
+function prepareRebalance(group: ClassicGroup, context: GroupContext): void {
   const { nowMs, timestampMs, settings, outbox } = context
   for (const member of group.members.values()) {
-    outbox.answer(member.awaitingSync, kafkaErrors.REBALANCE_IN_PROGRESS)
+    outbox.respond(member.awaitingSync, kafkaErrors.REBALANCE_IN_PROGRESS)
     member.awaitingSync = undefined
   }
   group.pendingSync.clear()
   group.syncDeadlineMs = Number.POSITIVE_INFINITY
   const { rebalanceTimeoutMs, state } = group
-  group.enter('PreparingRebalance', timestampMs)
+  group.transitionTo('PreparingRebalance', timestampMs)
   if (state !== 'Empty') {
-    group.joining = { deadlineMs: nowMs + rebalanceTimeoutMs }
-    completeIfAllAreHere(group, context)
+    group.joinPhase = { deadlineMs: nowMs + rebalanceTimeoutMs }
+    maybeCompleteJoin(group, context)
     return
   }
   const delayMs = Math.min(settings.initialRebalanceDelayMs, rebalanceTimeoutMs)
   const remainingMs = rebalanceTimeoutMs - delayMs
-  group.joining = { deadlineMs: nowMs + delayMs, initial: { remainingMs, hasNewMember: false } }
-  if (delayMs === 0) complete(group, context)
+  group.joinPhase = { deadlineMs: nowMs + delayMs, initial: { remainingMs, hasNewMember: false } }
+  if (delayMs === 0) completeJoin(group, context)
 }
 
-function completeIfAllAreHere(group: ClassicGroup, context: GroupContext): void {
-  if (group.joining?.initial !== undefined && group.members.size > 0) return
+function maybeCompleteJoin(group: ClassicGroup, context: GroupContext): void {
+  if (group.joinPhase?.initial !== undefined && group.members.size > 0) return
   const isComplete = [...group.members.values()].every(
     ({ awaitingJoin }) => awaitingJoin !== undefined,
   )
-  if (isComplete && group.pendingMembers.size === 0) complete(group, context)
+  if (isComplete && group.pendingMembers.size === 0) completeJoin(group, context)
 }
 
-/** Begins the next generation with the members that have joined. Absent static members stay until their sessions expire. */
-function complete(group: ClassicGroup, context: GroupContext): void {
+/**
+ * Starts the next generation with the members that have joined. Absent static members stay until
+ * their sessions expire.
+ */
+function completeJoin(group: ClassicGroup, context: GroupContext): void {
   const { nowMs, timestampMs, outbox } = context
   for (const member of [...group.members.values()]) {
     if (member.awaitingJoin === undefined && member.groupInstanceId === null) group.remove(member)
   }
   const members = [...group.members.values()]
-  const present = members.filter(({ awaitingJoin }) => awaitingJoin !== undefined)
-  if (members.length > 0 && present.length === 0) {
-    // No member has joined that could lead: waits again, for some time at least.
-    group.joining = { deadlineMs: nowMs + Math.max(group.rebalanceTimeoutMs, 1_000) }
+  const joinedMembers = members.filter(({ awaitingJoin }) => awaitingJoin !== undefined)
+  if (members.length > 0 && joinedMembers.length === 0) {
+    // No joined member can become leader: extend the join phase.
+    group.joinPhase = { deadlineMs: nowMs + Math.max(group.rebalanceTimeoutMs, 1_000) }
     return
   }
-  group.joining = undefined
+  group.joinPhase = undefined
   group.generationId++
   if (members.length === 0) {
     group.protocolName = null
-    group.enter('Empty', timestampMs)
-    outbox.write(recordOf(group))
+    group.transitionTo('Empty', timestampMs)
+    outbox.write(toGroupRecord(group))
     return
   }
-  if (!present.some(({ memberId }) => memberId === group.leaderId)) {
-    group.leaderId = (present[0] as ClassicMember).memberId
+  if (!joinedMembers.some(({ memberId }) => memberId === group.leaderId)) {
+    group.leaderId = (joinedMembers[0] as ClassicMember).memberId
   }
-  group.protocolName = group.preferredProtocol()
-  group.enter('CompletingRebalance', timestampMs)
+  group.protocolName = group.selectProtocol()
+  group.transitionTo('CompletingRebalance', timestampMs)
   group.syncDeadlineMs = nowMs + group.rebalanceTimeoutMs
-  for (const member of members) begin(group, member, context)
+  for (const member of members) completeMemberJoin(group, member, context)
 }
 
-function begin(group: ClassicGroup, member: ClassicMember, { nowMs, outbox }: GroupContext): void {
-  assert(member.awaitingSync === undefined, `${member.memberId} waits for the generation before`)
+function completeMemberJoin(
+  group: ClassicGroup,
+  member: ClassicMember,
+  { nowMs, outbox }: GroupContext,
+): void {
+  assert(
+    member.awaitingSync === undefined,
+    `Member ${member.memberId} has a pending SyncGroup from the previous generation`,
+  )
   const isLeader = member.memberId === group.leaderId
-  outbox.answer(member.awaitingJoin, joinedGroup(group, member, { withMembers: isLeader }))
+  outbox.respond(member.awaitingJoin, joinResult(group, member, { withMembers: isLeader }))
   member.awaitingJoin = undefined
   member.isNew = false
-  member.assignment = noBytes
+  member.assignment = emptyBuffer
   member.sessionDeadlineMs = nowMs + member.sessionTimeoutMs
   group.pendingSync.add(member.memberId)
 }

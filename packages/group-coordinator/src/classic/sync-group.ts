@@ -1,9 +1,9 @@
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { GroupContext } from '../context.ts'
-import type { Answer } from '../outbox.ts'
+import type { Responder } from '../outbox.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import { type ClassicMember, noBytes, type SyncedGroup } from './classic-member.ts'
-import { recordOf } from './classic-record.ts'
+import { type ClassicMember, emptyBuffer, type SyncedGroup } from './classic-member.ts'
+import { toGroupRecord } from './classic-record.ts'
 
 export interface SyncRequest {
   readonly groupId: string
@@ -13,44 +13,44 @@ export interface SyncRequest {
   /** Null before version 5. */
   readonly protocolType: string | null
   readonly protocolName: string | null
-  /** By member id; only of the leader. */
+  /** Keyed by member id. Sent only by the leader. */
   readonly assignments: ReadonlyMap<string, Buffer>
 }
 
-/** Answered when the assignment of the leader is stored. */
+/** Responds once the leader's assignment is persisted. */
 export function syncGroup(
   group: ClassicGroup,
   request: SyncRequest,
-  answer: Answer<SyncedGroup>,
+  respond: Responder<SyncedGroup>,
   context: GroupContext,
 ): void {
   const { nowMs, outbox } = context
-  const member = syncingMember(group, request)
+  const member = validateSync(group, request)
   if ('code' in member) {
-    outbox.answer(answer, member)
+    outbox.respond(respond, member)
     return
   }
   group.pendingSync.delete(member.memberId)
   member.sessionDeadlineMs = nowMs + member.sessionTimeoutMs
   if (group.state === 'Stable') {
-    outbox.answer(answer, syncedGroup(group, member))
+    outbox.respond(respond, syncResult(group, member))
     return
   }
-  // The client has repeated its request, and does not read the first answer.
-  outbox.answer(member.awaitingSync, kafkaErrors.REBALANCE_IN_PROGRESS)
-  member.awaitingSync = answer
+  // A retry supersedes the member's pending request.
+  outbox.respond(member.awaitingSync, kafkaErrors.REBALANCE_IN_PROGRESS)
+  member.awaitingSync = respond
   if (member.memberId === group.leaderId) assign(group, request.assignments, context)
 }
 
-function syncingMember(group: ClassicGroup, request: SyncRequest): ClassicMember | KafkaError {
+function validateSync(group: ClassicGroup, request: SyncRequest): ClassicMember | KafkaError {
   const { memberId, groupInstanceId, generationId, protocolType, protocolName } = request
-  const member = group.member(memberId, groupInstanceId)
+  const member = group.validateMember(memberId, groupInstanceId)
   if ('code' in member) return member
   if (generationId !== group.generationId) return kafkaErrors.ILLEGAL_GENERATION
-  const isOther =
+  const isInconsistent =
     (protocolType !== null && protocolType !== group.protocolType) ||
     (protocolName !== null && protocolName !== group.protocolName)
-  if (isOther) return kafkaErrors.INCONSISTENT_GROUP_PROTOCOL
+  if (isInconsistent) return kafkaErrors.INCONSISTENT_GROUP_PROTOCOL
   return group.state === 'PreparingRebalance' ? kafkaErrors.REBALANCE_IN_PROGRESS : member
 }
 
@@ -59,16 +59,16 @@ function assign(
   assignments: ReadonlyMap<string, Buffer>,
   { timestampMs, outbox }: GroupContext,
 ): void {
-  group.enter('Stable', timestampMs)
+  group.transitionTo('Stable', timestampMs)
   for (const member of group.members.values()) {
-    member.assignment = assignments.get(member.memberId) ?? noBytes
-    outbox.answer(member.awaitingSync, syncedGroup(group, member))
+    member.assignment = assignments.get(member.memberId) ?? emptyBuffer
+    outbox.respond(member.awaitingSync, syncResult(group, member))
     member.awaitingSync = undefined
   }
-  outbox.write(recordOf(group))
+  outbox.write(toGroupRecord(group))
 }
 
-function syncedGroup(
+function syncResult(
   { protocolType, protocolName }: ClassicGroup,
   { assignment }: ClassicMember,
 ): SyncedGroup {

@@ -1,4 +1,4 @@
-/** The assignment strategies of the broker. */
+/** Server-side partition assignors. */
 import type { TopicId } from '@naru/model'
 import type { Partitions } from './partitions.ts'
 import { range } from './range-assignor.ts'
@@ -7,9 +7,9 @@ import { uniform } from './uniform-assignor.ts'
 export interface AssignorMember {
   readonly memberId: string
   readonly instanceId: string | null
-  /** That it reads; all exist. */
+  /** Subscribed topics. All of them exist. */
   readonly topics: ReadonlySet<TopicId>
-  /** What it was to read before. */
+  /** The member's previous target assignment. */
   readonly target: Partitions
 }
 

@@ -1,46 +1,58 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { textOf } from '../testing/consumer.ts'
+import { formatPartitions } from '../testing/consumer.ts'
 import { type AssignorMember, type AssignorName, assignors } from './assignor.ts'
-import { common, countOf, noPartitions, type Partitions } from './partitions.ts'
+import { countPartitions, intersection, noPartitions, type Partitions } from './partitions.ts'
 
 type Topics = { readonly [topic: string]: number }
 
-/** By member the topics that it reads, in one word: a letter each. */
-function share(
+/** `subscriptions` maps each member to a string of single-letter topic names. */
+function assign(
   assignor: AssignorName,
   topics: Topics,
-  readers: { readonly [memberId: string]: string },
-  before: ReadonlyMap<string, Partitions> = new Map(),
+  subscriptions: { readonly [memberId: string]: string },
+  previous: ReadonlyMap<string, Partitions> = new Map(),
 ): ReadonlyMap<string, Partitions> {
-  const members: AssignorMember[] = Object.entries(readers).map(([memberId, letters]) => {
-    const target = before.get(memberId) ?? noPartitions
+  const members: AssignorMember[] = Object.entries(subscriptions).map(([memberId, letters]) => {
+    const target = previous.get(memberId) ?? noPartitions
     return { memberId, instanceId: null, topics: new Set(letters), target }
   })
-  const read = new Set(Object.values(readers).flatMap((letters) => [...letters]))
-  const counts = Object.entries(topics).filter(([topic]) => read.has(topic))
+  const subscribed = new Set(Object.values(subscriptions).flatMap((letters) => [...letters]))
+  const counts = Object.entries(topics).filter(([topic]) => subscribed.has(topic))
   return assignors[assignor](members, new Map(counts))
 }
 
-const textsOf = (shares: ReadonlyMap<string, Partitions>) =>
-  Object.fromEntries([...shares].map(([memberId, partitions]) => [memberId, textOf(partitions)]))
+const formatAssignments = (assignments: ReadonlyMap<string, Partitions>) =>
+  Object.fromEntries(
+    [...assignments].map(([memberId, partitions]) => [memberId, formatPartitions(partitions)]),
+  )
 
 describe('uniform', () => {
   it.each<[string, Topics, { [memberId: string]: string }, number[]]>([
-    ['as many to each', { t: 6 }, { a: 't', b: 't', c: 't' }, [2, 2, 2]],
-    ['one more to some', { t: 7 }, { a: 't', b: 't', c: 't' }, [3, 2, 2]],
-    ['nothing to those that are too many', { t: 1 }, { a: 't', b: 't' }, [1, 0]],
-    ['over all topics', { t: 1, u: 1, v: 1 }, { a: 'tuv', b: 'tuv', c: 'tuv' }, [1, 1, 1]],
-    ['by what each reads', { t: 4, u: 2 }, { a: 'tu', b: 't', c: 'u' }, [2, 2, 2]],
-    ['by way of others', { t: 3, u: 3 }, { a: 't', b: 'tu', c: 'u', d: 'u' }, [2, 1, 1, 2]],
-    ['nothing to who reads nothing', { t: 2 }, { a: 't', b: '' }, [2, 0]],
-  ])('gives %s', (_, topics, readers, sizes) => {
-    const shares = share('uniform', topics, readers)
+    ['equal counts when partitions divide evenly', { t: 6 }, { a: 't', b: 't', c: 't' }, [2, 2, 2]],
+    ['one extra partition to some members', { t: 7 }, { a: 't', b: 't', c: 't' }, [3, 2, 2]],
+    ['nothing to surplus members', { t: 1 }, { a: 't', b: 't' }, [1, 0]],
+    ['evenly across topics', { t: 1, u: 1, v: 1 }, { a: 'tuv', b: 'tuv', c: 'tuv' }, [1, 1, 1]],
+    [
+      'evenly with heterogeneous subscriptions',
+      { t: 4, u: 2 },
+      { a: 'tu', b: 't', c: 'u' },
+      [2, 2, 2],
+    ],
+    [
+      'evenly through chains of overlapping subscriptions',
+      { t: 3, u: 3 },
+      { a: 't', b: 'tu', c: 'u', d: 'u' },
+      [2, 1, 1, 2],
+    ],
+    ['nothing to a member without subscriptions', { t: 2 }, { a: 't', b: '' }, [2, 0]],
+  ])('assigns %s', (_, topics, subscriptions, sizes) => {
+    const assignments = assign('uniform', topics, subscriptions)
     const sorted = (numbers: number[]) => [...numbers].sort()
-    expect(sorted([...shares.values()].map(countOf))).toEqual(sorted(sizes))
+    expect(sorted([...assignments.values()].map(countPartitions))).toEqual(sorted(sizes))
   })
 
-  it('rebalances 10,000 topics without a search for each', () => {
+  it('rebalances 10,000 topics without one search per topic', () => {
     const topics = new Set(Array.from({ length: 10_000 }, (_, index) => `t${index}`))
     const counts = new Map([...topics].map((topic) => [topic, 1]))
     const target = new Map([...topics].map((topic) => [topic, new Set([0])]))
@@ -50,36 +62,36 @@ describe('uniform', () => {
       searches++
       return fewer.values()
     }
-    const shares = assignors.uniform(
+    const assignments = assignors.uniform(
       [
         { memberId: 'a', instanceId: null, topics, target },
         { memberId: 'b', instanceId: null, topics: fewer, target: noPartitions },
       ],
       counts,
     )
-    expect([...shares.values()].map(countOf)).toEqual([5_000, 5_000])
+    expect([...assignments.values()].map(countPartitions)).toEqual([5_000, 5_000])
     expect(searches).toBeLessThan(50)
   })
 
-  it('moves nothing without need', () => {
+  it('minimizes partition movement', () => {
     const topics = { t: 8, u: 4 }
-    const three = share('uniform', topics, { a: 'tu', b: 'tu', c: 'tu' })
-    expect(textsOf(share('uniform', topics, { a: 'tu', b: 'tu', c: 'tu' }, three))).toEqual(
-      textsOf(three),
-    )
-    const kept = (after: ReadonlyMap<string, Partitions>) =>
+    const three = assign('uniform', topics, { a: 'tu', b: 'tu', c: 'tu' })
+    expect(
+      formatAssignments(assign('uniform', topics, { a: 'tu', b: 'tu', c: 'tu' }, three)),
+    ).toEqual(formatAssignments(three))
+    const retained = (after: ReadonlyMap<string, Partitions>) =>
       [...after].map(([id, partitions]) =>
-        countOf(common(partitions, three.get(id) ?? noPartitions)),
+        countPartitions(intersection(partitions, three.get(id) ?? noPartitions)),
       )
-    // Who comes gets a quarter; who stays keeps all that is still its due.
-    const four = share('uniform', topics, { a: 'tu', b: 'tu', c: 'tu', d: 'tu' }, three)
-    expect(kept(four)).toEqual([3, 3, 3, 0])
-    const two = share('uniform', topics, { a: 'tu', c: 'tu' }, three)
-    expect(kept(two)).toEqual([4, 4])
+    // The new member gets a quarter; existing members keep partitions up to their quota.
+    const four = assign('uniform', topics, { a: 'tu', b: 'tu', c: 'tu', d: 'tu' }, three)
+    expect(retained(four)).toEqual([3, 3, 3, 0])
+    const two = assign('uniform', topics, { a: 'tu', c: 'tu' }, three)
+    expect(retained(two)).toEqual([4, 4])
   })
 
-  it('gives each partition to one of its readers, and no assignment is more even', () => {
-    const setting = fc.record({
+  it('assigns each partition to one subscriber with optimal balance', () => {
+    const scenario = fc.record({
       topics: fc.record({
         t: fc.integer({ min: 1, max: 3 }),
         u: fc.integer({ min: 1, max: 3 }),
@@ -95,80 +107,97 @@ describe('uniform', () => {
       ),
     })
     fc.assert(
-      fc.property(setting, ({ topics, steps }) => {
-        let shares: ReadonlyMap<string, Partitions> = new Map()
-        for (const readers of steps) {
-          shares = share('uniform', topics, readers, shares)
-          expect([...shares.keys()]).toEqual(Object.keys(readers))
-          expect(assignedIn(shares, readers)).toEqual(partitionsRead(topics, readers))
-          const squares = [...shares.values()].reduce((sum, each) => sum + countOf(each) ** 2, 0)
-          expect(squares).toBe(leastSquares(topics, Object.values(readers)))
+      fc.property(scenario, ({ topics, steps }) => {
+        let assignments: ReadonlyMap<string, Partitions> = new Map()
+        for (const subscriptions of steps) {
+          assignments = assign('uniform', topics, subscriptions, assignments)
+          expect([...assignments.keys()]).toEqual(Object.keys(subscriptions))
+          expect(assignedPartitions(assignments, subscriptions)).toEqual(
+            subscribedPartitions(topics, subscriptions),
+          )
+          const squares = [...assignments.values()].reduce(
+            (sum, partitions) => sum + countPartitions(partitions) ** 2,
+            0,
+          )
+          expect(squares).toBe(leastSquares(topics, Object.values(subscriptions)))
         }
       }),
     )
   })
 
-  it('shares out 10,000 partitions among 500 members in a moment', () => {
+  it('assigns 10,000 partitions to 500 members within 500 ms', () => {
     const topics = Object.fromEntries([...'abcdefghij'].map((topic) => [topic, 1_000]))
     const all = Object.keys(topics).join('')
-    const readers = (count: number) =>
+    const subscriptions = (count: number) =>
       Object.fromEntries(Array.from({ length: count }, (_, i) => [`m${i}`, all]))
-    const one = share('uniform', topics, readers(1))
+    const one = assign('uniform', topics, subscriptions(1))
     const startMs = performance.now()
-    const shares = share('uniform', topics, readers(500), one)
+    const assignments = assign('uniform', topics, subscriptions(500), one)
     expect(performance.now() - startMs).toBeLessThan(500)
-    expect(new Set([...shares.values()].map(countOf))).toEqual(new Set([20]))
+    expect(new Set([...assignments.values()].map(countPartitions))).toEqual(new Set([20]))
   })
 })
 
 describe('range', () => {
-  it('gives the same partitions of each topic to a member, in the order of names', () => {
-    const shares = share('range', { t: 7, u: 7 }, { b: 'tu', c: 'tu', a: 'tu' })
-    expect(textsOf(shares)).toEqual({ a: 't:0,1,2 u:0,1,2', b: 't:3,4 u:3,4', c: 't:5,6 u:5,6' })
+  it('co-partitions topics across members sorted by id', () => {
+    const assignments = assign('range', { t: 7, u: 7 }, { b: 'tu', c: 'tu', a: 'tu' })
+    expect(formatAssignments(assignments)).toEqual({
+      a: 't:0,1,2 u:0,1,2',
+      b: 't:3,4 u:3,4',
+      c: 't:5,6 u:5,6',
+    })
   })
 
-  it('counts only readers, and leaves out those that are too many', () => {
-    const shares = share('range', { t: 2, u: 4 }, { a: 'tu', b: 'tu', c: 't', d: 'u' })
-    expect(textsOf(shares)).toEqual({ a: 't:0 u:0,1', b: 't:1 u:2', c: 'nothing', d: 'u:3' })
+  it('considers only subscribers and leaves surplus members unassigned', () => {
+    const assignments = assign('range', { t: 2, u: 4 }, { a: 'tu', b: 'tu', c: 't', d: 'u' })
+    expect(formatAssignments(assignments)).toEqual({
+      a: 't:0 u:0,1',
+      b: 't:1 u:2',
+      c: 'nothing',
+      d: 'u:3',
+    })
   })
 })
 
-function partitionsRead(topics: Topics, readers: { [memberId: string]: string }): string[] {
-  const read = new Set(Object.values(readers).flatMap((letters) => [...letters]))
+function subscribedPartitions(
+  topics: Topics,
+  subscriptions: { [memberId: string]: string },
+): string[] {
+  const subscribed = new Set(Object.values(subscriptions).flatMap((letters) => [...letters]))
   return Object.entries(topics)
-    .filter(([topic]) => read.has(topic))
+    .filter(([topic]) => subscribed.has(topic))
     .flatMap(([topic, count]) => Array.from({ length: count }, (_, i) => `${topic}${i}`))
     .sort()
 }
 
-function assignedIn(
-  shares: ReadonlyMap<string, Partitions>,
-  readers: { [memberId: string]: string },
+function assignedPartitions(
+  assignments: ReadonlyMap<string, Partitions>,
+  subscriptions: { [memberId: string]: string },
 ): string[] {
   const assigned: string[] = []
-  for (const [memberId, partitions] of shares) {
+  for (const [memberId, partitions] of assignments) {
     for (const [topic, numbers] of partitions) {
-      expect(readers[memberId]).toContain(topic)
+      expect(subscriptions[memberId]).toContain(topic)
       for (const number of numbers) assigned.push(`${topic}${number}`)
     }
   }
   return assigned.sort()
 }
 
-/** Of all ways to share out, tried one after the other. */
-function leastSquares(topics: Topics, readers: readonly string[]): number {
+/** Minimum sum of squared loads over all assignments, by brute force. */
+function leastSquares(topics: Topics, subscriptions: readonly string[]): number {
   const partitions = Object.entries(topics).flatMap(([topic, count]) => Array(count).fill(topic))
-  const loads = readers.map(() => 0)
-  const least = (from: number): number => {
+  const loads = subscriptions.map(() => 0)
+  const search = (from: number): number => {
     if (from === partitions.length) return loads.reduce((sum, load) => sum + load ** 2, 0)
-    const results = readers.flatMap((letters, i) => {
+    const results = subscriptions.flatMap((letters, i) => {
       if (!letters.includes(partitions[from])) return []
       loads[i] = (loads[i] ?? 0) + 1
-      const result = least(from + 1)
+      const result = search(from + 1)
       loads[i] = (loads[i] ?? 0) - 1
       return [result]
     })
-    return results.length === 0 ? least(from + 1) : Math.min(...results)
+    return results.length === 0 ? search(from + 1) : Math.min(...results)
   }
-  return least(0)
+  return search(0)
 }

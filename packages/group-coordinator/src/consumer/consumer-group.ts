@@ -1,15 +1,16 @@
 /**
- * The state of a group with the consumer protocol (KIP-848), in which the coordinator assigns the partitions. The epoch rises when members
- * or topics change. Then each member gets a target assignment, which it reaches at its own pace. Stored state changes only by `replay`.
+ * A group that uses the consumer protocol (KIP-848), in which the coordinator assigns partitions.
+ * The group epoch is bumped when members or topics change, and each member then reconciles
+ * independently toward its target assignment. Persistent state changes only through `replay`.
  */
 import { type TopicId, topicPartitionKey } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import {
   type ConsumerMember,
+  emptySubscription,
+  initialAssignment,
   type MemberAssignment,
   type MemberSubscription,
-  newAssignment,
-  unheard,
 } from './consumer-member.ts'
 import type { ConsumerRecord } from './consumer-records.ts'
 import { noPartitions } from './partitions.ts'
@@ -24,16 +25,18 @@ export class ConsumerGroup {
   metadataHash = 0n
   /** The group epoch for which the targets were computed. */
   targetEpoch = 0
-  /** Of the monotonic clock. */
-  targetSinceMs = Number.NEGATIVE_INFINITY
-  /** Of the topics whose hash was compared last. */
+  /** Monotonic time at which the target assignment was last computed. */
+  lastAssignmentMs = Number.NEGATIVE_INFINITY
+  /** The `GroupTopics` version at which the metadata hash was last checked. */
   topicsVersion = -1
-  /** Since when the group is empty, in milliseconds since the epoch. Not stored: it starts anew on another coordinator. */
-  stateSinceMs = 0
-  /** In the order in which they joined. */
+  /**
+   * Wall-clock time at which the group became empty. Not persisted; reset on coordinator failover.
+   */
+  stateTimestampMs = 0
+  /** In join order. */
   readonly #members = new Map<string, ConsumerMember>()
-  readonly #idsOfInstances = new Map<string, string>()
-  /** The member that may still read each partition. */
+  readonly #staticMembers = new Map<string, string>()
+  /** The current owner of each partition, including partitions pending revocation. */
   readonly #owners = new Map<string, string>()
 
   constructor(groupId: string) {
@@ -44,42 +47,41 @@ export class ConsumerGroup {
     return this.#members
   }
 
-  /** The member of this id. Creates it if needed. */
-  member(memberId: string): ConsumerMember {
-    const known = this.#members.get(memberId)
-    if (known !== undefined) return known
+  getOrCreateMember(memberId: string): ConsumerMember {
+    const existing = this.#members.get(memberId)
+    if (existing !== undefined) return existing
     const member: ConsumerMember = {
       memberId,
-      subscription: unheard,
-      assignment: newAssignment,
-      heldSince: new Map(),
+      subscription: emptySubscription,
+      assignment: initialAssignment,
+      assignmentEpochs: new Map(),
       target: noPartitions,
       sessionDeadlineMs: Number.POSITIVE_INFINITY,
-      taskDeadlineMs: Number.POSITIVE_INFINITY,
+      rebalanceDeadlineMs: Number.POSITIVE_INFINITY,
     }
     this.#members.set(memberId, member)
     return member
   }
 
-  memberOfInstance(instanceId: string): ConsumerMember | undefined {
-    return this.#members.get(this.#idsOfInstances.get(instanceId) ?? '')
+  staticMember(instanceId: string): ConsumerMember | undefined {
+    return this.#members.get(this.#staticMembers.get(instanceId) ?? '')
   }
 
   get state(): ConsumerState {
     if (this.#members.size === 0) return 'Empty'
     if (this.epoch > this.targetEpoch) return 'Assigning'
-    const hasArrived = ({ assignment }: ConsumerMember) =>
+    const isReconciled = ({ assignment }: ConsumerMember) =>
       assignment.state === 'stable' && assignment.memberEpoch === this.targetEpoch
-    return [...this.#members.values()].every(hasArrived) ? 'Stable' : 'Reconciling'
+    return [...this.#members.values()].every(isReconciled) ? 'Stable' : 'Reconciling'
   }
 
-  /** Whether no other member may still read the partition. */
+  /** Whether no other member owns the partition. */
   isFree(topicId: TopicId, partition: number, { memberId }: ConsumerMember): boolean {
     return (this.#owners.get(topicPartitionKey(topicId, partition)) ?? memberId) === memberId
   }
 
-  /** Changes the group, and keeps that. */
-  keep(record: ConsumerRecord, { outbox }: GroupContext): void {
+  /** Queues the record for writing and applies it to the group. */
+  append(record: ConsumerRecord, { outbox }: GroupContext): void {
     outbox.write(record)
     this.replay(record)
   }
@@ -96,37 +98,37 @@ export class ConsumerGroup {
         return
       case 'consumerMember':
         if (record.value === null) this.#remove(record.memberId)
-        else this.#subscribe(this.member(record.memberId), record.value)
+        else this.#subscribe(this.getOrCreateMember(record.memberId), record.value)
         return
       case 'consumerMemberTarget':
         if (record.value === null && !this.#members.has(record.memberId)) return
-        this.member(record.memberId).target = record.value ?? noPartitions
+        this.getOrCreateMember(record.memberId).target = record.value ?? noPartitions
         return
       case 'consumerMemberAssignment':
         if (record.value === null && !this.#members.has(record.memberId)) return
-        this.#assign(this.member(record.memberId), record.value ?? newAssignment)
+        this.#assign(this.getOrCreateMember(record.memberId), record.value ?? initialAssignment)
     }
   }
 
   #subscribe(member: ConsumerMember, subscription: MemberSubscription): void {
     const { instanceId } = subscription
-    if (instanceId !== null) this.#idsOfInstances.set(instanceId, member.memberId)
+    if (instanceId !== null) this.#staticMembers.set(instanceId, member.memberId)
     member.subscription = subscription
   }
 
   #assign(member: ConsumerMember, assignment: MemberAssignment): void {
     this.#release(member)
-    const held = [...heldIn(assignment)]
-    for (const partition of held) this.#owners.set(partition, member.memberId)
+    const owned = [...ownedPartitionKeys(assignment)]
+    for (const partition of owned) this.#owners.set(partition, member.memberId)
     const { memberEpoch } = assignment
-    member.heldSince = new Map(
-      held.map((each) => [each, member.heldSince.get(each) ?? memberEpoch]),
+    member.assignmentEpochs = new Map(
+      owned.map((key) => [key, member.assignmentEpochs.get(key) ?? memberEpoch]),
     )
     member.assignment = assignment
   }
 
   #release({ memberId, assignment }: ConsumerMember): void {
-    for (const partition of heldIn(assignment)) {
+    for (const partition of ownedPartitionKeys(assignment)) {
       if (this.#owners.get(partition) === memberId) this.#owners.delete(partition)
     }
   }
@@ -137,13 +139,13 @@ export class ConsumerGroup {
     const { instanceId } = member.subscription
     this.#release(member)
     this.#members.delete(memberId)
-    if (instanceId !== null && this.#idsOfInstances.get(instanceId) === memberId) {
-      this.#idsOfInstances.delete(instanceId)
+    if (instanceId !== null && this.#staticMembers.get(instanceId) === memberId) {
+      this.#staticMembers.delete(instanceId)
     }
   }
 }
 
-function* heldIn({ assigned, revoking }: MemberAssignment): Generator<string> {
+function* ownedPartitionKeys({ assigned, revoking }: MemberAssignment): Generator<string> {
   for (const [topicId, partitions] of [...assigned, ...revoking]) {
     for (const partition of partitions) yield topicPartitionKey(topicId, partition)
   }

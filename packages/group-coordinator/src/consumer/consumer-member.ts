@@ -1,7 +1,7 @@
 import type { MemberProtocol } from '../classic/index.ts'
 import { noPartitions, type Partitions } from './partitions.ts'
 
-/** What a member has said of itself. */
+/** The subscription and metadata that a member reports in its heartbeats. */
 export interface MemberSubscription {
   /** Set for a static member, which keeps its partitions during a restart (KIP-345). */
   readonly instanceId: string | null
@@ -10,9 +10,9 @@ export interface MemberSubscription {
   readonly clientHost: string
   readonly rebalanceTimeoutMs: number
   readonly topicNames: readonly string[]
-  /** Empty for none; see `GroupTopics`. */
+  /** Empty if there is no regex subscription; see `GroupTopics`. */
   readonly topicPattern: string
-  /** Wanted assignment strategy. Null: any. */
+  /** Preferred server-side assignor, if any. */
   readonly assignor: string | null
   /** Set for a member with the classic protocol. */
   readonly classic: {
@@ -22,20 +22,21 @@ export interface MemberSubscription {
 }
 
 /**
- *     stable ──its target has changed──> unrevoked ──it has given up what others get──> stable, or unreleased
- *     unreleased ──others have given up what it gets──> stable
+ * - `stable`: the member has reached its target assignment.
+ * - `unrevoked`: the member must revoke partitions before advancing to the next epoch.
+ * - `unreleased`: the member is waiting for other members to revoke partitions.
  */
 export type ReconciliationState = 'stable' | 'unrevoked' | 'unreleased'
 
-/** What a member may read now, on the way to its target. */
+/** A member's current assignment, which converges to its target assignment. */
 export interface MemberAssignment {
-  /** {@link awayEpoch} during the restart of a static member. */
+  /** {@link staticLeaveEpoch} while a static member restarts. */
   readonly memberEpoch: number
-  /** It may not have heard of its epoch yet. */
+  /** Still accepted, because the response carrying the new epoch may have been lost. */
   readonly previousEpoch: number
   readonly state: ReconciliationState
   readonly assigned: Partitions
-  /** Partitions that it has to give up, and has not confirmed yet. */
+  /** Partitions pending revocation. */
   readonly revoking: Partitions
 }
 
@@ -43,31 +44,36 @@ export interface ConsumerMember {
   readonly memberId: string
   subscription: MemberSubscription
   assignment: MemberAssignment
-  /** The epoch since which it has had each partition, by `topicPartitionKey`. May be too high when older records are compacted. */
-  heldSince: ReadonlyMap<string, number>
-  /** Its target assignment, for `targetEpoch` of the group. */
+  /**
+   * The epoch in which each partition was assigned, by `topicPartitionKey`. May be too high after
+   * loading a compacted log.
+   */
+  assignmentEpochs: ReadonlyMap<string, number>
+  /** The target assignment at the group's `targetEpoch`. */
   target: Partitions
-  /** Heard no more until then, it is taken out. */
+  /** The member is removed unless a heartbeat arrives by this time. */
   sessionDeadlineMs: number
-  /** When it expires unless it has given up partitions, or joined again. */
-  taskDeadlineMs: number
+  /**
+   * The member is removed unless it completes its pending revocation, join or sync by this time.
+   */
+  rebalanceDeadlineMs: number
 }
 
 /** Special epochs in heartbeats (KIP-848, ConsumerGroupHeartbeat API). */
 export const joinEpoch = 0
 export const leaveEpoch = -1
-export const awayEpoch = -2
+export const staticLeaveEpoch = -2
 
-/** Of a member that has nothing to do. */
+/** A fully reconciled assignment. */
 export function stableAssignment(memberEpoch: number, assigned: Partitions): MemberAssignment {
   const epochs = { memberEpoch, previousEpoch: memberEpoch }
   return { ...epochs, state: 'stable', assigned, revoking: noPartitions }
 }
 
-export const newAssignment = stableAssignment(joinEpoch, noPartitions)
+export const initialAssignment = stableAssignment(joinEpoch, noPartitions)
 
-/** Of a member that has said nothing yet. */
-export const unheard: MemberSubscription = {
+/** The subscription of a member before its first heartbeat is applied. */
+export const emptySubscription: MemberSubscription = {
   instanceId: null,
   rackId: null,
   clientId: '',

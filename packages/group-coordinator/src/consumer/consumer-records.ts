@@ -1,20 +1,20 @@
-/** Records of consumer groups: subscriptions, targets and present assignments. */
+/** Consumer group records: subscriptions, target assignments and current assignments. */
 import type { MemberAssignment, MemberSubscription } from './consumer-member.ts'
 import type { Partitions } from './partitions.ts'
 
-interface OfGroup<T extends string, V> {
+interface GroupKeyedRecord<T extends string, V> {
   readonly type: T
   readonly groupId: string
   readonly value: V | null
 }
 
-interface OfMember<T extends string, V> extends OfGroup<T, V> {
+interface MemberKeyedRecord<T extends string, V> extends GroupKeyedRecord<T, V> {
   readonly memberId: string
 }
 
 export interface GroupEpoch {
   readonly epoch: number
-  /** Hash of the topics that the members read. When it changes, partitions are assigned anew. */
+  /** Hash of the subscribed topics' metadata. A change triggers a new target assignment. */
   readonly metadataHash: bigint
 }
 
@@ -26,8 +26,8 @@ export interface TargetEpoch {
 }
 
 export type ConsumerRecord =
-  | OfGroup<'consumerGroup', GroupEpoch>
-  | OfGroup<'consumerTarget', TargetEpoch>
-  | OfMember<'consumerMember', MemberSubscription>
-  | OfMember<'consumerMemberTarget', Partitions>
-  | OfMember<'consumerMemberAssignment', MemberAssignment>
+  | GroupKeyedRecord<'consumerGroup', GroupEpoch>
+  | GroupKeyedRecord<'consumerTarget', TargetEpoch>
+  | MemberKeyedRecord<'consumerMember', MemberSubscription>
+  | MemberKeyedRecord<'consumerMemberTarget', Partitions>
+  | MemberKeyedRecord<'consumerMemberAssignment', MemberAssignment>

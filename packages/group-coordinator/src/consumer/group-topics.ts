@@ -1,7 +1,7 @@
 import type { TopicId } from '@naru/model'
 import { compilePattern, expandedSize, type TopicPattern } from './topic-pattern.ts'
 
-/** As the metadata has it. */
+/** The subset of topic metadata that the coordinator needs. */
 export interface GroupTopic {
   readonly topicId: TopicId
   readonly partitions: { readonly length: number }
@@ -11,16 +11,16 @@ export interface GroupTopic {
 const maxCacheSize = 500_000
 const minEntrySize = 50
 
-/** The topics of the cluster, for all groups of a broker. */
+/** Cluster topic metadata and regex matches, shared by all groups on a broker. */
 export class GroupTopics {
-  readonly #all: () => ReadonlyMap<string, GroupTopic>
+  readonly #getTopics: () => ReadonlyMap<string, GroupTopic>
   readonly #matching = new Map<string, { pattern: TopicPattern; names: Set<string> }>()
   #cacheSize = 0
   #version = 0
 
-  /** `all`: by name, as they are at the moment. */
-  constructor(all: () => ReadonlyMap<string, GroupTopic>) {
-    this.#all = all
+  /** `getTopics` returns the current topics by name. */
+  constructor(getTopics: () => ReadonlyMap<string, GroupTopic>) {
+    this.#getTopics = getTopics
   }
 
   /** Changes when topics are created, grow or are deleted. */
@@ -29,16 +29,16 @@ export class GroupTopics {
   }
 
   get(name: string): GroupTopic | undefined {
-    return this.#all().get(name)
+    return this.#getTopics().get(name)
   }
 
-  /** These have come, grown or gone. */
-  changed(names: Iterable<string>): void {
+  /** Called when topics are created, expanded or deleted. */
+  onTopicsChanged(names: Iterable<string>): void {
     this.#version++
     for (const name of names) {
-      const isThere = this.get(name) !== undefined
+      const exists = this.get(name) !== undefined
       for (const { pattern, names: matching } of this.#matching.values()) {
-        if (isThere && pattern.matches(name)) matching.add(name)
+        if (exists && pattern.matches(name)) matching.add(name)
         else matching.delete(name)
       }
     }
@@ -46,11 +46,11 @@ export class GroupTopics {
 
   /** Topics that match a pattern, including internal ones as in Kafka. */
   matching(text: string): ReadonlySet<string> {
-    const known = this.#matching.get(text)
-    if (known !== undefined) return known.names
+    const cached = this.#matching.get(text)
+    if (cached !== undefined) return cached.names
     const pattern = compilePattern(text)
     const names = new Set<string>()
-    for (const name of this.#all().keys()) {
+    for (const name of this.#getTopics().keys()) {
       if (pattern.matches(name)) names.add(name)
     }
     if (this.#cacheSize >= maxCacheSize) {

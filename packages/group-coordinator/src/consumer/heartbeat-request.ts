@@ -1,11 +1,11 @@
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import { isAssignor } from './assignor.ts'
-import { awayEpoch, joinEpoch } from './consumer-member.ts'
+import { joinEpoch, staticLeaveEpoch } from './consumer-member.ts'
 import type { Partitions } from './partitions.ts'
-import { invalidPattern } from './topic-pattern.ts'
+import { validatePattern } from './topic-pattern.ts'
 
-/** A heartbeat. Null, and -1 for a time, mean unchanged. */
+/** A ConsumerGroupHeartbeat request. Null fields, and a timeout of -1, mean unchanged. */
 export interface ConsumerHeartbeat {
   readonly groupId: string
   readonly memberId: string
@@ -17,54 +17,62 @@ export interface ConsumerHeartbeat {
   readonly clientHost: string
   readonly rebalanceTimeoutMs: number
   readonly topicNames: readonly string[] | null
-  /** Empty for none any more. */
+  /** An empty string clears the regex subscription. */
   readonly topicPattern: string | null
   readonly assignor: string | null
-  /** What it reads at the moment. */
+  /** The partitions that the member currently owns. */
   readonly owned: Partitions | null
 }
 
-/** Why a heartbeat is invalid for any group. */
-export function invalidHeartbeat(
+/** Validates the request independently of group state. */
+export function validateHeartbeat(
   request: ConsumerHeartbeat,
   { settings }: GroupContext,
 ): KafkaError | undefined {
   const { memberId, memberEpoch, instanceId, assignor, topicPattern } = request
-  if (memberId === '') return invalid('The member id is empty')
-  if (instanceId === '') return invalid('The instance id is empty')
-  if (request.rackId === '') return invalid('The rack id is empty')
-  if (memberEpoch < awayEpoch) return invalid(`No member has the epoch ${memberEpoch}`)
-  if (memberEpoch === awayEpoch && instanceId === null) {
-    return invalid('Only a static member leaves for a restart, and the instance id is missing')
+  if (memberId === '') return invalidRequest('MemberId must not be empty')
+  if (instanceId === '') return invalidRequest('InstanceId must not be empty')
+  if (request.rackId === '') return invalidRequest('RackId must not be empty')
+  if (memberEpoch < staticLeaveEpoch)
+    return invalidRequest(`MemberEpoch must be >= ${staticLeaveEpoch}, got ${memberEpoch}`)
+  if (memberEpoch === staticLeaveEpoch && instanceId === null) {
+    return invalidRequest(`InstanceId is required when MemberEpoch is ${staticLeaveEpoch}`)
   }
   if (memberEpoch === joinEpoch) {
-    const missing = missingToJoin(request)
-    if (missing !== undefined) return invalid(missing)
+    const message = validateJoinFields(request)
+    if (message !== undefined) return invalidRequest(message)
   }
   if (
     assignor !== null &&
     !(isAssignor(assignor) && settings.consumer.assignors.includes(assignor))
   ) {
-    const known = settings.consumer.assignors.join(', ')
-    return told(kafkaErrors.UNSUPPORTED_ASSIGNOR, `There is no assignor ${assignor}, but ${known}`)
+    const supported = settings.consumer.assignors.join(', ')
+    return withMessage(
+      kafkaErrors.UNSUPPORTED_ASSIGNOR,
+      `ServerAssignor ${assignor} is not supported. Supported assignors: ${supported}`,
+    )
   }
   const reason =
-    topicPattern === null || topicPattern === '' ? undefined : invalidPattern(topicPattern)
-  return reason === undefined ? undefined : told(kafkaErrors.INVALID_REGULAR_EXPRESSION, reason)
+    topicPattern === null || topicPattern === '' ? undefined : validatePattern(topicPattern)
+  return reason === undefined
+    ? undefined
+    : withMessage(kafkaErrors.INVALID_REGULAR_EXPRESSION, reason)
 }
 
-/** An error with what is wrong in this case. */
-export function told(error: KafkaError, description: string): KafkaError {
+/** Returns a copy of `error` with a specific message. */
+export function withMessage(error: KafkaError, description: string): KafkaError {
   return { ...error, description }
 }
 
-function missingToJoin(request: ConsumerHeartbeat): string | undefined {
+function validateJoinFields(request: ConsumerHeartbeat): string | undefined {
   const { rebalanceTimeoutMs, topicNames, topicPattern, owned } = request
-  if (rebalanceTimeoutMs < 0) return 'Who joins has to say its rebalance timeout'
-  if (topicNames === null && topicPattern === null) return 'Who joins has to say what it reads'
-  return owned?.size === 0 ? undefined : 'Who joins has to read no partition'
+  if (rebalanceTimeoutMs < 0)
+    return `RebalanceTimeoutMs must be >= 0 when joining, got ${rebalanceTimeoutMs}`
+  if (topicNames === null && topicPattern === null)
+    return 'SubscribedTopicNames or SubscribedTopicRegex is required when joining'
+  return owned?.size === 0 ? undefined : 'TopicPartitions must be an empty list when joining'
 }
 
-function invalid(description: string): KafkaError {
-  return told(kafkaErrors.INVALID_REQUEST, description)
+function invalidRequest(description: string): KafkaError {
+  return withMessage(kafkaErrors.INVALID_REQUEST, description)
 }

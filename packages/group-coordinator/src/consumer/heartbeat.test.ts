@@ -1,388 +1,409 @@
 import { describe, expect, it } from 'vitest'
-import { Consumer, textOf } from '../testing/consumer.ts'
-import { GroupWorld, topicIdOf } from '../testing/group-world.ts'
+import { Consumer, formatPartitions } from '../testing/consumer.ts'
+import { CoordinatorHarness, topicIdOf } from '../testing/coordinator-harness.ts'
 import type { ConsumerHeartbeat } from './heartbeat-request.ts'
-import { countOf, noPartitions, type Partitions } from './partitions.ts'
+import { countPartitions, noPartitions, type Partitions } from './partitions.ts'
 
-/** Shares out partitions whenever something has changed. */
-function worldOf(topics: { [name: string]: number } = { orders: 4 }, consumer = {}): GroupWorld {
-  const world = new GroupWorld({}, { assignmentIntervalMs: 0, ...consumer })
-  for (const [name, partitions] of Object.entries(topics)) world.setTopic(name, partitions)
-  return world
+/** By default, recomputes the target assignment on every change. */
+function createHarness(
+  topics: { [name: string]: number } = { orders: 4 },
+  consumer = {},
+): CoordinatorHarness {
+  const harness = new CoordinatorHarness({}, { assignmentIntervalMs: 0, ...consumer })
+  for (const [name, partitions] of Object.entries(topics)) harness.setTopic(name, partitions)
+  return harness
 }
 
 const orders = (...partitions: number[]): Partitions =>
   new Map([[topicIdOf('orders'), new Set(partitions)]])
 
-describe('joining and going on', () => {
-  it('gives the first member everything, in the epoch of its group', () => {
-    const member = new Consumer(worldOf(), 'a')
-    expect(member.beat()).toBe('2 orders:0,1,2,3')
-    expect(member.beat()).toBe('2')
+describe('joining', () => {
+  it('assigns all partitions to the first member at the group epoch', () => {
+    const member = new Consumer(createHarness(), 'a')
+    expect(member.heartbeat()).toBe('2 orders:0,1,2,3')
+    expect(member.heartbeat()).toBe('2')
   })
 
   it.each<[string, Partial<ConsumerHeartbeat>]>([
-    ['member id', { memberId: '' }],
-    ['known epoch', { memberEpoch: -3 }],
-    ['instance that will be back', { memberEpoch: -2 }],
-    ['name for its instance', { instanceId: '' }],
-    ['name for its rack', { rackId: '' }],
-    ['rebalance timeout', { rebalanceTimeoutMs: -1 }],
-    ['topics', { topicNames: null }],
-    ['word about what it reads', { owned: null }],
-    ['empty hands', { owned: orders(1) }],
-  ])('refuses a member without %s', (_, request) => {
-    const world = worldOf()
-    expect(new Consumer(world, 'a').beat(request)).toBe('INVALID_REQUEST')
-    expect(world.records).toEqual([])
+    ['an empty member id', { memberId: '' }],
+    ['an invalid epoch', { memberEpoch: -3 }],
+    ['the static leave epoch but no instance id', { memberEpoch: -2 }],
+    ['an empty instance id', { instanceId: '' }],
+    ['an empty rack id', { rackId: '' }],
+    ['no rebalance timeout', { rebalanceTimeoutMs: -1 }],
+    ['no subscription', { topicNames: null }],
+    ['null owned partitions', { owned: null }],
+    ['non-empty owned partitions', { owned: orders(1) }],
+  ])('rejects a first heartbeat with %s', (_, request) => {
+    const harness = createHarness()
+    expect(new Consumer(harness, 'a').heartbeat(request)).toBe('INVALID_REQUEST')
+    expect(harness.records).toEqual([])
   })
 
-  it('refuses assignors and patterns that nobody knows, and says why', () => {
-    const member = new Consumer(worldOf(), 'a')
-    const joining = { rebalanceTimeoutMs: 1, topicNames: [], owned: noPartitions }
-    expect(member.say({ ...joining, assignor: 'mine' })).toMatchObject({
+  it('rejects an unknown assignor or invalid regex with a message', () => {
+    const member = new Consumer(createHarness(), 'a')
+    const joinFields = { rebalanceTimeoutMs: 1, topicNames: [], owned: noPartitions }
+    expect(member.send({ ...joinFields, assignor: 'mine' })).toMatchObject({
       name: 'UNSUPPORTED_ASSIGNOR',
-      description: 'There is no assignor mine, but uniform, range',
+      description: 'ServerAssignor mine is not supported. Supported assignors: uniform, range',
     })
-    expect(member.say({ ...joining, topicPattern: 'a(?!b)' })).toMatchObject({
+    expect(member.send({ ...joinFields, topicPattern: 'a(?!b)' })).toMatchObject({
       name: 'INVALID_REGULAR_EXPRESSION',
       description: expect.stringContaining('(?!'),
     })
   })
 
-  it('knows no group before somebody joins it, and no member before it joins', () => {
-    const world = worldOf()
-    expect(new Consumer(world, 'a').beat({ memberEpoch: 5 })).toBe('GROUP_ID_NOT_FOUND')
-    expect(new Consumer(world, 'a').leave()).toBe('GROUP_ID_NOT_FOUND')
-    new Consumer(world, 'a').beat()
-    expect(new Consumer(world, 'b').beat({ memberEpoch: 5 })).toBe('UNKNOWN_MEMBER_ID')
-    expect(new Consumer(world, 'b').leave()).toBe('UNKNOWN_MEMBER_ID')
+  it('rejects unknown groups and unknown members', () => {
+    const harness = createHarness()
+    expect(new Consumer(harness, 'a').heartbeat({ memberEpoch: 5 })).toBe('GROUP_ID_NOT_FOUND')
+    expect(new Consumer(harness, 'a').leave()).toBe('GROUP_ID_NOT_FOUND')
+    new Consumer(harness, 'a').heartbeat()
+    expect(new Consumer(harness, 'b').heartbeat({ memberEpoch: 5 })).toBe('UNKNOWN_MEMBER_ID')
+    expect(new Consumer(harness, 'b').leave()).toBe('UNKNOWN_MEMBER_ID')
   })
 
-  it('has no place for more members than the limit', () => {
-    const world = worldOf({ orders: 4 }, { membersMax: 1 })
-    const first = new Consumer(world, 'a')
-    first.beat()
-    expect(new Consumer(world, 'b').beat()).toBe('GROUP_MAX_SIZE_REACHED')
-    expect(first.beat()).toBe('2')
+  it('rejects members beyond group.consumer.max.size', () => {
+    const harness = createHarness({ orders: 4 }, { maxMembers: 1 })
+    const first = new Consumer(harness, 'a')
+    first.heartbeat()
+    expect(new Consumer(harness, 'b').heartbeat()).toBe('GROUP_MAX_SIZE_REACHED')
+    expect(first.heartbeat()).toBe('2')
   })
 
-  it('keeps nothing of a heartbeat that says nothing new', () => {
-    const world = worldOf()
-    const member = new Consumer(world, 'a')
-    member.beat()
-    const count = world.records.length
-    for (let i = 0; i < 3; i++) member.beat()
-    expect(world.records).toHaveLength(count)
+  it('writes no records for an unchanged heartbeat', () => {
+    const harness = createHarness()
+    const member = new Consumer(harness, 'a')
+    member.heartbeat()
+    const count = harness.records.length
+    for (let i = 0; i < 3; i++) member.heartbeat()
+    expect(harness.records).toHaveLength(count)
   })
 })
 
-describe('epochs of members', () => {
-  it('fence who says another one than its own', () => {
-    const world = worldOf()
-    const member = new Consumer(world, 'a')
-    member.beat()
-    expect(member.beat({ memberEpoch: 1 })).toBe('FENCED_MEMBER_EPOCH')
-    expect(member.beat({ memberEpoch: 3 })).toBe('FENCED_MEMBER_EPOCH')
-    expect(member.beat()).toBe('2')
+describe('member epochs', () => {
+  it('fences a member that sends the wrong epoch', () => {
+    const harness = createHarness()
+    const member = new Consumer(harness, 'a')
+    member.heartbeat()
+    expect(member.heartbeat({ memberEpoch: 1 })).toBe('FENCED_MEMBER_EPOCH')
+    expect(member.heartbeat({ memberEpoch: 3 })).toBe('FENCED_MEMBER_EPOCH')
+    expect(member.heartbeat()).toBe('2')
   })
 
-  it('let a member join again that was fenced', () => {
-    const member = new Consumer(worldOf(), 'a')
-    member.beat()
+  it('lets a fenced member rejoin', () => {
+    const member = new Consumer(createHarness(), 'a')
+    member.heartbeat()
     member.epoch = 0
-    expect(member.beat()).toBe('2 orders:0,1,2,3')
+    expect(member.heartbeat()).toBe('2 orders:0,1,2,3')
   })
 
-  it('forgive the epoch before, of a member whose answer was lost and that reads nothing else', () => {
-    const world = worldOf()
-    const member = new Consumer(world, 'a')
-    member.beat()
-    new Consumer(world, 'b').beat()
-    member.settle()
+  it('accepts the previous epoch if the member owns only assigned partitions', () => {
+    const harness = createHarness()
+    const member = new Consumer(harness, 'a')
+    member.heartbeat()
+    new Consumer(harness, 'b').heartbeat()
+    member.reconcile()
     expect(member.epoch).toBe(3)
-    expect(member.say({ memberEpoch: 2, owned: orders(0, 1) })).toMatchObject({ memberEpoch: 3 })
-    expect(member.say({ memberEpoch: 2, owned: orders(0) })).toMatchObject({ memberEpoch: 3 })
+    expect(member.send({ memberEpoch: 2, owned: orders(0, 1) })).toMatchObject({ memberEpoch: 3 })
+    expect(member.send({ memberEpoch: 2, owned: orders(0) })).toMatchObject({ memberEpoch: 3 })
     const fenced = { name: 'FENCED_MEMBER_EPOCH' }
-    expect(member.say({ memberEpoch: 2, owned: null })).toMatchObject(fenced)
-    expect(member.say({ memberEpoch: 2, owned: orders(0, 1, 2) })).toMatchObject(fenced)
+    expect(member.send({ memberEpoch: 2, owned: null })).toMatchObject(fenced)
+    expect(member.send({ memberEpoch: 2, owned: orders(0, 1, 2) })).toMatchObject(fenced)
   })
 })
 
 describe('reconciliation', () => {
-  it('gives a partition away only when its owner has given it up', () => {
-    const world = worldOf()
-    const [a, b] = [new Consumer(world, 'a'), new Consumer(world, 'b')]
-    a.beat()
-    expect(b.beat()).toBe('3 nothing')
-    expect(a.say({})).toMatchObject({ memberEpoch: 2, assigned: orders(0, 1) })
-    expect(a.say({ owned: orders(0, 1, 2) })).toMatchObject({ memberEpoch: 2, assigned: null })
-    expect(b.beat()).toBe('3')
-    expect(a.say({ owned: orders(0, 1) })).toMatchObject({ memberEpoch: 3, assigned: null })
-    expect(b.beat()).toBe('3 orders:2,3')
+  it('reassigns a partition only after its owner revokes it', () => {
+    const harness = createHarness()
+    const [a, b] = [new Consumer(harness, 'a'), new Consumer(harness, 'b')]
+    a.heartbeat()
+    expect(b.heartbeat()).toBe('3 nothing')
+    expect(a.send({})).toMatchObject({ memberEpoch: 2, assigned: orders(0, 1) })
+    expect(a.send({ owned: orders(0, 1, 2) })).toMatchObject({ memberEpoch: 2, assigned: null })
+    expect(b.heartbeat()).toBe('3')
+    expect(a.send({ owned: orders(0, 1) })).toMatchObject({ memberEpoch: 3, assigned: null })
+    expect(b.heartbeat()).toBe('3 orders:2,3')
   })
 
-  it('goes on to the newest target at once, however many there were meanwhile', () => {
-    const world = worldOf()
-    const [a, b, c, d] = ['a', 'b', 'c', 'd'].map((id) => new Consumer(world, id)) as Consumer[]
-    a?.beat()
-    b?.beat()
-    a?.settle()
-    b?.settle()
-    c?.beat()
-    d?.beat()
-    expect([a, b, c, d].map((each) => each?.settle())).toEqual([
+  it('skips intermediate target assignments', () => {
+    const harness = createHarness()
+    const [a, b, c, d] = ['a', 'b', 'c', 'd'].map((id) => new Consumer(harness, id)) as Consumer[]
+    a?.heartbeat()
+    b?.heartbeat()
+    a?.reconcile()
+    b?.reconcile()
+    c?.heartbeat()
+    d?.heartbeat()
+    expect([a, b, c, d].map((member) => member?.reconcile())).toEqual([
       ...['orders:0', 'orders:2'],
       ...['orders:1', 'orders:3'],
     ])
-    expect([a, b, c, d].map((each) => each?.epoch)).toEqual([5, 5, 5, 5])
+    expect([a, b, c, d].map((member) => member?.epoch)).toEqual([5, 5, 5, 5])
   })
 
-  it('goes by the times that a group has for itself', () => {
-    const own = { sessionTimeoutMs: 2_000, heartbeatIntervalMs: 700, assignmentIntervalMs: 0 }
-    const world = worldOf({ orders: 4 }, { assignmentIntervalMs: 1_000, ownTimesOf: () => own })
-    const [a, b] = [new Consumer(world, 'a'), new Consumer(world, 'b')]
-    a.beat()
-    expect(a.say({ owned: a.owned })).toMatchObject({ heartbeatIntervalMs: 700 })
-    world.pass(1_500)
-    expect(b.beat()).toBe('3 nothing')
-    world.pass(1_000)
-    expect(a.beat()).toBe('UNKNOWN_MEMBER_ID')
-    expect(b.beat()).not.toBe('UNKNOWN_MEMBER_ID')
+  it('applies per-group timeout overrides', () => {
+    const overrides = { sessionTimeoutMs: 2_000, heartbeatIntervalMs: 700, assignmentIntervalMs: 0 }
+    const harness = createHarness(
+      { orders: 4 },
+      { assignmentIntervalMs: 1_000, groupOverrides: () => overrides },
+    )
+    const [a, b] = [new Consumer(harness, 'a'), new Consumer(harness, 'b')]
+    a.heartbeat()
+    expect(a.send({ owned: a.owned })).toMatchObject({ heartbeatIntervalMs: 700 })
+    harness.advance(1_500)
+    expect(b.heartbeat()).toBe('3 nothing')
+    harness.advance(1_000)
+    expect(a.heartbeat()).toBe('UNKNOWN_MEMBER_ID')
+    expect(b.heartbeat()).not.toBe('UNKNOWN_MEMBER_ID')
   })
 
-  it('has a member come back sooner that waits for others', () => {
-    const world = worldOf({ orders: 4 }, { assignmentIntervalMs: 1_000 })
-    const [a, b] = [new Consumer(world, 'a'), new Consumer(world, 'b')]
-    const saidTo = (member: Consumer) => member.say({ owned: member.owned })
-    a.beat()
-    b.beat()
-    // There is no target for them yet.
-    expect([saidTo(a), saidTo(b)]).toMatchObject(Array(2).fill({ heartbeatIntervalMs: 500 }))
-    world.pass(1_000)
-    b.beat()
-    expect(saidTo(b)).toMatchObject({ heartbeatIntervalMs: 500 })
-    a.settle()
-    b.settle()
-    expect([saidTo(a), saidTo(b)]).toMatchObject(Array(2).fill({ heartbeatIntervalMs: 5_000 }))
+  it('shortens the heartbeat interval of a member awaiting partitions', () => {
+    const harness = createHarness({ orders: 4 }, { assignmentIntervalMs: 1_000 })
+    const [a, b] = [new Consumer(harness, 'a'), new Consumer(harness, 'b')]
+    const heartbeatResponse = (member: Consumer) => member.send({ owned: member.owned })
+    a.heartbeat()
+    b.heartbeat()
+    // The new target assignment has not been computed yet.
+    expect([heartbeatResponse(a), heartbeatResponse(b)]).toMatchObject(
+      Array(2).fill({ heartbeatIntervalMs: 500 }),
+    )
+    harness.advance(1_000)
+    b.heartbeat()
+    expect(heartbeatResponse(b)).toMatchObject({ heartbeatIntervalMs: 500 })
+    a.reconcile()
+    b.reconcile()
+    expect([heartbeatResponse(a), heartbeatResponse(b)]).toMatchObject(
+      Array(2).fill({ heartbeatIntervalMs: 5_000 }),
+    )
   })
 
-  it('comes to an end within three heartbeats of 100 members, whoever comes first', () => {
-    const world = worldOf({ orders: 250 }, { assignmentIntervalMs: 1_000 })
-    const members = Array.from({ length: 100 }, (_, i) => new Consumer(world, `m${i}`))
+  it('converges within three heartbeat intervals with 100 members', () => {
+    const harness = createHarness({ orders: 250 }, { assignmentIntervalMs: 1_000 })
+    const members = Array.from({ length: 100 }, (_, i) => new Consumer(harness, `m${i}`))
     for (const member of members) {
-      member.beat()
-      world.pass(10)
+      member.heartbeat()
+      harness.advance(10)
     }
     for (let interval = 0; interval < 3; interval++) {
-      world.pass(5_000)
-      // Who has everything comes last.
-      for (const member of members.toReversed()) member.settle()
+      harness.advance(5_000)
+      // Worst case: the member that owns all partitions heartbeats last.
+      for (const member of members.toReversed()) member.reconcile()
     }
-    expect(world.consumerGroup).toMatchObject({ state: 'Stable' })
-    expect(members.every(({ owned }) => [2, 3].includes(countOf(owned)))).toBe(true)
+    expect(harness.consumerGroup).toMatchObject({ state: 'Stable' })
+    expect(members.every(({ owned }) => [2, 3].includes(countPartitions(owned)))).toBe(true)
   })
 
-  it('takes out who does not give up partitions within its rebalance timeout', () => {
-    const world = worldOf()
+  it('removes a member that does not revoke within its rebalance timeout', () => {
+    const harness = createHarness()
     const [a, b] = [
-      new Consumer(world, 'a', { rebalanceTimeoutMs: 20_000 }),
-      new Consumer(world, 'b'),
+      new Consumer(harness, 'a', { rebalanceTimeoutMs: 20_000 }),
+      new Consumer(harness, 'b'),
     ]
-    a.beat()
-    b.beat()
-    a.beat()
-    for (let passedMs = 0; passedMs < 20_000; passedMs += 5_000) {
-      expect(a.beat()).toBe('2')
-      expect(b.beat()).toBe('3')
-      world.pass(5_000)
+    a.heartbeat()
+    b.heartbeat()
+    a.heartbeat()
+    for (let elapsedMs = 0; elapsedMs < 20_000; elapsedMs += 5_000) {
+      expect(a.heartbeat()).toBe('2')
+      expect(b.heartbeat()).toBe('3')
+      harness.advance(5_000)
     }
-    expect(a.beat()).toBe('UNKNOWN_MEMBER_ID')
-    expect(b.beat()).toBe('4 orders:0,1,2,3')
+    expect(a.heartbeat()).toBe('UNKNOWN_MEMBER_ID')
+    expect(b.heartbeat()).toBe('4 orders:0,1,2,3')
   })
 
-  it('tells all to a member that says all of itself, since it may not know what has arrived', () => {
-    const member = new Consumer(worldOf(), 'a')
-    member.beat()
-    const all = { rebalanceTimeoutMs: 60_000, topicNames: ['orders'], owned: orders(0, 1, 2, 3) }
-    expect(member.beat(all)).toBe('2 orders:0,1,2,3')
+  it('returns the full assignment in response to a full heartbeat', () => {
+    const member = new Consumer(createHarness(), 'a')
+    member.heartbeat()
+    const fullRequest = {
+      rebalanceTimeoutMs: 60_000,
+      topicNames: ['orders'],
+      owned: orders(0, 1, 2, 3),
+    }
+    expect(member.heartbeat(fullRequest)).toBe('2 orders:0,1,2,3')
   })
 })
 
-describe('being there', () => {
-  it('takes out who is silent for a session', () => {
-    const world = worldOf()
-    const [a, b] = [new Consumer(world, 'a'), new Consumer(world, 'b')]
-    a.beat()
-    b.beat()
-    world.pass(30_000)
-    b.beat()
-    world.pass(15_000)
-    expect(a.beat()).toBe('UNKNOWN_MEMBER_ID')
-    expect(b.beat()).toBe('4 orders:0,1,2,3')
+describe('liveness', () => {
+  it('removes a member whose session expires', () => {
+    const harness = createHarness()
+    const [a, b] = [new Consumer(harness, 'a'), new Consumer(harness, 'b')]
+    a.heartbeat()
+    b.heartbeat()
+    harness.advance(30_000)
+    b.heartbeat()
+    harness.advance(15_000)
+    expect(a.heartbeat()).toBe('UNKNOWN_MEMBER_ID')
+    expect(b.heartbeat()).toBe('4 orders:0,1,2,3')
   })
 
-  it('gives to others what a member leaves behind', () => {
-    const world = worldOf()
-    const [a, b] = [new Consumer(world, 'a'), new Consumer(world, 'b')]
-    a.beat()
-    b.beat()
+  it('reassigns the partitions of a member that leaves', () => {
+    const harness = createHarness()
+    const [a, b] = [new Consumer(harness, 'a'), new Consumer(harness, 'b')]
+    a.heartbeat()
+    b.heartbeat()
     expect(a.leave()).toBe('-1')
-    expect(b.beat()).toBe('4 orders:0,1,2,3')
+    expect(b.heartbeat()).toBe('4 orders:0,1,2,3')
     expect(b.leave()).toBe('-1')
-    expect(world.consumerGroup).toMatchObject({ state: 'Empty', epoch: 5 })
+    expect(harness.consumerGroup).toMatchObject({ state: 'Empty', epoch: 5 })
   })
 
-  it('shares out at most once an interval, for all that came meanwhile', () => {
-    const world = worldOf({ orders: 4 }, { assignmentIntervalMs: 1_000 })
-    const [a, b, c] = ['a', 'b', 'c'].map((id) => new Consumer(world, id)) as Consumer[]
-    expect(a?.beat()).toBe('2 orders:0,1,2,3')
-    expect([b?.beat(), c?.beat()]).toEqual(['2 nothing', '2 nothing'])
-    expect(world.consumerGroup).toMatchObject({ state: 'Assigning', epoch: 4, targetEpoch: 2 })
-    world.pass(1_000)
-    expect([a?.settle(), b?.settle(), c?.settle()]).toEqual(['orders:0,1', 'orders:2', 'orders:3'])
-    expect(world.consumerGroup).toMatchObject({ state: 'Stable', epoch: 4, targetEpoch: 4 })
+  it('computes at most one target assignment per interval', () => {
+    const harness = createHarness({ orders: 4 }, { assignmentIntervalMs: 1_000 })
+    const [a, b, c] = ['a', 'b', 'c'].map((id) => new Consumer(harness, id)) as Consumer[]
+    expect(a?.heartbeat()).toBe('2 orders:0,1,2,3')
+    expect([b?.heartbeat(), c?.heartbeat()]).toEqual(['2 nothing', '2 nothing'])
+    expect(harness.consumerGroup).toMatchObject({ state: 'Assigning', epoch: 4, targetEpoch: 2 })
+    harness.advance(1_000)
+    expect([a?.reconcile(), b?.reconcile(), c?.reconcile()]).toEqual([
+      'orders:0,1',
+      'orders:2',
+      'orders:3',
+    ])
+    expect(harness.consumerGroup).toMatchObject({ state: 'Stable', epoch: 4, targetEpoch: 4 })
   })
 })
 
 describe('topics', () => {
-  it('are shared out anew when a member wants others; what it does not want any more it gives up at once', () => {
-    const world = worldOf({ orders: 2, payments: 2 }, { assignmentIntervalMs: 1_000 })
-    const member = new Consumer(world, 'a', { topicNames: ['orders', 'payments'] })
-    expect(member.beat()).toBe('2 orders:0,1 payments:0,1')
-    expect(member.beat({ topicNames: ['payments'] })).toBe('2 payments:0,1')
-    world.pass(1_000)
-    expect(member.settle()).toBe('payments:0,1')
+  it('are revoked immediately when a member unsubscribes', () => {
+    const harness = createHarness({ orders: 2, payments: 2 }, { assignmentIntervalMs: 1_000 })
+    const member = new Consumer(harness, 'a', { topicNames: ['orders', 'payments'] })
+    expect(member.heartbeat()).toBe('2 orders:0,1 payments:0,1')
+    expect(member.heartbeat({ topicNames: ['payments'] })).toBe('2 payments:0,1')
+    harness.advance(1_000)
+    expect(member.reconcile()).toBe('payments:0,1')
     expect(member.epoch).toBe(3)
   })
 
-  it('are shared out anew when they come, grow or go', () => {
-    const world = worldOf({})
-    const member = new Consumer(world, 'a')
-    expect(member.beat()).toBe('2 nothing')
-    world.setTopic('others', 3)
-    expect(member.beat()).toBe('2')
-    world.setTopic('orders', 1)
-    expect(member.beat()).toBe('3 orders:0')
-    world.setTopic('orders', 2)
-    expect(member.beat()).toBe('4 orders:0,1')
-    world.setTopic('orders', 0)
-    expect(member.settle()).toBe('nothing')
+  it('are reassigned when created, expanded or deleted', () => {
+    const harness = createHarness({})
+    const member = new Consumer(harness, 'a')
+    expect(member.heartbeat()).toBe('2 nothing')
+    harness.setTopic('others', 3)
+    expect(member.heartbeat()).toBe('2')
+    harness.setTopic('orders', 1)
+    expect(member.heartbeat()).toBe('3 orders:0')
+    harness.setTopic('orders', 2)
+    expect(member.heartbeat()).toBe('4 orders:0,1')
+    harness.setTopic('orders', 0)
+    expect(member.reconcile()).toBe('nothing')
     expect(member.epoch).toBe(5)
   })
 
-  it('may be described by a pattern of RE2, of their whole names', () => {
-    const world = worldOf({
+  it('can be subscribed to with an RE2 regex that matches the full name', () => {
+    const harness = createHarness({
       'eu.orders': 1,
       'us.orders': 1,
       'us.orders.old': 1,
       __consumer_offsets: 1,
     })
-    const member = new Consumer(world, 'a', { topicNames: null, topicPattern: '(eu|us)\\.[a-z]+' })
-    expect(member.beat()).toBe('2 eu.orders:0 us.orders:0')
-    world.setTopic('eu.payments', 1)
-    expect(member.beat()).toBe('3 eu.orders:0 eu.payments:0 us.orders:0')
-    world.setTopic('eu.payments', 0)
-    expect(member.settle()).toBe('eu.orders:0 us.orders:0')
-    expect(member.beat({ topicPattern: '.*' })).toBe(
+    const member = new Consumer(harness, 'a', {
+      topicNames: null,
+      topicPattern: '(eu|us)\\.[a-z]+',
+    })
+    expect(member.heartbeat()).toBe('2 eu.orders:0 us.orders:0')
+    harness.setTopic('eu.payments', 1)
+    expect(member.heartbeat()).toBe('3 eu.orders:0 eu.payments:0 us.orders:0')
+    harness.setTopic('eu.payments', 0)
+    expect(member.reconcile()).toBe('eu.orders:0 us.orders:0')
+    expect(member.heartbeat({ topicPattern: '.*' })).toBe(
       '5 __consumer_offsets:0 eu.orders:0 us.orders.old:0 us.orders:0',
     )
-    expect(member.beat({ topicPattern: '', topicNames: ['eu.orders'] })).toBe('5 eu.orders:0')
+    expect(member.heartbeat({ topicPattern: '', topicNames: ['eu.orders'] })).toBe('5 eu.orders:0')
   })
 })
 
 describe('static members (KIP-345)', () => {
-  const one = { instanceId: 'one' }
+  const staticMember = { instanceId: 'one' }
 
-  it('go on after a restart with what they had, in the same epoch of the group', () => {
-    const world = worldOf()
-    const [a, b] = [new Consumer(world, 'a', one), new Consumer(world, 'b')]
-    a.beat()
-    b.beat()
-    a.settle()
-    b.settle()
+  it('keep their assignment across a restart without a group epoch bump', () => {
+    const harness = createHarness()
+    const [a, b] = [new Consumer(harness, 'a', staticMember), new Consumer(harness, 'b')]
+    a.heartbeat()
+    b.heartbeat()
+    a.reconcile()
+    b.reconcile()
     expect(a.leave(-2)).toBe('-2')
-    expect(b.beat()).toBe('3')
-    world.pass(40_000)
-    b.beat()
-    const again = new Consumer(world, 'a2', one)
-    expect(again.beat()).toBe('3 orders:0,1')
-    expect(a.beat({ memberEpoch: 3 })).toBe('FENCED_INSTANCE_ID')
-    world.pass(40_000)
-    expect(again.beat()).toBe('3')
+    expect(b.heartbeat()).toBe('3')
+    harness.advance(40_000)
+    b.heartbeat()
+    const restarted = new Consumer(harness, 'a2', staticMember)
+    expect(restarted.heartbeat()).toBe('3 orders:0,1')
+    expect(a.heartbeat({ memberEpoch: 3 })).toBe('FENCED_INSTANCE_ID')
+    harness.advance(40_000)
+    expect(restarted.heartbeat()).toBe('3')
   })
 
-  it('lose it when they do not come back within a session', () => {
-    const world = worldOf()
-    const [a, b] = [new Consumer(world, 'a', one), new Consumer(world, 'b')]
-    a.beat()
-    b.beat()
+  it('lose their assignment if they do not rejoin within the session timeout', () => {
+    const harness = createHarness()
+    const [a, b] = [new Consumer(harness, 'a', staticMember), new Consumer(harness, 'b')]
+    a.heartbeat()
+    b.heartbeat()
     a.leave(-2)
-    world.pass(30_000)
-    b.beat()
-    world.pass(15_000)
-    expect(b.beat()).toBe('4 orders:0,1,2,3')
+    harness.advance(30_000)
+    b.heartbeat()
+    harness.advance(15_000)
+    expect(b.heartbeat()).toBe('4 orders:0,1,2,3')
   })
 
-  it('do not take the place of one that has not left', () => {
-    const world = worldOf()
-    new Consumer(world, 'a', one).beat()
-    expect(new Consumer(world, 'a2', one).beat()).toBe('UNRELEASED_INSTANCE_ID')
-    expect(new Consumer(world, 'a', one).beat()).toBe('UNRELEASED_INSTANCE_ID')
-    expect(new Consumer(world, 'a', { instanceId: 'two' }).beat({ memberEpoch: 2 })).toBe(
+  it('cannot claim an unreleased instance id', () => {
+    const harness = createHarness()
+    new Consumer(harness, 'a', staticMember).heartbeat()
+    expect(new Consumer(harness, 'a2', staticMember).heartbeat()).toBe('UNRELEASED_INSTANCE_ID')
+    expect(new Consumer(harness, 'a', staticMember).heartbeat()).toBe('UNRELEASED_INSTANCE_ID')
+    expect(new Consumer(harness, 'a', { instanceId: 'two' }).heartbeat({ memberEpoch: 2 })).toBe(
       'UNKNOWN_MEMBER_ID',
     )
   })
 
-  it('have given up what they were asked for when they are gone', () => {
-    const world = worldOf()
-    const [a, b] = [new Consumer(world, 'a', one), new Consumer(world, 'b')]
-    a.beat()
-    b.beat()
-    a.beat()
+  it('release partitions pending revocation when they leave', () => {
+    const harness = createHarness()
+    const [a, b] = [new Consumer(harness, 'a', staticMember), new Consumer(harness, 'b')]
+    a.heartbeat()
+    b.heartbeat()
+    a.heartbeat()
     a.leave(-2)
-    expect(b.beat()).toBe('3 orders:2,3')
+    expect(b.heartbeat()).toBe('3 orders:2,3')
   })
 })
 
-describe('another coordinator', () => {
-  it('goes on where the last one left off', () => {
-    const world = worldOf()
-    const [a, b] = [new Consumer(world, 'a'), new Consumer(world, 'b')]
-    a.beat()
-    b.beat()
-    a.beat()
-    world.pass(40_000)
-    world.failOver()
-    world.pass(40_000)
-    expect(b.beat()).toBe('3')
-    expect(a.beat({ owned: a.owned })).toBe('3')
-    expect(b.beat()).toBe('3 orders:2,3')
-    expect(world.consumerGroup).toMatchObject({ epoch: 3, state: 'Stable' })
-    world.pass(45_000)
-    expect(a.beat()).toBe('UNKNOWN_MEMBER_ID')
+describe('coordinator failover', () => {
+  it('resumes an in-progress reconciliation', () => {
+    const harness = createHarness()
+    const [a, b] = [new Consumer(harness, 'a'), new Consumer(harness, 'b')]
+    a.heartbeat()
+    b.heartbeat()
+    a.heartbeat()
+    harness.advance(40_000)
+    harness.failOver()
+    harness.advance(40_000)
+    expect(b.heartbeat()).toBe('3')
+    expect(a.heartbeat({ owned: a.owned })).toBe('3')
+    expect(b.heartbeat()).toBe('3 orders:2,3')
+    expect(harness.consumerGroup).toMatchObject({ epoch: 3, state: 'Stable' })
+    harness.advance(45_000)
+    expect(a.heartbeat()).toBe('UNKNOWN_MEMBER_ID')
   })
 
-  it('knows a group that is gone no more', () => {
-    const world = worldOf()
-    const member = new Consumer(world, 'a')
-    member.beat()
+  it('does not restore a deleted group', () => {
+    const harness = createHarness()
+    const member = new Consumer(harness, 'a')
+    member.heartbeat()
     member.leave()
-    world.ask((coordinator, answer) => coordinator.deleteGroup('g', answer))
-    world.failOver()
-    expect(world.consumerGroup).toMatchObject({ name: 'GROUP_ID_NOT_FOUND' })
+    harness.execute((coordinator, respond) => coordinator.deleteGroup('g', respond))
+    harness.failOver()
+    expect(harness.consumerGroup).toMatchObject({ name: 'GROUP_ID_NOT_FOUND' })
   })
 })
 
 describe('offsets', () => {
   const stale = 'STALE_MEMBER_EPOCH'
 
-  it('are committed by members in their epoch, and by anybody while there are no members', () => {
-    const world = worldOf()
-    const member = new Consumer(world, 'a')
-    member.beat()
+  it('are accepted at the member epoch, and from non-members while the group is empty', () => {
+    const harness = createHarness()
+    const member = new Consumer(harness, 'a')
+    member.heartbeat()
     const commit = (memberId: string, generationId: number) =>
-      world.commit(1, { memberId, generationId })
+      harness.commit(1, { memberId, generationId })
     expect(commit('a', 2)).toBe('ok')
     expect([commit('a', 1), commit('a', 3)]).toEqual([stale, stale])
     expect([commit('b', 2), commit('', -1)]).toEqual(['UNKNOWN_MEMBER_ID', 'UNKNOWN_MEMBER_ID'])
@@ -390,62 +411,62 @@ describe('offsets', () => {
     expect(commit('', -1)).toBe('ok')
   })
 
-  it('are taken of a member that has not heard of its epoch, where it has kept the partition since', () => {
-    const world = worldOf()
-    const [first, second] = [new Consumer(world, 'a'), new Consumer(world, 'b')]
-    first.settle()
-    second.settle()
-    first.settle()
-    expect([first.epoch, textOf(first.owned)]).toEqual([3, 'orders:0,1'])
+  it('are accepted at a stale epoch if the member has owned the partition since that epoch', () => {
+    const harness = createHarness()
+    const [first, second] = [new Consumer(harness, 'a'), new Consumer(harness, 'b')]
+    first.reconcile()
+    second.reconcile()
+    first.reconcile()
+    expect([first.epoch, formatPartitions(first.owned)]).toEqual([3, 'orders:0,1'])
     const commit = (memberId: string, generationId: number) =>
-      world.commit(1, { memberId, generationId })
+      harness.commit(1, { memberId, generationId })
     expect([commit('a', 2), commit('a', 1), commit('a', 4)]).toEqual(['ok', stale, stale])
     first.leave()
-    second.settle()
+    second.reconcile()
     expect([commit('b', 4), commit('b', 3)]).toEqual(['ok', stale])
-    new Consumer(world, 'c', { topicNames: ['payments'] }).settle()
-    second.settle()
-    world.failOver()
+    new Consumer(harness, 'c', { topicNames: ['payments'] }).reconcile()
+    second.reconcile()
+    harness.failOver()
     expect([commit('b', 5), commit('b', 4), commit('b', 3)]).toEqual(['ok', 'ok', stale])
-    // Nobody knows any more since when it has had it.
-    world.compact()
-    world.failOver()
+    // Compaction loses the epoch in which the partition was assigned.
+    harness.compact()
+    harness.failOver()
     expect([commit('b', 5), commit('b', 4)]).toEqual(['ok', stale])
   })
 
-  it('are kept while somebody reads their topic, and seven days after', () => {
-    const world = worldOf()
-    const member = new Consumer(world, 'a')
-    member.beat()
-    world.commit(1, { memberId: 'a', generationId: 2 })
+  it('are retained while the topic is subscribed, and for seven days afterwards', () => {
+    const harness = createHarness()
+    const member = new Consumer(harness, 'a')
+    member.heartbeat()
+    harness.commit(1, { memberId: 'a', generationId: 2 })
     for (let days = 0; days < 8; days += 0.0005) {
-      world.pass(0.0005 * 86_400_000)
-      member.beat()
+      harness.advance(0.0005 * 86_400_000)
+      member.heartbeat()
     }
     member.leave()
-    world.pass(6.9 * 86_400_000)
-    expect(world.committed()).toBe(1)
-    world.pass(0.2 * 86_400_000)
-    expect(world.committed()).toBeUndefined()
-    expect(world.consumerGroup).toMatchObject({ name: 'GROUP_ID_NOT_FOUND' })
+    harness.advance(6.9 * 86_400_000)
+    expect(harness.committed()).toBe(1)
+    harness.advance(0.2 * 86_400_000)
+    expect(harness.committed()).toBeUndefined()
+    expect(harness.consumerGroup).toMatchObject({ name: 'GROUP_ID_NOT_FOUND' })
   })
 })
 
-describe('both protocols', () => {
-  it('can be those of a group one after the other', () => {
-    const world = worldOf()
-    const member = new Consumer(world, 'a')
-    member.beat()
+describe('an empty group', () => {
+  it('can switch between the classic and consumer protocols', () => {
+    const harness = createHarness()
+    const member = new Consumer(harness, 'a')
+    member.heartbeat()
     member.leave()
-    world.join()
-    world.pass(3_000)
-    expect(world.state).toBe('CompletingRebalance')
-    expect(world.consumerGroup).toMatchObject({ name: 'GROUP_ID_NOT_FOUND' })
-    expect(member.beat()).toBe('GROUP_ID_NOT_FOUND')
-    world.leave('m1')
-    expect(member.beat()).toBe(`2 ${textOf(orders(0, 1, 2, 3))}`)
-    world.failOver()
-    expect(world.consumerGroup).toMatchObject({ state: 'Stable' })
-    expect(world.state).toBe('none')
+    harness.join()
+    harness.advance(3_000)
+    expect(harness.state).toBe('CompletingRebalance')
+    expect(harness.consumerGroup).toMatchObject({ name: 'GROUP_ID_NOT_FOUND' })
+    expect(member.heartbeat()).toBe('GROUP_ID_NOT_FOUND')
+    harness.leave('m1')
+    expect(member.heartbeat()).toBe(`2 ${formatPartitions(orders(0, 1, 2, 3))}`)
+    harness.failOver()
+    expect(harness.consumerGroup).toMatchObject({ state: 'Stable' })
+    expect(harness.state).toBe('none')
   })
 })

@@ -1,60 +1,74 @@
-/** Heartbeats of the consumer protocol. Their answers tell members all that they have to do (KIP-848, Rebalance Process). */
+/**
+ * ConsumerGroupHeartbeat handling. Responses drive the entire rebalance (KIP-848, Rebalance
+ * Process).
+ */
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { GroupContext } from '../context.ts'
-import { timesOf } from '../settings.ts'
+import { groupTimeouts } from '../settings.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 import {
-  awayEpoch,
   type ConsumerMember,
   joinEpoch,
   leaveEpoch,
   type MemberSubscription,
+  staticLeaveEpoch,
 } from './consumer-member.ts'
-import { type ConsumerHeartbeat, told } from './heartbeat-request.ts'
-import { claimedMember, proceed, removeMembers, replaceMember, sendAway } from './membership.ts'
-import { areSame, isWithin, type Partitions } from './partitions.ts'
-import { newNames, subscribe } from './subscribe.ts'
+import { type ConsumerHeartbeat, withMessage } from './heartbeat-request.ts'
+import {
+  advanceMember,
+  leaveStaticMember,
+  removeMembers,
+  replaceMember,
+  validateMember,
+} from './membership.ts'
+import { isSubset, type Partitions, partitionsEqual } from './partitions.ts'
+import { normalizeTopicNames, subscribe } from './subscribe.ts'
 
-export interface HeardMember {
+export interface ConsumerHeartbeatResult {
   readonly memberId: string
   readonly memberEpoch: number
   readonly heartbeatIntervalMs: number
-  /** The new assignment. Null: unchanged. */
+  /** The new assignment, or null if unchanged. */
   readonly assigned: Partitions | null
 }
 
-/** Handles a heartbeat of a member, or of one that joins. */
+/** Handles a regular, joining or leaving heartbeat. */
 export function heartbeat(
   group: ConsumerGroup,
   request: ConsumerHeartbeat,
   context: GroupContext,
-): HeardMember | KafkaError {
+): ConsumerHeartbeatResult | KafkaError {
   const { memberEpoch } = request
-  if (memberEpoch === leaveEpoch || memberEpoch === awayEpoch) return leave(group, request, context)
-  const member = memberOf(group, request, context)
+  if (memberEpoch === leaveEpoch || memberEpoch === staticLeaveEpoch)
+    return leave(group, request, context)
+  const member = resolveMember(group, request, context)
   if ('code' in member) return member
   const { assigned } = member.assignment
-  const subscription = subscriptionAfter(request, member.subscription)
+  const subscription = mergeSubscription(request, member.subscription)
   const isResubscribed = subscribe(group, member, subscription, context)
-  proceed(group, member, { owned: request.owned, isResubscribed }, context)
+  advanceMember(group, member, { owned: request.owned, isResubscribed }, context)
   member.sessionDeadlineMs =
-    context.nowMs + timesOf(group.groupId, context.settings).sessionTimeoutMs
+    context.nowMs + groupTimeouts(group.groupId, context.settings).sessionTimeoutMs
   const { memberId, assignment } = member
-  const isTold = isWhole(request) || !areSame(assigned, assignment.assigned)
+  const includeAssignment =
+    isFullRequest(request) || !partitionsEqual(assigned, assignment.assigned)
   return {
     ...{ memberId, memberEpoch: assignment.memberEpoch },
-    heartbeatIntervalMs: intervalOf(group, member, context),
-    assigned: isTold ? assignment.assigned : null,
+    heartbeatIntervalMs: heartbeatInterval(group, member, context),
+    assigned: includeAssignment ? assignment.assigned : null,
   }
 }
 
-/** A member that waits for partitions comes back sooner: nobody reads them until then. */
-function intervalOf(
+/**
+ * A member awaiting partitions heartbeats more often, because they are not consumed in the
+ * meantime.
+ */
+function heartbeatInterval(
   group: ConsumerGroup,
   { assignment }: ConsumerMember,
   { settings }: GroupContext,
 ): number {
-  const { heartbeatIntervalMs } = timesOf(group.groupId, settings)
+  const { heartbeatIntervalMs } = groupTimeouts(group.groupId, settings)
   const isWaiting = assignment.state === 'unreleased' || group.epoch > group.targetEpoch
   return isWaiting
     ? Math.min(heartbeatIntervalMs, settings.consumer.waitingIntervalMs)
@@ -65,73 +79,79 @@ function leave(
   group: ConsumerGroup,
   { memberId, memberEpoch, instanceId }: ConsumerHeartbeat,
   context: GroupContext,
-): HeardMember | KafkaError {
-  const member = claimedMember(group, { memberId, instanceId })
+): ConsumerHeartbeatResult | KafkaError {
+  const member = validateMember(group, { memberId, instanceId })
   if ('code' in member) return member
-  if (memberEpoch === awayEpoch) sendAway(group, member, context)
+  if (memberEpoch === staticLeaveEpoch) leaveStaticMember(group, member, context)
   else removeMembers(group, [member], context)
   return { memberId, memberEpoch, heartbeatIntervalMs: 0, assigned: null }
 }
 
-function memberOf(
+function resolveMember(
   group: ConsumerGroup,
   request: ConsumerHeartbeat,
   context: GroupContext,
 ): ConsumerMember | KafkaError {
   const { memberId, memberEpoch, instanceId } = request
   const isJoining = memberEpoch === joinEpoch
-  const ofInstance = instanceId === null ? undefined : group.memberOfInstance(instanceId)
-  if (isJoining && ofInstance !== undefined) {
-    const { assignment, subscription } = ofInstance
-    // A classic member cannot say that it will return.
-    const isReleased = assignment.memberEpoch === awayEpoch || subscription.classic !== null
+  const staticMember = instanceId === null ? undefined : group.staticMember(instanceId)
+  if (isJoining && staticMember !== undefined) {
+    const { assignment, subscription } = staticMember
+    // Classic static members do not send a leave request before restarting.
+    const isReleased = assignment.memberEpoch === staticLeaveEpoch || subscription.classic !== null
     return isReleased
-      ? replaceMember(group, ofInstance, memberId, context)
+      ? replaceMember(group, staticMember, memberId, context)
       : kafkaErrors.UNRELEASED_INSTANCE_ID
   }
-  const member = claimedMember(group, request)
-  if (!('code' in member)) return isCurrent(member, request) ? member : fenced(member)
+  const member = validateMember(group, request)
+  if (!('code' in member)) return isEpochValid(member, request) ? member : fencedEpochError(member)
   if (!isJoining) return member
-  const { membersMax } = context.settings.consumer
-  if (group.members.size >= membersMax) return kafkaErrors.GROUP_MAX_SIZE_REACHED
-  return group.member(memberId)
+  const { maxMembers } = context.settings.consumer
+  if (group.members.size >= maxMembers) return kafkaErrors.GROUP_MAX_SIZE_REACHED
+  return group.getOrCreateMember(memberId)
 }
 
-/** A member that has missed an answer may send the previous epoch, unless it still reads partitions that it has lost since. */
-function isCurrent(
+/**
+ * Accepts the previous epoch after a lost response, provided that the member owns only partitions
+ * that are still assigned to it.
+ */
+function isEpochValid(
   { assignment }: ConsumerMember,
   { memberEpoch, owned }: ConsumerHeartbeat,
 ): boolean {
   if (memberEpoch === joinEpoch || memberEpoch === assignment.memberEpoch) return true
-  const isLate = memberEpoch === assignment.previousEpoch
-  return isLate && owned !== null && isWithin(owned, assignment.assigned)
+  const isPreviousEpoch = memberEpoch === assignment.previousEpoch
+  return isPreviousEpoch && owned !== null && isSubset(owned, assignment.assigned)
 }
 
-function fenced({ assignment }: ConsumerMember): KafkaError {
-  const words = `The member is in epoch ${assignment.memberEpoch}: it has to give up its partitions and join again`
-  return told(kafkaErrors.FENCED_MEMBER_EPOCH, words)
+function fencedEpochError({ assignment }: ConsumerMember): KafkaError {
+  const message = `Member epoch does not match the current epoch ${assignment.memberEpoch}; the member must abandon its partitions and rejoin`
+  return withMessage(kafkaErrors.FENCED_MEMBER_EPOCH, message)
 }
 
-function subscriptionAfter(
+function mergeSubscription(
   request: ConsumerHeartbeat,
-  before: MemberSubscription,
+  previous: MemberSubscription,
 ): MemberSubscription {
   const { rebalanceTimeoutMs, topicNames } = request
   return {
-    instanceId: request.instanceId ?? before.instanceId,
-    rackId: request.rackId ?? before.rackId,
+    instanceId: request.instanceId ?? previous.instanceId,
+    rackId: request.rackId ?? previous.rackId,
     clientId: request.clientId,
     clientHost: request.clientHost,
-    rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? before.rebalanceTimeoutMs : rebalanceTimeoutMs,
-    topicNames: newNames(topicNames, before.topicNames),
-    topicPattern: request.topicPattern ?? before.topicPattern,
-    assignor: request.assignor ?? before.assignor,
+    rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? previous.rebalanceTimeoutMs : rebalanceTimeoutMs,
+    topicNames: normalizeTopicNames(topicNames, previous.topicNames),
+    topicPattern: request.topicPattern ?? previous.topicPattern,
+    assignor: request.assignor ?? previous.assignor,
     classic: null,
   }
 }
 
-/** Whether it is a full heartbeat, as of a member that joins or has missed an answer. It gets a full answer. */
-function isWhole(request: ConsumerHeartbeat): boolean {
+/**
+ * Members send a full request when joining or after a lost response, and receive their full
+ * assignment.
+ */
+function isFullRequest(request: ConsumerHeartbeat): boolean {
   const { memberEpoch, rebalanceTimeoutMs, topicNames, topicPattern, owned } = request
   const hasTopics = topicNames !== null || topicPattern !== null
   return memberEpoch === joinEpoch || (rebalanceTimeoutMs >= 0 && hasTopics && owned !== null)

@@ -2,7 +2,7 @@ export {
   heartbeatAsClassic,
   joinAsClassic,
   leaveAsClassic,
-  partitionsIn,
+  resolvePartitions,
   syncAsClassic,
 } from './classic-members.ts'
 export { ConsumerGroup } from './consumer-group.ts'
@@ -10,23 +10,23 @@ export type { ConsumerMember, MemberAssignment, MemberSubscription } from './con
 export { joinEpoch, stableAssignment } from './consumer-member.ts'
 export type { ConsumerRecord, GroupEpoch, TargetEpoch } from './consumer-records.ts'
 export type { ConsumerGroupView } from './consumer-view.ts'
-export { consumerViewOf } from './consumer-view.ts'
+export { toConsumerGroupView } from './consumer-view.ts'
 export type { GroupTopic } from './group-topics.ts'
 export { GroupTopics } from './group-topics.ts'
-export type { HeardMember } from './heartbeat.ts'
+export type { ConsumerHeartbeatResult } from './heartbeat.ts'
 export { heartbeat } from './heartbeat.ts'
 export type { ConsumerHeartbeat } from './heartbeat-request.ts'
-export { invalidHeartbeat } from './heartbeat-request.ts'
+export { validateHeartbeat } from './heartbeat-request.ts'
 export {
   commitRefusal,
   expireMembers,
-  expiryOf,
-  fetchRefusal,
+  memberDeadline,
   nextExpiryOf,
   resume,
   tombstonesOf,
+  validateOffsetFetch,
 } from './membership.ts'
 export type { Partitions } from './partitions.ts'
 export { partitionsOf } from './partitions.ts'
-export { consumerRecordOf, storedConsumerRecord } from './stored-records.ts'
-export { topicsOfGroup } from './target.ts'
+export { fromStoredConsumerRecord, toStoredConsumerRecord } from './stored-records.ts'
+export { groupTopicNames } from './target.ts'

@@ -1,59 +1,70 @@
-/** Members that go on, are restarted and go. */
+/** Member lifecycle in consumer groups: updates, static replacement and removal. */
 import { type KafkaError, kafkaErrors, topicPartitionKey } from '@naru/model'
-import type { MemberClaim } from '../classic/index.ts'
+import type { MemberIdentity } from '../classic/index.ts'
 import type { GroupContext } from '../context.ts'
 import type { CommitRequest, OffsetToCommit } from '../offsets/index.ts'
-import { timesOf } from '../settings.ts'
+import { groupTimeouts } from '../settings.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
-import { awayEpoch, type ConsumerMember, joinEpoch, stableAssignment } from './consumer-member.ts'
+import {
+  type ConsumerMember,
+  joinEpoch,
+  stableAssignment,
+  staticLeaveEpoch,
+} from './consumer-member.ts'
 import type { ConsumerRecord } from './consumer-records.ts'
 import type { Partitions } from './partitions.ts'
 import { reconcile } from './reconcile.ts'
-import { assignIfDue, heedTopics, raiseEpoch, topicIdsOf } from './target.ts'
+import {
+  bumpGroupEpoch,
+  maybeUpdateTargetAssignment,
+  refreshTopicMetadata,
+  subscribedTopicIds,
+} from './target.ts'
 
-export interface MemberName {
+export interface MemberKey {
   readonly memberId: string
-  /** Of a static member. */
+  /** Null unless the member is static. */
   readonly instanceId: string | null
 }
 
-/** The member, or an error for a wrong id. */
-export function claimedMember(
+/** Returns the member, or UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID. */
+export function validateMember(
   group: ConsumerGroup,
-  { memberId, instanceId }: MemberName,
+  { memberId, instanceId }: MemberKey,
 ): ConsumerMember | KafkaError {
   if (instanceId === null) return group.members.get(memberId) ?? kafkaErrors.UNKNOWN_MEMBER_ID
-  const known = group.memberOfInstance(instanceId)
-  if (known !== undefined && known.memberId !== memberId) return kafkaErrors.FENCED_INSTANCE_ID
-  return known ?? kafkaErrors.UNKNOWN_MEMBER_ID
+  const existing = group.staticMember(instanceId)
+  if (existing !== undefined && existing.memberId !== memberId)
+    return kafkaErrors.FENCED_INSTANCE_ID
+  return existing ?? kafkaErrors.UNKNOWN_MEMBER_ID
 }
 
-/** What a member has just said. */
-export interface Said {
-  /** What it reads at the moment. Null: not told. */
+/** State reported by the member's latest request. */
+export interface MemberUpdate {
+  /** The partitions that the member owns, or null if not reported. */
   readonly owned: Partitions | null
   readonly isResubscribed: boolean
 }
 
-/** Updates the target if needed, and takes the next step of the member towards it. */
-export function proceed(
+/** Updates the target assignment if needed, and runs one reconciliation step for the member. */
+export function advanceMember(
   group: ConsumerGroup,
   member: ConsumerMember,
-  { owned, isResubscribed }: Said,
+  { owned, isResubscribed }: MemberUpdate,
   context: GroupContext,
 ): void {
   const { nowMs, topics } = context
-  if (isResubscribed) raiseEpoch(group, context)
-  else heedTopics(group, context)
-  assignIfDue(group, context)
+  if (isResubscribed) bumpGroupEpoch(group, context)
+  else refreshTopicMetadata(group, context)
+  maybeUpdateTargetAssignment(group, context)
   const { memberId, subscription } = member
-  const wanted = isResubscribed ? topicIdsOf(subscription, topics) : undefined
-  const value = reconcile(group, member, { owned, topics: wanted })
+  const subscribedIds = isResubscribed ? subscribedTopicIds(subscription, topics) : undefined
+  const value = reconcile(group, member, { owned, topics: subscribedIds })
   if (value === member.assignment) return
   const { groupId } = group
-  group.keep({ type: 'consumerMemberAssignment', groupId, memberId, value }, context)
-  const isAsked = value.state === 'unrevoked'
-  member.taskDeadlineMs = isAsked
+  group.append({ type: 'consumerMemberAssignment', groupId, memberId, value }, context)
+  const isRevoking = value.state === 'unrevoked'
+  member.rebalanceDeadlineMs = isRevoking
     ? nowMs + subscription.rebalanceTimeoutMs
     : Number.POSITIVE_INFINITY
 }
@@ -61,50 +72,53 @@ export function proceed(
 /** Replaces a static member that was restarted: it has a new id and its old partitions. */
 export function replaceMember(
   group: ConsumerGroup,
-  former: ConsumerMember,
+  oldMember: ConsumerMember,
   memberId: string,
   context: GroupContext,
 ): ConsumerMember {
-  const { subscription, target, assignment } = former
-  drop(group, former, context)
+  const { subscription, target, assignment } = oldMember
+  deleteMember(group, oldMember, context)
   const member = { groupId: group.groupId, memberId }
   const value = stableAssignment(joinEpoch, assignment.assigned)
-  group.keep({ type: 'consumerMember', ...member, value: subscription }, context)
-  group.keep({ type: 'consumerMemberTarget', ...member, value: target }, context)
-  group.keep({ type: 'consumerMemberAssignment', ...member, value }, context)
-  return group.member(memberId)
+  group.append({ type: 'consumerMember', ...member, value: subscription }, context)
+  group.append({ type: 'consumerMemberTarget', ...member, value: target }, context)
+  group.append({ type: 'consumerMemberAssignment', ...member, value }, context)
+  return group.getOrCreateMember(memberId)
 }
 
-/** Removes members, whose partitions go to others. */
+/** Removes members and bumps the group epoch so that their partitions are reassigned. */
 export function removeMembers(
   group: ConsumerGroup,
   members: readonly ConsumerMember[],
   context: GroupContext,
 ): void {
-  for (const member of members) drop(group, member, context)
-  if (members.length > 0) raiseEpoch(group, context)
-  if (group.members.size === 0) group.stateSinceMs = context.timestampMs
+  for (const member of members) deleteMember(group, member, context)
+  if (members.length > 0) bumpGroupEpoch(group, context)
+  if (group.members.size === 0) group.stateTimestampMs = context.timestampMs
 }
 
-/** Marks a static member as away. It keeps its partitions until its session expires. */
-export function sendAway(
+/**
+ * Records the temporary leave of a static member, which keeps its partitions until its session
+ * expires.
+ */
+export function leaveStaticMember(
   group: ConsumerGroup,
   { memberId, assignment }: ConsumerMember,
   context: GroupContext,
 ): void {
   const { groupId } = group
-  const value = stableAssignment(awayEpoch, assignment.assigned)
-  group.keep({ type: 'consumerMemberAssignment', groupId, memberId, value }, context)
-  group.member(memberId).taskDeadlineMs = Number.POSITIVE_INFINITY
+  const value = stableAssignment(staticLeaveEpoch, assignment.assigned)
+  group.append({ type: 'consumerMemberAssignment', groupId, memberId, value }, context)
+  group.getOrCreateMember(memberId).rebalanceDeadlineMs = Number.POSITIVE_INFINITY
 }
 
-/** Why a fetch of offsets is refused. Allowed for members in their epoch, and for everybody while the group is empty. */
-export function fetchRefusal(
+/** Accepts members at their current epoch, and non-members while the group is empty. */
+export function validateOffsetFetch(
   group: ConsumerGroup,
-  { memberId, groupInstanceId, generationId }: MemberClaim,
+  { memberId, groupInstanceId, generationId }: MemberIdentity,
 ): KafkaError | undefined {
   if (generationId < 0 && group.members.size === 0) return undefined
-  const member = claimedMember(group, { memberId, instanceId: groupInstanceId })
+  const member = validateMember(group, { memberId, instanceId: groupInstanceId })
   if ('code' in member) return member
   if (generationId === member.assignment.memberEpoch) return undefined
   const isClassic = member.subscription.classic !== null
@@ -112,72 +126,75 @@ export function fetchRefusal(
 }
 
 /**
- * The same for commits. A member that does not know its newest epoch may commit partitions that it has had since the one that it knows
- * (KIP-1251).
+ * Like {@link validateOffsetFetch}, but also accepts a stale epoch if the member has owned all
+ * committed partitions since that epoch (KIP-1251).
  */
 export function commitRefusal(
   group: ConsumerGroup,
   request: CommitRequest,
 ): KafkaError | undefined {
-  const refused = fetchRefusal(group, request)
+  const error = validateOffsetFetch(group, request)
   const member = group.members.get(request.memberId)
-  if (refused !== kafkaErrors.STALE_MEMBER_EPOCH || member === undefined) return refused
+  if (error !== kafkaErrors.STALE_MEMBER_EPOCH || member === undefined) return error
   const { generationId, offsets } = request
-  const isLate = generationId < member.assignment.memberEpoch
-  const isOwn = ({ topicId, partition }: OffsetToCommit) =>
-    (member.heldSince.get(topicPartitionKey(topicId, partition)) ?? Infinity) <= generationId
-  return isLate && offsets.every(isOwn) ? undefined : refused
+  const isStale = generationId < member.assignment.memberEpoch
+  const isOwnedSinceEpoch = ({ topicId, partition }: OffsetToCommit) =>
+    (member.assignmentEpochs.get(topicPartitionKey(topicId, partition)) ?? Infinity) <= generationId
+  return isStale && offsets.every(isOwnedSinceEpoch) ? undefined : error
 }
 
-/** On a new coordinator the timeouts of all members start anew. */
+/** Restarts all member timeouts after the coordinator has loaded. */
 export function resume(group: ConsumerGroup, { nowMs, timestampMs, settings }: GroupContext): void {
-  group.stateSinceMs = timestampMs
-  const { sessionTimeoutMs } = timesOf(group.groupId, settings)
+  group.stateTimestampMs = timestampMs
+  const { sessionTimeoutMs } = groupTimeouts(group.groupId, settings)
   for (const member of group.members.values()) {
     const { assignment, subscription } = member
     member.sessionDeadlineMs = nowMs + (subscription.classic?.sessionTimeoutMs ?? sessionTimeoutMs)
     if (assignment.state !== 'unrevoked') continue
-    member.taskDeadlineMs = nowMs + subscription.rebalanceTimeoutMs
+    member.rebalanceDeadlineMs = nowMs + subscription.rebalanceTimeoutMs
   }
 }
 
 /** When the member expires. */
-export function expiryOf({ sessionDeadlineMs, taskDeadlineMs }: ConsumerMember): number {
-  return Math.min(sessionDeadlineMs, taskDeadlineMs)
+export function memberDeadline({ sessionDeadlineMs, rebalanceDeadlineMs }: ConsumerMember): number {
+  return Math.min(sessionDeadlineMs, rebalanceDeadlineMs)
 }
 
 export function nextExpiryOf(group: ConsumerGroup): number {
   let deadlineMs = Number.POSITIVE_INFINITY
-  for (const member of group.members.values()) deadlineMs = Math.min(deadlineMs, expiryOf(member))
+  for (const member of group.members.values())
+    deadlineMs = Math.min(deadlineMs, memberDeadline(member))
   return deadlineMs
 }
 
 export function expireMembers(group: ConsumerGroup, context: GroupContext): void {
-  const expired = [...group.members.values()].filter((member) => expiryOf(member) <= context.nowMs)
+  const expired = [...group.members.values()].filter(
+    (member) => memberDeadline(member) <= context.nowMs,
+  )
   removeMembers(group, expired, context)
 }
 
-function drop(group: ConsumerGroup, member: ConsumerMember, context: GroupContext): void {
-  for (const record of tombstonesOfMember(group, member)) group.keep(record, context)
+function deleteMember(group: ConsumerGroup, member: ConsumerMember, context: GroupContext): void {
+  for (const record of memberTombstones(group, member)) group.append(record, context)
 }
 
-function tombstonesOfMember(
+function memberTombstones(
   { groupId }: ConsumerGroup,
   { memberId }: ConsumerMember,
 ): ConsumerRecord[] {
-  const ofMember = { groupId, memberId, value: null }
+  const memberKey = { groupId, memberId, value: null }
   return [
-    { type: 'consumerMemberAssignment', ...ofMember },
-    { type: 'consumerMemberTarget', ...ofMember },
-    { type: 'consumerMember', ...ofMember },
+    { type: 'consumerMemberAssignment', ...memberKey },
+    { type: 'consumerMemberTarget', ...memberKey },
+    { type: 'consumerMember', ...memberKey },
   ]
 }
 
-/** Take back all that was kept of a group. */
+/** Returns the tombstones that delete the group and its members. */
 export function tombstonesOf(group: ConsumerGroup): readonly ConsumerRecord[] {
   const { groupId } = group
   return [
-    ...[...group.members.values()].flatMap((member) => tombstonesOfMember(group, member)),
+    ...[...group.members.values()].flatMap((member) => memberTombstones(group, member)),
     { type: 'consumerTarget', groupId, value: null },
     { type: 'consumerGroup', groupId, value: null },
   ]

@@ -1,7 +1,7 @@
 /** Sets of partitions, by topic. */
 import type { TopicId } from '@naru/model'
 
-/** No topic is in it without a partition. */
+/** Invariant: no topic maps to an empty set. */
 export type Partitions = ReadonlyMap<TopicId, ReadonlySet<number>>
 
 export const noPartitions: Partitions = new Map()
@@ -17,7 +17,6 @@ export function partitionsOf(
   return sets
 }
 
-/** Those that `isIncluded` says. */
 export function filter(
   partitions: Partitions,
   isIncluded: (topicId: TopicId, partition: number) => boolean,
@@ -34,30 +33,28 @@ function has(partitions: Partitions, topicId: TopicId, partition: number): boole
   return partitions.get(topicId)?.has(partition) ?? false
 }
 
-export function without(some: Partitions, others: Partitions): Partitions {
-  return filter(some, (topicId, partition) => !has(others, topicId, partition))
+export function difference(left: Partitions, right: Partitions): Partitions {
+  return filter(left, (topicId, partition) => !has(right, topicId, partition))
 }
 
-export function common(some: Partitions, others: Partitions): Partitions {
-  return filter(some, (topicId, partition) => has(others, topicId, partition))
+export function intersection(left: Partitions, right: Partitions): Partitions {
+  return filter(left, (topicId, partition) => has(right, topicId, partition))
 }
 
-export function union(some: Partitions, others: Partitions): Partitions {
-  return partitionsOf(
-    [...some, ...others].map(([topicId, partitions]) => ({ topicId, partitions })),
-  )
+export function union(left: Partitions, right: Partitions): Partitions {
+  return partitionsOf([...left, ...right].map(([topicId, partitions]) => ({ topicId, partitions })))
 }
 
-export function isWithin(some: Partitions, others: Partitions): boolean {
-  return without(some, others).size === 0
+export function isSubset(left: Partitions, right: Partitions): boolean {
+  return difference(left, right).size === 0
 }
 
-export function areSame(some: Partitions, others: Partitions): boolean {
-  if (some === others) return true
-  return countOf(some) === countOf(others) && isWithin(some, others)
+export function partitionsEqual(left: Partitions, right: Partitions): boolean {
+  if (left === right) return true
+  return countPartitions(left) === countPartitions(right) && isSubset(left, right)
 }
 
-export function countOf(partitions: Partitions): number {
+export function countPartitions(partitions: Partitions): number {
   let count = 0
   for (const set of partitions.values()) count += set.size
   return count

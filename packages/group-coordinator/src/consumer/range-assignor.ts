@@ -1,6 +1,6 @@
 /**
- * Assigns ranges of each topic to the members in order. Members with the same topics get the same partition numbers of each, which joins
- * need.
+ * Assigns contiguous ranges of each topic to the sorted members. Members with the same subscription
+ * get the same partition numbers of every topic, as co-partitioned joins require.
  */
 import type { TopicId } from '@naru/model'
 import type { Assignor, AssignorMember } from './assignor.ts'
@@ -8,14 +8,17 @@ import type { Partitions } from './partitions.ts'
 
 export const range: Assignor = (members, counts) => {
   const assigned = new Map(
-    [...members].sort(byName).map(({ memberId }) => [memberId, new Map<TopicId, Set<number>>()]),
+    [...members]
+      .sort(compareMembers)
+      .map(({ memberId }) => [memberId, new Map<TopicId, Set<number>>()]),
   )
-  const sorted = [...members].sort(byName)
+  const sorted = [...members].sort(compareMembers)
   for (const [topicId, count] of counts) {
-    const readers = sorted.filter(({ topics }) => topics.has(topicId))
+    const subscribers = sorted.filter(({ topics }) => topics.has(topicId))
     let next = 0
-    for (const [index, { memberId }] of readers.entries()) {
-      const size = Math.floor(count / readers.length) + (index < count % readers.length ? 1 : 0)
+    for (const [index, { memberId }] of subscribers.entries()) {
+      const size =
+        Math.floor(count / subscribers.length) + (index < count % subscribers.length ? 1 : 0)
       const partitions = new Set(Array.from({ length: size }, () => next++))
       if (size > 0) assigned.get(memberId)?.set(topicId, partitions)
     }
@@ -24,14 +27,14 @@ export const range: Assignor = (members, counts) => {
 }
 
 /** Static members first, since their instance ids survive restarts. */
-function byName(some: AssignorMember, other: AssignorMember): number {
-  return compare(keyOf(some), keyOf(other))
+function compareMembers(a: AssignorMember, b: AssignorMember): number {
+  return compare(sortKey(a), sortKey(b))
 }
 
-function keyOf({ memberId, instanceId }: AssignorMember): string {
+function sortKey({ memberId, instanceId }: AssignorMember): string {
   return instanceId === null ? `1${memberId}` : `0${instanceId}`
 }
 
-function compare(some: string, other: string): number {
-  return some < other ? -1 : some > other ? 1 : 0
+function compare(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0
 }

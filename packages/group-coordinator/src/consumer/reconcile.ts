@@ -1,24 +1,27 @@
 /**
- * The steps of a member to its target: first it gives up partitions, then it gets those that others have given up (KIP-848,
- * Reconciliation).
+ * Moves a member toward its target assignment: the member first revokes partitions, then acquires
+ * those that other members have released (KIP-848, Reconciliation).
  */
 import type { TopicId } from '@naru/model'
 import type { ConsumerGroup } from './consumer-group.ts'
 import type { ConsumerMember, MemberAssignment } from './consumer-member.ts'
 import {
-  areSame,
-  common,
-  countOf,
+  countPartitions,
+  difference,
   filter,
+  intersection,
   noPartitions,
   type Partitions,
-  without,
+  partitionsEqual,
 } from './partitions.ts'
 
-export interface Heard {
-  /** What the member reads at the moment. Null: not told. */
+export interface ReconcileInput {
+  /** The partitions that the member owns, or null if not reported. */
   readonly owned: Partitions | null
-  /** Its new subscription. It may give up other topics before there is a new target. */
+  /**
+   * Set if the subscription changed. Unsubscribed topics are revoked without waiting for a new
+   * target.
+   */
   readonly topics: ReadonlySet<TopicId> | undefined
 }
 
@@ -26,35 +29,42 @@ export interface Heard {
 export function reconcile(
   group: ConsumerGroup,
   member: ConsumerMember,
-  { owned, topics }: Heard,
+  { owned, topics }: ReconcileInput,
 ): MemberAssignment {
   const { assignment } = member
   const { state, memberEpoch, assigned, revoking } = assignment
   if (state === 'stable' && memberEpoch === group.targetEpoch && topics === undefined) {
     return assignment
   }
-  if (state === 'unrevoked' && holdsAny(owned, revoking)) return assignment
+  if (state === 'unrevoked' && ownsAny(owned, revoking)) return assignment
   const target =
     topics === undefined ? member.target : filter(member.target, (id) => topics.has(id))
-  const given = without(assigned, target)
-  if (countOf(given) > 0 && holdsAny(owned, given)) {
+  const toRevoke = difference(assigned, target)
+  if (countPartitions(toRevoke) > 0 && ownsAny(owned, toRevoke)) {
     const epochs = { memberEpoch, previousEpoch: memberEpoch }
-    return { ...epochs, state: 'unrevoked', assigned: common(assigned, target), revoking: given }
+    return {
+      ...epochs,
+      state: 'unrevoked',
+      assigned: intersection(assigned, target),
+      revoking: toRevoke,
+    }
   }
   const free = filter(target, (id, partition) => group.isFree(id, partition, member))
   const next: MemberAssignment = {
     memberEpoch: group.targetEpoch,
     previousEpoch: memberEpoch,
-    state: countOf(free) === countOf(target) ? 'stable' : 'unreleased',
+    state: countPartitions(free) === countPartitions(target) ? 'stable' : 'unreleased',
     assigned: free,
     revoking: noPartitions,
   }
-  const isSame =
-    state === next.state && memberEpoch === next.memberEpoch && areSame(assigned, next.assigned)
-  return isSame ? assignment : next
+  const isUnchanged =
+    state === next.state &&
+    memberEpoch === next.memberEpoch &&
+    partitionsEqual(assigned, next.assigned)
+  return isUnchanged ? assignment : next
 }
 
-/** A member that does not tell may still read all of them. */
-function holdsAny(owned: Partitions | null, partitions: Partitions): boolean {
-  return owned === null || common(owned, partitions).size > 0
+/** A member that does not report its partitions is assumed to still own them. */
+function ownsAny(owned: Partitions | null, partitions: Partitions): boolean {
+  return owned === null || intersection(owned, partitions).size > 0
 }

@@ -8,10 +8,10 @@ import type {
 import type { ConsumerRecord } from './consumer-records.ts'
 import { type Partitions, partitionsOf } from './partitions.ts'
 
-/** By their numbers. */
+/** Indexed by the persisted state code. */
 const states: readonly ReconciliationState[] = ['stable', 'unrevoked', 'unreleased']
 
-export function storedConsumerRecord(record: ConsumerRecord): StoredGroupRecord {
+export function toStoredConsumerRecord(record: ConsumerRecord): StoredGroupRecord {
   const { groupId } = record
   switch (record.type) {
     case 'consumerGroup':
@@ -41,8 +41,11 @@ export function storedConsumerRecord(record: ConsumerRecord): StoredGroupRecord 
   }
 }
 
-/** Undefined for records that follow from the metadata: matches of patterns, and numbers of partitions. */
-export function consumerRecordOf(stored: StoredGroupRecord): ConsumerRecord | undefined {
+/**
+ * Returns undefined for records derived from cluster metadata: resolved regexes and partition
+ * counts.
+ */
+export function fromStoredConsumerRecord(stored: StoredGroupRecord): ConsumerRecord | undefined {
   switch (stored.type) {
     case 'consumerGroupMetadata':
       return { type: 'consumerGroup', ...stored.key, value: stored.value }
@@ -77,9 +80,9 @@ type StoredSubscription = ValueOf<'consumerGroupMemberMetadata'>
 type StoredAssignment = ValueOf<'consumerGroupCurrentMemberAssignment'>
 
 function storedSubscription(subscription: MemberSubscription): StoredSubscription {
-  const { topicNames, topicPattern, assignor, classic, ...others } = subscription
+  const { topicNames, topicPattern, assignor, classic, ...rest } = subscription
   return {
-    ...others,
+    ...rest,
     subscribedTopicNames: [...topicNames],
     subscribedTopicRegex: topicPattern,
     serverAssignor: assignor,
@@ -91,10 +94,10 @@ function storedSubscription(subscription: MemberSubscription): StoredSubscriptio
 }
 
 function subscriptionOf(stored: StoredSubscription): MemberSubscription {
-  const { subscribedTopicNames, subscribedTopicRegex, serverAssignor, ...others } = stored
-  const { classicMemberMetadata: classic, ...said } = others
+  const { subscribedTopicNames, subscribedTopicRegex, serverAssignor, ...rest } = stored
+  const { classicMemberMetadata: classic, ...commonFields } = rest
   return {
-    ...said,
+    ...commonFields,
     topicNames: subscribedTopicNames,
     topicPattern: subscribedTopicRegex ?? '',
     assignor: serverAssignor,
@@ -107,7 +110,7 @@ function subscriptionOf(stored: StoredSubscription): MemberSubscription {
 
 function storedAssignment(assignment: MemberAssignment): StoredAssignment {
   const withoutEpochs = (partitions: Partitions) =>
-    storedPartitions(partitions).map((each) => ({ ...each, assignmentEpochs: null }))
+    storedPartitions(partitions).map((topic) => ({ ...topic, assignmentEpochs: null }))
   return {
     memberEpoch: assignment.memberEpoch,
     previousMemberEpoch: assignment.previousEpoch,
@@ -121,7 +124,7 @@ function assignmentOf(stored: StoredAssignment): MemberAssignment {
   return {
     memberEpoch: stored.memberEpoch,
     previousEpoch: stored.previousMemberEpoch,
-    // An unknown state starts over.
+    // An unknown state forces a new reconciliation.
     state: states[stored.state] ?? 'unreleased',
     assigned: partitionsOf(stored.assignedPartitions),
     revoking: partitionsOf(stored.partitionsPendingRevocation),

@@ -1,8 +1,12 @@
 import type { GroupContext } from '../context.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
-import { type ConsumerMember, type MemberSubscription, unheard } from './consumer-member.ts'
+import {
+  type ConsumerMember,
+  emptySubscription,
+  type MemberSubscription,
+} from './consumer-member.ts'
 
-/** Stores changes of a subscription. True when the topics have changed. */
+/** Persists a changed subscription. Returns whether the subscribed topics changed. */
 export function subscribe(
   group: ConsumerGroup,
   { memberId, subscription: before }: ConsumerMember,
@@ -10,19 +14,24 @@ export function subscribe(
   context: GroupContext,
 ): boolean {
   const fields = Object.keys(after) as (keyof MemberSubscription)[]
-  if (before !== unheard && fields.every((field) => after[field] === before[field])) return false
+  if (before !== emptySubscription && fields.every((field) => after[field] === before[field]))
+    return false
   const { groupId } = group
-  group.keep({ type: 'consumerMember', groupId, memberId, value: after }, context)
+  group.append({ type: 'consumerMember', groupId, memberId, value: after }, context)
   return after.topicNames !== before.topicNames || after.topicPattern !== before.topicPattern
 }
 
-/** The same list where the names are the same. */
-export function newNames(
+/**
+ * Sorts and deduplicates `names`. Returns `before` if equal, so that callers can compare by
+ * reference.
+ */
+export function normalizeTopicNames(
   names: readonly string[] | null,
   before: readonly string[],
 ): readonly string[] {
   if (names === null) return before
   const unique = [...new Set(names)].sort()
-  const isSame = unique.length === before.length && unique.every((name, i) => name === before[i])
-  return isSame ? before : unique
+  const isUnchanged =
+    unique.length === before.length && unique.every((name, i) => name === before[i])
+  return isUnchanged ? before : unique
 }

@@ -2,110 +2,110 @@
 import { crc32c } from '@naru/base'
 import type { TopicId } from '@naru/model'
 import type { GroupContext } from '../context.ts'
-import { timesOf } from '../settings.ts'
+import { groupTimeouts } from '../settings.ts'
 import { type AssignorMember, type AssignorName, assignors, isAssignor } from './assignor.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 import type { MemberSubscription } from './consumer-member.ts'
 import type { GroupTopics } from './group-topics.ts'
-import { areSame, noPartitions } from './partitions.ts'
+import { noPartitions, partitionsEqual } from './partitions.ts'
 
-/** Names of the topics that a member reads; some may not exist. */
-export function topicsOf(
+/** Names of the topics that a member subscribes to; some may not exist. */
+export function subscribedTopicNames(
   { topicNames, topicPattern }: Pick<MemberSubscription, 'topicNames' | 'topicPattern'>,
   topics: GroupTopics,
 ): ReadonlySet<string> {
   return new Set([...topicNames, ...(topicPattern === '' ? [] : topics.matching(topicPattern))])
 }
 
-/** Of those that exist. */
-export function topicIdsOf(
+/** Ids of the subscribed topics that exist. */
+export function subscribedTopicIds(
   subscription: MemberSubscription,
   topics: GroupTopics,
 ): ReadonlySet<TopicId> {
   const ids = new Set<TopicId>()
-  for (const name of topicsOf(subscription, topics)) {
+  for (const name of subscribedTopicNames(subscription, topics)) {
     const topic = topics.get(name)
     if (topic !== undefined) ids.add(topic.topicId)
   }
   return ids
 }
 
-export function topicsOfGroup(group: ConsumerGroup, topics: GroupTopics): ReadonlySet<string> {
+export function groupTopicNames(group: ConsumerGroup, topics: GroupTopics): ReadonlySet<string> {
   const names = new Set<string>()
   for (const { subscription } of group.members.values()) {
-    for (const name of topicsOf(subscription, topics)) names.add(name)
+    for (const name of subscribedTopicNames(subscription, topics)) names.add(name)
   }
   return names
 }
 
-/** Begins a new group epoch: members, subscriptions or topics have changed. */
-export function raiseEpoch(group: ConsumerGroup, context: GroupContext): void {
-  const metadataHash = hashOf(topicsOfGroup(group, context.topics), context.topics)
+/** Called when members, subscriptions or topics change. */
+export function bumpGroupEpoch(group: ConsumerGroup, context: GroupContext): void {
+  const metadataHash = computeMetadataHash(groupTopicNames(group, context.topics), context.topics)
   group.topicsVersion = context.topics.version
-  keepEpoch(group, metadataHash, context)
+  appendNextEpoch(group, metadataHash, context)
 }
 
-/** Begins a new epoch if topics of the group have changed. */
-export function heedTopics(group: ConsumerGroup, context: GroupContext): void {
+/** Bumps the group epoch if the metadata of the subscribed topics has changed. */
+export function refreshTopicMetadata(group: ConsumerGroup, context: GroupContext): void {
   const { topics } = context
   if (group.topicsVersion === topics.version) return
   group.topicsVersion = topics.version
-  const metadataHash = hashOf(topicsOfGroup(group, topics), topics)
-  if (metadataHash !== group.metadataHash) keepEpoch(group, metadataHash, context)
+  const metadataHash = computeMetadataHash(groupTopicNames(group, topics), topics)
+  if (metadataHash !== group.metadataHash) appendNextEpoch(group, metadataHash, context)
 }
 
-/** Assigns partitions, at most once an interval, so that members that join one after the other cause few assignments. */
-export function assignIfDue(group: ConsumerGroup, context: GroupContext): void {
+/** Recomputes a stale target assignment at most once per interval, to coalesce bursts of joins. */
+export function maybeUpdateTargetAssignment(group: ConsumerGroup, context: GroupContext): void {
   const { nowMs, timestampMs, settings } = context
   if (group.epoch === group.targetEpoch) return
-  const { assignmentIntervalMs } = timesOf(group.groupId, settings)
-  if (nowMs - group.targetSinceMs < assignmentIntervalMs) return
-  group.targetSinceMs = nowMs
+  const { assignmentIntervalMs } = groupTimeouts(group.groupId, settings)
+  if (nowMs - group.lastAssignmentMs < assignmentIntervalMs) return
+  group.lastAssignmentMs = nowMs
   const { groupId, epoch } = group
-  for (const [memberId, partitions] of targetsOf(group, context)) {
-    if (areSame(partitions, group.members.get(memberId)?.target ?? noPartitions)) continue
-    group.keep({ type: 'consumerMemberTarget', groupId, memberId, value: partitions }, context)
+  for (const [memberId, partitions] of computeTargets(group, context)) {
+    if (partitionsEqual(partitions, group.members.get(memberId)?.target ?? noPartitions)) continue
+    group.append({ type: 'consumerMemberTarget', groupId, memberId, value: partitions }, context)
   }
   const value = { epoch, timestamp: BigInt(timestampMs) }
-  group.keep({ type: 'consumerTarget', groupId, value }, context)
+  group.append({ type: 'consumerTarget', groupId, value }, context)
 }
 
-/** What most members want that want something. */
-export function assignorOf(group: ConsumerGroup, context: GroupContext): AssignorName {
+/** The assignor that most members prefer, or the broker default. */
+export function selectAssignor(group: ConsumerGroup, context: GroupContext): AssignorName {
   const votes = new Map<AssignorName, number>()
   for (const { subscription } of group.members.values()) {
     const { assignor } = subscription
     if (assignor === null || !isAssignor(assignor)) continue
     votes.set(assignor, (votes.get(assignor) ?? 0) + 1)
   }
-  const [first] = [...votes].sort(([, some], [, others]) => others - some)
+  const [first] = [...votes].sort(([, a], [, b]) => b - a)
   return first?.[0] ?? (context.settings.consumer.assignors[0] as AssignorName)
 }
 
-function targetsOf(group: ConsumerGroup, context: GroupContext) {
+function computeTargets(group: ConsumerGroup, context: GroupContext) {
   const { topics } = context
   const members = [...group.members.values()].map(
     ({ memberId, subscription, target }): AssignorMember => {
       const { instanceId } = subscription
-      return { memberId, instanceId, topics: topicIdsOf(subscription, topics), target }
+      return { memberId, instanceId, topics: subscribedTopicIds(subscription, topics), target }
     },
   )
   const counts = new Map<TopicId, number>()
-  for (const name of topicsOfGroup(group, topics)) {
+  for (const name of groupTopicNames(group, topics)) {
     const topic = topics.get(name)
     if (topic !== undefined) counts.set(topic.topicId, topic.partitions.length)
   }
-  return assignors[assignorOf(group, context)](members, counts)
+  return assignors[selectAssignor(group, context)](members, counts)
 }
 
-function keepEpoch(group: ConsumerGroup, metadataHash: bigint, context: GroupContext): void {
+function appendNextEpoch(group: ConsumerGroup, metadataHash: bigint, context: GroupContext): void {
   const { groupId, epoch } = group
   const value = { epoch: epoch + 1, metadataHash }
-  group.keep({ type: 'consumerGroup', groupId, value }, context)
+  group.append({ type: 'consumerGroup', groupId, value }, context)
 }
 
-/** Hash of the topics of the group with their numbers of partitions. A CRC detects every change of a single number. */
-function hashOf(names: ReadonlySet<string>, topics: GroupTopics): bigint {
+/** Hashes topic ids and partition counts. A CRC detects any change of a single count. */
+function computeMetadataHash(names: ReadonlySet<string>, topics: GroupTopics): bigint {
   const lines = [...names].sort().map((name) => {
     const topic = topics.get(name)
     return topic === undefined ? '' : `${topic.topicId} ${topic.partitions.length}\n`

@@ -1,12 +1,13 @@
 /**
- * Topic patterns in the syntax of RE2 (KIP-848), which takes linear time. A RegExp could block the event loop for as long as a client
- * likes. Loaded on first use, by `createRequire`, since a dynamic import would make decisions asynchronous.
+ * Topic patterns use RE2 (KIP-848), which matches in linear time; a backtracking RegExp would let a
+ * client block the event loop. The library is loaded lazily with `createRequire`, because a dynamic
+ * import would make the state machine asynchronous.
  */
 import { createRequire } from 'node:module'
 import type { RE2JS } from 're2js'
 
 export interface TopicPattern {
-  /** Whether it describes a whole name. */
+  /** Whether the pattern matches the entire name. */
   matches(name: string): boolean
 }
 
@@ -25,8 +26,8 @@ export function compilePattern(pattern: string): TopicPattern {
   return compile(pattern)
 }
 
-/** Why a pattern is invalid. */
-export function invalidPattern(pattern: string): string | undefined {
+/** Returns an error message, or undefined if the pattern is valid. */
+export function validatePattern(pattern: string): string | undefined {
   const size = expandedSize(pattern)
   if (size > maxExpandedSize) {
     return `Pattern must expand to at most ${maxExpandedSize} characters, got ${size}`

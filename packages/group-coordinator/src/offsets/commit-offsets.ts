@@ -8,19 +8,19 @@ export interface OffsetToCommit {
   readonly topicId: TopicId
   readonly partition: number
   readonly offset: bigint
-  /** -1 where the client does not know it. */
+  /** -1 if unknown. */
   readonly leaderEpoch: number
   readonly metadata: string
 }
 
 export interface CommitRequest {
   readonly groupId: string
-  /** Empty without a member. */
+  /** Empty for a commit from a non-member. */
   readonly memberId: string
   readonly groupInstanceId: string | null
-  /** Generation or member epoch; -1 without a member. */
+  /** Generation or member epoch; -1 for a non-member. */
   readonly generationId: number
-  /** From clients up to version 4. -1: the broker's setting. */
+  /** Sent up to OffsetCommit v4. -1 selects the broker default. */
   readonly retentionMs: bigint
   readonly offsets: readonly OffsetToCommit[]
 }
@@ -28,12 +28,12 @@ export interface CommitRequest {
 const maxInt64 = 2n ** 63n - 1n
 
 /** The value to store for an offset, or an error. */
-export function offsetToKeep(
+export function toCommittedOffset(
   { metadata, offset, leaderEpoch, topicId }: OffsetToCommit,
   retentionMs: bigint,
   { timestampMs, settings }: GroupContext,
 ): CommittedOffset | KafkaError {
-  if (Buffer.byteLength(metadata) > settings.offsetMetadataBytesMax) {
+  if (Buffer.byteLength(metadata) > settings.maxOffsetMetadataBytes) {
     return kafkaErrors.OFFSET_METADATA_TOO_LARGE
   }
   const commitTimestamp = BigInt(timestampMs)

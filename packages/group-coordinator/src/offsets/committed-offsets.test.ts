@@ -1,118 +1,118 @@
 import { describe, expect, it } from 'vitest'
-import { GroupWorld, stableGroup } from '../testing/group-world.ts'
+import { CoordinatorHarness, stableGroup } from '../testing/coordinator-harness.ts'
 
 const days = 24 * 60 * 60_000
 
 describe('committing', () => {
-  it('takes offsets of members, and of anybody while there are none', () => {
-    const world = new GroupWorld()
-    expect(world.commit(1)).toBe('ok')
-    stableGroup(world, ['a'])
-    expect(world.commit(2)).toBe('UNKNOWN_MEMBER_ID')
-    expect(world.commit(2, { memberId: 'x', generationId: 1 })).toBe('UNKNOWN_MEMBER_ID')
-    expect(world.commit(2, { memberId: 'a', generationId: 0 })).toBe('ILLEGAL_GENERATION')
-    expect(world.committed()).toBe(1)
-    expect(world.commit(2, { memberId: 'a', generationId: 1 })).toBe('ok')
-    expect(world.committed()).toBe(2)
+  it('accepts commits from members, and from non-members while the group is empty', () => {
+    const harness = new CoordinatorHarness()
+    expect(harness.commit(1)).toBe('ok')
+    stableGroup(harness, ['a'])
+    expect(harness.commit(2)).toBe('UNKNOWN_MEMBER_ID')
+    expect(harness.commit(2, { memberId: 'x', generationId: 1 })).toBe('UNKNOWN_MEMBER_ID')
+    expect(harness.commit(2, { memberId: 'a', generationId: 0 })).toBe('ILLEGAL_GENERATION')
+    expect(harness.committed()).toBe(1)
+    expect(harness.commit(2, { memberId: 'a', generationId: 1 })).toBe('ok')
+    expect(harness.committed()).toBe(2)
   })
 
-  it('takes them until a member has joined again: then its partitions may be another’s', () => {
-    const world = new GroupWorld()
-    stableGroup(world, ['a'])
-    world.join({ newMemberId: 'b' })
-    expect(world.commit(5, { memberId: 'a', generationId: 1 })).toBe('ok')
-    world.join({ memberId: 'a' })
-    expect(world.commit(6, { memberId: 'a', generationId: 1 })).toBe('ILLEGAL_GENERATION')
-    expect(world.commit(6, { memberId: 'a', generationId: 2 })).toBe('REBALANCE_IN_PROGRESS')
+  it('accepts commits during a rebalance until the join phase completes', () => {
+    const harness = new CoordinatorHarness()
+    stableGroup(harness, ['a'])
+    harness.join({ newMemberId: 'b' })
+    expect(harness.commit(5, { memberId: 'a', generationId: 1 })).toBe('ok')
+    harness.join({ memberId: 'a' })
+    expect(harness.commit(6, { memberId: 'a', generationId: 1 })).toBe('ILLEGAL_GENERATION')
+    expect(harness.commit(6, { memberId: 'a', generationId: 2 })).toBe('REBALANCE_IN_PROGRESS')
   })
 
-  it('knows no member of a group that is gone', () => {
-    expect(new GroupWorld().commit(1, { memberId: 'a', generationId: 1 })).toBe(
+  it('rejects a member commit to an unknown group', () => {
+    expect(new CoordinatorHarness().commit(1, { memberId: 'a', generationId: 1 })).toBe(
       'ILLEGAL_GENERATION',
     )
   })
 
-  it('refuses what says too much, and keeps the rest', () => {
-    const world = new GroupWorld({ offsetMetadataBytesMax: 3 })
+  it('rejects offsets with oversized metadata and commits the rest', () => {
+    const harness = new CoordinatorHarness({ maxOffsetMetadataBytes: 3 })
     const offset = { topic: 'orders', topicId: '', offset: 1n, leaderEpoch: -1 }
     const offsets = [
       { ...offset, partition: 0, metadata: 'four' },
       { ...offset, partition: 1, metadata: 'yes' },
     ]
-    expect(world.commit(0, { offsets })).toBe('OFFSET_METADATA_TOO_LARGE,ok')
-    expect([world.committed(0), world.committed(1)]).toEqual([undefined, 1])
+    expect(harness.commit(0, { offsets })).toBe('OFFSET_METADATA_TOO_LARGE,ok')
+    expect([harness.committed(0), harness.committed(1)]).toEqual([undefined, 1])
   })
 
-  it('is known to the next coordinator', () => {
-    const world = new GroupWorld()
-    world.commit(1)
-    world.commit(3)
-    world.failOver()
-    expect(world.committed()).toBe(3)
-    expect(world.state).toBe('Empty')
+  it('survives coordinator failover', () => {
+    const harness = new CoordinatorHarness()
+    harness.commit(1)
+    harness.commit(3)
+    harness.failOver()
+    expect(harness.committed()).toBe(3)
+    expect(harness.state).toBe('Empty')
   })
 })
 
 describe('expiry', () => {
-  it('keeps offsets as long as the group is used, and for seven days after (KIP-211)', () => {
-    const world = new GroupWorld()
-    stableGroup(world, ['a'])
-    world.commit(1, { memberId: 'a', generationId: 1 })
-    for (let passedMs = 0; passedMs < 8 * days; passedMs += 9_000) {
-      world.pass(9_000)
-      world.heartbeat('a')
+  it('retains offsets while the group is active, and for seven days afterwards (KIP-211)', () => {
+    const harness = new CoordinatorHarness()
+    stableGroup(harness, ['a'])
+    harness.commit(1, { memberId: 'a', generationId: 1 })
+    for (let elapsedMs = 0; elapsedMs < 8 * days; elapsedMs += 9_000) {
+      harness.advance(9_000)
+      harness.heartbeat('a')
     }
-    world.leave('a')
-    world.pass(6 * days)
-    expect(world.committed()).toBe(1)
-    world.pass(days + 600_000)
-    expect(world.committed()).toBeUndefined()
-    expect(world.state).toBe('none')
-    world.failOver()
-    expect(world.state).toBe('none')
+    harness.leave('a')
+    harness.advance(6 * days)
+    expect(harness.committed()).toBe(1)
+    harness.advance(days + 600_000)
+    expect(harness.committed()).toBeUndefined()
+    expect(harness.state).toBe('none')
+    harness.failOver()
+    expect(harness.state).toBe('none')
   })
 
-  it('counts from the commit where the group has no members', () => {
-    const world = new GroupWorld()
-    world.commit(1)
-    world.pass(4 * days)
-    world.commit(2)
-    world.pass(5 * days)
-    expect(world.committed()).toBe(2)
-    world.pass(3 * days)
-    expect(world.committed()).toBeUndefined()
+  it('measures retention from the commit time for a group without members', () => {
+    const harness = new CoordinatorHarness()
+    harness.commit(1)
+    harness.advance(4 * days)
+    harness.commit(2)
+    harness.advance(5 * days)
+    expect(harness.committed()).toBe(2)
+    harness.advance(3 * days)
+    expect(harness.committed()).toBeUndefined()
   })
 
-  it('heeds what an old client asks for', () => {
-    const world = new GroupWorld()
-    world.commit(1, { retentionMs: 3_600_000n })
-    world.pass(3_000_000)
-    expect(world.committed()).toBe(1)
-    world.pass(1_200_001)
-    expect(world.committed()).toBeUndefined()
+  it('honors the retention time of older OffsetCommit versions', () => {
+    const harness = new CoordinatorHarness()
+    harness.commit(1, { retentionMs: 3_600_000n })
+    harness.advance(3_000_000)
+    expect(harness.committed()).toBe(1)
+    harness.advance(1_200_001)
+    expect(harness.committed()).toBeUndefined()
   })
 })
 
 describe('deletion', () => {
-  it('takes a topic’s offsets with it', () => {
-    const world = new GroupWorld()
-    world.commit(1)
-    world.ask((coordinator) => coordinator.forgetTopics(() => true))
-    expect(world.committed()).toBeUndefined()
-    world.failOver()
-    expect(world.committed()).toBeUndefined()
+  it('removes the offsets of a deleted topic', () => {
+    const harness = new CoordinatorHarness()
+    harness.commit(1)
+    harness.execute((coordinator) => coordinator.onTopicsDeleted(() => true))
+    expect(harness.committed()).toBeUndefined()
+    harness.failOver()
+    expect(harness.committed()).toBeUndefined()
   })
 
-  it('refuses a group with members', () => {
-    const world = new GroupWorld()
-    stableGroup(world, ['a'])
-    world.commit(1, { memberId: 'a', generationId: 1 })
+  it('rejects a non-empty group', () => {
+    const harness = new CoordinatorHarness()
+    stableGroup(harness, ['a'])
+    harness.commit(1, { memberId: 'a', generationId: 1 })
     const remove = () =>
-      world.ask((coordinator, answer) => coordinator.deleteGroup('g', answer)).result
+      harness.execute((coordinator, respond) => coordinator.deleteGroup('g', respond)).result
     expect(remove()).toMatchObject({ name: 'NON_EMPTY_GROUP' })
-    world.leave('a')
+    harness.leave('a')
     expect(remove()).toBeUndefined()
-    expect(world.committed()).toBeUndefined()
+    expect(harness.committed()).toBeUndefined()
     expect(remove()).toMatchObject({ name: 'GROUP_ID_NOT_FOUND' })
   })
 })

@@ -1,29 +1,29 @@
-import type { NamedPartition, TopicId } from '@naru/model'
+import type { TopicId, TopicPartition } from '@naru/model'
 import type { Outbox } from '../outbox.ts'
 import type { OffsetRecord } from '../records.ts'
 
 export interface CommittedOffset {
-  /** Of the next record to read. */
+  /** Offset of the next record to consume. */
   readonly offset: bigint
-  /** Of the last record that was read; -1 when not known. */
+  /** Leader epoch of the last consumed record; -1 if unknown. */
   readonly leaderEpoch: number
-  /** What the client wants to find again. */
+  /** Opaque client metadata. */
   readonly metadata: string
   /** Milliseconds since the epoch. */
   readonly commitTimestamp: bigint
-  /** Expiry that an old client has given; else -1. */
+  /** Explicit expiration time from OffsetCommit v4 or earlier; otherwise -1. */
   readonly expireTimestamp: bigint
   readonly topicId: TopicId
 }
 
-/** By partition, by topic. */
+/** Keyed by topic, then partition. */
 export type GroupOffsets = ReadonlyMap<string, ReadonlyMap<number, CommittedOffset>>
 
-interface OffsetPlace extends NamedPartition {
+interface OffsetKey extends TopicPartition {
   readonly groupId: string
 }
 
-const none: GroupOffsets = new Map()
+const noOffsets: GroupOffsets = new Map()
 
 /** The committed offsets of groups. Changes are written as records. */
 export class CommittedOffsets {
@@ -34,27 +34,27 @@ export class CommittedOffsets {
     this.#outbox = outbox
   }
 
-  of(groupId: string): GroupOffsets {
-    return this.#groups.get(groupId) ?? none
+  get(groupId: string): GroupOffsets {
+    return this.#groups.get(groupId) ?? noOffsets
   }
 
   groupIds(): string[] {
     return [...this.#groups.keys()]
   }
 
-  commit(place: OffsetPlace, value: CommittedOffset): void {
-    this.#keep({ type: 'offset', ...place, value })
+  commit(key: OffsetKey, value: CommittedOffset): void {
+    this.#append({ type: 'offset', ...key, value })
   }
 
-  /** Of one group, what `isGone` says. */
-  forget(
+  /** Deletes the group's offsets that match `predicate`. */
+  deleteIf(
     groupId: string,
-    isGone: (offset: NamedPartition & { value: CommittedOffset }) => boolean,
+    predicate: (offset: TopicPartition & { value: CommittedOffset }) => boolean,
   ): void {
-    for (const [topic, partitions] of [...this.of(groupId)]) {
+    for (const [topic, partitions] of [...this.get(groupId)]) {
       for (const [partition, value] of [...partitions]) {
-        if (!isGone({ topic, partition, value })) continue
-        this.#keep({ type: 'offset', groupId, topic, partition, value: null })
+        if (!predicate({ topic, partition, value })) continue
+        this.#append({ type: 'offset', groupId, topic, partition, value: null })
       }
     }
   }
@@ -64,16 +64,16 @@ export class CommittedOffsets {
       this.#delete({ groupId, topic, partition })
       return
     }
-    const topics = entryOf(this.#groups, groupId)
-    entryOf(topics, topic).set(partition, value)
+    const topics = getOrCreate(this.#groups, groupId)
+    getOrCreate(topics, topic).set(partition, value)
   }
 
-  #keep(record: OffsetRecord): void {
+  #append(record: OffsetRecord): void {
     this.#outbox.write(record)
     this.replay(record)
   }
 
-  #delete({ groupId, topic, partition }: OffsetPlace): void {
+  #delete({ groupId, topic, partition }: OffsetKey): void {
     const topics = this.#groups.get(groupId)
     const partitions = topics?.get(topic)
     partitions?.delete(partition)
@@ -82,10 +82,10 @@ export class CommittedOffsets {
   }
 }
 
-function entryOf<K, L, V>(map: Map<K, Map<L, V>>, key: K): Map<L, V> {
-  const known = map.get(key)
-  if (known !== undefined) return known
-  const made = new Map<L, V>()
-  map.set(key, made)
-  return made
+function getOrCreate<K, L, V>(map: Map<K, Map<L, V>>, key: K): Map<L, V> {
+  const existing = map.get(key)
+  if (existing !== undefined) return existing
+  const created = new Map<L, V>()
+  map.set(key, created)
+  return created
 }

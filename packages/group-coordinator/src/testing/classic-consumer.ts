@@ -1,73 +1,77 @@
-/** A member that speaks the classic protocol and shares out partitions when it leads, as a client would. */
+/** A simulated classic-protocol client, which assigns partitions when it is the group leader. */
 import type { KafkaError } from '@naru/model'
 import { consumerAssignment, consumerSubscription } from '@naru/protocol'
 import type { JoinedGroup, SyncedGroup } from '../classic/index.ts'
 import { noPartitions, type Partitions, partitionsOf } from '../consumer/partitions.ts'
-import { type Asked, type GroupWorld, nameOf, topicIdOf } from './group-world.ts'
+import {
+  type CoordinatorHarness,
+  nameOf,
+  type PendingResponse,
+  topicIdOf,
+} from './coordinator-harness.ts'
 
 interface Options {
-  /** Gives up all partitions before it joins (KIP-429 has the other way). */
+  /** Revokes all partitions before joining, as opposed to cooperative rebalancing (KIP-429). */
   readonly isEager?: boolean
   readonly instanceId?: string
 }
 
 export class ClassicConsumer {
-  readonly #world: GroupWorld
+  readonly #harness: CoordinatorHarness
   readonly #options: Options
   memberId = ''
   generationId = -1
-  /** What it reads at the moment. */
   owned: Partitions = noPartitions
-  #joining: Asked<JoinedGroup> | undefined
-  #syncing: Asked<SyncedGroup> | undefined
+  #pendingJoin: PendingResponse<JoinedGroup> | undefined
+  #pendingSync: PendingResponse<SyncedGroup> | undefined
 
-  constructor(world: GroupWorld, options: Options = {}) {
-    this.#world = world
+  constructor(harness: CoordinatorHarness, options: Options = {}) {
+    this.#harness = harness
     this.#options = options
   }
 
-  /** Joins, waits, asks for its assignment or says that it is there, whatever is next. What came of it, as text. */
+  /** Performs the next JoinGroup, SyncGroup or Heartbeat step and returns its outcome. */
   step(): string {
-    if (this.#syncing !== undefined) return this.#synced(this.#syncing)
-    if (this.#joining !== undefined) return this.#joined(this.#joining)
+    if (this.#pendingSync !== undefined) return this.#handleSyncResponse(this.#pendingSync)
+    if (this.#pendingJoin !== undefined) return this.#handleJoinResponse(this.#pendingJoin)
     if (this.generationId < 0) return this.#join()
     const { instanceId = null } = this.#options
-    const answer = this.#world.heartbeat(this.memberId, this.generationId, instanceId)
-    if (answer !== 'ok') this.#startOver(answer)
-    return answer
+    const result = this.#harness.heartbeat(this.memberId, this.generationId, instanceId)
+    if (result !== 'ok') this.#resetGeneration(result)
+    return result
   }
 
   #join(): string {
     if (this.#options.isEager) this.owned = noPartitions
     const metadata = consumerSubscription.encode(1, {
       ...{ topics: ['orders'], userData: null, generationId: -1, rackId: null },
-      ownedPartitions: namesIn(this.owned),
+      ownedPartitions: toTopicPartitions(this.owned),
     })
-    this.#joining = this.#world.join({
+    this.#pendingJoin = this.#harness.join({
       ...{ memberId: this.memberId, groupInstanceId: this.#options.instanceId ?? null },
       protocols: [{ name: 'range', metadata }],
     })
-    return this.#joined(this.#joining)
+    return this.#handleJoinResponse(this.#pendingJoin)
   }
 
-  #joined({ result }: Asked<JoinedGroup>): string {
-    if (result === undefined) return 'waits'
-    this.#joining = undefined
-    if ('code' in result) return this.#startOver(result.name)
+  #handleJoinResponse({ result }: PendingResponse<JoinedGroup>): string {
+    if (result === undefined) return 'pending'
+    this.#pendingJoin = undefined
+    if ('code' in result) return this.#resetGeneration(result.name)
     this.memberId = result.memberId
     this.generationId = result.generationId
     const { memberId, generationId } = this
     const members = result.members.map((member) => member.memberId)
     const { instanceId: groupInstanceId = null } = this.#options
-    const assignments = this.#shareOut(members)
-    this.#syncing = this.#world.sync({ memberId, generationId, groupInstanceId, assignments })
-    return this.#synced(this.#syncing)
+    const assignments = this.#assignRoundRobin(members)
+    this.#pendingSync = this.#harness.sync({ memberId, generationId, groupInstanceId, assignments })
+    return this.#handleSyncResponse(this.#pendingSync)
   }
 
-  #synced({ result }: Asked<SyncedGroup>): string {
-    if (result === undefined) return 'waits'
-    this.#syncing = undefined
-    if ('code' in result) return this.#startOver(result.name)
+  #handleSyncResponse({ result }: PendingResponse<SyncedGroup>): string {
+    if (result === undefined) return 'pending'
+    this.#pendingSync = undefined
+    if ('code' in result) return this.#resetGeneration(result.name)
     const { assignedPartitions } = consumerAssignment.decode(result.assignment)
     const before = this.owned
     this.owned = partitionsOf(
@@ -75,17 +79,16 @@ export class ClassicConsumer {
         return { topicId: topicIdOf(topic), partitions }
       }),
     )
-    // What it has given up somebody else waits for.
-    const hasGivenUp = [...before].some(([topicId, partitions]) =>
+    // Rejoin after a revocation so that the partitions can be reassigned.
+    const hasRevoked = [...before].some(([topicId, partitions]) =>
       [...partitions].some((partition) => !this.owned.get(topicId)?.has(partition)),
     )
-    if (hasGivenUp) this.generationId = -1
+    if (hasRevoked) this.generationId = -1
     return 'synced'
   }
 
-  /** By turns. */
-  #shareOut(members: readonly string[]): Map<string, Buffer> {
-    const count = this.#world.topics.get('orders')?.partitions.length ?? 0
+  #assignRoundRobin(members: readonly string[]): Map<string, Buffer> {
+    const count = this.#harness.topics.get('orders')?.partitions.length ?? 0
     return new Map(
       members.map((memberId, index) => {
         const all = Array.from({ length: count }, (_, i) => i)
@@ -96,7 +99,7 @@ export class ClassicConsumer {
     )
   }
 
-  #startOver(error: KafkaError['name']): string {
+  #resetGeneration(error: KafkaError['name']): string {
     this.generationId = -1
     if (error === 'UNKNOWN_MEMBER_ID') this.memberId = ''
     if (error !== 'REBALANCE_IN_PROGRESS') this.owned = noPartitions
@@ -104,7 +107,7 @@ export class ClassicConsumer {
   }
 }
 
-function namesIn(partitions: Partitions) {
+function toTopicPartitions(partitions: Partitions) {
   return [...partitions].map(([topicId, numbers]) => {
     return { topic: nameOf(topicId), partitions: [...numbers] }
   })

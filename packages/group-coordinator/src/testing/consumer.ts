@@ -1,83 +1,90 @@
-/** A member that speaks the protocol of KIP-848, as a client would: it reads what it is told, and says so. */
+/** A simulated consumer-protocol client (KIP-848). */
 import type { KafkaError } from '@naru/model'
-import type { ConsumerHeartbeat, HeardMember } from '../consumer/index.ts'
+import type { ConsumerHeartbeat, ConsumerHeartbeatResult } from '../consumer/index.ts'
 import { noPartitions, type Partitions } from '../consumer/partitions.ts'
-import { type GroupWorld, nameOf } from './group-world.ts'
+import { type CoordinatorHarness, nameOf } from './coordinator-harness.ts'
 
 export class Consumer {
   readonly memberId: string
   epoch = 0
-  /** What it reads at the moment. */
   owned: Partitions = noPartitions
-  readonly #world: GroupWorld
-  #joining: Partial<ConsumerHeartbeat>
+  readonly #harness: CoordinatorHarness
+  #joinFields: Partial<ConsumerHeartbeat>
 
-  constructor(world: GroupWorld, memberId: string, joining: Partial<ConsumerHeartbeat> = {}) {
-    this.#world = world
+  constructor(
+    harness: CoordinatorHarness,
+    memberId: string,
+    joinFields: Partial<ConsumerHeartbeat> = {},
+  ) {
+    this.#harness = harness
     this.memberId = memberId
-    this.#joining = { rebalanceTimeoutMs: 60_000, topicNames: ['orders'], ...joining }
+    this.#joinFields = { rebalanceTimeoutMs: 60_000, topicNames: ['orders'], ...joinFields }
   }
 
   get instanceId(): string | null {
-    return this.#joining.instanceId ?? null
+    return this.#joinFields.instanceId ?? null
   }
 
-  /** Wants other topics from now on. */
   subscribe(topicNames: readonly string[]): void {
-    this.#joining = { ...this.#joining, topicNames }
-    if (this.epoch > 0) this.beat({ topicNames })
+    this.#joinFields = { ...this.#joinFields, topicNames }
+    if (this.epoch > 0) this.heartbeat({ topicNames })
   }
 
-  /** All of itself, as after an answer that never came: it may have missed what it was told. */
-  get whole(): Partial<ConsumerHeartbeat> {
-    return { ...this.#joining, owned: this.owned }
+  /** The fields of a full heartbeat, as sent after a lost response. */
+  get fullRequest(): Partial<ConsumerHeartbeat> {
+    return { ...this.#joinFields, owned: this.owned }
   }
 
-  /** Says exactly this; nothing of what is answered is heeded. */
-  say(request: Partial<ConsumerHeartbeat>): HeardMember | KafkaError {
-    const whole: ConsumerHeartbeat = {
+  /** Sends a raw heartbeat without applying the response. */
+  send(request: Partial<ConsumerHeartbeat>): ConsumerHeartbeatResult | KafkaError {
+    const fullRequest: ConsumerHeartbeat = {
       ...{ groupId: 'g', memberId: this.memberId, memberEpoch: this.epoch },
       ...{ instanceId: this.instanceId, rackId: null },
       ...{ clientId: 'client', clientHost: '/127.0.0.1', rebalanceTimeoutMs: -1 },
       ...{ topicNames: null, topicPattern: null, assignor: null, owned: null },
       ...request,
     }
-    const { result } = this.#world.ask<HeardMember>((coordinator, answer, at) =>
-      coordinator.consumerHeartbeat(whole, answer, at),
+    const { result } = this.#harness.execute<ConsumerHeartbeatResult>(
+      (coordinator, respond, time) => coordinator.consumerHeartbeat(fullRequest, respond, time),
     )
-    if (result === undefined) throw new Error('A heartbeat was not answered')
+    if (result === undefined) throw new Error('Heartbeat received no response')
     return result
   }
 
-  /** Joins, or goes on; then reads what it is told. Gives the name of the error, or what it was answered as text. */
-  beat(request: Partial<ConsumerHeartbeat> = {}): string {
-    const joining = this.epoch === 0 ? { ...this.#joining, owned: noPartitions } : {}
-    const heard = this.say({ ...joining, ...request })
-    if ('code' in heard) return heard.name
-    this.epoch = heard.memberEpoch
-    if (heard.assigned !== null) this.owned = heard.assigned
-    return heard.assigned === null ? `${this.epoch}` : `${this.epoch} ${textOf(this.owned)}`
+  /**
+   * Sends a heartbeat, joining if necessary, and applies the response. Returns the error name, or
+   * the epoch and any new assignment.
+   */
+  heartbeat(request: Partial<ConsumerHeartbeat> = {}): string {
+    const joinFields = this.epoch === 0 ? { ...this.#joinFields, owned: noPartitions } : {}
+    const response = this.send({ ...joinFields, ...request })
+    if ('code' in response) return response.name
+    this.epoch = response.memberEpoch
+    if (response.assigned !== null) this.owned = response.assigned
+    return response.assigned === null
+      ? `${this.epoch}`
+      : `${this.epoch} ${formatPartitions(this.owned)}`
   }
 
-  /** Goes on until it is told nothing new: whatever it has to give up it gives up at once. */
-  settle(): string {
-    for (let before = ''; ; ) {
-      const now = this.beat(this.epoch === 0 ? {} : { owned: this.owned })
-      if (now === before) return textOf(this.owned)
-      before = now
+  /** Heartbeats until the response stops changing, acknowledging revocations immediately. */
+  reconcile(): string {
+    for (let previous = ''; ; ) {
+      const current = this.heartbeat(this.epoch === 0 ? {} : { owned: this.owned })
+      if (current === previous) return formatPartitions(this.owned)
+      previous = current
     }
   }
 
   leave(memberEpoch = -1): string {
-    const heard = this.say({ memberEpoch })
+    const response = this.send({ memberEpoch })
     this.epoch = 0
     this.owned = noPartitions
-    return 'code' in heard ? heard.name : `${heard.memberEpoch}`
+    return 'code' in response ? response.name : `${response.memberEpoch}`
   }
 }
 
 /** `orders:0,1 payments:2`, or `nothing`. */
-export function textOf(partitions: Partitions): string {
+export function formatPartitions(partitions: Partitions): string {
   const topics = [...partitions].map(
     ([topicId, numbers]) => `${nameOf(topicId)}:${[...numbers].sort((a, b) => a - b).join()}`,
   )

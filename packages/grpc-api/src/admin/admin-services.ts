@@ -1,7 +1,7 @@
-/** The services of `naru.admin.v1`: for those who look after a cluster. */
+/** The `naru.admin.v1` services, for cluster operators. */
 import type { Client } from '@naru/client'
 import type { BrokerHealth } from '@naru/services'
-import type { KnownCluster } from '../calls/known-cluster.ts'
+import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { Service } from '../calls/service.ts'
 import { brokerService } from './broker-service.ts'
 import { type ClusterServices, clusterService } from './cluster-service.ts'
@@ -12,7 +12,7 @@ import { topicService } from './topic-service.ts'
 
 export interface AdminPorts extends ClusterServices {
   readonly client: Client
-  readonly known: KnownCluster
+  readonly known: LocalMetadata
   readonly partitions: PartitionExplainer
   readonly health: Pick<BrokerHealth, 'stopSafety'>
 }

@@ -2,8 +2,8 @@ import type { Client, LogDirectoryView } from '@naru/client'
 import type { BrokerImage, MetadataImage } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
 import type { BrokerHealth } from '@naru/services'
-import { knownBroker } from '../calls/known-cluster.ts'
-import { Refused } from '../calls/refused.ts'
+import { lookupBroker } from '../calls/local-metadata.ts'
+import { Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 
@@ -22,8 +22,8 @@ interface UnregisterBrokerRequest extends BrokerRequest {
 }
 
 export function brokerService({ image, client, health }: BrokerPorts): Service {
-  /** Each method but the first one is about one broker. */
-  const ofBroker =
+  /** Wraps a handler with the lookup of the broker that the request names. */
+  const withBroker =
     <Q extends BrokerRequest>(
       handle: (
         broker: BrokerImage,
@@ -32,9 +32,9 @@ export function brokerService({ image, client, health }: BrokerPorts): Service {
       ) => Promise<object>,
     ) =>
     async (request: Q, { signal }: CallContext) => {
-      const broker = knownBroker(image, request.nodeId, 'node_id')
-      if (broker instanceof Refused) return broker
-      return handle(broker, client.until(signal).admin.cluster, request)
+      const broker = lookupBroker(image, request.nodeId, 'node_id')
+      if (broker instanceof Rejection) return broker
+      return handle(broker, client.withSignal(signal).admin.cluster, request)
     }
   return {
     name: 'naru.admin.v1.BrokerService',
@@ -42,18 +42,18 @@ export function brokerService({ image, client, health }: BrokerPorts): Service {
     unary: {
       ListBrokers: async () => {
         const brokers = [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId)
-        return { brokers: summariesOf(image, brokers) }
+        return { brokers: summarizeBrokers(image, brokers) }
       },
-      GetBroker: ofBroker(async (broker, admin) => {
+      GetBroker: withBroker(async (broker, admin) => {
         const directories = broker.isFenced ? [] : await admin.logDirectories(broker.nodeId)
-        const [summary] = summariesOf(image, [broker])
+        const [summary] = summarizeBrokers(image, [broker])
         return { broker: summary, logDirectories: directories.map(directoryMessage) }
       }),
-      CheckSafeToStop: ofBroker(async ({ nodeId }) => {
-        const { isWell, reasons } = await health.stopSafety(nodeId)
-        return { isSafe: isWell, reasons }
+      CheckSafeToStop: withBroker(async ({ nodeId }) => {
+        const { isHealthy, reasons } = await health.stopSafety(nodeId)
+        return { isSafe: isHealthy, reasons }
       }),
-      UnregisterBroker: ofBroker(
+      UnregisterBroker: withBroker(
         async ({ nodeId }, admin, { validateOnly }: UnregisterBrokerRequest) => {
           if (!validateOnly) await admin.unregisterBroker(nodeId)
           return {}
@@ -63,7 +63,7 @@ export function brokerService({ image, client, health }: BrokerPorts): Service {
   }
 }
 
-function summariesOf({ topics }: MetadataImage, brokers: readonly BrokerImage[]) {
+function summarizeBrokers({ topics }: MetadataImage, brokers: readonly BrokerImage[]) {
   const counts = new Map(brokers.map(({ nodeId }) => [nodeId, { leaders: 0, replicas: 0 }]))
   for (const { partitions } of topics.values()) {
     for (const { leader, replicas } of partitions) {

@@ -8,18 +8,18 @@ import type {
 } from '@naru/services'
 import type { CallError } from '../calls/error-map.ts'
 import { timestampOf } from '../calls/proto-time.ts'
-import { Refused } from '../calls/refused.ts'
+import { Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import { type WatchEventsRequest, watchEvents } from './watch-events.ts'
 
-/** What the calls of ClusterService are translated to. */
+/** The components that ClusterService delegates to. */
 export interface ClusterServices {
   readonly admin: QuorumAdmin
   readonly events: EventWatcher
 }
 
-/** The part of administration that this API has so far. */
+/** The subset of ClusterAdmin that this API exposes. */
 export type QuorumAdmin = Pick<
   ClusterAdmin,
   'health' | 'quorum' | 'transferLeader' | 'addVoter' | 'removeVoter'
@@ -44,46 +44,46 @@ function clusterHandlers(admin: QuorumAdmin) {
       return leaderId < 0 ? rest : { quorumLeaderId: leaderId, ...rest }
     },
     GetQuorum: async () => {
-      const answer = await admin.quorum()
-      return 'error' in answer ? new Refused(answer) : quorumOf(answer)
+      const result = await admin.quorum()
+      return 'error' in result ? new Rejection(result) : quorumMessage(result)
     },
     TransferQuorumLeader: async ({ nodeId }: { nodeId: number }) =>
-      outcomeOf(wrongNodeId(nodeId) ?? (await admin.transferLeader(nodeId))),
+      toResponse(validateNodeId(nodeId) ?? (await admin.transferLeader(nodeId))),
     AddVoter: async (voter: VoterKey) =>
-      outcomeOf(wrongKey(voter) ?? (await admin.addVoter(voter))),
+      toResponse(validateVoterKey(voter) ?? (await admin.addVoter(voter))),
     RemoveVoter: async (voter: VoterKey) =>
-      outcomeOf(wrongKey(voter) ?? (await admin.removeVoter(voter))),
+      toResponse(validateVoterKey(voter) ?? (await admin.removeVoter(voter))),
   }
 }
 
-function outcomeOf(refusal: CallError | undefined): object {
-  return refusal === undefined ? {} : new Refused(refusal)
+function toResponse(rejection: CallError | undefined): object {
+  return rejection === undefined ? {} : new Rejection(rejection)
 }
 
-function wrongNodeId(nodeId: number): CallError | undefined {
-  return nodeId < 0 ? invalid('node_id', 'A node id is 0 or more') : undefined
+function validateNodeId(nodeId: number): CallError | undefined {
+  return nodeId < 0 ? invalid('node_id', `node_id must be >= 0, got ${nodeId}`) : undefined
 }
 
-function wrongKey({ nodeId, directoryId }: VoterKey): CallError | undefined {
-  if (directoryId === '') return invalid('directory_id', 'The directory id is missing')
-  return wrongNodeId(nodeId)
+function validateVoterKey({ nodeId, directoryId }: VoterKey): CallError | undefined {
+  if (directoryId === '') return invalid('directory_id', 'directory_id is required')
+  return validateNodeId(nodeId)
 }
 
 function invalid(field: string, message: string): CallError {
   return { error: kafkaErrors.INVALID_REQUEST, message, field }
 }
 
-function quorumOf({ leaderId, leaderEpoch, highWatermark, voters, observers }: QuorumStatus) {
+function quorumMessage({ leaderId, leaderEpoch, highWatermark, voters, observers }: QuorumStatus) {
   return {
     leaderId,
     leaderEpoch,
     highWatermark: String(highWatermark),
-    voters: voters.map(replicaOf),
-    observers: observers.map(replicaOf),
+    voters: voters.map(replicaMessage),
+    observers: observers.map(replicaMessage),
   }
 }
 
-function replicaOf(replica: ReplicaStatus) {
+function replicaMessage(replica: ReplicaStatus) {
   return {
     nodeId: replica.nodeId,
     directoryId: replica.directoryId,

@@ -1,5 +1,5 @@
-/** Settings that a request changes: a field mask says which, and a map has the values. */
-import { invalidField, type Refused } from '../calls/refused.ts'
+/** Config updates: a field mask selects the keys, and a map holds the new values. */
+import { invalidField, type Rejection } from '../calls/rejection.ts'
 
 export type Configs = Readonly<Record<string, string>>
 
@@ -7,16 +7,19 @@ export interface FieldMask {
   readonly paths: readonly string[]
 }
 
-/** Undefined for what goes back to what it is without being set. A name that means nothing could not be told from that. */
-export function changesOf(
+/**
+ * Maps each key to its new value, or to undefined to reset it to the default. An unknown key
+ * without a value is rejected, since a typo would otherwise pass as a reset.
+ */
+export function resolveConfigChanges(
   configs: Configs,
   names: readonly string[],
   isKnown: (name: string) => boolean,
-): Record<string, string | undefined> | Refused {
+): Record<string, string | undefined> | Rejection {
   const values = new Map(Object.entries(configs))
-  const stranger = names.find((name) => !values.has(name) && !isKnown(name))
-  if (stranger !== undefined) {
-    return invalidField('update_mask', `There is no setting "${stranger}"`)
+  const unknownKey = names.find((name) => !values.has(name) && !isKnown(name))
+  if (unknownKey !== undefined) {
+    return invalidField('update_mask', `Unknown config "${unknownKey}" in update_mask`)
   }
   return Object.fromEntries(names.map((name) => [name, values.get(name)]))
 }

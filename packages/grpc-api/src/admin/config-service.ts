@@ -1,11 +1,11 @@
 import type { Client, ConfigResource, ConfigView } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import { brokerSettingKey, topicConfigKey } from '@naru/model'
-import { knownBroker, knownTopic } from '../calls/known-cluster.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
+import { dynamicBrokerConfigKey, topicConfigKey } from '@naru/model'
+import { lookupBroker, lookupTopic } from '../calls/local-metadata.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
-import { type Configs, changesOf, type FieldMask } from './config-changes.ts'
+import { type Configs, type FieldMask, resolveConfigChanges } from './config-changes.ts'
 
 interface ResourceRequest {
   readonly scope: string
@@ -25,43 +25,47 @@ interface UpdateConfigsRequest extends ResourceRequest {
 type ConfigAdmin = Client['admin']['configs']
 
 export function configService(image: MetadataImage, client: Client): Service {
-  const ofResource =
+  const withResource =
     <Q extends ResourceRequest>(
       handle: (configs: ConfigAdmin, resource: ConfigResource, request: Q) => Promise<object>,
     ) =>
     async (request: Q, { signal }: CallContext) => {
-      const resource = resourceOf(image, request)
-      if (resource instanceof Refused) return resource
-      return handle(client.until(signal).admin.configs, resource, request)
+      const resource = resolveResource(image, request)
+      if (resource instanceof Rejection) return resource
+      return handle(client.withSignal(signal).admin.configs, resource, request)
     }
   return {
     name: 'naru.admin.v1.ConfigService',
     file: 'naru/admin/v1/config.proto',
     unary: {
-      DescribeConfigs: ofResource(async (admin, resource, { keys }: DescribeConfigsRequest) => {
+      DescribeConfigs: withResource(async (admin, resource, { keys }: DescribeConfigsRequest) => {
         const configs = await admin.describe(resource, keys.length > 0 ? keys : null)
-        return { entries: configs.map(entryOf).sort((a, b) => (a.key < b.key ? -1 : 1)) }
+        return { entries: configs.map(entryMessage).sort((a, b) => (a.key < b.key ? -1 : 1)) }
       }),
-      UpdateConfigs: ofResource(updateConfigs),
+      UpdateConfigs: withResource(updateConfigs),
     },
   }
 }
 
-function resourceOf(
+function resolveResource(
   image: MetadataImage,
   { scope, name }: ResourceRequest,
-): ConfigResource | Refused {
+): ConfigResource | Rejection {
   if (scope === 'CONFIG_SCOPE_TOPIC') {
-    const topic = knownTopic(image, name, 'name')
-    return topic instanceof Refused ? topic : { kind: 'topic', name }
+    const topic = lookupTopic(image, name, 'name')
+    return topic instanceof Rejection ? topic : { kind: 'topic', name }
   }
   if (scope !== 'CONFIG_SCOPE_BROKER') {
-    return invalidField('scope', 'It is missing whether a topic or a broker is meant')
+    return invalidField(
+      'scope',
+      `scope must be CONFIG_SCOPE_TOPIC or CONFIG_SCOPE_BROKER, got ${scope}`,
+    )
   }
   if (name === '') return { kind: 'broker', name }
-  if (!/^\d{1,10}$/.test(name)) return invalidField('name', 'A broker is named by its node id')
-  const broker = knownBroker(image, Number(name), 'name')
-  return broker instanceof Refused ? broker : { kind: 'broker', name: String(broker.nodeId) }
+  if (!/^\d{1,10}$/.test(name))
+    return invalidField('name', `name must be a node id for broker configs, got "${name}"`)
+  const broker = lookupBroker(image, Number(name), 'name')
+  return broker instanceof Rejection ? broker : { kind: 'broker', name: String(broker.nodeId) }
 }
 
 const sources: Readonly<Record<NonNullable<ConfigView['source']>, string>> = {
@@ -72,7 +76,7 @@ const sources: Readonly<Record<NonNullable<ConfigView['source']>, string>> = {
   default: 'CONFIG_SOURCE_DEFAULT',
 }
 
-function entryOf({ name, value, source, isReadOnly, documentation }: ConfigView) {
+function entryMessage({ name, value, source, isReadOnly, documentation }: ConfigView) {
   return {
     ...{ key: name, isReadOnly, documentation: documentation ?? '' },
     value: value ?? undefined,
@@ -86,10 +90,11 @@ async function updateConfigs(
   { configs, updateMask, validateOnly }: UpdateConfigsRequest,
 ) {
   const names = updateMask?.paths.length ? updateMask.paths : Object.keys(configs)
-  if (names.length === 0) return invalidField('update_mask', 'There is nothing that would change')
-  const keyOf = resource.kind === 'topic' ? topicConfigKey : brokerSettingKey
-  const changes = changesOf(configs, names, (name) => keyOf(name) !== undefined)
-  if (changes instanceof Refused) return changes
+  if (names.length === 0)
+    return invalidField('update_mask', 'Nothing to update: set configs or update_mask')
+  const keyOf = resource.kind === 'topic' ? topicConfigKey : dynamicBrokerConfigKey
+  const changes = resolveConfigChanges(configs, names, (name) => keyOf(name) !== undefined)
+  if (changes instanceof Rejection) return changes
   await admin.alter(resource, changes, { validateOnly })
   return {}
 }

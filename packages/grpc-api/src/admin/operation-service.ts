@@ -1,60 +1,64 @@
-import type { Client, NamedPartition } from '@naru/client'
-import type { KnownCluster } from '../calls/known-cluster.ts'
-import { type PageRequest, pageOf } from '../calls/page.ts'
-import { Refused } from '../calls/refused.ts'
+import type { Client, TopicPartition } from '@naru/client'
+import type { LocalMetadata } from '../calls/local-metadata.ts'
+import { type PageRequest, paginate } from '../calls/page.ts'
+import { Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
-import { findOperation, operationsOf, partitionNamed } from './operation.ts'
+import { findOperation, listOperations, parseOperationName } from './operation.ts'
 
 interface OperationRequest {
   readonly name: string
 }
 
-export function operationService(known: KnownCluster, client: Client): Service {
+export function operationService(known: LocalMetadata, client: Client): Service {
   const { image } = known
   return {
     name: 'naru.admin.v1.OperationService',
     file: 'naru/admin/v1/operation.proto',
     unary: {
       ListOperations: async (request: PageRequest) => {
-        const page = pageOf(operationsOf(image), ({ name }) => name, request)
-        if (page instanceof Refused) return page
+        const page = paginate(listOperations(image), ({ name }) => name, request)
+        if (page instanceof Rejection) return page
         return { operations: page.items, nextPageToken: page.nextPageToken }
       },
       GetOperation: async ({ name }: OperationRequest) => {
-        const named = partitionNamed(name)
-        const operation = named instanceof Refused ? named : findOperation(image, named)
-        return operation instanceof Refused ? operation : { operation }
+        const topicPartition = parseOperationName(name)
+        const operation =
+          topicPartition instanceof Rejection
+            ? topicPartition
+            : findOperation(image, topicPartition)
+        return operation instanceof Rejection ? operation : { operation }
       },
       CancelOperation: async ({ name }: OperationRequest, { signal }: CallContext) => {
-        const named = partitionNamed(name)
-        if (named instanceof Refused) return named
-        await client.until(signal).admin.partitions.move(named, undefined)
+        const topicPartition = parseOperationName(name)
+        if (topicPartition instanceof Rejection) return topicPartition
+        await client.withSignal(signal).admin.partitions.reassign(topicPartition, undefined)
         return {}
       },
     },
     streams: {
       WatchOperation: async function* ({ name }: OperationRequest, { signal }: CallContext) {
-        const named = partitionNamed(name)
-        if (named instanceof Refused) yield named
-        else yield* watchOperation(known, named, signal)
+        const topicPartition = parseOperationName(name)
+        if (topicPartition instanceof Rejection) yield topicPartition
+        else yield* watchOperation(known, topicPartition, signal)
       },
     },
   }
 }
 
 async function* watchOperation(
-  { image, watches }: KnownCluster,
-  named: NamedPartition,
+  { image, watches }: LocalMetadata,
+  topicPartition: TopicPartition,
   signal: AbortSignal,
 ): AsyncGenerator<object> {
-  let told = ''
-  for await (const update of watches.watch([named.topic], signal)) {
-    const operation = 'error' in update ? new Refused(update) : findOperation(image, named)
-    const text = JSON.stringify(operation)
-    if (operation instanceof Refused) yield operation
-    else if (text !== told) yield { operation }
-    if (operation instanceof Refused || operation.isDone) return
-    told = text
+  let lastSent = ''
+  for await (const update of watches.watch([topicPartition.topic], signal)) {
+    const operation =
+      'error' in update ? new Rejection(update) : findOperation(image, topicPartition)
+    const serialized = JSON.stringify(operation)
+    if (operation instanceof Rejection) yield operation
+    else if (serialized !== lastSent) yield { operation }
+    if (operation instanceof Rejection || operation.isDone) return
+    lastSent = serialized
   }
 }

@@ -1,9 +1,12 @@
-/** Partitions that move: an operation is nothing that is kept, but how the partition is now. */
+/**
+ * Partition reassignments as long-running operations. An operation is not stored: it is derived
+ * from the current partition state.
+ */
 
-import type { NamedPartition } from '@naru/client'
+import type { TopicPartition } from '@naru/client'
 import type { MetadataImage, PartitionImage } from '@naru/metadata'
-import { knownTopic, wrongPartitions } from '../calls/known-cluster.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
+import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
 
 export interface Operation {
   readonly name: string
@@ -23,23 +26,26 @@ export function operationOf(topic: string, image: PartitionImage): Operation {
   }
 }
 
-export function operationsOf({ topics }: MetadataImage): Operation[] {
+export function listOperations({ topics }: MetadataImage): Operation[] {
   return [...topics.values()].flatMap(({ name, partitions }) =>
     partitions.map((image) => operationOf(name, image)).filter(({ isDone }) => !isDone),
   )
 }
 
-/** The partition that an operation is about. */
-export function partitionNamed(name: string): NamedPartition | Refused {
+export function parseOperationName(name: string): TopicPartition | Rejection {
   const match = /^moves\/([^/]+)\/(\d{1,9})$/.exec(name)
-  if (match === null) return invalidField('name', 'An operation is named moves/TOPIC/PARTITION')
+  if (match === null)
+    return invalidField('name', `name must have the form moves/TOPIC/PARTITION, got "${name}"`)
   return { topic: match[1] as string, partition: Number(match[2]) }
 }
 
-export function findOperation(image: MetadataImage, named: NamedPartition): Operation | Refused {
-  const topic = knownTopic(image, named.topic, 'name')
-  if (topic instanceof Refused) return topic
-  const partition = topic.partitions[named.partition]
+export function findOperation(
+  image: MetadataImage,
+  topicPartition: TopicPartition,
+): Operation | Rejection {
+  const topic = lookupTopic(image, topicPartition.topic, 'name')
+  if (topic instanceof Rejection) return topic
+  const partition = topic.partitions[topicPartition.partition]
   if (partition !== undefined) return operationOf(topic.name, partition)
-  return wrongPartitions(topic, [named.partition]) as Refused
+  return validatePartitions(topic, [topicPartition.partition]) as Rejection
 }

@@ -4,8 +4,8 @@ import type { Client, PartitionOutcome } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import type { PartitionAdmin } from '@naru/services'
-import { knownTopic, wrongPartitions } from '../calls/known-cluster.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
+import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
 import { findOperation } from './operation.ts'
 
 export interface ElectLeadersRequest {
@@ -25,11 +25,11 @@ export interface MovePartitionRequest {
 export interface ChangePorts {
   readonly image: MetadataImage
   readonly client: Client
-  /** Says what would happen. */
-  readonly foresight: PartitionAdmin['foresight']
+  /** Computes the outcome of a change without applying it. */
+  readonly dryRun: PartitionAdmin['dryRun']
 }
 
-type Foreseen = Awaited<ReturnType<ChangePorts['foresight']['elect']>>
+type DryRunResult = Awaited<ReturnType<ChangePorts['dryRun']['elect']>>
 
 const kinds: Readonly<Record<string, 'preferred' | 'unclean'>> = {
   ELECTION_KIND_UNSPECIFIED: 'preferred',
@@ -37,47 +37,47 @@ const kinds: Readonly<Record<string, 'preferred' | 'unclean'>> = {
   ELECTION_KIND_UNCLEAN: 'unclean',
 }
 
-/** To ask brokers how far they go. */
-const foresightMs = () => 10_000
+/** Timeout for fetching log end offsets from the brokers. */
+const dryRunTimeoutMs = () => 10_000
 
 export async function electLeaders(
-  { image, client, foresight }: ChangePorts,
+  { image, client, dryRun }: ChangePorts,
   request: ElectLeadersRequest,
 ) {
   const kind = kinds[request.kind]
-  if (kind === undefined) return invalidField('kind', `There is no ElectionKind ${request.kind}`)
-  const named = partitionsOf(image, request)
-  if (named instanceof Refused) return named
+  if (kind === undefined) return invalidField('kind', `Unknown ElectionKind ${request.kind}`)
+  const selected = selectPartitions(image, request)
+  if (selected instanceof Rejection) return selected
   const outcomes = request.validateOnly
-    ? foreseen(await foresight.elect(kind, named, foresightMs))
-    : await client.admin.partitions.elect(kind, named)
-  if (outcomes instanceof Refused) return outcomes
+    ? toPartitionOutcomes(await dryRun.elect(kind, selected, dryRunTimeoutMs))
+    : await client.admin.partitions.elect(kind, selected)
+  if (outcomes instanceof Rejection) return outcomes
   const needed = outcomes.filter(
     ({ errorCode }) => errorCode !== kafkaErrors.ELECTION_NOT_NEEDED.code,
   )
   return { outcomes: needed.map(outcomeMessage) }
 }
 
-/** As the controller answers. */
-function foreseen(outcomes: Foreseen): PartitionOutcome[] | Refused {
-  if ('error' in outcomes) return new Refused(outcomes)
-  return outcomes.map(({ topic, partition, refusal }) => {
-    const { error = kafkaErrors.NONE, message = null } = refusal ?? {}
+/** Converts a dry-run result to the shape of the controller's response. */
+function toPartitionOutcomes(outcomes: DryRunResult): PartitionOutcome[] | Rejection {
+  if ('error' in outcomes) return new Rejection(outcomes)
+  return outcomes.map(({ topic, partition, rejection }) => {
+    const { error = kafkaErrors.NONE, message = null } = rejection ?? {}
     return { topic, partition, errorCode: error.code, errorMessage: message }
   })
 }
 
-/** Null for all of the cluster. */
-function partitionsOf(
+/** Returns null to select all partitions of the cluster. */
+function selectPartitions(
   image: MetadataImage,
   { topic: name, partitions }: ElectLeadersRequest,
-): { topic: string; partition: number }[] | null | Refused {
+): { topic: string; partition: number }[] | null | Rejection {
   if (name === '' && partitions.length === 0) return null
-  const topic = knownTopic(image, name, 'topic')
-  const wrong = topic instanceof Refused ? topic : wrongPartitions(topic, partitions)
-  if (topic instanceof Refused || wrong !== undefined) return wrong as Refused
-  const numbers = partitions.length > 0 ? partitions : [...topic.partitions.keys()]
-  return numbers.map((partition) => ({ topic: name, partition }))
+  const topic = lookupTopic(image, name, 'topic')
+  const invalid = topic instanceof Rejection ? topic : validatePartitions(topic, partitions)
+  if (topic instanceof Rejection || invalid !== undefined) return invalid as Rejection
+  const indexes = partitions.length > 0 ? partitions : [...topic.partitions.keys()]
+  return indexes.map((partition) => ({ topic: name, partition }))
 }
 
 function outcomeMessage({ topic, partition, errorCode, errorMessage }: PartitionOutcome) {
@@ -87,23 +87,23 @@ function outcomeMessage({ topic, partition, errorCode, errorMessage }: Partition
 }
 
 export async function movePartition(
-  { image, client, foresight }: ChangePorts,
+  { image, client, dryRun }: ChangePorts,
   { topic, partition, replicaIds, validateOnly }: MovePartitionRequest,
 ) {
-  if (topic === '') return invalidField('topic', 'The name of the topic is missing')
+  if (topic === '') return invalidField('topic', 'topic is required')
   if (replicaIds.length === 0) {
-    return invalidField('replica_ids', 'The brokers that are to hold it are missing')
+    return invalidField('replica_ids', 'replica_ids must not be empty')
   }
   if (validateOnly) {
-    const move = { topic, partition, replicas: replicaIds }
-    const outcomes = await foresight.reassign([move], {
+    const reassignment = { topic, partition, replicas: replicaIds }
+    const outcomes = await dryRun.reassign([reassignment], {
       allowsOtherFactor: true,
-      left: foresightMs,
+      remainingMs: dryRunTimeoutMs,
     })
-    const refusal = 'error' in outcomes ? outcomes : outcomes[0]?.refusal
-    return refusal === undefined ? {} : new Refused(refusal)
+    const rejection = 'error' in outcomes ? outcomes : outcomes[0]?.rejection
+    return rejection === undefined ? {} : new Rejection(rejection)
   }
-  await client.admin.partitions.move({ topic, partition }, replicaIds)
+  await client.admin.partitions.reassign({ topic, partition }, replicaIds)
   const operation = findOperation(image, { topic, partition })
-  return operation instanceof Refused ? operation : { operation }
+  return operation instanceof Rejection ? operation : { operation }
 }

@@ -7,7 +7,7 @@ import type {
   ReplicaExplanation,
 } from '@naru/services'
 import { timestampOf } from '../calls/proto-time.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import {
@@ -17,7 +17,7 @@ import {
   movePartition,
 } from './partition-changes.ts'
 
-export type PartitionExplainer = Pick<PartitionAdmin, 'explain' | 'progress' | 'foresight'>
+export type PartitionExplainer = Pick<PartitionAdmin, 'explain' | 'progress' | 'dryRun'>
 
 export interface PartitionPorts {
   readonly partitions: PartitionExplainer
@@ -26,23 +26,23 @@ export interface PartitionPorts {
 }
 
 export function partitionService({ partitions, image, client }: PartitionPorts): Service {
-  const portsUntil = (signal: AbortSignal) => {
-    return { image, client: client.until(signal), foresight: partitions.foresight }
+  const portsWithSignal = (signal: AbortSignal) => {
+    return { image, client: client.withSignal(signal), dryRun: partitions.dryRun }
   }
   return {
     name: 'naru.admin.v1.PartitionService',
     file: 'naru/admin/v1/partition.proto',
     unary: {
-      ExplainPartition: async (named: { topic: string; partition: number }) => {
-        if (named.topic === '') return invalidField('topic', 'The name of the topic is missing')
-        const answer = partitions.explain(named)
-        return 'error' in answer ? new Refused(answer) : explanationOf(answer)
+      ExplainPartition: async (request: { topic: string; partition: number }) => {
+        if (request.topic === '') return invalidField('topic', 'topic is required')
+        const result = partitions.explain(request)
+        return 'error' in result ? new Rejection(result) : explanationMessage(result)
       },
       GetProgress: async () => ({ partitions: partitions.progress().map(progressMessage) }),
       ElectLeaders: (request: ElectLeadersRequest, { signal }: CallContext) =>
-        electLeaders(portsUntil(signal), request),
+        electLeaders(portsWithSignal(signal), request),
       MovePartition: (request: MovePartitionRequest, { signal }: CallContext) =>
-        movePartition(portsUntil(signal), request),
+        movePartition(portsWithSignal(signal), request),
     },
   }
 }
@@ -64,7 +64,7 @@ function progressMessage({
   }
 }
 
-function explanationOf({ topic, partition, replicas, past, sentences }: PartitionExplanation) {
+function explanationMessage({ topic, partition, replicas, past, sentences }: PartitionExplanation) {
   const { election, isrChange } = past
   return {
     topic,

@@ -1,7 +1,7 @@
 import type { Client } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import { knownTopic, wrongPartitions } from '../calls/known-cluster.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
+import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import type { Configs } from './config-changes.ts'
@@ -29,36 +29,42 @@ interface TrimTopicRequest extends TopicRequest {
 
 type Admin = Client['admin']
 
-/** In the Kafka protocol it has two bytes. */
-const factorMax = 32_767
+/** The replication factor is an int16 in the Kafka protocol. */
+const maxReplicationFactor = 32_767
 
 export function topicService(image: MetadataImage, client: Client): Service {
-  const ofTopic =
+  const withTopic =
     <Q extends TopicRequest>(handle: (admin: Admin, request: Q) => Promise<object>) =>
     async (request: Q, { signal }: CallContext) => {
-      if (request.name === '') return invalidField('name', 'The name of the topic is missing')
-      return handle(client.until(signal).admin, request)
+      if (request.name === '') return invalidField('name', 'name is required')
+      return handle(client.withSignal(signal).admin, request)
     }
   return {
     name: 'naru.admin.v1.TopicService',
     file: 'naru/admin/v1/topic.proto',
     unary: {
-      CreateTopic: ofTopic(createTopic),
-      UpdateTopic: ofTopic(updateTopic),
-      DeleteTopic: ofTopic(async (admin, { name, validateOnly }: DeleteTopicRequest) => {
-        const topic = validateOnly ? knownTopic(image, name, 'name') : await admin.deleteTopic(name)
-        return topic instanceof Refused ? topic : {}
+      CreateTopic: withTopic(createTopic),
+      UpdateTopic: withTopic(updateTopic),
+      DeleteTopic: withTopic(async (admin, { name, validateOnly }: DeleteTopicRequest) => {
+        const topic = validateOnly
+          ? lookupTopic(image, name, 'name')
+          : await admin.deleteTopic(name)
+        return topic instanceof Rejection ? topic : {}
       }),
-      TrimTopic: ofTopic((admin, request: TrimTopicRequest) => trimTopic(image, admin, request)),
+      TrimTopic: withTopic((admin, request: TrimTopicRequest) => trimTopic(image, admin, request)),
     },
   }
 }
 
 async function createTopic(admin: Admin, request: CreateTopicRequest) {
   const { name, partitions, replicationFactor, configs, validateOnly } = request
-  if (partitions < 0) return invalidField('partitions', 'It is 0 or more')
-  if (replicationFactor < 0 || replicationFactor > factorMax) {
-    return invalidField('replication_factor', `It is from 0 to ${factorMax}`)
+  if (partitions < 0)
+    return invalidField('partitions', `partitions must be >= 0, got ${partitions}`)
+  if (replicationFactor < 0 || replicationFactor > maxReplicationFactor) {
+    return invalidField(
+      'replication_factor',
+      `replication_factor must be between 0 and ${maxReplicationFactor}, got ${replicationFactor}`,
+    )
   }
   const created = await admin.createTopic(name, {
     ...{ configs, validateOnly },
@@ -70,23 +76,26 @@ async function createTopic(admin: Admin, request: CreateTopicRequest) {
 
 async function trimTopic(image: MetadataImage, admin: Admin, request: TrimTopicRequest) {
   const { name, partitions, validateOnly } = request
-  const topic = knownTopic(image, name, 'name')
-  if (topic instanceof Refused) return topic
-  if (partitions.length === 0) return invalidField('partitions', 'There is no partition')
-  const named = partitions.map(({ partition }) => partition)
-  const wrong = wrongPartitions(topic, named)
-  if (wrong !== undefined) return wrong
+  const topic = lookupTopic(image, name, 'name')
+  if (topic instanceof Rejection) return topic
+  if (partitions.length === 0) return invalidField('partitions', 'partitions must not be empty')
+  const indexes = partitions.map(({ partition }) => partition)
+  const invalid = validatePartitions(topic, indexes)
+  if (invalid !== undefined) return invalid
   const offsets = partitions.map(({ beforeOffset }) => BigInt(beforeOffset))
   if (offsets.some((offset) => offset < -1n)) {
-    return invalidField('partitions.before_offset', 'It is 0 or more, or -1')
+    return invalidField(
+      'partitions.before_offset',
+      `before_offset must be >= -1, got ${offsets.find((offset) => offset < -1n)}`,
+    )
   }
-  const starts = await admin.trimTopic(
+  const logStartOffsets = await admin.deleteRecords(
     name,
-    new Map(named.map((partition, index) => [partition, offsets[index] as bigint])),
+    new Map(indexes.map((partition, index) => [partition, offsets[index] as bigint])),
     { validateOnly },
   )
-  const trimmed = named.map((partition) => {
-    return { partition, logStartOffset: String(starts.get(partition)) }
+  const trimmed = indexes.map((partition) => {
+    return { partition, logStartOffset: String(logStartOffsets.get(partition)) }
   })
   return { partitions: trimmed }
 }

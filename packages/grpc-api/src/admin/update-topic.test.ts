@@ -1,29 +1,36 @@
-// What UpdateTopic asks of the cluster, and in which order.
+// The admin requests that UpdateTopic sends, and their order.
 
 import type { Client } from '@naru/client'
 import { beforeEach, expect, it } from 'vitest'
-import { Refused } from '../calls/refused.ts'
+import { Rejection } from '../calls/rejection.ts'
 import { updateTopic } from './update-topic.ts'
 
-let asked: unknown[]
-let growthFails: boolean
+let requests: unknown[]
+let createPartitionsFails: boolean
 
 const admin = {
-  describeSettings: async () => [
+  describeTopicConfigs: async () => [
     { name: 'retention.ms', value: '1', source: 'topic' },
     { name: 'segment.bytes', value: '2', source: 'broker' },
   ],
-  alterSettings: async (_: string, changes: object, { validateOnly }: { validateOnly: boolean }) =>
-    void asked.push([validateOnly ? 'try' : 'do', changes]),
-  growTopic: async (_: string, partitions: number, { validateOnly }: { validateOnly: boolean }) => {
-    asked.push([validateOnly ? 'try' : 'do', partitions])
-    if (growthFails) throw new Error('no')
+  alterTopicConfigs: async (
+    _: string,
+    changes: object,
+    { validateOnly }: { validateOnly: boolean },
+  ) => void requests.push([validateOnly ? 'validate' : 'apply', changes]),
+  createPartitions: async (
+    _: string,
+    partitions: number,
+    { validateOnly }: { validateOnly: boolean },
+  ) => {
+    requests.push([validateOnly ? 'validate' : 'apply', partitions])
+    if (createPartitionsFails) throw new Error('no')
   },
 }
 
 beforeEach(() => {
-  asked = []
-  growthFails = false
+  requests = []
+  createPartitionsFails = false
 })
 
 function update(fields: object): Promise<object> {
@@ -33,42 +40,50 @@ function update(fields: object): Promise<object> {
 
 const paths = (...names: string[]) => ({ updateMask: { paths: names } })
 
-it('tries both parts before it does the first, settings before partitions', async () => {
+it('validates both changes before applying either, configs before partitions', async () => {
   const changes = { 'retention.ms': '5' }
   await update({ partitions: 3, configs: changes })
-  expect(asked).toEqual([
-    ['try', changes],
-    ['try', 3],
-    ['do', changes],
-    ['do', 3],
+  expect(requests).toEqual([
+    ['validate', changes],
+    ['validate', 3],
+    ['apply', changes],
+    ['apply', 3],
   ])
-  asked = []
-  growthFails = true
+  requests = []
+  createPartitionsFails = true
   await expect(update({ partitions: 3, configs: changes })).rejects.toThrow('no')
-  expect(asked).toEqual([
-    ['try', changes],
-    ['try', 3],
+  expect(requests).toEqual([
+    ['validate', changes],
+    ['validate', 3],
   ])
 })
 
 it.each([
-  ['one setting', paths('configs.retention.ms'), { 'retention.ms': '5' }],
-  ['one back to the default', paths('configs.cleanup.policy'), { 'cleanup.policy': undefined }],
-  ['all settings', paths('configs'), { 'retention.ms': '5', 'flush.ms': '6' }],
-  ['none but these', { ...paths('configs'), configs: {} }, { 'retention.ms': undefined }],
-  ['what there is', {}, { 'retention.ms': '5', 'flush.ms': '6' }],
-])('changes what is meant: %s', async (_, fields, changes) => {
+  ['one config', paths('configs.retention.ms'), { 'retention.ms': '5' }],
+  [
+    'one config reset to its default',
+    paths('configs.cleanup.policy'),
+    { 'cleanup.policy': undefined },
+  ],
+  ['all configs', paths('configs'), { 'retention.ms': '5', 'flush.ms': '6' }],
+  [
+    'omitted configs are reset',
+    { ...paths('configs'), configs: {} },
+    { 'retention.ms': undefined },
+  ],
+  ['no mask', {}, { 'retention.ms': '5', 'flush.ms': '6' }],
+])('applies the update mask: %s', async (_, fields, changes) => {
   const configs = { 'retention.ms': '5', 'flush.ms': '6' }
   await update({ configs, validateOnly: true, ...fields })
-  expect(asked).toStrictEqual([['try', changes]])
+  expect(requests).toStrictEqual([['validate', changes]])
 })
 
 it.each([[{}], [paths('name')], [paths('configs.retention')], [paths('configs.')]])(
-  'refuses a mask that means nothing: %o',
+  'rejects an invalid update mask: %o',
   async (fields) => {
-    const answer = await update(fields)
-    expect(answer).toBeInstanceOf(Refused)
-    expect((answer as Refused).reason.field).toBe('update_mask')
-    expect(asked).toEqual([])
+    const response = await update(fields)
+    expect(response).toBeInstanceOf(Rejection)
+    expect((response as Rejection).reason.field).toBe('update_mask')
+    expect(requests).toEqual([])
   },
 )

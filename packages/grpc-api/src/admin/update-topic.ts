@@ -1,9 +1,9 @@
-/** `UpdateTopic`: settings and the number of partitions, by a field mask. */
+/** `UpdateTopic`: changes configs and the partition count, as selected by a field mask. */
 
 import type { Client } from '@naru/client'
 import { topicConfigKey } from '@naru/model'
-import { invalidField, Refused } from '../calls/refused.ts'
-import { type Configs, changesOf, type FieldMask } from './config-changes.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
+import { type Configs, type FieldMask, resolveConfigChanges } from './config-changes.ts'
 
 export interface UpdateTopicRequest {
   readonly name: string
@@ -17,35 +17,40 @@ type Admin = Client['admin']
 
 const configsPrefix = 'configs.'
 
-/** Both parts are tried before either is done. What can be repeated comes first, so that the whole call can be. */
+/**
+ * Validates both changes before applying either. The idempotent config change goes first, so that a
+ * partially failed call can be retried.
+ */
 export async function updateTopic(admin: Admin, request: UpdateTopicRequest) {
   const { name, partitions, validateOnly } = request
-  const paths = pathsOf(request)
-  if (paths instanceof Refused) return paths
+  const paths = resolvePaths(request)
+  if (paths instanceof Rejection) return paths
   const changes = await configChanges(admin, request, paths)
-  if (changes instanceof Refused) return changes
-  const change = async (how: { readonly validateOnly: boolean }) => {
-    if (paths.some((path) => path !== 'partitions')) await admin.alterSettings(name, changes, how)
-    if (paths.includes('partitions')) await admin.growTopic(name, partitions, how)
+  if (changes instanceof Rejection) return changes
+  const change = async (options: { readonly validateOnly: boolean }) => {
+    if (paths.some((path) => path !== 'partitions'))
+      await admin.alterTopicConfigs(name, changes, options)
+    if (paths.includes('partitions')) await admin.createPartitions(name, partitions, options)
   }
   await change({ validateOnly: true })
   if (!validateOnly) await change({ validateOnly: false })
   return {}
 }
 
-/** Without a mask it is what the request has. */
-function pathsOf({ partitions, configs, updateMask }: UpdateTopicRequest) {
-  const present = [
+/** Without a mask, selects the fields that are set in the request. */
+function resolvePaths({ partitions, configs, updateMask }: UpdateTopicRequest) {
+  const populated = [
     ...(partitions === 0 ? [] : ['partitions']),
     ...Object.keys(configs).map((key) => configsPrefix + key),
   ]
-  const paths = updateMask?.paths.length ? updateMask.paths : present
-  if (paths.length === 0) return invalidField('update_mask', 'There is nothing that would change')
-  const stranger = paths.find(
+  const paths = updateMask?.paths.length ? updateMask.paths : populated
+  if (paths.length === 0)
+    return invalidField('update_mask', 'Nothing to update: set partitions, configs or update_mask')
+  const unknownPath = paths.find(
     (path) => path !== 'partitions' && path !== 'configs' && !path.startsWith(configsPrefix),
   )
-  if (stranger === undefined) return paths
-  const message = `"${stranger}" cannot change: it is partitions, configs or configs.NAME`
+  if (unknownPath === undefined) return paths
+  const message = `update_mask path must be partitions, configs or configs.NAME, got "${unknownPath}"`
   return invalidField('update_mask', message)
 }
 
@@ -54,12 +59,12 @@ async function configChanges(
   { name, configs }: UpdateTopicRequest,
   paths: readonly string[],
 ) {
-  const named = paths.filter((path) => path.startsWith(configsPrefix))
-  const names = new Set(named.map((path) => path.slice(configsPrefix.length)))
+  const configPaths = paths.filter((path) => path.startsWith(configsPrefix))
+  const names = new Set(configPaths.map((path) => path.slice(configsPrefix.length)))
   if (paths.includes('configs')) {
-    const settings = await admin.describeSettings(name)
+    const settings = await admin.describeTopicConfigs(name)
     for (const setting of settings) if (setting.source === 'topic') names.add(setting.name)
     for (const key of Object.keys(configs)) names.add(key)
   }
-  return changesOf(configs, [...names], (key) => topicConfigKey(key) !== undefined)
+  return resolveConfigChanges(configs, [...names], (key) => topicConfigKey(key) !== undefined)
 }

@@ -1,4 +1,4 @@
-// WatchEvents over a real connection: messages, back-pressure, and how it ends.
+// WatchEvents over a real connection: messages, backpressure and termination.
 import { fileURLToPath } from 'node:url'
 import * as grpc from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
@@ -7,29 +7,29 @@ import { kafkaErrors } from '@naru/model'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import type { EventsPage, EventsRequest, EventWatcher } from '@naru/services'
 import { afterEach, expect, it } from 'vitest'
-import type { KnownCluster } from '../calls/known-cluster.ts'
+import type { LocalMetadata } from '../calls/local-metadata.ts'
 import { createGrpcApi, type GrpcApi } from '../index.ts'
 import type { AdminPorts } from './admin-services.ts'
 import type { ClusterServices } from './cluster-service.ts'
 import type { PartitionExplainer } from './partition-service.ts'
 
 type Item = EventsPage['items'][number]
-type Happened = (Item & { kind: 'events' })['events'][number]
+type ClusterEvent = (Item & { kind: 'events' })['events'][number]
 type Stream = grpc.ClientReadableStream<Record<string, unknown>>
 
 const service = 'naru.admin.v1.ClusterService'
-const protoFolder = fileURLToPath(new URL('../../../../proto', import.meta.url))
+const protoDirectory = fileURLToPath(new URL('../../../../proto', import.meta.url))
 const definition = loadSync('naru/admin/v1/cluster.proto', {
-  includeDirs: [protoFolder],
+  includeDirs: [protoDirectory],
   longs: String,
   enums: String,
   oneofs: true,
   arrays: true,
 })[service] as grpc.ServiceDefinition
 
-const open: (() => unknown)[] = []
+const cleanups: (() => unknown)[] = []
 afterEach(async () => {
-  for (const close of open.splice(0).reverse()) await close()
+  for (const close of cleanups.splice(0).reverse()) await close()
 })
 
 async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<GrpcApi> {
@@ -38,7 +38,7 @@ async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<
     address: { host: '127.0.0.1', port: 0 },
     quota: unlimitedConnections,
     maxIdleMs: 600_000,
-    streamsMax: 10,
+    maxStreams: 10,
     keepaliveMs: 20_000,
     clock,
     random: systemRandom,
@@ -47,11 +47,11 @@ async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<
     partitions: {} as PartitionExplainer,
     cluster: { address: { host: '127.0.0.1', port: 1 }, transport: tcpTransport },
     acceptKafka: () => {},
-    known: {} as KnownCluster,
+    known: {} as LocalMetadata,
     health: {} as AdminPorts['health'],
     events,
   })
-  open.push(() => api[Symbol.asyncDispose]())
+  cleanups.push(() => api[Symbol.asyncDispose]())
   return api
 }
 
@@ -61,11 +61,11 @@ function watch({ address }: GrpcApi, request: object = {}, options: grpc.Channel
     'grpc.use_local_subchannel_pool': 1,
     ...options,
   })
-  open.push(() => client.close())
+  cleanups.push(() => client.close())
   return (client['WatchEvents'] as (request: object) => Stream).call(client, request)
 }
 
-/** All that comes, and how it ends. */
+/** Collects all messages and the final status. */
 async function read(stream: Stream) {
   const messages: Record<string, unknown>[] = []
   stream.on('data', (message) => messages.push(message))
@@ -77,48 +77,55 @@ async function read(stream: Stream) {
 function watcherOf(
   ...pages: Awaited<ReturnType<ReturnType<EventWatcher['watch']>['next']>>['value'][]
 ) {
-  const asked: EventsRequest[] = []
+  const requests: EventsRequest[] = []
   const events: EventWatcher = {
     async *watch(request) {
-      asked.push(request)
+      requests.push(request)
       yield* pages
     },
   }
-  return { asked, events }
+  return { requests, events }
 }
 
 const change = { timestampMs: 1_700_000_000_123, cause: 'session timeout' }
-const place = { topic: 'orders', topicId: 'AAAAAAAAAAAAAAAAAAAAAQ', partition: 3 }
-const topic = { topic: 'orders', topicId: place.topicId }
+const topicPartition = { topic: 'orders', topicId: 'AAAAAAAAAAAAAAAAAAAAAQ', partition: 3 }
+const topic = { topic: 'orders', topicId: topicPartition.topicId }
 
-const happened: readonly [Happened, object][] = [
+const cases: readonly [ClusterEvent, object][] = [
   [
-    { type: 'leaderElected', ...place, leader: 2, previous: 0, leaderEpoch: 7, ...change },
-    { partition: place, leaderId: 2, previousLeaderId: 0, leaderEpoch: 7 },
+    { type: 'leaderElected', ...topicPartition, leader: 2, previous: 0, leaderEpoch: 7, ...change },
+    { partition: topicPartition, leaderId: 2, previousLeaderId: 0, leaderEpoch: 7 },
   ],
   [
-    { type: 'leaderElected', ...place, leader: -1, previous: -1, leaderEpoch: 8, ...change },
-    { partition: place, leaderEpoch: 8 },
+    {
+      type: 'leaderElected',
+      ...topicPartition,
+      leader: -1,
+      previous: -1,
+      leaderEpoch: 8,
+      ...change,
+    },
+    { partition: topicPartition, leaderEpoch: 8 },
   ],
   [
-    { type: 'isrShrunk', ...place, isr: [], nodes: [1, 2], ...change },
-    { partition: place, isrIds: [], leftIds: [1, 2] },
+    { type: 'isrShrunk', ...topicPartition, isr: [], nodes: [1, 2], ...change },
+    { partition: topicPartition, isrIds: [], leftIds: [1, 2] },
   ],
   [
-    { type: 'isrGrown', ...place, isr: [1, 2], nodes: [2], ...change },
-    { partition: place, isrIds: [1, 2], joinedIds: [2] },
+    { type: 'isrGrown', ...topicPartition, isr: [1, 2], nodes: [2], ...change },
+    { partition: topicPartition, isrIds: [1, 2], joinedIds: [2] },
   ],
   [
-    { type: 'uncleanElection', ...place, leader: 1, isCommanded: true, ...change },
-    { partition: place, leaderId: 1, commanded: true },
+    { type: 'uncleanElection', ...topicPartition, leader: 1, isManual: true, ...change },
+    { partition: topicPartition, leaderId: 1, commanded: true },
   ],
   [
-    { type: 'reassignmentStarted', ...place, replicas: [1, 4], ...change },
-    { partition: place, replicaIds: [1, 4] },
+    { type: 'reassignmentStarted', ...topicPartition, replicas: [1, 4], ...change },
+    { partition: topicPartition, replicaIds: [1, 4] },
   ],
   [
-    { type: 'reassignmentEnded', ...place, replicas: [4], ...change },
-    { partition: place, replicaIds: [4] },
+    { type: 'reassignmentEnded', ...topicPartition, replicas: [4], ...change },
+    { partition: topicPartition, replicaIds: [4] },
   ],
   [
     { type: 'brokerRegistered', nodeId: 1, brokerEpoch: 2n ** 60n, ...change },
@@ -144,8 +151,8 @@ const happened: readonly [Happened, object][] = [
   ],
 ]
 
-it('tells every event by type, with index, time and cause', async () => {
-  const events = happened.map(([event]) => event)
+it('streams every event type with its index, time and cause', async () => {
+  const events = cases.map(([event]) => event)
   const items: Item[] = [{ kind: 'events', index: 9n, isLast: true, events }]
   const { messages, status } = await read(
     watch(await serve(watcherOf({ items, nextIndex: 10n }).events)),
@@ -155,17 +162,17 @@ it('tells every event by type, with index, time and cause', async () => {
   expect(messages).toMatchObject([
     {
       nextIndex: '10',
-      events: happened.map(([{ type }, details]) => {
+      events: cases.map(([{ type }, details]) => {
         return { index: '9', time, cause: 'session timeout', event: type, [type]: details }
       }),
     },
   ])
-  const [, none] = (messages[0]?.['events'] ?? []) as { leaderElected: object }[]
-  expect(Object.keys(none?.leaderElected ?? {})).not.toContain('leaderId')
+  const [, leaderless] = (messages[0]?.['events'] ?? []) as { leaderElected: object }[]
+  expect(Object.keys(leaderless?.leaderElected ?? {})).not.toContain('leaderId')
 })
 
-it('tells of what is missing, why and from where, and of times that nobody knows', async () => {
-  const event: Happened = { type: 'brokerFenced', nodeId: 1, timestampMs: -1, cause: '' }
+it('reports gaps with their reason and first index, and omits unknown timestamps', async () => {
+  const event: ClusterEvent = { type: 'brokerFenced', nodeId: 1, timestampMs: -1, cause: '' }
   const items: Item[] = [
     { kind: 'gap', fromIndex: 1n, index: 4n, reason: 'retention' },
     { kind: 'events', index: 5n, isLast: true, events: [event] },
@@ -173,17 +180,17 @@ it('tells of what is missing, why and from where, and of times that nobody knows
   ]
   const page = { items, nextIndex: 9n }
   const { messages } = await read(watch(await serve(watcherOf(page).events)))
-  const told = messages[0]?.['events'] as object[]
-  expect(told).toMatchObject([
+  const received = messages[0]?.['events'] as object[]
+  expect(received).toMatchObject([
     { index: '4', eventsMissing: { fromIndex: '1', reason: 'REASON_RETENTION' } },
     { index: '5', brokerFenced: { nodeId: 1 } },
     { index: '8', eventsMissing: { fromIndex: '6', reason: 'REASON_OBSERVER' } },
   ])
-  expect(told[1]).not.toHaveProperty('time')
+  expect(received[1]).not.toHaveProperty('time')
 })
 
-it('passes on what is asked for', async () => {
-  const { asked, events } = watcherOf()
+it('forwards the request options to the watcher', async () => {
+  const { requests, events } = watcherOf()
   const api = await serve(events)
   await read(watch(api))
   await read(
@@ -193,86 +200,86 @@ it('passes on what is asked for', async () => {
       follow: true,
     }),
   )
-  expect(asked).toEqual([
+  expect(requests).toEqual([
     { fromIndex: 0n, maxAgeMs: Number.POSITIVE_INFINITY, isFollowing: false },
     { fromIndex: 9_007_199_254_740_993n, maxAgeMs: 600_005, isFollowing: true },
   ])
 })
 
-it('ends with a refusal as a status with details', async () => {
-  const refused = { error: kafkaErrors.NOT_CONTROLLER, message: 'Ask one of 1, 2, 3' }
-  const { status } = await read(watch(await serve(watcherOf(refused).events)))
+it('ends a rejected watch with a status that has error details', async () => {
+  const rejection = { error: kafkaErrors.NOT_CONTROLLER, message: 'Retry on one of 1, 2, 3' }
+  const { status } = await read(watch(await serve(watcherOf(rejection).events)))
   expect(status).toMatchObject({
     code: grpc.status.FAILED_PRECONDITION,
-    details: 'Ask one of 1, 2, 3',
+    details: 'Retry on one of 1, 2, 3',
   })
   expect(String(status.metadata.get('grpc-status-details-bin')[0])).toContain('NOT_CONTROLLER')
 })
 
-/** Pages without an end, counted; told when it is over. */
-function endless(itemsOf: () => Item[]) {
-  const state = { asked: 0, over: Promise.withResolvers<void>() }
+/** An endless watcher that counts its pages and reports when it is closed. */
+function endlessWatcher(itemsOf: () => Item[]) {
+  const state = { requests: 0, closed: Promise.withResolvers<void>() }
   const events: EventWatcher = {
     async *watch(_, signal) {
       try {
         while (!signal.aborted) {
-          state.asked++
-          yield { items: itemsOf(), nextIndex: BigInt(state.asked) }
-          // As a read of the disk does.
+          state.requests++
+          yield { items: itemsOf(), nextIndex: BigInt(state.requests) }
+          // Yield to the event loop, as a disk read would.
           await new Promise((resolve) => setImmediate(resolve))
         }
       } finally {
-        state.over.resolve()
+        state.closed.resolve()
       }
     },
   }
   return { state, events }
 }
 
-const large = (): Item[] => {
+const largePage = (): Item[] => {
   const cause = 'x'.repeat(200)
-  const event: Happened = { type: 'brokerFenced', nodeId: 1, timestampMs: 1, cause }
+  const event: ClusterEvent = { type: 'brokerFenced', nodeId: 1, timestampMs: 1, cause }
   return [{ kind: 'events', index: 1n, isLast: true, events: Array(256).fill(event) }]
 }
 
-it('reads nothing on for a client that takes nothing, and gives it up after a while', async () => {
-  const { state, events } = endless(large)
-  const late = Promise.withResolvers<() => void>()
+it('stops reading for a stalled client and ends its stream after a timeout', async () => {
+  const { state, events } = endlessWatcher(largePage)
+  const timeout = Promise.withResolvers<() => void>()
   const clock: Clock = {
     ...systemClock,
     setTimer: (delayMs, callback) => {
       if (delayMs !== 30_000) return systemClock.setTimer(delayMs, callback)
-      // The last wait of many: those before it ended by themselves.
-      return systemClock.setTimer(300, () => late.resolve(callback))
+      // Only the last timer fires: the earlier ones are cancelled when the stream drains.
+      return systemClock.setTimer(300, () => timeout.resolve(callback))
     },
   }
   const stream = watch(await serve(events, clock), { follow: true })
   stream.on('error', () => {})
-  // One that was never read would be taken in as a whole by the client's library.
+  // The client library would buffer the whole stream if it were never read.
   await new Promise((resolve) => stream.once('data', resolve))
   stream.pause()
-  const giveUp = await late.promise
-  const { asked } = state
-  expect(asked).toBeLessThan(50)
-  giveUp()
-  await state.over.promise
-  expect(state.asked).toBe(asked)
+  const fireTimeout = await timeout.promise
+  const { requests } = state
+  expect(requests).toBeLessThan(50)
+  fireTimeout()
+  await state.closed.promise
+  expect(state.requests).toBe(requests)
   const { messages, status } = await read(stream.resume() as Stream)
   expect(status).toMatchObject({ code: grpc.status.RESOURCE_EXHAUSTED })
-  expect(status.details).toContain('took nothing for 30 s')
-  expect(messages.length).toBe(asked - 1)
+  expect(status.details).toContain('read no messages for 30 s')
+  expect(messages.length).toBe(requests - 1)
 })
 
-it('ends when nobody listens any more', async () => {
-  const { state, events } = endless(() => [])
+it('closes the watcher when the client cancels', async () => {
+  const { state, events } = endlessWatcher(() => [])
   const stream = watch(await serve(events), { follow: true })
   stream.on('error', () => {})
   await new Promise((resolve) => stream.once('data', resolve))
   stream.cancel()
-  await state.over.promise
+  await state.closed.promise
 })
 
-it('ends when the server stops, with the advice to go on elsewhere', async () => {
+it('ends with UNAVAILABLE on server shutdown', async () => {
   const waiting: EventWatcher = {
     async *watch(_, signal) {
       yield { items: [], nextIndex: 7n }
@@ -286,6 +293,6 @@ it('ends when the server stops, with the advice to go on elsewhere', async () =>
   await api[Symbol.asyncDispose]()
   expect((await outcome).status).toMatchObject({
     code: grpc.status.UNAVAILABLE,
-    details: 'The broker stops: go on at another one',
+    details: 'The broker is shutting down; retry on another broker',
   })
 })

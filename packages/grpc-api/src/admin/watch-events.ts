@@ -1,8 +1,8 @@
-/** `WatchEvents`: what happened, as messages. */
+/** `WatchEvents`: converts cluster events to protobuf messages. */
 
 import type { EventsPage, EventWatcher } from '@naru/services'
 import { millisecondsOf, type ProtoTime, timestampOf } from '../calls/proto-time.ts'
-import { Refused } from '../calls/refused.ts'
+import { Rejection } from '../calls/rejection.ts'
 
 export interface WatchEventsRequest {
   readonly fromIndex: string
@@ -12,7 +12,7 @@ export interface WatchEventsRequest {
 
 type Item = EventsPage['items'][number]
 type Gap = Item & { kind: 'gap' }
-type Happened = (Item & { kind: 'events' })['events'][number]
+type ClusterEvent = (Item & { kind: 'events' })['events'][number]
 
 export async function* watchEvents(
   events: EventWatcher,
@@ -22,26 +22,26 @@ export async function* watchEvents(
   const maxAgeMs = maxAge == null ? Number.POSITIVE_INFINITY : millisecondsOf(maxAge)
   const request = { fromIndex: BigInt(fromIndex), maxAgeMs, isFollowing: follow }
   for await (const page of events.watch(request, signal)) {
-    if ('error' in page) yield new Refused(page)
+    if ('error' in page) yield new Rejection(page)
     else yield { events: page.items.flatMap(eventsOf), nextIndex: String(page.nextIndex) }
   }
 }
 
 function eventsOf(item: Item): object[] {
   const index = String(item.index)
-  if (item.kind === 'gap') return [{ index, eventsMissing: missingOf(item) }]
+  if (item.kind === 'gap') return [{ index, eventsMissing: gapMessage(item) }]
   return item.events.map((event) => {
     const { timestampMs, cause } = event
     return { index, time: timestampOf(timestampMs), cause, [event.type]: detailsOf(event) }
   })
 }
 
-function missingOf({ fromIndex, reason }: Gap): object {
+function gapMessage({ fromIndex, reason }: Gap): object {
   return { fromIndex: String(fromIndex), reason: `REASON_${reason.toUpperCase()}` }
 }
 
-/** The members of the `oneof` have the names of the types. */
-function detailsOf(event: Happened): object {
+/** The `oneof` fields are named after the event types. */
+function detailsOf(event: ClusterEvent): object {
   switch (event.type) {
     case 'leaderElected': {
       const { leader, previous, leaderEpoch } = event
@@ -49,8 +49,8 @@ function detailsOf(event: Happened): object {
       return {
         partition,
         leaderEpoch,
-        ...known('leaderId', leader),
-        ...known('previousLeaderId', previous),
+        ...optionalNodeId('leaderId', leader),
+        ...optionalNodeId('previousLeaderId', previous),
       }
     }
     case 'isrShrunk':
@@ -58,7 +58,7 @@ function detailsOf(event: Happened): object {
     case 'isrGrown':
       return { partition: partitionOf(event), isrIds: event.isr, joinedIds: event.nodes }
     case 'uncleanElection': {
-      const { leader: leaderId, isCommanded: commanded } = event
+      const { leader: leaderId, isManual: commanded } = event
       return { partition: partitionOf(event), leaderId, commanded }
     }
     case 'reassignmentStarted':
@@ -89,12 +89,12 @@ interface PartitionName {
   readonly partition: number
 }
 
-/** Without what else the event has. */
+/** Drops the event's other properties. */
 function partitionOf({ topic, topicId, partition }: PartitionName): PartitionName {
   return { topic, topicId, partition }
 }
 
-/** A node id that is negative stands for none. */
-function known(name: string, nodeId: number): object {
+/** Omits the field if the node id is negative (no node). */
+function optionalNodeId(name: string, nodeId: number): object {
   return nodeId < 0 ? {} : { [name]: nodeId }
 }

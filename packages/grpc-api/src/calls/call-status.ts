@@ -1,4 +1,4 @@
-/** What gRPC sends beside the messages of a call. */
+/** gRPC response headers and trailers. */
 import { Metadata, type StatusObject } from '@grpc/grpc-js'
 import { type CallError, statusOf } from './error-map.ts'
 

@@ -1,9 +1,9 @@
-/** What the brokers that were asked for a call have answered, as the answer to that call. */
+/** Maps errors of the internal Kafka client to call errors. */
 import type { NaruError, NaruErrorCode } from '@naru/client'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { CallError } from './error-map.ts'
 
-const causes: Readonly<Record<NaruErrorCode, KafkaError>> = {
+const kafkaErrorByClientCode: Readonly<Record<NaruErrorCode, KafkaError>> = {
   NARU_INVALID: kafkaErrors.INVALID_REQUEST,
   NARU_UNREACHABLE: kafkaErrors.NETWORK_EXCEPTION,
   NARU_NOT_KAFKA: kafkaErrors.UNKNOWN_SERVER_ERROR,
@@ -14,8 +14,15 @@ const causes: Readonly<Record<NaruErrorCode, KafkaError>> = {
   NARU_OVERLOADED: kafkaErrors.THROTTLING_QUOTA_EXCEEDED,
 }
 
-export function refusalOf({ code, kafka = causes[code], message, outcome }: NaruError): CallError {
-  // Many a client repeats by itself what says that it may pass: not what may have happened.
-  const isDoubtful = outcome === 'unknown' && kafka !== kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND
-  return { error: isDoubtful ? kafkaErrors.REQUEST_TIMED_OUT : kafka, message }
+export function toCallError({
+  code,
+  kafka = kafkaErrorByClientCode[code],
+  message,
+  outcome,
+}: NaruError): CallError {
+  // Many clients automatically retry transient errors, so an operation that may have been applied
+  // must not be reported as one.
+  const isIndeterminate =
+    outcome === 'unknown' && kafka !== kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND
+  return { error: isIndeterminate ? kafkaErrors.REQUEST_TIMED_OUT : kafka, message }
 }

@@ -1,41 +1,44 @@
 import type { handleBidiStreamingCall } from '@grpc/grpc-js'
+import { BoundedWriter } from './bounded-writer.ts'
 import { callMetadata, statusWithDetails } from './call-status.ts'
 import type { CallError } from './error-map.ts'
 import { Frames } from './frames.ts'
-import { Outlet } from './outlet.ts'
-import { Refused } from './refused.ts'
+import { Rejection } from './rejection.ts'
 import { readBudgetOf } from './response-memory.ts'
-import { type StreamPorts, stopped } from './stream-call.ts'
-import { type CallContext, failureOf } from './unary-call.ts'
+import { type StreamPorts, shutdownError } from './stream-call.ts'
+import { type CallContext, mapHandlerError } from './unary-call.ts'
 
-/** Both directions of a call. */
-export interface Conversation<Request, Message> extends CallContext {
-  /** What the client says, one after the other as it is asked for; ends when the client does, and when the signal is given. */
+/** A bidirectional streaming call. */
+export interface BidiStream<Request, Message> extends CallContext {
+  /** Client messages, read on demand. Ends when the client half-closes or the signal aborts. */
   readonly frames: AsyncIterableIterator<Request, undefined>
-  /** Resolves when the client can take more, or will never take anything again. */
+  /** Resolves when the client can accept another message, or when the call has ended. */
   send(message: Message): Promise<void>
 }
 
-/** The call lasts as long as the handler; resolves with why it ends, where that is no good end. */
+/** The call ends when the handler resolves: with an error status if it returns a rejection. */
 export type DuplexHandler<Request, Message> = (
-  conversation: Conversation<Request, Message>,
-) => Promise<Refused | undefined>
+  stream: BidiStream<Request, Message>,
+) => Promise<Rejection | undefined>
 
-/** Messages that a client has not taken: enough to keep it busy. */
-const untakenMax = 4
+/** Maximum number of unflushed messages; enough to keep a client busy. */
+const maxPendingWrites = 4
 
-/** What every call has in which both sides talk: an id, a signal, errors with details, and back pressure both ways. */
+/**
+ * Wraps a bidi handler with a request id, an abort signal, error details, and backpressure in both
+ * directions.
+ */
 export function duplexCall<Request extends object, Message extends object>(
-  { random, logger, inWork, stopping }: StreamPorts,
+  { random, logger, inFlight, stopping }: StreamPorts,
   handle: DuplexHandler<Request, Message>,
 ): handleBidiStreamingCall<Request, Message> {
   return (call) => {
     const requestId = random.bytes(8).toString('hex')
     const abort = new AbortController()
-    const stop = () => abort.abort(new Refused(stopped))
-    inWork.start()
+    const stop = () => abort.abort(new Rejection(shutdownError))
+    inFlight.start()
     call.on('cancelled', () => abort.abort())
-    // The client is gone; `cancelled` says so too.
+    // The client disconnected, which the `cancelled` event already handles.
     call.on('error', () => {})
     if (stopping.aborted) stop()
     stopping.addEventListener('abort', stop)
@@ -44,22 +47,24 @@ export function duplexCall<Request extends object, Message extends object>(
     const finish = (reason: CallError | undefined) => {
       stopping.removeEventListener('abort', stop)
       abort.abort()
-      inWork.end()
+      inFlight.end()
       if (reason !== undefined) call.emit('error', statusWithDetails(reason, requestId))
       else call.end()
     }
     const { signal } = abort
-    const outlet = new Outlet<Message>(call, { limit: untakenMax, signal })
-    const conversation: Conversation<Request, Message> = {
+    const writer = new BoundedWriter<Message>(call, { limit: maxPendingWrites, signal })
+    const stream: BidiStream<Request, Message> = {
       signal,
       requestId,
       budget: readBudgetOf(call),
       frames: new Frames<Request>(call, abort),
-      send: (message) => outlet.send(message),
+      send: (message) => writer.send(message),
     }
-    handle(conversation).then(
-      (refused) => finish((signal.reason instanceof Refused ? signal.reason : refused)?.reason),
-      (error: unknown) => finish(failureOf(error, { logger, method: call.getPath(), requestId })),
+    handle(stream).then(
+      (rejection) =>
+        finish((signal.reason instanceof Rejection ? signal.reason : rejection)?.reason),
+      (error: unknown) =>
+        finish(mapHandlerError(error, { logger, method: call.getPath(), requestId })),
     )
   }
 }

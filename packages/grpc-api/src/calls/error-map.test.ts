@@ -18,14 +18,14 @@ const {
   VOTER_NOT_FOUND,
 } = kafkaErrors
 
-describe('a Kafka error', () => {
-  it.each(Object.values(kafkaErrors))('$name has a status of its own choice', (error) => {
+describe('Kafka error mapping', () => {
+  it.each(Object.values(kafkaErrors))('$name has an explicit status code', (error) => {
     const { code } = statusOf({ error }, 'r')
     expect(code).not.toBe(statusCodes.UNKNOWN)
     expect(code === statusCodes.OK).toBe(error === NONE)
   })
 
-  const chosen: readonly [keyof typeof kafkaErrors, StatusCodeName][] = [
+  const expectedCodes: readonly [keyof typeof kafkaErrors, StatusCodeName][] = [
     ['UNKNOWN_TOPIC_OR_PARTITION', 'NOT_FOUND'],
     ['TOPIC_ALREADY_EXISTS', 'ALREADY_EXISTS'],
     ['NOT_LEADER_OR_FOLLOWER', 'FAILED_PRECONDITION'],
@@ -45,17 +45,17 @@ describe('a Kafka error', () => {
     ['KAFKA_STORAGE_ERROR', 'UNAVAILABLE'],
     ['UNKNOWN_SERVER_ERROR', 'INTERNAL'],
   ]
-  it.each(chosen)('%s is %s', (name, code) => {
+  it.each(expectedCodes)('%s maps to %s', (name, code) => {
     expect(statusOf({ error: kafkaErrors[name] }, 'r').code).toBe(statusCodes[code])
   })
 
-  it('is never one to repeat blindly when only another broker can do it', () => {
+  it('omits RetryInfo when the call must go to another broker', () => {
     const { details } = statusOf({ error: NOT_CONTROLLER, metadata: { leader_id: '2' } }, 'r')
     expect(details.map(({ type }) => type)).not.toContain('RetryInfo')
     expect(details[0]).toMatchObject({ metadata: { kafka_code: '41', leader_id: '2' } })
   })
 
-  it('says when to come back where time is the cure', () => {
+  it('adds RetryInfo to transient errors', () => {
     const retry = (failure: Parameters<typeof statusOf>[0]) =>
       statusOf(failure, 'r').details.find(({ type }) => type === 'RetryInfo')
     expect(retry({ error: LEADER_NOT_AVAILABLE })).toMatchObject({ retryAfterMs: 100 })
@@ -66,7 +66,7 @@ describe('a Kafka error', () => {
   })
 
   it.each([REQUEST_TIMED_OUT, NOT_ENOUGH_REPLICAS_AFTER_APPEND])(
-    '$name says that the outcome is not known',
+    '$name reports an unknown outcome',
     (error) => {
       expect(statusOf({ error }, 'r').details[0]).toMatchObject({
         metadata: { outcome: 'UNKNOWN' },
@@ -74,13 +74,13 @@ describe('a Kafka error', () => {
     },
   )
 
-  it('has its own description where there is no better message', () => {
-    expect(statusOf({ error: VOTER_NOT_FOUND }, 'r').message).toBe('The voter is not in the set')
+  it('defaults the message to the error description', () => {
+    expect(statusOf({ error: VOTER_NOT_FOUND }, 'r').message).toBe('The replica is not a voter')
     expect(statusOf({ error: VOTER_NOT_FOUND, message: 'No 7' }, 'r').message).toBe('No 7')
   })
 })
 
-describe('the bytes of the details', () => {
+describe('encoded status details', () => {
   const options = { longs: Number, defaults: true }
   const field = (type: string, id: number) => ({ type, id })
   const details = { rule: 'repeated', ...field('Any', 3) }
@@ -88,7 +88,7 @@ describe('the bytes of the details', () => {
   const any = { typeUrl: field('string', 1), value: field('bytes', 2) }
   const definitions = {
     ...fromJSON({ nested: { Status: { fields: status }, Any: { fields: any } } } as never, options),
-    // What clients are told by reflection.
+    // The definitions that clients get through reflection.
     ...loadSync('google/rpc/error_details.proto', {
       ...options,
       includeDirs: [fileURLToPath(new URL('../../proto', import.meta.url))],
@@ -97,13 +97,13 @@ describe('the bytes of the details', () => {
   const decode = (type: string, bytes: Buffer) =>
     (definitions[type] as MessageTypeDefinition<object, object>).deserialize(bytes) as never
 
-  it('are what protobuf makes of google.rpc.Status', () => {
+  it('decode as google.rpc.Status', () => {
     const message = 'Größe: 日本'
     const failures = [
       { error: INVALID_REQUEST, message, field: 'node_id', metadata: { topic: 'a'.repeat(300) } },
       { error: LEADER_NOT_AVAILABLE, message, retryAfterMs: 61_250 },
     ]
-    const found = failures.map((failure) => {
+    const decoded = failures.map((failure) => {
       const { code, detailsBytes } = statusOf(failure, 'abc')
       const status: {
         code: number
@@ -119,7 +119,7 @@ describe('the bytes of the details', () => {
       )
     })
     const request = { RequestInfo: { requestId: 'abc' } }
-    expect(found).toEqual([
+    expect(decoded).toEqual([
       {
         ErrorInfo: {
           reason: 'INVALID_REQUEST',
@@ -143,7 +143,7 @@ describe('the bytes of the details', () => {
     ])
   })
 
-  it('are small enough for a trailer, whatever the message', () => {
+  it('fit in a trailer regardless of the message length', () => {
     const { detailsBytes, message } = statusOf(
       { error: UNKNOWN_SERVER_ERROR, message: 'x'.repeat(100_000), field: 'f' },
       'r',

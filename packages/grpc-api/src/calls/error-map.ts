@@ -4,7 +4,10 @@ import { encodeStatus, type StatusDetail } from './status-details.ts'
 
 type Name = keyof typeof kafkaErrors
 
-/** Every Kafka error in the terms of gRPC. Clients of gRPC decide by the code whether to retry, so it says what helps. */
+/**
+ * The gRPC status code of every Kafka error. gRPC clients base retries on the code, so errors are
+ * grouped by their remedy.
+ */
 const namesByCode = {
   OK: ['NONE'],
   NOT_FOUND: [
@@ -31,7 +34,7 @@ const namesByCode = {
     'DUPLICATE_BROKER_REGISTRATION',
     'DUPLICATE_SEQUENCE_NUMBER',
   ],
-  // Another broker may do it, or this one when the caller has changed something: not the same call again.
+  // Retrying the same call will not help: the caller must change brokers or fix the state first.
   FAILED_PRECONDITION: [
     'NOT_LEADER_OR_FOLLOWER',
     'FENCED_LEADER_EPOCH',
@@ -80,7 +83,7 @@ const namesByCode = {
     'NOT_ENOUGH_REPLICAS',
     'NETWORK_EXCEPTION',
   ],
-  // It may have happened, or may still.
+  // The operation may have been applied, or may still be.
   DEADLINE_EXCEEDED: ['REQUEST_TIMED_OUT', 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'],
   OUT_OF_RANGE: ['OFFSET_OUT_OF_RANGE', 'POSITION_OUT_OF_RANGE', 'OFFSET_MOVED_TO_TIERED_STORAGE'],
   INVALID_ARGUMENT: [
@@ -139,7 +142,7 @@ const namesByCode = {
     'GROUP_MAX_SIZE_REACHED',
     'SHARE_SESSION_LIMIT_REACHED',
   ],
-  // Begin again one level higher: join the group again, start the transaction again.
+  // Retry at a higher level: rejoin the group or restart the transaction.
   ABORTED: [
     'REBALANCE_IN_PROGRESS',
     'ILLEGAL_GENERATION',
@@ -169,16 +172,16 @@ const codeByName = new Map<string, StatusCodeName>(
   ),
 )
 
-/** How a call failed, as Kafka would say it. */
+/** A call failure, expressed as a Kafka error. */
 export interface CallError {
   readonly error: KafkaError
-  /** For people; the error's own description when there is nothing better. */
+  /** Human-readable. Defaults to the error's description. */
   readonly message?: string | undefined
-  /** The argument that is wrong, as the request names it. */
+  /** The invalid request field, by its proto name. */
   readonly field?: string | undefined
-  /** What a program may want to know: topic, partition, leader_id, leader_endpoint, leader_epoch. */
+  /** Machine-readable context: topic, partition, leader_id, leader_endpoint, leader_epoch. */
   readonly metadata?: Readonly<Record<string, string>> | undefined
-  /** When the same call may succeed; only for errors of which time is the cure. */
+  /** Suggested backoff. Applies only to transient errors. */
   readonly retryAfterMs?: number | undefined
 }
 
@@ -190,26 +193,29 @@ export interface CallStatus {
   readonly detailsBytes: Buffer
 }
 
-/** Who gets no better advice may try again after this time; the clients of Kafka wait as long. */
-const retryAfterMsDefault = 100
+/** Matches the default `retry.backoff.ms` of Kafka clients. */
+const defaultRetryAfterMs = 100
 
-/** Trailers are limited, by many clients to 8 KiB in all: there the message comes three times, and once with three characters for a byte. */
-const messageBytesMax = 1_000
-/** Of what a program may want to know. No topic has a longer name. */
-const valueBytesMax = 300
+/**
+ * Many clients limit trailers to 8 KiB in total. The message appears in them three times, once
+ * percent-encoded (up to three characters per byte).
+ */
+const maxMessageBytes = 1_000
+/** Limit per ErrorInfo metadata value. Fits any topic name. */
+const maxValueBytes = 300
 
 export function statusOf(failure: CallError, requestId: string): CallStatus {
   const { error } = failure
   const codeName = codeByName.get(error.name) ?? 'UNKNOWN'
   const code = statusCodes[codeName]
-  const message = cut(failure.message ?? error.description, messageBytesMax)
+  const message = truncate(failure.message ?? error.description, maxMessageBytes)
   const details = detailsOf(failure, codeName, message, requestId)
   return { code, message, details, detailsBytes: encodeStatus(code, message, details) }
 }
 
-/** Whole characters only: half of one could not be sent. */
-function cut(text: string, bytesMax: number): string {
-  return Buffer.from(text.slice(0, bytesMax)).subarray(0, bytesMax).toString()
+/** Never returns a lone surrogate, which could not be percent-encoded. */
+function truncate(text: string, maxBytes: number): string {
+  return Buffer.from(text.slice(0, maxBytes)).subarray(0, maxBytes).toString()
 }
 
 function detailsOf(
@@ -218,8 +224,8 @@ function detailsOf(
   message: string,
   requestId: string,
 ): StatusDetail[] {
-  const known = Object.fromEntries(
-    Object.entries(metadata).map(([name, value]) => [name, cut(value, valueBytesMax)]),
+  const truncatedMetadata = Object.fromEntries(
+    Object.entries(metadata).map(([name, value]) => [name, truncate(value, maxValueBytes)]),
   )
   const details: StatusDetail[] = [
     {
@@ -229,12 +235,12 @@ function detailsOf(
       metadata: {
         kafka_code: String(error.code),
         ...(codeName === 'DEADLINE_EXCEEDED' ? { outcome: 'UNKNOWN' } : {}),
-        ...known,
+        ...truncatedMetadata,
       },
     },
   ]
   if (codeName === 'UNAVAILABLE' || codeName === 'RESOURCE_EXHAUSTED') {
-    details.push({ type: 'RetryInfo', retryAfterMs: retryAfterMs ?? retryAfterMsDefault })
+    details.push({ type: 'RetryInfo', retryAfterMs: retryAfterMs ?? defaultRetryAfterMs })
   }
   if (field !== undefined) {
     details.push({ type: 'BadRequest', violations: [{ field, description: message }] })

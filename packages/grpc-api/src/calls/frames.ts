@@ -1,28 +1,29 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js'
 import { readWhenFlowing } from './read-when-flowing.ts'
-import { Refused } from './refused.ts'
+import { Rejection } from './rejection.ts'
 
 type Next<T> = IteratorResult<T, undefined>
 const end = { done: true, value: undefined } as const
 
 /**
- * What a client sends on a call, one after the other as it is asked for: what is not asked for stays with the client. Ends with the signal,
- * too, which a frame that cannot be read gives with the refusal.
+ * Iterates over a call's inbound messages on demand, so unread messages apply backpressure to the
+ * client. Also ends when the signal aborts. A malformed frame aborts the signal, with the rejection
+ * as its reason.
  */
 export class Frames<T extends object> implements AsyncIterableIterator<T, undefined> {
   readonly #call: ServerDuplexStream<T, object>
-  readonly #come: T[] = []
-  #waiting: ((next: Next<T>) => void) | undefined
-  #isOver = false
+  readonly #buffered: T[] = []
+  #waiter: ((next: Next<T>) => void) | undefined
+  #isClosed = false
 
   constructor(call: ServerDuplexStream<T, object>, abort: AbortController) {
     this.#call = call
     readWhenFlowing(call)
-    call.on('data', (frame: T | Refused) => {
+    call.on('data', (frame: T | Rejection) => {
       call.pause()
-      if (frame instanceof Refused) abort.abort(frame)
-      else if (this.#waiting === undefined) this.#come.push(frame)
-      else this.#give({ done: false, value: frame })
+      if (frame instanceof Rejection) abort.abort(frame)
+      else if (this.#waiter === undefined) this.#buffered.push(frame)
+      else this.#deliver({ done: false, value: frame })
     })
     call.on('end', () => this.#finish())
     abort.signal.addEventListener('abort', () => this.#finish())
@@ -30,11 +31,11 @@ export class Frames<T extends object> implements AsyncIterableIterator<T, undefi
   }
 
   next(): Promise<Next<T>> {
-    const frame = this.#come.shift()
+    const frame = this.#buffered.shift()
     if (frame !== undefined) return Promise.resolve({ done: false, value: frame })
-    if (this.#isOver) return Promise.resolve(end)
+    if (this.#isClosed) return Promise.resolve(end)
     return new Promise((resolve) => {
-      this.#waiting = resolve
+      this.#waiter = resolve
       this.#call.resume()
     })
   }
@@ -43,13 +44,13 @@ export class Frames<T extends object> implements AsyncIterableIterator<T, undefi
     return this
   }
 
-  #give(next: Next<T>): void {
-    this.#waiting?.(next)
-    this.#waiting = undefined
+  #deliver(next: Next<T>): void {
+    this.#waiter?.(next)
+    this.#waiter = undefined
   }
 
   #finish(): void {
-    this.#isOver = true
-    this.#give(end)
+    this.#isClosed = true
+    this.#deliver(end)
   }
 }

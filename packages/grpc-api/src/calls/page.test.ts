@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest'
-import { type Page, pageOf } from './page.ts'
-import { Refused } from './refused.ts'
+import { type Page, paginate } from './page.ts'
+import { Rejection } from './rejection.ts'
 
 const nameOf = (name: string) => name
 
 function page(items: readonly string[], pageSize: number, pageToken = ''): Page<string> {
-  return pageOf(items, nameOf, { pageSize, pageToken }) as Page<string>
+  return paginate(items, nameOf, { pageSize, pageToken }) as Page<string>
 }
 
-it('goes on behind the last name, also when that is gone and others have come', () => {
+it('resumes after the last name, even if items were added or removed', () => {
   const first = page(['d', 'b', 'a', 'c'], 2)
   expect(first.items).toEqual(['a', 'b'])
   const second = page(['aa', 'c', 'd', 'bb'], 2, first.nextPageToken)
@@ -20,20 +20,20 @@ it('goes on behind the last name, also when that is gone and others have come', 
   expect(page([], 2, second.nextPageToken)).toEqual({ items: [], nextPageToken: '' })
 })
 
-it('has no next page where the last one is full to the brim', () => {
+it('returns no token when the last page is exactly full', () => {
   expect(page(['a', 'b'], 2).nextPageToken).toBe('')
 })
 
-it('takes names of any letters', () => {
+it('supports non-ASCII names', () => {
   const { nextPageToken } = page(['ü/?~', '€'], 1)
   expect(nextPageToken).toMatch(/^[\w-]+$/)
   expect(page(['ü/?~', '€'], 1, nextPageToken).items).toEqual(['€'])
 })
 
-it('ends a page that is full before its size', () => {
+it('ends a page early when isFull returns true', () => {
   const isFull = (items: readonly string[]) => items.length === 1
   const request = { pageSize: 5, pageToken: '' }
-  expect(pageOf(['b', 'a'], nameOf, request, isFull)).toMatchObject({ items: ['a'] })
+  expect(paginate(['b', 'a'], nameOf, request, isFull)).toMatchObject({ items: ['a'] })
 })
 
 it.each([
@@ -41,8 +41,8 @@ it.each([
   [{ pageSize: 1_001, pageToken: '' }, 'page_size'],
   [{ pageSize: 1, pageToken: 'a b' }, 'page_token'],
   [{ pageSize: 1, pageToken: 'A' }, 'page_token'],
-])('refuses %o', (request, field) => {
-  const refused = pageOf(['a'], nameOf, request)
-  expect(refused).toBeInstanceOf(Refused)
-  expect((refused as Refused).reason.field).toBe(field)
+])('rejects %o', (request, field) => {
+  const rejection = paginate(['a'], nameOf, request)
+  expect(rejection).toBeInstanceOf(Rejection)
+  expect((rejection as Rejection).reason.field).toBe(field)
 })

@@ -1,5 +1,8 @@
-/** Lists in parts. A token names the last item before it, so that items may come and go meanwhile. */
-import { invalidField, type Refused } from './refused.ts'
+/**
+ * Pagination. A token encodes the last item of the previous page, so it stays valid when items are
+ * added or removed.
+ */
+import { invalidField, type Rejection } from './rejection.ts'
 
 export interface PageRequest {
   readonly pageSize: number
@@ -11,39 +14,46 @@ export interface Page<T> {
   readonly nextPageToken: string
 }
 
-const sizeDefault = 100
-const sizeMax = 1_000
+const defaultPageSize = 100
+const maxPageSize = 1_000
 
-/** Of items with names that are all different, in any order. `isFull` may end a page before its size does. */
-export function pageOf<T>(
+/** Items must have unique names and may be unsorted. `isFull` can end a page early. */
+export function paginate<T>(
   items: readonly T[],
   nameOf: (item: T) => string,
   { pageSize, pageToken }: PageRequest,
   isFull: (page: readonly T[]) => boolean = () => false,
-): Page<T> | Refused {
-  if (pageSize < 0 || pageSize > sizeMax) {
-    return invalidField('page_size', `It is from 0 to ${sizeMax}`)
+): Page<T> | Rejection {
+  if (pageSize < 0 || pageSize > maxPageSize) {
+    return invalidField(
+      'page_size',
+      `page_size must be between 0 and ${maxPageSize}, got ${pageSize}`,
+    )
   }
-  const after = nameIn(pageToken)
-  if (after === undefined) return invalidField('page_token', 'It is none that an answer has given')
-  const left = items
+  const after = decodeToken(pageToken)
+  if (after === undefined)
+    return invalidField(
+      'page_token',
+      `Invalid page_token "${pageToken}": expected the next_page_token of a previous response`,
+    )
+  const remaining = items
     .filter((item) => pageToken === '' || nameOf(item) > after)
     .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))
   const page: T[] = []
-  for (const item of left) {
-    if (page.length === (pageSize || sizeDefault) || isFull(page)) break
+  for (const item of remaining) {
+    if (page.length === (pageSize || defaultPageSize) || isFull(page)) break
     page.push(item)
   }
   const last = page.at(-1)
-  const isEnd = last === undefined || page.length === left.length
-  return { items: page, nextPageToken: isEnd ? '' : tokenOf(nameOf(last)) }
+  const isLastPage = last === undefined || page.length === remaining.length
+  return { items: page, nextPageToken: isLastPage ? '' : encodeToken(nameOf(last)) }
 }
 
-function tokenOf(name: string): string {
+function encodeToken(name: string): string {
   return Buffer.from(name).toString('base64url')
 }
 
-function nameIn(token: string): string | undefined {
+function decodeToken(token: string): string | undefined {
   const name = Buffer.from(token, 'base64url').toString()
-  return tokenOf(name) === token ? name : undefined
+  return encodeToken(name) === token ? name : undefined
 }

@@ -4,7 +4,7 @@ export interface ProtoTime {
   readonly nanos: number
 }
 
-/** Absent for what is not known. */
+/** Returns undefined for a negative (unknown) timestamp. */
 export function timestampOf(ms: number): ProtoTime | undefined {
   if (ms < 0) return undefined
   const seconds = Math.floor(ms / 1000)

@@ -1,17 +1,20 @@
 import type { Readable } from 'node:stream'
 
-/** Left to itself the library reads 16 messages ahead of who listens, however large they are: a call that is paused asks for none. */
+/**
+ * Stops a paused call from reading ahead. By default grpc-js buffers 16 messages, regardless of
+ * their size.
+ */
 export function readWhenFlowing(call: Pick<Readable, '_read' | 'isPaused' | 'on'>): void {
   const read = call._read.bind(call)
-  let isDue = false
+  let isReadPending = false
   call._read = (size) => {
-    if (call.isPaused()) isDue = true
+    if (call.isPaused()) isReadPending = true
     else read(size)
   }
   call.on('resume', () => {
-    // It comes late: the call may be paused again.
-    if (!isDue || call.isPaused()) return
-    isDue = false
+    // The event is asynchronous, so the call may have been paused again.
+    if (!isReadPending || call.isPaused()) return
+    isReadPending = false
     read(0)
   })
 }

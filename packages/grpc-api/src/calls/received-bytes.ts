@@ -69,7 +69,7 @@ export function chargeRequests({
     // Ahead of grpc-js, which inflates a message as soon as it is complete.
     stream.prependListener('data', receive)
     stream.on('close', release)
-    // The handler has asked for the next message.
+    // The handler requested the next message.
     if (requestStream) stream.on('resume', release)
     return call as ServerInterceptingCall
   }

@@ -30,7 +30,7 @@ export function readBudgetOf(call: { readonly metadata: Metadata }): ReadBudget 
   return budgets.get(call.metadata) ?? unlimitedBudget
 }
 
-/** Charges what calls hold for their responses. Wraps the call, so it must be the last interceptor. */
+/** Charges response memory to the pool. Wraps the call, so it must be the last interceptor. */
 export function chargeResponses(
   pool: MemoryPool,
   slicer: TimeSlicer,

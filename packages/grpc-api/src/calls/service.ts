@@ -1,16 +1,16 @@
-/** A service of the API: its definition, and a handler for each of its methods. */
+/** A gRPC service: its proto definition and a handler for each method. */
 import { fileURLToPath } from 'node:url'
 import type { Server, UntypedServiceImplementation } from '@grpc/grpc-js'
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader'
 import { type DuplexHandler, duplexCall } from './duplex-call.ts'
-import { withReader } from './request-reader.ts'
+import { withValidatingDecoder } from './request-decoder.ts'
 import { type StreamHandler, type StreamPorts, streamCall } from './stream-call.ts'
 import { type UnaryHandler, unaryCall } from './unary-call.ts'
 
 export interface Service {
-  /** As its definition names it. */
+  /** The fully qualified service name. */
   readonly name: string
-  /** Of its definition, below `proto/`. */
+  /** The .proto file, relative to `proto/`. */
   readonly file: string
   /** {@link UnaryHandler} by method. */
   readonly unary?: object
@@ -18,26 +18,26 @@ export interface Service {
   readonly streams?: object
   /** {@link DuplexHandler} by method. */
   readonly duplex?: object
-  /** Handlers that speak with the library themselves. */
+  /** Plain grpc-js handlers, registered without a wrapper. */
   readonly raw?: object
-  /** By method, for messages that have an encoding of their own. */
+  /** Custom codecs by method. */
   readonly codecs?: Readonly<Record<string, MethodCodecs>>
-  /** Its streams wait for as long as a client takes nothing; otherwise they end after a while. */
-  readonly takesItsTime?: boolean
+  /** Disables the stall timeout of server streams, so a client may stop reading indefinitely. */
+  readonly allowsSlowClients?: boolean
 }
 
-/** Undefined for what is left to the definition. */
+/** A codec returns undefined to fall back to the proto-loader codec. */
 export interface MethodCodecs {
-  /** Throws on bytes that are no such message, and on texts that are not UTF-8. */
+  /** Throws on malformed messages and invalid UTF-8. */
   readonly request?: (bytes: Buffer) => object | undefined
   readonly response?: (message: object) => Buffer | undefined
 }
 
-const folder = fileURLToPath(new URL('../../../../proto', import.meta.url))
+const directory = fileURLToPath(new URL('../../../../proto', import.meta.url))
 
-/** 64-bit integers are strings for handlers, and optional fields are absent where nobody has set them. */
+/** Handlers see 64-bit integers as strings, and unset optional fields as absent. */
 export function addService(server: Server, ports: StreamPorts, service: Service): void {
-  const { unary = {}, streams = {}, duplex = {}, takesItsTime = false } = service
+  const { unary = {}, streams = {}, duplex = {}, allowsSlowClients = false } = service
   const implementation: UntypedServiceImplementation = { ...service.raw }
   for (const [method, handler] of Object.entries(unary)) {
     implementation[method] = unaryCall(ports, handler as UnaryHandler<object, object>)
@@ -46,17 +46,17 @@ export function addService(server: Server, ports: StreamPorts, service: Service)
     implementation[method] = streamCall(
       ports,
       handler as StreamHandler<object, object>,
-      takesItsTime,
+      allowsSlowClients,
     )
   }
   for (const [method, handler] of Object.entries(duplex)) {
     implementation[method] = duplexCall(ports, handler as DuplexHandler<object, object>)
   }
-  server.addService(definitionOf(service), implementation)
+  server.addService(loadDefinition(service), implementation)
 }
 
-function definitionOf({ name, file, raw = {}, codecs = {} }: Service): ServiceDefinition {
-  const options = { includeDirs: [folder], longs: String, enums: String, defaults: true }
+function loadDefinition({ name, file, raw = {}, codecs = {} }: Service): ServiceDefinition {
+  const options = { includeDirs: [directory], longs: String, enums: String, defaults: true }
   const loaded = loadSync(file, options)
   const methods = Object.entries(loaded[name] as ServiceDefinition)
   return Object.fromEntries(
@@ -65,7 +65,7 @@ function definitionOf({ name, file, raw = {}, codecs = {} }: Service): ServiceDe
       const { request, response } = codecs[method] ?? {}
       const { responseSerialize: encode } = definition
       const responseSerialize = (message: object) => response?.(message) ?? encode(message)
-      return [method, withReader({ ...definition, responseSerialize }, loaded, request)]
+      return [method, withValidatingDecoder({ ...definition, responseSerialize }, loaded, request)]
     }),
   )
 }

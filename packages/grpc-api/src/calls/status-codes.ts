@@ -1,4 +1,4 @@
-/** The status codes of gRPC, by number on the wire. */
+/** gRPC status codes and their wire values. */
 export const statusCodes = {
   OK: 0,
   CANCELLED: 1,

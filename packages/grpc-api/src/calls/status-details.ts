@@ -1,4 +1,7 @@
-/** `google.rpc.Status` and the details that go with it, as bytes. The definitions come in a package of 70 MB; these are six messages. */
+/**
+ * Encodes `google.rpc.Status` and its details. Hand-written because the package with these six
+ * messages is 70 MB.
+ */
 
 export type StatusDetail =
   | {
@@ -26,16 +29,16 @@ export function encodeStatus(
   return Buffer.concat([
     integer(1, code),
     text(2, message),
-    ...details.map((detail) => nested(3, anyOf(detail))),
+    ...details.map((detail) => nested(3, encodeAny(detail))),
   ])
 }
 
 /** `google.protobuf.Any`. */
-function anyOf(detail: StatusDetail): Buffer[] {
-  return [text(1, `type.googleapis.com/google.rpc.${detail.type}`), nested(2, contentOf(detail))]
+function encodeAny(detail: StatusDetail): Buffer[] {
+  return [text(1, `type.googleapis.com/google.rpc.${detail.type}`), nested(2, encodeDetail(detail))]
 }
 
-function contentOf(detail: StatusDetail): Buffer[] {
+function encodeDetail(detail: StatusDetail): Buffer[] {
   switch (detail.type) {
     case 'ErrorInfo':
       return [
@@ -76,11 +79,11 @@ function text(field: number, value: string): Buffer {
 
 function nested(field: number, parts: readonly Buffer[]): Buffer {
   const content = Buffer.concat(parts)
-  const head = [...varint((field << 3) | bytesType), ...varint(content.length)]
-  return Buffer.concat([Buffer.from(head), content])
+  const prefix = [...varint((field << 3) | bytesType), ...varint(content.length)]
+  return Buffer.concat([Buffer.from(prefix), content])
 }
 
-/** Of a number that is not negative. */
+/** `value` must be non-negative. */
 function varint(value: number): number[] {
   const bytes: number[] = []
   let rest = value

@@ -1,51 +1,52 @@
 import type { handleServerStreamingCall, ServerWritableStream } from '@grpc/grpc-js'
 import type { Clock } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
+import { BoundedWriter } from './bounded-writer.ts'
 import { callMetadata, statusWithDetails } from './call-status.ts'
 import type { CallError } from './error-map.ts'
-import { Outlet } from './outlet.ts'
-import { Refused } from './refused.ts'
+import { Rejection } from './rejection.ts'
 import { readBudgetOf } from './response-memory.ts'
-import { type CallContext, type CallPorts, failureOf } from './unary-call.ts'
+import { type CallContext, type CallPorts, mapHandlerError } from './unary-call.ts'
 
-/** Ends with the first refusal. */
+/** The stream ends at the first rejection. */
 export type StreamHandler<Request, Message> = (
   request: Request,
   context: CallContext,
-) => AsyncGenerator<Message | Refused>
+) => AsyncGenerator<Message | Rejection>
 
 export interface StreamPorts extends CallPorts {
-  /** Aborted when the server stops: streams have no end of their own. */
+  /** Aborted on server shutdown, to end long-lived streams. */
   readonly stopping: AbortSignal
 }
 
-/** How long a client may take nothing. */
-const stalledMsMax = 30_000
-/** Messages that a reader has not taken which may take its time: enough to keep it busy. */
-const untakenMax = 4
-export const stopped: CallError = {
+/** How long a client may stop reading before its stream is closed. */
+const stallTimeoutMs = 30_000
+/** Maximum number of unflushed messages if slow clients are allowed; enough to keep one busy. */
+const maxPendingWrites = 4
+export const shutdownError: CallError = {
   error: kafkaErrors.BROKER_NOT_AVAILABLE,
-  message: 'The broker stops: go on at another one',
+  message: 'The broker is shutting down; retry on another broker',
 }
-const stalled: CallError = {
+const stallError: CallError = {
   error: kafkaErrors.THROTTLING_QUOTA_EXCEEDED,
-  message: `The client took nothing for ${stalledMsMax / 1000} s: go on where the last message says`,
+  message: `The client read no messages for ${stallTimeoutMs / 1000} s; resume from the last message received`,
 }
 
 /**
- * What every call with many answers has: an id, a signal, errors with details, and one message at a time: the next one is asked
- * for when the client has taken the last. It lasts as long as the client and the server do.
+ * Wraps a server-streaming handler with a request id, an abort signal, error details and
+ * backpressure: the next message is pulled once the previous one is flushed. There is no default
+ * deadline.
  */
 export function streamCall<Request, Message extends object>(
-  { clock, random, logger, inWork, stopping }: StreamPorts,
+  { clock, random, logger, inFlight, stopping }: StreamPorts,
   handle: StreamHandler<Request, Message>,
-  takesItsTime = false,
+  allowsSlowClients = false,
 ): handleServerStreamingCall<Request, Message> {
   return (call) => {
     const requestId = random.bytes(8).toString('hex')
     const abort = new AbortController()
-    const stop = () => abort.abort(stopped)
-    inWork.start()
+    const stop = () => abort.abort(shutdownError)
+    inFlight.start()
     call.on('cancelled', () => abort.abort())
     if (stopping.aborted) stop()
     stopping.addEventListener('abort', stop)
@@ -53,48 +54,52 @@ export function streamCall<Request, Message extends object>(
 
     const finish = (reason: CallError | undefined) => {
       stopping.removeEventListener('abort', stop)
-      inWork.end()
+      inFlight.end()
       if (reason !== undefined) call.emit('error', statusWithDetails(reason, requestId))
       else call.end()
     }
     const { request } = call
     const messages =
-      request instanceof Refused
+      request instanceof Rejection
         ? [request]
         : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
-    send(call, messages, { clock, signal: abort.signal, takesItsTime }).then(
+    send(call, messages, { clock, signal: abort.signal, allowsSlowClients }).then(
       finish,
-      (error: unknown) => finish(failureOf(error, { logger, method: call.getPath(), requestId })),
+      (error: unknown) =>
+        finish(mapHandlerError(error, { logger, method: call.getPath(), requestId })),
     )
   }
 }
 
-interface Sending {
+interface SendOptions {
   readonly clock: Clock
   readonly signal: AbortSignal
-  readonly takesItsTime: boolean
+  readonly allowsSlowClients: boolean
 }
 
-/** Resolves with why it ends before its time, if it does. */
+/** Resolves with the error that ended the stream early, if any. */
 async function send<Request, Message extends object>(
   call: ServerWritableStream<Request, Message>,
-  messages: AsyncIterable<Message | Refused> | Iterable<Refused>,
-  { clock, signal, takesItsTime }: Sending,
+  messages: AsyncIterable<Message | Rejection> | Iterable<Rejection>,
+  { clock, signal, allowsSlowClients }: SendOptions,
 ): Promise<CallError | undefined> {
-  const outlet = new Outlet<Message>(call, { limit: takesItsTime ? untakenMax : 1, signal })
+  const writer = new BoundedWriter<Message>(call, {
+    limit: allowsSlowClients ? maxPendingWrites : 1,
+    signal,
+  })
   for await (const message of messages) {
     if (signal.aborted) break
-    if (message instanceof Refused) return message.reason
-    const sent = outlet.send(message)
-    if (takesItsTime) await sent
-    else if (!(await isInTime(sent, clock)) && !signal.aborted) return stalled
+    if (message instanceof Rejection) return message.reason
+    const sent = writer.send(message)
+    if (allowsSlowClients) await sent
+    else if (!(await flushesInTime(sent, clock)) && !signal.aborted) return stallError
   }
-  return signal.reason === stopped ? stopped : undefined
+  return signal.reason === shutdownError ? shutdownError : undefined
 }
 
-function isInTime(sent: Promise<void>, clock: Clock): Promise<boolean> {
+function flushesInTime(sent: Promise<void>, clock: Clock): Promise<boolean> {
   return new Promise((resolve) => {
-    const timer = clock.setTimer(stalledMsMax, () => resolve(false))
+    const timer = clock.setTimer(stallTimeoutMs, () => resolve(false))
     void sent.then(() => {
       timer.cancel()
       resolve(true)

@@ -3,11 +3,11 @@ import { type ServerUnaryCall, status } from '@grpc/grpc-js'
 import { type Clock, silentLogger } from '@naru/base'
 import { systemRandom } from '@naru/platform'
 import { describe, expect, it } from 'vitest'
-import { CallsInWork } from './calls-in-work.ts'
+import { InFlightCalls } from './in-flight-calls.ts'
 import { type CallContext, unaryCall } from './unary-call.ts'
 
-/** A call in the hands of the server, at 1,000 ms, with a handler that answers when it is told to. */
-function called(deadline: number | Date = Number.POSITIVE_INFINITY) {
+/** Starts a call at time 1,000 ms, with a handler whose response the test controls. */
+function startCall(deadline: number | Date = Number.POSITIVE_INFINITY) {
   const timers: { delayMs: number; fire: () => void; isCancelled: boolean }[] = []
   const clock: Clock = {
     now: () => 1_000,
@@ -21,11 +21,11 @@ function called(deadline: number | Date = Number.POSITIVE_INFINITY) {
         },
       }
     },
-    afterTurn: () => {},
+    setImmediate: () => {},
   }
-  const inWork = new CallsInWork()
-  const answer = Promise.withResolvers<object>()
-  const answers: unknown[] = []
+  const inFlight = new InFlightCalls()
+  const response = Promise.withResolvers<object>()
+  const responses: unknown[] = []
   let context: CallContext | undefined
   const call = Object.assign(new EventEmitter(), {
     request: {},
@@ -33,55 +33,55 @@ function called(deadline: number | Date = Number.POSITIVE_INFINITY) {
     getPath: () => '/service/Method',
     sendMetadata: () => {},
   }) as unknown as ServerUnaryCall<object, object>
-  unaryCall({ clock, random: systemRandom, logger: silentLogger, inWork }, (_, given) => {
-    context = given
-    return answer.promise
-  })(call, (error, value) => answers.push(error ?? value))
-  return { call, answer, answers, timer: timers[0]!, inWork, signal: context!.signal }
+  unaryCall({ clock, random: systemRandom, logger: silentLogger, inFlight }, (_, callContext) => {
+    context = callContext
+    return response.promise
+  })(call, (error, value) => responses.push(error ?? value))
+  return { call, response, responses, timer: timers[0]!, inFlight, signal: context!.signal }
 }
 
-/** Lets what is resolved have its effects. */
-const settled = () => new Promise((resolve) => setImmediate(resolve))
+/** Waits one event-loop tick. */
+const nextTick = () => new Promise((resolve) => setImmediate(resolve))
 
 describe('a unary call', () => {
-  it('answers once and leaves no timer', async () => {
-    const { call, answer, answers, timer, inWork, signal } = called()
-    answer.resolve({ a: 1 })
-    await settled()
-    // gRPC says so at the end of every call.
+  it('responds once and cancels its timer', async () => {
+    const { call, response, responses, timer, inFlight, signal } = startCall()
+    response.resolve({ a: 1 })
+    await nextTick()
+    // grpc-js emits this at the end of every call.
     call.emit('cancelled')
-    expect(answers).toEqual([{ a: 1 }])
+    expect(responses).toEqual([{ a: 1 }])
     expect(timer.isCancelled).toBe(true)
     expect(signal.aborted).toBe(false)
-    await inWork.whenIdle()
+    await inFlight.whenIdle()
   })
 
-  it('is aborted when the client leaves, and not answered', async () => {
-    const { call, answer, answers, inWork, signal } = called()
+  it('aborts without a response when the client cancels', async () => {
+    const { call, response, responses, inFlight, signal } = startCall()
     call.emit('cancelled')
     expect(signal.aborted).toBe(true)
-    await inWork.whenIdle()
-    answer.resolve({})
-    await settled()
-    expect(answers).toEqual([])
+    await inFlight.whenIdle()
+    response.resolve({})
+    await nextTick()
+    expect(responses).toEqual([])
   })
 
-  it('is aborted at its deadline, and answered with that', async () => {
-    const { answer, answers, timer, signal } = called()
+  it('aborts with DEADLINE_EXCEEDED at its deadline', async () => {
+    const { response, responses, timer, signal } = startCall()
     expect(timer.delayMs).toBe(30_000)
     timer.fire()
     expect(signal.aborted).toBe(true)
-    answer.resolve({})
-    await settled()
-    expect(answers).toMatchObject([{ code: status.DEADLINE_EXCEEDED }])
+    response.resolve({})
+    await nextTick()
+    expect(responses).toMatchObject([{ code: status.DEADLINE_EXCEEDED }])
   })
 
   it.each([
     [new Date(6_000), 5_000],
     [61_000, 60_000],
     [900, 0],
-  ])("has the client's deadline: at %s in %i ms", (deadline, timeoutMs) => {
-    const { timer } = called(deadline)
+  ])('converts the client deadline %s to a timeout of %i ms', (deadline, timeoutMs) => {
+    const { timer } = startCall(deadline)
     expect(timer.delayMs).toBe(timeoutMs)
   })
 })

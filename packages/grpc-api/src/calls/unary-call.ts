@@ -3,90 +3,97 @@ import type { Clock, Logger, Random } from '@naru/base'
 import { NaruError, type ReadBudget } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { callMetadata, statusWithDetails } from './call-status.ts'
-import type { CallsInWork } from './calls-in-work.ts'
-import { refusalOf } from './client-error.ts'
+import { toCallError } from './client-error.ts'
 import type { CallError } from './error-map.ts'
-import { Refused } from './refused.ts'
+import type { InFlightCalls } from './in-flight-calls.ts'
+import { Rejection } from './rejection.ts'
 import { readBudgetOf } from './response-memory.ts'
 
-/** How long the server works for a call that came without a deadline. */
-export const timeoutMsDefault = 30_000
+/** Timeout for calls without a deadline. */
+export const defaultTimeoutMs = 30_000
 
 export interface CallContext {
-  /** Aborted when nobody waits for the answer any more. */
+  /** Aborted when the call is cancelled or times out. */
   readonly signal: AbortSignal
   readonly requestId: string
-  /** For the records that the call reads. */
+  /** Memory budget for the records that the call reads. */
   readonly budget: ReadBudget
 }
 
 export type UnaryHandler<Request, Response> = (
   request: Request,
   context: CallContext,
-) => Promise<Response | Refused>
+) => Promise<Response | Rejection>
 
 export interface CallPorts {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  readonly inWork: CallsInWork
+  readonly inFlight: InFlightCalls
 }
 
-/** What every unary call has: an id, a deadline, a signal, and errors with details. */
+/** Wraps a unary handler with a request id, a deadline, an abort signal and error details. */
 export function unaryCall<Request, Response extends object>(
-  { clock, random, logger, inWork }: CallPorts,
+  { clock, random, logger, inFlight }: CallPorts,
   handle: UnaryHandler<Request, Response>,
 ): handleUnaryCall<Request, Response> {
   return (call, callback) => {
     const requestId = random.bytes(8).toString('hex')
     const abort = new AbortController()
-    let isOver = false
-    inWork.start()
+    let isDone = false
+    inFlight.start()
     const deadlineMs = Number(call.getDeadline())
-    const isBounded = Number.isFinite(deadlineMs)
-    const timeoutMs = isBounded ? Math.max(0, deadlineMs - clock.now()) : timeoutMsDefault
+    const hasDeadline = Number.isFinite(deadlineMs)
+    const timeoutMs = hasDeadline ? Math.max(0, deadlineMs - clock.now()) : defaultTimeoutMs
 
-    const finish = (answer: () => void) => {
-      if (isOver) return
-      isOver = true
+    const finish = (complete: () => void) => {
+      if (isDone) return
+      isDone = true
       timer.cancel()
-      inWork.end()
-      answer()
+      inFlight.end()
+      complete()
     }
-    const refuse = (reason: CallError) =>
+    const reject = (reason: CallError) =>
       finish(() => callback(statusWithDetails(reason, requestId)))
 
     const timer = clock.setTimer(timeoutMs, () => {
-      refuse({ error: kafkaErrors.REQUEST_TIMED_OUT, message: `Not done in ${timeoutMs} ms` })
+      reject({
+        error: kafkaErrors.REQUEST_TIMED_OUT,
+        message: `The request timed out after ${timeoutMs} ms`,
+      })
       abort.abort()
     })
     call.on('cancelled', () => finish(() => abort.abort()))
 
-    const accept = (answer: Response) =>
+    const respond = (response: Response) =>
       finish(() => {
-        // Not before: a call that has headers is not repeated by the client's gRPC (gRFC A6).
+        // Send headers only on success: clients do not retry a call once it has headers (gRFC A6).
         call.sendMetadata(callMetadata(requestId))
-        callback(null, answer)
+        callback(null, response)
       })
 
     const { request } = call
-    const answering =
-      request instanceof Refused
+    const result =
+      request instanceof Rejection
         ? Promise.resolve(request)
         : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
-    answering.then(
-      (answer) => (answer instanceof Refused ? refuse(answer.reason) : accept(answer)),
-      (error: unknown) => refuse(failureOf(error, { logger, method: call.getPath(), requestId })),
+    result.then(
+      (response) => (response instanceof Rejection ? reject(response.reason) : respond(response)),
+      (error: unknown) =>
+        reject(mapHandlerError(error, { logger, method: call.getPath(), requestId })),
     )
   }
 }
 
-/** What a client of this broker was told is an answer; anything else is a bug, and is logged. */
-export function failureOf(
+/**
+ * Errors of the internal Kafka client are passed to the caller. Any other error is a bug and is
+ * logged.
+ */
+export function mapHandlerError(
   error: unknown,
   { logger, ...call }: { logger: Logger; method: string; requestId: string },
 ): CallError {
-  if (NaruError.is(error)) return refusalOf(error)
+  if (NaruError.is(error)) return toCallError(error)
   logger.error('call-failed', { ...call, err: error })
   return { error: kafkaErrors.UNKNOWN_SERVER_ERROR }
 }

@@ -1,40 +1,47 @@
-/** A number of bytes that may be under way: who wants more waits until some come back. */
+/** A flow-control window: a semaphore that limits the bytes in flight. */
 export class ByteWindow {
   readonly #size: number
   readonly #signal: AbortSignal | undefined
-  #taken = 0
-  #waiting: (() => void)[] = []
+  #inFlightBytes = 0
+  #waiters: (() => void)[] = []
 
-  /** With the signal nobody waits any more. */
+  /** Aborting the signal releases all waiters. */
   constructor(size: number, signal?: AbortSignal) {
     this.#size = size
     this.#signal = signal
-    signal?.addEventListener('abort', () => this.giveBack(0))
+    signal?.addEventListener('abort', () => this.release(0))
   }
 
-  /** Resolves when they are taken. What is larger than the whole window waits until nothing else is under way. */
-  async take(bytes: number): Promise<void> {
-    while (this.#taken > 0 && this.#taken + bytes > this.#size && !this.#isOver) {
-      await this.#change()
+  /**
+   * Resolves once the bytes are acquired. A request larger than the window waits until nothing else
+   * is in flight.
+   */
+  async acquire(bytes: number): Promise<void> {
+    while (
+      this.#inFlightBytes > 0 &&
+      this.#inFlightBytes + bytes > this.#size &&
+      !this.#isAborted
+    ) {
+      await this.#nextRelease()
     }
-    this.#taken += bytes
+    this.#inFlightBytes += bytes
   }
 
-  giveBack(bytes: number): void {
-    this.#taken -= bytes
-    for (const resolve of this.#waiting.splice(0)) resolve()
+  release(bytes: number): void {
+    this.#inFlightBytes -= bytes
+    for (const resolve of this.#waiters.splice(0)) resolve()
   }
 
-  /** Resolves when nothing is under way. */
-  async whole(): Promise<void> {
-    while (this.#taken > 0 && !this.#isOver) await this.#change()
+  /** Resolves when no bytes are in flight. */
+  async whenDrained(): Promise<void> {
+    while (this.#inFlightBytes > 0 && !this.#isAborted) await this.#nextRelease()
   }
 
-  get #isOver(): boolean {
+  get #isAborted(): boolean {
     return this.#signal?.aborted === true
   }
 
-  #change(): Promise<void> {
-    return new Promise((resolve) => this.#waiting.push(resolve))
+  #nextRelease(): Promise<void> {
+    return new Promise((resolve) => this.#waiters.push(resolve))
   }
 }

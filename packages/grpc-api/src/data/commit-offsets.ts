@@ -1,6 +1,6 @@
-/** `CommitOffsets`: how far a group without members is. */
+/** `CommitOffsets`: commits offsets for an empty group. */
 import type { Client } from '@naru/client'
-import { invalidField } from '../calls/refused.ts'
+import { invalidField } from '../calls/rejection.ts'
 import type { PartitionOffset } from './position.ts'
 
 export interface CommitOffsetsRequest {
@@ -9,9 +9,10 @@ export interface CommitOffsetsRequest {
 }
 
 export async function commitOffsets(client: Client, { group, offsets }: CommitOffsetsRequest) {
-  if (group === '') return invalidField('group', 'The id of the group is missing')
-  if (offsets.some(({ offset }) => offset.startsWith('-'))) {
-    return invalidField('offsets.offset', 'An offset is 0 or more')
+  if (group === '') return invalidField('group', 'group is required')
+  const negative = offsets.find(({ offset }) => offset.startsWith('-'))
+  if (negative !== undefined) {
+    return invalidField('offsets.offset', `offset must be >= 0, got ${negative.offset}`)
   }
   const committed = offsets.map(({ topic, partition, offset }) => {
     return { topic, partition, offset: BigInt(offset), leaderEpoch: -1, metadata: '' }

@@ -1,17 +1,20 @@
-/** `Consume`: a member of a group that speaks gRPC. This broker takes part for it, and the stream is the membership. */
+/**
+ * `Consume`: group membership over gRPC. The broker joins the group on the client's behalf for the
+ * lifetime of the stream.
+ */
 
 import type { Clock } from '@naru/base'
-import type { Client, NamedPartition } from '@naru/client'
+import type { Client, TopicPartition } from '@naru/client'
 import type { DuplexHandler } from '../calls/duplex-call.ts'
 import { millisecondsOf, type ProtoTime } from '../calls/proto-time.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
-import { isolationFrom, type PositionMessage, positionFrom } from './position.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
+import { type PositionMessage, parseIsolation, parsePosition } from './position.ts'
 import { StreamMember, type StreamMemberOptions } from './stream-member.ts'
 
 interface StartMessage {
   readonly group: string
   readonly topics: readonly string[]
-  readonly orElse?: PositionMessage | null
+  readonly autoOffsetReset?: PositionMessage | null
   readonly creditBytes: string
   readonly instanceId: string
   readonly memberId: string
@@ -22,85 +25,95 @@ interface StartMessage {
 }
 
 interface PartitionsMessage {
-  readonly partitions: readonly NamedPartition[]
+  readonly partitions: readonly TopicPartition[]
 }
 
-export interface Progress extends NamedPartition {
-  /** Behind the last record that is processed. */
+export interface ProcessedOffset extends TopicPartition {
+  /** The offset after the last processed record. */
   readonly offset: bigint
 }
 
-/** One of them is there. */
+/** A `oneof`: exactly one field is set. */
 export interface MemberFrame {
   readonly start?: StartMessage
-  readonly processed?: { readonly offsets: readonly Progress[] }
+  readonly processed?: { readonly offsets: readonly ProcessedOffset[] }
   readonly commit?: object
   readonly pause?: PartitionsMessage
   readonly resume?: PartitionsMessage
   readonly seek?: {
-    readonly partition?: NamedPartition | null
+    readonly partition?: TopicPartition | null
     readonly to?: PositionMessage | null
   }
   readonly released?: PartitionsMessage
 }
 
-const creditDefault = 1 << 20
-const creditMax = 64 << 20
-const processingMsDefault = 300_000
-const processingMsMax = 24 * 60 * 60_000
+const defaultCreditBytes = 1 << 20
+const maxCreditBytes = 64 << 20
+const defaultProcessingTimeoutMs = 300_000
+const maxProcessingTimeoutMs = 24 * 60 * 60_000
 
-/** The member holds `fetchBytes` of each broker, more or less, beside its credit. */
+/** In addition to its credit, the member buffers about `fetchBytes` per broker. */
 export function consume(
   client: Client,
   clock: Clock,
-  fetchBytes: number,
+  fetchMaxBytes: number,
 ): DuplexHandler<MemberFrame, object> {
-  return async (conversation) => {
-    const first = await conversation.frames.next()
+  return async (stream) => {
+    const first = await stream.frames.next()
     const start = first.value?.start
-    if (start === undefined) return invalidField('start', 'It comes first')
-    const orElse = positionFrom(start.orElse, 'start.or_else')
-    const isReadCommitted = isolationFrom(start.isolation, 'start.isolation')
-    const wrong = wrongField(start)
-    if (wrong !== undefined) return wrong
-    if (orElse instanceof Refused) return orElse
-    if (isReadCommitted instanceof Refused) return isReadCommitted
-    const creditBytes = Number(start.creditBytes) || creditDefault
+    if (start === undefined)
+      return invalidField('start', 'The first message of the stream must be start')
+    const autoOffsetReset = parsePosition(start.autoOffsetReset, 'start.auto_offset_reset')
+    const isReadCommitted = parseIsolation(start.isolation, 'start.isolation')
+    const invalid = validateStart(start)
+    if (invalid !== undefined) return invalid
+    if (autoOffsetReset instanceof Rejection) return autoOffsetReset
+    if (isReadCommitted instanceof Rejection) return isReadCommitted
+    const creditBytes = Number(start.creditBytes) || defaultCreditBytes
     const options = {
       ...optionsFrom(start),
       isReadCommitted,
-      fetchBytes,
-      budget: conversation.budget,
+      fetchMaxBytes,
+      budget: stream.budget,
     }
-    const member = new StreamMember(client, clock, { conversation, options, creditBytes })
-    return member.run(start.topics, orElse)
+    const member = new StreamMember(client, clock, { stream, options, creditBytes })
+    return member.run(start.topics, autoOffsetReset)
   }
 }
 
-function wrongField({ group, topics, creditBytes, processingTimeout }: StartMessage) {
-  if (group === '') return invalidField('start.group', 'The id of the group is missing')
+function validateStart({ group, topics, creditBytes, processingTimeout }: StartMessage) {
+  if (group === '') return invalidField('start.group', 'start.group is required')
   if (topics.length === 0 || topics.includes('')) {
-    return invalidField('start.topics', 'The name of a topic is missing')
+    return invalidField(
+      'start.topics',
+      'start.topics must list at least one topic, and no empty names',
+    )
   }
   const credit = BigInt(creditBytes)
-  if (credit < 0n || credit > creditMax) {
-    return invalidField('start.credit_bytes', `It is from 0 to ${creditMax}`)
+  if (credit < 0n || credit > maxCreditBytes) {
+    return invalidField(
+      'start.credit_bytes',
+      `start.credit_bytes must be between 0 and ${maxCreditBytes}, got ${credit}`,
+    )
   }
-  const processingMs = processingMsOf(processingTimeout)
-  if (processingMs > 0 && processingMs <= processingMsMax) return undefined
-  return invalidField('start.processing_timeout', 'It is more than 0, and a day at most')
+  const timeoutMs = processingTimeoutMsOf(processingTimeout)
+  if (timeoutMs > 0 && timeoutMs <= maxProcessingTimeoutMs) return undefined
+  return invalidField(
+    'start.processing_timeout',
+    `start.processing_timeout must be > 0 and <= 24 hours, got ${timeoutMs} ms`,
+  )
 }
 
-function processingMsOf(timeout: StartMessage['processingTimeout']): number {
-  return timeout == null ? processingMsDefault : millisecondsOf(timeout)
+function processingTimeoutMsOf(timeout: StartMessage['processingTimeout']): number {
+  return timeout == null ? defaultProcessingTimeoutMs : millisecondsOf(timeout)
 }
 
 function optionsFrom(start: StartMessage): StreamMemberOptions {
   const { group, memberId, instanceId, rack, processingTimeout, manualCommit } = start
   return {
-    ...{ group, protocol: 'consumer' },
+    ...{ groupId: group, protocol: 'consumer' },
     commit: manualCommit ? 'manual' : 'processed',
-    processingMsMax: processingMsOf(processingTimeout),
+    maxPollIntervalMs: processingTimeoutMsOf(processingTimeout),
     ...(memberId && { memberId }),
     ...(instanceId && { instanceId }),
     ...(rack && { rack }),

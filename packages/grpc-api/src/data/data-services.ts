@@ -1,7 +1,7 @@
-/** The services of `naru.v1`: for programs that work with records. */
+/** The `naru.v1` services, for producers and consumers. */
 import type { ByteSocket, Clock, MemoryPool } from '@naru/base'
 import type { Client } from '@naru/client'
-import type { KnownCluster } from '../calls/known-cluster.ts'
+import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { Service } from '../calls/service.ts'
 import { consumerService } from './consumer-service.ts'
 import { groupService } from './group-service.ts'
@@ -11,26 +11,27 @@ import { producerService } from './producer-service.ts'
 
 export interface DataPorts {
   readonly client: Client
-  /** For records that are written. */
+  /** A separate client for produce requests. */
   readonly writer: Client
-  readonly known: KnownCluster
+  readonly known: LocalMetadata
   readonly clock: Clock
   readonly memory: MemoryPool
-  /** Of one message. */
-  readonly messageBytesMax: number
-  /** Streams that read records at a time, those that write some, and those that watch groups. */
-  readonly streamsMax: number
-  /** Takes a connection of the Kafka protocol that came over gRPC. */
+  readonly maxMessageBytes: number
+  /**
+   * Limit on concurrent streams, applied separately to consume, produce and group watch streams.
+   */
+  readonly maxStreams: number
+  /** Accepts a Kafka protocol connection tunneled over gRPC. */
   readonly acceptKafka: (socket: ByteSocket) => void
 }
 
 export function dataServices(ports: DataPorts): Service[] {
-  const { client, writer, known, clock, messageBytesMax, streamsMax } = ports
+  const { client, writer, known, clock, maxMessageBytes, maxStreams } = ports
   return [
-    producerService(writer, clock, ports.memory, streamsMax),
-    consumerService(client, known.image, clock, streamsMax),
-    metadataService(known, client, messageBytesMax),
-    groupService(known.image, client, clock, streamsMax),
+    producerService(writer, clock, ports.memory, maxStreams),
+    consumerService(client, known.image, clock, maxStreams),
+    metadataService(known, client, maxMessageBytes),
+    groupService(known.image, client, clock, maxStreams),
     kafkaService(ports.acceptKafka),
   ]
 }

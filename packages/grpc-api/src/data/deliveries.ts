@@ -1,12 +1,15 @@
-/** What a member has been sent and is not done with, in each partition in the order of offsets, and the credit that it takes. */
-import { type NamedPartition, partitionText } from '@naru/client'
+/**
+ * Tracks the batches delivered to a member but not yet processed, per partition in offset order,
+ * and the credit they consume.
+ */
+import { formatPartition, type TopicPartition } from '@naru/client'
 import { ByteWindow } from './byte-window.ts'
 
 interface Delivery {
-  /** Behind its last record. */
-  readonly next: bigint
+  /** The offset after the last record. */
+  readonly nextOffset: bigint
   readonly bytes: number
-  /** Tells the group how far the member is. */
+  /** Reports the member's progress to the group consumer. */
   readonly processed: (offset: bigint) => void
 }
 
@@ -14,43 +17,46 @@ export class Deliveries {
   readonly #credit: ByteWindow
   readonly #byPartition = new Map<string, Delivery[]>()
 
-  /** With the signal nobody waits for credit any more. */
+  /** Aborting the signal releases all callers waiting for credit. */
   constructor(creditBytes: number, signal: AbortSignal) {
     this.#credit = new ByteWindow(creditBytes, signal)
   }
 
-  /** Resolves when there is credit for so many bytes and `isWanted` still, with whether it is; nothing is taken otherwise. */
-  async room(bytes: number, isWanted: () => boolean): Promise<boolean> {
-    await this.#credit.take(bytes)
+  /** Waits for credit. Returns false, holding no credit, if `isWanted` is false by then. */
+  async acquireCredit(bytes: number, isWanted: () => boolean): Promise<boolean> {
+    await this.#credit.acquire(bytes)
     if (isWanted()) return true
-    this.#credit.giveBack(bytes)
+    this.#credit.release(bytes)
     return false
   }
 
-  /** There is {@link room} for it. */
-  add(where: NamedPartition, delivery: Delivery): void {
-    const key = partitionText(where)
-    const present = this.#byPartition.get(key)
-    if (present === undefined) this.#byPartition.set(key, [delivery])
-    else present.push(delivery)
+  /** Requires credit from {@link acquireCredit}. */
+  add(topicPartition: TopicPartition, delivery: Delivery): void {
+    const key = formatPartition(topicPartition)
+    const existing = this.#byPartition.get(key)
+    if (existing === undefined) this.#byPartition.set(key, [delivery])
+    else existing.push(delivery)
   }
 
-  /** Everything before that offset is processed. */
-  process(where: NamedPartition, offset: bigint): void {
-    const out = this.#byPartition.get(partitionText(where)) ?? []
-    const done = out.findIndex(({ next }) => next > offset)
-    const over = out.splice(0, done < 0 ? out.length : done)
-    for (const { next, processed } of over) processed(next)
-    out[0]?.processed(offset)
-    this.#credit.giveBack(bytesOf(over))
+  /** Marks all records before `offset` as processed. */
+  markProcessed(topicPartition: TopicPartition, offset: bigint): void {
+    const outstanding = this.#byPartition.get(formatPartition(topicPartition)) ?? []
+    const firstIncomplete = outstanding.findIndex(({ nextOffset }) => nextOffset > offset)
+    const completed = outstanding.splice(
+      0,
+      firstIncomplete < 0 ? outstanding.length : firstIncomplete,
+    )
+    for (const { nextOffset, processed } of completed) processed(nextOffset)
+    outstanding[0]?.processed(offset)
+    this.#credit.release(bytesOf(completed))
   }
 
-  /** What was sent of these is the member's no more. */
-  forget(partitions: readonly NamedPartition[]): void {
-    for (const key of partitions.map(partitionText)) {
-      const out = this.#byPartition.get(key) ?? []
+  /** Drops the outstanding deliveries of these partitions and frees their credit. */
+  discard(partitions: readonly TopicPartition[]): void {
+    for (const key of partitions.map(formatPartition)) {
+      const outstanding = this.#byPartition.get(key) ?? []
       this.#byPartition.delete(key)
-      this.#credit.giveBack(bytesOf(out))
+      this.#credit.release(bytesOf(outstanding))
     }
   }
 }

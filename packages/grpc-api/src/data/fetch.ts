@@ -1,10 +1,10 @@
-/** `Fetch`: what there is from an offset on. */
+/** `Fetch`: reads the records of one partition, starting at an offset. */
 import type { Client, ReadBudget } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import { knownTopic, wrongPartitions } from '../calls/known-cluster.ts'
+import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { millisecondsOf, type ProtoTime } from '../calls/proto-time.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
-import { isolationFrom } from './position.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
+import { parseIsolation } from './position.ts'
 
 export interface FetchRequest {
   readonly topic: string
@@ -15,8 +15,8 @@ export interface FetchRequest {
   readonly isolation: string
 }
 
-const fetchBytesMax = 16 << 20
-const waitMsMax = 30_000
+const maxFetchBytes = 16 << 20
+const maxWaitMs = 30_000
 
 export async function fetch(
   client: Client,
@@ -26,23 +26,30 @@ export async function fetch(
 ) {
   const { topic, partition, maxBytes, maxWait } = request
   const offset = BigInt(request.offset)
-  const known = knownTopic(image, topic, 'topic')
-  const missing = known instanceof Refused ? known : wrongPartitions(known, [partition])
-  if (missing !== undefined) return missing
-  if (offset < 0n) return invalidField('offset', 'An offset is 0 or more')
-  if (maxBytes < 0 || maxBytes > fetchBytesMax) {
-    return invalidField('max_bytes', `It is from 0 to ${fetchBytesMax}`)
+  const topicImage = lookupTopic(image, topic, 'topic')
+  const rejection =
+    topicImage instanceof Rejection ? topicImage : validatePartitions(topicImage, [partition])
+  if (rejection !== undefined) return rejection
+  if (offset < 0n) return invalidField('offset', `offset must be >= 0, got ${offset}`)
+  if (maxBytes < 0 || maxBytes > maxFetchBytes) {
+    return invalidField(
+      'max_bytes',
+      `max_bytes must be between 0 and ${maxFetchBytes}, got ${maxBytes}`,
+    )
   }
   const waitMs = maxWait == null ? 0 : millisecondsOf(maxWait)
-  if (waitMs < 0 || waitMs > waitMsMax) {
-    return invalidField('max_wait', `It is from 0 to ${waitMsMax / 1000} seconds`)
+  if (waitMs < 0 || waitMs > maxWaitMs) {
+    return invalidField(
+      'max_wait',
+      `max_wait must be between 0 and ${maxWaitMs} ms, got ${waitMs} ms`,
+    )
   }
-  const isReadCommitted = isolationFrom(request.isolation)
-  if (isReadCommitted instanceof Refused) return isReadCommitted
+  const isReadCommitted = parseIsolation(request.isolation)
+  if (isReadCommitted instanceof Rejection) return isReadCommitted
   return client.fetch(
     { topic, partition, offset },
     {
-      waitMs,
+      maxWaitMs: waitMs,
       isReadCommitted,
       budget,
       ...(maxBytes > 0 && { maxBytes }),

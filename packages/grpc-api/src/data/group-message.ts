@@ -1,8 +1,8 @@
-/** Groups as messages. */
+/** Converts consumer groups to protobuf messages. */
 import type { GroupMemberView, GroupView, PartitionLag } from '@naru/client'
-import { invalidField } from '../calls/refused.ts'
+import { invalidField } from '../calls/rejection.ts'
 
-export const missingGroup = invalidField('group', 'The id of the group is missing')
+export const missingGroup = invalidField('group', 'group is required')
 
 export const groupTypes: Readonly<Record<string, string>> = {
   classic: 'GROUP_TYPE_CLASSIC',

@@ -1,4 +1,4 @@
-/** The Kafka protocol over gRPC: each call is a connection for the listener that serves them. */
+/** Tunnels the Kafka protocol over gRPC. Each call becomes a connection of the Kafka listener. */
 import { type ServerDuplexStream, status } from '@grpc/grpc-js'
 import type { Address, ByteSocket } from '@naru/base'
 import { MessageSocket } from '@naru/platform'
@@ -14,23 +14,23 @@ export function kafkaService(accept: (socket: ByteSocket) => void): Service {
     file: 'naru/v1/kafka.proto',
     raw: {
       Connect: (call: Call) => {
-        // Whoever takes the connection pauses it when it has enough.
+        // The Kafka listener pauses the connection to apply backpressure.
         readWhenFlowing(call)
-        const remote = addressFrom(call.getPeer())
+        const remote = parsePeer(call.getPeer())
         const reset = () => {
           call.emit('error', {
             code: status.UNAVAILABLE,
             details: 'The broker closed the connection',
           })
         }
-        const socket = new MessageSocket({ messages: call, remote, local: nowhere, reset })
+        const socket = new MessageSocket({ messages: call, remote, local: noAddress, reset })
         call.on('end', () => {
           call.end()
-          socket.closed(undefined)
+          socket.handleClose(undefined)
         })
-        call.on('cancelled', () => socket.closed(undefined))
+        call.on('cancelled', () => socket.handleClose(undefined))
         call.on('error', () => {})
-        // The client waits for it: only a broker that takes the call answers so.
+        // The client waits for these headers as confirmation that the call was accepted.
         call.sendMetadata(callMetadata(''))
         accept(socket)
       },
@@ -38,10 +38,13 @@ export function kafkaService(accept: (socket: ByteSocket) => void): Service {
   }
 }
 
-const nowhere: Address = { host: '', port: 0 }
+const noAddress: Address = { host: '', port: 0 }
 
-/** `host:port`, the host in brackets or not where it is one of IPv6. */
-function addressFrom(peer: string): Address {
-  const at = peer.lastIndexOf(':')
-  return { host: peer.slice(0, at).replace(/^\[|\]$/g, ''), port: Number(peer.slice(at + 1)) }
+/** Parses `host:port`. An IPv6 host may or may not be bracketed. */
+function parsePeer(peer: string): Address {
+  const separator = peer.lastIndexOf(':')
+  return {
+    host: peer.slice(0, separator).replace(/^\[|\]$/g, ''),
+    port: Number(peer.slice(separator + 1)),
+  }
 }

@@ -3,16 +3,16 @@ import type { MetadataImage, TopicImage } from '@naru/metadata'
 import { isInternalTopic } from '@naru/model'
 import { grpcAddressOf } from '../broker-addresses.ts'
 import {
-  type KnownCluster,
-  knownTopic,
-  knownTopics,
-  wrongPartitions,
-} from '../calls/known-cluster.ts'
-import { type PageRequest, pageOf } from '../calls/page.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
+  type LocalMetadata,
+  lookupTopic,
+  lookupTopics,
+  validatePartitions,
+} from '../calls/local-metadata.ts'
+import { type PageRequest, paginate } from '../calls/page.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
-import { type PositionMessage, positionFrom } from './position.ts'
+import { type PositionMessage, parsePosition } from './position.ts'
 import { brokerMessage, nodeIdOf, topicMessage } from './topic-message.ts'
 import { watchMetadata } from './watch-metadata.ts'
 
@@ -27,29 +27,29 @@ interface ListOffsetsRequest {
   readonly position?: PositionMessage | null
 }
 
-/** In one message: some hundred KB. */
-const partitionsMax = 10_000
+/** Partitions per page, which keeps a response to a few hundred KB. */
+const maxPartitions = 10_000
 
-/** `messageBytesMax`: what this server takes. */
+/** `maxMessageBytes` is the largest request that this server accepts. */
 export function metadataService(
-  known: KnownCluster,
+  known: LocalMetadata,
   client: Client,
-  messageBytesMax: number,
+  maxMessageBytes: number,
 ): Service {
   return {
     name: 'naru.v1.MetadataService',
     file: 'naru/v1/metadata.proto',
     unary: {
-      GetCluster: async () => ({ ...clusterOf(known), maxMessageBytes: messageBytesMax }),
+      GetCluster: async () => ({ ...clusterMessage(known), maxMessageBytes }),
       ListTopics: async (request: ListTopicsRequest) => listTopics(known.image, request),
       GetTopic: async ({ name }: { name: string }) => {
-        const topic = knownTopic(known.image, name, 'name')
-        return topic instanceof Refused ? topic : { topic: topicMessage(topic) }
+        const topic = lookupTopic(known.image, name, 'name')
+        return topic instanceof Rejection ? topic : { topic: topicMessage(topic) }
       },
       LocatePartitions: async ({ topics }: { topics: readonly string[] }) =>
         locatePartitions(known.image, topics),
       ListOffsets: (request: ListOffsetsRequest, { signal }: CallContext) =>
-        listOffsets(known.image, client.until(signal), request),
+        listOffsets(known.image, client.withSignal(signal), request),
     },
     streams: {
       WatchMetadata: ({ topics }: { topics: readonly string[] }, { signal }: CallContext) =>
@@ -58,7 +58,7 @@ export function metadataService(
   }
 }
 
-function clusterOf({ nodeId, image, admin }: KnownCluster) {
+function clusterMessage({ nodeId, image, admin }: LocalMetadata) {
   const brokers = [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId)
   return {
     ...{ nodeId, clusterId: image.clusterId },
@@ -69,22 +69,22 @@ function clusterOf({ nodeId, image, admin }: KnownCluster) {
 
 function listTopics({ topics }: MetadataImage, request: ListTopicsRequest) {
   const { prefix, includeInternal } = request
-  const wanted = [...topics.values()].filter(
+  const selected = [...topics.values()].filter(
     ({ name }) => name.startsWith(prefix) && (includeInternal || !isInternalTopic(name)),
   )
-  const page = pageOf(wanted, ({ name }) => name, request, isFull)
-  if (page instanceof Refused) return page
+  const page = paginate(selected, ({ name }) => name, request, isFull)
+  if (page instanceof Rejection) return page
   return { topics: page.items.map(topicMessage), nextPageToken: page.nextPageToken }
 }
 
 function isFull(topics: readonly TopicImage[]): boolean {
-  return topics.reduce((sum, { partitions }) => sum + partitions.length, 0) >= partitionsMax
+  return topics.reduce((sum, { partitions }) => sum + partitions.length, 0) >= maxPartitions
 }
 
 function locatePartitions(image: MetadataImage, names: readonly string[]) {
-  if (names.length === 0) return invalidField('topics', 'There is no topic')
-  const topics = knownTopics(image, names, 'topics')
-  if (topics instanceof Refused) return topics
+  if (names.length === 0) return invalidField('topics', 'topics must not be empty')
+  const topics = lookupTopics(image, names, 'topics')
+  if (topics instanceof Rejection) return topics
   const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
     all.map(({ partition, leader, leaderEpoch }) => ({
       ...{ topic, partition, leaderEpoch },
@@ -97,15 +97,15 @@ function locatePartitions(image: MetadataImage, names: readonly string[]) {
 
 async function listOffsets(image: MetadataImage, client: Client, request: ListOffsetsRequest) {
   const { topic: name, partitions } = request
-  const topic = knownTopic(image, name, 'topic')
-  if (topic instanceof Refused) return topic
-  const position = positionFrom(request.position, 'position')
-  const wrong = wrongPartitions(topic, partitions) ?? position
-  if (wrong instanceof Refused) return wrong
-  // The client may remember fewer.
-  const wanted = partitions.length > 0 ? partitions : [...topic.partitions.keys()]
-  const found = await client.offsets(name, wrong, wanted)
-  const offsets = [...found].sort(([a], [b]) => a - b)
+  const topic = lookupTopic(image, name, 'topic')
+  if (topic instanceof Rejection) return topic
+  const position = parsePosition(request.position, 'position')
+  const target = validatePartitions(topic, partitions) ?? position
+  if (target instanceof Rejection) return target
+  // List the partitions explicitly: the client's cached metadata may have fewer.
+  const selected = partitions.length > 0 ? partitions : [...topic.partitions.keys()]
+  const offsetsByPartition = await client.offsets(name, target, selected)
+  const offsets = [...offsetsByPartition].sort(([a], [b]) => a - b)
   return {
     offsets: offsets.map(([partition, offset]) => {
       return { topic: name, partition, offset: String(offset) }

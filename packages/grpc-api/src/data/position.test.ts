@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { isolationFrom, positionFrom } from './position.ts'
+import { parseIsolation, parsePosition } from './position.ts'
 
 it.each([
   [undefined, 'latest'],
@@ -12,20 +12,20 @@ it.each([
   [{ timestampMs: '0' }, { timestamp: 0n }],
   [{ last: '5' }, -5n],
   [{ last: '0' }, 'latest'],
-])('%j means %s', (message, position) => {
-  expect(positionFrom(message, 'from')).toEqual(position)
+])('parses %j as %s', (message, position) => {
+  expect(parsePosition(message, 'from')).toEqual(position)
 })
 
 it.each([
   [{ offset: '-1' }, 'from.offset'],
   [{ timestampMs: '-1' }, 'from.timestamp_ms'],
   [{ last: '-9223372036854775808' }, 'from.last'],
-])('refuses %j by its name', (message, field) => {
-  expect(positionFrom(message, 'from')).toMatchObject({ reason: { field } })
+])('rejects %j and names the field', (message, field) => {
+  expect(parsePosition(message, 'from')).toMatchObject({ reason: { field } })
 })
 
-it('knows the isolations that there are', () => {
+it('parses known isolation levels and rejects unknown ones', () => {
   const names = ['ISOLATION_UNSPECIFIED', 'ISOLATION_READ_COMMITTED']
-  expect(names.map((name) => isolationFrom(name))).toEqual([false, true])
-  expect(isolationFrom(7 as never)).toMatchObject({ reason: { field: 'isolation' } })
+  expect(names.map((name) => parseIsolation(name))).toEqual([false, true])
+  expect(parseIsolation(7 as never)).toMatchObject({ reason: { field: 'isolation' } })
 })

@@ -1,9 +1,9 @@
-/** `naru.v1.Position` and `naru.v1.Isolation`: where to begin, and which records count. */
+/** Parses `naru.v1.Position` (start offset) and `naru.v1.Isolation` (isolation level). */
 
 import type { Position } from '@naru/client'
-import { invalidField, type Refused } from '../calls/refused.ts'
+import { invalidField, type Rejection } from '../calls/rejection.ts'
 
-/** One of them is there, or none. */
+/** A `oneof`: at most one field is set. */
 export interface PositionMessage {
   readonly earliest?: object
   readonly latest?: object
@@ -19,18 +19,19 @@ export interface PartitionOffset {
   readonly offset: string
 }
 
-/** `field` has the message; without one it is the end. */
-export function positionFrom(
+/** `field` is the request field that holds the message. An absent position means latest. */
+export function parsePosition(
   message: PositionMessage | null | undefined,
   field: string,
-): Position | Refused {
+): Position | Rejection {
   const { earliest, offset, timestampMs, last } = message ?? {}
-  const [name, given] = Object.entries({ offset, timestamp_ms: timestampMs, last }).find(
+  const [name, rawValue] = Object.entries({ offset, timestamp_ms: timestampMs, last }).find(
     ([, value]) => value !== undefined,
   ) ?? ['', undefined]
-  if (given === undefined) return earliest === undefined ? 'latest' : 'earliest'
-  const value = BigInt(given)
-  if (value < 0n) return invalidField(`${field}.${name}`, 'It is 0 or more')
+  if (rawValue === undefined) return earliest === undefined ? 'latest' : 'earliest'
+  const value = BigInt(rawValue)
+  if (value < 0n)
+    return invalidField(`${field}.${name}`, `${field}.${name} must be >= 0, got ${value}`)
   if (offset !== undefined) return value
   if (timestampMs !== undefined) return { timestamp: value }
   return value === 0n ? 'latest' : -value
@@ -42,7 +43,7 @@ const isReadCommittedByName: Readonly<Record<string, boolean>> = {
   ISOLATION_READ_COMMITTED: true,
 }
 
-/** Whether only what is committed counts. */
-export function isolationFrom(name: string, field = 'isolation'): boolean | Refused {
-  return isReadCommittedByName[name] ?? invalidField(field, `There is no Isolation ${name}`)
+/** Returns true for read_committed. */
+export function parseIsolation(name: string, field = 'isolation'): boolean | Rejection {
+  return isReadCommittedByName[name] ?? invalidField(field, `Unknown Isolation ${name}`)
 }

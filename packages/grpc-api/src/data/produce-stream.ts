@@ -1,32 +1,32 @@
-/** `ProduceStream`: batches as they come, each answered when it is written. */
+/** `ProduceStream`: pipelined batches, each acknowledged once it is written. */
 
 import type { Clock, MemoryPool } from '@naru/base'
 import {
   buildBatch,
   type Client,
-  type NamedPartition,
+  formatPartition,
   NaruError,
   type ProducerIdentity,
-  partitionText,
+  type TopicPartition,
 } from '@naru/client'
 import { isKeyed } from '@naru/partition'
-import { refusalOf } from '../calls/client-error.ts'
-import type { Conversation, DuplexHandler } from '../calls/duplex-call.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
+import { toCallError } from '../calls/client-error.ts'
+import type { BidiStream, DuplexHandler } from '../calls/duplex-call.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
 import { ByteWindow } from './byte-window.ts'
-import type { GivenRecord } from './record-kind.ts'
-import { timed, wrongRecords } from './record-message.ts'
+import type { ProducerRecord } from './record-kind.ts'
+import { validateRecords, withTimestamps } from './record-message.ts'
 import { reserveWrite, writeBytesOf } from './write-memory.ts'
-import { type WriteMessage, type WriteOptions, writeOptionsFrom } from './write-options.ts'
+import { parseWriteOptions, type WriteMessage, type WriteOptions } from './write-options.ts'
 
 export interface StartMessage extends WriteMessage {
   readonly producerId: bigint | undefined
   readonly producerEpoch: number
 }
 
-export interface BatchMessage extends NamedPartition {
+export interface BatchMessage extends TopicPartition {
   readonly id: bigint
-  readonly records: readonly GivenRecord[]
+  readonly records: readonly ProducerRecord[]
   readonly baseSequence: number
 }
 
@@ -38,26 +38,26 @@ export interface ProduceFrame {
 /** Resolves with the offset of the first record. */
 type Write = (batch: BatchMessage) => Promise<bigint>
 
-/** Of what goes to a partition together: as much as topics take as a rule. */
-const batchBytes = 1_000_000
-/** In a batch it has two bytes. */
-const epochMax = 32_767
-const starting: StartMessage = {
+/** Maximum batch size, just below the default `max.message.bytes`. */
+const batchSize = 1_000_000
+/** The producer epoch is an int16 in the batch header. */
+const maxProducerEpoch = 32_767
+const defaultStart: StartMessage = {
   ...{ acks: 0, compression: 0 },
   ...{ producerId: undefined, producerEpoch: -1 },
 }
 
-/** `windowBytes` may be without an answer. */
+/** `windowBytes` limits the unacknowledged bytes. */
 export function produceStream(
   client: Client,
   clock: Clock,
   memory: MemoryPool,
   windowBytes: number,
 ): DuplexHandler<ProduceFrame, object> {
-  return (conversation) => {
-    const broken = Promise.withResolvers<never>()
-    const ports = { client, clock, memory, windowBytes, fail: broken.reject }
-    return Promise.race([writeAll(conversation, ports), broken.promise])
+  return (stream) => {
+    const failure = Promise.withResolvers<never>()
+    const ports = { client, clock, memory, windowBytes, fail: failure.reject }
+    return Promise.race([writeAll(stream, ports), failure.promise])
   }
 }
 
@@ -69,98 +69,112 @@ interface WriterPorts {
 interface WritePorts extends WriterPorts {
   readonly memory: MemoryPool
   readonly windowBytes: number
-  /** Ends the stream with what nobody has expected. */
-  readonly fail: (bug: unknown) => void
+  /** Fails the stream with an unexpected error. */
+  readonly fail: (error: unknown) => void
 }
 
 async function writeAll(
-  { frames, send, signal }: Conversation<ProduceFrame, object>,
+  { frames, send, signal }: BidiStream<ProduceFrame, object>,
   { client, clock, memory, windowBytes, fail }: WritePorts,
-): Promise<Refused | undefined> {
+): Promise<Rejection | undefined> {
   const window = new ByteWindow(windowBytes, signal)
-  const answer = async (writing: Promise<bigint>, { id }: BatchMessage, bytes: number) => {
+  const acknowledge = async (writing: Promise<bigint>, { id }: BatchMessage, bytes: number) => {
     await send({ produced: { id: String(id), ...(await outcomeOf(writing)) } })
-    window.giveBack(bytes)
+    window.release(bytes)
   }
   let write: Write | undefined
   await send({ started: { windowBytes: String(windowBytes) } })
   for await (const { start, batch } of frames) {
     const isLate = start !== undefined && write !== undefined
-    const chosen = write ?? writerOf({ client: client.until(signal), clock }, start)
-    const wrong = isLate
-      ? invalidField('start', 'It comes first, or not at all')
-      : wrongFrame(chosen, batch)
-    if (wrong !== undefined) {
-      // What came before it is answered.
-      await window.whole()
-      return wrong
+    const writer = write ?? createWriter({ client: client.withSignal(signal), clock }, start)
+    const invalid = isLate
+      ? invalidField('start', 'start is allowed only as the first message of the stream')
+      : validateFrame(writer, batch)
+    if (invalid !== undefined) {
+      // Acknowledge the preceding batches first.
+      await window.whenDrained()
+      return invalid
     }
-    write = chosen as Write
+    write = writer as Write
     if (batch === undefined) continue
     const bytes = writeBytesOf(batch.records)
-    await window.take(bytes)
+    await window.acquire(bytes)
     const lease = await reserveWrite(memory, bytes, signal)
     const writing = Promise.try(write, batch).finally(() => lease.release())
-    answer(writing, batch, bytes).catch(fail)
+    acknowledge(writing, batch, bytes).catch(fail)
   }
-  await window.whole()
+  await window.whenDrained()
   return undefined
 }
 
-function wrongFrame(chosen: Write | Refused, batch: BatchMessage | undefined): Refused | undefined {
-  if (chosen instanceof Refused) return chosen
-  return batch && wrongBatch(batch)
+function validateFrame(
+  writer: Write | Rejection,
+  batch: BatchMessage | undefined,
+): Rejection | undefined {
+  if (writer instanceof Rejection) return writer
+  return batch && validateBatch(batch)
 }
 
-function wrongBatch({ topic, records, baseSequence }: BatchMessage): Refused | undefined {
-  if (topic === '') return invalidField('batch.topic', 'The name of the topic is missing')
-  if (baseSequence < 0) return invalidField('batch.base_sequence', 'A sequence is 0 or more')
-  const wrong = wrongRecords(records)
-  return wrong === undefined ? undefined : invalidField('batch.records', wrong)
+function validateBatch({ topic, records, baseSequence }: BatchMessage): Rejection | undefined {
+  if (topic === '') return invalidField('batch.topic', 'batch.topic is required')
+  if (baseSequence < 0)
+    return invalidField(
+      'batch.base_sequence',
+      `batch.base_sequence must be >= 0, got ${baseSequence}`,
+    )
+  const invalid = validateRecords(records)
+  return invalid === undefined ? undefined : invalidField('batch.records', invalid)
 }
 
-function writerOf(ports: WriterPorts, start = starting): Write | Refused {
-  const options = writeOptionsFrom(start)
-  if (options instanceof Refused) return options
+function createWriter(ports: WriterPorts, start = defaultStart): Write | Rejection {
+  const options = parseWriteOptions(start)
+  if (options instanceof Rejection) return options
   const { producerId, producerEpoch } = start
   if (producerId === undefined) {
-    // What waits is bounded by the window.
-    const bufferBytes = Number.POSITIVE_INFINITY
-    const producer = ports.client.producer({ ...options, batchBytes, bufferBytes })
-    return (batch) => producer.sendTogether(batch, batch.records)
+    // The window already bounds the buffered bytes.
+    const bufferMemory = Number.POSITIVE_INFINITY
+    const producer = ports.client.producer({ ...options, batchSize, bufferMemory })
+    return (batch) => producer.sendBatch(batch, batch.records)
   }
   const identity = { producerId, producerEpoch }
-  const isGiven = identity.producerId >= 0n && !isKeyed(identity.producerId)
-  if (!isGiven) return invalidField('start.producer_id', 'InitProducer has not given that')
-  if (producerEpoch < 0 || producerEpoch > epochMax) {
-    return invalidField('start.producer_epoch', `An epoch is from 0 to ${epochMax}`)
+  const isAllocated = identity.producerId >= 0n && !isKeyed(identity.producerId)
+  if (!isAllocated)
+    return invalidField(
+      'start.producer_id',
+      `start.producer_id must be an id returned by InitProducer, got ${producerId}`,
+    )
+  if (producerEpoch < 0 || producerEpoch > maxProducerEpoch) {
+    return invalidField(
+      'start.producer_epoch',
+      `start.producer_epoch must be between 0 and ${maxProducerEpoch}, got ${producerEpoch}`,
+    )
   }
-  return numberedWriter(ports, options, identity)
+  return idempotentWriter(ports, options, identity)
 }
 
-/** One batch of each partition at a time: a sequence that comes before the one that it follows would be refused. */
-function numberedWriter(
+/** Keeps one batch in flight per partition, because out-of-order sequences are rejected. */
+function idempotentWriter(
   { client, clock }: WriterPorts,
   { compression, acks }: WriteOptions,
   identity: ProducerIdentity,
 ): Write {
-  const last = new Map<string, Promise<unknown>>()
+  const lastWrites = new Map<string, Promise<unknown>>()
   return (batch) => {
     const { baseSequence } = batch
-    const key = partitionText(batch)
-    const records = timed(batch.records, clock.now())
-    const written = (last.get(key) ?? Promise.resolve()).then(async () =>
+    const key = formatPartition(batch)
+    const records = withTimestamps(batch.records, clock.now())
+    const written = (lastWrites.get(key) ?? Promise.resolve()).then(async () =>
       client.writeBatch(batch, {
         records: await buildBatch(records, { compression, ...identity, baseSequence }),
         acks,
       }),
     )
-    const over = written.then(
+    const completion = written.then(
       () => {},
       () => {},
     )
-    last.set(key, over)
-    void over.then(() => last.get(key) === over && last.delete(key))
+    lastWrites.set(key, completion)
+    void completion.then(() => lastWrites.get(key) === completion && lastWrites.delete(key))
     return written
   }
 }
@@ -170,7 +184,7 @@ async function outcomeOf(writing: Promise<bigint>): Promise<object> {
     return { baseOffset: String(await writing) }
   } catch (error) {
     if (!NaruError.is(error)) throw error
-    const { error: kafka, message } = refusalOf(error)
+    const { error: kafka, message } = toCallError(error)
     const isOutcomeUnknown = error.outcome === 'unknown'
     const { name: reason } = kafka
     return { error: { reason, message, isRetriable: error.isRetriable, isOutcomeUnknown } }

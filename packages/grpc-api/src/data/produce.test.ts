@@ -1,5 +1,5 @@
-// Where the records of a call go, and what it is answered, with a cluster that notes what is written.
-import { type Client, type NamedPartition, NaruError } from '@naru/client'
+// Partitioning and responses of Produce, against a fake client that records its writes.
+import { type Client, NaruError, type TopicPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { readBatchHeader } from '@naru/records'
 import { SimulatedClock } from '@naru/simulator'
@@ -7,16 +7,16 @@ import { beforeEach, expect, it } from 'vitest'
 import { produce } from './produce.ts'
 import { SharedProducers } from './shared-producers.ts'
 
-/** The values that were written together, by partition. */
+/** The values of the last batch, by partition. */
 let written: Map<number, string[]>
-/** What a partition answers in the place of an offset. */
+/** Injected write errors, by partition. */
 let failures: Map<number, NaruError>
-let identities: bigint[]
+let producerIds: bigint[]
 
 beforeEach(() => {
   written = new Map()
   failures = new Map()
-  identities = []
+  producerIds = []
 })
 
 const client = {
@@ -25,7 +25,7 @@ const client = {
     partitions: [0, 1, 2].map((partition) => ({ partition })),
   }),
   producer: () => ({
-    sendTogether: async ({ partition }: NamedPartition, records: { value: Buffer }[]) => {
+    sendBatch: async ({ partition }: TopicPartition, records: { value: Buffer }[]) => {
       const failure = failures.get(partition)
       if (failure !== undefined) throw failure
       written.set(
@@ -35,13 +35,13 @@ const client = {
       return 100n * BigInt(partition)
     },
   }),
-  writeBatch: async (_: NamedPartition, { records }: { records: Buffer }) => {
-    identities.push(readBatchHeader(records).producerId)
+  writeBatch: async (_: TopicPartition, { records }: { records: Buffer }) => {
+    producerIds.push(readBatchHeader(records).producerId)
     return 0n
   },
 } as unknown as Client
 
-function ask(keys: readonly (string | undefined)[], asked: object = {}) {
+function send(keys: readonly (string | undefined)[], overrides: object = {}) {
   const records = keys.map((key, index) => ({
     ...{ key: key === undefined ? null : Buffer.from(key), value: Buffer.from(`${index}`) },
     ...{ headers: [], timestamp: undefined },
@@ -49,40 +49,40 @@ function ask(keys: readonly (string | undefined)[], asked: object = {}) {
   const options = { partition: undefined, acks: 1, compression: 1, idempotencyKey: '' }
   const producers = new SharedProducers(client)
   const clock = new SimulatedClock()
-  return produce({ topic: 't', records, ...options, ...asked }, { client, producers, clock })
+  return produce({ topic: 't', records, ...options, ...overrides }, { client, producers, clock })
 }
 
-it('writes one batch for each partition, and answers in the order of the call', async () => {
-  const answer = await ask(['a', undefined, 'b', 'a', 'c', undefined, 'b'])
-  const places = 'records' in answer ? answer.records : []
+it('writes one batch per partition and returns offsets in request order', async () => {
+  const response = await send(['a', undefined, 'b', 'a', 'c', undefined, 'b'])
+  const results = 'records' in response ? response.records : []
   for (const [partition, values] of written) {
-    const offsets = values.map((value) => places[Number(value)])
+    const offsets = values.map((value) => results[Number(value)])
     expect(offsets).toEqual(
       values.map((_, index) => ({ partition, offset: BigInt(100 * partition + index) })),
     )
     expect(values).toEqual(values.toSorted())
   }
   expect([...written.values()].flat().length).toBe(7)
-  expect(places[0]?.partition).toBe(places[3]?.partition)
-  expect(places[1]?.partition).toBe(places[5]?.partition)
+  expect(results[0]?.partition).toBe(results[3]?.partition)
+  expect(results[1]?.partition).toBe(results[5]?.partition)
 })
 
-it('says that it is not known what happened when only a part is written', async () => {
-  await ask(['a', 'b', 'c', 'd', 'e', 'f'])
+it('reports an unknown outcome after a partial write', async () => {
+  await send(['a', 'b', 'c', 'd', 'e', 'f'])
   const partitions = [...written.keys()]
   expect(partitions.length).toBeGreaterThan(1)
   const kafka = kafkaErrors.NOT_ENOUGH_REPLICAS
-  const refusal = new NaruError('NARU_BROKER', 'too few', { kafka })
-  failures.set(partitions[0] as number, refusal)
-  await expect(ask(['a', 'b', 'c', 'd', 'e', 'f'])).rejects.toMatchObject({ outcome: 'unknown' })
-  for (const partition of partitions) failures.set(partition, refusal)
-  await expect(ask(['a', 'b', 'c'])).rejects.toBe(refusal)
+  const rejection = new NaruError('NARU_BROKER', 'not enough replicas', { kafka })
+  failures.set(partitions[0] as number, rejection)
+  await expect(send(['a', 'b', 'c', 'd', 'e', 'f'])).rejects.toMatchObject({ outcome: 'unknown' })
+  for (const partition of partitions) failures.set(partition, rejection)
+  await expect(send(['a', 'b', 'c'])).rejects.toBe(rejection)
 })
 
-it('gives the same identity to the batches of the same idempotency key', async () => {
-  for (const idempotencyKey of ['x', 'x', 'y']) await ask(['a'], { idempotencyKey })
-  expect(identities[0]).toBe(identities[1])
-  expect(identities[0]).not.toBe(identities[2])
+it('derives the same producer id from the same idempotency key', async () => {
+  for (const idempotencyKey of ['x', 'x', 'y']) await send(['a'], { idempotencyKey })
+  expect(producerIds[0]).toBe(producerIds[1])
+  expect(producerIds[0]).not.toBe(producerIds[2])
 })
 
 it.each([
@@ -91,6 +91,6 @@ it.each([
   [{ idempotencyKey: 'ä'.repeat(65) }, 'idempotency_key'],
   [{ acks: 7 }, 'acks'],
   [{ compression: 7 }, 'compression'],
-])('refuses %j', async (asked, field) => {
-  expect(await ask(['a'], asked)).toMatchObject({ reason: { field } })
+])('rejects %j', async (overrides, field) => {
+  expect(await send(['a'], overrides)).toMatchObject({ reason: { field } })
 })

@@ -1,27 +1,27 @@
-/** `Produce`: records to the partitions where they belong, one batch for each. */
+/** `Produce`: partitions the records and writes one batch per partition. */
 
 import { createHash } from 'node:crypto'
 import type { Clock } from '@naru/base'
 import {
   buildBatch,
   type Client,
-  type NamedPartition,
   NaruError,
   partitionForKey,
+  type TopicPartition,
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { identityOfKey } from '@naru/partition'
 import type { Record } from '@naru/records'
-import { invalidField, Refused } from '../calls/refused.ts'
-import type { GivenRecord } from './record-kind.ts'
-import { timed, wrongRecords } from './record-message.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
+import type { ProducerRecord } from './record-kind.ts'
+import { validateRecords, withTimestamps } from './record-message.ts'
 import type { SharedProducers } from './shared-producers.ts'
-import { type WriteMessage, type WriteOptions, writeOptionsFrom } from './write-options.ts'
+import { parseWriteOptions, type WriteMessage, type WriteOptions } from './write-options.ts'
 
 export interface ProduceRequest extends WriteMessage {
   readonly topic: string
   readonly partition: number | undefined
-  readonly records: readonly GivenRecord[]
+  readonly records: readonly ProducerRecord[]
   readonly idempotencyKey: string
 }
 
@@ -31,7 +31,7 @@ export interface ProducePorts {
   readonly clock: Clock
 }
 
-const keyBytesMax = 128
+const maxKeyBytes = 128
 
 interface WrittenRecord {
   readonly partition: number
@@ -41,70 +41,84 @@ interface WrittenRecord {
 export async function produce(
   request: ProduceRequest,
   { client, producers, clock }: ProducePorts,
-): Promise<{ readonly records: readonly WrittenRecord[] } | Refused> {
-  const wrong = wrongField(request)
-  if (wrong !== undefined) return wrong
-  const options = writeOptionsFrom(request)
-  if (options instanceof Refused) return options
+): Promise<{ readonly records: readonly WrittenRecord[] } | Rejection> {
+  const invalid = validateRequest(request)
+  if (invalid !== undefined) return invalid
+  const options = parseWriteOptions(request)
+  if (options instanceof Rejection) return options
   const { topic, idempotencyKey } = request
   const { records } = request
   const { partitions } = await client.topic(topic)
-  const choose = chooser(request, partitions.length, producers)
-  const write = (partition: number, batch: readonly GivenRecord[]) => {
-    const where = { topic, partition }
-    if (idempotencyKey === '') return producers.with(options).sendTogether(where, batch)
-    return writeKeyed(client, where, {
+  const partitionFor = createPartitioner(request, partitions.length, producers)
+  const write = (partition: number, batch: readonly ProducerRecord[]) => {
+    const topicPartition = { topic, partition }
+    if (idempotencyKey === '') return producers.with(options).sendBatch(topicPartition, batch)
+    return writeKeyed(client, topicPartition, {
       ...{ options, idempotencyKey },
-      batch: timed(batch, clock.now()),
+      batch: withTimestamps(batch, clock.now()),
     })
   }
   const written = new Array<WrittenRecord>(records.length)
-  const batches = Map.groupBy(records.keys(), (index) => choose(records[index] as GivenRecord))
+  const batches = Map.groupBy(records.keys(), (index) =>
+    partitionFor(records[index] as ProducerRecord),
+  )
   const outcomes = await Promise.allSettled(
     [...batches].map(async ([partition, indexes]) => {
-      const batch = indexes.map((index) => records[index] as GivenRecord)
-      const first = await write(partition, batch)
-      indexes.forEach((index, at) => {
-        written[index] = { partition, offset: first + BigInt(at) }
+      const batch = indexes.map((index) => records[index] as ProducerRecord)
+      const baseOffset = await write(partition, batch)
+      indexes.forEach((index, offsetDelta) => {
+        written[index] = { partition, offset: baseOffset + BigInt(offsetDelta) }
       })
     }),
   )
   const failed = outcomes.find((outcome) => outcome.status === 'rejected')
   if (failed === undefined) return { records: written }
   const isPartial = idempotencyKey === '' && outcomes.some(({ status }) => status === 'fulfilled')
-  throw isPartial ? withRest(failed.reason) : failed.reason
+  throw isPartial ? asPartialFailure(failed.reason) : failed.reason
 }
 
-/** What may pass, a client repeats by itself: not when some of the records would be written twice. */
-function withRest(error: unknown): unknown {
-  return NaruError.is(error) && error.isRetriable ? error.asUnknown() : error
+/**
+ * Clients automatically retry retriable errors, which after a partial write would duplicate
+ * records.
+ */
+function asPartialFailure(error: unknown): unknown {
+  return NaruError.is(error) && error.isRetriable ? error.withUnknownOutcome() : error
 }
 
-function wrongField({ topic, records, idempotencyKey }: ProduceRequest): Refused | undefined {
-  if (topic === '') return invalidField('topic', 'The name of the topic is missing')
-  const wrong = wrongRecords(records)
-  if (wrong !== undefined) return invalidField('records', wrong)
-  if (Buffer.byteLength(idempotencyKey) <= keyBytesMax) return undefined
-  return invalidField('idempotency_key', `The key has more than ${keyBytesMax} bytes`)
+function validateRequest({
+  topic,
+  records,
+  idempotencyKey,
+}: ProduceRequest): Rejection | undefined {
+  if (topic === '') return invalidField('topic', 'topic is required')
+  const invalid = validateRecords(records)
+  if (invalid !== undefined) return invalidField('records', invalid)
+  if (Buffer.byteLength(idempotencyKey) <= maxKeyBytes) return undefined
+  return invalidField(
+    'idempotency_key',
+    `idempotency_key must be at most ${maxKeyBytes} bytes, got ${Buffer.byteLength(idempotencyKey)}`,
+  )
 }
 
-/** The same call goes to the same partitions again where it has an idempotency key. */
-function chooser(
+/**
+ * Partitioning is deterministic for requests with an idempotency key, so retries are deduplicated.
+ */
+function createPartitioner(
   { partition, idempotencyKey }: ProduceRequest,
   count: number,
   producers: SharedProducers,
-): (record: GivenRecord) => number {
+): (record: ProducerRecord) => number {
   if (partition !== undefined) return () => partition
   const keyless =
     idempotencyKey === ''
-      ? producers.nextTurn() % count
+      ? producers.nextRoundRobin() % count
       : partitionForKey(Buffer.from(idempotencyKey), count)
   return ({ key }) => (key === null ? keyless : partitionForKey(key, count))
 }
 
 async function writeKeyed(
   client: Client,
-  where: NamedPartition,
+  topicPartition: TopicPartition,
   keyed: {
     readonly batch: readonly Record[]
     readonly options: WriteOptions
@@ -116,11 +130,12 @@ async function writeKeyed(
   const identity = identityOfKey(createHash('sha256').update(idempotencyKey).digest())
   const records = await buildBatch(batch, { compression, ...identity })
   try {
-    return await client.writeBatch(where, { records, acks })
+    return await client.writeBatch(topicPartition, { records, acks })
   } catch (error) {
-    const isOther = NaruError.is(error) && error.kafka === kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER
-    if (!isOther) throw error
-    const message = `The idempotency key "${idempotencyKey}" was used for another number of records just now`
+    const isKeyReused =
+      NaruError.is(error) && error.kafka === kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER
+    if (!isKeyReused) throw error
+    const message = `The idempotency key "${idempotencyKey}" was recently used with a different number of records`
     throw new NaruError('NARU_INVALID', message, { cause: error })
   }
 }

@@ -4,29 +4,29 @@ import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/p
 import { afterAll, expect, it } from 'vitest'
 import { consumerCodecs } from './record-codecs.ts'
 
-const folder = fileURLToPath(new URL('../../../../proto', import.meta.url))
-const definitions = loadSync('naru/v1/consumer.proto', { includeDirs: [folder], longs: String })
+const directory = fileURLToPath(new URL('../../../../proto', import.meta.url))
+const definitions = loadSync('naru/v1/consumer.proto', { includeDirs: [directory], longs: String })
 const service = definitions['naru.v1.ConsumerService'] as ServiceDefinition
 const consume = service['Consume'] as MethodDefinition<object, object>
 const { request, response } = consumerCodecs['Consume']!
-const closing = new DisposableStack()
+const cleanups = new DisposableStack()
 
-afterAll(() => closing.dispose())
+afterAll(() => cleanups.dispose())
 
-it('reads what a member is done with, and leaves its other frames to the definition', () => {
+it('decodes processed frames and leaves other frames to the default codec', () => {
   const large = 2n ** 63n - 1n
   const offsets = [
     { topic: 't', partition: 1, offset: 5n },
     { topic: 'u', partition: 0, offset: large },
   ]
-  const texts = offsets.map((each) => ({ ...each, offset: String(each.offset) }))
+  const stringOffsets = offsets.map((entry) => ({ ...entry, offset: String(entry.offset) }))
   const read = (frame: object) => request!(consume.requestSerialize(frame))
-  expect(read({ processed: { offsets: texts } })).toEqual({ processed: { offsets } })
+  expect(read({ processed: { offsets: stringOffsets } })).toEqual({ processed: { offsets } })
   expect(read({ start: { group: 'g', topics: ['t'] } })).toBeUndefined()
   expect(read({ commit: {} })).toBeUndefined()
 })
 
-it('writes messages that share their memory, and come whole all the same', async () => {
+it('delivers messages intact although they are encoded into a reused buffer', async () => {
   const batches = ['a', 'b', 'c'].map((letter, partition) => {
     const value = Buffer.alloc(100_000, letter)
     const record = { offset: 7n, timestamp: 1n, key: null, value, headers: [] }
@@ -34,9 +34,9 @@ it('writes messages that share their memory, and come whole all the same', async
   })
   const expected = batches.map(({ batch }) => String(batch.records[0]?.value))
   const server = new Server()
-  closing.defer(() => server.forceShutdown())
+  cleanups.defer(() => server.forceShutdown())
   const send = (call: { write(message: object): unknown; end(): void }) => {
-    for (const each of batches) call.write(each)
+    for (const entry of batches) call.write(entry)
     call.end()
   }
   const encode = (message: object) => response!(message) as Buffer
@@ -47,7 +47,7 @@ it('writes messages that share their memory, and come whole all the same', async
     )
   })
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure())
-  closing.defer(() => client.close())
+  cleanups.defer(() => client.close())
   const call = client.makeServerStreamRequest(
     '/test/Read',
     (bytes: Buffer) => bytes,

@@ -1,10 +1,10 @@
-/** `naru.v1.Record` on the wire, from and to records as the rest of the project has them: this runs for every record. */
+/** Converts between encoded `naru.v1.Record` messages and internal records. Per-record hot path. */
 import { DecodeError } from '@naru/base'
 import type { RecordHeader, StoredRecord } from '@naru/records'
 import { int64Size, type Kind, varintSize, type WireReader, type WireWriter } from '@naru/rpc'
 
-/** As a client sends it. */
-export interface GivenRecord {
+/** A record as sent by a producer. */
+export interface ProducerRecord {
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly headers: readonly RecordHeader[]
@@ -12,11 +12,11 @@ export interface GivenRecord {
 }
 
 const delimited = 2
-/** Field numbers with wire types; each takes one byte. */
+/** Protobuf tags (field number and wire type), one byte each. */
 const tags = { offset: 1 << 3, timestamp: 2 << 3, key: 0x1a, value: 0x22, header: 0x2a } as const
 const headerTags = { name: 0x0a, value: 0x12 } as const
 
-export const recordKind: Kind<StoredRecord, GivenRecord> = {
+export const recordKind: Kind<StoredRecord, ProducerRecord> = {
   wireType: delimited,
   size(record) {
     const size = sizeOf(record)
@@ -24,8 +24,8 @@ export const recordKind: Kind<StoredRecord, GivenRecord> = {
   },
   write(writer, { offset, timestamp, key, value, headers }) {
     const { position: end } = writer
-    for (let at = headers.length - 1; at >= 0; at--)
-      writeHeader(writer, headers[at] as RecordHeader)
+    for (let index = headers.length - 1; index >= 0; index--)
+      writeHeader(writer, headers[index] as RecordHeader)
     if (value !== null) writeBytes(writer, tags.value, value)
     if (key !== null) writeBytes(writer, tags.key, key)
     writer.int64(timestamp)
@@ -34,7 +34,7 @@ export const recordKind: Kind<StoredRecord, GivenRecord> = {
     writer.varint(tags.offset)
     writer.length(end)
   },
-  read: (reader) => reader.within(() => readRecord(reader)),
+  read: (reader) => reader.delimited(() => readRecord(reader)),
 }
 
 function sizeOf({ offset, timestamp, key, value, headers }: StoredRecord): number {
@@ -51,7 +51,7 @@ function headerSize({ key, value }: RecordHeader): number {
   return 1 + varintSize(nameBytes) + nameBytes + bytesSize(value)
 }
 
-/** With its tag; nothing for what is absent. */
+/** Includes the tag. An absent value has size 0. */
 function bytesSize(value: Buffer | null): number {
   return value === null ? 0 : 1 + varintSize(value.length) + value.length
 }
@@ -73,7 +73,7 @@ function writeBytes(writer: WireWriter, tag: number, value: Buffer): void {
   writer.varint(tag)
 }
 
-function readRecord(reader: WireReader): GivenRecord {
+function readRecord(reader: WireReader): ProducerRecord {
   let key: Buffer | null = null
   let value: Buffer | null = null
   let timestamp: bigint | undefined
@@ -83,7 +83,7 @@ function readRecord(reader: WireReader): GivenRecord {
     if (tag === tags.value) value = reader.bytes()
     else if (tag === tags.key) key = reader.bytes()
     else if (tag === tags.timestamp) timestamp = reader.int64()
-    else if (tag === tags.header) headers.push(reader.within(() => readHeader(reader)))
+    else if (tag === tags.header) headers.push(reader.delimited(() => readHeader(reader)))
     else skip(reader, tag, 5)
   }
   return { key, value, headers, timestamp }
@@ -101,9 +101,13 @@ function readHeader(reader: WireReader): RecordHeader {
   return { key, value }
 }
 
-/** What is not known here; a field that is, up to `known`, comes in another form than it has. */
-function skip(reader: WireReader, tag: number, known: number): void {
+/**
+ * Skips an unknown field. A known field (up to `maxKnownField`) gets here only if its wire type is
+ * wrong.
+ */
+function skip(reader: WireReader, tag: number, maxKnownField: number): void {
   const field = tag >>> 3
-  if (field > 1 && field <= known) throw new DecodeError(`Field ${field} comes in a wrong form`)
+  if (field > 1 && field <= maxKnownField)
+    throw new DecodeError(`Field ${field} has unexpected wire type ${tag & 7}`)
   reader.skip(tag)
 }

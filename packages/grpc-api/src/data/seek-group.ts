@@ -1,9 +1,9 @@
-/** `SeekGroup`: another position for a group without members. */
-import type { GroupAdmin, MovedOffset } from '@naru/client'
+/** `SeekGroup`: resets the offsets of an empty group. */
+import type { GroupAdmin, OffsetReset } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import { knownTopics } from '../calls/known-cluster.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
-import { type PositionMessage, positionFrom } from './position.ts'
+import { lookupTopics } from '../calls/local-metadata.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
+import { type PositionMessage, parsePosition } from './position.ts'
 
 export interface SeekGroupRequest {
   readonly group: string
@@ -18,20 +18,20 @@ export async function seekGroup(
   request: SeekGroupRequest,
 ) {
   const { group, topics, validateOnly } = request
-  if (request.to == null) return invalidField('to', 'It is missing where to go on')
-  const to = positionFrom(request.to, 'to')
-  if (to instanceof Refused) return to
-  const known = knownTopics(image, topics, 'topics')
-  if (known instanceof Refused) return known
-  // All that there are now: the client may remember fewer.
-  const named = known.map(({ name, partitions }) => ({ topic: name, of: partitions }))
-  const where = { to, ...(named.length > 0 && { topics: named }) }
-  const moved = await groups.seek(group, where, { dryRun: validateOnly })
-  if (moved.length > 0) return { offsets: moved.map(movedMessage) }
-  return invalidField('topics', `Group ${group} has been nowhere yet: name the topics`)
+  if (request.to == null) return invalidField('to', 'A target position is required in field "to"')
+  const to = parsePosition(request.to, 'to')
+  if (to instanceof Rejection) return to
+  const topicImages = lookupTopics(image, topics, 'topics')
+  if (topicImages instanceof Rejection) return topicImages
+  // List the partitions explicitly: the client's cached metadata may have fewer.
+  const selected = topicImages.map(({ name, partitions }) => ({ topic: name, partitions }))
+  const target = { to, ...(selected.length > 0 && { topics: selected }) }
+  const resets = await groups.resetOffsets(group, target, { dryRun: validateOnly })
+  if (resets.length > 0) return { offsets: resets.map(resetMessage) }
+  return invalidField('topics', `Group ${group} has no committed offsets; specify topics`)
 }
 
-function movedMessage({ topic, partition, before, after }: MovedOffset) {
+function resetMessage({ topic, partition, before, after }: OffsetReset) {
   const offsetBefore = before?.toString()
   return { topic, partition, offsetBefore, offsetAfter: String(after) }
 }

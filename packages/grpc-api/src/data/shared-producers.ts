@@ -1,11 +1,11 @@
 import type { Client, Producer } from '@naru/client'
 import type { WriteOptions } from './write-options.ts'
 
-/** Records of many calls leave in common batches. */
+/** Producers shared between calls, so that records of concurrent calls are batched together. */
 export class SharedProducers {
   readonly #client: Client
   readonly #producers = new Map<string, Producer>()
-  #turn = 0
+  #counter = 0
 
   constructor(client: Client) {
     this.#client = client
@@ -21,9 +21,9 @@ export class SharedProducers {
     return producer
   }
 
-  /** Spreads what has no key. */
-  nextTurn(): number {
-    this.#turn = (this.#turn + 1) & 0x7fffffff
-    return this.#turn
+  /** A counter for round-robin partitioning of records without a key. */
+  nextRoundRobin(): number {
+    this.#counter = (this.#counter + 1) & 0x7fffffff
+    return this.#counter
   }
 }

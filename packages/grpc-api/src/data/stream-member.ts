@@ -1,208 +1,226 @@
-/** A member of a group at the other end of a stream: what it is sent, what it is done with, and what it says beside that. */
+/**
+ * A consumer group member behind a gRPC stream: delivers records, tracks processed offsets and
+ * handles control frames.
+ */
 
-import { type Clock, pause, type Timer } from '@naru/base'
+import { type Clock, sleep, type Timer } from '@naru/base'
 import {
   type AssignedPartition,
   type Client,
+  formatPartition,
   type GroupBatch,
   type GroupConsumer,
   type GroupConsumerOptions,
-  type NamedPartition,
   type Position,
-  partitionText,
+  type TopicPartition,
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import type { StoredRecord } from '@naru/records'
-import type { Conversation } from '../calls/duplex-call.ts'
+import type { BidiStream } from '../calls/duplex-call.ts'
 import { timestampOf } from '../calls/proto-time.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
-import type { MemberFrame, Progress } from './consume.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
+import type { MemberFrame, ProcessedOffset } from './consume.ts'
 import { Deliveries } from './deliveries.ts'
-import { portionsOf } from './portions.ts'
-import { positionFrom } from './position.ts'
+import { parsePosition } from './position.ts'
+import { chunkRecords } from './record-chunks.ts'
 
-/** After which a client hears that it is still heard. */
-const idleMs = 5_000
-/** A stream that breaks ends first, as one that the client ends, and is heard to be broken later: after 0.2 s where both sides were busy. */
-const breakMsMax = 500
-const tooSlow = new Refused({
+/** Interval of the idle frames that serve as heartbeats to the client. */
+const idleIntervalMs = 5_000
+/**
+ * How long to wait to distinguish a broken stream from a clean half-close. Both emit `end` first;
+ * the cancellation followed 0.2 s later when both sides were busy.
+ */
+const disconnectGraceMs = 500
+const processingTimedOut = new Rejection({
   error: kafkaErrors.UNKNOWN_MEMBER_ID,
-  message: 'Nothing came of the member while its time to process records ran out: others read them',
+  message: 'The member sent nothing within processing_timeout; its partitions were reassigned',
 })
 
 export interface StreamMemberOptions extends GroupConsumerOptions {
-  readonly processingMsMax: number
+  readonly maxPollIntervalMs: number
 }
 
 export class StreamMember {
   readonly #clock: Clock
-  readonly #conversation: Conversation<MemberFrame, object>
+  readonly #stream: BidiStream<MemberFrame, object>
   readonly #consumer: GroupConsumer
   readonly #deliveries: Deliveries
-  readonly #processingMsMax: number
-  /** What it reads, each with a mark of its own: another one comes with every assignment and every seek. */
-  readonly #reads = new Map<string, object>()
+  readonly #maxPollIntervalMs: number
+  /**
+   * A token per assigned partition, replaced on every assignment and seek to fence stale batches.
+   */
+  readonly #fetchTokens = new Map<string, object>()
   readonly #leaving = new AbortController()
-  readonly #silence = Promise.withResolvers<Refused>()
-  #heardMs: number
-  #idle: Timer | undefined
-  #hasSpoken = false
-  /** Frames that the client has not taken yet. */
-  #untaken = 0
+  readonly #timedOut = Promise.withResolvers<Rejection>()
+  #lastReceivedMs: number
+  #idleTimer: Timer | undefined
+  #hasSent = false
+  /** Frames that are not yet flushed to the client. */
+  #pendingWrites = 0
 
   constructor(
     client: Client,
     clock: Clock,
-    asked: {
-      readonly conversation: Conversation<MemberFrame, object>
+    config: {
+      readonly stream: BidiStream<MemberFrame, object>
       readonly options: StreamMemberOptions
       readonly creditBytes: number
     },
   ) {
     this.#clock = clock
-    this.#heardMs = clock.monotonic()
-    const { conversation, options } = asked
-    this.#conversation = conversation
-    this.#processingMsMax = options.processingMsMax
-    this.#deliveries = new Deliveries(asked.creditBytes, this.#leaving.signal)
+    this.#lastReceivedMs = clock.monotonic()
+    const { stream, options } = config
+    this.#stream = stream
+    this.#maxPollIntervalMs = options.maxPollIntervalMs
+    this.#deliveries = new Deliveries(config.creditBytes, this.#leaving.signal)
     this.#consumer = client.consumer({
       ...options,
-      // Whose stream broke goes on over another one, if it said who it is.
-      comesBack: async () => {
+      // A member that supplied a member id can resume on a new stream after a disconnect.
+      willRejoin: async () => {
         if (options.memberId === undefined) return false
-        await pause(clock, breakMsMax, conversation.signal)
-        return conversation.signal.aborted
+        await sleep(clock, disconnectGraceMs, stream.signal)
+        return stream.signal.aborted
       },
-      onAssigned: (partitions) => this.#assigned(partitions),
+      onAssigned: (partitions) => this.#handleAssigned(partitions),
       onRevoking: (partitions, withinMs) => {
         const deadline = timestampOf(clock.now() + withinMs)
         void this.#send({ revoking: { partitions, deadline } })
       },
-      onRevoked: (partitions) => this.#revoked(partitions, false),
-      onLost: (partitions) => this.#lost(partitions),
+      onRevoked: (partitions) => this.#handleRevoked(partitions, false),
+      onLost: (partitions) => this.#handleLost(partitions),
     })
   }
 
-  /** Takes part until the client ends its side, and leaves then; resolves with why it is refused, if it is. */
-  async run(topics: readonly string[], orElse: Position): Promise<Refused | undefined> {
-    const over = () => this.#leaving.abort()
-    this.#conversation.signal.addEventListener('abort', over)
-    this.#watch()
+  /** Stays in the group until the client half-closes. Resolves with the rejection, if any. */
+  async run(topics: readonly string[], autoOffsetReset: Position): Promise<Rejection | undefined> {
+    const leave = () => this.#leaving.abort()
+    this.#stream.signal.addEventListener('abort', leave)
+    this.#scheduleIdleFrame()
     try {
-      const [refused] = await Promise.all([
-        Promise.race([this.#hear(), this.#silence.promise]).finally(over),
-        this.#read(topics, orElse).finally(over),
+      const [rejection] = await Promise.all([
+        Promise.race([this.#receiveFrames(), this.#timedOut.promise]).finally(leave),
+        this.#token(topics, autoOffsetReset).finally(leave),
       ])
-      return refused
+      return rejection
     } finally {
-      this.#idle?.cancel()
+      this.#idleTimer?.cancel()
     }
   }
 
-  async #read(topics: readonly string[], orElse: Position): Promise<void> {
+  async #token(topics: readonly string[], autoOffsetReset: Position): Promise<void> {
     const { signal } = this.#leaving
-    for await (const batch of this.#consumer.batches(topics, { orElse, signal })) {
+    for await (const batch of this.#consumer.batches(topics, { autoOffsetReset, signal })) {
       await this.#deliver(batch)
     }
   }
 
-  /** As long as the partition is read from where the batch belongs, and as the credit allows. */
+  /** Delivers a batch as credit allows. Stops if a seek or a revocation makes the batch stale. */
   async #deliver({ topic, partition, records, processed }: GroupBatch): Promise<void> {
-    const key = partitionText({ topic, partition })
-    const read = this.#reads.get(key)
-    const { signal: isOver } = this.#leaving
-    for (const { records: some, bytes } of portionsOf(records)) {
-      const isWanted = () => read !== undefined && this.#reads.get(key) === read && !isOver.aborted
-      if (!(await this.#deliveries.room(bytes, isWanted))) return
-      const next = (some.at(-1) as StoredRecord).offset + 1n
-      this.#deliveries.add({ topic, partition }, { next, bytes, processed })
+    const key = formatPartition({ topic, partition })
+    const token = this.#fetchTokens.get(key)
+    const { signal } = this.#leaving
+    for (const { records: chunk, bytes } of chunkRecords(records)) {
+      const isWanted = () =>
+        token !== undefined && this.#fetchTokens.get(key) === token && !signal.aborted
+      if (!(await this.#deliveries.acquireCredit(bytes, isWanted))) return
+      const nextOffset = (chunk.at(-1) as StoredRecord).offset + 1n
+      this.#deliveries.add({ topic, partition }, { nextOffset, bytes, processed })
       const creditBytes = BigInt(bytes)
-      await this.#send({ batch: { topic, partition, records: some, creditBytes } })
+      await this.#send({ batch: { topic, partition, records: chunk, creditBytes } })
     }
   }
 
-  async #hear(): Promise<Refused | undefined> {
-    for await (const frame of this.#conversation.frames) {
-      this.#heardMs = this.#clock.monotonic()
-      const refused = await this.#obey(frame)
-      if (refused !== undefined) return refused
+  async #receiveFrames(): Promise<Rejection | undefined> {
+    for await (const frame of this.#stream.frames) {
+      this.#lastReceivedMs = this.#clock.monotonic()
+      const rejection = await this.#handleFrame(frame)
+      if (rejection !== undefined) return rejection
     }
     return undefined
   }
 
-  async #obey(frame: MemberFrame): Promise<Refused | undefined> {
+  async #handleFrame(frame: MemberFrame): Promise<Rejection | undefined> {
     const { processed, commit, pause, resume, seek, released } = frame
-    if (processed !== undefined) this.#process(processed.offsets)
+    if (processed !== undefined) this.#markProcessed(processed.offsets)
     else if (commit !== undefined) {
       await this.#consumer.commit()
       await this.#send({ committed: {} })
-    } else if (pause !== undefined) this.#consumer.pause(this.#ownOf(pause.partitions))
-    else if (resume !== undefined) this.#consumer.resume(this.#ownOf(resume.partitions))
+    } else if (pause !== undefined) this.#consumer.pause(this.#filterAssigned(pause.partitions))
+    else if (resume !== undefined) this.#consumer.resume(this.#filterAssigned(resume.partitions))
     else if (released !== undefined) this.#consumer.release(released.partitions)
     else if (seek !== undefined) return this.#seek(seek)
-    else return invalidField('frame', 'It is none that a member says after its start')
+    else
+      return invalidField(
+        'frame',
+        'Expected a processed, commit, pause, resume, seek or released frame after start',
+      )
     return undefined
   }
 
-  #process(offsets: readonly Progress[]): void {
-    for (const each of offsets) this.#deliveries.process(each, each.offset)
+  #markProcessed(offsets: readonly ProcessedOffset[]): void {
+    for (const entry of offsets) this.#deliveries.markProcessed(entry, entry.offset)
   }
 
-  async #seek({ partition, to }: NonNullable<MemberFrame['seek']>): Promise<Refused | undefined> {
-    const position = positionFrom(to, 'seek.to')
-    if (position instanceof Refused) return position
-    if (partition == null) return invalidField('seek.partition', 'The partition is missing')
-    for (const own of this.#ownOf([partition])) {
+  async #seek({ partition, to }: NonNullable<MemberFrame['seek']>): Promise<Rejection | undefined> {
+    const position = parsePosition(to, 'seek.to')
+    if (position instanceof Rejection) return position
+    if (partition == null) return invalidField('seek.partition', 'seek.partition is required')
+    for (const owned of this.#filterAssigned([partition])) {
       try {
-        await this.#assigned([{ ...own, offset: await this.#consumer.seek(own, position) }])
+        await this.#handleAssigned([
+          { ...owned, offset: await this.#consumer.seek(owned, position) },
+        ])
       } catch (error) {
-        // It was taken away meanwhile.
-        if (this.#ownOf([own]).length > 0) throw error
+        // Ignore the error if the partition was revoked in the meantime.
+        if (this.#filterAssigned([owned]).length > 0) throw error
       }
     }
     return undefined
   }
 
-  /** Without those that were taken away before the client has heard of it. */
-  #ownOf(partitions: readonly NamedPartition[]): NamedPartition[] {
-    return partitions.filter((each) => this.#reads.has(partitionText(each)))
+  /** Filters out partitions whose revocation the client has not seen yet. */
+  #filterAssigned(partitions: readonly TopicPartition[]): TopicPartition[] {
+    return partitions.filter((entry) => this.#fetchTokens.has(formatPartition(entry)))
   }
 
-  /** Partitions begin there: new ones, or one in which the client has gone elsewhere. */
-  async #assigned(partitions: readonly AssignedPartition[]): Promise<void> {
-    for (const each of partitions) this.#reads.set(partitionText(each), {})
-    this.#deliveries.forget(partitions)
-    const offsets = partitions.map((each) => ({ ...each, offset: String(each.offset) }))
+  /** Announces the start offsets of partitions after an assignment or a seek. */
+  async #handleAssigned(partitions: readonly AssignedPartition[]): Promise<void> {
+    for (const entry of partitions) this.#fetchTokens.set(formatPartition(entry), {})
+    this.#deliveries.discard(partitions)
+    const offsets = partitions.map((entry) => ({ ...entry, offset: String(entry.offset) }))
     await this.#send({ assigned: { partitions: offsets } })
   }
 
-  async #revoked(partitions: readonly NamedPartition[], isLost: boolean): Promise<void> {
-    for (const each of partitions) this.#reads.delete(partitionText(each))
-    this.#deliveries.forget(partitions)
+  async #handleRevoked(partitions: readonly TopicPartition[], isLost: boolean): Promise<void> {
+    for (const entry of partitions) this.#fetchTokens.delete(formatPartition(entry))
+    this.#deliveries.discard(partitions)
     await this.#send({ revoked: { partitions, isLost } })
   }
 
-  /** Who has said nothing for so long may stand still: it would be given the same records again, and others never. */
-  async #lost(partitions: readonly NamedPartition[]): Promise<void> {
-    const told = this.#revoked(partitions, true)
-    const isSilent = this.#clock.monotonic() - this.#heardMs >= this.#processingMsMax
-    if (isSilent) this.#silence.resolve(tooSlow)
-    else await told
+  /**
+   * A member that was silent for the whole poll interval may be stalled. End its stream: if it
+   * rejoined, it would keep its partitions from healthy members.
+   */
+  async #handleLost(partitions: readonly TopicPartition[]): Promise<void> {
+    const notified = this.#handleRevoked(partitions, true)
+    const isSilent = this.#clock.monotonic() - this.#lastReceivedMs >= this.#maxPollIntervalMs
+    if (isSilent) this.#timedOut.resolve(processingTimedOut)
+    else await notified
   }
 
   async #send(frame: object): Promise<void> {
-    this.#hasSpoken = true
-    this.#untaken++
-    await this.#conversation.send(frame)
-    this.#untaken--
+    this.#hasSent = true
+    this.#pendingWrites++
+    await this.#stream.send(frame)
+    this.#pendingWrites--
   }
 
-  /** Says something at least every other time. */
-  #watch(): void {
-    this.#idle = this.#clock.setTimer(idleMs, () => {
-      if (!this.#hasSpoken && this.#untaken === 0) void this.#send({ idle: {} })
-      this.#hasSpoken = false
-      this.#watch()
+  /** Ensures that a frame is sent at least every two idle intervals. */
+  #scheduleIdleFrame(): void {
+    this.#idleTimer = this.#clock.setTimer(idleIntervalMs, () => {
+      if (!this.#hasSent && this.#pendingWrites === 0) void this.#send({ idle: {} })
+      this.#hasSent = false
+      this.#scheduleIdleFrame()
     })
   }
 }

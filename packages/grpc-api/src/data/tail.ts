@@ -1,12 +1,12 @@
-/** `Tail`: the records of a topic as they come. */
+/** `Tail`: streams the records of a topic without a consumer group. */
 
 import type { Client, ReadBudget } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import type { StoredRecord } from '@naru/records'
-import { knownTopic, wrongPartitions } from '../calls/known-cluster.ts'
-import { invalidField, Refused } from '../calls/refused.ts'
-import { portionsOf } from './portions.ts'
-import { isolationFrom, type PositionMessage, positionFrom } from './position.ts'
+import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
+import { invalidField, Rejection } from '../calls/rejection.ts'
+import { type PositionMessage, parseIsolation, parsePosition } from './position.ts'
+import { chunkRecords } from './record-chunks.ts'
 
 export interface TailRequest {
   readonly topic: string
@@ -23,47 +23,51 @@ export async function* tail(
   request: TailRequest,
   {
     signal,
-    fetchBytes,
+    fetchMaxBytes,
     budget,
-  }: { readonly signal: AbortSignal; readonly fetchBytes: number; readonly budget: ReadBudget },
+  }: { readonly signal: AbortSignal; readonly fetchMaxBytes: number; readonly budget: ReadBudget },
 ): AsyncGenerator<object> {
   const { topic, untilEnd, isolation, nextOffsets } = request
-  const from = positionFrom(request.position, 'position')
-  let left = BigInt(request.limit)
-  const known = knownTopic(image, topic, 'topic')
-  const missing = known instanceof Refused ? known : wrongPartitions(known, request.partitions)
-  if (missing !== undefined) return yield missing
-  if (left < 0n) return yield invalidField('limit', 'It is 0 or more')
-  if (from instanceof Refused) return yield from
-  const isReadCommitted = isolationFrom(isolation)
-  if (isReadCommitted instanceof Refused) return yield isReadCommitted
-  if (Object.values(nextOffsets).some((offset) => offset.startsWith('-'))) {
-    return yield invalidField('next_offsets', 'An offset is 0 or more')
+  const from = parsePosition(request.position, 'position')
+  let remaining = BigInt(request.limit)
+  const topicImage = lookupTopic(image, topic, 'topic')
+  const rejection =
+    topicImage instanceof Rejection
+      ? topicImage
+      : validatePartitions(topicImage, request.partitions)
+  if (rejection !== undefined) return yield rejection
+  if (remaining < 0n) return yield invalidField('limit', `limit must be >= 0, got ${remaining}`)
+  if (from instanceof Rejection) return yield from
+  const isReadCommitted = parseIsolation(isolation)
+  if (isReadCommitted instanceof Rejection) return yield isReadCommitted
+  const negative = Object.values(nextOffsets).find((offset) => offset.startsWith('-'))
+  if (negative !== undefined) {
+    return yield invalidField('next_offsets', `next_offsets must be >= 0, got ${negative}`)
   }
-  if (left === 0n) left = BigInt(Number.MAX_SAFE_INTEGER)
+  if (remaining === 0n) remaining = BigInt(Number.MAX_SAFE_INTEGER)
   const partitions = request.partitions.length > 0 ? request.partitions : undefined
-  const begin = await client.offsets(topic, from, partitions)
-  for (const partition of begin.keys()) {
+  const startOffsets = await client.offsets(topic, from, partitions)
+  for (const partition of startOffsets.keys()) {
     const next = nextOffsets[partition]
-    if (next !== undefined) begin.set(partition, BigInt(next))
+    if (next !== undefined) startOffsets.set(partition, BigInt(next))
   }
-  yield { nextOffsets: [...begin].map(([key, value]) => ({ key, value })) }
+  yield { nextOffsets: [...startOffsets].map(([key, value]) => ({ key, value })) }
   const batches = client.consumeBatches(topic, {
-    ...{ from: begin, partitions: [...begin.keys()], untilEnd, signal },
-    fetchBytes,
+    ...{ from: startOffsets, partitions: [...startOffsets.keys()], untilEnd, signal },
+    fetchMaxBytes,
     isReadCommitted,
     budget,
   })
   for await (const { partition, records } of batches) {
-    for (const portion of portionsOf(records)) {
-      const taken = portion.records.slice(0, Number(left))
-      const next = (taken.at(-1) as StoredRecord).offset + 1n
+    for (const chunk of chunkRecords(records)) {
+      const selected = chunk.records.slice(0, Number(remaining))
+      const next = (selected.at(-1) as StoredRecord).offset + 1n
       yield {
-        batch: { topic, partition, records: taken },
+        batch: { topic, partition, records: selected },
         nextOffsets: [{ key: partition, value: next }],
       }
-      left -= BigInt(taken.length)
-      if (left === 0n) return
+      remaining -= BigInt(selected.length)
+      if (remaining === 0n) return
     }
   }
 }

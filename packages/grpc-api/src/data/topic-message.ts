@@ -1,4 +1,4 @@
-/** `naru.v1.Topic` and `naru.v1.Broker`, out of the metadata. */
+/** Builds `naru.v1.Topic` and `naru.v1.Broker` from the metadata image. */
 import type { BrokerImage, TopicImage } from '@naru/metadata'
 import { isInternalTopic, type NodeId } from '@naru/model'
 import { grpcAddressOf, kafkaListenersOf } from '../broker-addresses.ts'
@@ -8,8 +8,8 @@ export function topicMessage({ name, topicId, partitions }: TopicImage) {
     ...{ name, topicId },
     isInternal: isInternalTopic(name),
     partitions: partitions.map(({ partition, leader, leaderEpoch, replicas, isr }) => {
-      const known = { partition, leaderEpoch, replicaIds: replicas, isrIds: isr }
-      return { ...known, leaderId: nodeIdOf(leader) }
+      const fields = { partition, leaderEpoch, replicaIds: replicas, isrIds: isr }
+      return { ...fields, leaderId: nodeIdOf(leader) }
     }),
   }
 }
@@ -24,7 +24,7 @@ export function brokerMessage(broker: BrokerImage) {
   }
 }
 
-/** Absent for nobody. */
+/** Returns undefined for a negative id (no node). */
 export function nodeIdOf(nodeId: NodeId): NodeId | undefined {
   return nodeId < 0 ? undefined : nodeId
 }

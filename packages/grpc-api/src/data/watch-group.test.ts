@@ -8,46 +8,46 @@ const group: GroupView = {
   ...{ assignor: 'uniform', epoch: 1, coordinator: 2, members: [] },
 }
 
-it('tells of a group when it has changed, until nobody listens', async () => {
+it('emits the group on each change until the call is cancelled', async () => {
   const clock = new SimulatedClock()
-  let asked = 0
+  let polls = 0
   const groups = {
-    describe: async () => ({ ...group, state: asked < 8 ? 'Stable' : 'Empty' }),
-    // It moves with every fourth look.
+    describe: async () => ({ ...group, state: polls < 8 ? 'Stable' : 'Empty' }),
+    // The offset advances on every fourth poll.
     lagOf: async (): Promise<PartitionLag[]> => {
-      const committed = BigInt(asked++ >> 2)
+      const committed = BigInt(polls++ >> 2)
       return [{ topic: 'orders', partition: 0, committed, end: 10n, lag: 10n - committed }]
     },
   }
   const abort = new AbortController()
-  const told: object[] = []
+  const received: object[] = []
   const watching = (async () => {
     for await (const message of watchGroup({ groups, clock }, 'billing', abort.signal)) {
-      told.push(message)
-      if (told.length === 3) abort.abort()
+      received.push(message)
+      if (received.length === 3) abort.abort()
     }
   })()
   await clock.drive(watching)
-  const place = { topic: 'orders', partition: 0, endOffset: '10' }
-  expect(told).toEqual([
+  const common = { topic: 'orders', partition: 0, endOffset: '10' }
+  expect(received).toEqual([
     {
       state: 'Stable',
       coordinatorId: 2,
       members: [],
-      offsets: [{ ...place, offset: '0', lag: '10' }],
+      offsets: [{ ...common, offset: '0', lag: '10' }],
     },
     {
       state: 'Stable',
       coordinatorId: 2,
       members: [],
-      offsets: [{ ...place, offset: '1', lag: '9' }],
+      offsets: [{ ...common, offset: '1', lag: '9' }],
     },
     {
       state: 'Empty',
       coordinatorId: 2,
       members: [],
-      offsets: [{ ...place, offset: '2', lag: '8' }],
+      offsets: [{ ...common, offset: '2', lag: '8' }],
     },
   ])
-  expect(asked).toBe(9)
+  expect(polls).toBe(9)
 })

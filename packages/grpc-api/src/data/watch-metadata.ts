@@ -1,7 +1,7 @@
-/** `WatchMetadata`: the brokers and the topics, then what changes. */
+/** `WatchMetadata`: a snapshot of the brokers and topics, followed by deltas. */
 
 import type { MetadataWatcher } from '@naru/services'
-import { Refused } from '../calls/refused.ts'
+import { Rejection } from '../calls/rejection.ts'
 import { brokerMessage, topicMessage } from './topic-message.ts'
 
 export async function* watchMetadata(
@@ -10,7 +10,7 @@ export async function* watchMetadata(
   signal: AbortSignal,
 ): AsyncGenerator<object> {
   for await (const update of watches.watch(topics.length > 0 ? topics : undefined, signal)) {
-    if ('error' in update) yield new Refused(update)
+    if ('error' in update) yield new Rejection(update)
     else {
       yield {
         ...update,

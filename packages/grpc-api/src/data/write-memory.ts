@@ -1,12 +1,12 @@
 import type { MemoryLease, MemoryPool } from '@naru/base'
 import { NaruError } from '@naru/client'
-import type { GivenRecord } from './record-kind.ts'
+import type { ProducerRecord } from './record-kind.ts'
 import { sizeOf } from './record-message.ts'
 
 /** Counted for each record besides its content. */
 const recordOverheadBytes = 64
 
-export function writeBytesOf(records: readonly GivenRecord[]): number {
+export function writeBytesOf(records: readonly ProducerRecord[]): number {
   return records.reduce(
     (sum, record) => sum + recordOverheadBytes + sizeOf(record),
     recordOverheadBytes,

@@ -1,10 +1,10 @@
-/** How records are to be written, as requests say it. */
+/** Parses the acks and compression options of produce requests. */
 
 import type { Acks } from '@naru/client'
 import type { CompressionType } from '@naru/records'
-import { invalidField, type Refused } from '../calls/refused.ts'
+import { invalidField, type Rejection } from '../calls/rejection.ts'
 
-/** Numbers of `naru.v1.Acks` and `Compression`. */
+/** Enum values of `naru.v1.Acks` and `Compression`. */
 export interface WriteMessage {
   readonly acks: number
   readonly compression: number
@@ -15,14 +15,14 @@ export interface WriteOptions {
   readonly compression: CompressionType
 }
 
-/** By number; 0 is what is not said. */
+/** Indexed by enum value; 0 is unspecified. */
 const allAcks: readonly Acks[] = ['all', 'all', 'leader']
 const compressions: readonly CompressionType[] = ['none', 'none', 'gzip', 'snappy', 'lz4', 'zstd']
 
-export function writeOptionsFrom(message: WriteMessage): WriteOptions | Refused {
+export function parseWriteOptions(message: WriteMessage): WriteOptions | Rejection {
   const acks = allAcks[message.acks]
-  if (acks === undefined) return invalidField('acks', `There is no Acks ${message.acks}`)
+  if (acks === undefined) return invalidField('acks', `Unknown Acks ${message.acks}`)
   const compression = compressions[message.compression]
   if (compression !== undefined) return { acks, compression }
-  return invalidField('compression', `There is no Compression ${message.compression}`)
+  return invalidField('compression', `Unknown Compression ${message.compression}`)
 }

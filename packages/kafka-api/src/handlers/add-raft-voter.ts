@@ -1,13 +1,13 @@
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
-import { outcomeOf } from '../outcome.ts'
+import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { timeLeft } from '../time-left.ts'
-import { refusedVoter } from '../voters.ts'
+import { validateVoterRequest } from '../voters.ts'
 
 /**
- * Ignores the listeners of the request: nodes register their own addresses. Ignores `ackWhenCommitted` too: the answer always comes after
- * the commit.
+ * Ignores `listeners`, because nodes register their own endpoints, and `ackWhenCommitted`, because
+ * the response always follows the commit.
  */
 export function addRaftVoter({
   cluster,
@@ -16,10 +16,10 @@ export function addRaftVoter({
 }: Pick<Ports, 'cluster' | 'metadata' | 'clock'>) {
   return defineHandler(apis.addRaftVoter, async (request) => {
     const { voterId: nodeId, voterDirectoryId: directoryId } = request
-    const left = timeLeft(clock, request.timeoutMs)
-    const refused =
-      refusedVoter(request, metadata.image.clusterId) ??
-      (await cluster.addVoter({ nodeId, directoryId }, left()))
-    return { throttleTimeMs: 0, ...outcomeOf(refused) }
+    const remainingMs = timeLeft(clock, request.timeoutMs)
+    const error =
+      validateVoterRequest(request, metadata.image.clusterId) ??
+      (await cluster.addVoter({ nodeId, directoryId }, remainingMs()))
+    return { throttleTimeMs: 0, ...errorFields(error) }
   })
 }

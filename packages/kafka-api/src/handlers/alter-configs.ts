@@ -1,14 +1,14 @@
-import { type ConfigChange, configOperations, type Refusal, refusal } from '@naru/metadata'
+import { type ConfigChange, configOperations, type Rejection, rejectWith } from '@naru/metadata'
 import {
-  brokerSettingKeys,
   type ConfigKey,
+  dynamicBrokerConfigKeys,
   groupConfigKeys,
   kafkaErrors,
   resourceTypes,
 } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { outcomeOf } from '../outcome.ts'
+import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 
 type AlterPorts = Pick<Ports, 'executor' | 'topics' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'>
@@ -25,7 +25,7 @@ export function alterConfigs(ports: AlterPorts) {
       if (resourceType === resourceTypes.topic) {
         return ports.topics.replaceConfig(resourceName, configs, validateOnly)
       }
-      const keys = resourceType === resourceTypes.broker ? brokerSettingKeys : groupConfigKeys
+      const keys = resourceType === resourceTypes.broker ? dynamicBrokerConfigKeys : groupConfigKeys
       return alter(ports, resource, replacement(keys, configs), validateOnly)
     }),
   )
@@ -38,7 +38,7 @@ export function incrementalAlterConfigs(ports: AlterPorts) {
       for (const { name, value, configOperation } of resource.configs) {
         const operation = configOperations[configOperation]
         if (operation === undefined)
-          return refusal(INVALID_REQUEST, `Unknown config operation ${configOperation}`)
+          return rejectWith(INVALID_REQUEST, `Unknown config operation ${configOperation}`)
         changes.push({ name, operation, value })
       }
       return alter(ports, resource, changes, validateOnly)
@@ -50,7 +50,7 @@ export function incrementalAlterConfigs(ports: AlterPorts) {
 async function alterAll<R extends Resource>(
   { executor }: AlterPorts,
   resources: readonly R[],
-  alterOne: (resource: R) => Promise<Refusal | undefined>,
+  alterOne: (resource: R) => Promise<Rejection | undefined>,
 ): Promise<Response> {
   const byKey = Map.groupBy(resources, keyOf)
   const respond = async (resource: R) => {
@@ -58,8 +58,8 @@ async function alterAll<R extends Resource>(
     const error =
       byKey.get(keyOf(resource))?.length === 1
         ? await alterOne(resource)
-        : refusal(INVALID_REQUEST, 'The request names the resource twice')
-    return { ...outcomeOf(error), resourceType, resourceName }
+        : rejectWith(INVALID_REQUEST, `Duplicate resource ${resourceName} in request`)
+    return { ...errorFields(error), resourceType, resourceName }
   }
   const responses = await executor.mutate(resources, respond)
   return { throttleTimeMs: 0, responses }
@@ -74,7 +74,7 @@ async function alter(
   { resourceType, resourceName }: Resource,
   changes: readonly ConfigChange[],
   validateOnly: boolean,
-): Promise<Refusal | undefined> {
+): Promise<Rejection | undefined> {
   switch (resourceType) {
     case resourceTypes.topic:
       return topics.alterConfig(resourceName, changes, validateOnly)
@@ -83,9 +83,9 @@ async function alter(
     case resourceTypes.broker:
       return resourceName === '' || resourceName === String(nodeId)
         ? brokerConfigs.alter(resourceName, changes, validateOnly)
-        : refusal(INVALID_REQUEST, `Broker id must be ${nodeId} or empty, got ${resourceName}`)
+        : rejectWith(INVALID_REQUEST, `Broker id must be ${nodeId} or empty, got ${resourceName}`)
     default:
-      return refusal(INVALID_REQUEST, `Resource type ${resourceType} has no alterable configs`)
+      return rejectWith(INVALID_REQUEST, `Resource type ${resourceType} has no alterable configs`)
   }
 }
 

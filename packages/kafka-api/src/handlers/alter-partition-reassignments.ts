@@ -1,7 +1,7 @@
-import { isRefusal } from '@naru/metadata'
+import { isRejection } from '@naru/metadata'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
-import { outcomeOf } from '../outcome.ts'
+import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { timeLeft } from '../time-left.ts'
 
@@ -11,27 +11,27 @@ export function alterPartitionReassignments({
 }: Pick<Ports, 'partitionAdmin' | 'clock'>) {
   return defineHandler(apis.alterPartitionReassignments, async (request) => {
     const { topics, allowReplicationFactorChange, timeoutMs } = request
-    const moves = topics.flatMap(({ name, partitions }) =>
+    const reassignments = topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, replicas }) => {
         return { topic: name, partition: partitionIndex, replicas }
       }),
     )
-    const outcomes = await partitionAdmin.reassign(moves, {
+    const outcomes = await partitionAdmin.reassign(reassignments, {
       allowsOtherFactor: allowReplicationFactorChange,
-      left: timeLeft(clock, timeoutMs),
+      remainingMs: timeLeft(clock, timeoutMs),
     })
-    const whole = isRefusal(outcomes) ? outcomes : undefined
+    const topLevelError = isRejection(outcomes) ? outcomes : undefined
     let next = 0
-    const outcomeOfNext = () =>
-      outcomeOf(isRefusal(outcomes) ? outcomes : outcomes[next++]?.refusal)
+    const nextOutcome = () =>
+      errorFields(isRejection(outcomes) ? outcomes : outcomes[next++]?.rejection)
     return {
       throttleTimeMs: 0,
       allowReplicationFactorChange,
-      ...outcomeOf(whole),
+      ...errorFields(topLevelError),
       responses: topics.map(({ name, partitions }) => ({
         name,
         partitions: partitions.map(({ partitionIndex }) => {
-          return { partitionIndex, ...outcomeOfNext() }
+          return { partitionIndex, ...nextOutcome() }
         }),
       })),
     }

@@ -14,17 +14,17 @@ export function apiVersions({ metadata }: Pick<Ports, 'metadata'>) {
     return { name, minVersion: min, maxVersion: max }
   })
   return defineHandler(apis.apiVersions, (request, { apiVersion }) => {
-    const isNamed =
+    const isSoftwareValid =
       softwareName.test(request.clientSoftwareName) &&
       softwareName.test(request.clientSoftwareVersion)
-    if (apiVersion >= 3 && !isNamed) return refused
+    if (apiVersion >= 3 && !isSoftwareValid) return invalidRequestResponse
     return {
       errorCode: kafkaErrors.NONE.code,
       apiKeys,
       throttleTimeMs: 0,
       supportedFeatures: features,
       finalizedFeaturesEpoch: metadata.lastIndex,
-      // Levels start at 1: 0 stands for a feature that is not in use.
+      // Level 0 means that the feature is disabled.
       finalizedFeatures: [...metadata.image.features]
         .filter(([, level]) => level > 0)
         .map(([name, level]) => ({ name, maxVersionLevel: level, minVersionLevel: level })),
@@ -33,8 +33,8 @@ export function apiVersions({ metadata }: Pick<Ports, 'metadata'>) {
   })
 }
 
-/** A client without a valid name gets no versions (KIP-511). */
-const refused: ResponseOf<typeof apis.apiVersions> = {
+/** Response to an invalid client software name or version (KIP-511). */
+const invalidRequestResponse: ResponseOf<typeof apis.apiVersions> = {
   errorCode: kafkaErrors.INVALID_REQUEST.code,
   apiKeys: [],
   throttleTimeMs: 0,

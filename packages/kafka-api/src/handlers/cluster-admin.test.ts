@@ -1,5 +1,5 @@
-// What the handlers of the quorum and of the cluster make of a request, and of what the port answers.
-import { emptyImage, type Refusal, refusal } from '@naru/metadata'
+// Tests how the quorum and cluster handlers translate between the wire protocol and ClusterAdmin.
+import { emptyImage, type Rejection, rejectWith } from '@naru/metadata'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 import type { Handler, RequestContext } from '@naru/network'
 import type { ClusterAdmin, FeatureUpdate, QuorumStatus, VoterKey } from '@naru/services'
@@ -28,46 +28,46 @@ const status: QuorumStatus = {
   nodes: [{ nodeId: 2, endpoints: [{ listener: 'internal', host: 'h', port: 9291 }] }],
 }
 
-/** A port that notes what it is asked and gives one answer to all of it. */
+/** Records calls and returns the same configurable error from each. */
 class FakeCluster implements ClusterAdmin {
   health(): Promise<never> {
-    return Promise.reject(new Error('The Kafka protocol does not ask for it'))
+    return Promise.reject(new Error('Kafka handlers must not call health()'))
   }
 
   readonly controllerId = 2
-  readonly asked: unknown[] = []
-  refusal: Refusal | undefined
+  readonly calls: unknown[] = []
+  error: Rejection | undefined
 
   async quorum() {
-    return this.refusal ?? status
+    return this.error ?? status
   }
 
   async addVoter(voter: VoterKey, timeoutMs: number) {
-    return this.#note('add', { ...voter, timeoutMs })
+    return this.#record('add', { ...voter, timeoutMs })
   }
 
   async removeVoter(voter: VoterKey) {
-    return this.#note('remove', voter)
+    return this.#record('remove', voter)
   }
 
   async transferLeader(nodeId: number) {
-    return this.#note('transfer', nodeId)
+    return this.#record('transfer', nodeId)
   }
 
   async unregisterBroker(nodeId: number) {
-    return this.#note('unregister', nodeId)
+    return this.#record('unregister', nodeId)
   }
 
   async updateFeatures(
     updates: readonly FeatureUpdate[],
-    how: { validateOnly: boolean; timeoutMs: number },
+    options: { validateOnly: boolean; timeoutMs: number },
   ) {
-    return this.#note('features', { updates, ...how })
+    return this.#record('features', { updates, ...options })
   }
 
-  #note(what: string, about: unknown) {
-    this.asked.push([what, about])
-    return this.refusal
+  #record(operation: string, args: unknown) {
+    this.calls.push([operation, args])
+    return this.error
   }
 }
 
@@ -75,26 +75,26 @@ const image = emptyImage()
 image.clusterId = 'cluster'
 const metadata = { image } as Ports['metadata']
 
-async function ask<Q, R>(handler: Handler<Q, R>, request: Q, apiVersion = handler.api.maxVersion) {
+async function send<Q, R>(handler: Handler<Q, R>, request: Q, apiVersion = handler.api.maxVersion) {
   const context = { apiVersion, listener: 'PLAINTEXT' } as RequestContext
   return handler.handle(request, context)
 }
 
 describe('DescribeQuorum', () => {
-  const asking = (...topics: readonly [name: string, ...partitions: number[]][]) => ({
+  const buildRequest = (...topics: readonly [name: string, ...partitions: number[]][]) => ({
     topics: topics.map(([topicName, ...partitions]) => ({
       topicName,
       partitions: partitions.map((partitionIndex) => ({ partitionIndex })),
     })),
   })
 
-  it('gives voters, observers and addresses, -1 for what is not known', async () => {
-    const answer = await ask(
+  it('returns voters, observers and endpoints, with -1 for unknown values', async () => {
+    const response = await send(
       describeQuorum({ cluster: new FakeCluster() }),
-      asking(['__cluster_metadata', 0]),
+      buildRequest(['__cluster_metadata', 0]),
     )
-    const nothing = { logEndOffset: -1n, lastFetchTimestamp: -1n, lastCaughtUpTimestamp: -1n }
-    expect(answer).toEqual({
+    const unknownState = { logEndOffset: -1n, lastFetchTimestamp: -1n, lastCaughtUpTimestamp: -1n }
+    expect(response).toEqual({
       errorCode: 0,
       errorMessage: '',
       topics: [
@@ -116,9 +116,9 @@ describe('DescribeQuorum', () => {
                   lastFetchTimestamp: 1_000n,
                   lastCaughtUpTimestamp: 1_000n,
                 },
-                { replicaId: 3, replicaDirectoryId: directoryId, ...nothing },
+                { replicaId: 3, replicaDirectoryId: directoryId, ...unknownState },
               ],
-              observers: [{ replicaId: 9, replicaDirectoryId: zeroTopicId, ...nothing }],
+              observers: [{ replicaId: 9, replicaDirectoryId: zeroTopicId, ...unknownState }],
             },
           ],
         },
@@ -128,14 +128,17 @@ describe('DescribeQuorum', () => {
   })
 
   it.each([
-    ['another topic', asking(['orders', 0])],
-    ['another partition', asking(['__cluster_metadata', 1])],
-    ['more than the one partition', asking(['__cluster_metadata', 0, 1])],
-    ['another topic beside it', asking(['__cluster_metadata', 0], ['orders', 0])],
-    ['it twice', asking(['__cluster_metadata', 0], ['__cluster_metadata', 0])],
-  ])('knows nothing when asked for %s', async (_, request) => {
-    const answer = await ask(describeQuorum({ cluster: new FakeCluster() }), request)
-    expect(answer).toMatchObject({
+    ['another topic', buildRequest(['orders', 0])],
+    ['another partition', buildRequest(['__cluster_metadata', 1])],
+    ['an additional partition', buildRequest(['__cluster_metadata', 0, 1])],
+    ['an additional topic', buildRequest(['__cluster_metadata', 0], ['orders', 0])],
+    [
+      'the metadata partition twice',
+      buildRequest(['__cluster_metadata', 0], ['__cluster_metadata', 0]),
+    ],
+  ])('returns UNKNOWN_TOPIC_OR_PARTITION for %s', async (_, request) => {
+    const response = await send(describeQuorum({ cluster: new FakeCluster() }), request)
+    expect(response).toMatchObject({
       errorCode: 0,
       topics: request.topics.map(({ partitions }) => ({
         partitions: partitions.map(() => ({ errorCode: 3, currentVoters: [], leaderId: 0 })),
@@ -144,20 +147,28 @@ describe('DescribeQuorum', () => {
     })
   })
 
-  it('says at the top why there is no answer', async () => {
+  it('reports a failure as a top-level error', async () => {
     const cluster = new FakeCluster()
-    cluster.refusal = refusal(kafkaErrors.NOT_CONTROLLER, 'nobody leads')
-    const answer = await ask(describeQuorum({ cluster }), asking(['__cluster_metadata', 0]))
-    expect(answer).toEqual({ errorCode: 41, errorMessage: 'nobody leads', topics: [], nodes: [] })
+    cluster.error = rejectWith(kafkaErrors.NOT_CONTROLLER, 'no active controller')
+    const response = await send(
+      describeQuorum({ cluster }),
+      buildRequest(['__cluster_metadata', 0]),
+    )
+    expect(response).toEqual({
+      errorCode: 41,
+      errorMessage: 'no active controller',
+      topics: [],
+      nodes: [],
+    })
   })
 })
 
-// Only an addition has a time in its request.
+// Only AddRaftVoter has a timeout field.
 describe.each([
   ['AddRaftVoter', 'add', addRaftVoter, { timeoutMs: 40_000 }],
   ['RemoveRaftVoter', 'remove', removeRaftVoter, {}],
-] as const)('%s', (_, what, handlerOf, time) => {
-  const portsOf = (cluster: FakeCluster) => ({ cluster, metadata, clock: new SimulatedClock() })
+] as const)('%s', (_, operation, createHandler, timeout) => {
+  const createPorts = (cluster: FakeCluster) => ({ cluster, metadata, clock: new SimulatedClock() })
   const change = (fields: { clusterId?: string; voterId?: number; directory?: string }) => ({
     clusterId: fields.clusterId ?? null,
     timeoutMs: 40_000,
@@ -167,11 +178,11 @@ describe.each([
     ackWhenCommitted: true,
   })
 
-  it.each([{}, { clusterId: 'cluster' }])('asks for what is in %j', async (fields) => {
+  it.each([{}, { clusterId: 'cluster' }])('forwards a request with %j', async (fields) => {
     const cluster = new FakeCluster()
-    const answer = await ask(handlerOf(portsOf(cluster)) as Handler, change(fields))
-    expect(answer).toEqual({ throttleTimeMs: 0, errorCode: 0, errorMessage: null })
-    expect(cluster.asked).toEqual([[what, { nodeId: 4, directoryId, ...time }]])
+    const response = await send(createHandler(createPorts(cluster)) as Handler, change(fields))
+    expect(response).toEqual({ throttleTimeMs: 0, errorCode: 0, errorMessage: null })
+    expect(cluster.calls).toEqual([[operation, { nodeId: 4, directoryId, ...timeout }]])
   })
 
   it.each([
@@ -179,29 +190,29 @@ describe.each([
     [{ clusterId: '' }, 'INCONSISTENT_CLUSTER_ID'],
     [{ voterId: -1 }, 'INVALID_REQUEST'],
     [{ directory: zeroTopicId }, 'INVALID_REQUEST'],
-  ] as const)('refuses %j with %s and asks nothing', async (fields, name) => {
+  ] as const)('rejects %j with %s without calling the controller', async (fields, name) => {
     const cluster = new FakeCluster()
-    const answer = await ask(handlerOf(portsOf(cluster)) as Handler, change(fields))
-    expect(answer).toMatchObject({ errorCode: kafkaErrors[name].code })
-    expect(cluster.asked).toEqual([])
+    const response = await send(createHandler(createPorts(cluster)) as Handler, change(fields))
+    expect(response).toMatchObject({ errorCode: kafkaErrors[name].code })
+    expect(cluster.calls).toEqual([])
   })
 
-  it('hands a refusal on', async () => {
+  it('propagates a controller error', async () => {
     const cluster = new FakeCluster()
-    cluster.refusal = refusal(kafkaErrors.DUPLICATE_VOTER, 'it is one')
-    const answer = await ask(handlerOf(portsOf(cluster)) as Handler, change({}))
-    expect(answer).toEqual({ throttleTimeMs: 0, errorCode: 126, errorMessage: 'it is one' })
+    cluster.error = rejectWith(kafkaErrors.DUPLICATE_VOTER, 'already a voter')
+    const response = await send(createHandler(createPorts(cluster)) as Handler, change({}))
+    expect(response).toEqual({ throttleTimeMs: 0, errorCode: 126, errorMessage: 'already a voter' })
   })
 })
 
 describe('UnregisterBroker', () => {
-  it('asks for the broker and hands a refusal on', async () => {
+  it('forwards the broker id and propagates errors', async () => {
     const cluster = new FakeCluster()
     const handler = unregisterBroker({ cluster })
-    expect(await ask(handler, { brokerId: 5 })).toMatchObject({ errorCode: 0 })
-    expect(cluster.asked).toEqual([['unregister', 5]])
-    cluster.refusal = refusal(kafkaErrors.BROKER_ID_NOT_REGISTERED, 'there is none')
-    expect(await ask(handler, { brokerId: 6 })).toMatchObject({ errorCode: 102 })
+    expect(await send(handler, { brokerId: 5 })).toMatchObject({ errorCode: 0 })
+    expect(cluster.calls).toEqual([['unregister', 5]])
+    cluster.error = rejectWith(kafkaErrors.BROKER_ID_NOT_REGISTERED, 'not registered')
+    expect(await send(handler, { brokerId: 6 })).toMatchObject({ errorCode: 102 })
   })
 })
 
@@ -210,38 +221,43 @@ describe('UpdateFeatures', () => {
   const update = (feature: string, upgradeType: number, allowDowngrade = false) => {
     return { feature, maxVersionLevel: 3, upgradeType, allowDowngrade }
   }
-  const asking = (...featureUpdates: ReturnType<typeof update>[]) => {
+  const buildRequest = (...featureUpdates: ReturnType<typeof update>[]) => {
     return { timeoutMs: 7_000, featureUpdates, validateOnly: true }
   }
 
-  it('asks for all updates at once, of each kind, within the time of the request', async () => {
+  it('forwards all upgrade types in one call with the request timeout', async () => {
     const cluster = new FakeCluster()
-    const request = asking(update('a', 1), update('b', 2), update('c', 3), update('d', 1, true))
-    const answer = await ask(updateFeatures({ cluster, clock }), request)
-    expect(answer).toMatchObject({ errorCode: 0, errorMessage: null })
-    expect(answer).toHaveProperty('results.length', 4)
+    const request = buildRequest(
+      update('a', 1),
+      update('b', 2),
+      update('c', 3),
+      update('d', 1, true),
+    )
+    const response = await send(updateFeatures({ cluster, clock }), request)
+    expect(response).toMatchObject({ errorCode: 0, errorMessage: null })
+    expect(response).toHaveProperty('results.length', 4)
     const kinds = ['upgrade', 'safe-downgrade', 'unsafe-downgrade', 'unsafe-downgrade']
     const updates = ['a', 'b', 'c', 'd'].map((feature, index) => {
       return { feature, level: 3, kind: kinds[index] }
     })
-    expect(cluster.asked).toEqual([['features', { updates, validateOnly: true, timeoutMs: 7_000 }]])
+    expect(cluster.calls).toEqual([['features', { updates, validateOnly: true, timeoutMs: 7_000 }]])
   })
 
-  it.each([0, 4, -1])('refuses the kind %i and asks nothing', async (kind) => {
+  it.each([0, 4, -1])('rejects upgrade type %i without calling the controller', async (kind) => {
     const cluster = new FakeCluster()
-    const answer = await ask(
+    const response = await send(
       updateFeatures({ cluster, clock }),
-      asking(update('a', 1), update('b', kind)),
+      buildRequest(update('a', 1), update('b', kind)),
     )
-    expect(answer).toMatchObject({ errorCode: 95, results: [] })
-    expect(cluster.asked).toEqual([])
+    expect(response).toMatchObject({ errorCode: 95, results: [] })
+    expect(cluster.calls).toEqual([])
   })
 
-  it('answers for the whole when it is refused', async () => {
+  it('reports a rejection as a top-level error', async () => {
     const cluster = new FakeCluster()
-    cluster.refusal = refusal(kafkaErrors.INVALID_UPDATE_VERSION, 'too high')
-    const answer = await ask(updateFeatures({ cluster, clock }), asking(update('a', 1)))
-    expect(answer).toMatchObject({ errorCode: 95, errorMessage: 'too high', results: [] })
+    cluster.error = rejectWith(kafkaErrors.INVALID_UPDATE_VERSION, 'too high')
+    const response = await send(updateFeatures({ cluster, clock }), buildRequest(update('a', 1)))
+    expect(response).toMatchObject({ errorCode: 95, errorMessage: 'too high', results: [] })
   })
 })
 
@@ -259,25 +275,28 @@ describe('DescribeCluster', () => {
     isShuttingDown: false,
     offlineDirectories: [],
   })
-  const both = emptyImage()
-  both.brokers.set(1, broker(1, { isFenced: false })).set(2, broker(2, { isFenced: true }))
+  const twoBrokers = emptyImage()
+  twoBrokers.brokers.set(1, broker(1, { isFenced: false })).set(2, broker(2, { isFenced: true }))
 
   it.each([
     [false, [1]],
     [true, [1, 2]],
-  ])('with fenced brokers %s: lists %j, and the controller', async (includeFencedBrokers, ids) => {
-    const ports = {
-      nodeId: 2,
-      cluster: new FakeCluster(),
-      metadata: { image: both } as Ports['metadata'],
-    }
-    const request = { includeClusterAuthorizedOperations: false, endpointType: 1 }
-    const answer = await ask(describeCluster(ports), { ...request, includeFencedBrokers })
-    expect(answer).toMatchObject({
-      controllerId: 2,
-      brokers: ids.map((brokerId) => ({ brokerId, isFenced: brokerId === 2 })),
-    })
-  })
+  ])(
+    'includeFencedBrokers=%s lists brokers %j and the controller',
+    async (includeFencedBrokers, ids) => {
+      const ports = {
+        nodeId: 2,
+        cluster: new FakeCluster(),
+        metadata: { image: twoBrokers } as Ports['metadata'],
+      }
+      const request = { includeClusterAuthorizedOperations: false, endpointType: 1 }
+      const response = await send(describeCluster(ports), { ...request, includeFencedBrokers })
+      expect(response).toMatchObject({
+        controllerId: 2,
+        brokers: ids.map((brokerId) => ({ brokerId, isFenced: brokerId === 2 })),
+      })
+    },
+  )
 
   it('lists the responding broker when all brokers are fenced', async () => {
     const image = emptyImage()
@@ -288,7 +307,7 @@ describe('DescribeCluster', () => {
       metadata: { image } as Ports['metadata'],
     }
     const request = { includeClusterAuthorizedOperations: false, endpointType: 1 }
-    const response = await ask(describeCluster(ports), { ...request, includeFencedBrokers: false })
+    const response = await send(describeCluster(ports), { ...request, includeFencedBrokers: false })
     expect(response).toMatchObject({ brokers: [{ brokerId: 2 }] })
   })
 })

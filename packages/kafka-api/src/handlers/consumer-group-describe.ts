@@ -3,11 +3,11 @@ import type { MetadataImage } from '@naru/metadata'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { groupOperations, operationsNotAsked } from '../authorized-operations.ts'
-import { partitionLists } from '../group-answers.ts'
+import { authorizedOperationsOmitted, groupOperations } from '../authorized-operations.ts'
+import { partitionLists } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 
-type Described = ResponseOf<typeof apis.consumerGroupDescribe>['groups'][number]
+type DescribedGroup = ResponseOf<typeof apis.consumerGroupDescribe>['groups'][number]
 
 const memberTypes = { classic: 0, consumer: 1 }
 
@@ -21,13 +21,14 @@ export function consumerGroupDescribe({
     async ({ groupIds, includeAuthorizedOperations }) => {
       const authorizedOperations = includeAuthorizedOperations
         ? groupOperations
-        : operationsNotAsked
+        : authorizedOperationsOmitted
       const described = await executor.query(groupIds, async (groupId) => {
-        const view = await groups.ask<ConsumerGroupView>(groupId, (coordinator, answer, at) =>
-          coordinator.describeConsumerGroup(groupId, answer, at),
+        const view = await groups.execute<ConsumerGroupView>(
+          groupId,
+          (coordinator, respond, time) => coordinator.describeConsumerGroup(groupId, respond, time),
         )
         return 'code' in view
-          ? refused(groupId, view)
+          ? errorResult(groupId, view)
           : { ...describedGroup(view, metadata.image), authorizedOperations }
       })
       return { throttleTimeMs: 0, groups: described }
@@ -38,7 +39,7 @@ export function consumerGroupDescribe({
 function describedGroup(
   view: ConsumerGroupView,
   image: MetadataImage,
-): Omit<Described, 'authorizedOperations'> {
+): Omit<DescribedGroup, 'authorizedOperations'> {
   return {
     errorCode: kafkaErrors.NONE.code,
     errorMessage: null,
@@ -53,25 +54,25 @@ function describedGroup(
       clientHost: subscription.clientHost,
       subscribedTopicNames: [...subscription.topicNames],
       subscribedTopicRegex: subscription.topicPattern,
-      assignment: { topicPartitions: named(assigned, image) },
-      targetAssignment: { topicPartitions: named(target, image) },
+      assignment: { topicPartitions: withTopicNames(assigned, image) },
+      targetAssignment: { topicPartitions: withTopicNames(target, image) },
       memberType: subscription.classic === null ? memberTypes.consumer : memberTypes.classic,
     })),
   }
 }
 
-/** A topic that is gone has no name. */
-function named(partitions: Partitions, { topicsById }: MetadataImage) {
+/** Omits deleted topics, whose names cannot be resolved. */
+function withTopicNames(partitions: Partitions, { topicsById }: MetadataImage) {
   return partitionLists(partitions).flatMap((topic) => {
     const topicName = topicsById.get(topic.topicId)?.name
     return topicName === undefined ? [] : [{ ...topic, topicName }]
   })
 }
 
-function refused(groupId: string, { code, description }: KafkaError) {
+function errorResult(groupId: string, { code, description }: KafkaError) {
   return {
     ...{ errorCode: code, errorMessage: description, groupId, groupState: '' },
     ...{ groupEpoch: 0, assignmentEpoch: 0, assignorName: '', members: [] },
-    authorizedOperations: operationsNotAsked,
+    authorizedOperations: authorizedOperationsOmitted,
   }
 }

@@ -1,8 +1,8 @@
-import { type HeardMember, partitionsOf } from '@naru/group-coordinator'
+import { type ConsumerHeartbeatResult, partitionsOf } from '@naru/group-coordinator'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
-import { memberHost, partitionLists } from '../group-answers.ts'
+import { memberHost, partitionLists } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 
 export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
@@ -10,10 +10,10 @@ export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
     apis.consumerGroupHeartbeat,
     async (request, { apiVersion, clientId, clientHost }) => {
       const { groupId, memberId, topicPartitions } = request
-      // Since version 1 members name themselves (KIP-1082).
-      const isUnnamed = apiVersion === 0 && memberId === '' && request.memberEpoch === 0
+      // From v1, clients generate their own member ids (KIP-1082).
+      const needsMemberId = apiVersion === 0 && memberId === '' && request.memberEpoch === 0
       const heartbeat = {
-        ...{ groupId, memberId: isUnnamed ? groups.newMemberId(clientId) : memberId },
+        ...{ groupId, memberId: needsMemberId ? groups.newMemberId(clientId) : memberId },
         ...{ memberEpoch: request.memberEpoch, instanceId: request.instanceId },
         ...{ rackId: request.rackId, clientId, clientHost: memberHost(clientHost) },
         rebalanceTimeoutMs: request.rebalanceTimeoutMs,
@@ -22,15 +22,16 @@ export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
         assignor: request.serverAssignor,
         owned: topicPartitions === null ? null : partitionsOf(topicPartitions),
       }
-      const heard = await groups.ask<HeardMember>(groupId, (coordinator, answer, at) =>
-        coordinator.consumerHeartbeat(heartbeat, answer, at),
+      const result = await groups.execute<ConsumerHeartbeatResult>(
+        groupId,
+        (coordinator, respond, time) => coordinator.consumerHeartbeat(heartbeat, respond, time),
       )
-      return 'code' in heard ? refused(heard) : answerTo(heard)
+      return 'code' in result ? errorResponse(result) : toResponse(result)
     },
   )
 }
 
-function answerTo({ assigned, ...member }: HeardMember) {
+function toResponse({ assigned, ...member }: ConsumerHeartbeatResult) {
   const assignment = assigned === null ? null : { topicPartitions: partitionLists(assigned) }
   return {
     ...{ throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, errorMessage: null },
@@ -38,7 +39,7 @@ function answerTo({ assigned, ...member }: HeardMember) {
   }
 }
 
-function refused({ code, description }: KafkaError) {
+function errorResponse({ code, description }: KafkaError) {
   return {
     ...{ throttleTimeMs: 0, errorCode: code, errorMessage: description },
     ...{ memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null },

@@ -1,12 +1,17 @@
-import { partitionsPerRequestMax, type Refusal, refusal, tooManyPartitions } from '@naru/metadata'
+import {
+  maxPartitionsPerRequest,
+  type Rejection,
+  rejectWith,
+  tooManyPartitions,
+} from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
-import { outcomeOf } from '../outcome.ts'
+import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { timeLeft } from '../time-left.ts'
 
-type Wanted = RequestOf<typeof apis.createPartitions>['topics'][number]
+type RequestedTopic = RequestOf<typeof apis.createPartitions>['topics'][number]
 
 export function createPartitions({
   executor,
@@ -15,32 +20,37 @@ export function createPartitions({
   clock,
 }: Pick<Ports, 'executor' | 'metadata' | 'topics' | 'clock'>) {
   return defineHandler(apis.createPartitions, async (request) => {
-    const left = timeLeft(clock, request.timeoutMs)
+    const remainingMs = timeLeft(clock, request.timeoutMs)
     const total = request.topics.reduce((sum, topic) => sum + addedCount(topic), 0)
-    const excess = total > partitionsPerRequestMax ? tooManyPartitions(total) : undefined
+    const limitError = total > maxPartitionsPerRequest ? tooManyPartitions(total) : undefined
     const byName = Map.groupBy(request.topics, (topic) => topic.name)
-    const results = await executor.mutate(byName, async ([name, wanted]) => {
-      const refused =
-        wanted.length > 1
-          ? refusal(kafkaErrors.INVALID_REQUEST, 'The request names the topic twice')
-          : (excess ?? (await grow(wanted[0] as Wanted, request.validateOnly, left())))
-      return { name, ...outcomeOf(refused) }
+    const results = await executor.mutate(byName, async ([name, requested]) => {
+      const error =
+        requested.length > 1
+          ? rejectWith(kafkaErrors.INVALID_REQUEST, `Duplicate topic ${name} in request`)
+          : (limitError ??
+            (await addPartitions(
+              requested[0] as RequestedTopic,
+              request.validateOnly,
+              remainingMs(),
+            )))
+      return { name, ...errorFields(error) }
     })
     return { throttleTimeMs: 0, results }
   })
 
-  function addedCount({ name, count }: Wanted): number {
+  function addedCount({ name, count }: RequestedTopic): number {
     const topic = metadata.image.topics.get(name)
     return topic === undefined ? 0 : Math.max(0, count - topic.partitions.length)
   }
 
-  function grow(
-    wanted: Wanted,
+  function addPartitions(
+    requested: RequestedTopic,
     validateOnly: boolean,
     timeoutMs: number,
-  ): Promise<Refusal | undefined> {
-    const { name, count } = wanted
-    const assignments = wanted.assignments?.map(({ brokerIds }) => brokerIds) ?? null
-    return topics.grow({ name, count, assignments }, validateOnly, timeoutMs)
+  ): Promise<Rejection | undefined> {
+    const { name, count } = requested
+    const assignments = requested.assignments?.map(({ brokerIds }) => brokerIds) ?? null
+    return topics.createPartitions({ name, count, assignments }, validateOnly, timeoutMs)
   }
 }

@@ -1,38 +1,41 @@
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { PartitionHost, storageError } from '@naru/services'
+import { LocalReplica, storageError } from '@naru/services'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
 type Topics = ResponseOf<typeof apis.deleteRecords>['topics']
-type Answered = Topics[number]['partitions'][number]
+type PartitionResult = Topics[number]['partitions'][number]
 
 export function deleteRecords({ executor, partitions }: Pick<Ports, 'executor' | 'partitions'>) {
   return defineHandler(apis.deleteRecords, async (request) => {
-    const topics = await mapPartitions(executor.mutate, request.topics, async (name, wanted) => {
-      const { partitionIndex, offset } = wanted
-      return { partitionIndex, ...(await remove(partitions.leading(name, partitionIndex), offset)) }
+    const topics = await mapPartitions(executor.mutate, request.topics, async (name, requested) => {
+      const { partitionIndex, offset } = requested
+      return {
+        partitionIndex,
+        ...(await remove(partitions.getLeader(name, partitionIndex), offset)),
+      }
     })
     return { throttleTimeMs: 0, topics }
   })
 }
 
 async function remove(
-  host: PartitionHost | KafkaError,
+  replica: LocalReplica | KafkaError,
   offset: bigint,
-): Promise<Omit<Answered, 'partitionIndex'>> {
-  if (!(host instanceof PartitionHost)) return refused(host)
+): Promise<Omit<PartitionResult, 'partitionIndex'>> {
+  if (!(replica instanceof LocalReplica)) return errorResult(replica)
   try {
-    const start = await host.deleteRecords(offset)
+    const start = await replica.deleteRecords(offset)
     return typeof start === 'bigint'
       ? { lowWatermark: start, errorCode: kafkaErrors.NONE.code }
-      : refused(start)
+      : errorResult(start)
   } catch (error) {
-    return refused(storageError(error))
+    return errorResult(storageError(error))
   }
 }
 
-function refused({ code }: { code: number }): Omit<Answered, 'partitionIndex'> {
+function errorResult({ code }: { code: number }): Omit<PartitionResult, 'partitionIndex'> {
   return { lowWatermark: -1n, errorCode: code }
 }

@@ -1,8 +1,8 @@
 import { kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { clusterOperations, operationsNotAsked } from '../authorized-operations.ts'
-import { addressesOf, listedBrokers } from '../brokers.ts'
+import { authorizedOperationsOmitted, clusterOperations } from '../authorized-operations.ts'
+import { brokerAddresses, listedBrokers } from '../brokers.ts'
 import type { Ports } from '../ports.ts'
 
 const brokersType = 1
@@ -15,9 +15,9 @@ export function describeCluster({
 }: Pick<Ports, 'nodeId' | 'metadata' | 'cluster'>) {
   return defineHandler(apis.describeCluster, (request, { listener }) => {
     const { image } = metadata
-    if (request.endpointType !== brokersType) return refused(request.endpointType)
+    if (request.endpointType !== brokersType) return errorResponse(request.endpointType)
     const addresses = request.includeFencedBrokers
-      ? addressesOf(image, listener, { withFenced: true })
+      ? brokerAddresses(image, listener, { withFenced: true })
       : listedBrokers(image, listener, nodeId)
     const brokers = addresses.map(({ nodeId: brokerId, ...address }) => ({ brokerId, ...address }))
     return {
@@ -30,12 +30,12 @@ export function describeCluster({
       brokers,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? clusterOperations
-        : operationsNotAsked,
+        : authorizedOperationsOmitted,
     }
   })
 }
 
-function refused(endpointType: number): ResponseOf<typeof apis.describeCluster> {
+function errorResponse(endpointType: number): ResponseOf<typeof apis.describeCluster> {
   const error =
     endpointType === controllersType
       ? kafkaErrors.MISMATCHED_ENDPOINT_TYPE
@@ -43,11 +43,11 @@ function refused(endpointType: number): ResponseOf<typeof apis.describeCluster> 
   return {
     throttleTimeMs: 0,
     errorCode: error.code,
-    errorMessage: 'This listener names brokers, not controllers',
+    errorMessage: `EndpointType must be ${brokersType} (brokers), got ${endpointType}`,
     endpointType: brokersType,
     clusterId: '',
     controllerId: -1,
     brokers: [],
-    clusterAuthorizedOperations: operationsNotAsked,
+    clusterAuthorizedOperations: authorizedOperationsOmitted,
   }
 }

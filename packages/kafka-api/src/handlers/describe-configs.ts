@@ -1,4 +1,4 @@
-import { type Refusal, refusal } from '@naru/metadata'
+import { type Rejection, rejectWith } from '@naru/metadata'
 import { invalidTopicName, kafkaErrors, resourceTypes } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
@@ -6,48 +6,50 @@ import type { DescribedBrokerConfig, DescribedConfig } from '@naru/services'
 import type { Ports } from '../ports.ts'
 
 type Request = RequestOf<typeof apis.describeConfigs>
-type Wanted = Request['resources'][number]
+type Resource = Request['resources'][number]
 type Result = ResponseOf<typeof apis.describeConfigs>['results'][number]
 
-/** By their numbers. */
+/** Indexed by the wire value of ConfigType. */
 const configTypes = 'unknown boolean string int short long double list class password'.split(' ')
 const sensitive = { value: null, isSensitive: true }
 
-type Described = Pick<
+type DescribePorts = Pick<
   Ports,
   'executor' | 'metadata' | 'topicConfigs' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'
 >
 
 /** One resource of an unknown type fails the whole request, as in Kafka. */
-export function describeConfigs(ports: Described) {
+export function describeConfigs(ports: DescribePorts) {
   return defineHandler(apis.describeConfigs, async (request) => {
-    const known = Object.values<number>(resourceTypes)
-    const stranger = request.resources.find(({ resourceType }) => !known.includes(resourceType))
+    const knownTypes = Object.values<number>(resourceTypes)
+    const unknownResource = request.resources.find(
+      ({ resourceType }) => !knownTypes.includes(resourceType),
+    )
     const results =
-      stranger === undefined
-        ? await ports.executor.query(request.resources, (wanted) =>
-            describe(ports, request, wanted),
+      unknownResource === undefined
+        ? await ports.executor.query(request.resources, (resource) =>
+            describe(ports, request, resource),
           )
-        : request.resources.map((wanted) => ({
-            ...wanted,
+        : request.resources.map((resource) => ({
+            ...resource,
             errorCode: kafkaErrors.INVALID_REQUEST.code,
-            errorMessage: `Resource type ${stranger.resourceType} is not known`,
+            errorMessage: `Unknown resource type ${unknownResource.resourceType}`,
             configs: [],
           }))
     return { throttleTimeMs: 0, results }
   })
 }
 
-function describe(ports: Described, request: Request, wanted: Wanted): Result {
-  const { resourceType, resourceName } = wanted
-  const found = configsOf(ports, wanted)
-  if ('error' in found) {
-    const { error, message } = found
+function describe(ports: DescribePorts, request: Request, resource: Resource): Result {
+  const { resourceType, resourceName } = resource
+  const result = configsOf(ports, resource)
+  if ('error' in result) {
+    const { error, message } = result
     const errorCode = error.code
     return { errorCode, errorMessage: message, resourceType, resourceName, configs: [] }
   }
-  const keys = new Set(wanted.configurationKeys)
-  const configs = found.configs
+  const keys = new Set(resource.configurationKeys)
+  const configs = result.configs
     .filter(({ name }) => keys.size === 0 || keys.has(name))
     .map((config) => wireConfig(config, request))
   return {
@@ -59,54 +61,53 @@ function describe(ports: Described, request: Request, wanted: Wanted): Result {
   }
 }
 
-type Shown = DescribedConfig & Partial<Pick<DescribedBrokerConfig, 'isReadOnly' | 'isSensitive'>>
-type Found = { configs: readonly Shown[] } | Refusal
+type ConfigEntry = DescribedConfig &
+  Partial<Pick<DescribedBrokerConfig, 'isReadOnly' | 'isSensitive'>>
+type LookupResult = { configs: readonly ConfigEntry[] } | Rejection
 
-function configsOf(ports: Described, { resourceType, resourceName }: Wanted): Found {
+function configsOf(ports: DescribePorts, { resourceType, resourceName }: Resource): LookupResult {
   if (resourceType === resourceTypes.topic) return topicConfigsOf(ports, resourceName)
-  const isNameless = resourceName === ''
-  const isOfBroker = resourceType === resourceTypes.broker
-  // The empty name means the settings of all brokers.
-  if (isOfBroker && isNameless) return { configs: ports.brokerConfigs.describeOfAll() }
-  if (isNameless) return refusal(kafkaErrors.INVALID_REQUEST, 'The resource has no name')
-  if (isOfBroker || resourceType === resourceTypes.brokerLogger) {
+  const isNameEmpty = resourceName === ''
+  const isBroker = resourceType === resourceTypes.broker
+  // An empty name selects the cluster-wide broker defaults.
+  if (isBroker && isNameEmpty) return { configs: ports.brokerConfigs.describeClusterDefaults() }
+  if (isNameEmpty) return rejectWith(kafkaErrors.INVALID_REQUEST, 'Resource name must not be empty')
+  if (isBroker || resourceType === resourceTypes.brokerLogger) {
     if (resourceName !== String(ports.nodeId)) {
-      const message = `Broker ${resourceName} is asked for its configuration by itself`
-      return refusal(kafkaErrors.INVALID_REQUEST, message)
+      const message = `Broker id must be ${ports.nodeId}, got ${resourceName}`
+      return rejectWith(kafkaErrors.INVALID_REQUEST, message)
     }
-    return isOfBroker ? { configs: ports.brokerConfigs.describe() } : nothing
+    return isBroker ? { configs: ports.brokerConfigs.describe() } : noConfigs
   }
   return resourceType === resourceTypes.group
     ? { configs: ports.groupConfigs.describe(resourceName) }
-    : nothing
+    : noConfigs
 }
 
-const nothing: Found = { configs: [] }
+const noConfigs: LookupResult = { configs: [] }
 
-function topicConfigsOf({ metadata, topicConfigs }: Described, name: string): Found {
+function topicConfigsOf({ metadata, topicConfigs }: DescribePorts, name: string): LookupResult {
   const invalid = invalidTopicName(name)
-  if (invalid !== undefined) return refusal(kafkaErrors.INVALID_TOPIC_EXCEPTION, invalid)
+  if (invalid !== undefined) return rejectWith(kafkaErrors.INVALID_TOPIC_EXCEPTION, invalid)
   if (metadata.image.topics.has(name)) {
     return { configs: topicConfigs.describe(name) }
   }
-  return refusal(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, `Topic ${name} does not exist`)
+  return rejectWith(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, `Topic ${name} does not exist`)
 }
 
-function wireConfig(config: Shown, request: Request): Result['configs'][number] {
+function wireConfig(config: ConfigEntry, request: Request): Result['configs'][number] {
   return {
     name: config.name,
     readOnly: config.isReadOnly ?? false,
     configSource: config.source,
-    ...(config.isSensitive === true
-      ? sensitive
-      : { value: shownValue(config), isSensitive: false }),
+    ...(config.isSensitive === true ? sensitive : { value: wireValue(config), isSensitive: false }),
     synonyms: request.includeSynonyms ? [...config.synonyms] : [],
     configType: Math.max(0, configTypes.indexOf(config.type)),
     documentation: request.includeDocumentation ? config.documentation : null,
   }
 }
 
-/** An unset number is null; a text may be empty. */
-function shownValue({ value, type }: DescribedConfig): string | null {
+/** Unset values are null, except for strings and lists, which may be empty. */
+function wireValue({ value, type }: DescribedConfig): string | null {
   return value === '' && type !== 'string' && type !== 'list' ? null : value
 }

@@ -2,21 +2,21 @@ import type { GroupView } from '@naru/group-coordinator'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { groupOperations, operationsNotAsked } from '../authorized-operations.ts'
+import { authorizedOperationsOmitted, groupOperations } from '../authorized-operations.ts'
 import type { Ports } from '../ports.ts'
 
-type Described = ResponseOf<typeof apis.describeGroups>['groups'][number]
+type DescribedGroup = ResponseOf<typeof apis.describeGroups>['groups'][number]
 
 export function describeGroups({ executor, groups }: Pick<Ports, 'executor' | 'groups'>) {
   return defineHandler(
     apis.describeGroups,
-    async ({ groups: asked, includeAuthorizedOperations }, { apiVersion }) => {
+    async ({ groups: groupIds, includeAuthorizedOperations }, { apiVersion }) => {
       const authorizedOperations = includeAuthorizedOperations
         ? groupOperations
-        : operationsNotAsked
-      const described = await executor.query(asked, async (groupId) => {
-        const view = await groups.ask<GroupView>(groupId, (coordinator, answer) =>
-          coordinator.describeGroup(groupId, answer),
+        : authorizedOperationsOmitted
+      const described = await executor.query(groupIds, async (groupId) => {
+        const view = await groups.execute<GroupView>(groupId, (coordinator, respond) =>
+          coordinator.describeGroup(groupId, respond),
         )
         return { ...describedGroup(groupId, view, apiVersion), authorizedOperations }
       })
@@ -29,8 +29,8 @@ function describedGroup(
   groupId: string,
   view: GroupView | KafkaError,
   apiVersion: number,
-): Omit<Described, 'authorizedOperations'> {
-  if ('code' in view) return refusedGroup(groupId, view, apiVersion)
+): Omit<DescribedGroup, 'authorizedOperations'> {
+  if ('code' in view) return errorResult(groupId, view, apiVersion)
   return {
     errorCode: kafkaErrors.NONE.code,
     errorMessage: null,
@@ -45,7 +45,7 @@ function describedGroup(
 }
 
 /** Before version 6 an unknown group is described as dead (KIP-1043). */
-function refusedGroup(groupId: string, error: KafkaError, apiVersion: number) {
+function errorResult(groupId: string, error: KafkaError, apiVersion: number) {
   const isDead = error === kafkaErrors.GROUP_ID_NOT_FOUND
   const isError = !isDead || apiVersion >= 6
   return {

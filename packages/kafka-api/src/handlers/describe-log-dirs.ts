@@ -1,11 +1,11 @@
 import type { LogDirectory } from '@naru/log'
 import { topicPartitionOfDirectory } from '@naru/log'
-import { kafkaErrors, type NamedPartition } from '@naru/model'
+import { kafkaErrors, type TopicPartition } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 
-type Wanted = RequestOf<typeof apis.describeLogDirs>['topics']
+type RequestedTopics = RequestOf<typeof apis.describeLogDirs>['topics']
 type Result = ResponseOf<typeof apis.describeLogDirs>['results'][number]
 
 export function describeLogDirs({
@@ -14,8 +14,10 @@ export function describeLogDirs({
   diskSpace,
 }: Pick<Ports, 'directories' | 'failedLogDirs' | 'diskSpace'>) {
   return defineHandler(apis.describeLogDirs, async (request) => {
-    const isWanted = filterOf(request.topics)
-    const opened = await Promise.all(directories.map((each) => describe(each, isWanted, diskSpace)))
+    const isRequested = partitionFilter(request.topics)
+    const opened = await Promise.all(
+      directories.map((directory) => describe(directory, isRequested, diskSpace)),
+    )
     const results = [...failedLogDirs.map(offlineResult), ...opened]
     return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, results }
   })
@@ -23,19 +25,19 @@ export function describeLogDirs({
 
 async function describe(
   directory: LogDirectory,
-  isWanted: (named: NamedPartition) => boolean,
+  isRequested: (topicPartition: TopicPartition) => boolean,
   diskSpace: Ports['diskSpace'],
 ): Promise<Result> {
   const logDir = directory.path
   if (directory.offline !== undefined) return offlineResult(logDir)
   const topics = new Map<string, Result['topics'][number]>()
   for (const log of directory.logs.values()) {
-    const named = topicPartitionOfDirectory(log.name)
-    if (named === undefined || !isWanted(named)) continue
-    const topic = topics.get(named.topic) ?? { name: named.topic, partitions: [] }
-    topics.set(named.topic, topic)
+    const topicPartition = topicPartitionOfDirectory(log.name)
+    if (topicPartition === undefined || !isRequested(topicPartition)) continue
+    const topic = topics.get(topicPartition.topic) ?? { name: topicPartition.topic, partitions: [] }
+    topics.set(topicPartition.topic, topic)
     topic.partitions.push({
-      partitionIndex: named.partition,
+      partitionIndex: topicPartition.partition,
       partitionSize: BigInt(log.sizeBytes),
       offsetLag: 0n,
       isFutureKey: false,
@@ -51,10 +53,10 @@ async function describe(
   }
 }
 
-function filterOf(wanted: Wanted): (named: NamedPartition) => boolean {
-  if (wanted === null) return () => true
+function partitionFilter(requested: RequestedTopics): (topicPartition: TopicPartition) => boolean {
+  if (requested === null) return () => true
   const byTopic = new Map<string, Set<number>>()
-  for (const [topic, entries] of Map.groupBy(wanted, (entry) => entry.topic)) {
+  for (const [topic, entries] of Map.groupBy(requested, (entry) => entry.topic)) {
     byTopic.set(topic, new Set(entries.flatMap(({ partitions }) => partitions)))
   }
   return ({ topic, partition }) => byTopic.get(topic)?.has(partition) ?? false

@@ -2,41 +2,43 @@ import { invalidTopicName, type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { isKeyed } from '@naru/partition'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { PartitionHost, storageError } from '@naru/services'
+import { LocalReplica, storageError } from '@naru/services'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
 type Topics = ResponseOf<typeof apis.describeProducers>['topics']
-type Answered = Topics[number]['partitions'][number]
+type PartitionResult = Topics[number]['partitions'][number]
 
 export function describeProducers({
   executor,
   partitions,
 }: Pick<Ports, 'executor' | 'partitions'>) {
   return defineHandler(apis.describeProducers, async (request) => {
-    const wanted = request.topics.map(({ name, partitionIndexes }) => ({
+    const requested = request.topics.map(({ name, partitionIndexes }) => ({
       name,
       partitions: partitionIndexes,
     }))
-    const topics = await mapPartitions(executor.query, wanted, (name, partitionIndex) => {
-      const host = partitions.leading(name, partitionIndex)
-      return !(host instanceof PartitionHost) && invalidTopicName(name) !== undefined
-        ? refused(partitionIndex, kafkaErrors.INVALID_TOPIC_EXCEPTION)
-        : describe(host, partitionIndex)
+    const topics = await mapPartitions(executor.query, requested, (name, partitionIndex) => {
+      const replica = partitions.getLeader(name, partitionIndex)
+      return !(replica instanceof LocalReplica) && invalidTopicName(name) !== undefined
+        ? errorResult(partitionIndex, kafkaErrors.INVALID_TOPIC_EXCEPTION)
+        : describe(replica, partitionIndex)
     })
     return { throttleTimeMs: 0, topics }
   })
 }
 
 async function describe(
-  host: PartitionHost | KafkaError,
+  replica: LocalReplica | KafkaError,
   partitionIndex: number,
-): Promise<Answered> {
-  if (!(host instanceof PartitionHost)) return refused(partitionIndex, host)
+): Promise<PartitionResult> {
+  if (!(replica instanceof LocalReplica)) return errorResult(partitionIndex, replica)
   try {
-    const producers = await host.producers()
-    const counting = [...producers.entries()].filter(({ producerId }) => !isKeyed(producerId))
-    const activeProducers = counting.map((entry) => ({
+    const producers = await replica.producers()
+    const sequencedProducers = [...producers.entries()].filter(
+      ({ producerId }) => !isKeyed(producerId),
+    )
+    const activeProducers = sequencedProducers.map((entry) => ({
       producerId: entry.producerId,
       producerEpoch: entry.epoch,
       lastSequence: entry.batches.at(-1)?.lastSequence ?? -1,
@@ -51,11 +53,11 @@ async function describe(
       activeProducers,
     }
   } catch (error) {
-    return refused(partitionIndex, storageError(error))
+    return errorResult(partitionIndex, storageError(error))
   }
 }
 
-function refused(partitionIndex: number, error: KafkaError): Answered {
+function errorResult(partitionIndex: number, error: KafkaError): PartitionResult {
   const { code: errorCode, description: errorMessage } = error
   return { partitionIndex, errorCode, errorMessage, activeProducers: [] }
 }

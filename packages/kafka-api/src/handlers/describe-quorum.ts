@@ -1,9 +1,9 @@
-import { isRefusal } from '@naru/metadata'
+import { isRejection } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { QuorumStatus, ReplicaStatus } from '@naru/services'
-import { outcomeOf } from '../outcome.ts'
+import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 
 type Request = RequestOf<typeof apis.describeQuorum>
@@ -11,16 +11,17 @@ type Response = ResponseOf<typeof apis.describeQuorum>
 type Partition = Response['topics'][number]['partitions'][number]
 type Replica = Partition['currentVoters'][number]
 
-/** As Kafka names the log of the metadata. */
+/** Kafka's name for the metadata log. */
 const topicName = '__cluster_metadata'
 /** Kafka sends an empty message here, not null. */
 const success = { errorCode: kafkaErrors.NONE.code, errorMessage: '' }
 
 export function describeQuorum({ cluster }: Pick<Ports, 'cluster'>) {
   return defineHandler(apis.describeQuorum, async (request): Promise<Response> => {
-    if (!isAboutQuorum(request)) return { ...success, topics: unknownTopics(request), nodes: [] }
+    if (!isMetadataPartition(request))
+      return { ...success, topics: unknownTopics(request), nodes: [] }
     const status = await cluster.quorum()
-    if (isRefusal(status)) return { ...outcomeOf(status), topics: [], nodes: [] }
+    if (isRejection(status)) return { ...errorFields(status), topics: [], nodes: [] }
     const nodes = status.nodes.map(({ nodeId, endpoints }) => ({
       nodeId,
       listeners: endpoints.map(listenerOf),
@@ -29,13 +30,20 @@ export function describeQuorum({ cluster }: Pick<Ports, 'cluster'>) {
   })
 }
 
-/** Kafka's tools fail at a listener name that is not in capitals. */
-function listenerOf({ listener, host, port }: QuorumStatus['nodes'][number]['endpoints'][number]) {
-  return { name: listener.toUpperCase(), host, port }
+/** Kafka's tools require upper-case listener names. */
+function listenerOf({
+  listener,
+  host: replica,
+  port,
+}: QuorumStatus['nodes'][number]['endpoints'][number]) {
+  return { name: listener.toUpperCase(), host: replica, port }
 }
 
-/** Only the metadata log has a quorum. Like Kafka, refuses all partitions when a request names others too. */
-function isAboutQuorum({ topics }: Request): boolean {
+/**
+ * Only the metadata log has a quorum. Like Kafka, rejects all partitions if the request includes
+ * any other.
+ */
+function isMetadataPartition({ topics }: Request): boolean {
   const [topic] = topics
   if (topics.length !== 1 || topic?.topicName !== topicName) return false
   return topic.partitions.length === 1 && topic.partitions[0]?.partitionIndex === 0

@@ -8,7 +8,7 @@ import {
 } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import { operationsNotAsked, topicOperations } from '../authorized-operations.ts'
+import { authorizedOperationsOmitted, topicOperations } from '../authorized-operations.ts'
 import type { Ports } from '../ports.ts'
 import { replicaView } from '../replica-view.ts'
 
@@ -25,22 +25,27 @@ export function describeTopicPartitions({
 }: Pick<Ports, 'nodeId' | 'metadata' | 'partitions' | 'limits'>) {
   return defineHandler(apis.describeTopicPartitions, (request) => {
     const { image } = metadata
-    if (!isCursorValid(request)) return refused(request)
+    if (!isCursorValid(request)) return errorResponse(request)
     const ports = { nodeId, metadata, partitions }
-    let room = Math.max(1, Math.min(request.responsePartitionLimit, limits.describedPartitionsMax))
+    let remaining = Math.max(
+      1,
+      Math.min(request.responsePartitionLimit, limits.maxDescribedPartitions),
+    )
     const topics: Topic[] = []
-    for (const { name, first } of namesFrom(request, [...image.topics.keys()])) {
+    for (const { name, first } of topicsFromCursor(request, [...image.topics.keys()])) {
       const topic = image.topics.get(name)
       if (topic === undefined) {
         const isInvalid = invalidTopicName(name) !== undefined
         const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION } = kafkaErrors
-        topics.push(absent(name, isInvalid ? INVALID_TOPIC_EXCEPTION : UNKNOWN_TOPIC_OR_PARTITION))
+        topics.push(
+          errorTopic(name, isInvalid ? INVALID_TOPIC_EXCEPTION : UNKNOWN_TOPIC_OR_PARTITION),
+        )
         continue
       }
-      if (room === 0) return page(topics, { topicName: name, partitionIndex: first })
-      const described = topic.partitions.slice(first, first + room)
-      room -= described.length
-      topics.push(present(topic, described, ports))
+      if (remaining === 0) return page(topics, { topicName: name, partitionIndex: first })
+      const described = topic.partitions.slice(first, first + remaining)
+      remaining -= described.length
+      topics.push(describeTopic(topic, described, ports))
       const next = first + described.length
       if (next < topic.partitions.length) {
         return page(topics, { topicName: name, partitionIndex: next })
@@ -53,21 +58,21 @@ export function describeTopicPartitions({
 /** The cursor has to name one of the requested topics, unless all are requested. */
 function isCursorValid({ cursor, topics }: Request): boolean {
   if (cursor === null) return true
-  const isAmong = topics.length === 0 || topics.some(({ name }) => name === cursor.topicName)
-  return isAmong && cursor.partitionIndex >= 0
+  const isRequested = topics.length === 0 || topics.some(({ name }) => name === cursor.topicName)
+  return isRequested && cursor.partitionIndex >= 0
 }
 
-function refused({ topics }: Request): Response {
-  const operations = { topicAuthorizedOperations: operationsNotAsked }
+function errorResponse({ topics }: Request): Response {
+  const operations = { topicAuthorizedOperations: authorizedOperationsOmitted }
   const error = kafkaErrors.INVALID_REQUEST
   return page(
-    topics.map(({ name }) => ({ ...absent(name, error), ...operations })),
+    topics.map(({ name }) => ({ ...errorTopic(name, error), ...operations })),
     null,
   )
 }
 
-/** The requested names, or all, in order from the cursor on. */
-function namesFrom(request: Request, all: string[]): { name: string; first: number }[] {
+/** The requested topics, or all topics, sorted by name and starting at the cursor. */
+function topicsFromCursor(request: Request, all: string[]): { name: string; first: number }[] {
   const { cursor } = request
   const names = request.topics.length === 0 ? all : request.topics.map(({ name }) => name)
   return [...new Set(names)]
@@ -83,7 +88,7 @@ function page(topics: Topic[], nextCursor: Response['nextCursor']): Response {
   return { throttleTimeMs: 0, topics, nextCursor }
 }
 
-function absent(name: string, error: KafkaError): Topic {
+function errorTopic(name: string, error: KafkaError): Topic {
   return {
     errorCode: error.code,
     name,
@@ -94,7 +99,7 @@ function absent(name: string, error: KafkaError): Topic {
   }
 }
 
-function present(
+function describeTopic(
   topic: TopicImage,
   partitions: readonly PartitionImage[],
   ports: Pick<Ports, 'nodeId' | 'metadata' | 'partitions'>,

@@ -1,15 +1,15 @@
-import { isRefusal } from '@naru/metadata'
+import { isRejection } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { PartitionOutcome } from '@naru/services'
-import { outcomeOf } from '../outcome.ts'
+import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { timeLeft } from '../time-left.ts'
 
-type Asked = NonNullable<RequestOf<typeof apis.electLeaders>['topicPartitions']>
+type RequestedTopics = NonNullable<RequestOf<typeof apis.electLeaders>['topicPartitions']>
 type Response = ResponseOf<typeof apis.electLeaders>
-type Outcome = ReturnType<typeof outcomeOf>
+type Outcome = ReturnType<typeof errorFields>
 
 const kinds = ['preferred', 'unclean'] as const
 
@@ -19,40 +19,50 @@ export function electLeaders({
   clock,
 }: Pick<Ports, 'metadata' | 'partitionAdmin' | 'clock'>) {
   return defineHandler(apis.electLeaders, async (request) => {
-    const { electionType, topicPartitions: asked, timeoutMs } = request
+    const { electionType, topicPartitions: requested, timeoutMs } = request
     const kind = kinds[electionType]
     if (kind === undefined) {
-      const message = `There is no kind of election ${electionType}`
-      return failed(asked, outcomeOf({ error: kafkaErrors.INVALID_REQUEST, message }))
+      const message = `ElectionType must be 0 (preferred) or 1 (unclean), got ${electionType}`
+      return errorResponse(requested, errorFields({ error: kafkaErrors.INVALID_REQUEST, message }))
     }
-    const named = asked?.flatMap(({ topic, partitions }) =>
+    const topicPartitions = requested?.flatMap(({ topic, partitions }) =>
       partitions.map((partition) => ({ topic, partition })),
     )
-    const outcomes = await partitionAdmin.elect(kind, named ?? null, timeLeft(clock, timeoutMs))
-    if (isRefusal(outcomes)) return failed(asked, outcomeOf(outcomes))
-    if (asked === null) return answered(resultsByTopic([...metadata.image.topics.keys()], outcomes))
+    const outcomes = await partitionAdmin.elect(
+      kind,
+      topicPartitions ?? null,
+      timeLeft(clock, timeoutMs),
+    )
+    if (isRejection(outcomes)) return errorResponse(requested, errorFields(outcomes))
+    if (requested === null)
+      return toResponse(resultsByTopic([...metadata.image.topics.keys()], outcomes))
     let next = 0
-    return answered(results(asked, () => outcomeOf(outcomes[next++]?.refusal)))
+    return toResponse(results(requested, () => errorFields(outcomes[next++]?.rejection)))
   })
 }
 
-function answered(replicaElectionResults: Response['replicaElectionResults']): Response {
+function toResponse(replicaElectionResults: Response['replicaElectionResults']): Response {
   return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, replicaElectionResults }
 }
 
-/** One error for the whole request. Version 0 has a field for it only in each partition. */
-function failed(asked: Asked | null, outcome: Outcome): Response {
-  return { ...answered(results(asked ?? [], () => outcome)), errorCode: outcome.errorCode }
+/** Repeats a top-level error for each partition, because v0 has no top-level error code. */
+function errorResponse(requested: RequestedTopics | null, outcome: Outcome): Response {
+  return { ...toResponse(results(requested ?? [], () => outcome)), errorCode: outcome.errorCode }
 }
 
-function results(asked: Asked, outcomeOfNext: () => Outcome): Response['replicaElectionResults'] {
-  return asked.map(({ topic, partitions }) => ({
+function results(
+  requested: RequestedTopics,
+  nextOutcome: () => Outcome,
+): Response['replicaElectionResults'] {
+  return requested.map(({ topic, partitions }) => ({
     topic,
-    partitionResult: partitions.map((partitionId) => ({ partitionId, ...outcomeOfNext() })),
+    partitionResult: partitions.map((partitionId) => ({ partitionId, ...nextOutcome() })),
   }))
 }
 
-/** A request for all partitions is answered with every topic, also those without an election. */
+/**
+ * The response to a request for all partitions lists every topic, even if it needed no election.
+ */
 function resultsByTopic(
   topics: readonly string[],
   outcomes: readonly PartitionOutcome[],
@@ -60,8 +70,8 @@ function resultsByTopic(
   const byTopic = Map.groupBy(outcomes, ({ topic }) => topic)
   return topics.map((topic) => ({
     topic,
-    partitionResult: (byTopic.get(topic) ?? []).map(({ partition, refusal }) => {
-      return { partitionId: partition, ...outcomeOf(refusal) }
+    partitionResult: (byTopic.get(topic) ?? []).map(({ partition, rejection }) => {
+      return { partitionId: partition, ...errorFields(rejection) }
     }),
   }))
 }

@@ -1,4 +1,4 @@
-import { SpareBuffers } from '@naru/base'
+import { BufferPool } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler, type RequestContext } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
@@ -7,7 +7,7 @@ import {
   FetchMemory,
   type FetchPartition,
   type FollowerReads,
-  PartitionHost,
+  LocalReplica,
   fetch as read,
   type SessionPartition,
   type SessionPlan,
@@ -23,40 +23,40 @@ type FetchPorts = Pick<
   'partitions' | 'fetchSessions' | 'clock' | 'metadata' | 'limits' | 'replicaSelector' | 'memory'
 >
 
-/** Since this version clients send their rack, and can be sent to another replica (KIP-392). */
+/** From this version, clients send their rack and can be redirected to a follower (KIP-392). */
 const followerReadsVersion = 11
-/** Memory that is kept for the records of the next answers. */
-const spareBytesMax = 16 << 20
+/** Capacity of the pool of record buffers for responses. */
+const bufferPoolBytes = 16 << 20
 
 export function fetch(ports: FetchPorts) {
-  const spare = new SpareBuffers(spareBytesMax)
+  const bufferPool = new BufferPool(bufferPoolBytes)
   return defineHandler(apis.fetch, async (request, context) => {
     const { apiVersion, onClose } = context
     const plan = ports.fetchSessions.plan(sessionRequest(request, apiVersion))
-    if (plan.error !== kafkaErrors.NONE) return answer(plan, [])
+    if (plan.error !== kafkaErrors.NONE) return toResponse(plan, [])
     const isReadCommitted = request.isolationLevel === 1
     const followers = followerReads(ports, request, context)
-    const memory = new FetchMemory(ports.memory, spare)
+    const memory = new FetchMemory(ports.memory, bufferPool)
     const results = await read(ports, {
       partitions: plan.partitions.map((partition) =>
-        located(ports, partition, { apiVersion, followers }),
+        resolvePartition(ports, partition, { apiVersion, followers }),
       ),
       maxWaitMs: Math.max(0, request.maxWaitMs),
       minBytes: request.minBytes,
-      maxBytes: Math.min(request.maxBytes, ports.limits.fetchBytesMax),
+      maxBytes: Math.min(request.maxBytes, ports.limits.maxFetchBytes),
       isReadCommitted,
       followers,
       onClose,
       memory,
     }).finally(() => context.attachToResponse(memory.finish(), () => memory.release()))
-    return answer(plan, topicsOf(plan, results, { isReadCommitted, apiVersion }))
+    return toResponse(plan, groupByTopic(plan, results, { isReadCommitted, apiVersion }))
   })
 }
 
 function sessionRequest(request: Request, apiVersion: number) {
   const partitions: SessionPartition[] = []
-  for (const { topic, topicId, partitions: wanted } of request.topics) {
-    for (const { partition, partitionMaxBytes: maxBytes, ...rest } of wanted) {
+  for (const { topic, topicId, partitions: requested } of request.topics) {
+    for (const { partition, partitionMaxBytes: maxBytes, ...rest } of requested) {
       const { fetchOffset, currentLeaderEpoch, lastFetchedEpoch } = rest
       const position = { fetchOffset, currentLeaderEpoch, lastFetchedEpoch }
       partitions.push({ topic, topicId, partition, maxBytes, ...position })
@@ -82,25 +82,28 @@ function followerReads(
   }
 }
 
-function located(
+function resolvePartition(
   { partitions }: Pick<Ports, 'partitions'>,
   partition: SessionPartition,
   { apiVersion, followers }: { apiVersion: number; followers: FollowerReads | undefined },
 ): FetchPartition {
   const number = partition.partition
-  const name = apiVersion >= 13 ? partitions.topicNamed(partition.topicId) : partition.topic
-  const host =
+  const name = apiVersion >= 13 ? partitions.topicName(partition.topicId) : partition.topic
+  const replica =
     name === undefined
       ? kafkaErrors.UNKNOWN_TOPIC_ID
       : followers === undefined
-        ? partitions.leading(name, number)
-        : partitions.replica(name, number)
-  if (host instanceof PartitionHost) return { ...partition, host }
-  return { ...partition, host: undefined, missing: host }
+        ? partitions.getLeader(name, number)
+        : partitions.getReplica(name, number)
+  if (replica instanceof LocalReplica) return { ...partition, replica }
+  return { ...partition, replica: undefined, missing: replica }
 }
 
-/** Groups answers by topic, in the order of the request. Leaves out partitions of which a session's client knows all. */
-function topicsOf(
+/**
+ * Groups results by topic in request order. Incremental fetches omit unchanged partitions
+ * (KIP-227).
+ */
+function groupByTopic(
   plan: SessionPlan,
   results: readonly FetchedPartition[],
   { isReadCommitted, apiVersion }: { isReadCommitted: boolean; apiVersion: number },
@@ -110,14 +113,14 @@ function topicsOf(
     const result = results[index] as FetchedPartition
     const hasFailed = result.error !== kafkaErrors.NONE
     const { highWatermark, lastStableOffset, logStartOffset } = result
-    const told = { highWatermark, lastStableOffset, logStartOffset }
-    const isNews = plan.isNews?.(partition, {
-      told,
+    const offsets = { highWatermark, lastStableOffset, logStartOffset }
+    const mustRespond = plan.mustRespond?.(partition, {
+      offsets,
       hasRecords: result.records.length > 0,
-      isNotable:
+      isForced:
         hasFailed || result.divergingEpoch !== null || result.preferredReplica !== undefined,
     })
-    if (isNews === false) continue
+    if (mustRespond === false) continue
     let topic = topics.at(-1)
     if (topic?.topic !== partition.topic || topic.topicId !== partition.topicId) {
       topic = { topic: partition.topic, topicId: partition.topicId, partitions: [] }
@@ -126,11 +129,11 @@ function topicsOf(
     topic.partitions.push({
       partitionIndex: partition.partition,
       errorCode: errorFor(result.error, apiVersion).code,
-      ...told,
+      ...offsets,
       divergingEpoch: result.divergingEpoch,
       currentLeader: null,
       snapshotId: null,
-      abortedTransactions: hasNone(result, isReadCommitted) ? [] : null,
+      abortedTransactions: hasEmptyAbortedList(result, isReadCommitted) ? [] : null,
       preferredReadReplica: result.preferredReplica ?? -1,
       records: result.records,
     })
@@ -139,19 +142,25 @@ function topicsOf(
 }
 
 /** Aborted transactions are null where they were not looked up. */
-function hasNone({ error, preferredReplica }: FetchedPartition, isReadCommitted: boolean): boolean {
+function hasEmptyAbortedList(
+  { error, preferredReplica }: FetchedPartition,
+  isReadCommitted: boolean,
+): boolean {
   if (preferredReplica !== undefined) return false
   if (error === kafkaErrors.NONE) return isReadCommitted
   return error === kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION || error === kafkaErrors.UNKNOWN_TOPIC_ID
 }
 
-/** Old clients treat a failed disk as fatal. This error makes them look for another leader. */
+/**
+ * Older clients treat KAFKA_STORAGE_ERROR as fatal; NOT_LEADER_OR_FOLLOWER makes them refresh
+ * metadata.
+ */
 function errorFor(error: KafkaError, apiVersion: number): KafkaError {
   const isStorage = error === kafkaErrors.KAFKA_STORAGE_ERROR
   return isStorage && apiVersion <= 5 ? kafkaErrors.NOT_LEADER_OR_FOLLOWER : error
 }
 
-function answer(plan: SessionPlan, responses: Topic[]): Response {
+function toResponse(plan: SessionPlan, responses: Topic[]): Response {
   return {
     throttleTimeMs: 0,
     errorCode: plan.error.code,

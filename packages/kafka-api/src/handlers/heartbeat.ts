@@ -1,13 +1,13 @@
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
-import { codeOf } from '../group-answers.ts'
+import { toErrorCode } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 
 export function heartbeat({ groups }: Pick<Ports, 'groups'>) {
   return defineHandler(apis.heartbeat, async (request) => {
-    const refused = await groups.ask<undefined>(request.groupId, (coordinator, answer, at) =>
-      coordinator.heartbeat(request, answer, at),
+    const error = await groups.execute<undefined>(request.groupId, (coordinator, respond, time) =>
+      coordinator.heartbeat(request, respond, time),
     )
-    return { throttleTimeMs: 0, errorCode: codeOf(refused) }
+    return { throttleTimeMs: 0, errorCode: toErrorCode(error) }
   })
 }

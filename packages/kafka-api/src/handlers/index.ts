@@ -41,7 +41,7 @@ import { syncGroup } from './sync-group.ts'
 import { unregisterBroker } from './unregister-broker.ts'
 import { updateFeatures } from './update-features.ts'
 
-/** A handler for each API: one that is missing does not compile. */
+/** Creates a handler for each API. A missing handler is a compile error. */
 export function createHandlers(ports: Ports): Handler[] {
   const handlers: { [A in keyof typeof apis]: Handler } = {
     produce: produce(ports),

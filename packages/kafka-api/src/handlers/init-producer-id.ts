@@ -5,20 +5,25 @@ import type { Ports } from '../ports.ts'
 
 const noProducerId = -1n
 
-/** Gives ids to idempotent producers. Refuses a transactional id with a fatal error, so that clients do not retry. */
+/**
+ * Allocates ids for idempotent producers. Rejects a transactional id with a fatal error, so that
+ * clients do not retry.
+ */
 export function initProducerId({ producerIds }: Pick<Ports, 'producerIds'>) {
   return defineHandler(apis.initProducerId, async (request) => {
-    if (request.transactionalId !== null) return refused(kafkaErrors.UNSUPPORTED_VERSION)
-    // The old id and epoch come together or not at all (KIP-360). Without transactions they are not needed: the producer gets a new id.
+    if (request.transactionalId !== null) return errorResponse(kafkaErrors.UNSUPPORTED_VERSION)
+    // The previous id and epoch must be set together (KIP-360). Non-transactional producers always
+    // get a new id.
     const hasId = request.producerId !== noProducerId
-    if (hasId !== (request.producerEpoch !== -1)) return refused(kafkaErrors.INVALID_REQUEST)
+    if (hasId !== (request.producerEpoch !== -1)) return errorResponse(kafkaErrors.INVALID_REQUEST)
     const producerId = await producerIds.allocate()
-    // No controller at the moment: producers retry.
-    if (typeof producerId === 'object') return refused(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
+    // The controller is unavailable; producers retry on this error.
+    if (typeof producerId === 'object')
+      return errorResponse(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
     return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, producerId, producerEpoch: 0 }
   })
 }
 
-function refused({ code }: KafkaError) {
+function errorResponse({ code }: KafkaError) {
   return { throttleTimeMs: 0, errorCode: code, producerId: noProducerId, producerEpoch: -1 }
 }

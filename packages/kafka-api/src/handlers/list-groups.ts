@@ -4,20 +4,20 @@ import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 
-/** Lists the groups of this broker. Clients ask all brokers. */
+/** Lists the groups that this broker coordinates. Clients query every broker. */
 export function listGroups({ groups }: Pick<Ports, 'groups'>) {
   return defineHandler(apis.listGroups, async ({ statesFilter, typesFilter }) => {
     const states = new Set(statesFilter.map((state) => state.toLowerCase()))
     const kinds = new Set(typesFilter.map((type) => type.toLowerCase()))
-    const answers = await groups.askAll<readonly GroupSummary[]>((coordinator, answer) =>
-      coordinator.listGroups(answer),
+    const results = await groups.executeAll<readonly GroupSummary[]>((coordinator, respond) =>
+      coordinator.listGroups(respond),
     )
     const listed: ResponseOf<typeof apis.listGroups>['groups'] = []
-    for (const answer of answers) {
-      // The partition has moved to another broker, which lists its groups.
-      if (answer === kafkaErrors.NOT_COORDINATOR) continue
-      if ('code' in answer) return { throttleTimeMs: 0, errorCode: answer.code, groups: [] }
-      for (const { groupId, protocolType, state, kind } of answer) {
+    for (const result of results) {
+      // Leadership has moved; the new coordinator lists these groups.
+      if (result === kafkaErrors.NOT_COORDINATOR) continue
+      if ('code' in result) return { throttleTimeMs: 0, errorCode: result.code, groups: [] }
+      for (const { groupId, protocolType, state, kind } of result) {
         if (states.size > 0 && !states.has(state.toLowerCase())) continue
         if (kinds.size > 0 && !kinds.has(kind)) continue
         listed.push({ groupId, protocolType, groupState: state, groupType: kind })

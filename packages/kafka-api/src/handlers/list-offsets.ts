@@ -2,22 +2,22 @@ import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
-  type FoundOffset,
+  LocalReplica,
   offsetForMaxTimestamp,
   offsetForTimestamp,
-  PartitionHost,
   storageError,
+  type TimestampAndOffset,
 } from '@naru/services'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
-/** Before clients told how long they wait. */
+/** For request versions without a timeout field. */
 const defaultTimeoutMs = 30_000
 
-type Asked = RequestOf<typeof apis.listOffsets>['topics'][number]['partitions'][number]
-type Answered = ResponseOf<typeof apis.listOffsets>['topics'][number]['partitions'][number]
+type PartitionRequest = RequestOf<typeof apis.listOffsets>['topics'][number]['partitions'][number]
+type PartitionResult = ResponseOf<typeof apis.listOffsets>['topics'][number]['partitions'][number]
 
-/** Timestamps with a meaning of their own. */
+/** Sentinel timestamps. */
 const latest = -1n
 const earliest = -2n
 const maxTimestamp = -3n
@@ -29,65 +29,69 @@ export function listOffsets({ executor, partitions }: Pick<Ports, 'executor' | '
   return defineHandler(apis.listOffsets, async (request, { apiVersion }) => {
     const { isolationLevel: isolation } = request
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : defaultTimeoutMs
-    const wanted = request.topics.map((topic) => ({
+    const requestedTopics = request.topics.map((topic) => ({
       name: topic.name,
       partitions: [...Map.groupBy(topic.partitions, ({ partitionIndex }) => partitionIndex)],
     }))
     const topics = await mapPartitions(
       executor.query,
-      wanted,
-      (name, [index, [asked, another]]) => {
-        if (asked === undefined || another !== undefined)
-          return refused(index, kafkaErrors.INVALID_REQUEST)
-        const host =
-          asked.timestamp === latest
-            ? partitions.leadingAlone(name, index)
-            : partitions.leading(name, index)
-        return answer(host, asked, { apiVersion, isolation, timeoutMs })
+      requestedTopics,
+      (name, [index, [requested, duplicate]]) => {
+        if (requested === undefined || duplicate !== undefined)
+          return errorResult(index, kafkaErrors.INVALID_REQUEST)
+        const replica =
+          requested.timestamp === latest
+            ? partitions.getTrustedLeader(name, index)
+            : partitions.getLeader(name, index)
+        return listOffset(replica, requested, { apiVersion, isolation, timeoutMs })
       },
     )
     return { throttleTimeMs: 0, topics }
   })
 }
 
-async function answer(
-  host: PartitionHost | KafkaError,
-  asked: Asked,
+async function listOffset(
+  replica: LocalReplica | KafkaError,
+  requested: PartitionRequest,
   options: { apiVersion: number; isolation: number; timeoutMs: number },
-): Promise<Answered> {
-  const { partitionIndex } = asked
-  if (!(host instanceof PartitionHost)) return refused(partitionIndex, host)
-  if (!host.isOnline) return refused(partitionIndex, kafkaErrors.KAFKA_STORAGE_ERROR)
-  if (asked.timestamp < minTimestampOf(options.apiVersion)) {
-    return refused(partitionIndex, kafkaErrors.UNSUPPORTED_VERSION)
+): Promise<PartitionResult> {
+  const { partitionIndex } = requested
+  if (!(replica instanceof LocalReplica)) return errorResult(partitionIndex, replica)
+  if (!replica.isOnline) return errorResult(partitionIndex, kafkaErrors.KAFKA_STORAGE_ERROR)
+  if (requested.timestamp < minTimestampOf(options.apiVersion)) {
+    return errorResult(partitionIndex, kafkaErrors.UNSUPPORTED_VERSION)
   }
   try {
-    const leader = await host.open()
-    if (leader === undefined) return refused(partitionIndex, kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    const fenced = leader.checkEpoch(asked.currentLeaderEpoch)
-    if (fenced !== undefined) return refused(partitionIndex, fenced)
-    if (needsEnd(asked.timestamp) && !leader.isHighWatermarkCurrent) {
-      return refused(partitionIndex, notAvailable(options.apiVersion))
+    const leader = await replica.open()
+    if (leader === undefined) return errorResult(partitionIndex, kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    const fenced = leader.checkEpoch(requested.currentLeaderEpoch)
+    if (fenced !== undefined) return errorResult(partitionIndex, fenced)
+    if (needsHighWatermark(requested.timestamp) && !leader.isHighWatermarkCurrent) {
+      return errorResult(partitionIndex, notAvailable(options.apiVersion))
     }
     const { isolation, timeoutMs } = options
-    const found = await find(host, leader, { timestamp: asked.timestamp, isolation, timeoutMs })
-    return { partitionIndex, errorCode: kafkaErrors.NONE.code, ...found }
+    const result = await find(replica, leader, {
+      timestamp: requested.timestamp,
+      isolation,
+      timeoutMs,
+    })
+    return { partitionIndex, errorCode: kafkaErrors.NONE.code, ...result }
   } catch (error) {
-    return refused(partitionIndex, storageError(error))
+    return errorResult(partitionIndex, storageError(error))
   }
 }
 
 const notFound = { offset: -1n, timestamp: -1n, leaderEpoch: -1 }
 
-function refused(partitionIndex: number, { code }: { code: number }): Answered {
+function errorResult(partitionIndex: number, { code }: { code: number }): PartitionResult {
   return { ...notFound, partitionIndex, errorCode: code }
 }
 
 async function find(
-  host: PartitionHost,
-  leader: NonNullable<PartitionHost['leader']>,
+  replica: LocalReplica,
+  leader: NonNullable<LocalReplica['leader']>,
   { timestamp, isolation, timeoutMs }: { timestamp: bigint; isolation: number; timeoutMs: number },
-): Promise<FoundOffset> {
+): Promise<TimestampAndOffset> {
   const end = isolation === 1 ? leader.lastStableOffset : leader.highWatermark
   switch (timestamp) {
     case latest:
@@ -95,20 +99,20 @@ async function find(
     case earliest:
     case earliestLocal: {
       const offset = leader.logStartOffset
-      return { offset, timestamp: -1n, leaderEpoch: host.epochOf(offset) }
+      return { offset, timestamp: -1n, leaderEpoch: replica.epochOf(offset) }
     }
     case maxTimestamp:
-      return offsetForMaxTimestamp(host, timeoutMs)
+      return offsetForMaxTimestamp(replica, timeoutMs)
     case latestTiered:
     case earliestPendingUpload:
       return notFound
     default:
-      return offsetForTimestamp(host, timestamp, end)
+      return offsetForTimestamp(replica, timestamp, end)
   }
 }
 
 /** These need the high watermark, which a new leader may not know yet (KIP-207). */
-function needsEnd(timestamp: bigint): boolean {
+function needsHighWatermark(timestamp: bigint): boolean {
   return timestamp === latest || timestamp === maxTimestamp
 }
 
@@ -116,7 +120,7 @@ function notAvailable(apiVersion: number): KafkaError {
   return apiVersion >= 5 ? kafkaErrors.OFFSET_NOT_AVAILABLE : kafkaErrors.LEADER_NOT_AVAILABLE
 }
 
-/** The version that introduced each special timestamp. */
+/** The lowest sentinel timestamp that the request version supports. */
 function minTimestampOf(apiVersion: number): bigint {
   if (apiVersion >= 11) return earliestPendingUpload
   if (apiVersion >= 9) return latestTiered

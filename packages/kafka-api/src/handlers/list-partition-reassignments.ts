@@ -1,10 +1,10 @@
-import type { NamedPartition } from '@naru/model'
+import type { TopicPartition } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
-import { outcomeOf } from '../outcome.ts'
+import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 
-/** Partitions that are not moving, or not there, are left out. */
+/** Omits unknown partitions and those without a reassignment in progress. */
 export function listPartitionReassignments({ partitionAdmin }: Pick<Ports, 'partitionAdmin'>) {
   return defineHandler(apis.listPartitionReassignments, ({ topics }) => {
     const listed =
@@ -13,12 +13,12 @@ export function listPartitionReassignments({ partitionAdmin }: Pick<Ports, 'part
         : topics.flatMap(({ name, partitionIndexes }) =>
             byTopic(partitionIndexes.map((partition) => ({ topic: name, partition }))),
           )
-    return { throttleTimeMs: 0, ...outcomeOf(undefined), topics: listed }
+    return { throttleTimeMs: 0, ...errorFields(undefined), topics: listed }
   })
 
-  function byTopic(asked: readonly NamedPartition[] | null) {
-    const found = Map.groupBy(partitionAdmin.reassignments(asked), ({ topic }) => topic)
-    return [...found].map(([name, reassignments]) => ({
+  function byTopic(requested: readonly TopicPartition[] | null) {
+    const result = Map.groupBy(partitionAdmin.reassignments(requested), ({ topic }) => topic)
+    return [...result].map(([name, reassignments]) => ({
       name,
       partitions: reassignments.map(({ partition, replicas, adding, removing }) => ({
         partitionIndex: partition,

@@ -3,7 +3,7 @@ import type { MetadataImage } from '@naru/metadata'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
-import { codeOf } from '../group-answers.ts'
+import { toErrorCode } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 
 type Topic = RequestOf<typeof apis.offsetCommit>['topics'][number]
@@ -11,20 +11,20 @@ type Topic = RequestOf<typeof apis.offsetCommit>['topics'][number]
 export function offsetCommit({ groups, metadata }: Pick<Ports, 'groups' | 'metadata'>) {
   return defineHandler(apis.offsetCommit, async (request, { apiVersion }) => {
     const byId = apiVersion >= 10
-    const asked = request.topics.flatMap((topic) => offsetsOf(topic, byId, metadata.image))
-    const offsets = asked.filter((each): each is OffsetToCommit => !('code' in each))
+    const requested = request.topics.flatMap((topic) => offsetsOf(topic, byId, metadata.image))
+    const offsets = requested.filter((entry): entry is OffsetToCommit => !('code' in entry))
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generationId } = request
-    const claim = { groupId, memberId, groupInstanceId, generationId }
-    const commit = { ...claim, retentionMs: request.retentionTimeMs, offsets }
-    const outcomes = await groups.commit<Outcomes>(groupId, (coordinator, answer, at) =>
-      coordinator.commitOffsets(commit, answer, at),
+    const identity = { groupId, memberId, groupInstanceId, generationId }
+    const commit = { ...identity, retentionMs: request.retentionTimeMs, offsets }
+    const outcomes = await groups.commit<Outcomes>(groupId, (coordinator, respond, time) =>
+      coordinator.commitOffsets(commit, respond, time),
     )
     let next = 0
-    let nextKept = 0
-    const outcomeOfNext = (): KafkaError | undefined => {
-      const each = asked[next++]
-      if (each !== undefined && 'code' in each) return each
-      if (!('code' in outcomes)) return outcomes[nextKept++]
+    let nextCommitted = 0
+    const nextOutcome = (): KafkaError | undefined => {
+      const entry = requested[next++]
+      if (entry !== undefined && 'code' in entry) return entry
+      if (!('code' in outcomes)) return outcomes[nextCommitted++]
       // Older versions do not have this error (KIP-848).
       const isTooOld = outcomes === kafkaErrors.STALE_MEMBER_EPOCH && apiVersion < 9
       return isTooOld ? kafkaErrors.UNSUPPORTED_VERSION : outcomes
@@ -32,7 +32,7 @@ export function offsetCommit({ groups, metadata }: Pick<Ports, 'groups' | 'metad
     const topics = request.topics.map(({ name, topicId, partitions }) => ({
       ...{ name, topicId },
       partitions: partitions.map(({ partitionIndex }) => {
-        return { partitionIndex, errorCode: codeOf(outcomeOfNext()) }
+        return { partitionIndex, errorCode: toErrorCode(nextOutcome()) }
       }),
     }))
     return { throttleTimeMs: 0, topics }

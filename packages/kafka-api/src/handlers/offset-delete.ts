@@ -2,27 +2,27 @@ import type { Outcomes } from '@naru/group-coordinator'
 import { kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
-import { codeOf } from '../group-answers.ts'
+import { toErrorCode } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 
 export function offsetDelete({ groups, metadata }: Pick<Ports, 'groups' | 'metadata'>) {
   return defineHandler(apis.offsetDelete, async ({ groupId, topics }) => {
-    const named = topics.flatMap(({ name: topic, partitions }) =>
+    const topicPartitions = topics.flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partitionIndex: partition }) => ({ topic, partition })),
     )
-    const outcomes = await groups.ask<Outcomes>(groupId, (coordinator, answer, at) =>
-      coordinator.deleteOffsets(groupId, named, answer, at),
+    const outcomes = await groups.execute<Outcomes>(groupId, (coordinator, respond, time) =>
+      coordinator.deleteOffsets(groupId, topicPartitions, respond, time),
     )
     if ('code' in outcomes) return { errorCode: outcomes.code, throttleTimeMs: 0, topics: [] }
     let next = 0
-    const answered = topics.map(({ name, partitions }) => ({
+    const results = topics.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(({ partitionIndex }) => {
         const isKnown = metadata.image.topics.get(name)?.partitions[partitionIndex] !== undefined
         const missing = isKnown ? undefined : kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
-        return { partitionIndex, errorCode: codeOf(outcomes[next++] ?? missing) }
+        return { partitionIndex, errorCode: toErrorCode(outcomes[next++] ?? missing) }
       }),
     }))
-    return { errorCode: kafkaErrors.NONE.code, throttleTimeMs: 0, topics: answered }
+    return { errorCode: kafkaErrors.NONE.code, throttleTimeMs: 0, topics: results }
   })
 }

@@ -5,42 +5,43 @@ import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 
-type AskedGroup = RequestOf<typeof apis.offsetFetch>['groups'][number]
-type AskedTopic = NonNullable<AskedGroup['topics']>[number]
+type RequestedGroup = RequestOf<typeof apis.offsetFetch>['groups'][number]
+type RequestedTopic = NonNullable<RequestedGroup['topics']>[number]
 type FetchedGroup = ResponseOf<typeof apis.offsetFetch>['groups'][number]
 type FetchedTopic = FetchedGroup['topics'][number]
 
 /** Ignores `requireStable`: without transactions every committed offset is stable. */
 export function offsetFetch(ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>) {
   return defineHandler(apis.offsetFetch, async (request, { apiVersion }) => {
-    const none = { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code }
-    const fetchAll = (all: AskedGroup[]) =>
+    const success = { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code }
+    const fetchAll = (all: RequestedGroup[]) =>
       ports.executor.query(all, (group) => fetchGroup(group, apiVersion, ports))
     if (apiVersion < 8) {
       const { groupId } = request
       const topics = request.topics?.map((topic) => ({ ...topic, topicId: zeroTopicId })) ?? null
-      const asked = { groupId, memberId: null, memberEpoch: -1, topics }
-      const { errorCode, topics: fetched } = (await fetchAll([asked]))[0] as FetchedGroup
-      return { ...none, errorCode, topics: fetched, groups: [] }
+      const requested = { groupId, memberId: null, memberEpoch: -1, topics }
+      const { errorCode, topics: fetched } = (await fetchAll([requested]))[0] as FetchedGroup
+      return { ...success, errorCode, topics: fetched, groups: [] }
     }
     const groups = await fetchAll(request.groups)
-    return { ...none, topics: [], groups }
+    return { ...success, topics: [], groups }
   })
 }
 
 async function fetchGroup(
-  { groupId, memberId, memberEpoch: generationId, topics }: AskedGroup,
+  { groupId, memberId, memberEpoch: generationId, topics }: RequestedGroup,
   apiVersion: number,
   { groups, metadata }: Pick<Ports, 'groups' | 'metadata'>,
 ): Promise<FetchedGroup> {
-  const reader = memberId === null ? undefined : { memberId, generationId, groupInstanceId: null }
-  const offsets = await groups.ask<GroupOffsets>(groupId, (coordinator, answer) =>
-    coordinator.fetchOffsets(groupId, answer, reader),
+  const member = memberId === null ? undefined : { memberId, generationId, groupInstanceId: null }
+  const offsets = await groups.execute<GroupOffsets>(groupId, (coordinator, respond) =>
+    coordinator.fetchOffsets(groupId, respond, member),
   )
   if ('code' in offsets) {
-    // Version 1 has no error for the whole.
-    const told = apiVersion < 2 ? (topics ?? []).map((topic) => refusedTopic(topic, offsets)) : []
-    return { groupId, errorCode: offsets.code, topics: told }
+    // Version 1 has no top-level error code.
+    const errorTopics =
+      apiVersion < 2 ? (topics ?? []).map((topic) => errorTopic(topic, offsets)) : []
+    return { groupId, errorCode: offsets.code, topics: errorTopics }
   }
   const fetched = topics?.map((topic) => fetchedTopic(topic, offsets, { apiVersion, metadata }))
   return {
@@ -51,14 +52,14 @@ async function fetchGroup(
 }
 
 function fetchedTopic(
-  topic: AskedTopic,
+  topic: RequestedTopic,
   offsets: GroupOffsets,
   { apiVersion, metadata }: { apiVersion: number } & Pick<Ports, 'metadata'>,
 ): FetchedTopic {
   const { topicId, partitionIndexes } = topic
   const byId = apiVersion >= 10
   const name = byId ? metadata.image.topicsById.get(topicId)?.name : topic.name
-  if (name === undefined) return refusedTopic(topic, kafkaErrors.UNKNOWN_TOPIC_ID)
+  if (name === undefined) return errorTopic(topic, kafkaErrors.UNKNOWN_TOPIC_ID)
   const committed = offsets.get(name)
   const partitions = partitionIndexes.map((index) => fetchedPartition(index, committed?.get(index)))
   return { name, topicId, partitions }
@@ -72,7 +73,7 @@ function allTopics(offsets: GroupOffsets, image: MetadataImage): FetchedTopic[] 
   }))
 }
 
-function refusedTopic({ name, topicId, partitionIndexes }: AskedTopic, { code }: KafkaError) {
+function errorTopic({ name, topicId, partitionIndexes }: RequestedTopic, { code }: KafkaError) {
   const partitions = partitionIndexes.map((index) => {
     return { ...fetchedPartition(index, undefined), errorCode: code }
   })

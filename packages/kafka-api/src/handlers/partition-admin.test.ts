@@ -1,7 +1,8 @@
-// What the handlers of elections and reassignments make of a request, and of what the port answers.
+// Tests how the election and reassignment handlers translate between the wire protocol and
+// PartitionAdmin.
 import type { Clock } from '@naru/base'
-import { emptyImage, type Refusal, refusal, type TopicImage } from '@naru/metadata'
-import { kafkaErrors, type NamedPartition } from '@naru/model'
+import { emptyImage, type Rejection, rejectWith, type TopicImage } from '@naru/metadata'
+import { kafkaErrors, type TopicPartition } from '@naru/model'
 import type { Handler, RequestContext } from '@naru/network'
 import type { PartitionOutcome, Reassignment } from '@naru/services'
 import { beforeEach, describe, expect, it } from 'vitest'
@@ -15,51 +16,51 @@ for (const name of ['orders', 'sales']) image.topics.set(name, { name } as Topic
 const metadata = { image } as Ports['metadata']
 const clock = { monotonic: () => 0 } as Clock
 
-let asked: unknown[]
-let answer: PartitionOutcome[] | Refusal
-let underWay: Reassignment[]
+let calls: unknown[]
+let stubResult: PartitionOutcome[] | Rejection
+let ongoing: Reassignment[]
 beforeEach(() => {
-  asked = []
-  answer = []
-  underWay = []
+  calls = []
+  stubResult = []
+  ongoing = []
 })
 
 const partitionAdmin: Ports['partitionAdmin'] = {
-  elect: async (kind, named, left) => {
-    asked.push([kind, named, left()])
-    return answer
+  elect: async (kind, partitions, remainingMs) => {
+    calls.push([kind, partitions, remainingMs()])
+    return stubResult
   },
-  reassign: async (moves, { allowsOtherFactor, left }) => {
-    asked.push([moves, allowsOtherFactor, left()])
-    return answer
+  reassign: async (reassignments, { allowsOtherFactor, remainingMs }) => {
+    calls.push([reassignments, allowsOtherFactor, remainingMs()])
+    return stubResult
   },
-  reassignments: (named) => {
-    asked.push(named)
-    return underWay
+  reassignments: (partitions) => {
+    calls.push(partitions)
+    return ongoing
   },
 }
 const ports = { metadata, partitionAdmin, clock }
 
-async function ask<Q, R>(handler: Handler<Q, R>, request: Q): Promise<unknown> {
+async function send<Q, R>(handler: Handler<Q, R>, request: Q): Promise<unknown> {
   const { maxVersion: apiVersion } = handler.api
   return handler.handle(request, { apiVersion, listener: 'PLAINTEXT' } as RequestContext)
 }
 
-const named = (topic: string, partition: number): NamedPartition => ({ topic, partition })
-const no = refusal(kafkaErrors.ELECTION_NOT_NEEDED, 'leads already')
-const timedOut = refusal(kafkaErrors.REQUEST_TIMED_OUT, 'nobody leads')
+const topicPartition = (topic: string, partition: number): TopicPartition => ({ topic, partition })
+const notNeeded = rejectWith(kafkaErrors.ELECTION_NOT_NEEDED, 'already the leader')
+const timedOut = rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'no active controller')
 
 describe('ElectLeaders', () => {
   const elect = (
     topicPartitions: { topic: string; partitions: number[] }[] | null,
     electionType = 0,
-  ) => ask(electLeaders(ports), { electionType, topicPartitions, timeoutMs: 5_000 })
+  ) => send(electLeaders(ports), { electionType, topicPartitions, timeoutMs: 5_000 })
 
-  it('answers in the order of the request', async () => {
-    answer = [
-      { ...named('sales', 2), refusal: undefined },
-      { ...named('sales', 1), refusal: no },
-      { ...named('orders', 0), refusal: undefined },
+  it('returns results in request order', async () => {
+    stubResult = [
+      { ...topicPartition('sales', 2), rejection: undefined },
+      { ...topicPartition('sales', 1), rejection: notNeeded },
+      { ...topicPartition('orders', 0), rejection: undefined },
     ]
     const both = [
       { topic: 'sales', partitions: [2, 1] },
@@ -73,7 +74,7 @@ describe('ElectLeaders', () => {
           topic: 'sales',
           partitionResult: [
             { partitionId: 2, errorCode: 0, errorMessage: null },
-            { partitionId: 1, errorCode: 84, errorMessage: 'leads already' },
+            { partitionId: 1, errorCode: 84, errorMessage: 'already the leader' },
           ],
         },
         {
@@ -82,12 +83,16 @@ describe('ElectLeaders', () => {
         },
       ],
     })
-    const all = [named('sales', 2), named('sales', 1), named('orders', 0)]
-    expect(asked).toEqual([['unclean', all, 5_000]])
+    const all = [
+      topicPartition('sales', 2),
+      topicPartition('sales', 1),
+      topicPartition('orders', 0),
+    ]
+    expect(calls).toEqual([['unclean', all, 5_000]])
   })
 
-  it('of all: every topic, with the partitions that had something to elect', async () => {
-    answer = [{ ...named('sales', 1), refusal: undefined }]
+  it('lists every topic, with only the partitions that needed an election, for a null request', async () => {
+    stubResult = [{ ...topicPartition('sales', 1), rejection: undefined }]
     expect(await elect(null)).toMatchObject({
       errorCode: 0,
       replicaElectionResults: [
@@ -95,19 +100,19 @@ describe('ElectLeaders', () => {
         { topic: 'sales', partitionResult: [{ partitionId: 1, errorCode: 0 }] },
       ],
     })
-    expect(asked).toEqual([['preferred', null, 5_000]])
+    expect(calls).toEqual([['preferred', null, 5_000]])
   })
 
-  it.each([-1, 2])('there is no kind %i, and nothing is asked', async (kind) => {
+  it.each([-1, 2])('rejects election type %i without calling the controller', async (kind) => {
     expect(await elect([{ topic: 'orders', partitions: [0] }], kind)).toMatchObject({
       errorCode: 42,
       replicaElectionResults: [{ topic: 'orders', partitionResult: [{ errorCode: 42 }] }],
     })
-    expect(asked).toEqual([])
+    expect(calls).toEqual([])
   })
 
-  it('a refusal of the whole is at the top and at each partition', async () => {
-    answer = timedOut
+  it('reports a request failure at the top level and for each partition', async () => {
+    stubResult = timedOut
     expect(await elect([{ topic: 'orders', partitions: [0, 1] }])).toMatchObject({
       errorCode: 7,
       replicaElectionResults: [{ partitionResult: [{ errorCode: 7 }, { errorCode: 7 }] }],
@@ -118,7 +123,7 @@ describe('ElectLeaders', () => {
 
 describe('AlterPartitionReassignments', () => {
   const alter = (allowReplicationFactorChange: boolean) =>
-    ask(alterPartitionReassignments(ports), {
+    send(alterPartitionReassignments(ports), {
       timeoutMs: 5_000,
       allowReplicationFactorChange,
       topics: [
@@ -127,10 +132,10 @@ describe('AlterPartitionReassignments', () => {
       ],
     })
 
-  it('answers in the order of the request', async () => {
-    answer = [
-      { ...named('sales', 1), refusal: undefined },
-      { ...named('orders', 0), refusal: no },
+  it('returns results in request order', async () => {
+    stubResult = [
+      { ...topicPartition('sales', 1), rejection: undefined },
+      { ...topicPartition('orders', 0), rejection: notNeeded },
     ]
     expect(await alter(false)).toEqual({
       throttleTimeMs: 0,
@@ -144,19 +149,19 @@ describe('AlterPartitionReassignments', () => {
         },
         {
           name: 'orders',
-          partitions: [{ partitionIndex: 0, errorCode: 84, errorMessage: 'leads already' }],
+          partitions: [{ partitionIndex: 0, errorCode: 84, errorMessage: 'already the leader' }],
         },
       ],
     })
-    const moves = [
-      { ...named('sales', 1), replicas: [1, 2] },
-      { ...named('orders', 0), replicas: null },
+    const reassignments = [
+      { ...topicPartition('sales', 1), replicas: [1, 2] },
+      { ...topicPartition('orders', 0), replicas: null },
     ]
-    expect(asked).toEqual([[moves, false, 5_000]])
+    expect(calls).toEqual([[reassignments, false, 5_000]])
   })
 
-  it('a refusal of the whole is at the top and at each partition', async () => {
-    answer = timedOut
+  it('reports a request failure at the top level and for each partition', async () => {
+    stubResult = timedOut
     const both = [{ partitions: [{ errorCode: 7 }] }, { partitions: [{ errorCode: 7 }] }]
     expect(await alter(true)).toMatchObject({ errorCode: 7, responses: both })
   })
@@ -164,23 +169,23 @@ describe('AlterPartitionReassignments', () => {
 
 describe('ListPartitionReassignments', () => {
   const list = (topics: { name: string; partitionIndexes: number[] }[] | null) =>
-    ask(listPartitionReassignments({ partitionAdmin }), { timeoutMs: 5_000, topics })
+    send(listPartitionReassignments({ partitionAdmin }), { timeoutMs: 5_000, topics })
 
-  it('lists by topic what is under way, of all or of what is named', async () => {
-    const moving = { replicas: [3, 2, 1], adding: [3], removing: [1] }
-    underWay = [{ ...named('sales', 1), ...moving }]
+  it('groups ongoing reassignments by topic, for all or the requested partitions', async () => {
+    const replicaSets = { replicas: [3, 2, 1], adding: [3], removing: [1] }
+    ongoing = [{ ...topicPartition('sales', 1), ...replicaSets }]
     const partition = {
       ...{ partitionIndex: 1, replicas: [3, 2, 1] },
       ...{ addingReplicas: [3], removingReplicas: [1] },
     }
     const topics = [{ name: 'sales', partitions: [partition] }]
-    const answered = { throttleTimeMs: 0, errorCode: 0, errorMessage: null, topics }
-    expect(await list(null)).toEqual(answered)
-    expect(await list([{ name: 'sales', partitionIndexes: [0, 1] }])).toEqual(answered)
-    expect(asked).toEqual([null, [named('sales', 0), named('sales', 1)]])
+    const expected = { throttleTimeMs: 0, errorCode: 0, errorMessage: null, topics }
+    expect(await list(null)).toEqual(expected)
+    expect(await list([{ name: 'sales', partitionIndexes: [0, 1] }])).toEqual(expected)
+    expect(calls).toEqual([null, [topicPartition('sales', 0), topicPartition('sales', 1)]])
   })
 
-  it('leaves out topics of which nothing is under way', async () => {
+  it('omits topics without an ongoing reassignment', async () => {
     expect(await list([{ name: 'sales', partitionIndexes: [0] }])).toMatchObject({ topics: [] })
   })
 })

@@ -1,8 +1,8 @@
 import { kafkaErrors } from '@naru/model'
 import {
-  type Answer,
   closeConnection,
   defineHandler,
+  type HandlerResult,
   noResponse,
   type RequestContext,
 } from '@naru/network'
@@ -10,9 +10,9 @@ import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
   type Acks,
   produce as append,
-  failed,
-  PartitionHost,
+  LocalReplica,
   type ProduceResult,
+  produceError,
 } from '@naru/services'
 import type { Ports } from '../ports.ts'
 
@@ -27,35 +27,35 @@ export function produce({ partitions }: Pick<Ports, 'partitions'>) {
   return defineHandler(
     apis.produce,
     (request, context) =>
-      new Promise<Answer<Response>>((resolve) => {
+      new Promise<HandlerResult<Response>>((resolve) => {
         appendAll(partitions, request, context, resolve)
       }),
     { isPipelined: true },
   )
 }
 
-/** Starts all appends in the order of the request and answers when the last is acknowledged. */
+/** Starts all appends in request order and responds once all are acknowledged. */
 function appendAll(
   partitions: Ports['partitions'],
   request: Request,
   { apiVersion, retainRequest: retain }: RequestContext,
-  resolve: (answer: Answer<Response>) => void,
+  resolve: (response: HandlerResult<Response>) => void,
 ): void {
-  let waiting = 1
+  let pendingCount = 1
   let hasError = false
   let recordErrorCount = 0
   const responses: Topic[] = []
   const finish = () => {
-    if (--waiting > 0) return
+    if (--pendingCount > 0) return
     if (request.acks !== 0) resolve({ responses, throttleTimeMs: 0, nodeEndpoints: [] })
     else resolve(hasError ? closeConnection : noResponse)
   }
   for (const topic of request.topicData) {
-    const name = apiVersion >= 13 ? partitions.topicNamed(topic.topicId) : topic.name
+    const name = apiVersion >= 13 ? partitions.topicName(topic.topicId) : topic.name
     const partitionResponses: Topic['partitionResponses'] = []
     responses.push({ name: topic.name, topicId: topic.topicId, partitionResponses })
     for (const [index, partition] of topic.partitionData.entries()) {
-      waiting++
+      pendingCount++
       const done = (result: ProduceResult) => {
         const response = partitionResponse(partition.index, result, apiVersion)
         recordErrorCount += response.recordErrors.length
@@ -64,20 +64,25 @@ function appendAll(
         if (result.error !== kafkaErrors.NONE) hasError = true
         finish()
       }
-      const host =
+      const replica =
         name === undefined
           ? kafkaErrors.UNKNOWN_TOPIC_ID
           : request.acks === -1
-            ? partitions.leading(name, partition.index)
-            : partitions.leadingAlone(name, partition.index)
-      if (!(host instanceof PartitionHost)) done(failed(host, host.description))
+            ? partitions.getLeader(name, partition.index)
+            : partitions.getTrustedLeader(name, partition.index)
+      if (!(replica instanceof LocalReplica)) done(produceError(replica, replica.description))
       else if (request.acks < -1 || request.acks > 1) {
-        done(failed(kafkaErrors.INVALID_REQUIRED_ACKS, `acks=${request.acks} is not known`))
+        done(
+          produceError(
+            kafkaErrors.INVALID_REQUIRED_ACKS,
+            `acks must be -1, 0 or 1, got ${request.acks}`,
+          ),
+        )
       } else {
         const bytes = partition.records ?? Buffer.alloc(0)
         const { timeoutMs } = request
         const acks = request.acks as Acks
-        append(host, { bytes, produceVersion: apiVersion, acks, timeoutMs, retain }, done)
+        append(replica, { bytes, produceVersion: apiVersion, acks, timeoutMs, retain }, done)
       }
     }
   }
@@ -91,10 +96,10 @@ function partitionResponse(
 ): Topic['partitionResponses'][number] {
   const { error, message, records = [], baseOffset, logAppendTimeMs, logStartOffset } = result
   // Clients before v4 do not know that KAFKA_STORAGE_ERROR is retriable (KIP-112).
-  const isUnknown = error === kafkaErrors.KAFKA_STORAGE_ERROR && apiVersion < 4
+  const needsLegacyError = error === kafkaErrors.KAFKA_STORAGE_ERROR && apiVersion < 4
   return {
     index,
-    errorCode: isUnknown ? kafkaErrors.NOT_LEADER_OR_FOLLOWER.code : error.code,
+    errorCode: needsLegacyError ? kafkaErrors.NOT_LEADER_OR_FOLLOWER.code : error.code,
     baseOffset,
     logAppendTimeMs,
     logStartOffset,

@@ -1,15 +1,15 @@
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
-import { outcomeOf } from '../outcome.ts'
+import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
-import { refusedVoter } from '../voters.ts'
+import { validateVoterRequest } from '../voters.ts'
 
 export function removeRaftVoter({ cluster, metadata }: Pick<Ports, 'cluster' | 'metadata'>) {
   return defineHandler(apis.removeRaftVoter, async (request) => {
     const { voterId: nodeId, voterDirectoryId: directoryId } = request
-    const refused =
-      refusedVoter(request, metadata.image.clusterId) ??
+    const error =
+      validateVoterRequest(request, metadata.image.clusterId) ??
       (await cluster.removeVoter({ nodeId, directoryId }))
-    return { throttleTimeMs: 0, ...outcomeOf(refused) }
+    return { throttleTimeMs: 0, ...errorFields(error) }
   })
 }

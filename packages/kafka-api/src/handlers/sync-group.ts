@@ -11,13 +11,15 @@ export function syncGroup({ groups }: Pick<Ports, 'groups'>) {
     const assignments = new Map(
       request.assignments.map(({ memberId, assignment }) => [memberId, Buffer.from(assignment)]),
     )
-    const synced = await groups.ask<SyncedGroup>(request.groupId, (coordinator, answer, at) =>
-      coordinator.syncGroup({ ...request, assignments }, answer, at),
+    const synced = await groups.execute<SyncedGroup>(
+      request.groupId,
+      (coordinator, respond, time) =>
+        coordinator.syncGroup({ ...request, assignments }, respond, time),
     )
     if (!('code' in synced)) {
       return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, ...synced }
     }
-    const none = { protocolType: null, protocolName: null, assignment: noAssignment }
-    return { throttleTimeMs: 0, errorCode: synced.code, ...none }
+    const emptyFields = { protocolType: null, protocolName: null, assignment: noAssignment }
+    return { throttleTimeMs: 0, errorCode: synced.code, ...emptyFields }
   })
 }

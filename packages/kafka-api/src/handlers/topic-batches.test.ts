@@ -15,15 +15,15 @@ const context = { apiVersion: 4, listener: 'PLAINTEXT' } as RequestContext
 const options = { timeoutMs: 1_000, validateOnly: false }
 /** Nothing is ever committed. */
 const submit = vi.fn(() => new Promise(() => {}))
-const clock = { monotonic: () => 0, afterTurn() {} }
+const clock = { monotonic: () => 0, setImmediate() {} }
 const topics = new Map(names.map((name) => [name, { topicId: name, partitions: [{}] }]))
 const ports = {
   clock,
   executor: new BatchExecutor(clock),
   metadata: { image: { ...new TestCluster(1).image, topics } },
-  topics: { create: submit, grow: submit, delete: submit },
-  groups: { ask: submit },
-  autoCreates: true,
+  topics: { create: submit, createPartitions: submit, delete: submit },
+  groups: { execute: submit },
+  autoCreateTopics: true,
   defaultPartitions: 200,
 } as unknown as Ports
 
@@ -39,7 +39,7 @@ function create(numPartitions: number) {
   )
 }
 
-function grow(count: number) {
+function addPartitions(count: number) {
   return createPartitions(ports).handle(
     { ...options, topics: names.map((name) => ({ name, count, assignments: null })) },
     context,
@@ -49,7 +49,7 @@ function grow(count: number) {
 it.each(
   Object.entries({
     CreateTopics: () => create(100),
-    CreatePartitions: () => grow(101),
+    CreatePartitions: () => addPartitions(101),
     DeleteTopics: () =>
       deleteTopics(ports).handle({ ...options, topics: [], topicNames: names }, context),
     DeleteGroups: () => deleteGroups(ports).handle({ groupsNames: names }, context),
@@ -63,7 +63,7 @@ it('rejects a request that creates more than 10,000 partitions in total', async 
   const rejected = names.map(() => ({ errorCode: kafkaErrors.POLICY_VIOLATION.code }))
   expect(await create(101)).toMatchObject({ topics: rejected })
   expect(await create(-1)).toMatchObject({ topics: rejected })
-  expect(await grow(102)).toMatchObject({ results: rejected })
+  expect(await addPartitions(102)).toMatchObject({ results: rejected })
   expect(submit).not.toHaveBeenCalled()
 })
 

@@ -1,4 +1,5 @@
-// A process that stood still, or lost its controller, may have been replaced: it must not answer alone for what it led.
+// A broker that stalled or lost its controller session may be a zombie leader, and must not serve
+// requests that bypass replication.
 import { kafkaErrors } from '@naru/model'
 import { closeConnection, type Handler, type RequestContext } from '@naru/network'
 import { expect, it } from 'vitest'
@@ -9,48 +10,53 @@ import { produce } from './produce.ts'
 
 const { NOT_LEADER_OR_FOLLOWER, UNKNOWN_TOPIC_OR_PARTITION } = kafkaErrors
 
-/** A broker that is not trusted. No partition is known to it: that is as far as a request gets here. */
+/**
+ * An untrusted broker with no partitions: UNKNOWN_TOPIC_OR_PARTITION means that the request passed
+ * the leadership check.
+ */
 const partitions = {
-  leading: () => UNKNOWN_TOPIC_OR_PARTITION,
-  leadingAlone: () => NOT_LEADER_OR_FOLLOWER,
+  getLeader: () => UNKNOWN_TOPIC_OR_PARTITION,
+  getTrustedLeader: () => NOT_LEADER_OR_FOLLOWER,
 } as unknown as Ports['partitions']
 
-async function answerOf<Q, R>(handler: Handler<Q, R>, request: Q): Promise<unknown> {
+async function send<Q, R>(handler: Handler<Q, R>, request: Q): Promise<unknown> {
   const context = { apiVersion: 9, listener: 'PLAINTEXT' } as RequestContext
   return handler.handle(request, context)
 }
 
-function errorIn(answer: unknown): number {
-  const text = JSON.stringify(answer, (_, value) =>
+function firstErrorCode(response: unknown): number {
+  const text = JSON.stringify(response, (_, value) =>
     typeof value === 'bigint' ? String(value) : value,
   )
   return Number(/"errorCode":(-?\d+)/.exec(text)?.[1])
 }
 
-const executor = new BatchExecutor({ monotonic: () => 0, afterTurn() {} })
+const executor = new BatchExecutor({ monotonic: () => 0, setImmediate() {} })
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
 
 it.each([
   [0, NOT_LEADER_OR_FOLLOWER],
   [1, NOT_LEADER_OR_FOLLOWER],
-  // Waits for the other replicas, which follow whoever leads now.
+  // acks=all is safe: followers do not acknowledge a deposed leader.
   [-1, UNKNOWN_TOPIC_OR_PARTITION],
 ])('produce with acks %i', async (acks, error) => {
   const partitionData = [{ index: 0, records: Buffer.alloc(0) }]
   const topicData = [{ name: 'orders', topicId, partitionData }]
   const request = { transactionalId: null, acks, timeoutMs: 1, topicData }
-  const answer = await answerOf(produce({ partitions }), request)
-  // With acks 0 there is no answer: the connection ends.
-  if (acks === 0) expect(answer).toBe(closeConnection)
-  else expect(errorIn(answer)).toBe(error.code)
+  const response = await send(produce({ partitions }), request)
+  // With acks=0, an error is signaled by closing the connection.
+  if (acks === 0) expect(response).toBe(closeConnection)
+  else expect(firstErrorCode(response)).toBe(error.code)
 })
 
 it.each([
-  ['the newest offset', -1n, NOT_LEADER_OR_FOLLOWER],
-  ['the oldest offset', -2n, UNKNOWN_TOPIC_OR_PARTITION],
+  ['ListOffsets for the latest offset', -1n, NOT_LEADER_OR_FOLLOWER],
+  ['ListOffsets for the earliest offset', -2n, UNKNOWN_TOPIC_OR_PARTITION],
 ])('%s', async (_, timestamp, error) => {
-  const asked = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp }]
-  const topics = [{ name: 'orders', partitions: asked }]
+  const requested = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp }]
+  const topics = [{ name: 'orders', partitions: requested }]
   const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 }
-  expect(errorIn(await answerOf(listOffsets({ executor, partitions }), request))).toBe(error.code)
+  expect(firstErrorCode(await send(listOffsets({ executor, partitions }), request))).toBe(
+    error.code,
+  )
 })

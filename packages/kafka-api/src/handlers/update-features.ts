@@ -1,9 +1,9 @@
-import { type Refusal, refusal } from '@naru/metadata'
+import { type Rejection, rejectWith } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
 import type { FeatureUpdate } from '@naru/services'
-import { outcomeOf } from '../outcome.ts'
+import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { timeLeft } from '../time-left.ts'
 
@@ -19,24 +19,24 @@ export function updateFeatures({ cluster, clock }: Pick<Ports, 'cluster' | 'cloc
   return defineHandler(apis.updateFeatures, async (request) => {
     const { featureUpdates, validateOnly } = request
     const timeoutMs = timeLeft(clock, request.timeoutMs)()
-    const outcome = outcomeOf(await update(featureUpdates, { validateOnly, timeoutMs }))
-    // Before version 2 each feature is answered by itself, but only when all could be updated.
+    const outcome = errorFields(await update(featureUpdates, { validateOnly, timeoutMs }))
+    // Versions before 2 have per-feature results, which are filled only on success.
     const updated = outcome.errorCode === kafkaErrors.NONE.code ? featureUpdates : []
     const results = updated.map(({ feature }) => ({ feature, ...outcome }))
     return { throttleTimeMs: 0, ...outcome, results }
   })
 
   async function update(
-    wanted: readonly Update[],
-    how: { readonly validateOnly: boolean; readonly timeoutMs: number },
-  ): Promise<Refusal | undefined> {
+    requested: readonly Update[],
+    options: { readonly validateOnly: boolean; readonly timeoutMs: number },
+  ): Promise<Rejection | undefined> {
     const updates: FeatureUpdate[] = []
-    for (const each of wanted) {
-      const kind = kindOf(each)
-      if (kind === undefined) return unknownKind(each)
-      updates.push({ feature: each.feature, level: each.maxVersionLevel, kind })
+    for (const entry of requested) {
+      const kind = kindOf(entry)
+      if (kind === undefined) return unknownKind(entry)
+      updates.push({ feature: entry.feature, level: entry.maxVersionLevel, kind })
     }
-    return cluster.updateFeatures(updates, how)
+    return cluster.updateFeatures(updates, options)
   }
 }
 
@@ -45,7 +45,7 @@ function kindOf({ upgradeType, allowDowngrade }: Update): FeatureUpdate['kind'] 
   return allowDowngrade ? 'unsafe-downgrade' : kinds[upgradeType]
 }
 
-function unknownKind({ feature, upgradeType }: Update): Refusal {
-  const message = `There is no kind of update ${upgradeType}, which ${feature} is to have`
-  return refusal(kafkaErrors.INVALID_UPDATE_VERSION, message)
+function unknownKind({ feature, upgradeType }: Update): Rejection {
+  const message = `UpgradeType for feature ${feature} must be 1, 2 or 3, got ${upgradeType}`
+  return rejectWith(kafkaErrors.INVALID_UPDATE_VERSION, message)
 }

@@ -1,6 +1,7 @@
 /**
- * Compacts a log: has its closed segments written anew beside the event loop, a few at a time, and puts each new one in their place. The log
- * is used and changed as ever meanwhile; what is written for segments that are there no more is void. The rules are in docs/COMPACTION.md.
+ * Drives log compaction: rewrites groups of closed segments off the event loop and swaps in each
+ * result. The log stays fully available, so a rewrite is discarded if its source segments were
+ * removed concurrently. See docs/COMPACTION.md.
  */
 
 import { FileSystemError } from '@naru/base'
@@ -19,33 +20,38 @@ import {
   type RewrittenSegment,
   type SegmentFile,
 } from './compactor.ts'
-import { type SizedSegment, segmentGroups } from './segment-groups.ts'
+import { groupSegmentsBySize, type SizedSegment } from './segment-groups.ts'
 import { cleanedSuffix, swapFileName } from './swap-names.ts'
 
 export interface CompactionOptions {
   readonly storage: LogStorage
   readonly flusher: Flusher
   readonly removals: DelayedRemovals
-  /** Holds disk space until the returned function is called. Undefined if there is too little. */
+  /**
+   * Reserves disk space until the returned function is called. Undefined if space is insufficient.
+   */
   readonly claimSpace: (bytes: number) => (() => void) | undefined
-  /** Makes a checkpoint durable that includes everything up to the call. */
+  /** Writes a durable checkpoint that reflects all changes made before the call. */
   readonly checkpoint: () => Promise<void>
-  /** Runs a change of the log alone, unless the log is gone. */
-  readonly change: (log: Log, work: () => Promise<void>) => Promise<void>
+  /** Runs `task` serialized with other mutations of the log. Skipped if the log was deleted. */
+  readonly runExclusive: (log: Log, task: () => Promise<void>) => Promise<void>
   /** Takes the directory offline when the operation fails. */
   readonly guard: <T>(operation: Promise<T>) => Promise<T>
 }
 
-export interface CompactionOrder
+export interface CompactionJob
   extends Pick<
     CompactionRequest,
-    'limits' | 'seed' | 'producedAt' | 'nowMs' | 'deleteRetentionMs'
+    'limits' | 'seed' | 'producerBatchOffsets' | 'nowMs' | 'deleteRetentionMs'
   > {
-  /** Exclusive: everything below is committed. Only segments that end there or before are compacted. */
+  /** Exclusive end of the committed records. Only segments entirely below it are compacted. */
   readonly endOffset: bigint
 }
 
-/** `changed`: the log was cut, shortened or removed meanwhile. `full`: there is no room, on the disk or in a segment. */
+/**
+ * - `changed`: the log was truncated, trimmed by retention or deleted concurrently.
+ * - `full`: the disk or the target segment ran out of space.
+ */
 export type CompactionOutcome = 'done' | 'changed' | 'full' | 'stopped'
 
 interface ClosedSegment extends SizedSegment {
@@ -59,33 +65,36 @@ export class Compaction {
     this.#options = options
   }
 
-  /** Throws LOG_CORRUPT when it meets a damaged batch, and LOG_UNREADABLE for want of descriptors or memory. */
-  async run(log: Log, order: CompactionOrder, compactor: Compactor): Promise<CompactionOutcome> {
+  /**
+   * Throws LOG_CORRUPT on a corrupt batch, and LOG_UNREADABLE when out of file descriptors or
+   * memory.
+   */
+  async run(log: Log, job: CompactionJob, compactor: Compactor): Promise<CompactionOutcome> {
     try {
-      return await this.#run(log, order, compactor)
+      return await this.#run(log, job, compactor)
     } catch (error) {
       if (error instanceof CompactorClosed) return 'stopped'
       if (isFull(error)) return 'full'
-      if (error instanceof FileSystemError && error.isShortage) {
+      if (error instanceof FileSystemError && error.isResourceExhausted) {
         throw log.storage.unreadable(log, error)
       }
-      log.noteFailure(error)
+      log.recordFailure(error)
       throw error
     }
   }
 
-  async #run(log: Log, order: CompactionOrder, compactor: Compactor): Promise<CompactionOutcome> {
+  async #run(log: Log, job: CompactionJob, compactor: Compactor): Promise<CompactionOutcome> {
     const { cleanOffset, config } = log
-    const closed = closedSegments(log, order.endOffset)
+    const closed = closedSegments(log, job.endOffset)
     const dirty = closed.filter(({ endOffset }) => endOffset > cleanOffset)
-    const request = { ...order, cleanOffset, indexIntervalBytes: config.indexIntervalBytes }
-    const end = await this.#unlessGone(log, dirty, () =>
+    const request = { ...job, cleanOffset, indexIntervalBytes: config.indexIntervalBytes }
+    const end = await this.#withLiveSegments(log, dirty, () =>
       compactor.begin({ ...request, dirty: dirty.map(fileOf) }),
     )
     if (end === undefined) return 'changed'
-    const seen = closed.filter(({ baseOffset }) => baseOffset < end)
-    // In their order: a tombstone must not go before what it has deleted.
-    for (const group of segmentGroups(seen, config.segmentBytes)) {
+    const cleanable = closed.filter(({ baseOffset }) => baseOffset < end)
+    // Compact in offset order: a tombstone must outlive the records it deletes.
+    for (const group of groupSegmentsBySize(cleanable, config.segmentBytes)) {
       const outcome = await this.#compact(log, group, { end, compactor })
       if (outcome !== 'done') return outcome
     }
@@ -106,57 +115,63 @@ export class Compaction {
     const target = (group[0] as ClosedSegment).segment.path + cleanedSuffix
     let isReplaced = false
     try {
-      const rewritten = await this.#unlessGone(log, group, () =>
+      const rewritten = await this.#withLiveSegments(log, group, () =>
         compactor.rewrite(group.map(fileOf), target),
       )
       if (rewritten === undefined) return 'changed'
-      await this.#options.change(log, async () => {
-        if (!(await this.#isReplaceable(log, group, end))) return
+      await this.#options.runExclusive(log, async () => {
+        if (!(await this.#prepareSwap(log, group, end))) return
         await this.#options.guard(this.#replace(log, group, { ...rewritten, path: target }))
         isReplaced = true
       })
       return isReplaced ? 'done' : 'changed'
     } finally {
       releaseSpace()
-      if (!isReplaced && !storage.isForgotten(log)) await guard(fileSystem.remove(target))
+      if (!isReplaced && !storage.isDetached(log)) await guard(fileSystem.remove(target))
     }
   }
 
-  /** What `work` makes of segments; undefined when the log does not have them any more, and perhaps nobody. */
-  async #unlessGone<T>(
+  /** Runs `task` on `segments`. Returns undefined if they no longer belong to the log. */
+  async #withLiveSegments<T>(
     log: Log,
     segments: readonly ClosedSegment[],
-    work: () => Promise<T>,
+    task: () => Promise<T>,
   ): Promise<T | undefined> {
     try {
-      if (!this.#holds(log, segments)) return undefined
-      return await work()
+      if (!this.#containsAll(log, segments)) return undefined
+      return await task()
     } catch (error) {
-      // At once, before anything else relies on the disk.
-      if (isOfDisk(error)) return this.#options.guard(Promise.reject(error))
-      if (isFull(error) || this.#holds(log, segments)) throw error
+      // Take the directory offline before another operation relies on the disk.
+      if (isDiskFailure(error)) return this.#options.guard(Promise.reject(error))
+      if (isFull(error) || this.#containsAll(log, segments)) throw error
       return undefined
     }
   }
 
-  #holds(log: Log, segments: readonly ClosedSegment[]): boolean {
-    const isGone = log.isTruncating || this.#options.storage.isForgotten(log)
-    return !isGone && segments.every(({ segment }) => log.segments.includes(segment))
+  #containsAll(log: Log, segments: readonly ClosedSegment[]): boolean {
+    const isUnavailable = log.isTruncating || this.#options.storage.isDetached(log)
+    return !isUnavailable && segments.every(({ segment }) => log.segments.includes(segment))
   }
 
-  /** A durable checkpoint names a later segment as the end of the log, and knows that these are going to lack records. */
-  async #isReplaceable(log: Log, group: readonly ClosedSegment[], end: bigint): Promise<boolean> {
+  /**
+   * Writes the checkpoint that a swap requires: its recovery point is past `group`, and it marks
+   * the range as compacted. Returns false if the swap must be abandoned.
+   */
+  async #prepareSwap(log: Log, group: readonly ClosedSegment[], end: bigint): Promise<boolean> {
     const { flusher, checkpoint } = this.#options
-    if (!this.#holds(log, group)) return false
+    if (!this.#containsAll(log, group)) return false
     if (end > log.compactedOffset) log.compactedOffset = end
     await flusher.flush(log)
-    const { segmentBaseOffset } = flusher.flushedOf(log)
+    const { segmentBaseOffset } = flusher.recoveryPointOf(log)
     if (segmentBaseOffset < (group.at(-1) as ClosedSegment).endOffset) return false
     await checkpoint()
     return true
   }
 
-  /** From the first rename on a start would finish it. Readers find the old files or the new one at any moment. */
+  /**
+   * Swaps in the rewritten segment. The first rename is the commit point: after it, recovery
+   * completes the swap. Readers always see either the old files or the new one.
+   */
   async #replace(
     log: Log,
     group: readonly ClosedSegment[],
@@ -166,26 +181,26 @@ export class Compaction {
     const { fileSystem, openFiles } = storage
     const { baseOffset, segment: first } = group[0] as ClosedSegment
     const { path } = first
-    const old = group.map(({ segment }) => segment)
+    const oldSegments = group.map(({ segment }) => segment)
     const swap = join(log.path, swapFileName(baseOffset, (group.at(-1) as ClosedSegment).endOffset))
     await fileSystem.rename(rewritten.path, swap)
     await fileSystem.syncDirectory(log.path)
-    await storage.removeIndexes(log, old)
+    await storage.removeIndexes(log, oldSegments)
     const segment = segmentOf(log, baseOffset, rewritten)
     segment.path = swap
-    // It stays open under this name while it gets another one.
+    // The lease keeps the file readable under its swap name during the rename.
     const lease = await openFiles.open(swap, { create: false })
-    log.replace(old, segment)
-    for (const each of old) {
-      const retired = await storage.retireFile(each.path)
-      await openFiles.forget(each.path)
-      removals.add(log.config.fileDeleteDelayMs, retired)
+    log.replaceSegments(oldSegments, segment)
+    for (const oldSegment of oldSegments) {
+      const renamedPath = await storage.markFileDeleted(oldSegment.path)
+      await openFiles.evict(oldSegment.path)
+      removals.add(log.config.fileDeleteDelayMs, renamedPath)
     }
     await fileSystem.syncDirectory(log.path)
     await fileSystem.rename(swap, path)
     segment.path = path
     lease.release()
-    await openFiles.forget(swap)
+    await openFiles.evict(swap)
     await fileSystem.syncDirectory(log.path)
     storage.persistIndexes(log, segment)
   }
@@ -193,8 +208,8 @@ export class Compaction {
 
 function closedSegments(log: Log, upTo: bigint): ClosedSegment[] {
   const closed: ClosedSegment[] = []
-  for (const [at, segment] of log.segments.entries()) {
-    const endOffset = log.segments[at + 1]?.baseOffset
+  for (const [index, segment] of log.segments.entries()) {
+    const endOffset = log.segments[index + 1]?.baseOffset
     if (endOffset === undefined || endOffset > upTo) break
     const { baseOffset, sizeBytes } = segment
     closed.push({ segment, baseOffset, endOffset, sizeBytes })
@@ -216,10 +231,12 @@ function segmentOf(log: Log, baseOffset: bigint, rewritten: RewrittenSegment): S
   return segment
 }
 
-/** Neither is there no room, nor is a file gone, nor does the process lack descriptors or memory. */
-function isOfDisk(error: unknown): boolean {
+/**
+ * Whether the error indicates a disk failure, as opposed to a missing file or resource exhaustion.
+ */
+function isDiskFailure(error: unknown): boolean {
   if (!(error instanceof FileSystemError) || isFull(error)) return false
-  return error.code !== 'ENOENT' && !error.isShortage
+  return error.code !== 'ENOENT' && !error.isResourceExhausted
 }
 
 function isFull(error: unknown): boolean {

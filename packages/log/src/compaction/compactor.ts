@@ -1,6 +1,6 @@
-/** What is asked of whoever compacts a log beside the event loop, and answered: plain data, which passes between threads. */
+/** The compactor interface. Requests and results are plain data, so they can cross threads. */
 
-/** A closed segment where it lies. */
+/** The file of a closed segment. */
 export interface SegmentFile {
   readonly path: string
   readonly baseOffset: bigint
@@ -8,51 +8,60 @@ export interface SegmentFile {
 }
 
 export interface CompactionLimits {
-  /** For the keys of one log: `log.cleaner.dedupe.buffer.size`, shared by the threads. */
-  readonly keyBytesMax: number
+  /** Dedupe buffer for one log: this thread's share of `log.cleaner.dedupe.buffer.size`. */
+  readonly maxKeyBytes: number
   /** `log.cleaner.io.buffer.load.factor` */
   readonly loadFactor: number
-  /** To read and to write, each half of it (`log.cleaner.io.buffer.size`); a batch that is larger gets room for itself. */
+  /**
+   * `log.cleaner.io.buffer.size`, split evenly between reads and writes. A larger batch gets its
+   * own buffer.
+   */
   readonly bufferBytes: number
-  /** Read and written together: `log.cleaner.io.max.bytes.per.second`. */
-  readonly bytesPerSecondMax: number
+  /** Combined read and write rate: `log.cleaner.io.max.bytes.per.second`. */
+  readonly maxBytesPerSecond: number
 }
 
 export interface CompactionRequest {
   readonly limits: CompactionLimits
   /** Eight random bytes. */
   readonly seed: Uint8Array
-  /** The segments that hold what was not compacted yet. */
+  /** The segments that contain uncompacted records. */
   readonly dirty: readonly SegmentFile[]
-  /** Below it every key stands once. */
+  /** The first dirty offset. Keys below it are unique. */
   readonly cleanOffset: bigint
-  /** Where the batches begin that a producer may repeat: they stay, if need be empty. */
-  readonly producedAt: readonly bigint[]
-  /** Since 1970. */
+  /** Base offsets of batches that a producer may retry. They are retained even when empty. */
+  readonly producerBatchOffsets: readonly bigint[]
+  /** Milliseconds since the Unix epoch. */
   readonly nowMs: number
   /** `delete.retention.ms` */
   readonly deleteRetentionMs: number
   readonly indexIntervalBytes: number
 }
 
-/** One file in the place of several segments, durable, and its indexes. */
+/** Size and indexes of the fsynced file that replaces a group of segments. */
 export interface RewrittenSegment {
   readonly sizeBytes: number
   readonly offsetIndex: Uint8Array
   readonly timeIndex: Uint8Array
 }
 
-/** The broker stops: what was being compacted is left as it was. */
+/** Compaction was aborted by broker shutdown. The source segments are unchanged. */
 export class CompactorClosed extends Error {
   override readonly name = 'CompactorClosed'
 }
 
-/** Compacts one log at a time: `begin` forgets the one before. */
+/** Compacts one log at a time: `begin` discards the state of the previous log. */
 export interface Compactor {
-  /** Notes the newest record of each key, as far as there is memory; gives the exclusive end of what was noted. */
+  /**
+   * Builds the dedupe map from as many dirty records as fit. Returns the exclusive end offset
+   * covered.
+   */
   begin(request: CompactionRequest): Promise<bigint>
-  /** Writes what stays of segments that follow on from each other to another file. Fails with EFBIG when one segment cannot hold it. */
+  /**
+   * Writes the retained records of consecutive segments to `target`. Fails with EFBIG if they
+   * exceed one segment.
+   */
   rewrite(sources: readonly SegmentFile[], target: string): Promise<RewrittenSegment>
-  /** What it is at fails with CompactorClosed, and so does what is asked of it later. */
+  /** Fails in-flight and subsequent calls with CompactorClosed. */
   close(): Promise<void>
 }

@@ -1,4 +1,4 @@
-/** What of a log is to be compacted, and how urgently: pure, so that each rule is a line in a table. */
+/** Pure policy that selects the cleanable range of a log and decides whether compaction is due. */
 import type { RetainedSegment } from '../retention.ts'
 
 export interface CompactionPolicy {
@@ -11,24 +11,27 @@ export interface CompactionPolicy {
 }
 
 export interface DirtyRange {
-  /** Exclusive, the end of a segment. */
+  /** Exclusive; always a segment boundary. */
   readonly endOffset: bigint
-  /** Of all bytes below it, how many were written since the last compaction. */
+  /** Fraction of the bytes below `endOffset` that were written since the last compaction. */
   readonly dirtyRatio: number
   readonly isDue: boolean
 }
 
 export interface CompactedLog {
-  /** As in the log. */
+  /** The first dirty offset. */
   readonly cleanOffset: bigint
-  /** Exclusive: above it may be what is taken back, or not decided yet. */
+  /** Exclusive. Later records may still be truncated or aborted. */
   readonly committedOffset: bigint
-  /** Time of the first record that was not compacted; undefined when nobody knows. */
+  /** Timestamp of the first uncompacted record, if known. */
   readonly oldestDirtyMs: number | undefined
   readonly nowMs: number
 }
 
-/** `segments`: all of the log, the last one of which still takes records. Undefined when there is nothing to compact. */
+/**
+ * Returns the cleanable range, or undefined if it is empty. `segments` must end with the active
+ * segment.
+ */
 export function dirtyRange(
   segments: readonly RetainedSegment[],
   policy: CompactionPolicy,
@@ -37,14 +40,14 @@ export function dirtyRange(
   let cleanBytes = 0
   let dirtyBytes = 0
   let endOffset = log.cleanOffset
-  for (const [at, segment] of segments.entries()) {
-    const end = segments[at + 1]?.baseOffset
+  for (const [index, segment] of segments.entries()) {
+    const end = segments[index + 1]?.baseOffset
     if (end === undefined || end > log.committedOffset) break
     if (end <= log.cleanOffset) {
       cleanBytes += segment.sizeBytes
       continue
     }
-    if (isYoung(segment, policy, log.nowMs)) break
+    if (isWithinMinLag(segment, policy, log.nowMs)) break
     dirtyBytes += segment.sizeBytes
     endOffset = end
   }
@@ -55,6 +58,10 @@ export function dirtyRange(
   return { endOffset, dirtyRatio, isDue: isOverdue || dirtyRatio > policy.minDirtyRatio }
 }
 
-function isYoung({ newestMs }: RetainedSegment, { minLagMs }: CompactionPolicy, nowMs: number) {
-  return minLagMs > 0 && newestMs !== undefined && nowMs - newestMs < minLagMs
+function isWithinMinLag(
+  { largestTimestampMs }: RetainedSegment,
+  { minLagMs }: CompactionPolicy,
+  nowMs: number,
+) {
+  return minLagMs > 0 && largestTimestampMs !== undefined && nowMs - largestTimestampMs < minLagMs
 }

@@ -1,6 +1,6 @@
 /**
- * Compacts the closed segments of one log: notes which of the records that came since the last time are the newest of their keys, then
- * writes anew what stays. Runs in a thread of its own, where it may read and write without giving others a turn.
+ * Compacts the closed segments of one log in two passes: find the latest dirty record of each key,
+ * then copy the retained records. Runs in a worker thread, so it may use blocking I/O.
  */
 import {
   assert,
@@ -9,14 +9,14 @@ import {
   type File,
   type FileSystem,
   FileSystemError,
-  pause,
+  sleep,
 } from '@naru/base'
 import {
   type BatchHeader,
   emptiedBatch,
   hasDeleteHorizon,
   isControl,
-  type RecordPlace,
+  type RecordView,
   retainRecords,
   visitRecords,
 } from '@naru/records'
@@ -27,25 +27,25 @@ import {
   type RewrittenSegment,
   type SegmentFile,
 } from './compactor.ts'
-import { NewestRecords } from './newest-records.ts'
+import { DedupeMap } from './dedupe-map.ts'
 import { visitBatches } from './segment-batches.ts'
 import { SegmentWriter } from './segment-writer.ts'
 
-interface LogInWork {
+interface CompactionState {
   readonly request: CompactionRequest
-  /** Of what was written since the last time. */
-  readonly newest: NewestRecords
-  /** Exclusive end of the records that were noted. */
+  /** Covers the dirty records only. */
+  readonly dedupeMap: DedupeMap
+  /** Exclusive end offset of the records in `dedupeMap`. */
   end: number
-  /** How many of them have been met again. */
-  met: number
-  readonly producedAt: ReadonlySet<bigint>
+  /** Ordinal in `dedupeMap` of the next dirty record that the rewrite pass visits. */
+  nextOrdinal: number
+  readonly producerBatchOffsets: ReadonlySet<bigint>
 }
 
 export class LogCompactor implements Compactor {
   readonly #fileSystem: FileSystem
   readonly #clock: Clock
-  #log: LogInWork | undefined
+  #log: CompactionState | undefined
   #isClosed = false
 
   constructor(fileSystem: FileSystem, clock: Clock) {
@@ -54,14 +54,20 @@ export class LogCompactor implements Compactor {
   }
 
   async begin(request: CompactionRequest): Promise<bigint> {
-    const { keyBytesMax: bytesMax, loadFactor } = request.limits
+    const { maxKeyBytes: maxBytes, loadFactor } = request.limits
     this.#log = undefined
-    const newest = new NewestRecords({ bytesMax, loadFactor, seed: Buffer.from(request.seed) })
-    const log = { request, newest, end: 0, met: 0, producedAt: new Set(request.producedAt) }
+    const dedupeMap = new DedupeMap({ maxBytes, loadFactor, seed: Buffer.from(request.seed) })
+    const log = {
+      request,
+      dedupeMap,
+      end: 0,
+      nextOrdinal: 0,
+      producerBatchOffsets: new Set(request.producerBatchOffsets),
+    }
     this.#log = log
     for (const segment of request.dirty) {
-      const isWhole = await this.#read(segment, (batch, header) => noteKeys(log, batch, header))
-      if (!isWhole) break
+      const isComplete = await this.#read(segment, (batch, header) => indexKeys(log, batch, header))
+      if (!isComplete) break
     }
     return BigInt(log.end)
   }
@@ -79,11 +85,11 @@ export class LogCompactor implements Compactor {
         compactBatch(log, writer, { batch, header })
         return !writer.isFull
       }
-      for (const source of sources) await this.#read(source, visit, () => writer.sync())
+      for (const source of sources) await this.#read(source, visit, () => writer.maybeSync())
       if (writer.isFull) throw new FileSystemError('EFBIG', 'write', target)
       await writer.finish()
       await this.#inheritModifiedTime(sources, target)
-      return contentOf(writer)
+      return toRewrittenSegment(writer)
     } finally {
       await file.close()
     }
@@ -94,107 +100,115 @@ export class LogCompactor implements Compactor {
     this.#log = undefined
   }
 
-  get #current(): LogInWork {
+  get #current(): CompactionState {
     if (this.#isClosed) throw new CompactorClosed()
-    assert(this.#log !== undefined, 'No log is being compacted')
+    assert(this.#log !== undefined, 'No compaction in progress: begin() must be called first')
     return this.#log
   }
 
   /** Retention dates records without timestamps by their file, so a rewrite must not renew it. */
   async #inheritModifiedTime(sources: readonly SegmentFile[], target: string): Promise<void> {
-    const newest = await this.#fileSystem.stat((sources.at(-1) as SegmentFile).path)
-    if (newest !== undefined) await this.#fileSystem.setModifiedTime(target, newest.modifiedMs)
+    const stat = await this.#fileSystem.stat((sources.at(-1) as SegmentFile).path)
+    if (stat !== undefined) await this.#fileSystem.setModifiedTime(target, stat.modifiedMs)
   }
 
-  /** False when `visit` ended it. */
+  /** Scans a segment at the throttled rate. Returns false if `visit` stopped the scan. */
   async #read(
     segment: SegmentFile,
     visit: (batch: Buffer, header: BatchHeader) => boolean,
     afterRead = async () => {},
   ): Promise<boolean> {
-    const { bufferBytes, bytesPerSecondMax } = this.#current.request.limits
+    const { bufferBytes, maxBytesPerSecond } = this.#current.request.limits
     const file: File = await this.#fileSystem.open(segment.path, 'read')
-    let isWhole = true
+    let isComplete = true
     let dueMs = this.#clock.monotonic()
     try {
       await visitBatches(file, segment, {
         bufferBytes: Math.ceil(bufferBytes / 2),
         visit: (batch, header) => {
-          isWhole = visit(batch, header)
-          return isWhole
+          isComplete = visit(batch, header)
+          return isComplete
         },
         afterRead: async (bytes) => {
           await afterRead()
-          dueMs += (bytes / bytesPerSecondMax) * 1_000
+          dueMs += (bytes / maxBytesPerSecond) * 1_000
           const aheadMs = dueMs - this.#clock.monotonic()
-          if (aheadMs >= 1) await pause(this.#clock, aheadMs)
+          if (aheadMs >= 1) await sleep(this.#clock, aheadMs)
           if (this.#isClosed) throw new CompactorClosed()
         },
       })
     } finally {
       await file.close()
     }
-    return isWhole
+    return isComplete
   }
 }
 
-/** False when there is no room for another key: what follows is compacted another time. */
-function noteKeys(log: LogInWork, batch: Buffer, header: BatchHeader): boolean {
+/**
+ * Returns false when the dedupe map is full; the remaining records wait for the next compaction.
+ */
+function indexKeys(log: CompactionState, batch: Buffer, header: BatchHeader): boolean {
   const base = Number(header.baseOffset)
-  let hasRoom = true
-  const note = ({ bytes, offsetDelta, keyFrom, keyTo }: RecordPlace) => {
-    if (!hasRoom || keyFrom < 0) return
-    hasRoom = log.newest.note(bytes, { from: keyFrom, to: keyTo })
-    if (!hasRoom) log.end = base + offsetDelta
+  let hasCapacity = true
+  const indexRecord = ({ bytes, offsetDelta, keyStart, keyEnd }: RecordView) => {
+    if (!hasCapacity || keyStart < 0) return
+    hasCapacity = log.dedupeMap.add(bytes, { from: keyStart, to: keyEnd })
+    if (!hasCapacity) log.end = base + offsetDelta
   }
-  const isToBeNoted = !isClean(log, header) && !isControl(header.attributes)
-  if (isToBeNoted) ifReadable(() => visitRecords(batch, header, note))
-  if (hasRoom) log.end = Number(header.lastOffset) + 1
-  return hasRoom
+  const shouldIndex = !isClean(log, header) && !isControl(header.attributes)
+  if (shouldIndex) tryDecode(() => visitRecords(batch, header, indexRecord))
+  if (hasCapacity) log.end = Number(header.lastOffset) + 1
+  return hasCapacity
 }
 
-function isClean({ request }: LogInWork, { lastOffset }: BatchHeader): boolean {
+function isClean({ request }: CompactionState, { lastOffset }: BatchHeader): boolean {
   return lastOffset < request.cleanOffset
 }
 
 function compactBatch(
-  log: LogInWork,
+  log: CompactionState,
   writer: SegmentWriter,
   { batch, header }: { batch: Buffer; header: BatchHeader },
 ): void {
   if (isControl(header.attributes) || Number(header.baseOffset) >= log.end) {
-    writer.keep(batch)
+    writer.retain(batch)
     return
   }
   const { nowMs, deleteRetentionMs } = log.request
   const retention = {
-    keeps: keeperOf(log, header),
+    shouldRetain: recordFilter(log, header),
     deleteHorizonMs: BigInt(nowMs) + BigInt(deleteRetentionMs),
   }
-  const kept = ifReadable(() => ({ batch: retainRecords(batch, header, retention) })) ?? { batch }
-  if (kept.batch !== undefined) writer.keep(kept.batch)
-  else if (log.producedAt.has(header.baseOffset)) writer.keep(emptiedBatch(header))
+  const retained = tryDecode(() => ({ batch: retainRecords(batch, header, retention) })) ?? {
+    batch,
+  }
+  if (retained.batch !== undefined) writer.retain(retained.batch)
+  else if (log.producerBatchOffsets.has(header.baseOffset)) writer.retain(emptiedBatch(header))
   else writer.drop(header)
 }
 
-/** A record stays when it is the newest of its key; a tombstone goes some time after it was first met. */
-function keeperOf(log: LogInWork, header: BatchHeader): (record: RecordPlace) => boolean {
-  const { newest, request } = log
+/** Retains the latest record of each key, except for tombstones past their delete horizon. */
+function recordFilter(log: CompactionState, header: BatchHeader): (record: RecordView) => boolean {
+  const { dedupeMap, request } = log
   const base = Number(header.baseOffset)
-  const isDue = hasDeleteHorizon(header.attributes) && header.baseTimestamp <= BigInt(request.nowMs)
-  const isOld = isClean(log, header)
-  return ({ bytes, offsetDelta, keyFrom, keyTo, isTombstone }) => {
+  const isPastDeleteHorizon =
+    hasDeleteHorizon(header.attributes) && header.baseTimestamp <= BigInt(request.nowMs)
+  const isCleanBatch = isClean(log, header)
+  return ({ bytes, offsetDelta, keyStart, keyEnd, isTombstone }) => {
     if (base + offsetDelta >= log.end) return true
-    if (keyFrom < 0) return false
-    const isNewest = isOld
-      ? !newest.has(bytes, { from: keyFrom, to: keyTo })
-      : newest.isNewest(log.met++)
-    return isNewest && !(isTombstone && isDue)
+    if (keyStart < 0) return false
+    const isLatest = isCleanBatch
+      ? !dedupeMap.has(bytes, { from: keyStart, to: keyEnd })
+      : dedupeMap.isLatest(log.nextOrdinal++)
+    return isLatest && !(isTombstone && isPastDeleteHorizon)
   }
 }
 
-/** What cannot be read although it is undamaged, as a codec that this version does not know, stays as it is. */
-function ifReadable<T>(read: () => T): T | undefined {
+/**
+ * Returns undefined for an intact but undecodable batch (e.g. unknown codec), which is retained
+ * unchanged.
+ */
+function tryDecode<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch (error) {
@@ -203,8 +217,8 @@ function ifReadable<T>(read: () => T): T | undefined {
   }
 }
 
-function contentOf({ segment }: SegmentWriter): RewrittenSegment {
+function toRewrittenSegment({ segment }: SegmentWriter): RewrittenSegment {
   const { sizeBytes, indexes } = segment
-  assert(indexes !== undefined, 'A segment that is written has its indexes')
+  assert(indexes !== undefined, `Rewritten segment ${segment.baseOffset} has no indexes`)
   return { sizeBytes, offsetIndex: indexes.offset.bytes, timeIndex: indexes.time.bytes }
 }

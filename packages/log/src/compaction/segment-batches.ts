@@ -1,4 +1,4 @@
-/** The batches of a closed segment, one after the other, through one buffer. */
+/** Sequential scan of a closed segment through one reused buffer. */
 import type { File } from '@naru/base'
 import {
   type BatchHeader,
@@ -13,8 +13,9 @@ import { dirname } from '../paths.ts'
 import type { SegmentFile } from './compactor.ts'
 
 /**
- * Calls `visit` with each batch, which is a view until the next one, until that returns false; and `afterRead` whenever something was read,
- * before the next read. Throws LOG_CORRUPT at a batch that is damaged or does not follow on from the one before.
+ * Calls `visit` for each batch until it returns false, and awaits `afterRead` between reads. A
+ * batch buffer is only valid during the call. Throws LOG_CORRUPT on a corrupt or non-contiguous
+ * batch.
  */
 export async function visitBatches(
   file: File,
@@ -27,35 +28,36 @@ export async function visitBatches(
 ): Promise<void> {
   const { path, sizeBytes } = segment
   let buffer = Buffer.allocUnsafeSlow(options.bufferBytes)
-  let next = segment.baseOffset
+  let nextOffset = segment.baseOffset
   let position = 0
   while (position < sizeBytes) {
-    const read = file.readSync(buffer.subarray(0, sizeBytes - position), position)
-    let at = 0
-    while (at + batchHeaderBytes <= read) {
-      const size = batchSizeAt(buffer, at)
-      if (size >= batchHeaderBytes && at + size > read) break
-      const header = readBatchHeader(buffer, at)
-      const isNext = magicAt(buffer, at) === 2 && header.baseOffset === next
-      if (size < batchHeaderBytes || !isNext || !isCrcValid(buffer, at, size)) {
-        throw damaged(path, position + at)
+    const bytesRead = file.readSync(buffer.subarray(0, sizeBytes - position), position)
+    let cursor = 0
+    while (cursor + batchHeaderBytes <= bytesRead) {
+      const size = batchSizeAt(buffer, cursor)
+      if (size >= batchHeaderBytes && cursor + size > bytesRead) break
+      const header = readBatchHeader(buffer, cursor)
+      const isContiguous = magicAt(buffer, cursor) === 2 && header.baseOffset === nextOffset
+      if (size < batchHeaderBytes || !isContiguous || !isCrcValid(buffer, cursor, size)) {
+        throw corruptBatchError(path, position + cursor)
       }
-      if (!options.visit(buffer.subarray(at, at + size), header)) return
-      next = header.lastOffset + 1n
-      at += size
+      if (!options.visit(buffer.subarray(cursor, cursor + size), header)) return
+      nextOffset = header.lastOffset + 1n
+      cursor += size
     }
-    if (at === 0) {
-      const needed = read < batchHeaderBytes ? 0 : batchSizeAt(buffer, 0)
-      if (needed <= buffer.length || position + needed > sizeBytes) throw damaged(path, position)
-      buffer = Buffer.allocUnsafeSlow(needed)
+    if (cursor === 0) {
+      const requiredBytes = bytesRead < batchHeaderBytes ? 0 : batchSizeAt(buffer, 0)
+      if (requiredBytes <= buffer.length || position + requiredBytes > sizeBytes)
+        throw corruptBatchError(path, position)
+      buffer = Buffer.allocUnsafeSlow(requiredBytes)
       continue
     }
-    position += at
-    await options.afterRead(at)
+    position += cursor
+    await options.afterRead(cursor)
   }
 }
 
-function damaged(path: string, position: number): LogDirectoryError {
-  const message = `Cannot compact ${path}: damaged batch at position ${position}`
+function corruptBatchError(path: string, position: number): LogDirectoryError {
+  const message = `Cannot compact ${path}: corrupt batch at position ${position}`
   return new LogDirectoryError('LOG_CORRUPT', dirname(path), message)
 }

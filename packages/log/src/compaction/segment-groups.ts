@@ -1,4 +1,4 @@
-/** Which segments become one: pure, so that each rule is a line in a table. */
+/** Pure policy that decides which segments compaction merges. */
 
 export interface SizedSegment {
   readonly baseOffset: bigint
@@ -7,8 +7,8 @@ export interface SizedSegment {
   readonly sizeBytes: number
 }
 
-/** Neighbours that together are no larger than a segment may be. */
-export function segmentGroups<T extends SizedSegment>(
+/** Groups adjacent segments whose combined size is at most `segmentBytes`. */
+export function groupSegmentsBySize<T extends SizedSegment>(
   segments: readonly T[],
   segmentBytes: number,
 ): T[][] {
@@ -18,9 +18,9 @@ export function segmentGroups<T extends SizedSegment>(
     const group = groups.at(-1)
     const base = group?.[0]?.baseOffset ?? segment.baseOffset
     bytes += segment.sizeBytes
-    // The indexes of a segment have four bytes for an offset.
-    const hasPlace = bytes <= segmentBytes && segment.endOffset - base <= 0x7fffffffn
-    if (group !== undefined && hasPlace) group.push(segment)
+    // Indexes store relative offsets as int32.
+    const fits = bytes <= segmentBytes && segment.endOffset - base <= 0x7fffffffn
+    if (group !== undefined && fits) group.push(segment)
     else {
       groups.push([segment])
       bytes = segment.sizeBytes

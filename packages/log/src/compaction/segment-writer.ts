@@ -1,12 +1,12 @@
-/** Writes what stays of a log to one new segment. */
+/** Writes the batches that compaction retains to a new segment. */
 import type { File } from '@naru/base'
 import { type BatchHeader, fillerBatch, readBatchHeader } from '@naru/records'
 import { Segment } from '../segment.ts'
 
-/** Dirty pages that are not flushed: the journal of the same disk waits while they are. */
-const unsyncedBytesMax = 1 << 20
+/** Bounds dirty pages, because flushing them stalls journal writes on the same disk. */
+const maxUnsyncedBytes = 1 << 20
 
-/** Where batches were, side by side and of one leader epoch. */
+/** The offset range of consecutive dropped batches with the same leader epoch. */
 interface Gap {
   readonly baseOffset: bigint
   readonly leaderEpoch: number
@@ -18,7 +18,7 @@ export class SegmentWriter {
   readonly #segment: Segment
   readonly #indexIntervalBytes: number
   readonly #buffer: Buffer
-  #filledBytes = 0
+  #bufferedBytes = 0
   #gap: Gap | undefined
   #position = 0
   #unsyncedBytes = 0
@@ -39,44 +39,44 @@ export class SegmentWriter {
     this.#segment = new Segment({ directory: '', baseOffset, sizeBytes: 0, isNew: true })
   }
 
-  /** More has come than one segment can hold. */
+  /** Whether the retained batches exceeded the capacity of one segment. */
   get isFull(): boolean {
     return this.#isFull
   }
 
-  /** With its indexes, once everything is written. */
+  /** The new segment. Its indexes are complete after `finish`. */
   get segment(): Segment {
     return this.#segment
   }
 
-  keep(batch: Buffer): void {
+  retain(batch: Buffer): void {
     this.#fillGap()
     this.#append(batch)
   }
 
-  /** Nothing stays of a batch. */
+  /** Drops a whole batch. A filler batch will cover its offsets. */
   drop({ baseOffset, lastOffset, leaderEpoch }: BatchHeader): void {
     const gap = this.#gap
-    const isNeighbour =
+    const extendsGap =
       gap?.leaderEpoch === leaderEpoch && lastOffset - gap.baseOffset <= 0x7fffffffn
-    if (gap !== undefined && isNeighbour) gap.lastOffset = lastOffset
+    if (gap !== undefined && extendsGap) gap.lastOffset = lastOffset
     else {
       this.#fillGap()
       this.#gap = { baseOffset, leaderEpoch, lastOffset }
     }
   }
 
-  /** Writes what is left. Everything is durable when it resolves. */
+  /** Writes the buffered batches and fsyncs the file. */
   async finish(): Promise<void> {
     this.#fillGap()
-    this.#writeFilled()
+    this.#flushBuffer()
     this.#segment.seal()
     await this.#file.datasync()
   }
 
-  /** Lets the disk come after. */
-  async sync(): Promise<void> {
-    if (this.#unsyncedBytes < unsyncedBytesMax) return
+  /** Fsyncs the file once `maxUnsyncedBytes` have accumulated. */
+  async maybeSync(): Promise<void> {
+    if (this.#unsyncedBytes < maxUnsyncedBytes) return
     this.#unsyncedBytes = 0
     await this.#file.datasync()
   }
@@ -94,15 +94,15 @@ export class SegmentWriter {
     const header = readBatchHeader(batch)
     this.#isFull ||= !this.#segment.canHold(header.lastOffset, batch.length)
     if (this.#isFull) return
-    if (this.#filledBytes + batch.length > this.#buffer.length) this.#writeFilled()
+    if (this.#bufferedBytes + batch.length > this.#buffer.length) this.#flushBuffer()
     if (batch.length > this.#buffer.length) this.#write(batch)
-    else this.#filledBytes += batch.copy(this.#buffer, this.#filledBytes)
+    else this.#bufferedBytes += batch.copy(this.#buffer, this.#bufferedBytes)
     this.#segment.append(header, this.#indexIntervalBytes)
   }
 
-  #writeFilled(): void {
-    if (this.#filledBytes > 0) this.#write(this.#buffer.subarray(0, this.#filledBytes))
-    this.#filledBytes = 0
+  #flushBuffer(): void {
+    if (this.#bufferedBytes > 0) this.#write(this.#buffer.subarray(0, this.#bufferedBytes))
+    this.#bufferedBytes = 0
   }
 
   #write(bytes: Buffer): void {

@@ -1,6 +1,7 @@
 /**
- * Names on the disk while one segment takes the place of several. `.cleaned` is being written, and counts for nothing; `.swap` is whole, and
- * names the range whose segments it replaces: whoever finds it finishes that.
+ * File names used while replacing segments. A `.cleaned` file is incomplete and may be discarded. A
+ * `.swap` file is complete and is named after the offset range it replaces; recovery finishes the
+ * swap.
  */
 import type { FileSystem } from '@naru/base'
 import { listLogFiles } from '../directories/log-files.ts'
@@ -18,8 +19,8 @@ function digits(offset: bigint): string {
 }
 
 /**
- * At a start: finishes the swaps that were begun in a log's directory, and removes what was being written for others. Gives the names that are
- * there then. It may be interrupted anywhere.
+ * Completes interrupted swaps and deletes `.cleaned` files at startup. Returns the resulting file
+ * names. Safe to interrupt at any point.
  */
 export async function finishSwaps(
   fileSystem: FileSystem,
@@ -31,7 +32,7 @@ export async function finishSwaps(
   for (const name of names) {
     const range = swapFile.exec(name)
     if (range !== null) {
-      // It may have got this name only just before the process ended.
+      // The process may have died before the rename to `.swap` was durable.
       await fileSystem.syncDirectory(path)
       const [from, to] = [BigInt(range[1] as string), BigInt(range[2] as string)]
       await removeSegments(fileSystem, path, names, { from, to })
@@ -42,7 +43,7 @@ export async function finishSwaps(
   return listLogFiles(fileSystem, path)
 }
 
-/** Durably: the next step takes one of their names. */
+/** Deletes the segments durably, because the swap file is about to reuse one of their names. */
 async function removeSegments(
   fileSystem: FileSystem,
   path: string,

@@ -4,9 +4,9 @@ import { LogDirectoryError } from '../errors.ts'
 import { identityName } from '../file-names.ts'
 import type { LogDirectoryOptions } from '../log-directory-options.ts'
 import { join } from '../paths.ts'
-import { asidePath } from './aside.ts'
 import { encodeIdentity, type LogIdentity } from './log-identity.ts'
 import { occupantOf } from './partition-directories.ts'
+import { quarantinePath } from './quarantine.ts'
 
 /**
  * Frees the name of a new log. A valid log of another origin is renamed to `-stray`, as in Kafka.
@@ -23,13 +23,16 @@ export async function reserveName(options: LogDirectoryOptions, name: string): P
   }
   if (occupant === 'log') {
     const unique = random.bytes(16).toString('hex')
-    const renamedTo = asidePath(path, { suffix: 'stray', nowMs: clock.now(), unique })
+    const renamedTo = quarantinePath(path, { suffix: 'stray', nowMs: clock.now(), unique })
     await fileSystem.rename(path, renamedTo)
     logger.error('stray-log', { log: path, renamedTo })
   }
 }
 
-/** Creates the directory of a log with its identity, durably: journal entries refer to the identity from the first append on. */
+/**
+ * Creates the directory of a log with its identity, durably: journal entries refer to the identity
+ * from the first append on.
+ */
 export async function makeLogDirectory(
   fileSystem: FileSystem,
   parent: string,

@@ -8,17 +8,17 @@ const identity: LogIdentity = {
   flushMode: 'async',
 }
 
-it('is read as it was written, with and without the checksum', () => {
+it('round-trips with and without a checksum', () => {
   const bytes = encodeIdentity(identity)
   expect(decodeIdentity(bytes)).toEqual(identity)
   const text = bytes.toString()
   expect(decodeIdentity(Buffer.from(text.slice(0, text.indexOf('naru_crc'))))).toEqual(identity)
 })
 
-it('is itself or nothing when any bit is wrong', () => {
-  const whole = encodeIdentity(identity)
-  for (let bit = 0; bit < whole.length * 8; bit++) {
-    const bytes = Buffer.from(whole)
+it('never decodes to a different identity after a bit flip', () => {
+  const encoded = encodeIdentity(identity)
+  for (let bit = 0; bit < encoded.length * 8; bit++) {
+    const bytes = Buffer.from(encoded)
     bytes[bit >> 3] = (bytes[bit >> 3] as number) ^ (1 << (bit & 7))
     const decoded = decodeIdentity(bytes)
     if (decoded !== undefined) expect(decoded, `bit ${bit}`).toEqual(identity)

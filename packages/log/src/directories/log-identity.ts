@@ -1,6 +1,7 @@
 /**
- * `partition.metadata` in the directory of a partition: Kafka's two lines, and our own. The log id tells the journal entries of this
- * directory from those of an earlier one of the same name. The checksum protects it: with a wrong id a start would empty the log.
+ * The `partition.metadata` file: Kafka's two fields plus Naru's. The log id distinguishes this
+ * log's journal entries from those of an earlier log with the same name. The file is checksummed
+ * because a corrupt id would make recovery empty the log.
  */
 import { crc32c } from '@naru/base'
 import type { FlushMode } from '../journal/checkpoint.ts'
@@ -12,7 +13,7 @@ export interface LogIdentity {
   readonly logId: string
   readonly firstOffset: bigint
   readonly flushMode: FlushMode
-  /** Name of the directory, which tells the log from a copy of it. Older logs have none. */
+  /** The directory name, which distinguishes the log from a copy. Absent in older logs. */
   readonly name?: string | undefined
   /** The journal run that created the log, in hex. Proves ownership until a checkpoint lists it. */
   readonly runId?: string | undefined
@@ -27,12 +28,12 @@ export function encodeIdentity(identity: LogIdentity): Buffer {
   return Buffer.from(`${fields}naru_crc: ${checksum(fields)}\n`)
 }
 
-/** Undefined when the bytes are not a whole identity. */
+/** Returns undefined if the file is incomplete or corrupt. */
 export function decodeIdentity(bytes: Buffer): LogIdentity | undefined {
   const text = bytes.toString('latin1')
-  // Directories of the first version have none.
-  const checked = /^(.*)naru_crc: ([^\n]*)\n$/s.exec(text)
-  if (checked !== null && checksum(checked[1] as string) !== checked[2]) return undefined
+  // The first format version has no checksum.
+  const crcMatch = /^(.*)naru_crc: ([^\n]*)\n$/s.exec(text)
+  if (crcMatch !== null && checksum(crcMatch[1] as string) !== crcMatch[2]) return undefined
   const fields = new Map<string, string>()
   for (const line of text.split('\n')) {
     const colon = line.indexOf(': ')

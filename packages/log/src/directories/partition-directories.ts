@@ -3,22 +3,22 @@ import { type FileSystem, FileSystemError } from '@naru/base'
 import { identityName, topicPartitionOfDirectory } from '../file-names.ts'
 import { forEachParallel } from '../parallel.ts'
 import { join } from '../paths.ts'
-import { isAside } from './aside.ts'
 import { listLogFiles, readIdentity } from './log-files.ts'
 import type { LogIdentity } from './log-identity.ts'
+import { isQuarantined } from './quarantine.ts'
 
-export interface PartitionFound {
-  /** `orders-3`. */
+export interface PartitionDirectory {
+  /** The directory name, e.g. `orders-3`. */
   readonly name: string
   readonly path: string
   readonly identity: LogIdentity
   readonly fileNames: readonly string[]
 }
 
-export interface PartitionsListed {
-  readonly found: readonly PartitionFound[]
-  /** Ids of logs that were put aside. */
-  readonly aside: ReadonlySet<string>
+export interface PartitionListing {
+  readonly partitions: readonly PartitionDirectory[]
+  /** Ids of quarantined logs. */
+  readonly quarantined: ReadonlySet<string>
   /** Directories of deleted logs. The caller removes them once no checkpoint names them. */
   readonly deleted: readonly string[]
   /** Entries that are named like partitions, but are not logs of this directory. */
@@ -27,7 +27,7 @@ export interface PartitionsListed {
   readonly accessError: FileSystemError | undefined
 }
 
-/** The two sources that can vouch for a log. */
+/** The two sources that can prove ownership of a log. */
 export interface Ownership {
   readonly isCheckpointed: (logId: string) => boolean
   readonly isAssigned: (name: string, topicId: string) => boolean
@@ -41,20 +41,20 @@ export async function listPartitions(
   fileSystem: FileSystem,
   path: string,
   ownership: Ownership,
-): Promise<PartitionsListed> {
-  const candidates: PartitionFound[] = []
+): Promise<PartitionListing> {
+  const candidates: PartitionDirectory[] = []
   const deleted: string[] = []
-  const aside = new Set<string>()
+  const quarantined = new Set<string>()
   let accessError: FileSystemError | undefined
   const entries = await fileSystem.list(path)
   const names = entries.filter((name) => topicPartitionOfDirectory(name) !== undefined)
-  await forEachParallel([...names, ...entries.filter(isAside)], 16, async (name) => {
+  await forEachParallel([...names, ...entries.filter(isQuarantined)], 16, async (name) => {
     const directory = join(path, name)
     try {
       const identity = await readIdentity(fileSystem, directory)
       if (identity === undefined) return
-      if (isAside(name)) {
-        aside.add(identity.logId)
+      if (isQuarantined(name)) {
+        quarantined.add(identity.logId)
         if (name.endsWith('-delete')) deleted.push(directory)
       } else {
         const fileNames = await listLogFiles(fileSystem, directory)
@@ -65,17 +65,23 @@ export async function listPartitions(
       if (error.code === 'EACCES') accessError = error
     }
   })
-  const found = ownedLogs(candidates, ownership).sort((a, b) => (a.name < b.name ? -1 : 1))
-  const owned = new Set(found.map(({ name }) => name))
-  return { found, aside, deleted, ignored: names.filter((name) => !owned.has(name)), accessError }
+  const partitions = ownedLogs(candidates, ownership).sort((a, b) => (a.name < b.name ? -1 : 1))
+  const owned = new Set(partitions.map(({ name }) => name))
+  return {
+    partitions,
+    quarantined,
+    deleted,
+    ignored: names.filter((name) => !owned.has(name)),
+    accessError,
+  }
 }
 
 function ownedLogs(
-  candidates: readonly PartitionFound[],
+  candidates: readonly PartitionDirectory[],
   { isCheckpointed, isAssigned }: Ownership,
-): PartitionFound[] {
+): PartitionDirectory[] {
   const owned = candidates.filter(({ name, identity }) => {
-    // Without a name in the identity, only the metadata can tell a log from its copy.
+    // Without a name in the identity, only cluster metadata distinguishes a log from its copy.
     if (identity.name === undefined) return isAssigned(name, identity.topicId)
     if (identity.name !== name) return false
     return isCheckpointed(identity.logId) || isAssigned(name, identity.topicId)
@@ -86,8 +92,8 @@ function ownedLogs(
 }
 
 /**
- * What occupies the path of a new log. `nothing` includes the remains of an interrupted creation;
- * `log` is a valid log that the directory does not own, such as a copy.
+ * Classifies the entry at the path of a new log. `nothing` includes leftovers of an interrupted
+ * creation; `log` is a valid log that the directory does not own, such as a copy.
  */
 export async function occupantOf(
   fileSystem: FileSystem,
@@ -99,8 +105,8 @@ export async function occupantOf(
     if ((await readIdentity(fileSystem, path)) !== undefined) return 'log'
     if (entry.kind !== 'directory') return 'unidentified'
     const names = await fileSystem.list(path)
-    const remains = [identityName, `${identityName}.tmp`]
-    return names.every((name) => remains.includes(name)) ? 'nothing' : 'unidentified'
+    const leftovers = [identityName, `${identityName}.tmp`]
+    return names.every((name) => leftovers.includes(name)) ? 'nothing' : 'unidentified'
   } catch (error) {
     if (isForeignEntry(error)) return 'unidentified'
     throw error

@@ -2,12 +2,12 @@ import { expect, it } from 'vitest'
 import { type DirectoryCheckpoint, decodeCheckpoint, encodeCheckpoint } from './checkpoint.ts'
 
 const checkpoint: DirectoryCheckpoint = {
-  earlier: [],
+  previousRuns: [],
   runId: Buffer.alloc(16, 1),
   first: { lsn: 40n, fileNumber: 2, position: 8192 },
   durableLsn: 44n,
   isClean: false,
-  lacksLogs: true,
+  hasMissingLogs: true,
   logs: [
     {
       logId: Buffer.alloc(16, 3),
@@ -19,26 +19,26 @@ const checkpoint: DirectoryCheckpoint = {
       cleanOffset: 1n,
       compactedOffset: 0n,
       flushMode: 'never',
-      isDamaged: true,
-      isBeginningAnew: false,
+      isCorrupt: true,
+      isResetting: false,
     },
   ],
 }
 
-it('names the rounds of earlier processes', () => {
+it('round-trips a checkpoint with previous runs', () => {
   const first = { lsn: 30n, fileNumber: 1, position: 4096 }
-  const earlier = [{ runId: Buffer.alloc(16, 2), first, endLsn: 40n }]
-  const encoded = encodeCheckpoint({ ...checkpoint, earlier })
-  expect(decodeCheckpoint(encoded)).toEqual({ ...checkpoint, earlier })
+  const previousRuns = [{ runId: Buffer.alloc(16, 2), first, endLsn: 40n }]
+  const encoded = encodeCheckpoint({ ...checkpoint, previousRuns })
+  expect(decodeCheckpoint(encoded)).toEqual({ ...checkpoint, previousRuns })
 })
 
-it('can be read by older brokers when it names none', () => {
+it('uses the backward-compatible format when there are no previous runs', () => {
   const encoded = encodeCheckpoint(checkpoint)
   expect(encoded.toString('latin1', 0, 4)).toBe('NCK2')
   expect(decodeCheckpoint(encoded)).toEqual(checkpoint)
 })
 
-it('is nothing when a byte is wrong', () => {
+it('rejects a corrupt checkpoint', () => {
   const encoded = encodeCheckpoint(checkpoint)
   encoded[50] = (encoded[50] as number) ^ 1
   expect(decodeCheckpoint(encoded)).toBeUndefined()

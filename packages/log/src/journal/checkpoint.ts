@@ -1,20 +1,23 @@
 /**
- * The checkpoint of a log directory: where to read its journal from, and up to where the segments of each log are on the disk. Ends with a
- * CRC-32C.
+ * The checkpoint file of a log directory: the journal replay position and the recovery point of
+ * each log, followed by a CRC-32C.
  */
 import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
-import type { RoundPlace } from './journal-round.ts'
+import type { RoundLocation } from './journal-round.ts'
 
 export const checkpointName = 'naru-checkpoint'
-/** Without earlier runs it has the second format, which older brokers read too. The first one knew nothing of compaction. */
-const magics = { withoutCompaction: 0x4e434b31, plain: 0x4e434b32, withEarlierRuns: 0x4e434b33 }
+/**
+ * Version 1 predates compaction. Version 2, which older brokers can read, is written unless the
+ * checkpoint lists previous runs.
+ */
+const magics = { withoutCompaction: 0x4e434b31, plain: 0x4e434b32, withPreviousRuns: 0x4e434b33 }
 
 export type FlushMode = 'ack' | 'async' | 'never'
-const flags = { damaged: 1, beginningAnew: 2 } as const
-const directoryFlags = { clean: 1, lacksLogs: 2 } as const
+const flags = { corrupt: 1, resetting: 2 } as const
+const directoryFlags = { clean: 1, hasMissingLogs: 2 } as const
 const flushModes: readonly FlushMode[] = ['ack', 'async', 'never']
 
-/** An end of a log, with its segment and position. */
+/** A log end offset with its physical location. */
 export interface LogEnd {
   readonly endOffset: bigint
   readonly segmentBaseOffset: bigint
@@ -24,59 +27,62 @@ export interface LogEnd {
 export interface LogCheckpoint extends LogEnd {
   /** 16 bytes. */
   readonly logId: Buffer
-  /** Entries of this log in rounds up to it are in flushed segments. */
+  /** The log's journal entries up to this LSN are in flushed segments. */
   readonly coveredLsn: bigint
   readonly logStartOffset: bigint
-  /** As in {@link Log}. */
+  /** See {@link Log}. */
   readonly cleanOffset: bigint
   readonly compactedOffset: bigint
   readonly flushMode: FlushMode
-  /** Acknowledged data may have been lost. Kept until that is reported. */
-  readonly isDamaged: boolean
-  /** The log is beginning anew: it has two entries, and only one of their ids is on the disk. */
-  readonly isBeginningAnew?: boolean
+  /** Acknowledged data may have been lost. Stays set until the loss is reported. */
+  readonly isCorrupt: boolean
+  /**
+   * A reset is in progress: the log has an entry for its old and its new id, and only one of the
+   * ids is on disk.
+   */
+  readonly isResetting?: boolean
 }
 
-/** Rounds of a process that has ended. */
-export interface EndedRun {
+/** The journal rounds written by a previous run of the broker process. */
+export interface PreviousRun {
   readonly runId: Buffer
-  /** The first one that is needed. */
-  readonly first: RoundPlace
-  /** The LSN after its last one, with which the next run begins. */
+  /** The first round to replay. */
+  readonly first: RoundLocation
+  /** Exclusive; the first LSN of the next run. */
   readonly endLsn: bigint
 }
 
-/** The rounds that a start has to read. */
-export interface NeededRounds {
-  /** The oldest first. */
-  readonly earlier: readonly EndedRun[]
+/** The rounds that recovery must replay. */
+export interface ReplayRange {
+  /** Oldest first. */
+  readonly previousRuns: readonly PreviousRun[]
   readonly runId: Buffer
-  readonly first: RoundPlace
+  readonly first: RoundLocation
   readonly durableLsn: bigint
 }
 
-export interface DirectoryCheckpoint extends NeededRounds {
+export interface DirectoryCheckpoint extends ReplayRange {
   readonly isClean: boolean
-  /** Logs are missing. Kept until that is reported. */
-  readonly lacksLogs: boolean
+  /** Stays set until the missing logs are reported. */
+  readonly hasMissingLogs: boolean
   readonly logs: readonly LogCheckpoint[]
 }
 
 export function encodeCheckpoint(checkpoint: DirectoryCheckpoint): Buffer {
-  const { earlier } = checkpoint
-  const writer = new ByteWriter(96 + earlier.length * 44 + checkpoint.logs.length * 76)
-  writer.uint32(earlier.length > 0 ? magics.withEarlierRuns : magics.plain)
+  const { previousRuns } = checkpoint
+  const writer = new ByteWriter(96 + previousRuns.length * 44 + checkpoint.logs.length * 76)
+  writer.uint32(previousRuns.length > 0 ? magics.withPreviousRuns : magics.plain)
   writer.bytes(checkpoint.runId)
-  writePlace(writer, checkpoint.first)
+  writeLocation(writer, checkpoint.first)
   writer.int64(checkpoint.durableLsn)
   writer.int8(
     (checkpoint.isClean ? directoryFlags.clean : 0) |
-      (checkpoint.lacksLogs ? directoryFlags.lacksLogs : 0),
+      (checkpoint.hasMissingLogs ? directoryFlags.hasMissingLogs : 0),
   )
-  if (earlier.length > 0) writer.int32(earlier.length)
-  for (const run of earlier) {
+  if (previousRuns.length > 0) writer.int32(previousRuns.length)
+  for (const run of previousRuns) {
     writer.bytes(run.runId)
-    writePlace(writer, run.first)
+    writeLocation(writer, run.first)
     writer.int64(run.endLsn)
   }
   writer.int32(checkpoint.logs.length)
@@ -90,15 +96,13 @@ export function encodeCheckpoint(checkpoint: DirectoryCheckpoint): Buffer {
     writer.int64(log.cleanOffset)
     writer.int64(log.compactedOffset)
     writer.int8(flushModes.indexOf(log.flushMode))
-    writer.int8(
-      (log.isDamaged ? flags.damaged : 0) | (log.isBeginningAnew ? flags.beginningAnew : 0),
-    )
+    writer.int8((log.isCorrupt ? flags.corrupt : 0) | (log.isResetting ? flags.resetting : 0))
   }
   writer.uint32(crc32c(writer.finish()))
   return Buffer.from(writer.finish())
 }
 
-function writePlace(writer: ByteWriter, { lsn, fileNumber, position }: RoundPlace): void {
+function writeLocation(writer: ByteWriter, { lsn, fileNumber, position }: RoundLocation): void {
   writer.int64(lsn)
   writer.int32(fileNumber)
   writer.int64(BigInt(position))
@@ -116,7 +120,7 @@ function verifiedBody(bytes: Buffer): Buffer | undefined {
   return crc32c(body) === bytes.readUInt32BE(body.length) ? body : undefined
 }
 
-/** Undefined for damaged bytes. */
+/** Returns undefined if the checkpoint is corrupt. */
 export function decodeCheckpoint(bytes: Buffer): DirectoryCheckpoint | undefined {
   const body = verifiedBody(bytes)
   if (body === undefined) return undefined
@@ -132,24 +136,28 @@ function readCheckpoint(reader: ByteReader): DirectoryCheckpoint | undefined {
   const magic = reader.uint32()
   if (!Object.values(magics).includes(magic)) return undefined
   const runId = Buffer.from(reader.bytes(16))
-  const first = readPlace(reader)
+  const first = readLocation(reader)
   const durableLsn = reader.int64()
-  const found = reader.int8()
-  const earlier: EndedRun[] = []
-  for (let left = magic === magics.withEarlierRuns ? reader.int32() : 0; left > 0; left--) {
-    const endedId = Buffer.from(reader.bytes(16))
-    earlier.push({ runId: endedId, first: readPlace(reader), endLsn: reader.int64() })
+  const flagBits = reader.int8()
+  const previousRuns: PreviousRun[] = []
+  for (
+    let remaining = magic === magics.withPreviousRuns ? reader.int32() : 0;
+    remaining > 0;
+    remaining--
+  ) {
+    const previousRunId = Buffer.from(reader.bytes(16))
+    previousRuns.push({ runId: previousRunId, first: readLocation(reader), endLsn: reader.int64() })
   }
   const logs: LogCheckpoint[] = []
-  for (let left = reader.int32(); left > 0; left--) {
+  for (let remaining = reader.int32(); remaining > 0; remaining--) {
     logs.push(readLog(reader, magic !== magics.withoutCompaction))
   }
-  const isClean = (found & directoryFlags.clean) !== 0
-  const lacksLogs = (found & directoryFlags.lacksLogs) !== 0
-  return { earlier, runId, first, durableLsn, isClean, lacksLogs, logs }
+  const isClean = (flagBits & directoryFlags.clean) !== 0
+  const hasMissingLogs = (flagBits & directoryFlags.hasMissingLogs) !== 0
+  return { previousRuns, runId, first, durableLsn, isClean, hasMissingLogs, logs }
 }
 
-function readPlace(reader: ByteReader): RoundPlace {
+function readLocation(reader: ByteReader): RoundLocation {
   return { lsn: reader.int64(), fileNumber: reader.int32(), position: Number(reader.int64()) }
 }
 
@@ -165,10 +173,10 @@ function readLog(reader: ByteReader, hasCompaction: boolean): LogCheckpoint {
     compactedOffset: hasCompaction ? reader.int64() : 0n,
     flushMode: flushModes[reader.int8()] ?? 'ack',
   }
-  const found = reader.int8()
+  const flagBits = reader.int8()
   return {
     ...log,
-    isDamaged: (found & flags.damaged) !== 0,
-    isBeginningAnew: (found & flags.beginningAnew) !== 0,
+    isCorrupt: (flagBits & flags.corrupt) !== 0,
+    isResetting: (flagBits & flags.resetting) !== 0,
   }
 }

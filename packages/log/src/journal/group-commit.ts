@@ -1,20 +1,24 @@
 /**
- * Group commit. The appends of all logs of a directory in one turn of the event loop form a round: it is written to the segments through
- * the page cache, and to the journal in one durable write. Rounds complete in order. After a quiet moment an empty round follows, as the
- * witness of the last one. Large appends are written before their round: see in-place-writes.ts.
+ * Group commit. All appends to a directory within one event-loop tick form a round, which is
+ * written to the segments through the page cache and to the journal in one durable write. Rounds
+ * complete in order. When the journal goes idle, an empty witness round records that the last round
+ * was durable. Large appends are written ahead of their round: see in-place-writes.ts.
  */
 import { type Clock, FileSystemError, type Timer, TransientSet } from '@naru/base'
 import type { Log } from '../log.ts'
 import type { LogStorage } from '../log-storage.ts'
 import type { LogRun } from '../pending-runs.ts'
 import { InPlaceWrites, type InPlaceWritesOptions } from './in-place-writes.ts'
-import { type Journal, roundsInFlightLimit } from './journal.ts'
-import { roundEntriesLimit } from './journal-round.ts'
+import { type Journal, maxRoundsInFlight } from './journal.ts'
+import { maxRoundEntries } from './journal-round.ts'
 
-/** Runs up to this size are written on the calling thread, which is faster than a hop to the thread pool. */
-const syncWriteBytesMax = 131_072
+/**
+ * Runs up to this size are written on the calling thread, which is faster than a hop to the thread
+ * pool.
+ */
+const maxSyncWriteBytes = 131_072
 /** Enough to keep a disk busy. The journal keeps two buffers of the size of its largest round. */
-const roundBytesMax = 2 << 20
+const maxRoundBytes = 2 << 20
 const idleMs = 10
 
 /** The part of a round for one segment of one log. */
@@ -33,10 +37,10 @@ export interface GroupCommitOptions {
   readonly clock: Clock
   readonly journal: Journal
   readonly storage: LogStorage
-  readonly inPlace: Pick<InPlaceWritesOptions, 'bytesMin' | 'syncSegment' | 'cover'>
-  /** A round is complete: its segments are written and its journal entry is durable. */
+  readonly inPlace: Pick<InPlaceWritesOptions, 'minBytes' | 'syncSegment' | 'checkpointLog'>
+  /** Called when a round's segments are written and its journal entry is durable. */
   readonly onWritten: (runs: readonly RoundRun[], lsn: bigint | undefined) => void
-  /** A round waits for a free journal file. Called again after each failed attempt. */
+  /** Called each time a round cannot start because the journal is full. */
   readonly onFull: () => void
   readonly onError: (error: unknown) => void
 }
@@ -44,17 +48,17 @@ export interface GroupCommitOptions {
 export class GroupCommit {
   readonly #options: GroupCommitOptions
   readonly #inPlace: InPlaceWrites
-  /** Logs with waiting appends, the oldest first. */
-  readonly #waiting = new TransientSet<Log>()
+  /** Logs with pending appends, in FIFO order. */
+  readonly #pendingLogs = new TransientSet<Log>()
   /** Rounds in flight, in order. */
-  readonly #rounds: Round[] = []
+  readonly #roundsInFlight: Round[] = []
   #prepared: RoundRun[] | undefined
   #isScheduled = false
   #isStopped = false
-  #idle: Timer | undefined
+  #idleTimer: Timer | undefined
   #lastDataLsn = 0n
   #completedLsn: bigint
-  readonly #whenEmpty: (() => void)[] = []
+  readonly #idleWaiters: (() => void)[] = []
 
   constructor(options: GroupCommitOptions) {
     this.#options = options
@@ -65,116 +69,115 @@ export class GroupCommit {
       onWritten: (log) => this.add(log),
       onError: (error) => this.#fail(error),
     })
-    options.journal.onRoom = () => this.#schedule()
+    options.journal.onCapacityAvailable = () => this.#schedule()
   }
 
-  /** All rounds up to it are complete. */
+  /** All rounds up to this LSN are complete. */
   get completedLsn(): bigint {
     return this.#completedLsn
   }
 
-  /** A round waits for room in the journal. */
+  /** Whether a round is waiting for journal space. */
   get isBlocked(): boolean {
     return !this.#isStopped && this.#prepared !== undefined
   }
 
-  /** No further round starts. */
   get isStopped(): boolean {
     return this.#isStopped
   }
 
-  /** A round is being written, or was when `stop` was called. */
+  /** Whether a round is in flight, or was when `stop` was called. */
   get isInFlight(): boolean {
-    return this.#rounds.length > 0
+    return this.#roundsInFlight.length > 0
   }
 
-  /** The log has appends that wait. */
+  /** Schedules a round for the log's pending appends. */
   add(log: Log): void {
-    this.#waiting.add(log)
+    this.#pendingLogs.add(log)
     this.#schedule()
   }
 
-  /** Resolves when `log` has no waiting or unwritten appends. */
-  async settled(log: Log): Promise<void> {
-    while (!this.#isStopped && this.#isBusyWith(log)) {
-      await new Promise<void>((resolve) => this.#whenEmpty.push(resolve))
+  /** Resolves when `log` has no pending or in-flight appends. */
+  async waitForIdle(log: Log): Promise<void> {
+    while (!this.#isStopped && this.#hasOutstandingWrites(log)) {
+      await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
     }
   }
 
-  /** Starts rounds again for a log that was held. */
-  release(log: Log): void {
-    log.isHeld = false
+  /** Resumes writes for a paused log. */
+  resume(log: Log): void {
+    log.isPaused = false
     if (!log.pending.isEmpty) this.add(log)
   }
 
-  /** Starts no further round. Those in flight never confirm. */
+  /** Stops starting rounds. In-flight rounds are never confirmed. */
   stop(): void {
     this.#isStopped = true
-    this.#idle?.cancel()
-    this.#wakeSettled()
+    this.#idleTimer?.cancel()
+    this.#notifyIdleWaiters()
   }
 
-  #isBusyWith(log: Log): boolean {
+  #hasOutstandingWrites(log: Log): boolean {
     return (
-      (!log.isHeld && !log.pending.isEmpty) ||
-      this.#inPlace.isBusyWith(log) ||
+      (!log.isPaused && !log.pending.isEmpty) ||
+      this.#inPlace.hasWriteInFlight(log) ||
       (this.#prepared?.some((entry) => entry.log === log) ?? false) ||
-      this.#rounds.some((round) => round.runs.some((entry) => entry.log === log))
+      this.#roundsInFlight.some((round) => round.runs.some((entry) => entry.log === log))
     )
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#rounds.length >= roundsInFlightLimit) return
+    if (this.#isScheduled || this.#roundsInFlight.length >= maxRoundsInFlight) return
     this.#isScheduled = true
-    this.#options.clock.afterTurn(() => {
+    this.#options.clock.setImmediate(() => {
       this.#isScheduled = false
       this.#start()
     })
   }
 
   #start(): void {
-    if (this.#isStopped || this.#rounds.length >= roundsInFlightLimit) return
+    if (this.#isStopped || this.#roundsInFlight.length >= maxRoundsInFlight) return
     const entries = this.#prepared ?? this.#collect()
     if (entries.length === 0) {
-      // All waiting logs are held, and nobody waits for these. The last round may still need its witness.
-      this.#wakeSettled()
-      if (this.#idle === undefined) this.#armIdle()
+      // All queued logs are paused, which counts as idle. The last round may still need a witness.
+      this.#notifyIdleWaiters()
+      if (this.#idleTimer === undefined) this.#armIdleTimer()
       return
     }
     const journaled = entries.filter(({ log }) => log.flushMode === 'ack').map(({ run }) => run)
-    if (journaled.length > 0 && !this.#hasRoom(journaled)) {
+    if (journaled.length > 0 && !this.#hasCapacity(journaled)) {
       this.#prepared = entries
       this.#options.onFull()
       return
     }
     this.#prepared = undefined
     this.#write(entries, journaled)
-    if (this.#waiting.size > 0) this.#schedule()
+    if (this.#pendingLogs.size > 0) this.#schedule()
   }
 
-  #hasRoom(journaled: readonly LogRun[]): boolean {
+  #hasCapacity(journaled: readonly LogRun[]): boolean {
     try {
-      return this.#options.journal.hasRoom(journaled)
+      return this.#options.journal.hasCapacity(journaled)
     } catch (error) {
       this.#fail(error)
       return false
     }
   }
 
-  /** Collects waiting appends, one log after the other, up to the size of a round. */
+  /** Collects pending appends, log by log, up to the maximum round size. */
   #collect(): RoundRun[] {
     const entries: RoundRun[] = []
     let bytes = 0
-    for (const log of this.#waiting) {
-      this.#waiting.delete(log)
+    for (const log of this.#pendingLogs) {
+      this.#pendingLogs.delete(log)
       entries.push(...this.#inPlace.takeWritten(log))
-      if (log.isHeld || this.#inPlace.isBusyWith(log) || this.#inPlace.begin(log)) continue
-      for (const run of log.pending.take(Math.max(0, roundBytesMax - bytes))) {
+      if (log.isPaused || this.#inPlace.hasWriteInFlight(log) || this.#inPlace.begin(log)) continue
+      for (const run of log.pending.take(Math.max(0, maxRoundBytes - bytes))) {
         entries.push({ log, run })
         bytes += run.lengthBytes
       }
-      if (!log.pending.isEmpty) this.#waiting.add(log)
-      if (bytes >= roundBytesMax || entries.length >= roundEntriesLimit - 1) break
+      if (!log.pending.isEmpty) this.#pendingLogs.add(log)
+      if (bytes >= maxRoundBytes || entries.length >= maxRoundEntries - 1) break
     }
     return entries
   }
@@ -184,14 +187,14 @@ export class GroupCommit {
     const lsn = journaled.length > 0 ? journal.nextLsn : undefined
     if (lsn !== undefined) this.#lastDataLsn = lsn
     const round: Round = { runs: entries, lsn, isWritten: false }
-    this.#rounds.push(round)
-    const waits: Promise<unknown>[] = []
-    if (journaled.length > 0) waits.push(journal.write(journaled))
+    this.#roundsInFlight.push(round)
+    const writes: Promise<unknown>[] = []
+    if (journaled.length > 0) writes.push(journal.write(journaled))
     for (const { run } of entries) {
       const writing = this.#writeRun(run)
-      if (writing !== undefined) waits.push(writing)
+      if (writing !== undefined) writes.push(writing)
     }
-    Promise.all(waits).then(
+    Promise.all(writes).then(
       () => {
         round.isWritten = true
         this.#completeInOrder()
@@ -200,13 +203,13 @@ export class GroupCommit {
     )
   }
 
-  /** Writes to the page cache. Undefined when it is done at once. */
+  /** Writes a run to the page cache. Returns undefined if the write completed synchronously. */
   #writeRun(run: LogRun): Promise<void> | undefined {
-    // Large ones are written already. The file is cut when the round is complete: see truncation.ts.
+    // In-place runs are already written. Truncations apply after the round: see truncation.ts.
     if (run.kind !== 'append') return undefined
     const { storage } = this.#options
     const lease = storage.openFiles.lease(run.segment.path)
-    if (lease === undefined || run.lengthBytes > syncWriteBytesMax) {
+    if (lease === undefined || run.lengthBytes > maxSyncWriteBytes) {
       return this.#writeLarge(run, lease)
     }
     try {
@@ -222,9 +225,10 @@ export class GroupCommit {
 
   async #writeLarge(
     run: LogRun,
-    open: ReturnType<LogStorage['openFiles']['lease']>,
+    existingLease: ReturnType<LogStorage['openFiles']['lease']>,
   ): Promise<void> {
-    const lease = open ?? (await this.#options.storage.openSegment(run.segment, { create: true }))
+    const lease =
+      existingLease ?? (await this.#options.storage.openSegment(run.segment, { create: true }))
     try {
       await lease.file.write(run.buffers, run.position)
     } finally {
@@ -234,25 +238,25 @@ export class GroupCommit {
 
   #completeInOrder(): void {
     if (this.#isStopped) return
-    while (this.#rounds[0]?.isWritten === true) {
-      const round = this.#rounds.shift() as Round
+    while (this.#roundsInFlight[0]?.isWritten === true) {
+      const round = this.#roundsInFlight.shift() as Round
       for (const { log, run } of round.runs) log.confirm(run)
       if (round.lsn !== undefined) this.#completedLsn = round.lsn
       if (round.runs.length > 0) this.#options.onWritten(round.runs, round.lsn)
       const logs = new Set(round.runs.map(({ log }) => log))
       for (const log of logs) log.onConfirmed?.()
     }
-    if (this.#waiting.size > 0 || this.#prepared !== undefined) this.#schedule()
-    else if (this.#idle === undefined) this.#armIdle()
-    this.#wakeSettled()
+    if (this.#pendingLogs.size > 0 || this.#prepared !== undefined) this.#schedule()
+    else if (this.#idleTimer === undefined) this.#armIdleTimer()
+    this.#notifyIdleWaiters()
   }
 
-  #armIdle(): void {
-    const armedAt = this.#lastDataLsn
-    this.#idle = this.#options.clock.setTimer(idleMs, () => {
-      this.#idle = undefined
-      if (this.#isStopped || this.#rounds.length > 0) return
-      if (this.#lastDataLsn !== armedAt) this.#armIdle()
+  #armIdleTimer(): void {
+    const armedLsn = this.#lastDataLsn
+    this.#idleTimer = this.#options.clock.setTimer(idleMs, () => {
+      this.#idleTimer = undefined
+      if (this.#isStopped || this.#roundsInFlight.length > 0) return
+      if (this.#lastDataLsn !== armedLsn) this.#armIdleTimer()
       else this.#writeWitness()
     })
   }
@@ -260,13 +264,13 @@ export class GroupCommit {
   #writeWitness(): void {
     const { journal } = this.#options
     if (this.#lastDataLsn + 1n !== journal.nextLsn || this.#lastDataLsn === 0n) return
-    if (!this.#hasRoom([])) {
+    if (!this.#hasCapacity([])) {
       this.#options.onFull()
-      if (!this.#isStopped) this.#armIdle()
+      if (!this.#isStopped) this.#armIdleTimer()
       return
     }
     const round: Round = { runs: [], lsn: journal.nextLsn, isWritten: false }
-    this.#rounds.push(round)
+    this.#roundsInFlight.push(round)
     journal.write([]).then(
       () => {
         round.isWritten = true
@@ -282,8 +286,8 @@ export class GroupCommit {
     this.#options.onError(error)
   }
 
-  #wakeSettled(): void {
-    const waiters = this.#whenEmpty.splice(0)
+  #notifyIdleWaiters(): void {
+    const waiters = this.#idleWaiters.splice(0)
     for (const wake of waiters) wake()
   }
 }

@@ -1,13 +1,16 @@
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
 
-/** Becomes old, writes a megabyte of each of six logs twenty times, and prints the megabytes that young collections have left. */
+/**
+ * Promotes the writer to the old generation, writes 1 MiB to each of six logs 20 times, and prints
+ * the MiB retained after each minor GC.
+ */
 const program = `
   import { InPlaceWrites } from '${new URL('in-place-writes.ts', import.meta.url).href}'
   const storage = { openSegment: () => ({ file: { write() {} }, release() {} }) }
-  const writes = new InPlaceWrites({ bytesMin: 1, storage, syncSegment() {}, onWritten() {} })
-  const takePending = () => [{ buffers: [Buffer.alloc(1 << 20)] }]
-  const logs = Array.from({ length: 6 }, () => ({ flushMode: 'ack', pendingBytes: 1, cuts: 0, takePending }))
+  const writes = new InPlaceWrites({ minBytes: 1, storage, syncSegment() {}, onWritten() {} })
+  const take = () => [{ buffers: [Buffer.alloc(1 << 20)] }]
+  const logs = Array.from({ length: 6 }, () => ({ flushMode: 'ack', pending: { sizeBytes: 1, take }, truncationCount: 0 }))
   for (let i = 0; i < 3; i++) gc()
   for (let i = 0; i < 20; i++) {
     for (const log of logs) writes.begin(log)
@@ -18,7 +21,7 @@ const program = `
   }
 `
 
-it('lets batches that are written die young', () => {
+it('written batches are reclaimed by minor GC', () => {
   const options = ['--expose-gc', '--input-type=module', '-e', program]
   const output = execFileSync(process.execPath, options, { env: { NO_COLOR: '1' } })
   expect(Math.max(...output.toString().split('\n').map(Number))).toBeLessThan(20)

@@ -1,6 +1,7 @@
 /**
- * Large appends. Through the journal, each byte would be written to the disk twice. So they go to their segments and are flushed there, and
- * only then the journal says that they are there. A flush takes longer than a write to the journal, so small appends go the other way.
+ * Large appends bypass the journal to avoid writing each byte twice. They are written and fsynced
+ * in their segments, then journaled without a payload. Small appends use the journal, because a
+ * journal write is faster than an fsync.
  */
 
 import type { Log } from '../log.ts'
@@ -10,21 +11,22 @@ import type { Segment } from '../segment.ts'
 import type { RoundRun } from './group-commit.ts'
 
 /**
- * Below it, the journal is at least as fast for a log alone. In a model of both ways, four logs that wrote 512 KB at a time came to 240 MB/s
- * through the journal and 440 in place, with half of the p99.
+ * Below this size, the journal is at least as fast for a single log. In a model of both paths, four
+ * logs writing 512 KB at a time reached 240 MB/s through the journal and 440 MB/s in place, at half
+ * the p99 latency.
  */
-export const defaultInPlaceBytesMin = 512 << 10
-const inPlaceBytesMax = 8 << 20
+export const defaultMinInPlaceBytes = 512 << 10
+const maxInPlaceBytes = 8 << 20
 
 export interface InPlaceWritesOptions {
-  /** So much of a log has to wait. */
-  readonly bytesMin: number
+  /** The pending bytes that a log needs for an in-place write. */
+  readonly minBytes: number
   readonly storage: LogStorage
   /** Makes a segment durable. */
   readonly syncSegment: (segment: Segment) => Promise<void>
-  /** Makes a start read nothing from the journal that the log has written up to now. */
-  readonly cover: (log: Log) => Promise<void>
-  /** {@link InPlaceWrites.takeWritten} has something. */
+  /** Flushes and checkpoints the log, so that recovery skips its existing journal entries. */
+  readonly checkpointLog: (log: Log) => Promise<void>
+  /** Called when {@link InPlaceWrites.takeWritten} has runs for the log. */
   readonly onWritten: (log: Log) => void
   readonly onError: (error: unknown) => void
 }
@@ -36,25 +38,31 @@ interface InPlaceWrite {
 
 export class InPlaceWrites {
   readonly #options: InPlaceWritesOptions
-  /** Not a `Map`, whose replaced tables would keep the batches until a full collection: see `TransientSet`. */
+  /**
+   * Not a `Map`, whose discarded backing tables retain batches until a major GC: see
+   * `TransientSet`.
+   */
   readonly #writes = new WeakMap<Log, InPlaceWrite>()
-  /** How often a log had been cut when it was covered last. */
-  readonly #coveredCuts = new WeakMap<Log, number>()
+  /** Each log's truncation count at its last `checkpointLog`. */
+  readonly #checkpointedTruncations = new WeakMap<Log, number>()
 
   constructor(options: InPlaceWritesOptions) {
     this.#options = options
   }
 
-  /** Something of the log is being written, or is not in the journal yet. Later appends have to wait. */
-  isBusyWith(log: Log): boolean {
+  /**
+   * Whether the log has an in-place write that is not journaled yet. Later appends must wait for
+   * it.
+   */
+  hasWriteInFlight(log: Log): boolean {
     return this.#writes.has(log)
   }
 
-  /** Takes what waits, if it is enough. */
+  /** Starts an in-place write if enough bytes are pending. Returns whether a write started. */
   begin(log: Log): boolean {
-    const { bytesMin, onWritten, onError } = this.#options
-    if (log.flushMode !== 'ack' || log.pending.sizeBytes < bytesMin) return false
-    const write: InPlaceWrite = { runs: log.pending.take(inPlaceBytesMax), isDurable: false }
+    const { minBytes, onWritten, onError } = this.#options
+    if (log.flushMode !== 'ack' || log.pending.sizeBytes < minBytes) return false
+    const write: InPlaceWrite = { runs: log.pending.take(maxInPlaceBytes), isDurable: false }
     this.#writes.set(log, write)
     this.#write(log, write.runs).then(() => {
       write.isDurable = true
@@ -63,7 +71,7 @@ export class InPlaceWrites {
     return true
   }
 
-  /** What the next round has to note in the journal. */
+  /** Removes and returns the durable runs that the next round must journal. */
   takeWritten(log: Log): RoundRun[] {
     const write = this.#writes.get(log)
     if (write?.isDurable !== true) return []
@@ -72,11 +80,11 @@ export class InPlaceWrites {
   }
 
   async #write(log: Log, runs: readonly LogRun[]): Promise<void> {
-    const { storage, syncSegment, cover } = this.#options
-    // Else a start would first write over it what the journal has from before the cut.
-    if (log.cuts !== (this.#coveredCuts.get(log) ?? 0)) {
-      this.#coveredCuts.set(log, log.cuts)
-      await cover(log)
+    const { storage, syncSegment, checkpointLog } = this.#options
+    // Otherwise recovery would overwrite this data with journal entries from before the truncation.
+    if (log.truncationCount !== (this.#checkpointedTruncations.get(log) ?? 0)) {
+      this.#checkpointedTruncations.set(log, log.truncationCount)
+      await checkpointLog(log)
     }
     for (const { segment, buffers, position } of runs) {
       const lease = await storage.openSegment(segment, { create: true })

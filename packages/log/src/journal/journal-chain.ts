@@ -1,7 +1,7 @@
 /**
- * Reads the rounds of the journal after a crash, up to the first one that is missing or damaged. That may be a torn write that was never
- * acknowledged, or a durable round that was lost. A witness tells: a later round, or the checkpoint, that says that the round had been
- * durable.
+ * Replays the journal after a crash, up to the first missing or corrupt round. That round is either
+ * an unacknowledged torn write or lost durable data. A witness proves the latter: a later round, or
+ * the checkpoint, whose `durableLsn` covers the round.
  */
 import type { File, FileSystem } from '@naru/base'
 import { join } from '../paths.ts'
@@ -13,64 +13,67 @@ import {
   pageBytes,
   type RecoveredEntry,
   type RoundHeader,
-  type RoundPlace,
+  type RoundLocation,
   roundBytesLimit,
   tableBytesOf,
 } from './journal-round.ts'
 import { JournalWindow } from './journal-window.ts'
 
-/** A witness lies near, if there is one. */
-const witnessAheadBytes = 4 << 20
+/** Read-ahead for the witness search. Any witness is close to the missing round. */
+const witnessReadAheadBytes = 4 << 20
 
-/** Rounds of one process. */
+/** The starting point for replaying one run of the broker process. */
 export interface ChainStart {
   readonly runId: Buffer
-  readonly first: RoundPlace
+  readonly first: RoundLocation
   readonly durableLsn: bigint
-  /** Where an earlier start found its end. What may lie behind it does not count. */
+  /** The exclusive end determined by an earlier recovery. Later rounds are ignored. */
   readonly endLsn?: bigint
 }
 
 export interface ChainEnd {
   /** The first LSN that could not be read. */
   readonly missingLsn: bigint
-  /** The missing round had been durable: acknowledged data is lost. */
+  /** Whether the missing round had been durable, meaning that acknowledged data is lost. */
   readonly isCorrupt: boolean
-  /** Of the rounds that were read. */
-  readonly places: readonly RoundPlace[]
+  /** Locations of the replayed rounds. */
+  readonly locations: readonly RoundLocation[]
 }
 
-/** Takes the entries in order. Their payloads are valid until `write`. */
-export interface Replay {
-  take(entry: RecoveredEntry, lsn: bigint): void
+/** Receives journal entries in order. Payloads are only valid until `write` completes. */
+export interface ReplayTarget {
+  apply(entry: RecoveredEntry, lsn: bigint): void
   write(): Promise<void>
 }
 
-/** Replays the rounds, and makes durable what it has read: the process may have died before the disk had all of it. */
+/**
+ * Replays the rounds and fsyncs their files, because the process may have died before they were
+ * durable.
+ */
 export async function replayChain(
   fileSystem: FileSystem,
   directory: string,
   start: ChainStart,
-  replay: Replay,
+  replay: ReplayTarget,
 ): Promise<ChainEnd> {
-  const found = await listJournalFiles(fileSystem, directory)
-  const fileBytesMax = Math.max(0, ...found.map(({ sizeBytes }) => sizeBytes))
-  const window = new JournalWindow(fileBytesMax, () => replay.write())
+  const journalFiles = await listJournalFiles(fileSystem, directory)
+  const maxFileBytes = Math.max(0, ...journalFiles.map(({ sizeBytes }) => sizeBytes))
+  const window = new JournalWindow(maxFileBytes, () => replay.write())
   const files = new Map<number, JournalReader>()
   try {
-    for (const { number, sizeBytes } of found) {
+    for (const { number, sizeBytes } of journalFiles) {
       const file = await fileSystem.open(join(directory, fileName(number)), 'read')
       const { runId } = start
       files.set(number, new JournalReader(file, { number, sizeBytes, runId, window }))
     }
-    const places: RoundPlace[] = []
-    let expected: RoundPlace = start.first
+    const locations: RoundLocation[] = []
+    let expected: RoundLocation = start.first
     while (expected.lsn !== start.endLsn) {
-      const found = await findRound(files, expected)
-      if (found === undefined) break
-      for (const entry of found.entries) replay.take(entry, found.header.lsn)
-      const { header } = found
-      places.push({ lsn: header.lsn, fileNumber: header.fileNumber, position: header.position })
+      const round = await findRound(files, expected)
+      if (round === undefined) break
+      for (const entry of round.entries) replay.apply(entry, round.header.lsn)
+      const { header } = round
+      locations.push({ lsn: header.lsn, fileNumber: header.fileNumber, position: header.position })
       expected = {
         lsn: header.lsn + 1n,
         fileNumber: header.fileNumber,
@@ -78,46 +81,51 @@ export async function replayChain(
       }
     }
     await replay.write()
-    const isWhole = expected.lsn === start.endLsn
+    const isComplete = expected.lsn === start.endLsn
     const isCorrupt =
-      !isWhole && (start.durableLsn >= expected.lsn || (await hasWitness(files, expected)))
-    for (const number of new Set(places.map(({ fileNumber }) => fileNumber))) {
+      !isComplete && (start.durableLsn >= expected.lsn || (await hasWitness(files, expected)))
+    for (const number of new Set(locations.map(({ fileNumber }) => fileNumber))) {
       await files.get(number)?.sync()
     }
-    return { missingLsn: expected.lsn, isCorrupt, places }
+    return { missingLsn: expected.lsn, isCorrupt, locations }
   } finally {
-    await window.settled()
+    await window.waitForIdle()
     await Promise.all([...files.values()].map((file) => file.close()))
   }
 }
 
-/** Finds the next round: at the expected place, or at the start of another file if it did not fit. */
+/**
+ * Finds the next round at its expected location or, if it did not fit there, at the start of
+ * another file.
+ */
 async function findRound(
   files: Map<number, JournalReader>,
-  expected: RoundPlace,
+  expected: RoundLocation,
 ): Promise<{ header: RoundHeader; entries: RecoveredEntry[] } | undefined> {
-  const here = await files.get(expected.fileNumber)?.round(expected.position, expected.lsn)
-  if (here !== undefined) return here
+  const candidate = await files.get(expected.fileNumber)?.readRound(expected.position, expected.lsn)
+  if (candidate !== undefined) return candidate
   for (const file of files.values()) {
-    if ((await file.firstLsn()) === expected.lsn) return file.round(0, expected.lsn)
+    if ((await file.firstLsn()) === expected.lsn) return file.readRound(0, expected.lsn)
   }
   return undefined
 }
 
 /**
- * Whether a later round says that the missing one had been durable. It lies behind that, or at the start of another file. The missing one
- * may lie at such a start too, if there was no room for it where it was expected.
+ * Whether a later round proves that the missing round was durable. The witness follows the missing
+ * round or starts another file. The missing round may itself start another file, if it did not fit
+ * at its expected location.
  */
 async function hasWitness(
   files: Map<number, JournalReader>,
-  { lsn, fileNumber, position }: RoundPlace,
+  { lsn, fileNumber, position }: RoundLocation,
 ): Promise<boolean> {
-  const here = files.get(fileNumber)
-  const restBytes = here === undefined ? 0 : here.sizeBytes - position
-  if (await here?.holdsWitness(lsn, { from: position, withinBytes: restBytes })) return true
-  const withinBytes = restBytes >= roundBytesLimit ? pageBytes : roundBytesLimit
+  const candidate = files.get(fileNumber)
+  const remainingBytes = candidate === undefined ? 0 : candidate.sizeBytes - position
+  if (await candidate?.containsWitness(lsn, { from: position, withinBytes: remainingBytes }))
+    return true
+  const withinBytes = remainingBytes >= roundBytesLimit ? pageBytes : roundBytesLimit
   for (const file of files.values()) {
-    if (await file.holdsWitness(lsn, { from: 0, withinBytes })) return true
+    if (await file.containsWitness(lsn, { from: 0, withinBytes })) return true
   }
   return false
 }
@@ -132,45 +140,51 @@ interface JournalReaderOptions {
 /** Reads one journal file. */
 class JournalReader {
   readonly #file: File
-  readonly #of: JournalReaderOptions
+  readonly #options: JournalReaderOptions
 
-  constructor(file: File, of: JournalReaderOptions) {
+  constructor(file: File, options: JournalReaderOptions) {
     this.#file = file
-    this.#of = of
+    this.#options = options
   }
 
-  /** What the first page says, without a proof. Reads no more, since most files are asked in vain. */
+  /**
+   * Returns the unverified LSN of the first round. Reads only one page, because most files do not
+   * match.
+   */
   async firstLsn(): Promise<bigint | undefined> {
     const page = Buffer.alloc(pageBytes)
     await this.#file.read(page, 0)
-    return lsnOf(page, this.#of.runId)
+    return lsnOf(page, this.#options.runId)
   }
 
-  async round(
+  async readRound(
     position: number,
     lsn: bigint,
   ): Promise<{ header: RoundHeader; entries: RecoveredEntry[] } | undefined> {
-    const header = await this.#header(position)
+    const header = await this.#readHeader(position)
     if (header === undefined || header.lsn !== lsn) return undefined
-    if (header.position + header.lengthBytes > this.#of.sizeBytes) return undefined
+    if (header.position + header.lengthBytes > this.#options.sizeBytes) return undefined
     const bytes = await this.#read(position, { bytes: header.lengthBytes })
     const entries = decodeRoundEntries(bytes, header)
     return entries === undefined ? undefined : { header, entries }
   }
 
   get sizeBytes(): number {
-    return this.#of.sizeBytes
+    return this.#options.sizeBytes
   }
 
-  /** Whether a round later than `lsn` begins within some bytes, and it or one that follows it says that `lsn` had been durable. */
-  async holdsWitness(
+  /**
+   * Whether a round after `lsn` starts within `withinBytes`, and that round or a successor records
+   * `lsn` as durable.
+   */
+  async containsWitness(
     lsn: bigint,
     { from, withinBytes }: { from: number; withinBytes: number },
   ): Promise<boolean> {
     let position = from
     let isFound = false
     while (!isFound && position < this.sizeBytes) {
-      const header = await this.#header(position, witnessAheadBytes)
+      const header = await this.#readHeader(position, witnessReadAheadBytes)
       const isLater = header !== undefined && header.lsn > lsn
       isFound = isLater && header.durableLsn >= lsn
       position += isLater ? header.lengthBytes : pageBytes
@@ -187,24 +201,24 @@ class JournalReader {
     return this.#file.close()
   }
 
-  async #header(position: number, aheadBytes?: number): Promise<RoundHeader | undefined> {
-    const { sizeBytes, runId, number } = this.#of
+  async #readHeader(position: number, readAheadBytes?: number): Promise<RoundHeader | undefined> {
+    const { sizeBytes, runId, number } = this.#options
     if (position >= sizeBytes) return undefined
-    const place = { runId, fileNumber: number, position }
-    const page = await this.#read(position, { bytes: pageBytes, aheadBytes })
-    const header = decodeRoundHeader(page, 0, place)
+    const location = { runId, fileNumber: number, position }
+    const page = await this.#read(position, { bytes: pageBytes, readAheadBytes })
+    const header = decodeRoundHeader(page, 0, location)
     if (header !== undefined || page.length < pageBytes) return header
-    // Reads the rest of a table that is larger than a page. Most pages are payload or old, and need no more.
+    // Read the rest of a multi-page entry table. Most pages are payload or stale and stop here.
     const tableBytes = tableBytesOf(page, runId)
     if (tableBytes === undefined || tableBytes <= pageBytes) return undefined
-    const table = await this.#read(position, { bytes: tableBytes, aheadBytes })
-    return decodeRoundHeader(table, 0, place)
+    const table = await this.#read(position, { bytes: tableBytes, readAheadBytes })
+    return decodeRoundHeader(table, 0, location)
   }
 
   #read(
     position: number,
-    wanted: { bytes: number; aheadBytes?: number | undefined },
+    request: { bytes: number; readAheadBytes?: number | undefined },
   ): Promise<Buffer> {
-    return this.#of.window.read(this.#file, position, wanted)
+    return this.#options.window.read(this.#file, position, request)
   }
 }

@@ -4,7 +4,7 @@ import { pageBytes } from './journal-round.ts'
 
 export interface JournalPlan {
   readonly count: number
-  readonly countMax: number
+  readonly maxCount: number
   readonly sizeBytes: number
   readonly isNeeded: (number: number) => boolean
 }
@@ -16,12 +16,12 @@ export interface JournalFile {
 }
 
 const zeroChunkBytes = 1 << 20
-/** So much of the disk is left to the segments where the journal could do with less. */
-const spareBytes = 1 << 30
+/** Optional journal growth leaves at least this much disk space for segments. */
+const minFreeDiskBytes = 1 << 30
 
 /**
- * The preallocated files of a journal. They are filled with zeros before their first use: a synchronous write to an unwritten extent makes
- * the file system write its own metadata too.
+ * The preallocated files of a journal. They are filled with zeros before their first use: a
+ * synchronous write to an unwritten extent makes the file system write its own metadata too.
  */
 export class JournalFiles {
   readonly #fileSystem: FileSystem
@@ -48,23 +48,23 @@ export class JournalFiles {
   }
 
   get largestBytes(): number {
-    return this.#all.reduce((most, file) => Math.max(most, file.sizeBytes), 0)
+    return this.#all.reduce((largest, file) => Math.max(largest, file.sizeBytes), 0)
   }
 
   /**
-   * Takes over existing files up to `countMax`, and creates new ones up to `count`. Returns those that have needed rounds, however many and
-   * whatever their size. The others are free.
+   * Adopts up to `maxCount` existing files and creates new ones up to `count`. Returns the files
+   * that hold needed rounds, which are exempt from count and size limits. All others become free.
    */
-  async prepare({ count, countMax, sizeBytes, isNeeded }: JournalPlan): Promise<JournalFile[]> {
-    // An earlier run may have ended before it made a new name durable.
+  async prepare({ count, maxCount, sizeBytes, isNeeded }: JournalPlan): Promise<JournalFile[]> {
+    // The previous process may have died before a rename was durable.
     await this.#fileSystem.syncDirectory(this.#directory)
     for (const { number, sizeBytes: size } of await listJournalFiles(
       this.#fileSystem,
       this.#directory,
     )) {
       this.#nextNumber = Math.max(this.#nextNumber, number + 1)
-      const isUseful = size >= sizeBytes && size % pageBytes === 0 && this.#all.length < countMax
-      if (!isUseful && !isNeeded(number)) {
+      const isReusable = size >= sizeBytes && size % pageBytes === 0 && this.#all.length < maxCount
+      if (!isReusable && !isNeeded(number)) {
         await this.#fileSystem.remove(join(this.#directory, fileName(number)))
       } else {
         await this.#adopt(number, size)
@@ -76,10 +76,10 @@ export class JournalFiles {
     return needed
   }
 
-  /** Creates one more free file, durably. Fails early where that would nearly fill the disk. */
-  async growIfSpare(sizeBytes: number): Promise<void> {
+  /** Like `grow`, but fails with ENOSPC if the new file would nearly fill the disk. */
+  async growIfSpaceAllows(sizeBytes: number): Promise<void> {
     const { usableBytes } = await this.#fileSystem.diskSpace(this.#directory)
-    if (usableBytes < sizeBytes + spareBytes) {
+    if (usableBytes < sizeBytes + minFreeDiskBytes) {
       throw new FileSystemError('ENOSPC', 'grow', this.#directory)
     }
     await this.grow(sizeBytes)
@@ -105,9 +105,12 @@ export class JournalFiles {
     const file = await this.#fileSystem.open(path, 'create')
     try {
       const zeros = Buffer.alloc(Math.min(zeroChunkBytes, sizeBytes))
-      for (let at = 0; at < sizeBytes; at += zeros.length) {
-        await file.write([zeros.subarray(0, Math.min(zeros.length, sizeBytes - at))], at)
-        // Syncs piece by piece, so that rounds do not wait for the whole file.
+      for (let position = 0; position < sizeBytes; position += zeros.length) {
+        await file.write(
+          [zeros.subarray(0, Math.min(zeros.length, sizeBytes - position))],
+          position,
+        )
+        // Fsync each chunk, so that rounds do not stall on one large flush.
         await file.datasync()
       }
     } finally {
@@ -116,7 +119,7 @@ export class JournalFiles {
   }
 
   /** A free file that holds at least `bytes`, or undefined when all are in use or too small. */
-  take(bytes: number): JournalFile | undefined {
+  acquire(bytes: number): JournalFile | undefined {
     const index = this.#free.findIndex((file) => file.sizeBytes >= bytes)
     return index < 0 ? undefined : this.#free.splice(index, 1)[0]
   }
@@ -143,7 +146,7 @@ export function fileName(number: number): string {
   return `journal-${number}`
 }
 
-/** The journal files in a directory, by number, without those of an unfinished `grow`. */
+/** Lists the journal files in numeric order, excluding leftovers of an interrupted `grow`. */
 export async function listJournalFiles(
   fileSystem: FileSystem,
   directory: string,

@@ -1,30 +1,31 @@
 import type { JournalFiles } from './journal-files.ts'
 
 export interface JournalLimits {
-  /** Within so much of journal each log must have had its turn to be flushed. */
-  readonly turnBytesMax: number
-  /** Most between two checkpoints. */
-  readonly checkpointBytesMax: number
+  /** Maximum journal bytes per flush cycle, in which every dirty log is flushed once. */
+  readonly maxCycleBytes: number
+  /** Maximum journal bytes between two checkpoints. */
+  readonly maxCheckpointBytes: number
 }
 
 /**
- * What a journal has room for when it has grown to `fileCountMax` files. A log may wait for the rest of one turn of flushes and for the next.
- * Beside these two and what comes until a checkpoint there are two files of which only a part is used.
+ * Derives limits from the journal's capacity at `maxFileCount` files. The journal must hold two
+ * flush cycles (a log may wait for the rest of one and all of the next), one checkpoint interval,
+ * and two partially used files.
  */
 export function journalLimits(
   files: Pick<JournalFiles, 'count' | 'totalBytes' | 'largestBytes'>,
-  { fileBytesMax, fileCountMax }: { fileBytesMax: number; fileCountMax: number },
+  { maxFileBytes, maxFileCount }: { maxFileBytes: number; maxFileCount: number },
 ): JournalLimits {
   let capacityBytes = files.totalBytes
-  let next = files.largestBytes
-  for (let { count } = files; count < fileCountMax; count++) {
-    next = Math.min(next * 2, fileBytesMax)
-    capacityBytes += next
+  let nextFileBytes = files.largestBytes
+  for (let { count } = files; count < maxFileCount; count++) {
+    nextFileBytes = Math.min(nextFileBytes * 2, maxFileBytes)
+    capacityBytes += nextFileBytes
   }
-  const turnBytes = ((capacityBytes - 2 * next) * 2) / 5
-  // A small journal is full now and then. Then everything is flushed.
+  const cycleBytes = ((capacityBytes - 2 * nextFileBytes) * 2) / 5
+  // A small journal occasionally fills up, which forces a full flush.
   return {
-    turnBytesMax: Math.max(turnBytes, capacityBytes / 6),
-    checkpointBytesMax: capacityBytes / 16,
+    maxCycleBytes: Math.max(cycleBytes, capacityBytes / 6),
+    maxCheckpointBytes: capacityBytes / 16,
   }
 }

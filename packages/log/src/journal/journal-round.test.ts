@@ -10,7 +10,7 @@ import {
 } from './journal-round.ts'
 
 const runId = Buffer.alloc(16, 7)
-const place = { runId, fileNumber: 3, position: 8192 }
+const location = { runId, fileNumber: 3, position: 8192 }
 
 function entry(log: number, baseOffset: bigint): PlannedEntry {
   const records = [{ key: null, value: Buffer.alloc(100, log), headers: [], timestamp: 1n }]
@@ -31,31 +31,31 @@ function entry(log: number, baseOffset: bigint): PlannedEntry {
 function round(entries: readonly PlannedEntry[]): Buffer {
   const lengthBytes = roundSize(entries)
   const bytes = Buffer.alloc(lengthBytes)
-  encodeRound(bytes, { ...place, lsn: 9n, durableLsn: 8n, lengthBytes }, entries)
+  encodeRound(bytes, { ...location, lsn: 9n, durableLsn: 8n, lengthBytes }, entries)
   return bytes
 }
 
-describe('a journal round', () => {
+describe('journal round', () => {
   const entries = Array.from({ length: 20 }, (_, index) => entry(index, BigInt(index * 5)))
 
-  it('tells from its first page how long its table is, and payload or another run from a round', () => {
+  it('reads the table size from the first page, and rejects payload pages and other runs', () => {
     const page = round(entries).subarray(0, 4096)
     expect(tableBytesOf(page, runId)).toBe(56 + 20 * 72)
     expect(tableBytesOf(page, Buffer.alloc(16, 8))).toBeUndefined()
     expect(tableBytesOf(Buffer.alloc(4096, 0xff), runId)).toBeUndefined()
   })
 
-  it('is refused whole when any byte of its header or table is damaged', () => {
-    for (let at = 0; at < 56 + entries.length * 72; at++) {
+  it('is rejected when any header or table byte is corrupt', () => {
+    for (let position = 0; position < 56 + entries.length * 72; position++) {
       const bytes = round(entries)
-      bytes[at] = (bytes[at] as number) ^ 0x10
-      expect(decodeRoundHeader(bytes, 0, place), `byte ${at}`).toBeUndefined()
+      bytes[position] = (bytes[position] as number) ^ 0x10
+      expect(decodeRoundHeader(bytes, 0, location), `byte ${position}`).toBeUndefined()
     }
   })
 
-  it('is read as it was written', () => {
+  it('round-trips through encode and decode', () => {
     const bytes = round(entries)
-    const header = decodeRoundHeader(bytes, 0, place)
+    const header = decodeRoundHeader(bytes, 0, location)
     expect(header).toMatchObject({ lsn: 9n, durableLsn: 8n, entryCount: 20 })
     const decoded = decodeRoundEntries(bytes, header as NonNullable<typeof header>)
     expect(decoded?.map(({ baseOffset }) => baseOffset)).toEqual(entries.map((e) => e.baseOffset))
@@ -63,41 +63,45 @@ describe('a journal round', () => {
     expect(bytes.length % 4096).toBe(0)
   })
 
-  it('is nothing when any byte of header or table is wrong', () => {
-    const whole = round(entries)
-    for (let at = 0; at < 56 + 20 * 72; at += 13) {
-      const bytes = Buffer.from(whole)
-      bytes[at] = (bytes[at] as number) ^ 1
-      expect(decodeRoundHeader(bytes, 0, place), `byte ${at}`).toBeUndefined()
+  it('is rejected when the low bit of a header or table byte flips', () => {
+    const encoded = round(entries)
+    for (let position = 0; position < 56 + 20 * 72; position += 13) {
+      const bytes = Buffer.from(encoded)
+      bytes[position] = (bytes[position] as number) ^ 1
+      expect(decodeRoundHeader(bytes, 0, location), `byte ${position}`).toBeUndefined()
     }
   })
 
-  it('has no entries when a payload is torn', () => {
+  it('yields no entries when a payload is torn', () => {
     const bytes = round(entries)
-    const header = decodeRoundHeader(bytes, 0, place) as NonNullable<
+    const header = decodeRoundHeader(bytes, 0, location) as NonNullable<
       ReturnType<typeof decodeRoundHeader>
     >
     bytes.fill(0, 56 + 20 * 72 + 700, 56 + 20 * 72 + 720)
     expect(decodeRoundEntries(bytes, header)).toBeUndefined()
   })
 
-  it('has no entries when any bit of a payload is wrong', () => {
-    const one = [entry(1, 5n)]
-    const whole = round(one)
-    const header = decodeRoundHeader(whole, 0, place) as NonNullable<
+  it('yields no entries when any payload byte is corrupt', () => {
+    const singleEntry = [entry(1, 5n)]
+    const encoded = round(singleEntry)
+    const header = decodeRoundHeader(encoded, 0, location) as NonNullable<
       ReturnType<typeof decodeRoundHeader>
     >
-    for (let at = 56 + 72; at < 56 + 72 + (one[0]?.lengthBytes ?? 0); at++) {
-      const bytes = Buffer.from(whole)
-      bytes[at] = (bytes[at] as number) ^ (1 << (at % 8))
-      expect(decodeRoundEntries(bytes, header), `byte ${at}`).toBeUndefined()
+    for (
+      let position = 56 + 72;
+      position < 56 + 72 + (singleEntry[0]?.lengthBytes ?? 0);
+      position++
+    ) {
+      const bytes = Buffer.from(encoded)
+      bytes[position] = (bytes[position] as number) ^ (1 << (position % 8))
+      expect(decodeRoundEntries(bytes, header), `byte ${position}`).toBeUndefined()
     }
   })
 
-  it('is another run, file or position than its own nowhere', () => {
+  it('is rejected when the run id, file or position does not match', () => {
     const bytes = round(entries)
-    expect(decodeRoundHeader(bytes, 0, { ...place, runId: Buffer.alloc(16) })).toBeUndefined()
-    expect(decodeRoundHeader(bytes, 0, { ...place, fileNumber: 4 })).toBeUndefined()
-    expect(decodeRoundHeader(bytes, 0, { ...place, position: 4096 })).toBeUndefined()
+    expect(decodeRoundHeader(bytes, 0, { ...location, runId: Buffer.alloc(16) })).toBeUndefined()
+    expect(decodeRoundHeader(bytes, 0, { ...location, fileNumber: 4 })).toBeUndefined()
+    expect(decodeRoundHeader(bytes, 0, { ...location, position: 4096 })).toBeUndefined()
   })
 })

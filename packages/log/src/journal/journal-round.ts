@@ -1,6 +1,7 @@
 /**
- * The format of one round of the journal. Little-endian, padded to 4 KiB: a header of 56 bytes, a table with 72 bytes for each entry, then
- * the payloads. The checksum covers header and table; payloads are record batches with their own checksums.
+ * The format of one round of the journal. Little-endian, padded to 4 KiB: a header of 56 bytes, a
+ * table with 72 bytes for each entry, then the payloads. The checksum covers header and table;
+ * payloads are record batches with their own checksums.
  */
 import { assert, crc32c, readInt64LE, writeInt64LE } from '@naru/base'
 import {
@@ -18,17 +19,18 @@ const magic = 0x4e524a31
 const version = 1
 const headerBytes = 56
 const entryBytes = 72
-const crcAt = 52
+const crcPosition = 52
 const entryKinds = ['append', 'truncate', 'in-place'] as const
 
 /** Bounds the table to 600 KB. */
-export const roundEntriesLimit = 8192
-/** No round is longer: larger appends are written in place. */
+export const maxRoundEntries = 8192
+/** Upper bound on the round size. Larger appends are written in place. */
 export const roundBytesLimit = 10 << 20
 
 /**
- * Contiguous batches of one log in one segment. Those that were written in place have no payload: their segment has them, durably. Neither has
- * a truncation, whose base and next offset are the new end of the log.
+ * Describes contiguous batches of one log in one segment. Only `append` entries have a payload:
+ * `in-place` batches are already durable in their segment, and a `truncate` entry carries the new
+ * log end offset in `baseOffset` and `nextOffset`.
  */
 export interface JournalEntry {
   readonly kind: (typeof entryKinds)[number]
@@ -42,16 +44,19 @@ export interface JournalEntry {
   readonly leaderEpoch: number
 }
 
-export interface RoundPlace {
+export interface RoundLocation {
   readonly lsn: bigint
   readonly fileNumber: number
   /** Byte position in the journal file: a multiple of 4 KiB. */
   readonly position: number
 }
 
-export interface RoundHeader extends RoundPlace {
+export interface RoundHeader extends RoundLocation {
   readonly runId: Buffer
-  /** All rounds up to it were durable when this one was written. This makes it their witness. */
+  /**
+   * All rounds up to this LSN were durable when this round was written, which makes it their
+   * witness.
+   */
   readonly durableLsn: bigint
   readonly lengthBytes: number
   readonly entryCount: number
@@ -65,7 +70,7 @@ export interface RecoveredEntry extends JournalEntry {
   readonly payload: Buffer
 }
 
-/** Bytes that a round of these entries takes in the journal file. */
+/** Returns the padded on-disk size of a round with these entries. */
 export function roundSize(entries: readonly JournalEntry[]): number {
   let bytes = headerBytes + entries.length * entryBytes
   for (const { kind, lengthBytes } of entries) if (kind === 'append') bytes += lengthBytes
@@ -80,48 +85,51 @@ export function encodeRound(
 ): void {
   assert(target.length >= header.lengthBytes, 'Journal buffer is smaller than the round')
   writeHeader(target, header, entries.length)
-  let payloadAt = headerBytes + entries.length * entryBytes
-  let at = headerBytes
+  let payloadPosition = headerBytes + entries.length * entryBytes
+  let start = headerBytes
   for (const entry of entries) {
-    writeEntry(target, at, entry, payloadAt)
-    at += entryBytes
+    writeEntry(target, start, entry, payloadPosition)
+    start += entryBytes
     for (const buffer of entry.buffers) {
-      target.set(buffer, payloadAt)
-      payloadAt += buffer.length
+      target.set(buffer, payloadPosition)
+      payloadPosition += buffer.length
     }
   }
-  target.fill(0, payloadAt, header.lengthBytes)
-  target.writeUInt32LE(tableChecksum(target, entries.length), crcAt)
+  target.fill(0, payloadPosition, header.lengthBytes)
+  target.writeUInt32LE(tableChecksum(target, entries.length), crcPosition)
 }
 
-/** Size of header and table, if the page begins like a round of this run. */
+/** Returns the size of the header and table, if the page has the round magic and this run id. */
 export function tableBytesOf(page: Buffer, runId: Buffer): number | undefined {
   if (page.readUInt32LE(0) !== magic || !runId.equals(page.subarray(8, 24))) return undefined
-  return headerBytes + Math.min(page.readUInt16LE(6), roundEntriesLimit) * entryBytes
+  return headerBytes + Math.min(page.readUInt16LE(6), maxRoundEntries) * entryBytes
 }
 
-/** The number of the round that the page begins, if it looks like one of this run. */
+/** Returns the unverified LSN, if the page has the round magic and this run id. */
 export function lsnOf(page: Buffer, runId: Buffer): bigint | undefined {
   return tableBytesOf(page, runId) === undefined ? undefined : readInt64LE(page, 24)
 }
 
-/** The header at `at`, if it is valid and was written for this place. Does not check payloads. */
+/**
+ * Decodes the header at `start`, if it is valid and was written for `location`. Does not verify
+ * payloads.
+ */
 export function decodeRoundHeader(
   bytes: Buffer,
-  at: number,
-  place: { runId: Buffer; fileNumber: number; position: number },
+  start: number,
+  location: { runId: Buffer; fileNumber: number; position: number },
 ): RoundHeader | undefined {
-  if (bytes.length - at < headerBytes || bytes.readUInt32LE(at) !== magic) return undefined
-  const entryCount = bytes.readUInt16LE(at + 6)
-  const round = bytes.subarray(at)
-  if (round.readUInt16LE(4) !== version || entryCount > roundEntriesLimit) return undefined
+  if (bytes.length - start < headerBytes || bytes.readUInt32LE(start) !== magic) return undefined
+  const entryCount = bytes.readUInt16LE(start + 6)
+  const round = bytes.subarray(start)
+  if (round.readUInt16LE(4) !== version || entryCount > maxRoundEntries) return undefined
   if (round.length < headerBytes + entryCount * entryBytes) return undefined
-  if (tableChecksum(round, entryCount) !== round.readUInt32LE(crcAt)) return undefined
+  if (tableChecksum(round, entryCount) !== round.readUInt32LE(crcPosition)) return undefined
   const runId = round.subarray(8, 24)
   const fileNumber = round.readUInt32LE(44)
   const position = round.readUInt32LE(48) * pageBytes
-  if (!runId.equals(place.runId)) return undefined
-  if (fileNumber !== place.fileNumber || position !== place.position) return undefined
+  if (!runId.equals(location.runId)) return undefined
+  if (fileNumber !== location.fileNumber || position !== location.position) return undefined
   return {
     runId,
     entryCount,
@@ -133,7 +141,9 @@ export function decodeRoundHeader(
   }
 }
 
-/** The entries of a round. Undefined when a payload is damaged: then no entry counts. */
+/**
+ * Decodes the entries of a round. Returns undefined if any payload is corrupt: rounds are atomic.
+ */
 export function decodeRoundEntries(
   round: Buffer,
   header: RoundHeader,
@@ -142,7 +152,7 @@ export function decodeRoundEntries(
   const entries: RecoveredEntry[] = []
   for (let i = 0; i < header.entryCount; i++) {
     const entry = readEntry(round, headerBytes + i * entryBytes)
-    if (entry === undefined || !isWhole(entry)) return undefined
+    if (entry === undefined || !hasValidPayload(entry)) return undefined
     entries.push(entry)
   }
   return entries
@@ -164,61 +174,66 @@ function writeHeader(
   target.writeUInt32LE(header.position / pageBytes, 48)
 }
 
-function writeEntry(target: Buffer, at: number, entry: JournalEntry, payloadAt: number): void {
-  target.writeUInt32LE(1 + entryKinds.indexOf(entry.kind), at)
-  target.set(entry.logId, at + 4)
-  writeInt64LE(target, entry.baseOffset, at + 20)
-  writeInt64LE(target, entry.nextOffset, at + 28)
-  writeInt64LE(target, entry.segmentBaseOffset, at + 36)
-  target.writeUInt32LE(entry.position, at + 44)
-  target.writeUInt32LE(entry.lengthBytes, at + 48)
-  target.writeInt32LE(entry.leaderEpoch, at + 52)
-  target.writeUInt32LE(payloadAt, at + 56)
-  target.fill(0, at + 60, at + entryBytes)
+function writeEntry(
+  target: Buffer,
+  start: number,
+  entry: JournalEntry,
+  payloadPosition: number,
+): void {
+  target.writeUInt32LE(1 + entryKinds.indexOf(entry.kind), start)
+  target.set(entry.logId, start + 4)
+  writeInt64LE(target, entry.baseOffset, start + 20)
+  writeInt64LE(target, entry.nextOffset, start + 28)
+  writeInt64LE(target, entry.segmentBaseOffset, start + 36)
+  target.writeUInt32LE(entry.position, start + 44)
+  target.writeUInt32LE(entry.lengthBytes, start + 48)
+  target.writeInt32LE(entry.leaderEpoch, start + 52)
+  target.writeUInt32LE(payloadPosition, start + 56)
+  target.fill(0, start + 60, start + entryBytes)
 }
 
-function readEntry(round: Buffer, at: number): RecoveredEntry | undefined {
-  const kind = entryKinds[round.readUInt32LE(at) - 1]
-  const lengthBytes = round.readUInt32LE(at + 48)
-  const payloadAt = round.readUInt32LE(at + 56)
+function readEntry(round: Buffer, start: number): RecoveredEntry | undefined {
+  const kind = entryKinds[round.readUInt32LE(start) - 1]
+  const lengthBytes = round.readUInt32LE(start + 48)
+  const payloadPosition = round.readUInt32LE(start + 56)
   const payloadBytes = kind === 'append' ? lengthBytes : 0
-  if (kind === undefined || payloadAt + payloadBytes > round.length) return undefined
+  if (kind === undefined || payloadPosition + payloadBytes > round.length) return undefined
   return {
     kind,
-    logId: Buffer.from(round.subarray(at + 4, at + 20)),
-    baseOffset: readInt64LE(round, at + 20),
-    nextOffset: readInt64LE(round, at + 28),
-    segmentBaseOffset: readInt64LE(round, at + 36),
-    position: round.readUInt32LE(at + 44),
+    logId: Buffer.from(round.subarray(start + 4, start + 20)),
+    baseOffset: readInt64LE(round, start + 20),
+    nextOffset: readInt64LE(round, start + 28),
+    segmentBaseOffset: readInt64LE(round, start + 36),
+    position: round.readUInt32LE(start + 44),
     lengthBytes,
-    leaderEpoch: round.readInt32LE(at + 52),
-    payload: round.subarray(payloadAt, payloadAt + payloadBytes),
+    leaderEpoch: round.readInt32LE(start + 52),
+    payload: round.subarray(payloadPosition, payloadPosition + payloadBytes),
   }
 }
 
-/** Whether the payload consists of the valid, contiguous batches that the entry promises. */
-function isWhole(entry: RecoveredEntry): boolean {
+/** Whether the payload consists of valid, contiguous batches that match the entry. */
+function hasValidPayload(entry: RecoveredEntry): boolean {
   const { kind, payload, baseOffset, nextOffset, leaderEpoch } = entry
   if (kind === 'in-place') return true
-  let at = 0
+  let start = 0
   let expected = baseOffset
-  while (at < payload.length) {
-    if (payload.length - at < batchHeaderBytes) return false
-    const size = batchSizeAt(payload, at)
-    if (size < batchHeaderBytes || at + size > payload.length) return false
-    // The batch's checksum does not cover these.
-    const isOfEntry =
-      magicAt(payload, at) === 2 &&
-      baseOffsetAt(payload, at) === expected &&
-      leaderEpochAt(payload, at) === leaderEpoch
-    if (!isOfEntry || !isCrcValid(payload, at, size)) return false
-    expected = lastOffsetAt(payload, at) + 1n
-    at += size
+  while (start < payload.length) {
+    if (payload.length - start < batchHeaderBytes) return false
+    const size = batchSizeAt(payload, start)
+    if (size < batchHeaderBytes || start + size > payload.length) return false
+    // The batch CRC does not cover these fields.
+    const matchesEntry =
+      magicAt(payload, start) === 2 &&
+      baseOffsetAt(payload, start) === expected &&
+      leaderEpochAt(payload, start) === leaderEpoch
+    if (!matchesEntry || !isCrcValid(payload, start, size)) return false
+    expected = lastOffsetAt(payload, start) + 1n
+    start += size
   }
   return expected === nextOffset
 }
 
 function tableChecksum(round: Buffer, entryCount: number): number {
-  const beforeCrc = crc32c(round.subarray(0, crcAt))
+  const beforeCrc = crc32c(round.subarray(0, crcPosition))
   return crc32c(round.subarray(headerBytes, headerBytes + entryCount * entryBytes), beforeCrc)
 }

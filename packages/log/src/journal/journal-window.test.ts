@@ -4,11 +4,10 @@ import { expect, it } from 'vitest'
 import { JournalWindow } from './journal-window.ts'
 
 const pageBytes = 4096
-/** Of a file. */
-const pages = 64
-/** No two pages are alike. */
+const pagesPerFile = 64
+/** Every page has distinct content. */
 const content = Buffer.concat(
-  Array.from({ length: pages }, (_, page) => Buffer.alloc(pageBytes, page + 1)),
+  Array.from({ length: pagesPerFile }, (_, page) => Buffer.alloc(pageBytes, page + 1)),
 )
 
 const file = {
@@ -18,34 +17,34 @@ const file = {
   },
 } as Pick<File, 'read'> as File
 
-const at = (position: number, bytes: number) => content.subarray(position, position + bytes)
+const contentAt = (position: number, bytes: number) => content.subarray(position, position + bytes)
 
-it('has each round whole, and keeps it until it may be overwritten', async () => {
-  const held = new Map<number, Buffer>()
+it('returns complete rounds that stay valid until beforeReuse', async () => {
+  const liveRounds = new Map<number, Buffer>()
   let overwritten = 0
   const window = new JournalWindow(content.length, async () => {
-    for (const [position, round] of held) {
-      if (!round.equals(at(position, round.length))) overwritten++
+    for (const [position, round] of liveRounds) {
+      if (!round.equals(contentAt(position, round.length))) overwritten++
     }
-    held.clear()
+    liveRounds.clear()
   })
-  // Of one to seven pages each, so that many lie in two parts of the file.
+  // Rounds span one to seven pages, so that many cross a chunk boundary.
   for (let position = 0, count = 1; position < content.length; count = (count % 7) + 1) {
     const round = await window.read(file, position, { bytes: count * pageBytes })
-    expect(round).toEqual(at(position, count * pageBytes))
-    held.set(position, round)
+    expect(round).toEqual(contentAt(position, count * pageBytes))
+    liveRounds.set(position, round)
     position += round.length
   }
   expect(overwritten).toBe(0)
 })
 
-it('finds its way back, and into another file', async () => {
+it('seeks backward and across files', async () => {
   const window = new JournalWindow(content.length, async () => {})
   const other = { ...file }
   for (const page of [0, 20, 3, 63, 40]) {
-    for (const each of [file, other]) {
-      const read = await window.read(each, page * pageBytes, { bytes: pageBytes })
-      expect(read).toEqual(at(page * pageBytes, pageBytes))
+    for (const source of [file, other]) {
+      const result = await window.read(source, page * pageBytes, { bytes: pageBytes })
+      expect(result).toEqual(contentAt(page * pageBytes, pageBytes))
     }
   }
 })

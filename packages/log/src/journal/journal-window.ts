@@ -1,111 +1,118 @@
 import type { File } from '@naru/base'
 import { roundBytesLimit } from './journal-round.ts'
 
-const partsPerFile = 4
-/** Journal files may be set to any size. */
-const partBytesMax = 16 << 20
+const chunksPerFile = 4
+/** Bounds memory use, because the journal file size is configurable. */
+const maxChunkBytes = 16 << 20
 
 /**
- * A part of one journal file in memory. While it is used the next one is read, so that a start hardly waits for the disk. Two parts take
- * turns in the same memory: new memory for each would cost a start more than to read the files.
+ * A double-buffered read window over journal files. The next chunk is prefetched while the current
+ * one is replayed. The two buffers are reused, because allocating one per chunk costs more than the
+ * read.
  */
 export class JournalWindow {
   readonly #beforeReuse: () => Promise<void>
-  readonly #partBytes: number
-  #part: Part
-  #next: Part
-  /** Settled when `#next` is read. */
-  #readingAhead: Promise<void> = Promise.resolve()
+  readonly #chunkBytes: number
+  #current: Chunk
+  #next: Chunk
+  /** Settles when `#next` has been filled. */
+  #prefetch: Promise<void> = Promise.resolve()
 
-  /** `beforeReuse`: bytes that were read are valid until then. */
-  constructor(fileBytesMax: number, beforeReuse: () => Promise<void>) {
+  /** Buffers returned by `read` stay valid until the next `beforeReuse` call completes. */
+  constructor(maxFileBytes: number, beforeReuse: () => Promise<void>) {
     this.#beforeReuse = beforeReuse
-    this.#partBytes = Math.min(Math.ceil(fileBytesMax / partsPerFile), partBytesMax)
-    const memoryBytes = Math.min(fileBytesMax, roundBytesLimit) + this.#partBytes
-    this.#part = new Part(memoryBytes)
-    this.#next = new Part(memoryBytes)
+    this.#chunkBytes = Math.min(Math.ceil(maxFileBytes / chunksPerFile), maxChunkBytes)
+    const bufferBytes = Math.min(maxFileBytes, roundBytesLimit) + this.#chunkBytes
+    this.#current = new Chunk(bufferBytes)
+    this.#next = new Chunk(bufferBytes)
   }
 
-  /** `bytes` at `position`, or less at the end of the file. With `aheadBytes` no more than these are read. */
+  /**
+   * Returns `bytes` bytes at `position`, or fewer at EOF. `readAheadBytes` limits the read-ahead
+   * and disables prefetching.
+   */
   async read(
     file: File,
     position: number,
-    { bytes, aheadBytes }: { bytes: number; aheadBytes?: number | undefined },
+    { bytes, readAheadBytes }: { bytes: number; readAheadBytes?: number | undefined },
   ): Promise<Buffer> {
-    if (!this.#part.holds(file, position, bytes)) {
+    if (!this.#current.contains(file, position, bytes)) {
       await this.#beforeReuse()
-      await this.#readingAhead
-      if (this.#next.prepend(this.#part, position)) {
-        ;[this.#part, this.#next] = [this.#next, this.#part]
+      await this.#prefetch
+      if (this.#next.prepend(this.#current, position)) {
+        ;[this.#current, this.#next] = [this.#next, this.#current]
       }
-      if (!this.#part.holds(file, position, bytes)) {
-        const wantedBytes = Math.min(aheadBytes ?? this.#partBytes, this.#partBytes)
-        await this.#part.fill(file, position, Math.max(bytes, wantedBytes))
+      if (!this.#current.contains(file, position, bytes)) {
+        const readBytes = Math.min(readAheadBytes ?? this.#chunkBytes, this.#chunkBytes)
+        await this.#current.fill(file, position, Math.max(bytes, readBytes))
       }
-      if (aheadBytes === undefined) this.#readAhead(file)
+      if (readAheadBytes === undefined) this.#readAhead(file)
     }
-    return this.#part.at(position, bytes)
+    return this.#current.slice(position, bytes)
   }
 
-  /** Resolves when no file is being read. */
-  async settled(): Promise<void> {
-    await this.#readingAhead.catch(() => {})
+  /** Resolves when no prefetch is in flight. */
+  async waitForIdle(): Promise<void> {
+    await this.#prefetch.catch(() => {})
   }
 
   #readAhead(file: File): void {
-    this.#readingAhead = this.#next.fill(file, this.#part.endPosition, this.#partBytes)
-    // Thrown by the next read.
-    this.#readingAhead.catch(() => {})
+    this.#prefetch = this.#next.fill(file, this.#current.endPosition, this.#chunkBytes)
+    // The next read rethrows the error.
+    this.#prefetch.catch(() => {})
   }
 }
 
-class Part {
-  readonly #memory: Buffer
+class Chunk {
+  readonly #buffer: Buffer
   #file: File | undefined
-  /** Of its first byte, in the file and in the memory. */
+  /** Position of the chunk's first byte in the file; `#start` is its position in the buffer. */
   #position = 0
   #start = 0
   #lengthBytes = 0
 
-  constructor(memoryBytes: number) {
-    this.#memory = Buffer.allocUnsafeSlow(memoryBytes)
+  constructor(bufferBytes: number) {
+    this.#buffer = Buffer.allocUnsafeSlow(bufferBytes)
   }
 
   get endPosition(): number {
     return this.#position + this.#lengthBytes
   }
 
-  holds(file: File, position: number, bytes: number): boolean {
+  contains(file: File, position: number, bytes: number): boolean {
     return file === this.#file && position >= this.#position && position + bytes <= this.endPosition
   }
 
-  at(position: number, bytes: number): Buffer {
+  slice(position: number, bytes: number): Buffer {
     const from = this.#start + position - this.#position
-    return this.#memory.subarray(from, Math.min(from + bytes, this.#start + this.#lengthBytes))
+    return this.#buffer.subarray(from, Math.min(from + bytes, this.#start + this.#lengthBytes))
   }
 
-  /** Reads `bytes`, with room before them for the rest of another part. */
+  /** Reads into the end of the buffer, leaving space for `prepend`. */
   async fill(file: File, position: number, bytes: number): Promise<void> {
     this.#file = undefined
-    this.#start = this.#memory.length - bytes
-    this.#lengthBytes = await file.read(this.#memory.subarray(this.#start), position)
+    this.#start = this.#buffer.length - bytes
+    this.#lengthBytes = await file.read(this.#buffer.subarray(this.#start), position)
     this.#position = position
     this.#file = file
   }
 
-  /** Puts what `before` has from `position` on in front of its own bytes, if these follow and there is room. */
-  prepend(before: Part, position: number): boolean {
-    const follows =
+  /**
+   * Prepends the bytes of `previous` from `position` onward. Returns false unless they are adjacent
+   * and fit.
+   */
+  prepend(previous: Chunk, position: number): boolean {
+    const isAdjacent =
       this.#file !== undefined &&
-      this.#file === before.#file &&
-      this.#position === before.endPosition
-    const restBytes = before.endPosition - position
-    const hasRest = position >= before.#position && restBytes >= 0
-    if (!follows || !hasRest || restBytes > this.#start) return false
-    this.#start -= restBytes
-    this.#memory.set(before.at(position, restBytes), this.#start)
+      this.#file === previous.#file &&
+      this.#position === previous.endPosition
+    const remainingBytes = previous.endPosition - position
+    const isInRange = position >= previous.#position && remainingBytes >= 0
+    if (!isAdjacent || !isInRange || remainingBytes > this.#start) return false
+    this.#start -= remainingBytes
+    this.#buffer.set(previous.slice(position, remainingBytes), this.#start)
     this.#position = position
-    this.#lengthBytes += restBytes
+    this.#lengthBytes += remainingBytes
     return true
   }
 }

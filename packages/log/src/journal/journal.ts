@@ -1,37 +1,37 @@
 /**
- * Writes the journal of one log directory: rounds with consecutive LSNs, at most two in flight. `release` tells which of them are not
- * needed any more.
+ * The write-ahead journal of one log directory. Writes rounds with consecutive log sequence numbers
+ * (LSNs), at most two in flight, and retains them until `release`.
  */
 import { assert, max, TransientSet } from '@naru/base'
-import type { NeededRounds } from './checkpoint.ts'
+import type { ReplayRange } from './checkpoint.ts'
 import type { JournalFile, JournalFiles } from './journal-files.ts'
 import { type JournalLimits, journalLimits } from './journal-limits.ts'
 import { encodeRound, type PlannedEntry, roundSize } from './journal-round.ts'
-import type { KeptRounds } from './kept-rounds.ts'
+import type { RetainedRounds } from './retained-rounds.ts'
 
-export const roundsInFlightLimit = 2
+export const maxRoundsInFlight = 2
 const wasmPageBytes = 65_536
 
-/** Node has it, but the types are only in those of browsers. */
+/** Node provides this global, but only the DOM library declares its type. */
 declare const WebAssembly: { Memory: new (size: { initial: number }) => { buffer: ArrayBuffer } }
 
 export interface JournalOptions {
   readonly files: JournalFiles
-  /** Files with rounds in `kept`. */
+  /** Files that contain retained rounds. */
   readonly used: readonly JournalFile[]
-  /** With those of earlier processes. */
-  readonly kept: KeptRounds
-  /** New at each start, so that old rounds in reused files are recognised. */
+  /** Includes the rounds of previous runs. */
+  readonly retained: RetainedRounds
+  /** Regenerated at each startup, to detect stale rounds in reused files. */
   readonly runId: Buffer
-  readonly fileBytesMax: number
-  readonly fileCountMax: number
+  readonly maxFileBytes: number
+  readonly maxFileCount: number
 }
 
 export class Journal {
   readonly #options: JournalOptions
   readonly #buffers: Buffer[] = []
   #current: { file: JournalFile; position: number } | undefined
-  /** Files with needed rounds, without the current one. */
+  /** Files that contain retained rounds, excluding the current file. */
   #used: JournalFile[]
   #durableLsn: bigint
   readonly #completed = new TransientSet<bigint>()
@@ -39,14 +39,14 @@ export class Journal {
   #growing: Promise<void> | undefined
   #growthError: unknown
   #isDiskFull = false
-  /** Set by the owner. Called when a file is free again, or a larger one exists. */
-  onRoom: (() => void) | undefined
+  /** Set by the owner. Called when a file is released or added. */
+  onCapacityAvailable: (() => void) | undefined
 
   constructor(options: JournalOptions) {
     this.#options = options
     this.#used = [...options.used]
-    this.#durableLsn = options.kept.nextLsn - 1n
-    for (let i = 0; i < roundsInFlightLimit; i++) this.#buffers.push(alignedBuffer(1 << 20))
+    this.#durableLsn = options.retained.nextLsn - 1n
+    for (let i = 0; i < maxRoundsInFlight; i++) this.#buffers.push(alignedBuffer(1 << 20))
   }
 
   get runId(): Buffer {
@@ -54,75 +54,94 @@ export class Journal {
   }
 
   get nextLsn(): bigint {
-    return this.#options.kept.nextLsn
+    return this.#options.retained.nextLsn
   }
 
-  /** All rounds up to it are on the disk. */
+  /** All rounds up to this LSN are durable. */
   get durableLsn(): bigint {
     return this.#durableLsn
   }
 
-  /** Bytes of all rounds since the start. */
+  /** Total bytes written since startup. */
   get writtenBytes(): number {
     return this.#writtenBytes
   }
 
   get limits(): JournalLimits {
-    const { files, fileBytesMax, fileCountMax } = this.#options
+    const { files, maxFileBytes, maxFileCount } = this.#options
     return journalLimits(files, {
-      fileBytesMax,
-      fileCountMax: this.#isDiskFull ? files.count : fileCountMax,
+      maxFileBytes,
+      maxFileCount: this.#isDiskFull ? files.count : maxFileCount,
     })
   }
 
-  /** For the checkpoint: what a start has to read when all rounds below `lsn` are covered. */
-  neededFrom(lsn: bigint): NeededRounds {
-    const { kept, runId } = this.#options
-    const firstLsn = max(lsn, kept.startLsn)
+  /**
+   * Returns the rounds that recovery must replay, given that all rounds below `lsn` are flushed.
+   */
+  replayRangeFrom(lsn: bigint): ReplayRange {
+    const { retained, runId } = this.#options
+    const firstLsn = max(lsn, retained.startLsn)
     const { file, position = 0 } = this.#current ?? {}
     const next = { lsn: this.nextLsn, fileNumber: file?.number ?? 0, position }
-    const first = firstLsn < this.nextLsn ? kept.placeOf(firstLsn) : next
-    return { earlier: kept.earlierFrom(lsn), runId, first, durableLsn: this.#durableLsn }
+    const first = firstLsn < this.nextLsn ? retained.locationOf(firstLsn) : next
+    return {
+      previousRuns: retained.previousRunsFrom(lsn),
+      runId,
+      first,
+      durableLsn: this.#durableLsn,
+    }
   }
 
-  /** Whether there is room for a round of these entries. If not, `onRoom` follows. Throws when there will never be. */
-  hasRoom(entries: readonly PlannedEntry[]): boolean {
+  /**
+   * Whether a round with these entries fits. If not, `onCapacityAvailable` fires later. Throws if
+   * the round can never fit.
+   */
+  hasCapacity(entries: readonly PlannedEntry[]): boolean {
     if (this.#growthError !== undefined) throw this.#growthError
     const bytes = roundSize(entries)
-    if (this.#place(bytes) !== undefined) return true
-    this.#growWithin(bytes)
+    if (this.#findSpace(bytes) !== undefined) return true
+    this.#maybeGrow(bytes)
     return false
   }
 
-  /** Writes one round. Resolves when it is durable. Rounds may complete out of order, but `durableLsn` rises in order. */
+  /**
+   * Writes one round and resolves when it is durable. Rounds may complete out of order, but
+   * `durableLsn` advances in order.
+   */
   async write(entries: readonly PlannedEntry[]): Promise<bigint> {
     const lengthBytes = roundSize(entries)
-    const at = this.#place(lengthBytes)
-    assert(at !== undefined, 'Journal has no room: ask hasRoom first')
-    const buffer = this.#takeBuffer(lengthBytes)
-    const place = { lsn: this.nextLsn, fileNumber: at.file.number, position: at.position }
-    this.#options.kept.add(place)
+    const cursor = this.#findSpace(lengthBytes)
+    assert(cursor !== undefined, `Journal has no space for a round of ${lengthBytes} bytes`)
+    const buffer = this.#acquireBuffer(lengthBytes)
+    const location = {
+      lsn: this.nextLsn,
+      fileNumber: cursor.file.number,
+      position: cursor.position,
+    }
+    this.#options.retained.add(location)
     encodeRound(
       buffer,
-      { ...place, runId: this.runId, durableLsn: this.#durableLsn, lengthBytes },
+      { ...location, runId: this.runId, durableLsn: this.#durableLsn, lengthBytes },
       entries,
     )
-    at.position += lengthBytes
+    cursor.position += lengthBytes
     this.#writtenBytes += lengthBytes
-    await at.file.file.write(buffer.subarray(0, lengthBytes), place.position)
+    await cursor.file.file.write(buffer.subarray(0, lengthBytes), location.position)
     this.#buffers.push(buffer)
-    this.#complete(place.lsn)
-    return place.lsn
+    this.#complete(location.lsn)
+    return location.lsn
   }
 
-  /** Frees the files whose rounds are all below `lsn`. To be called only after a durable checkpoint says so. */
+  /**
+   * Frees the files whose rounds are all below `lsn`. A durable checkpoint must already cover them.
+   */
   release(lsn: bigint): void {
-    const { kept, files } = this.#options
-    if (!kept.release(lsn)) return
-    const free = this.#used.filter((file) => !kept.isIn(file.number))
+    const { retained, files } = this.#options
+    if (!retained.release(lsn)) return
+    const free = this.#used.filter((file) => !retained.usesFile(file.number))
     for (const file of free) files.release(file)
     this.#used = this.#used.filter((file) => !free.includes(file))
-    this.onRoom?.()
+    this.onCapacityAvailable?.()
   }
 
   async close(): Promise<void> {
@@ -135,53 +154,53 @@ export class Journal {
     while (this.#completed.delete(this.#durableLsn + 1n)) this.#durableLsn++
   }
 
-  #place(bytes: number): { file: JournalFile; position: number } | undefined {
+  #findSpace(bytes: number): { file: JournalFile; position: number } | undefined {
     const current = this.#current
     if (current !== undefined && current.position + bytes <= current.file.sizeBytes) return current
-    const file = this.#options.files.take(bytes)
-    if (file === undefined) return this.#rewound(bytes)
+    const file = this.#options.files.acquire(bytes)
+    if (file === undefined) return this.#tryRewind(bytes)
     if (current !== undefined) this.#used.push(current.file)
     this.#current = { file, position: 0 }
-    if (this.#options.files.freeCount === 0) this.#growWithin(0)
+    if (this.#options.files.freeCount === 0) this.#maybeGrow(0)
     return this.#current
   }
 
-  /** The current file from its start, if it is large enough and has no needed rounds. */
-  #rewound(bytes: number): { file: JournalFile; position: number } | undefined {
+  /** Rewinds the current file, if it is large enough and holds no retained rounds. */
+  #tryRewind(bytes: number): { file: JournalFile; position: number } | undefined {
     const current = this.#current
     if (current === undefined || bytes > current.file.sizeBytes) return undefined
-    if (this.#options.kept.isIn(current.file.number)) return undefined
+    if (this.#options.retained.usesFile(current.file.number)) return undefined
     current.position = 0
     return current
   }
 
-  /** Grows in the background when the last free file was taken, and for a round larger than any file. */
-  #growWithin(neededBytes: number): void {
-    const { files, fileBytesMax, fileCountMax } = this.#options
+  /** Adds a file in the background when none is free, or when a round exceeds every file. */
+  #maybeGrow(neededBytes: number): void {
+    const { files, maxFileBytes, maxFileCount } = this.#options
     const tooSmall = neededBytes > files.largestBytes
     if (this.#growing !== undefined) return
-    if (!tooSmall && files.count >= fileCountMax) return
-    const bytes = Math.max(Math.min(files.largestBytes * 2, fileBytesMax), neededBytes)
-    this.#growing = (tooSmall ? files.grow(bytes) : files.growIfSpare(bytes)).then(
+    if (!tooSmall && files.count >= maxFileCount) return
+    const bytes = Math.max(Math.min(files.largestBytes * 2, maxFileBytes), neededBytes)
+    this.#growing = (tooSmall ? files.grow(bytes) : files.growIfSpaceAllows(bytes)).then(
       () => {
         this.#growing = undefined
         this.#isDiskFull = false
-        this.onRoom?.()
+        this.onCapacityAvailable?.()
       },
       (error: unknown) => {
         this.#growing = undefined
         this.#isDiskFull = true
-        // Appends wait for a free file. A round that is too large for any file can only fail.
+        // Appends can wait for a file to be released, unless the round exceeds every file.
         if (!tooSmall) return
         this.#growthError = error
-        this.onRoom?.()
+        this.onCapacityAvailable?.()
       },
     )
   }
 
-  #takeBuffer(bytes: number): Buffer {
+  #acquireBuffer(bytes: number): Buffer {
     const buffer = this.#buffers.pop()
-    assert(buffer !== undefined, `More than ${roundsInFlightLimit} rounds in flight`)
+    assert(buffer !== undefined, `More than ${maxRoundsInFlight} rounds in flight`)
     return buffer.length >= bytes ? buffer : alignedBuffer(bytes)
   }
 }

@@ -1,7 +1,7 @@
 import { type FileSystem, min } from '@naru/base'
 import { listLogFiles } from '../directories/log-files.ts'
 import type { LogIdentity } from '../directories/log-identity.ts'
-import type { PartitionFound } from '../directories/partition-directories.ts'
+import type { PartitionDirectory } from '../directories/partition-directories.ts'
 import { deletedSuffix, isSegmentFile, offsetOfFileName, segmentFileName } from '../file-names.ts'
 import type { UnflushedRounds } from '../flusher.ts'
 import type {
@@ -20,65 +20,68 @@ export interface RecoveredLog {
   readonly path: string
   readonly identity: LogIdentity
   readonly end: LogEnd
-  /** Undefined when everything up to `end` is on the disk. */
+  /** Undefined if the segments are durable up to `end`. */
   readonly unflushed: UnflushedRounds | undefined
   readonly logStartOffset: bigint
   readonly cleanOffset: bigint
   readonly compactedOffset: bigint
   readonly flushMode: FlushMode
   readonly segments: readonly { baseOffset: bigint; sizeBytes: number }[]
-  readonly isDamaged: boolean
+  readonly isCorrupt: boolean
 }
 
-/** Recovers one log: writes what the journal has of it, then cuts, scans and syncs its files. */
+/** Recovers one log: replays its journal entries, then scans, truncates and fsyncs its files. */
 export class LogRecovery {
   readonly #fileSystem: FileSystem
   readonly #openFiles: OpenFiles
-  readonly #partition: PartitionFound
-  readonly #stored: LogCheckpoint | undefined
+  readonly #partition: PartitionDirectory
+  readonly #checkpointed: LogCheckpoint | undefined
   readonly flushMode: FlushMode
   #end: LogEnd
-  #isDamaged: boolean
-  #isBroken = false
-  /** The file does not reach `#end`. A later truncation in the journal may explain that. */
+  #isCorrupt: boolean
+  #hasGap = false
+  /** The file ends before `#end`. A later truncation in the journal may explain the difference. */
   #isShort = false
-  /** The segment with the checkpointed end or the last truncation. Later segments count only if the replay has written them. */
-  #namedSegment: bigint
+  /**
+   * The segment of the recovery point or the lowest truncation. Later segments are valid only if
+   * replay wrote them.
+   */
+  #lastKnownSegment: bigint
   #lowestTruncation: bigint | undefined
-  /** Journal entries that wait for {@link write}. */
-  #taken: RecoveredEntry[] = []
-  /** Those of them that go into segments. */
-  #gathered: RecoveredEntry[] = []
+  /** Journal entries queued for {@link write}. */
+  #queued: RecoveredEntry[] = []
+  /** The queued entries whose payloads must be written to segments. */
+  #pendingAppends: RecoveredEntry[] = []
   #firstLsn: bigint | undefined
   #writtenBytes = 0
   #unflushed: UnflushedRounds | undefined
-  /** End of the replay in each segment that it has written. */
-  readonly #touched = new Map<bigint, number>()
+  /** The end position of replay in each segment, by base offset. */
+  readonly #replayEnds = new Map<bigint, number>()
   #segments: { baseOffset: bigint; sizeBytes: number }[] = []
-  /** Where segments were cut. */
-  readonly #cutAt = new Map<bigint, number>()
-  /** Files of the directory. Undefined when they have to be listed again. */
-  #names: readonly string[] | undefined
+  /** The size of each truncated segment, by base offset. */
+  readonly #truncatedSizes = new Map<bigint, number>()
+  /** Cached directory listing. Undefined when stale. */
+  #fileNames: readonly string[] | undefined
 
   constructor(
     { fileSystem, openFiles }: { fileSystem: FileSystem; openFiles: OpenFiles },
-    partition: PartitionFound,
-    stored: LogCheckpoint | undefined,
+    partition: PartitionDirectory,
+    checkpointed: LogCheckpoint | undefined,
   ) {
     const first = partition.identity.firstOffset
     this.#fileSystem = fileSystem
     this.#openFiles = openFiles
     this.#partition = partition
-    this.#stored = stored
-    this.#end = stored ?? { endOffset: first, segmentBaseOffset: first, position: 0 }
-    this.#namedSegment = this.#end.segmentBaseOffset
-    this.#isDamaged = stored?.isDamaged ?? false
-    this.flushMode = stored?.flushMode ?? partition.identity.flushMode
-    this.#names = partition.fileNames
+    this.#checkpointed = checkpointed
+    this.#end = checkpointed ?? { endOffset: first, segmentBaseOffset: first, position: 0 }
+    this.#lastKnownSegment = this.#end.segmentBaseOffset
+    this.#isCorrupt = checkpointed?.isCorrupt ?? false
+    this.flushMode = checkpointed?.flushMode ?? partition.identity.flushMode
+    this.#fileNames = partition.fileNames
   }
 
-  markDamaged(): void {
-    this.#isDamaged = true
+  markCorrupt(): void {
+    this.#isCorrupt = true
   }
 
   /**
@@ -87,7 +90,7 @@ export class LogRecovery {
    */
   isImported(checkpoint: DirectoryCheckpoint | undefined): boolean {
     const { identity, fileNames } = this.#partition
-    if (this.#stored !== undefined || this.#firstLsn !== undefined) return false
+    if (this.#checkpointed !== undefined || this.#firstLsn !== undefined) return false
     const isNew =
       checkpoint?.isClean === false && checkpoint.runId.toString('hex') === identity.runId
     return !isNew && fileNames.some(isSegmentFile)
@@ -98,44 +101,47 @@ export class LogRecovery {
     this.#isShort = !(await this.#reaches(this.#end))
   }
 
-  /** Takes a journal entry, if the checkpoint does not cover it. */
-  take(entry: RecoveredEntry, lsn: bigint): void {
-    if (lsn <= (this.#stored?.coveredLsn ?? 0n)) return
+  /** Queues a journal entry unless the checkpoint covers it. */
+  enqueue(entry: RecoveredEntry, lsn: bigint): void {
+    if (lsn <= (this.#checkpointed?.coveredLsn ?? 0n)) return
     this.#firstLsn ??= lsn
-    this.#taken.push(entry)
+    this.#queued.push(entry)
   }
 
-  /** Applies the entries that were taken. */
+  /** Applies the queued entries. */
   async write(): Promise<void> {
-    for (const entry of this.#taken) {
-      if (this.#isBroken) break
+    for (const entry of this.#queued) {
+      if (this.#hasGap) break
       if (entry.kind === 'truncate') await this.#truncate(entry)
-      // After a gap nothing is written: a truncation has cut it, or data was lost.
+      // Skip appends after a gap: they were either truncated later or follow lost data.
       else if (!this.#isShort) this.#append(entry)
     }
-    this.#taken = []
-    await this.#writeGathered()
+    this.#queued = []
+    await this.#writePendingAppends()
   }
 
-  /** Writes the batches into their segment even if they are there: the page cache may have data that the disk lacks. */
+  /**
+   * Rewrites batches even if the segment appears to have them: they may exist only in the page
+   * cache.
+   */
   #append(entry: RecoveredEntry): void {
     if (entry.baseOffset !== this.#end.endOffset) {
-      this.#isBroken = true
-      this.#isDamaged = true
+      this.#hasGap = true
+      this.#isCorrupt = true
       return
     }
-    if (entry.kind === 'append') this.#gathered.push(entry)
+    if (entry.kind === 'append') this.#pendingAppends.push(entry)
     this.#writtenBytes += entry.lengthBytes
     const position = entry.position + entry.lengthBytes
-    this.#touched.set(entry.segmentBaseOffset, position)
+    this.#replayEnds.set(entry.segmentBaseOffset, position)
     const { nextOffset: endOffset, segmentBaseOffset } = entry
     this.#end = { endOffset, segmentBaseOffset, position }
   }
 
-  /** Adjacent batches are written at once. */
-  async #writeGathered(): Promise<void> {
-    const entries = this.#gathered
-    this.#gathered = []
+  /** Coalesces adjacent entries into one write. */
+  async #writePendingAppends(): Promise<void> {
+    const entries = this.#pendingAppends
+    this.#pendingAppends = []
     for (let from = 0; from < entries.length; ) {
       const first = entries[from] as RecoveredEntry
       let to = from + 1
@@ -152,18 +158,18 @@ export class LogRecovery {
   }
 
   async #truncate({ nextOffset, segmentBaseOffset, position }: RecoveredEntry): Promise<void> {
-    await this.#writeGathered()
+    await this.#writePendingAppends()
     const end = { endOffset: nextOffset, segmentBaseOffset, position }
     if (this.#isShort) {
-      // Everything that was skipped lies between the missing end and this one.
+      // The gap remains unless this truncation goes below the unreachable end.
       if (nextOffset >= this.#end.endOffset) return
       this.#isShort = !(await this.#reaches(end))
     }
     this.#end = end
-    const dropped = [...this.#touched.keys()].filter((base) => base > segmentBaseOffset)
-    for (const base of dropped) this.#touched.delete(base)
-    this.#touched.set(segmentBaseOffset, position)
-    if (segmentBaseOffset < this.#namedSegment) this.#namedSegment = segmentBaseOffset
+    const dropped = [...this.#replayEnds.keys()].filter((base) => base > segmentBaseOffset)
+    for (const base of dropped) this.#replayEnds.delete(base)
+    this.#replayEnds.set(segmentBaseOffset, position)
+    if (segmentBaseOffset < this.#lastKnownSegment) this.#lastKnownSegment = segmentBaseOffset
     const lowest = this.#lowestTruncation ?? nextOffset
     this.#lowestTruncation = min(nextOffset, lowest)
   }
@@ -174,129 +180,142 @@ export class LogRecovery {
   }
 
   /**
-   * Cuts the files to match the recovered log, and syncs them. With `mayStayUnflushed` a log that has only grown by what the journal says is
-   * not synced.
+   * Truncates the files to the recovered end and fsyncs them. With `mayDeferFlush`, the fsync is
+   * skipped for a log that replay only appended to.
    */
   async finish(
     kind: 'new' | 'clean' | 'crash' | 'unknown',
-    { mayStayUnflushed }: { mayStayUnflushed: boolean },
+    { mayDeferFlush }: { mayDeferFlush: boolean },
   ): Promise<void> {
     if (this.#isShort) {
-      this.#isBroken = true
-      this.#isDamaged = true
+      this.#hasGap = true
+      this.#isCorrupt = true
     }
     if (kind === 'unknown') {
-      this.#isDamaged = true
-      await this.#rescue()
+      this.#isCorrupt = true
+      await this.#recoverByFullScan()
     } else if (kind === 'crash') {
-      await this.#cut({ mayStayUnflushed })
+      await this.#recoverAfterCrash({ mayDeferFlush })
     } else {
-      await this.#removeRetired()
-      // The log was being created when the process ended, so its identity may not be durable.
-      if (this.#stored === undefined) await this.#fileSystem.syncDirectory(this.#partition.path)
+      await this.#removeDeletedFiles()
+      // The process exited while creating the log, so its identity may not be durable.
+      if (this.#checkpointed === undefined)
+        await this.#fileSystem.syncDirectory(this.#partition.path)
     }
     await this.#listSegments()
     const last = this.#segments.at(-1)
-    const reached = last?.baseOffset === this.#end.segmentBaseOffset ? last.sizeBytes : 0
-    if (reached < this.#end.position) await this.#shrinkTo(reached)
+    const actualBytes = last?.baseOffset === this.#end.segmentBaseOffset ? last.sizeBytes : 0
+    if (actualBytes < this.#end.position) await this.#recoverShortSegment(actualBytes)
   }
 
   result(): RecoveredLog {
     const { firstOffset } = this.#partition.identity
     const { endOffset } = this.#end
-    const upToEnd = (offset = firstOffset) => min(offset, endOffset)
+    const clampToEnd = (offset = firstOffset) => min(offset, endOffset)
     return {
       name: this.#partition.name,
       path: this.#partition.path,
       identity: this.#partition.identity,
       end: this.#end,
       unflushed: this.#unflushed,
-      logStartOffset: upToEnd(this.#stored?.logStartOffset ?? this.#segments[0]?.baseOffset),
-      cleanOffset: upToEnd(this.#stored?.cleanOffset),
-      compactedOffset: upToEnd(this.#stored?.compactedOffset),
+      logStartOffset: clampToEnd(
+        this.#checkpointed?.logStartOffset ?? this.#segments[0]?.baseOffset,
+      ),
+      cleanOffset: clampToEnd(this.#checkpointed?.cleanOffset),
+      compactedOffset: clampToEnd(this.#checkpointed?.compactedOffset),
       flushMode: this.flushMode,
       segments: this.#segments,
-      isDamaged: this.#isDamaged,
+      isCorrupt: this.#isCorrupt,
     }
   }
 
-  /** After a crash: scans the tail of a log without journal, removes stray segments, and cuts at the recovered end. */
-  async #cut({ mayStayUnflushed }: { mayStayUnflushed: boolean }): Promise<void> {
-    if (this.flushMode !== 'ack' && !this.#isBroken) await this.#extendByScan()
+  /**
+   * Scans the tail of an unjournaled log, deletes stray segments, and truncates at the recovered
+   * end.
+   */
+  async #recoverAfterCrash({ mayDeferFlush }: { mayDeferFlush: boolean }): Promise<void> {
+    if (this.flushMode !== 'ack' && !this.#hasGap) await this.#extendByScan()
     await this.#removeStrays()
-    if (await this.#isAsCheckpointed()) return
-    // Before more is touched: it tells of the segments that have records of the journal.
-    if (mayStayUnflushed) this.#unflushed = this.#unflushedRounds(await this.#baseOffsets())
-    this.#touched.set(this.#end.segmentBaseOffset, this.#end.position)
-    for (const [baseOffset, position] of this.#touched) {
-      if (baseOffset <= this.#end.segmentBaseOffset) await this.#cutSegment(baseOffset, position)
+    if (await this.#matchesCheckpoint()) return
+    // Compute this while `#replayEnds` lists only the segments with journaled records.
+    if (mayDeferFlush) this.#unflushed = this.#unflushedRounds(await this.#baseOffsets())
+    this.#replayEnds.set(this.#end.segmentBaseOffset, this.#end.position)
+    for (const [baseOffset, position] of this.#replayEnds) {
+      if (baseOffset <= this.#end.segmentBaseOffset)
+        await this.#truncateSegment(baseOffset, position)
     }
-    await this.#removeDerivedAbove()
-    // Else the first flush does it.
+    await this.#removeStaleFiles()
+    // Otherwise the first flush syncs the directory.
     if (this.#unflushed === undefined) {
       await this.#fileSystem.syncDirectory(this.#partition.path)
     }
   }
 
-  /** Undefined unless all that the next start would have to do is to write the same rounds again. */
-  #unflushedRounds(found: readonly bigint[]): UnflushedRounds | undefined {
-    const hasOnlyGrown =
+  /** Returns undefined unless replaying the same rounds again would fully recover the log. */
+  #unflushedRounds(baseOffsets: readonly bigint[]): UnflushedRounds | undefined {
+    const isAppendOnly =
       this.flushMode === 'ack' &&
       this.#lowestTruncation === undefined &&
-      !this.#isDamaged &&
-      [...this.#touched.keys()].every((baseOffset) => found.includes(baseOffset))
-    if (!hasOnlyGrown || this.#stored === undefined || this.#firstLsn === undefined)
+      !this.#isCorrupt &&
+      [...this.#replayEnds.keys()].every((baseOffset) => baseOffsets.includes(baseOffset))
+    if (!isAppendOnly || this.#checkpointed === undefined || this.#firstLsn === undefined)
       return undefined
-    const { endOffset, segmentBaseOffset, position, coveredLsn } = this.#stored
+    const { endOffset, segmentBaseOffset, position, coveredLsn } = this.#checkpointed
     return {
-      flushed: { endOffset, segmentBaseOffset, position, coveredLsn },
+      recoveryPoint: { endOffset, segmentBaseOffset, position, coveredLsn },
       firstLsn: this.#firstLsn,
       lengthBytes: this.#writtenBytes,
-      segments: [...this.#touched.keys()],
+      segments: [...this.#replayEnds.keys()],
     }
   }
 
-  /** Whether the log is just as in the checkpoint. Then everything is flushed, and an idle log costs the start nothing. */
-  async #isAsCheckpointed(): Promise<boolean> {
+  /**
+   * Whether the log matches the checkpoint exactly. Such a log is fully flushed and needs no
+   * recovery.
+   */
+  async #matchesCheckpoint(): Promise<boolean> {
     const isIdle =
-      this.#stored !== undefined && this.flushMode === 'ack' && this.#touched.size === 0
-    if (!isIdle || this.#names === undefined) return false
+      this.#checkpointed !== undefined && this.flushMode === 'ack' && this.#replayEnds.size === 0
+    if (!isIdle || this.#fileNames === undefined) return false
     const { segmentBaseOffset, position } = this.#end
     const name = segmentFileName(segmentBaseOffset, '.log')
     // Avoids reading the disk for thousands of idle logs.
-    const stat = this.#names.includes(name)
+    const stat = this.#fileNames.includes(name)
       ? await this.#fileSystem.stat(this.#pathOf(segmentBaseOffset))
       : undefined
-    return (stat?.sizeBytes ?? 0) === position && this.#derivedAbove(this.#names).length === 0
+    return (stat?.sizeBytes ?? 0) === position && this.#staleFiles(this.#fileNames).length === 0
   }
 
-  /** Removes segments that neither checkpoint nor journal names, and those that retention had removed before a loss of power. */
+  /**
+   * Deletes segments unknown to the checkpoint and the journal, and those whose deletion by
+   * retention was undone by a power loss.
+   */
   async #removeStrays(): Promise<void> {
-    const named = this.#namedSegment
-    const start = this.#stored?.logStartOffset ?? this.#partition.identity.firstOffset
+    const lastKnown = this.#lastKnownSegment
+    const start = this.#checkpointed?.logStartOffset ?? this.#partition.identity.firstOffset
     const last = this.#end.segmentBaseOffset
-    // Keeps the segment with the checkpointed end, from which the next start reads again if this one is interrupted.
-    const kept = min(named, last)
+    // Retain the segment with the recovery point: an interrupted recovery restarts from it.
+    const firstRequired = min(lastKnown, last)
     const baseOffsets = await this.#baseOffsets()
     for (const [index, baseOffset] of baseOffsets.entries()) {
-      const isNamed = baseOffset <= named || this.#touched.has(baseOffset)
-      const next = baseOffsets[index + 1] ?? kept
-      const isRetired = baseOffset < kept && min(next, kept) <= start
-      if (!isNamed || isRetired || baseOffset > last) {
-        this.#names = undefined
+      const isKnown = baseOffset <= lastKnown || this.#replayEnds.has(baseOffset)
+      const next = baseOffsets[index + 1] ?? firstRequired
+      const isBelowStart = baseOffset < firstRequired && min(next, firstRequired) <= start
+      if (!isKnown || isBelowStart || baseOffset > last) {
+        this.#fileNames = undefined
         await this.#fileSystem.remove(this.#pathOf(baseOffset))
-        await this.#openFiles.forget(this.#pathOf(baseOffset))
+        await this.#openFiles.evict(this.#pathOf(baseOffset))
       }
     }
   }
 
-  /** Without a checkpoint: recovers the contiguous batches of the segments. */
-  async #rescue(): Promise<void> {
+  /** Recovers the contiguous batches of all segments when there is no checkpoint. */
+  async #recoverByFullScan(): Promise<void> {
     const first = (await this.#baseOffsets())[0]
     if (first === undefined) return
     this.#end = { endOffset: first, segmentBaseOffset: first, position: 0 }
     await this.#extendByScan()
-    await this.#cut({ mayStayUnflushed: false })
+    await this.#recoverAfterCrash({ mayDeferFlush: false })
   }
 
   async #extendByScan(): Promise<void> {
@@ -305,52 +324,53 @@ export class LogRecovery {
       baseOffsets: await this.#baseOffsets(),
     })
     this.#end = end
-    for (const [baseOffset, position] of scanned) this.#touched.set(baseOffset, position)
+    for (const [baseOffset, position] of scanned) this.#replayEnds.set(baseOffset, position)
   }
 
-  async #cutSegment(baseOffset: bigint, position: number): Promise<void> {
+  async #truncateSegment(baseOffset: bigint, position: number): Promise<void> {
     if (!(await this.#listNames()).includes(segmentFileName(baseOffset, '.log'))) return
     const lease = await this.#openSegment(baseOffset)
     const { file } = lease
     try {
-      // Also when it seems to end there: an earlier cut whose flush failed may be in memory only, and no later flush would write it.
+      // Force a size change even if the size matches: an earlier truncation whose fsync failed may
+      // exist only in memory, and no later fsync would persist it.
       await file.truncate(position + 1)
       await file.truncate(position)
       if (this.#unflushed === undefined) await file.datasync()
     } finally {
       lease.release()
     }
-    this.#cutAt.set(baseOffset, position)
+    this.#truncatedSizes.set(baseOffset, position)
   }
 
-  /** After a clean stop: removes files that retention had renamed. */
-  async #removeRetired(): Promise<void> {
+  /** Removes `.deleted` files after a clean shutdown. */
+  async #removeDeletedFiles(): Promise<void> {
     for (const name of this.#partition.fileNames) {
       if (!name.endsWith(deletedSuffix)) continue
       await this.#fileSystem.remove(join(this.#partition.path, name))
     }
   }
 
-  async #removeDerivedAbove(): Promise<void> {
-    for (const name of this.#derivedAbove(await this.#listNames())) {
-      this.#names = undefined
+  async #removeStaleFiles(): Promise<void> {
+    for (const name of this.#staleFiles(await this.#listNames())) {
+      this.#fileNames = undefined
       await this.#fileSystem.remove(join(this.#partition.path, name))
     }
   }
 
   /**
-   * Snapshots and indexes after the end of the log, and leftovers of unfinished changes. Of an unflushed log all after the checkpointed end:
-   * one that an earlier start had removed may be back.
+   * Returns temporary files, and snapshots and indexes beyond the log end. An unflushed log uses
+   * the recovery point instead, because files deleted by an earlier recovery may have reappeared.
    */
-  #derivedAbove(names: readonly string[]): string[] {
-    const { endOffset, segmentBaseOffset } = this.#unflushed?.flushed ?? this.#end
-    const cut = this.#lowestTruncation ?? endOffset
-    const newest = min(cut, endOffset)
+  #staleFiles(names: readonly string[]): string[] {
+    const { endOffset, segmentBaseOffset } = this.#unflushed?.recoveryPoint ?? this.#end
+    const truncationOffset = this.#lowestTruncation ?? endOffset
+    const maxSnapshotOffset = min(truncationOffset, endOffset)
     return names.filter((name) => {
       const snapshot = offsetOfFileName(name, '.snapshot')
       const index = offsetOfFileName(name, '.index') ?? offsetOfFileName(name, '.timeindex')
       return (
-        (snapshot !== undefined && snapshot > newest) ||
+        (snapshot !== undefined && snapshot > maxSnapshotOffset) ||
         (index !== undefined && index > segmentBaseOffset) ||
         name.endsWith('.tmp') ||
         name.endsWith(deletedSuffix)
@@ -359,21 +379,24 @@ export class LogRecovery {
   }
 
   async #listNames(): Promise<readonly string[]> {
-    this.#names ??= await listLogFiles(this.#fileSystem, this.#partition.path)
-    return this.#names
+    this.#fileNames ??= await listLogFiles(this.#fileSystem, this.#partition.path)
+    return this.#fileNames
   }
 
-  /** The file is shorter than the checkpoint promises: marks the log as damaged. */
-  async #shrinkTo(reached: number): Promise<void> {
-    this.#isDamaged = true
+  /**
+   * Handles a file that is shorter than the checkpoint records: marks the log corrupt and rescans
+   * the last segment.
+   */
+  async #recoverShortSegment(actualBytes: number): Promise<void> {
+    this.#isCorrupt = true
     const base = this.#segments.at(-1)?.baseOffset ?? this.#partition.identity.firstOffset
     const { end } = await scanTail(this.#fileSystem, this.#partition.path, {
       from: { endOffset: base, segmentBaseOffset: base, position: 0 },
-      baseOffsets: reached === 0 && this.#segments.length === 0 ? [] : [base],
+      baseOffsets: actualBytes === 0 && this.#segments.length === 0 ? [] : [base],
     })
     this.#end = end
-    await this.#cutSegment(base, end.position)
-    await this.#removeDerivedAbove()
+    await this.#truncateSegment(base, end.position)
+    await this.#removeStaleFiles()
     await this.#listSegments()
   }
 
@@ -381,7 +404,7 @@ export class LogRecovery {
     this.#segments = []
     for (const baseOffset of await this.#baseOffsets()) {
       if (baseOffset > this.#end.segmentBaseOffset) continue
-      const sizeBytes = this.#cutAt.get(baseOffset) ?? (await this.#sizeOf(baseOffset))
+      const sizeBytes = this.#truncatedSizes.get(baseOffset) ?? (await this.#sizeOf(baseOffset))
       if (sizeBytes !== undefined) this.#segments.push({ baseOffset, sizeBytes })
     }
   }
@@ -401,11 +424,11 @@ export class LogRecovery {
     return (await this.#fileSystem.stat(this.#pathOf(baseOffset)))?.sizeBytes
   }
 
-  /** The file stays open when it is released: the log will write to it. */
+  /** The file stays in the cache after release, ready for appends. */
   async #openSegment(baseOffset: bigint): Promise<Lease> {
     const path = this.#pathOf(baseOffset)
-    const isNew = this.#names?.includes(segmentFileName(baseOffset, '.log')) === false
-    if (isNew) this.#names = undefined
+    const isNew = this.#fileNames?.includes(segmentFileName(baseOffset, '.log')) === false
+    if (isNew) this.#fileNames = undefined
     return this.#openFiles.lease(path) ?? this.#openFiles.open(path, { create: true })
   }
 }

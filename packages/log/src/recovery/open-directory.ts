@@ -11,21 +11,21 @@ export async function openDirectory(
   const { fileSystem, path, random, logger } = options
   const journalPath = join(path, '.journal')
   await fileSystem.makeDirectory(journalPath)
-  // The checkpoint's name may not be durable yet, and the start changes files because of what it says.
+  // Recovery modifies files based on the checkpoint, so its rename must be durable first.
   await fileSystem.syncDirectory(path)
   const runId = random.bytes(16)
   const recovered = await recoverDirectory({ ...options, journalPath, runId })
-  const { fileCount, fileBytes, fileBytesMax, fileCountMax } = options.journal
+  const { fileCount, fileBytes, maxFileBytes, maxFileCount } = options.journal
   const files = new JournalFiles(fileSystem, journalPath)
-  const { kept } = recovered
+  const { retained } = recovered
   const used = await files.prepare({
     count: fileCount,
-    countMax: fileCountMax,
+    maxCount: maxFileCount,
     sizeBytes: fileBytes,
-    isNeeded: (number) => kept.isIn(number),
+    isNeeded: (number) => retained.usesFile(number),
   })
-  const journal = new Journal({ files, used, kept, runId, fileBytesMax, fileCountMax })
-  const damaged = recovered.logs.filter((log) => log.isDamaged).map((log) => log.name)
-  if (damaged.length > 0) logger.error('logs-damaged', { directory: path, logs: damaged })
+  const journal = new Journal({ files, used, retained, runId, maxFileBytes, maxFileCount })
+  const corruptLogs = recovered.logs.filter((log) => log.isCorrupt).map((log) => log.name)
+  if (corruptLogs.length > 0) logger.error('logs-corrupt', { directory: path, logs: corruptLogs })
   return { journal, recovered }
 }

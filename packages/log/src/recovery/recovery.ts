@@ -1,6 +1,7 @@
 /**
- * The start of a log directory. The same steps follow a clean stop, a crash and a loss of power, and may be interrupted at any point. The
- * journal is written to the segments even where they look right, since the page cache may have data that the disk lacks.
+ * Startup recovery of a log directory. The same steps handle a clean shutdown, a crash and a power
+ * loss, and may be interrupted at any point. The journal is replayed even into segments that look
+ * complete, because their data may exist only in the page cache.
  */
 import { type FileSystem, type Logger, max, min } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '../atomic-file.ts'
@@ -8,7 +9,7 @@ import { finishSwaps } from '../compaction/swap-names.ts'
 import {
   listPartitions,
   type Ownership,
-  type PartitionFound,
+  type PartitionDirectory,
 } from '../directories/partition-directories.ts'
 import {
   checkpointName,
@@ -17,31 +18,31 @@ import {
   encodeCheckpoint,
   type LogCheckpoint,
 } from '../journal/checkpoint.ts'
-import { type ChainStart, type Replay, replayChain } from '../journal/journal-chain.ts'
+import { type ChainStart, type ReplayTarget, replayChain } from '../journal/journal-chain.ts'
 import { listJournalFiles } from '../journal/journal-files.ts'
-import { KeptRounds } from '../journal/kept-rounds.ts'
+import { RetainedRounds } from '../journal/retained-rounds.ts'
 import type { OpenFiles } from '../open-files.ts'
 import { forEachParallel } from '../parallel.ts'
 import { join } from '../paths.ts'
 import { LogRecovery, type RecoveredLog } from './log-recovery.ts'
 
 const parallelLogs = 16
-/** After so many starts that came too soon for their logs to be flushed, one waits for that. */
-const earlierRunsMax = 8
+/** After this many consecutive restarts without a flush, recovery flushes synchronously. */
+const maxPreviousRuns = 8
 
 export interface RecoveredDirectory {
   readonly logs: readonly RecoveredLog[]
-  /** What the start had to do, for the log. */
+  /** How the previous run ended. */
   readonly kind: 'new' | 'clean' | 'crash' | 'unknown'
-  /** As in {@link LogDirectory}. */
-  readonly lacksLogs: boolean
-  /** Directories of deleted logs. The checkpoint does without them already, or the next start would miss them. */
+  /** See {@link LogDirectory}. */
+  readonly hasMissingLogs: boolean
+  /** Directories of deleted logs. Safe to remove, because the new checkpoint omits them. */
   readonly deleted: readonly string[]
-  /** Rounds of earlier processes that the logs still need. */
-  readonly kept: KeptRounds
+  /** Rounds of previous runs that are not flushed yet. */
+  readonly retained: RetainedRounds
 }
 
-/** Progress of a start, in logs. */
+/** Recovery progress, counted in logs. */
 export interface RecoveryProgress {
   readonly found: number
   readonly recovered: number
@@ -52,7 +53,7 @@ export interface RecoveryOptions {
   readonly openFiles: OpenFiles
   readonly path: string
   readonly journalPath: string
-  /** Of the run that begins. */
+  /** The id of the new run. */
   readonly runId: Buffer
   readonly logger: Logger
   readonly isAssigned?: Ownership['isAssigned']
@@ -62,30 +63,34 @@ export interface RecoveryOptions {
 export async function recoverDirectory(options: RecoveryOptions): Promise<RecoveredDirectory> {
   const { fileSystem, path, journalPath, onRecovering = () => {} } = options
   const checkpoint = await readCheckpoint(fileSystem, path)
-  const known = new Map(checkpoint?.logs.map((log) => [log.logId.toString('hex'), log]))
-  const { partitions, deleted, hasMissingLogs } = await findLogs(options, known)
+  const checkpointedLogs = new Map(checkpoint?.logs.map((log) => [log.logId.toString('hex'), log]))
+  const { partitions, deleted, hasMissingLogs } = await findLogs(options, checkpointedLogs)
   const logs = new Map<string, LogRecovery>()
   for (const partition of partitions) {
-    const stored = known.get(partition.identity.logId)
-    logs.set(partition.identity.logId, new LogRecovery(options, partition, stored))
+    const checkpointed = checkpointedLogs.get(partition.identity.logId)
+    logs.set(partition.identity.logId, new LogRecovery(options, partition, checkpointed))
   }
-  const kind = await kindOfStart(fileSystem, { checkpoint, journalPath, partitions })
-  const all = [...logs.values()]
-  const progress = { found: all.length, recovered: 0 }
+  const kind = await classifyStartup(fileSystem, { checkpoint, journalPath, partitions })
+  const recoveries = [...logs.values()]
+  const progress = { found: recoveries.length, recovered: 0 }
   onRecovering({ ...progress })
-  let kept = new KeptRounds()
+  let retained = new RetainedRounds()
   if (kind === 'crash') {
-    await forEachParallel(all, parallelLogs, (log) => log.checkEnd())
-    kept = await replayJournal(options, checkpoint as DirectoryCheckpoint, logs)
+    await forEachParallel(recoveries, parallelLogs, (log) => log.checkEnd())
+    retained = await replayJournal(options, checkpoint as DirectoryCheckpoint, logs)
   }
-  const mayStayUnflushed = kept.runCount <= earlierRunsMax
-  await forEachParallel(all, parallelLogs, async (log) => {
-    await log.finish(log.isImported(checkpoint) ? 'unknown' : kind, { mayStayUnflushed })
+  const mayDeferFlush = retained.runCount <= maxPreviousRuns
+  await forEachParallel(recoveries, parallelLogs, async (log) => {
+    await log.finish(log.isImported(checkpoint) ? 'unknown' : kind, { mayDeferFlush })
     progress.recovered++
     onRecovering({ ...progress })
   })
-  const lacksLogs = kind === 'unknown' || checkpoint?.lacksLogs === true || hasMissingLogs
-  const recovered = { logs: all.map((log) => log.result()), lacksLogs, kept }
+  const isIncomplete = kind === 'unknown' || checkpoint?.hasMissingLogs === true || hasMissingLogs
+  const recovered = {
+    logs: recoveries.map((log) => log.result()),
+    hasMissingLogs: isIncomplete,
+    retained,
+  }
   await storeCheckpoint(options, recovered)
   return { ...recovered, kind, deleted }
 }
@@ -93,25 +98,27 @@ export async function recoverDirectory(options: RecoveryOptions): Promise<Recove
 /** Finds the logs that the directory owns, and completes their interrupted compactions. */
 async function findLogs(
   { fileSystem, path, logger, isAssigned = () => true }: RecoveryOptions,
-  known: ReadonlyMap<string, LogCheckpoint>,
+  checkpointedLogs: ReadonlyMap<string, LogCheckpoint>,
 ) {
-  const ownership = { isAssigned, isCheckpointed: (logId: string) => known.has(logId) }
-  const { found, aside, deleted, ignored, accessError } = await listPartitions(
+  const ownership = { isAssigned, isCheckpointed: (logId: string) => checkpointedLogs.has(logId) }
+  const { partitions, quarantined, deleted, ignored, accessError } = await listPartitions(
     fileSystem,
     path,
     ownership,
   )
-  const present = new Set([...aside, ...found.map(({ identity }) => identity.logId)])
-  const hasMissingLogs = [...known].some(([id, log]) => !present.has(id) && !log.isBeginningAnew)
+  const existingIds = new Set([...quarantined, ...partitions.map(({ identity }) => identity.logId)])
+  const hasMissingLogs = [...checkpointedLogs].some(
+    ([id, log]) => !existingIds.has(id) && !log.isResetting,
+  )
   // The unreadable entry may be the missing log, whose journal entries recovery would discard.
   if (hasMissingLogs && accessError !== undefined) throw accessError
   if (ignored.length > 0) logger.warn('log-unidentified', { directory: path, ignored })
-  const partitions = [...found]
-  await forEachParallel([...found.entries()], parallelLogs, async ([index, log]) => {
+  const owned = [...partitions]
+  await forEachParallel([...partitions.entries()], parallelLogs, async ([index, log]) => {
     const fileNames = await finishSwaps(fileSystem, log.path, log.fileNames)
-    partitions[index] = { ...log, fileNames }
+    owned[index] = { ...log, fileNames }
   })
-  return { partitions, deleted, hasMissingLogs }
+  return { partitions: owned, deleted, hasMissingLogs }
 }
 
 async function readCheckpoint(
@@ -124,12 +131,12 @@ async function readCheckpoint(
   return decodeCheckpoint(bytes)
 }
 
-async function kindOfStart(
+async function classifyStartup(
   fileSystem: FileSystem,
   state: {
     checkpoint: DirectoryCheckpoint | undefined
     journalPath: string
-    partitions: readonly PartitionFound[]
+    partitions: readonly PartitionDirectory[]
   },
 ): Promise<RecoveredDirectory['kind']> {
   if (state.checkpoint !== undefined) return state.checkpoint.isClean ? 'clean' : 'crash'
@@ -137,16 +144,16 @@ async function kindOfStart(
   return journalFiles.length === 0 && state.partitions.length === 0 ? 'new' : 'unknown'
 }
 
-/** Writes what the journal has into the segments, the rounds of earlier processes first. */
+/** Replays the journal into the segments, oldest run first. */
 async function replayJournal(
   { fileSystem, journalPath, logger }: RecoveryOptions,
   checkpoint: DirectoryCheckpoint,
   logs: Map<string, LogRecovery>,
-): Promise<KeptRounds> {
+): Promise<RetainedRounds> {
   const replay = replayInto(logs)
-  const kept = new KeptRounds(runsOf(checkpoint)[0]?.first.lsn)
+  const retained = new RetainedRounds(runsOf(checkpoint)[0]?.first.lsn)
   for (const run of runsOf(checkpoint)) {
-    const { places, missingLsn, isCorrupt } = await replayChain(
+    const { locations, missingLsn, isCorrupt } = await replayChain(
       fileSystem,
       journalPath,
       run,
@@ -154,69 +161,73 @@ async function replayJournal(
     )
     logger.info('journal-replayed', { from: run.first.lsn, to: missingLsn - 1n, isCorrupt })
     if (isCorrupt) {
-      // The lost round may have had data of any journaled log.
-      for (const log of logs.values()) if (log.flushMode === 'ack') log.markDamaged()
-      return new KeptRounds(max(missingLsn, checkpoint.durableLsn + 1n))
+      // The lost round may have contained data of any journaled log.
+      for (const log of logs.values()) if (log.flushMode === 'ack') log.markCorrupt()
+      return new RetainedRounds(max(missingLsn, checkpoint.durableLsn + 1n))
     }
-    for (const place of places) kept.add(place)
-    kept.endRun(run.runId)
+    for (const location of locations) retained.add(location)
+    retained.endRun(run.runId)
   }
-  return kept
+  return retained
 }
 
-/** Many logs are written at once. */
-function replayInto(logs: ReadonlyMap<string, LogRecovery>): Replay {
-  const taking = new Set<LogRecovery>()
+/** Routes entries to their logs, which are written in parallel. */
+function replayInto(logs: ReadonlyMap<string, LogRecovery>): ReplayTarget {
+  const pendingLogs = new Set<LogRecovery>()
   return {
-    take(entry, lsn) {
+    apply(entry, lsn) {
       const log = logs.get(entry.logId.toString('hex'))
       if (log === undefined) return
-      log.take(entry, lsn)
-      taking.add(log)
+      log.enqueue(entry, lsn)
+      pendingLogs.add(log)
     },
     async write() {
-      await forEachParallel([...taking], parallelLogs, (log) => log.write())
-      taking.clear()
+      await forEachParallel([...pendingLogs], parallelLogs, (log) => log.write())
+      pendingLogs.clear()
     },
   }
 }
 
-function runsOf({ earlier, runId, first, durableLsn }: DirectoryCheckpoint): ChainStart[] {
-  const ended = earlier.map((run) => ({ ...run, durableLsn: run.endLsn - 1n }))
-  return [...ended, { runId, first, durableLsn }]
+function runsOf({ previousRuns, runId, first, durableLsn }: DirectoryCheckpoint): ChainStart[] {
+  const previous = previousRuns.map((run) => ({ ...run, durableLsn: run.endLsn - 1n }))
+  return [...previous, { runId, first, durableLsn }]
 }
 
 /** Writes the checkpoint of the new run, before its first round. */
 async function storeCheckpoint(
   { fileSystem, path, runId }: RecoveryOptions,
-  { logs: recovered, lacksLogs, kept }: Pick<RecoveredDirectory, 'logs' | 'lacksLogs' | 'kept'>,
+  {
+    logs: recovered,
+    hasMissingLogs,
+    retained,
+  }: Pick<RecoveredDirectory, 'logs' | 'hasMissingLogs' | 'retained'>,
 ): Promise<void> {
-  const { nextLsn } = kept
+  const { nextLsn } = retained
   const coveredLsn = nextLsn - 1n
   const logs: LogCheckpoint[] = recovered.map((log) => ({
     logId: Buffer.from(log.identity.logId, 'hex'),
-    ...(log.unflushed?.flushed ?? { ...log.end, coveredLsn }),
+    ...(log.unflushed?.recoveryPoint ?? { ...log.end, coveredLsn }),
     logStartOffset: log.logStartOffset,
     cleanOffset: log.cleanOffset,
     compactedOffset: log.compactedOffset,
     flushMode: log.flushMode,
-    isDamaged: log.isDamaged,
+    isCorrupt: log.isCorrupt,
   }))
   const firstLsn = recovered.reduce(
     (lowest, { unflushed }) => min(lowest, unflushed?.firstLsn ?? lowest),
     nextLsn,
   )
-  kept.release(firstLsn)
+  retained.release(firstLsn)
   await replaceFile(
     fileSystem,
     join(path, checkpointName),
     encodeCheckpoint({
-      earlier: kept.earlierFrom(firstLsn),
+      previousRuns: retained.previousRunsFrom(firstLsn),
       runId,
       first: { lsn: nextLsn, fileNumber: 0, position: 0 },
       durableLsn: coveredLsn,
       isClean: false,
-      lacksLogs,
+      hasMissingLogs,
       logs,
     }),
   )

@@ -14,8 +14,8 @@ import { join } from '../paths.ts'
 const windowBytes = 4 << 20
 
 /**
- * Finds the end of a log without journal: follows contiguous valid batches from a known end on, also into later segments. Writes them
- * again, since the page cache may have data that the disk lacks.
+ * Finds the end of an unjournaled log by following valid, contiguous batches from a known position,
+ * across segments. Rewrites the batches, because they may exist only in the page cache.
  */
 export async function scanTail(
   fileSystem: FileSystem,
@@ -51,40 +51,40 @@ export async function scanTail(
 async function scanSegment(
   file: File,
   from: LogEnd,
-  leaderEpochBefore: number,
+  previousLeaderEpoch: number,
 ): Promise<{ end: LogEnd; leaderEpoch: number }> {
   const size = await file.sizeBytes()
   let { endOffset, position } = from
-  let leaderEpoch = leaderEpochBefore
+  let leaderEpoch = previousLeaderEpoch
   while (position + batchHeaderBytes <= size) {
     const bytes = await readWindow(file, position, size)
-    let at = 0
-    while (at + batchHeaderBytes <= bytes.length) {
-      const sizeBytes = batchSizeAt(bytes, at)
-      if (sizeBytes < batchHeaderBytes || at + sizeBytes > bytes.length) break
-      const isNext =
-        magicAt(bytes, at) === 2 &&
-        readBatchHeader(bytes, at).baseOffset === endOffset &&
-        leaderEpochAt(bytes, at) >= leaderEpoch &&
-        isCrcValid(bytes, at, sizeBytes)
-      if (!isNext) break
-      endOffset = readBatchHeader(bytes, at).lastOffset + 1n
-      leaderEpoch = leaderEpochAt(bytes, at)
-      at += sizeBytes
+    let cursor = 0
+    while (cursor + batchHeaderBytes <= bytes.length) {
+      const sizeBytes = batchSizeAt(bytes, cursor)
+      if (sizeBytes < batchHeaderBytes || cursor + sizeBytes > bytes.length) break
+      const isContiguous =
+        magicAt(bytes, cursor) === 2 &&
+        readBatchHeader(bytes, cursor).baseOffset === endOffset &&
+        leaderEpochAt(bytes, cursor) >= leaderEpoch &&
+        isCrcValid(bytes, cursor, sizeBytes)
+      if (!isContiguous) break
+      endOffset = readBatchHeader(bytes, cursor).lastOffset + 1n
+      leaderEpoch = leaderEpochAt(bytes, cursor)
+      cursor += sizeBytes
     }
-    if (at === 0) break
-    await file.write([bytes.subarray(0, at)], position)
-    position += at
+    if (cursor === 0) break
+    await file.write([bytes.subarray(0, cursor)], position)
+    position += cursor
   }
   return { end: { endOffset, segmentBaseOffset: from.segmentBaseOffset, position }, leaderEpoch }
 }
 
-/** At least one whole batch when there is one. */
+/** Reads a window that contains at least one complete batch, if the file has one. */
 async function readWindow(file: File, position: number, size: number): Promise<Buffer> {
   const first = Buffer.allocUnsafe(Math.min(windowBytes, size - position))
-  const read = await file.read(first, position)
-  const batchBytes = read >= batchHeaderBytes ? batchSizeAt(first, 0) : 0
-  if (batchBytes <= read || position + batchBytes > size) return first.subarray(0, read)
-  const whole = Buffer.allocUnsafe(batchBytes)
-  return whole.subarray(0, await file.read(whole, position))
+  const bytesRead = await file.read(first, position)
+  const batchBytes = bytesRead >= batchHeaderBytes ? batchSizeAt(first, 0) : 0
+  if (batchBytes <= bytesRead || position + batchBytes > size) return first.subarray(0, bytesRead)
+  const batch = Buffer.allocUnsafe(batchBytes)
+  return batch.subarray(0, await file.read(batch, position))
 }

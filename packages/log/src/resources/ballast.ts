@@ -5,8 +5,8 @@ const ballastName = 'naru-ballast'
 const stepBytes = 1 << 20
 
 /**
- * A file that holds disk space for the broker, since free space can be taken by any process. It is
- * given up in steps, so that a process that keeps writing does not get all of it at once.
+ * A file that reserves disk space for the broker, since any process can consume free space. It is
+ * released in steps, so that another writer cannot consume all of it at once.
  */
 export class Ballast {
   readonly #fileSystem: FileSystem
@@ -28,8 +28,8 @@ export class Ballast {
     const chunk = random.bytes(stepBytes)
     const file = await this.#fileSystem.open(this.#path, 'write')
     try {
-      for (let at = await file.sizeBytes(); at < sizeBytes; at += stepBytes) {
-        await file.write([chunk.subarray(0, sizeBytes - at)], at)
+      for (let position = await file.sizeBytes(); position < sizeBytes; position += stepBytes) {
+        await file.write([chunk.subarray(0, sizeBytes - position)], position)
       }
     } finally {
       await file.close()
@@ -46,7 +46,7 @@ export class Ballast {
     return this.#shrinking
   }
 
-  /** A symbolic link in its place points to data that is not ours. */
+  /** A symbolic link at the ballast path points to data that the broker does not own. */
   async #isForeign(): Promise<boolean> {
     const status = await this.#fileSystem.lstat(this.#path)
     return status !== undefined && status.kind !== 'file'

@@ -7,8 +7,8 @@ import {
   type FileSystem,
   FileSystemError,
   type Logger,
-  pause,
   type Random,
+  sleep,
   type Timer,
 } from '@naru/base'
 import { Ballast } from './ballast.ts'
@@ -37,7 +37,7 @@ const retryBackoffMs = 200
 const defaultReserve = { share: 0.05, minBytes: 4 << 20, maxBytes: 256 << 20 }
 const maxBallastBytes = 16 << 20
 /** Free space for a LevelDB write: enough to flush a memtable, or at least to extend its log. */
-const headroom = { wantedBytes: 2 << 20, minBytes: 256 << 10 }
+const headroom = { targetBytes: 2 << 20, minBytes: 256 << 10 }
 /** The smallest append may allocate a block. */
 const blockBytes = 4_096
 
@@ -49,10 +49,10 @@ export class DiskReserve {
   readonly #listeners = new Set<() => void>()
   #reservedBytes = 0
   /** Usable bytes above the reserve at the last measurement. */
-  #spareBytes = Number.POSITIVE_INFINITY
-  /** Since the last measurement began. */
+  #unreservedBytes = Number.POSITIVE_INFINITY
+  /** Bytes admitted since the last measurement began. */
   #admittedBytes = 0
-  /** Admitted since the disk became full. */
+  /** Bytes admitted to privileged logs since the disk became full. */
   #privilegedBytes = 0
   #isFull = false
   /** A write has failed since the last poll. Quotas and inodes run out while bytes look free. */
@@ -80,7 +80,7 @@ export class DiskReserve {
 
   /** Estimated usable bytes above the reserve. Negative within it. */
   get availableBytes(): number {
-    return this.#spareBytes - this.#admittedBytes
+    return this.#unreservedBytes - this.#admittedBytes
   }
 
   /** Creates the ballast and starts to monitor the disk. */
@@ -109,7 +109,7 @@ export class DiskReserve {
       if (this.isExhausted || !this.#options.isPrivileged(consumer.name)) return false
       this.#privilegedBytes += bytes
     }
-    // Between polls too: other directories and processes may be writing to the same disk.
+    // Also measure between polls: other directories and processes may write to the same disk.
     if (this.#admittedBytes > this.#reservedBytes / 8) void this.#measure()
     this.#admittedBytes += this.#consumers.has(consumer) ? bytes : bytes + blockBytes
     this.#consumers.add(consumer)
@@ -117,8 +117,8 @@ export class DiskReserve {
   }
 
   /**
-   * Holds space for a background copy until the returned function is called. What it has written
-   * counts double until then, so twice its size must be available, or producers would be rejected.
+   * Reserves space for a background copy until the returned function is called. Written bytes are
+   * double-counted until then, so twice the size must be available to avoid rejecting producers.
    */
   claim(bytes: number): (() => void) | undefined {
     const copy = { name: '', unwrittenBytes: bytes }
@@ -129,21 +129,21 @@ export class DiskReserve {
   }
 
   /** After ENOSPC: frees ballast or backs off. Resolves with whether to retry the write. */
-  async makeRoom(): Promise<boolean> {
+  async reclaimSpace(): Promise<boolean> {
     this.#hasWriteFailed = true
     this.#setFull(true)
     if (await this.#ballast.shrink()) return true
-    if (this.#isRunning) await pause(this.#options.clock, retryBackoffMs)
+    if (this.#isRunning) await sleep(this.#options.clock, retryBackoffMs)
     return this.#isRunning
   }
 
-  /** Makes room ahead of a write that cannot be retried after ENOSPC. */
+  /** Frees space ahead of a write that cannot be retried after ENOSPC. */
   async ensureHeadroom(): Promise<void> {
     for (;;) {
       const space = await this.#diskSpace()
-      if (space === undefined || space.usableBytes >= headroom.wantedBytes) return
+      if (space === undefined || space.usableBytes >= headroom.targetBytes) return
       const isCritical = space.usableBytes < headroom.minBytes
-      if (!(await (isCritical ? this.makeRoom() : this.#ballast.shrink()))) return
+      if (!(await (isCritical ? this.reclaimSpace() : this.#ballast.shrink()))) return
     }
   }
 
@@ -190,7 +190,7 @@ export class DiskReserve {
     if (space === undefined) return
     const { reservedBytes } = this.#options
     this.#reservedBytes = reservedBytes < 0 ? defaultReservedBytes(space.totalBytes) : reservedBytes
-    this.#spareBytes = space.usableBytes - pendingBytes - this.#reservedBytes
+    this.#unreservedBytes = space.usableBytes - pendingBytes - this.#reservedBytes
     if (space.usableBytes < this.#reservedBytes) this.#setFull(true)
   }
 

@@ -4,7 +4,7 @@ import {
   type FileSystem,
   FileSystemError,
   type Logger,
-  pause,
+  sleep,
 } from '@naru/base'
 import type { DiskReserve } from './disk-reserve.ts'
 import { Semaphore } from './semaphore.ts'
@@ -14,7 +14,7 @@ export interface RetryOptions {
   readonly logger: Logger
   /** Bounds concurrent `readFile`, `syncDirectory`, and temporary files (mode `create`). */
   readonly maxTransientFiles: number
-  readonly reserves: readonly Pick<DiskReserve, 'path' | 'makeRoom'>[]
+  readonly reserves: readonly Pick<DiskReserve, 'path' | 'reclaimSpace'>[]
 }
 
 type Retry = <T>(path: string, operation: () => Promise<T>) => Promise<T>
@@ -23,8 +23,8 @@ const shortageBackoffMs = 50
 const warningIntervalMs = 10_000
 
 /**
- * Turns a lack of descriptors or disk space into a delay, since neither means that the disk has
- * failed. Only idempotent operations are retried, and never a failed fsync: the kernel may have
+ * Retries operations that run out of file descriptors or disk space, since neither indicates a disk
+ * failure. Only idempotent operations are retried, and never a failed fsync: the kernel may have
  * dropped the dirty pages.
  */
 export function retryingFileSystem(inner: FileSystem, options: RetryOptions): FileSystem {
@@ -73,12 +73,14 @@ function retryPolicies({ clock, logger, reserves }: RetryOptions) {
         nextWarningMs = clock.monotonic() + warningIntervalMs
         logger.warn('descriptors-exhausted', { path, code })
       }
-      await pause(clock, shortageBackoffMs)
+      await sleep(clock, shortageBackoffMs)
       return true
     }),
     retryWrite: retryWhile(async (error, path) => {
-      const reserve = reserves.find((each) => path.startsWith(each.path.replace(/\/*$/, '/')))
-      return error.isOutOfSpace && (reserve?.makeRoom() ?? false)
+      const reserve = reserves.find((candidate) =>
+        path.startsWith(candidate.path.replace(/\/*$/, '/')),
+      )
+      return error.isOutOfSpace && (reserve?.reclaimSpace() ?? false)
     }),
   }
 }

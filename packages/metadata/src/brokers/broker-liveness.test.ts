@@ -4,17 +4,17 @@ import { directoryOfBroker, TestCluster } from '../testing/cluster.ts'
 import { BrokerLiveness } from './broker-liveness.ts'
 import type { SessionHeartbeat, SessionState } from './broker-session.ts'
 
-/** A controller on broker 1 with brokers 1, 2 and 3: its commands are carried out at once. */
-class World {
+/** A controller on broker 1 of brokers 1, 2 and 3. Commands execute synchronously. */
+class Harness {
   readonly cluster = new TestCluster(1, 2, 3)
   readonly liveness = new BrokerLiveness(1)
   readonly commands: string[] = []
   probes = 0
   nowMs = 0
-  readonly answers = new Map<number, SessionState>()
+  readonly responses = new Map<number, SessionState>()
 
   constructor() {
-    this.liveness.activated(this.cluster.image.brokers.values(), this.nowMs)
+    this.liveness.activate(this.cluster.image.brokers.values(), this.nowMs)
     for (const nodeId of [1, 2, 3]) this.heartbeat(nodeId)
     this.commands.length = 0
   }
@@ -35,33 +35,33 @@ class World {
       this.nowMs,
     )
     this.#drain()
-    return this.answers.get(nodeId)
+    return this.responses.get(nodeId)
   }
 
-  /** Time passes while these brokers send heartbeats. */
-  pass(ms: number, alive: readonly number[] = [1, 2, 3]): void {
+  /** Advances time while the `alive` brokers send heartbeats. */
+  advance(ms: number, alive: readonly number[] = [1, 2, 3]): void {
     const end = this.nowMs + ms
-    let nextBeat = this.nowMs + 200
+    let nextHeartbeatMs = this.nowMs + 200
     while (true) {
-      const at = Math.min(nextBeat, this.liveness.deadlineMs ?? end, end)
-      this.nowMs = at
-      this.liveness.elapsed(at)
+      const nextMs = Math.min(nextHeartbeatMs, this.liveness.deadlineMs ?? end, end)
+      this.nowMs = nextMs
+      this.liveness.tick(nextMs)
       this.#drain()
-      if (at >= nextBeat) {
+      if (nextMs >= nextHeartbeatMs) {
         for (const nodeId of alive) this.heartbeat(nodeId)
-        nextBeat += 200
+        nextHeartbeatMs += 200
       }
-      if (at >= end) return
+      if (nextMs >= end) return
     }
   }
 
-  closed(nodeId: number): void {
-    this.liveness.streamClosed(nodeId, this.incarnation(nodeId), this.nowMs)
+  closeStream(nodeId: number): void {
+    this.liveness.onStreamClosed(nodeId, this.incarnation(nodeId), this.nowMs)
     this.#drain()
   }
 
   hello(nodeId: number, incarnationId = this.incarnation(nodeId)): void {
-    this.liveness.hello(nodeId, incarnationId, this.nowMs)
+    this.liveness.onHello(nodeId, incarnationId, this.nowMs)
     this.#drain()
   }
 
@@ -76,12 +76,12 @@ class World {
   #drain(): void {
     for (const output of this.liveness.takeOutputs()) {
       if (output.type === 'probe') this.probes++
-      else if (output.type === 'answer') this.answers.set(output.nodeId, output.answer)
-      else this.#carryOut(output.nodeId, output.command)
+      else if (output.type === 'response') this.responses.set(output.nodeId, output.response)
+      else this.#execute(output.nodeId, output.command)
     }
   }
 
-  #carryOut(nodeId: number, command: Command): void {
+  #execute(nodeId: number, command: Command): void {
     const { cluster, liveness } = this
     const cause = 'cause' in command ? ` (${command.cause})` : ''
     this.commands.push(`${command.type} ${nodeId}${cause}`)
@@ -89,261 +89,261 @@ class World {
     const response = cluster.run(command)
     if ('movable' in response) {
       const { movable } = response as { movable: number }
-      liveness.shutdownDecided(nodeId, { brokerEpoch, index: cluster.index, movable })
+      liveness.onShutdownResult(nodeId, { brokerEpoch, index: cluster.index, movable })
     }
     for (const broker of cluster.image.brokers.values()) {
-      liveness.brokerChanged(broker.nodeId, broker, this.nowMs)
+      liveness.onBrokerChanged(broker.nodeId, broker, this.nowMs)
     }
-    liveness.settled(nodeId, brokerEpoch)
+    liveness.onCommandSettled(nodeId, brokerEpoch)
     this.#drain()
   }
 }
 
-let world: World
+let harness: Harness
 beforeEach(() => {
-  world = new World()
+  harness = new Harness()
 })
 
-describe('the session timeout', () => {
-  it('comes at its deadline, also where the difference of two times is rounded down', () => {
-    world.nowMs = 8_000.137000001
-    for (const nodeId of [1, 2, 3]) world.heartbeat(nodeId)
-    const { deadlineMs = 0 } = world.liveness
-    // Else whoever waits for the deadline would wait for it again, and again.
-    expect(deadlineMs - world.nowMs).toBeLessThan(2_000)
-    world.liveness.elapsed(deadlineMs)
-    const submitted = world.liveness.takeOutputs().filter(({ type }) => type === 'submit')
+describe('session timeout', () => {
+  it('fires at its deadline despite floating-point rounding', () => {
+    harness.nowMs = 8_000.137000001
+    for (const nodeId of [1, 2, 3]) harness.heartbeat(nodeId)
+    const { deadlineMs = 0 } = harness.liveness
+    // A check based on this difference would rearm the timer forever.
+    expect(deadlineMs - harness.nowMs).toBeLessThan(2_000)
+    harness.liveness.tick(deadlineMs)
+    const submitted = harness.liveness.takeOutputs().filter(({ type }) => type === 'submit')
     expect(submitted.map(({ nodeId }) => nodeId)).toEqual([2, 3])
   })
 
-  it('fences after 2 s of silence, and not before', () => {
-    world.pass(1_999, [1, 3])
-    expect(world.commands).toEqual([])
-    world.pass(1, [1, 3])
-    expect(world.commands).toEqual(['fenceBroker 2 (session timeout)'])
+  it('fences after exactly 2 s without heartbeats', () => {
+    harness.advance(1_999, [1, 3])
+    expect(harness.commands).toEqual([])
+    harness.advance(1, [1, 3])
+    expect(harness.commands).toEqual(['fenceBroker 2 (session timeout)'])
   })
 
-  it('is the same for a broker with an open port: a connection is no sign of life', () => {
-    world.closed(2)
-    world.hello(2)
-    world.pass(1_999, [1, 3])
-    expect(world.isFenced(2)).toBe(false)
-    world.pass(2, [1, 3])
-    expect(world.isFenced(2)).toBe(true)
+  it('is not extended by a reconnect without a heartbeat', () => {
+    harness.closeStream(2)
+    harness.hello(2)
+    harness.advance(1_999, [1, 3])
+    expect(harness.isFenced(2)).toBe(false)
+    harness.advance(2, [1, 3])
+    expect(harness.isFenced(2)).toBe(true)
   })
 
   it("never fences the controller's own broker", () => {
-    world.pass(10_000, [2, 3])
-    world.closed(1)
-    world.pass(1_000, [2, 3])
-    expect(world.commands).toEqual([])
+    harness.advance(10_000, [2, 3])
+    harness.closeStream(1)
+    harness.advance(1_000, [2, 3])
+    expect(harness.commands).toEqual([])
   })
 
-  it('begins anew for all when the controller itself stood still', () => {
-    world.nowMs += 10_000
-    world.liveness.elapsed(world.nowMs)
-    expect(world.liveness.takeOutputs()).toEqual([])
-    world.pass(1_999, [1, 3])
-    expect(world.commands).toEqual([])
-    world.pass(1, [1, 3])
-    expect(world.commands).toEqual(['fenceBroker 2 (session timeout)'])
+  it('resets for all brokers after the controller stalls', () => {
+    harness.nowMs += 10_000
+    harness.liveness.tick(harness.nowMs)
+    expect(harness.liveness.takeOutputs()).toEqual([])
+    harness.advance(1_999, [1, 3])
+    expect(harness.commands).toEqual([])
+    harness.advance(1, [1, 3])
+    expect(harness.commands).toEqual(['fenceBroker 2 (session timeout)'])
   })
 })
 
-describe('a closed stream', () => {
-  it('fences after the grace, during which the process is asked four times', () => {
-    world.closed(2)
-    world.pass(79, [1, 3])
-    expect(world.probes).toBe(4)
-    expect(world.commands).toEqual([])
-    world.pass(1, [1, 3])
-    expect(world.commands).toEqual(['fenceBroker 2 (connection lost)'])
+describe('closed stream', () => {
+  it('fences after a grace period with four probes', () => {
+    harness.closeStream(2)
+    harness.advance(79, [1, 3])
+    expect(harness.probes).toBe(4)
+    expect(harness.commands).toEqual([])
+    harness.advance(1, [1, 3])
+    expect(harness.commands).toEqual(['fenceBroker 2 (connection lost)'])
   })
 
-  it('fences nobody who says hello in time', () => {
-    world.closed(2)
-    world.pass(60)
-    world.hello(2)
-    world.pass(1_000)
-    expect(world.commands).toEqual([])
+  it('does not fence a broker that reconnects in time', () => {
+    harness.closeStream(2)
+    harness.advance(60)
+    harness.hello(2)
+    harness.advance(1_000)
+    expect(harness.commands).toEqual([])
   })
 
-  it('does not wait any longer when the next process says hello', () => {
-    world.closed(2)
-    world.pass(20, [1, 3])
-    world.hello(2, 'another')
-    expect(world.commands).toEqual(['fenceBroker 2 (connection lost)'])
+  it('fences immediately when a new incarnation connects', () => {
+    harness.closeStream(2)
+    harness.advance(20, [1, 3])
+    harness.hello(2, 'another')
+    expect(harness.commands).toEqual(['fenceBroker 2 (connection lost)'])
   })
 
-  it('of an older process means nothing', () => {
-    world.liveness.streamClosed(2, 'older', world.nowMs)
-    world.pass(1_000)
-    expect(world.commands).toEqual([])
+  it('is ignored for an older incarnation', () => {
+    harness.liveness.onStreamClosed(2, 'older', harness.nowMs)
+    harness.advance(1_000)
+    expect(harness.commands).toEqual([])
   })
 
-  it('fences at once after a goodbye', () => {
-    world.liveness.goodbye(2, world.incarnation(2))
-    world.pass(0)
-    expect(world.commands).toEqual(['fenceBroker 2 (stopped)'])
+  it('fences immediately after a graceful disconnect', () => {
+    harness.liveness.onGoodbye(2, harness.incarnation(2))
+    harness.advance(0)
+    expect(harness.commands).toEqual(['fenceBroker 2 (stopped)'])
   })
 
-  it('is left to the session timeout once it came back three times within a minute', () => {
+  it('falls back to the session timeout after three false positives in a minute', () => {
     for (let i = 0; i < 3; i++) {
-      world.closed(2)
-      world.pass(80, [1, 3])
-      expect(world.isFenced(2)).toBe(true)
-      world.heartbeat(2)
-      expect(world.isFenced(2)).toBe(false)
+      harness.closeStream(2)
+      harness.advance(80, [1, 3])
+      expect(harness.isFenced(2)).toBe(true)
+      harness.heartbeat(2)
+      expect(harness.isFenced(2)).toBe(false)
     }
-    world.closed(2)
-    world.pass(1_000, [1, 3])
-    expect(world.isFenced(2)).toBe(false)
-    world.pass(1_000, [1, 3])
-    expect(world.commands.at(-1)).toBe('fenceBroker 2 (session timeout)')
-    world.heartbeat(2)
-    world.pass(60_000)
-    world.closed(2)
-    world.pass(80, [1, 3])
-    expect(world.commands.at(-1)).toBe('fenceBroker 2 (connection lost)')
+    harness.closeStream(2)
+    harness.advance(1_000, [1, 3])
+    expect(harness.isFenced(2)).toBe(false)
+    harness.advance(1_000, [1, 3])
+    expect(harness.commands.at(-1)).toBe('fenceBroker 2 (session timeout)')
+    harness.heartbeat(2)
+    harness.advance(60_000)
+    harness.closeStream(2)
+    harness.advance(80, [1, 3])
+    expect(harness.commands.at(-1)).toBe('fenceBroker 2 (connection lost)')
   })
 
-  it('is never left to it for processes that died', () => {
+  it('does not count real crashes as false positives', () => {
     for (let i = 0; i < 5; i++) {
-      world.closed(2)
-      world.pass(80, [1, 3])
-      expect(world.isFenced(2)).toBe(true)
-      world.cluster.start(2)
-      const broker = world.cluster.image.brokers.get(2)
-      world.liveness.brokerChanged(2, broker, world.nowMs)
-      world.heartbeat(2)
-      expect(world.isFenced(2)).toBe(false)
+      harness.closeStream(2)
+      harness.advance(80, [1, 3])
+      expect(harness.isFenced(2)).toBe(true)
+      harness.cluster.start(2)
+      const broker = harness.cluster.image.brokers.get(2)
+      harness.liveness.onBrokerChanged(2, broker, harness.nowMs)
+      harness.heartbeat(2)
+      expect(harness.isFenced(2)).toBe(false)
     }
   })
 })
 
-describe('reports of others', () => {
-  it('lead to questions, and fence nobody who can be heard', () => {
-    world.heartbeat(3, { peersDown: [2] })
-    world.liveness.probeFailed(2, world.incarnation(2), world.nowMs)
-    world.pass(1_000)
-    expect(world.probes).toBe(4)
-    expect(world.commands).toEqual([])
+describe('peer failure reports', () => {
+  it('trigger probes but do not fence a connected broker', () => {
+    harness.heartbeat(3, { peersDown: [2] })
+    harness.liveness.onProbeFailed(2, harness.incarnation(2), harness.nowMs)
+    harness.advance(1_000)
+    expect(harness.probes).toBe(4)
+    expect(harness.commands).toEqual([])
   })
 })
 
 describe('a new controller', () => {
-  const restarted = () => {
-    world.liveness.activated(world.cluster.image.brokers.values(), world.nowMs)
-    world.probes = 0
+  const failOver = () => {
+    harness.liveness.activate(harness.cluster.image.brokers.values(), harness.nowMs)
+    harness.probes = 0
   }
 
-  it('gives whoever answers a full timeout', () => {
-    world.pass(1_900, [1, 3])
-    restarted()
-    world.hello(2)
-    world.pass(1_999, [1, 3])
-    expect(world.commands).toEqual([])
-    world.pass(1, [1, 3])
-    expect(world.commands).toEqual(['fenceBroker 2 (session timeout)'])
+  it('grants a full session timeout to a broker that responds', () => {
+    harness.advance(1_900, [1, 3])
+    failOver()
+    harness.hello(2)
+    harness.advance(1_999, [1, 3])
+    expect(harness.commands).toEqual([])
+    harness.advance(1, [1, 3])
+    expect(harness.commands).toEqual(['fenceBroker 2 (session timeout)'])
   })
 
-  it('fences whoever refuses after the grace, and waits for whoever is silent', () => {
-    restarted()
-    world.pass(10, [])
-    world.liveness.probeFailed(2, world.incarnation(2), world.nowMs)
-    world.pass(70, [])
-    expect(world.commands).toEqual(['fenceBroker 2 (connection lost)'])
-    expect(world.probes).toBe(8)
+  it('fences after the grace period on connection refused, but not on a missing response', () => {
+    failOver()
+    harness.advance(10, [])
+    harness.liveness.onProbeFailed(2, harness.incarnation(2), harness.nowMs)
+    harness.advance(70, [])
+    expect(harness.commands).toEqual(['fenceBroker 2 (connection lost)'])
+    expect(harness.probes).toBe(8)
   })
 
-  it('believes a refusal that is late, as when it was busy itself', () => {
-    restarted()
-    world.pass(300, [3])
-    world.liveness.probeFailed(2, world.incarnation(2), world.nowMs)
-    world.pass(80, [3])
-    expect(world.commands).toEqual(['fenceBroker 2 (connection lost)'])
+  it('acts on a probe failure that arrives after the grace period', () => {
+    failOver()
+    harness.advance(300, [3])
+    harness.liveness.onProbeFailed(2, harness.incarnation(2), harness.nowMs)
+    harness.advance(80, [3])
+    expect(harness.commands).toEqual(['fenceBroker 2 (connection lost)'])
   })
 })
 
 describe('a fenced broker', () => {
   beforeEach(() => {
-    world.cluster.fence(2)
-    world.liveness.brokerChanged(2, world.cluster.image.brokers.get(2), world.nowMs)
-    world.commands.length = 0
+    harness.cluster.fence(2)
+    harness.liveness.onBrokerChanged(2, harness.cluster.image.brokers.get(2), harness.nowMs)
+    harness.commands.length = 0
   })
 
-  it('takes part again when it has read up to its registration and wants to', () => {
-    const { brokerEpoch } = world.cluster.key(2)
-    world.heartbeat(2, { metadataOffset: brokerEpoch - 1n })
-    world.heartbeat(2, { wantFence: true })
-    expect(world.commands).toEqual([])
-    expect(world.heartbeat(2, { metadataOffset: brokerEpoch })?.isFenced).toBe(true)
-    expect(world.commands).toEqual(['unfenceBroker 2'])
-    expect(world.heartbeat(2)?.isFenced).toBe(false)
+  it('is unfenced on request once it has caught up to its registration', () => {
+    const { brokerEpoch } = harness.cluster.key(2)
+    harness.heartbeat(2, { metadataOffset: brokerEpoch - 1n })
+    harness.heartbeat(2, { wantFence: true })
+    expect(harness.commands).toEqual([])
+    expect(harness.heartbeat(2, { metadataOffset: brokerEpoch })?.isFenced).toBe(true)
+    expect(harness.commands).toEqual(['unfenceBroker 2'])
+    expect(harness.heartbeat(2)?.isFenced).toBe(false)
   })
 
-  it('has a full timeout from when it takes part, however long that took', () => {
-    world.pass(5_000, [1, 3])
-    world.cluster.unfence(2)
-    world.liveness.brokerChanged(2, world.cluster.image.brokers.get(2), world.nowMs)
-    world.pass(1_999, [1, 3])
-    expect(world.commands).toEqual([])
-    world.pass(1, [1, 3])
-    expect(world.commands).toEqual(['fenceBroker 2 (session timeout)'])
+  it('gets a full session timeout starting when it is unfenced', () => {
+    harness.advance(5_000, [1, 3])
+    harness.cluster.unfence(2)
+    harness.liveness.onBrokerChanged(2, harness.cluster.image.brokers.get(2), harness.nowMs)
+    harness.advance(1_999, [1, 3])
+    expect(harness.commands).toEqual([])
+    harness.advance(1, [1, 3])
+    expect(harness.commands).toEqual(['fenceBroker 2 (session timeout)'])
   })
 
-  it('may stop at once', () => {
-    expect(world.heartbeat(2, { wantShutdown: true })).toMatchObject({ mayStop: true })
-    expect(world.commands).toEqual([])
+  it('may shut down immediately', () => {
+    expect(harness.heartbeat(2, { wantShutdown: true })).toMatchObject({ mayStop: true })
+    expect(harness.commands).toEqual([])
   })
 
-  it('of an older registration is told to register again', () => {
-    expect(world.heartbeat(2, { brokerEpoch: 0n })).toMatchObject({ isStale: true })
-    expect(world.commands).toEqual([])
+  it('must re-register if its epoch is stale', () => {
+    expect(harness.heartbeat(2, { brokerEpoch: 0n })).toMatchObject({ isStale: true })
+    expect(harness.commands).toEqual([])
   })
 })
 
-describe('a broker that wants to stop', () => {
-  it('may when its leaderships have moved and every other broker knows', () => {
-    world.cluster.topic([2, 3])
-    world.heartbeat(2, { wantShutdown: true })
-    expect(world.commands).toEqual(['controlledShutdown 2'])
-    expect(world.cluster.partition.leader).toBe(3)
-    const { index } = world.cluster
-    world.heartbeat(1, { metadataOffset: index })
-    world.heartbeat(3, { metadataOffset: index - 1n })
-    expect(world.heartbeat(2, { wantShutdown: true })?.mayStop).toBe(false)
-    world.heartbeat(3, { metadataOffset: index })
-    expect(world.heartbeat(2, { wantShutdown: true })?.mayStop).toBe(true)
-    expect(world.commands).toEqual(['controlledShutdown 2'])
+describe('controlled shutdown', () => {
+  it('completes once every other broker has applied the leadership transfers', () => {
+    harness.cluster.topic([2, 3])
+    harness.heartbeat(2, { wantShutdown: true })
+    expect(harness.commands).toEqual(['controlledShutdown 2'])
+    expect(harness.cluster.partition.leader).toBe(3)
+    const { index } = harness.cluster
+    harness.heartbeat(1, { metadataOffset: index })
+    harness.heartbeat(3, { metadataOffset: index - 1n })
+    expect(harness.heartbeat(2, { wantShutdown: true })?.mayStop).toBe(false)
+    harness.heartbeat(3, { metadataOffset: index })
+    expect(harness.heartbeat(2, { wantShutdown: true })?.mayStop).toBe(true)
+    expect(harness.commands).toEqual(['controlledShutdown 2'])
   })
 
-  it('waits for a live replica that may catch up, not for one that is away', () => {
-    world.cluster.topic([2, 3], { 'min.insync.replicas': '1' })
-    expect(world.cluster.propose([2])).toBe('0')
+  it('waits for a live replica to catch up, but not for a fenced one', () => {
+    harness.cluster.topic([2, 3], { 'min.insync.replicas': '1' })
+    expect(harness.cluster.propose([2])).toBe('0')
     const stop = () => {
-      world.heartbeat(2, { wantShutdown: true })
-      for (const nodeId of [1, 3]) world.heartbeat(nodeId)
-      return world.heartbeat(2, { wantShutdown: true })?.mayStop
+      harness.heartbeat(2, { wantShutdown: true })
+      for (const nodeId of [1, 3]) harness.heartbeat(nodeId)
+      return harness.heartbeat(2, { wantShutdown: true })?.mayStop
     }
     expect(stop()).toBe(false)
-    expect(world.cluster.partition.leader).toBe(2)
-    world.cluster.fence(3)
-    world.liveness.brokerChanged(3, world.cluster.image.brokers.get(3), world.nowMs)
-    world.heartbeat(3, { wantFence: true })
+    expect(harness.cluster.partition.leader).toBe(2)
+    harness.cluster.fence(3)
+    harness.liveness.onBrokerChanged(3, harness.cluster.image.brokers.get(3), harness.nowMs)
+    harness.heartbeat(3, { wantFence: true })
     expect(stop()).toBe(true)
   })
 })
 
 it('a failed directory is reported once', () => {
   const offlineDirectories = [directoryOfBroker(2)]
-  world.heartbeat(2, { offlineDirectories })
-  world.heartbeat(2, { offlineDirectories })
-  expect(world.commands).toEqual(['reportOfflineDirectories 2'])
+  harness.heartbeat(2, { offlineDirectories })
+  harness.heartbeat(2, { offlineDirectories })
+  expect(harness.commands).toEqual(['reportOfflineDirectories 2'])
 })
 
-it('has one command at a time under way for each broker, and remembers a goodbye meanwhile', () => {
-  const { cluster, liveness } = world
+it('keeps one command in flight per broker and defers a concurrent graceful disconnect', () => {
+  const { cluster, liveness } = harness
   const key = cluster.key(2)
   const heartbeat = { metadataOffset: 0n, wantFence: false, offlineDirectories: [], peersDown: [] }
   const stop = { ...heartbeat, brokerEpoch: key.brokerEpoch, wantShutdown: true, sequence: 1n }
@@ -351,10 +351,10 @@ it('has one command at a time under way for each broker, and remembers a goodbye
     const outputs = liveness.takeOutputs()
     return outputs.flatMap((output) => (output.type === 'submit' ? [output.command.type] : []))
   }
-  liveness.heartbeat(2, stop, world.nowMs)
-  liveness.heartbeat(2, stop, world.nowMs)
-  liveness.goodbye(2, world.incarnation(2))
+  liveness.heartbeat(2, stop, harness.nowMs)
+  liveness.heartbeat(2, stop, harness.nowMs)
+  liveness.onGoodbye(2, harness.incarnation(2))
   expect(submitted()).toEqual(['controlledShutdown'])
-  liveness.settled(2, key.brokerEpoch)
+  liveness.onCommandSettled(2, key.brokerEpoch)
   expect(submitted()).toEqual(['fenceBroker'])
 })

@@ -1,6 +1,7 @@
 /**
- * Decides which brokers are alive, for the active controller. Fencing is always safe: nothing acknowledged is lost, whatever the reason. So
- * a closed stream is enough to act within tens of milliseconds. Silence takes longer.
+ * The active controller's failure detector. Fencing never loses acknowledged data, even when it is
+ * a false positive, so a closed stream fences a broker within tens of milliseconds. A broker that
+ * merely stops sending heartbeats is fenced after the session timeout.
  */
 import type { NodeId } from '@naru/model'
 import type { Command } from '../commands/commands.ts'
@@ -11,15 +12,15 @@ import {
   type SessionHeartbeat,
   type SessionState,
 } from './broker-session.ts'
-import { FalseFences } from './false-fences.ts'
+import { FalseFenceTracker } from './false-fence-tracker.ts'
 
 export interface LivenessTiming {
-  /** Silence after which a broker is fenced. */
+  /** A broker is fenced after this long without a heartbeat. */
   readonly sessionTimeoutMs: number
   readonly heartbeatIntervalMs: number
   /** How long a process has to reconnect after its stream was closed. */
   readonly reconnectGraceMs: number
-  /** When it is asked meanwhile. */
+  /** Probe times, relative to the start of the grace period. */
   readonly probesAtMs: readonly number[]
   readonly falseFences: { readonly max: number; readonly windowMs: number }
 }
@@ -34,26 +35,26 @@ export const defaultTiming: LivenessTiming = {
 
 export type LivenessOutput =
   | { readonly type: 'submit'; readonly nodeId: NodeId; readonly command: Command }
-  /** Ask for a Hello on a new connection. The connection alone proves nothing. */
+  /** Requests a Hello on a new connection. A successful connect alone does not prove liveness. */
   | { readonly type: 'probe'; readonly nodeId: NodeId; readonly incarnationId: string }
-  | { readonly type: 'answer'; readonly nodeId: NodeId; readonly answer: SessionState }
+  | { readonly type: 'response'; readonly nodeId: NodeId; readonly response: SessionState }
 
 export class BrokerLiveness {
   readonly #self: NodeId
   readonly #timing: LivenessTiming
-  readonly #falseFences: FalseFences
+  readonly #falseFences: FalseFenceTracker
   readonly #sessions = new Map<NodeId, BrokerSession>()
   #outputs: LivenessOutput[] = []
 
   constructor(self: NodeId, timing: LivenessTiming = defaultTiming) {
     this.#self = self
     this.#timing = timing
-    this.#falseFences = new FalseFences(timing.falseFences)
+    this.#falseFences = new FalseFenceTracker(timing.falseFences)
   }
 
-  /** This controller begins without sessions: it probes all brokers, which have a full timeout to answer. */
-  activated(brokers: Iterable<BrokerImage>, nowMs: number): void {
-    this.deactivated()
+  /** A new controller has no sessions: it probes every broker and grants each a full timeout. */
+  activate(brokers: Iterable<BrokerImage>, nowMs: number): void {
+    this.deactivate()
     for (const broker of brokers) {
       const session = newSession(broker, { stream: 'unknown', nowMs })
       this.#sessions.set(broker.nodeId, session)
@@ -61,39 +62,39 @@ export class BrokerLiveness {
     }
   }
 
-  /** Another controller takes over. */
-  deactivated(): void {
+  /** Called when this node stops being the active controller. */
+  deactivate(): void {
     this.#sessions.clear()
     this.#outputs = []
   }
 
-  /** A broker in the image has changed. Undefined: it was unregistered. */
-  brokerChanged(nodeId: NodeId, broker: BrokerImage | undefined, nowMs: number): void {
+  /** Called when a broker changes in the image. `broker` is undefined if it was unregistered. */
+  onBrokerChanged(nodeId: NodeId, broker: BrokerImage | undefined, nowMs: number): void {
     const session = this.#sessions.get(nodeId)
     if (broker === undefined) {
       this.#sessions.delete(nodeId)
-      this.#falseFences.forget(nodeId)
+      this.#falseFences.remove(nodeId)
     } else if (session?.broker.brokerEpoch !== broker.brokerEpoch) {
-      // It has just registered, so it can be heard.
+      // The broker has just registered, so it is connected.
       this.#sessions.set(nodeId, newSession(broker, { stream: 'open', nowMs }))
     } else {
-      // Its time counts from when it takes part.
-      if (session.broker.isFenced && !broker.isFenced) session.lastHeardMs = nowMs
+      // The session timeout starts when the broker is unfenced.
+      if (session.broker.isFenced && !broker.isFenced) session.lastHeartbeatMs = nowMs
       session.broker = broker
       if (broker.isFenced) session.suspicion = undefined
     }
   }
 
-  /** A submitted command is done or has failed. */
-  settled(nodeId: NodeId, brokerEpoch: bigint): void {
+  /** Called when a submitted command completes or fails. */
+  onCommandSettled(nodeId: NodeId, brokerEpoch: bigint): void {
     const session = this.#sessions.get(nodeId)
     if (session?.broker.brokerEpoch !== brokerEpoch) return
     session.isPending = false
     if (session.hasStopped) this.#fence(session, 'stopped')
   }
 
-  /** The answer to a controlled shutdown that was decided at `index`. */
-  shutdownDecided(
+  /** Records the result of a controlled shutdown command at log index `index`. */
+  onShutdownResult(
     nodeId: NodeId,
     shutdown: { brokerEpoch: bigint; index: bigint; movable: number },
   ): void {
@@ -104,53 +105,55 @@ export class BrokerLiveness {
   }
 
   heartbeat(nodeId: NodeId, heartbeat: SessionHeartbeat, nowMs: number): void {
-    this.#forgiveOwnStall(nowMs)
+    this.#resetAfterStall(nowMs)
     const { brokerEpoch, sequence } = heartbeat
     const session = this.#sessions.get(nodeId)
     if (session?.broker.brokerEpoch !== brokerEpoch) {
       const stale = { brokerEpoch, isFenced: true, mayStop: false, isStale: true, sequence }
-      this.#outputs.push({ type: 'answer', nodeId, answer: stale })
+      this.#outputs.push({ type: 'response', nodeId, response: stale })
       return
     }
-    session.lastHeardMs = nowMs
+    session.lastHeartbeatMs = nowMs
     session.metadataOffset = heartbeat.metadataOffset
-    this.#isAlive(session, nowMs)
-    this.#follow(session, heartbeat)
-    for (const peer of heartbeat.peersDown) this.#reported(peer, nowMs)
+    this.#markAlive(session, nowMs)
+    this.#applyRequestedState(session, heartbeat)
+    for (const peer of heartbeat.peersDown) this.#onPeerReport(peer, nowMs)
     const { isFenced } = session.broker
     const mayStop = heartbeat.wantShutdown && this.#mayStop(session)
-    const answer = { brokerEpoch, isFenced, mayStop, isStale: false, sequence }
-    this.#outputs.push({ type: 'answer', nodeId, answer })
+    const response = { brokerEpoch, isFenced, mayStop, isStale: false, sequence }
+    this.#outputs.push({ type: 'response', nodeId, response })
   }
 
-  /** A stream ended, and nobody said goodbye. */
-  streamClosed(nodeId: NodeId, incarnationId: string, nowMs: number): void {
+  /** Called when a stream closes without a graceful disconnect. */
+  onStreamClosed(nodeId: NodeId, incarnationId: string, nowMs: number): void {
     const session = this.#sessions.get(nodeId)
     if (session?.broker.incarnationId !== incarnationId) return
     session.stream = 'closed'
     this.#suspect(session, { isClosed: true, nowMs })
   }
 
-  /** A probe was refused, or its stream closed before a Hello. */
-  probeFailed(nodeId: NodeId, incarnationId: string, nowMs: number): void {
+  /** Called when a probe gets connection refused, or its stream closes before a Hello. */
+  onProbeFailed(nodeId: NodeId, incarnationId: string, nowMs: number): void {
     const session = this.#sessions.get(nodeId)
-    // A process with another open stream is not gone.
+    // A process with another open stream is alive.
     if (session?.broker.incarnationId !== incarnationId || session.stream === 'open') return
     if (session.suspicion !== undefined) session.suspicion.isClosed = true
-    // It comes late when this process is busy. A new controller has no stream that could tell it.
-    else if (session.stream === 'unknown') this.streamClosed(nodeId, incarnationId, nowMs)
+    // The failure can arrive late under load, and a new controller has no stream to watch instead.
+    else if (session.stream === 'unknown') this.onStreamClosed(nodeId, incarnationId, nowMs)
   }
 
-  /** A process has sent its Hello. Another process than the expected one shows that that is gone. */
-  hello(nodeId: NodeId, incarnationId: string, nowMs: number): void {
+  /**
+   * Handles a handshake. A different incarnation id proves that the suspected process has exited.
+   */
+  onHello(nodeId: NodeId, incarnationId: string, nowMs: number): void {
     const session = this.#sessions.get(nodeId)
     if (session === undefined) return
-    if (session.broker.incarnationId === incarnationId) this.#isAlive(session, nowMs)
+    if (session.broker.incarnationId === incarnationId) this.#markAlive(session, nowMs)
     else if (session.suspicion !== undefined) this.#fenceEarly(session, nowMs)
   }
 
-  /** A process stops in order. */
-  goodbye(nodeId: NodeId, incarnationId: string): void {
+  /** Handles a graceful disconnect. */
+  onGoodbye(nodeId: NodeId, incarnationId: string): void {
     const session = this.#sessions.get(nodeId)
     if (session?.broker.incarnationId !== incarnationId) return
     session.stream = 'closed'
@@ -159,15 +162,15 @@ export class BrokerLiveness {
     this.#fence(session, 'stopped')
   }
 
-  elapsed(nowMs: number): void {
-    this.#forgiveOwnStall(nowMs)
+  tick(nowMs: number): void {
+    this.#resetAfterStall(nowMs)
     const { sessionTimeoutMs, reconnectGraceMs } = this.#timing
     for (const session of this.#sessions.values()) {
-      if (!this.#isWatched(session)) continue
+      if (!this.#isMonitored(session)) continue
       this.#probe(session, nowMs)
       const { suspicion } = session
-      // The same sum as in the deadline. A difference could be rounded down, and the timer would do nothing.
-      if (nowMs >= session.lastHeardMs + sessionTimeoutMs) {
+      // Use the same sum as `deadlineMs`: a difference could round down and miss the deadline.
+      if (nowMs >= session.lastHeartbeatMs + sessionTimeoutMs) {
         this.#fence(session, 'session timeout')
       } else if (suspicion !== undefined && nowMs >= suspicion.sinceMs + reconnectGraceMs) {
         if (suspicion.isClosed) this.#fenceEarly(session, nowMs)
@@ -176,14 +179,14 @@ export class BrokerLiveness {
     }
   }
 
-  /** When {@link elapsed} has something to do. */
+  /** When {@link tick} must next be called. */
   get deadlineMs(): number | undefined {
     const { sessionTimeoutMs, reconnectGraceMs, probesAtMs } = this.#timing
     let deadlineMs: number | undefined
     for (const session of this.#sessions.values()) {
-      if (!this.#isWatched(session)) continue
-      const { suspicion, lastHeardMs } = session
-      let dueMs = lastHeardMs + sessionTimeoutMs
+      if (!this.#isMonitored(session)) continue
+      const { suspicion, lastHeartbeatMs } = session
+      let dueMs = lastHeartbeatMs + sessionTimeoutMs
       if (suspicion !== undefined) {
         const afterMs = probesAtMs[suspicion.probesSent] ?? reconnectGraceMs
         dueMs = Math.min(dueMs, suspicion.sinceMs + afterMs)
@@ -193,11 +196,11 @@ export class BrokerLiveness {
     return deadlineMs
   }
 
-  /** Whether a registered process is silent, so that another one with its lock may replace it. */
-  isSilent(nodeId: NodeId, nowMs: number): boolean {
+  /** Whether the process is unresponsive, so a successor holding its lock may replace it. */
+  isUnresponsive(nodeId: NodeId, nowMs: number): boolean {
     const session = this.#sessions.get(nodeId)
     if (session === undefined || session.stream === 'closed') return true
-    return nowMs - session.lastHeardMs > this.#timing.heartbeatIntervalMs
+    return nowMs - session.lastHeartbeatMs > this.#timing.heartbeatIntervalMs
   }
 
   takeOutputs(): readonly LivenessOutput[] {
@@ -206,22 +209,22 @@ export class BrokerLiveness {
     return outputs
   }
 
-  /** Whether a broker is watched: it takes part, and is not the one in this process. */
-  #isWatched({ broker, isPending }: BrokerSession): boolean {
+  /** Only unfenced remote brokers with no command in flight are monitored. */
+  #isMonitored({ broker, isPending }: BrokerSession): boolean {
     return broker.nodeId !== this.#self && !broker.isFenced && !isPending
   }
 
-  #isAlive(session: BrokerSession, nowMs: number): void {
+  #markAlive(session: BrokerSession, nowMs: number): void {
     session.stream = 'open'
     session.hasStopped = false
     session.suspicion = undefined
     if (!session.wasFencedEarly) return
     session.wasFencedEarly = false
-    this.#falseFences.note(session.broker.nodeId, nowMs)
+    this.#falseFences.record(session.broker.nodeId, nowMs)
   }
 
-  /** Does what a broker asks for, if its state allows that. */
-  #follow(session: BrokerSession, heartbeat: SessionHeartbeat): void {
+  /** Submits the state transitions that a heartbeat requests, if they are allowed. */
+  #applyRequestedState(session: BrokerSession, heartbeat: SessionHeartbeat): void {
     const { broker } = session
     const { nodeId, brokerEpoch } = broker
     const { wantFence, wantShutdown } = heartbeat
@@ -233,7 +236,7 @@ export class BrokerLiveness {
       this.#submit(session, { ...command, directories: failed })
     }
     if (broker.isFenced) {
-      // It must have applied the metadata up to its registration, or it could act on leaderships that it has lost.
+      // The broker must have caught up to its registration, or it could act as a stale leader.
       const hasCaughtUp = heartbeat.metadataOffset >= brokerEpoch
       if (wantFence || wantShutdown || !hasCaughtUp) return
       this.#submit(session, { type: 'unfenceBroker', nodeId, brokerEpoch })
@@ -254,8 +257,8 @@ export class BrokerLiveness {
     return true
   }
 
-  /** Reports of others lead to a probe, never to a fence: the problem may be their network. */
-  #reported(nodeId: NodeId, nowMs: number): void {
+  /** A peer's report only triggers a probe, because the fault may be in the peer's network. */
+  #onPeerReport(nodeId: NodeId, nowMs: number): void {
     const session = this.#sessions.get(nodeId)
     if (session === undefined || session.suspicion !== undefined) return
     this.#suspect(session, { isClosed: false, nowMs })
@@ -265,7 +268,7 @@ export class BrokerLiveness {
     session: BrokerSession,
     { isClosed, nowMs }: { isClosed: boolean; nowMs: number },
   ): void {
-    if (!this.#isWatched(session)) return
+    if (!this.#isMonitored(session)) return
     const { suspicion } = session
     if (suspicion?.isClosed) return
     session.suspicion = { sinceMs: nowMs, probesSent: 0, isClosed }
@@ -295,20 +298,20 @@ export class BrokerLiveness {
     if (!isFenced) this.#submit(session, { type: 'fenceBroker', nodeId, brokerEpoch, cause })
   }
 
-  /** One command at a time for each broker. Others follow with the next heartbeat or deadline. */
+  /** Allows one command in flight per broker. The next heartbeat or deadline retries the rest. */
   #submit(session: BrokerSession, command: Command): void {
     if (session.isPending) return
     session.isPending = true
     this.#outputs.push({ type: 'submit', nodeId: session.broker.nodeId, command })
   }
 
-  /** After a pause of this process, heartbeats of others may still wait to be read, so all timeouts start anew. */
-  #forgiveOwnStall(nowMs: number): void {
+  /** Resets all timeouts after this process stalls, since heartbeats may be waiting unread. */
+  #resetAfterStall(nowMs: number): void {
     const { deadlineMs } = this
     const { sessionTimeoutMs } = this.#timing
     if (deadlineMs === undefined || nowMs - deadlineMs <= sessionTimeoutMs / 2) return
     for (const session of this.#sessions.values()) {
-      session.lastHeardMs = nowMs
+      session.lastHeartbeatMs = nowMs
       const { suspicion } = session
       if (suspicion !== undefined)
         session.suspicion = { ...suspicion, sinceMs: nowMs, probesSent: 0 }

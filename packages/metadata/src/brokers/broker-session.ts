@@ -1,53 +1,55 @@
 import type { NodeId } from '@naru/model'
 import type { BrokerImage } from '../image.ts'
 
-/** The heartbeat of a broker, a few times a second. */
+/** A broker heartbeat, sent several times per second. */
 export interface SessionHeartbeat {
   readonly brokerEpoch: bigint
-  /** Up to where it has acted on the metadata. */
+  /** The highest metadata offset that the broker has applied. */
   readonly metadataOffset: bigint
   readonly wantFence: boolean
   readonly wantShutdown: boolean
   readonly offlineDirectories: readonly string[]
-  /** Brokers whose processes seem to be gone. */
+  /** Peers that the broker suspects are down. */
   readonly peersDown: readonly NodeId[]
   readonly sequence: bigint
 }
 
-/** What the controller answers to a heartbeat. */
+/** The controller's heartbeat response. */
 export interface SessionState {
   readonly brokerEpoch: bigint
   readonly isFenced: boolean
-  /** It leads nothing that could move, and all brokers know that. */
+  /**
+   * All transferable leaderships have been transferred, and every broker has applied the change.
+   */
   readonly mayStop: boolean
-  /** The registration is not the current one: register again. */
+  /** The broker epoch is stale, and the broker must re-register. */
   readonly isStale: boolean
   readonly sequence: bigint
 }
 
-/** The process may be gone. It is probed, and fenced without an answer in time. */
+/** A suspected failure. The broker is probed, and fenced unless it responds in time. */
 export interface Suspicion {
   readonly sinceMs: number
   probesSent: number
-  /** Its stream was closed or refused. Without that only the session timeout counts. */
+  /** The stream closed or a connection was refused. Otherwise only the session timeout fences. */
   isClosed: boolean
 }
 
-/** What the controller knows of a registered process beside the metadata. A new controller starts without it. */
+/** The controller's soft state for a registered broker. It is lost on controller failover. */
 export interface BrokerSession {
   broker: BrokerImage
-  lastHeardMs: number
-  /** `unknown`: a new controller has not heard of the broker yet. */
+  lastHeartbeatMs: number
+  /** `unknown`: a new controller has had no contact with the broker yet. */
   stream: 'unknown' | 'open' | 'closed'
   metadataOffset: bigint
   suspicion: Suspicion | undefined
-  /** It has closed its links in order, and is fenced as soon as possible. */
+  /** The broker disconnected gracefully and is fenced as soon as possible. */
   hasStopped: boolean
-  /** A command about it is under way. */
+  /** A command for this broker is in flight. */
   isPending: boolean
-  /** It was fenced before its session timeout. If it comes back, that was a mistake. */
+  /** Fenced before its session timeout. If the same process returns, that was a false positive. */
   wasFencedEarly: boolean
-  /** After a controlled shutdown: the index that all others have to reach before it may stop. */
+  /** During controlled shutdown: the log index that all other brokers must reach first. */
   shutdown: { readonly index: bigint; readonly movable: number } | undefined
 }
 
@@ -57,7 +59,7 @@ export function newSession(
 ): BrokerSession {
   return {
     broker,
-    lastHeardMs: nowMs,
+    lastHeartbeatMs: nowMs,
     stream,
     metadataOffset: -1n,
     suspicion: undefined,

@@ -1,65 +1,66 @@
 /**
- * Decisions about brokers: fencing, unfencing, shutdown, removal. Changes of partitions go into the same batch, up to a limit. Beyond it,
- * batches with partitions come first, which is safe, since a replica may leave the ISR at any time. The last batch has the rest and the
- * record of the broker, so a fenced broker is in no ISR.
+ * Broker lifecycle commands: fence, unfence, controlled shutdown and unregister. Partition changes
+ * share the broker record's batch, up to a limit. Any excess is written in earlier batches, which
+ * is safe because a replica may leave the ISR at any time. The broker record is in the last batch,
+ * so a fenced broker is never in an ISR.
  */
 import { kafkaErrors, type NodeId, zeroTopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRefusal, type Refusal, refusal } from '../decision.ts'
+import { type Decision, isRejection, type Rejection, rejectWith } from '../decision.ts'
 import type { BrokerImage, MetadataImage, PartitionImage } from '../image.ts'
 import {
+  applyPartitionChange,
   type ChangeContext,
-  changedPartition,
   type PartitionChange,
 } from '../partitions/partition-change.ts'
 import { changeContext, isActive, isAvailable, isDirectoryOnline } from '../partitions/replicas.ts'
 import { type ChangedPartition, partitionRecords } from '../records/partition-records.ts'
 import type { MetadataRecord } from '../records/records.ts'
 
-/** A registration that a command speaks for. */
+/** Identifies the registration on whose behalf a command is sent. */
 export interface BrokerKey {
   readonly nodeId: NodeId
   readonly brokerEpoch: bigint
 }
 
-/** The broker, if `key` is its present registration. Requests of older processes are refused. */
-export function currentBroker(image: MetadataImage, key: BrokerKey): BrokerImage | Refusal {
+/** Returns the broker if `key` matches its current registration, otherwise a rejection. */
+export function currentBroker(image: MetadataImage, key: BrokerKey): BrokerImage | Rejection {
   const { nodeId, brokerEpoch } = key
   const broker = image.brokers.get(nodeId)
   if (broker === undefined) {
-    return refusal(kafkaErrors.BROKER_ID_NOT_REGISTERED, `Broker ${nodeId} is not registered`)
+    return rejectWith(kafkaErrors.BROKER_ID_NOT_REGISTERED, `Broker ${nodeId} is not registered`)
   }
   if (broker.brokerEpoch === brokerEpoch) return broker
-  const message = `Broker ${nodeId} has epoch ${broker.brokerEpoch}, not ${brokerEpoch}`
-  return refusal(kafkaErrors.STALE_BROKER_EPOCH, message)
+  const message = `Stale epoch for broker ${nodeId}: expected ${broker.brokerEpoch}, got ${brokerEpoch}`
+  return rejectWith(kafkaErrors.STALE_BROKER_EPOCH, message)
 }
 
-/** Removes a broker from every ISR. Its leaderships go to in-sync or eligible replicas. */
+/** Removes a broker from every ISR and elects new leaders from the ISR or ELR. */
 export function decideFence(
   image: MetadataImage,
   key: BrokerKey,
   context: DecideContext,
-): Decision<object | Refusal> {
+): Decision<object | Rejection> {
   const broker = currentBroker(image, key)
-  if (isRefusal(broker)) return { records: [], response: broker }
+  if (isRejection(broker)) return { records: [], response: broker }
   if (broker.isFenced) return { records: [], response: {} }
   const fenced = { ...broker, isFenced: true, isShuttingDown: false }
-  const changes = withoutReplicasOf(image, fenced, context)
-  if (changes.isPart) return { ...changes, response: {} }
+  const changes = removeFromIsrs(image, fenced, context)
+  if (changes.isPartial) return { ...changes, response: {} }
   return { records: [stateRecord(fenced), ...changes.records], response: {} }
 }
 
 /**
- * Lets a broker take part. It becomes the leader of partitions without one, if its replica is complete. These may take further batches, so
- * there may be something left to do for a broker that takes part already.
+ * Unfences a broker and elects it for leaderless partitions where it is in the ISR or ELR. The
+ * elections may span several batches, so work can remain for an already unfenced broker.
  */
 export function decideUnfence(
   image: MetadataImage,
   key: BrokerKey,
   context: DecideContext,
-): Decision<object | Refusal> {
+): Decision<object | Rejection> {
   const broker = currentBroker(image, key)
-  if (isRefusal(broker)) return { records: [], response: broker }
+  if (isRejection(broker)) return { records: [], response: broker }
   const unfenced = { ...broker, isFenced: false, isShuttingDown: false }
   const { nodeId } = broker
   const elections = partitionChanges(image, { broker: unfenced, context }, (partition) => {
@@ -73,18 +74,18 @@ export function decideUnfence(
 export interface RemainingLeaderships {
   /** Partitions that the broker still leads, as no other replica is in sync. */
   readonly remaining: number
-  /** Those of them with another live replica, which may catch up. */
+  /** The subset of `remaining` with another live replica that may still catch up. */
   readonly movable: number
 }
 
-/** Moves the leaderships of a broker before it stops. Repeated until nothing more can move. */
+/** Transfers a broker's leaderships before shutdown. Repeated until none is transferable. */
 export function decideControlledShutdown(
   image: MetadataImage,
   key: BrokerKey,
   context: DecideContext,
-): Decision<RemainingLeaderships | Refusal> {
+): Decision<RemainingLeaderships | Rejection> {
   const broker = currentBroker(image, key)
-  if (isRefusal(broker)) return { records: [], response: broker }
+  if (isRejection(broker)) return { records: [], response: broker }
   if (broker.isFenced) return { records: [], response: { remaining: 0, movable: 0 } }
   const stopping = { ...broker, isShuttingDown: true }
   const { nodeId } = broker
@@ -92,7 +93,7 @@ export function decideControlledShutdown(
   let movable = 0
   const canLead = (partition: PartitionImage, other: NodeId) =>
     other !== nodeId && isAvailable(image, partition, other)
-  const moves = partitionChanges(image, { broker: stopping, context }, (partition) => {
+  const transfers = partitionChanges(image, { broker: stopping, context }, (partition) => {
     if (!partition.isr.includes(nodeId)) return undefined
     if (partition.isr.some((other) => canLead(partition, other))) {
       return { targetIsr: partition.isr.filter((other) => other !== nodeId) }
@@ -103,71 +104,72 @@ export function decideControlledShutdown(
     return undefined
   })
   const response = { remaining, movable }
-  if (moves.isPart || broker.isShuttingDown) return { ...moves, response }
-  return { records: [stateRecord(stopping), ...moves.records], response }
+  if (transfers.isPartial || broker.isShuttingDown) return { ...transfers, response }
+  return { records: [stateRecord(stopping), ...transfers.records], response }
 }
 
-/** Takes the replicas in failed directories out of sync. Those in other directories go on. */
+/** Removes replicas in failed directories from the ISR. Other directories are unaffected. */
 export function decideOfflineDirectories(
   image: MetadataImage,
   key: BrokerKey & { readonly directories: readonly string[] },
   context: DecideContext,
-): Decision<object | Refusal> {
+): Decision<object | Rejection> {
   const broker = currentBroker(image, key)
-  if (isRefusal(broker)) return { records: [], response: broker }
+  if (isRejection(broker)) return { records: [], response: broker }
   const failed = key.directories.filter((id) => !broker.offlineDirectories.includes(id))
   if (failed.length === 0) return { records: [], response: {} }
   const { nodeId } = broker
   const offlineDirectories = [...broker.offlineDirectories, ...new Set(failed)]
-  const now = { ...broker, offlineDirectories }
-  const changes = partitionChanges(image, { broker: now, context }, (partition) => {
-    if (!partition.isr.includes(nodeId) || isDirectoryOnline(now, partition)) return undefined
+  const updated = { ...broker, offlineDirectories }
+  const changes = partitionChanges(image, { broker: updated, context }, (partition) => {
+    if (!partition.isr.includes(nodeId) || isDirectoryOnline(updated, partition)) return undefined
     return { targetIsr: partition.isr.filter((other) => other !== nodeId) }
   })
-  if (changes.isPart) return { ...changes, response: {} }
-  return { records: [stateRecord(now), ...changes.records], response: {} }
+  if (changes.isPartial) return { ...changes, response: {} }
+  return { records: [stateRecord(updated), ...changes.records], response: {} }
 }
 
 /**
- * Forgets a broker that is gone. Its replicas count for nothing any more, since whoever comes by that id may come with an empty disk: of one
- * that lives that would only take the leaders away.
+ * Unregisters a decommissioned broker. Its replicas lose all eligibility, because the next broker
+ * with that id may have an empty disk. An unfenced broker is rejected: unregistering it would only
+ * take its partitions offline.
  */
 export function decideUnregister(
   image: MetadataImage,
   nodeId: NodeId,
   context: DecideContext,
-): Decision<object | Refusal> {
+): Decision<object | Rejection> {
   const broker = image.brokers.get(nodeId)
   if (broker === undefined) {
     const message = `Broker ${nodeId} is not registered`
-    return { records: [], response: refusal(kafkaErrors.BROKER_ID_NOT_REGISTERED, message) }
+    return { records: [], response: rejectWith(kafkaErrors.BROKER_ID_NOT_REGISTERED, message) }
   }
   if (!broker.isFenced) {
-    const message = `Broker ${nodeId} takes part in the cluster: stop it first`
-    return { records: [], response: refusal(kafkaErrors.INVALID_REQUEST, message) }
+    const message = `Broker ${nodeId} is still active: stop it before unregistering it`
+    return { records: [], response: rejectWith(kafkaErrors.INVALID_REQUEST, message) }
   }
   const changes = partitionChanges(image, { broker, context }, (partition) =>
-    isCounted(partition, nodeId)
+    isLeaderCandidate(partition, nodeId)
       ? {
           targetIsr: partition.isr.filter((other) => other !== nodeId),
           unclean: { nodeId, lost: 'everything' },
         }
       : undefined,
   )
-  if (changes.isPart) return { ...changes, response: {} }
+  if (changes.isPartial) return { ...changes, response: {} }
   const { brokerEpoch } = broker
   const last: MetadataRecord = { type: 'unregisterBroker', nodeId, brokerEpoch }
   return { records: [...changes.records, last], response: {} }
 }
 
 /** Whether a broker's replica is in the ISR, ELR or last known ELR. */
-export function isCounted(partition: PartitionImage, nodeId: NodeId): boolean {
+export function isLeaderCandidate(partition: PartitionImage, nodeId: NodeId): boolean {
   const { isr, elr, lastKnownElr } = partition
   return isr.includes(nodeId) || elr.includes(nodeId) || lastKnownElr.includes(nodeId)
 }
 
-/** `broker` as it will be. */
-function withoutReplicasOf(
+/** `broker` is the state after the change. */
+function removeFromIsrs(
   image: MetadataImage,
   broker: BrokerImage,
   context: DecideContext,
@@ -182,13 +184,13 @@ function withoutReplicasOf(
 
 interface PartitionChanges {
   readonly records: readonly MetadataRecord[]
-  /** There are more. */
-  readonly isPart: boolean
+  /** More changes remain for a later batch. */
+  readonly isPartial: boolean
 }
 
 /**
- * The changes of all partitions for a change of a broker or a default. `changeOf` must return nothing for a partition that was changed already, or a
- * decision in several batches would never end.
+ * Computes the partition changes caused by a broker or default config change. `changeOf` must
+ * return undefined for an already changed partition, or a multi-batch command would never finish.
  */
 export function partitionChanges(
   image: MetadataImage,
@@ -203,15 +205,15 @@ export function partitionChanges(
       const change = changeOf(before)
       if (change === undefined) continue
       topicContext ??= changeContext(image, name, { settings, broker })
-      const after = changedPartition(before, change, topicContext)
+      const after = applyPartitionChange(before, change, topicContext)
       if (after === before) continue
       if (changes.length >= settings.changesPerBatch) {
-        return { records: partitionRecords(image, changes), isPart: true }
+        return { records: partitionRecords(image, changes), isPartial: true }
       }
       changes.push({ before, after })
     }
   }
-  return { records: partitionRecords(image, changes), isPart: false }
+  return { records: partitionRecords(image, changes), isPartial: false }
 }
 
 function stateRecord(broker: BrokerImage): MetadataRecord {
@@ -220,7 +222,7 @@ function stateRecord(broker: BrokerImage): MetadataRecord {
   return { type: 'brokerState', nodeId, brokerEpoch, ...state }
 }
 
-/** A registration of the first version, for a single broker without a session file. */
-export function isFirstVersion(broker: BrokerImage): boolean {
+/** Whether this is a legacy registration, from a standalone broker without a session file. */
+export function isLegacyRegistration(broker: BrokerImage): boolean {
   return broker.metadataDirectory === zeroTopicId
 }

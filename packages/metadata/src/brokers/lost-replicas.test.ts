@@ -1,32 +1,32 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { idOf, TestCluster } from '../testing/cluster.ts'
-import type { losses } from './lost-replicas.ts'
+import type { lossKinds } from './lost-replicas.ts'
 
 let cluster: TestCluster
 beforeEach(() => {
   cluster = new TestCluster(1, 2, 3)
 })
 
-/** Whether the replica of that broker counts for nothing from now on. */
+/** Reports data loss and returns whether the controller discarded the replica. */
 function report(
   nodeId: number,
-  lost: (typeof losses)[number] = 'everything',
+  lost: (typeof lossKinds)[number] = 'everything',
   { isStarting = false } = {},
 ): boolean | undefined {
   const { topicId, partition } = cluster.partition
   const request = { ...cluster.key(nodeId), isStarting, replicas: [{ topicId, partition, lost }] }
-  const answer = cluster.accepted({ type: 'reportLostReplicas', ...request })
-  return answer.replicas[0]?.isGivenUp
+  const response = cluster.runOrThrow({ type: 'reportLostReplicas', ...request })
+  return response.replicas[0]?.isDiscarded
 }
 
-describe('a replica that is not complete any more', () => {
-  it('leaves the in-sync set', () => {
+describe('a replica that lost data', () => {
+  it('leaves the ISR', () => {
     cluster.topic([1, 2, 3])
     expect(report(2)).toBe(true)
     expect(cluster.partition).toMatchObject({ leader: 1, isr: [1, 3], elr: [] })
   })
 
-  it('gives up the lead to another in sync', () => {
+  it('loses leadership to another ISR member', () => {
     cluster.topic([1, 2, 3])
     const { leaderEpoch } = cluster.partition
     expect(report(1)).toBe(true)
@@ -37,7 +37,7 @@ describe('a replica that is not complete any more', () => {
     })
   })
 
-  it('is not eligible: one that was away is not elected in its place', () => {
+  it('leaves the ELR and is not elected', () => {
     cluster.topic([1, 2], { 'min.insync.replicas': '2' })
     cluster.fence(1)
     cluster.fence(2)
@@ -48,7 +48,7 @@ describe('a replica that is not complete any more', () => {
     expect(cluster.partition).toMatchObject({ leader: -1, isr: [], elr: [1], lastKnownElr: [] })
   })
 
-  it('may be elected uncleanly while it has lost only its end', () => {
+  it('stays in the last known ELR if it lost only its tail', () => {
     cluster.topic([1, 2], { 'min.insync.replicas': '2' })
     cluster.fence(1, 2)
     cluster.start(2)
@@ -56,7 +56,7 @@ describe('a replica that is not complete any more', () => {
     expect(cluster.partition).toMatchObject({ elr: [1], lastKnownElr: [2] })
   })
 
-  it('is nothing that the leader has heard of in this epoch, in sync or not: the next begins', () => {
+  it('bumps the leader epoch even outside the ISR, which fences stale ISR expansions', () => {
     cluster.topic([1, 2, 3])
     cluster.propose([1, 3])
     const { leaderEpoch, partitionEpoch } = cluster.partition
@@ -69,7 +69,7 @@ describe('a replica that is not complete any more', () => {
     expect(cluster.propose([1, 2, 3], { leaderEpoch, partitionEpoch })).toBe('74')
   })
 
-  it('ends no leader epoch when it has not followed yet', () => {
+  it('does not bump the leader epoch when reported at startup', () => {
     cluster.topic([1, 2, 3])
     cluster.start(2)
     const before = cluster.partition
@@ -79,7 +79,7 @@ describe('a replica that is not complete any more', () => {
 })
 
 describe('the last complete replica', () => {
-  it('stays what it was', () => {
+  it('is kept', () => {
     cluster.topic([1])
     const before = cluster.partition
     expect(report(1)).toBe(false)
@@ -87,7 +87,7 @@ describe('the last complete replica', () => {
     expect(cluster.partition).toBe(before)
   })
 
-  it('stays also when it is empty, and perhaps was never made', () => {
+  it('is kept even if its log is missing and may never have existed', () => {
     cluster.topic([1, 2], { 'min.insync.replicas': '2' })
     cluster.fence(1, 2)
     cluster.start(1)
@@ -97,7 +97,7 @@ describe('the last complete replica', () => {
     expect(cluster.partition.elr).toEqual([2])
   })
 
-  it('leads on though others are eligible that are away', () => {
+  it('remains leader while the ELR members are fenced', () => {
     cluster.topic([1, 2], { 'min.insync.replicas': '2' })
     cluster.fence(2)
     expect(cluster.partition).toMatchObject({ isr: [1], elr: [2] })
@@ -106,7 +106,7 @@ describe('the last complete replica', () => {
   })
 
   it.each(['end', 'everything'] as const)(
-    'does not lead when its start finds %s missing: others would cut theirs',
+    'is not elected if startup detects a loss (%s), since followers would truncate',
     (lost) => {
       cluster.topic([1, 2], { 'min.insync.replicas': '1' })
       cluster.fence(2, 1)
@@ -119,19 +119,19 @@ describe('the last complete replica', () => {
   )
 })
 
-it('is refused to a process that is not the broker any more', () => {
+it('rejects a report with a stale broker epoch', () => {
   cluster.topic([1, 2, 3])
   const key = cluster.key(2)
   cluster.start(2)
   const command = { type: 'reportLostReplicas', ...key, isStarting: true, replicas: [] } as const
-  expect(cluster.refused(command)).toBe('STALE_BROKER_EPOCH')
+  expect(cluster.errorOf(command)).toBe('STALE_BROKER_EPOCH')
 })
 
-it('of a partition that is not there, or elsewhere, changes nothing', () => {
+it('ignores a report for an unknown or unassigned partition', () => {
   cluster.topic([1, 2])
   expect(report(3)).toBe(false)
   const replicas = [{ topicId: idOf(77), partition: 0, lost: 'everything' }] as const
   const request = { ...cluster.key(1), isStarting: true, replicas }
-  const answer = cluster.accepted({ type: 'reportLostReplicas', ...request })
-  expect(answer.replicas).toEqual([{ topicId: idOf(77), partition: 0, isGivenUp: false }])
+  const response = cluster.runOrThrow({ type: 'reportLostReplicas', ...request })
+  expect(response.replicas).toEqual([{ topicId: idOf(77), partition: 0, isDiscarded: false }])
 })

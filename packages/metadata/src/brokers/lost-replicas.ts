@@ -1,70 +1,76 @@
-/** Decisions about replicas that have lost data: they leave the ISR and the ELR until they are filled again. */
+/** Replicas that lost data leave the ISR and ELR until they have been re-replicated. */
 import type { TopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRefusal, type Refusal } from '../decision.ts'
+import { type Decision, isRejection, type Rejection } from '../decision.ts'
 import type { BrokerImage, MetadataImage, PartitionImage } from '../image.ts'
-import { changedPartition } from '../partitions/partition-change.ts'
+import { applyPartitionChange } from '../partitions/partition-change.ts'
 import { changeContext, isAvailable } from '../partitions/replicas.ts'
 import { type ChangedPartition, partitionRecords } from '../records/partition-records.ts'
 import { type BrokerKey, currentBroker } from './brokers.ts'
 
 /**
- * `end`: the end may be missing, the rest is good. `everything`: nothing can be relied on. `unknown`: the log is missing, and may never
- * have existed, as the previous process ended just after the partition was created.
+ * - `end`: the tail of the log may be missing; the prefix is intact.
+ * - `everything`: no part of the log can be trusted.
+ * - `unknown`: the log is missing and may never have existed, because the previous process exited
+ *   just after the partition was created.
  */
-export const losses = ['end', 'everything', 'unknown'] as const
+export const lossKinds = ['end', 'everything', 'unknown'] as const
 
 export interface LostReplica {
   readonly topicId: TopicId
   readonly partition: number
-  readonly lost: (typeof losses)[number]
+  readonly lost: (typeof lossKinds)[number]
 }
 
-export interface JudgedReplica {
+export interface LostReplicaResult {
   readonly topicId: TopicId
   readonly partition: number
-  /** The replica counts for nothing any more, and may be filled anew. False: no other replica has as much, so it stays in use. */
-  readonly isGivenUp: boolean
+  /**
+   * The replica lost its eligibility and may be re-replicated. False if it is the best remaining
+   * copy and stays in use.
+   */
+  readonly isDiscarded: boolean
 }
 
 export function decideLostReplicas(
   image: MetadataImage,
   request: BrokerKey & { readonly isStarting: boolean; readonly replicas: readonly LostReplica[] },
   context: DecideContext,
-): Decision<{ readonly replicas: readonly JudgedReplica[] } | Refusal> {
+): Decision<{ readonly replicas: readonly LostReplicaResult[] } | Rejection> {
   const broker = currentBroker(image, request)
-  if (isRefusal(broker)) return { records: [], response: broker }
+  if (isRejection(broker)) return { records: [], response: broker }
   const changes: ChangedPartition[] = []
   const seen = new Set<PartitionImage>()
   const replicas = request.replicas.map(({ topicId, partition, lost }) => {
     const topic = image.topicsById.get(topicId)
     const before = topic?.partitions[partition]
     const isMissing = request.isStarting && lost !== 'unknown'
-    const isKnown = before?.replicas.includes(broker.nodeId) ?? false
-    const isReplaceable = before !== undefined && mayGiveUp(image, { broker, before, isMissing })
-    const isGivenUp = isKnown && isReplaceable
-    if (topic === undefined || before === undefined || !isGivenUp || seen.has(before)) {
-      return { topicId, partition, isGivenUp }
+    const isAssigned = before?.replicas.includes(broker.nodeId) ?? false
+    const isReplaceable = before !== undefined && canDiscard(image, { broker, before, isMissing })
+    const isDiscarded = isAssigned && isReplaceable
+    if (topic === undefined || before === undefined || !isDiscarded || seen.has(before)) {
+      return { topicId, partition, isDiscarded }
     }
     seen.add(before)
     const { nodeId } = broker
     const targetIsr = before.isr.filter((other) => other !== nodeId)
     // A process that is starting has not acknowledged anything to a leader yet.
-    const isEmptied = lost === 'everything' && !request.isStarting
+    const isWiped = lost === 'everything' && !request.isStarting
     const unclean = { nodeId, lost: lost === 'end' ? lost : 'everything' } as const
-    const change = { targetIsr, unclean, isEmptied }
-    const after = changedPartition(before, change, changeContext(image, topic.name, context))
+    const change = { targetIsr, unclean, isWiped }
+    const after = applyPartitionChange(before, change, changeContext(image, topic.name, context))
     if (after !== before) changes.push({ before, after })
-    return { topicId, partition, isGivenUp }
+    return { topicId, partition, isDiscarded }
   })
   return { records: partitionRecords(image, changes), response: { replicas } }
 }
 
 /**
- * The last complete replica stays, since its readable part is better than nothing. But one without its records must not lead, as the others
- * would cut their logs to match: then an unclean election finds the best replica.
+ * The last complete replica is kept, since its readable part is the best available copy. However, a
+ * replica with missing records must not lead, because followers would truncate to match it. An
+ * unclean election then selects the best replica.
  */
-function mayGiveUp(
+function canDiscard(
   image: MetadataImage,
   lost: { broker: BrokerImage; before: PartitionImage; isMissing: boolean },
 ): boolean {

@@ -16,15 +16,15 @@ import {
   decideUnfence,
   decideUnregister,
 } from '../brokers/brokers.ts'
-import { decideLostReplicas, losses } from '../brokers/lost-replicas.ts'
-import { cleanlinesses, decideRegisterBroker } from '../brokers/registration.ts'
+import { decideLostReplicas, lossKinds } from '../brokers/lost-replicas.ts'
+import { decideRegisterBroker, shutdownKinds } from '../brokers/registration.ts'
 import { enumeration } from '../enumeration.ts'
 import { decideConfirmDeletion } from '../topics/deletions.ts'
 import { defineCommand } from './command-definition.ts'
 
 const key = { nodeId: int32, brokerEpoch: int64 }
 
-/** Commands of brokers, and of the controller about them. */
+/** Broker lifecycle commands, submitted by brokers or by the controller. */
 export const brokerCommands = {
   registerBroker: defineCommand({
     request: struct({
@@ -37,7 +37,7 @@ export const brokerCommands = {
       directories: array(
         struct({
           directoryId: uuid,
-          cleanliness: enumeration(cleanlinesses),
+          cleanliness: enumeration(shutdownKinds),
           brokerEpoch: int64,
         }),
       ),
@@ -46,32 +46,32 @@ export const brokerCommands = {
       isPreviousSilent: boolean,
     }),
     response: struct({ brokerEpoch: int64 }),
-    isRepeatable: true,
+    isIdempotent: true,
     decide: decideRegisterBroker,
   }),
-  /** `cause`: why, for the timeline. */
+  /** `cause` appears in the event timeline. */
   fenceBroker: defineCommand({
     request: struct({ ...key, cause: string }),
     response: struct({}),
-    isRepeatable: true,
+    isIdempotent: true,
     decide: decideFence,
   }),
   unfenceBroker: defineCommand({
     request: struct(key),
     response: struct({}),
-    isRepeatable: true,
+    isIdempotent: true,
     decide: decideUnfence,
   }),
   controlledShutdown: defineCommand({
     request: struct(key),
     response: struct({ remaining: int32, movable: int32 }),
-    isRepeatable: true,
+    isIdempotent: true,
     decide: decideControlledShutdown,
   }),
   reportOfflineDirectories: defineCommand({
     request: struct({ ...key, directories: array(uuid) }),
     response: struct({}),
-    isRepeatable: true,
+    isIdempotent: true,
     decide: decideOfflineDirectories,
   }),
   reportLostReplicas: defineCommand({
@@ -79,18 +79,18 @@ export const brokerCommands = {
       ...key,
       /** The broker has not followed any leader yet under this registration. */
       isStarting: boolean,
-      replicas: array(struct({ topicId: uuid, partition: int32, lost: enumeration(losses) })),
+      replicas: array(struct({ topicId: uuid, partition: int32, lost: enumeration(lossKinds) })),
     }),
     response: struct({
-      replicas: array(struct({ topicId: uuid, partition: int32, isGivenUp: boolean })),
+      replicas: array(struct({ topicId: uuid, partition: int32, isDiscarded: boolean })),
     }),
-    isRepeatable: true,
+    isIdempotent: true,
     decide: decideLostReplicas,
   }),
   unregisterBroker: defineCommand({
     request: struct({ nodeId: int32 }),
     response: struct({}),
-    isRepeatable: false,
+    isIdempotent: false,
     decide: (image, { nodeId }, context) => decideUnregister(image, nodeId, context),
   }),
   confirmDeletion: defineCommand({
@@ -99,7 +99,7 @@ export const brokerCommands = {
       deletions: array(struct({ topicId: uuid, partition: int32 })),
     }),
     response: struct({}),
-    isRepeatable: true,
+    isIdempotent: true,
     decide: decideConfirmDeletion,
   }),
 }

@@ -1,21 +1,21 @@
 import type { Type } from '@naru/protocol'
 import type { DecideContext } from '../controller-settings.ts'
-import type { Decision, Refusal } from '../decision.ts'
+import type { Decision, Rejection } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 
-/** The schemas and the decision of a command. */
+/** A command's schemas and handler. */
 export interface CommandDefinition<Q, R> {
   readonly request: Type<Q>
-  /** No field may be called `error`: that marks a refusal. */
+  /** Must not have a field named `error`, which identifies a rejection. */
   readonly response: Type<R>
-  /** Idempotent, whatever others do in between. */
-  readonly isRepeatable: boolean
+  /** Safe to retry, even if other commands are interleaved. */
+  readonly isIdempotent: boolean
   decide(
     image: MetadataImage,
     request: ReadonlyDeep<Q>,
     context: DecideContext,
-  ): Decision<ReadonlyDeep<R> | Refusal>
+  ): Decision<ReadonlyDeep<R> | Rejection>
 }
 
 /** Lets TypeScript infer the values from the schemas. */
@@ -23,7 +23,7 @@ export function defineCommand<Q, R>(definition: CommandDefinition<Q, R>): Comman
   return definition
 }
 
-/** The answer of a command that changes nothing. */
-export function refused(response: Refusal): Decision<Refusal> {
+/** A decision that rejects the command and writes no records. */
+export function rejectCommand(response: Rejection): Decision<Rejection> {
   return { records: [], response }
 }

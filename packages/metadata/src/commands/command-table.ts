@@ -5,7 +5,7 @@ import { partitionCommands } from './partition-commands.ts'
 import { producerIdCommands } from './producer-id-commands.ts'
 import { topicCommands } from './topic-commands.ts'
 
-/** Every command with its schemas and its decision. */
+/** All controller commands, by type. */
 export const definitions = {
   ...topicCommands,
   ...configCommands,

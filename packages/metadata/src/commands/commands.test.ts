@@ -2,7 +2,7 @@ import { DecodeError } from '@naru/base'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { isRefusal, refusal } from '../decision.ts'
+import { isRejection, rejectWith } from '../decision.ts'
 import { emptyImage } from '../image.ts'
 import { replay } from '../records/replay.ts'
 import { supportedFeatures } from '../settings/feature-levels.ts'
@@ -86,7 +86,7 @@ const commands: Command[] = [
   {
     type: 'electLeaders',
     kind: 'unclean',
-    isCommanded: true,
+    isManual: true,
     partitions: [
       {
         topicId: id,
@@ -97,7 +97,7 @@ const commands: Command[] = [
   },
   {
     type: 'reassignPartitions',
-    allowsOtherFactor: true,
+    allowReplicationFactorChange: true,
     partitions: [
       { topicId: id, partition: 0, replicas: [2, 1] },
       { topicId: id, partition: 1, replicas: null },
@@ -110,22 +110,22 @@ const commands: Command[] = [
   },
 ]
 
-it.each(commands)('$type is the same after its way over the wire', (command) => {
+it.each(commands)('$type round-trips through the codec', (command) => {
   expect(decodeCommand(encodeCommand(command))).toEqual(command)
 })
 
-it('answers and refusals are the same after their way over the wire', () => {
+it('responses and rejections round-trip through the codec', () => {
   const created = { topicId: id, partitions: 3, replicationFactor: 2 }
   expect(decodeResult('createTopic', encodeResult('createTopic', created))).toEqual(created)
-  const taken = { firstProducerId: 2n ** 62n, count: 1000 }
-  const bytes = encodeResult('allocateProducerIds', taken)
-  expect(decodeResult('allocateProducerIds', bytes)).toEqual(taken)
-  const no = refusal(kafkaErrors.TOPIC_ALREADY_EXISTS, 'Topic exists')
-  expect(decodeResult('createTopic', encodeResult('createTopic', no))).toEqual(no)
+  const block = { firstProducerId: 2n ** 62n, count: 1000 }
+  const bytes = encodeResult('allocateProducerIds', block)
+  expect(decodeResult('allocateProducerIds', bytes)).toEqual(block)
+  const rejected = rejectWith(kafkaErrors.TOPIC_ALREADY_EXISTS, 'Topic exists')
+  expect(decodeResult('createTopic', encodeResult('createTopic', rejected))).toEqual(rejected)
 })
 
-it('bytes that are no command, or the start of one, are refused as such', () => {
-  const decoded = (bytes: Buffer) => {
+it('corrupt or truncated commands fail with DecodeError', () => {
+  const tryDecode = (bytes: Buffer) => {
     try {
       return decodeCommand(bytes)
     } catch (error) {
@@ -133,41 +133,44 @@ it('bytes that are no command, or the start of one, are refused as such', () => 
       return undefined
     }
   }
-  const damaged = fc
+  const corrupted = fc
     .record({ command: fc.constantFrom(...commands), at: fc.nat(), byte: fc.nat(255) })
-    .map(({ command, at, byte }) => {
+    .map(({ command, at: index, byte }) => {
       const bytes = encodeCommand(command)
-      bytes[at % bytes.length] = byte
+      bytes[index % bytes.length] = byte
       return bytes
     })
   fc.assert(
-    fc.property(fc.oneof(fc.uint8Array(), damaged), (bytes) => void decoded(Buffer.from(bytes))),
+    fc.property(
+      fc.oneof(fc.uint8Array(), corrupted),
+      (bytes) => void tryDecode(Buffer.from(bytes)),
+    ),
   )
   for (const command of commands) {
     const bytes = encodeCommand(command)
-    expect(decoded(Buffer.concat([bytes, Buffer.from([0])]))).toBeUndefined()
+    expect(tryDecode(Buffer.concat([bytes, Buffer.from([0])]))).toBeUndefined()
     for (let size = 0; size < bytes.length; size++) {
-      expect(decoded(bytes.subarray(0, size))).toBeUndefined()
+      expect(tryDecode(bytes.subarray(0, size))).toBeUndefined()
     }
   }
 })
 
-it('producer ids are given out once, and never beyond the last', () => {
+it('producer id blocks never overlap or overflow', () => {
   const image = emptyImage()
   const seen: bigint[] = []
   for (let i = 0; i < 3; i++) {
     const { records, response } = decide(image, { type: 'allocateProducerIds' }, context)
-    if (!isRefusal(response)) seen.push(response.firstProducerId)
+    if (!isRejection(response)) seen.push(response.firstProducerId)
     for (const record of records) replay(image, record)
   }
   expect(seen).toEqual([0n, 1000n, 2000n])
   image.nextProducerId = 2n ** 63n - 999n
   const { records, response } = decide(image, { type: 'allocateProducerIds' }, context)
-  expect(isRefusal(response)).toBe(true)
+  expect(isRejection(response)).toBe(true)
   expect(records).toEqual([])
 })
 
-it('validateOnly answers without records', () => {
+it('validateOnly responds without writing records', () => {
   const { image } = new TestCluster(1)
   const topic = {
     name: 'orders',
@@ -183,32 +186,32 @@ it('validateOnly answers without records', () => {
   expect(create(false)).toMatchObject({ records: { length: 4 }, response })
 })
 
-it('a batch begins with when and why it was decided', () => {
+it('a batch starts with its timestamp and cause', () => {
   const cluster = new TestCluster(1)
   cluster.nowMs = 5_000
   cluster.topic([1])
-  const because = (cause: string) => ({ type: 'change', timestampMs: 5_000n, cause })
-  expect(cluster.records[0]).toEqual(because('createTopic'))
+  const changeRecord = (cause: string) => ({ type: 'change', timestampMs: 5_000n, cause })
+  expect(cluster.records[0]).toEqual(changeRecord('createTopic'))
   cluster.fence(1)
-  expect(cluster.records[0]).toEqual(because('session timeout'))
+  expect(cluster.records[0]).toEqual(changeRecord('session timeout'))
 })
 
-it('a creation that is asked again, since its answer was lost, is answered as before and not done again', () => {
+it('createTopic retries are deduplicated by topic id', () => {
   const cluster = new TestCluster(1)
   cluster.topic([1])
   const topic = { partitions: 1, replicationFactor: 1, assignments: [], configs: [] }
   const create = { type: 'createTopic', topicId: id, validateOnly: false } as const
-  const again = cluster.run({ ...create, topic: { ...topic, name: 'orders' } })
-  expect(again).toEqual({ topicId: id, partitions: 1, replicationFactor: 1 })
+  const retried = cluster.run({ ...create, topic: { ...topic, name: 'orders' } })
+  expect(retried).toEqual({ topicId: id, partitions: 1, replicationFactor: 1 })
   expect(cluster.records).toEqual([])
-  // The same name under another id is another creation, and the same id under another name is a mistake.
+  // The same name with another id is a separate request; reusing an id is invalid.
   const other = { ...create, topicId: idOf(9), topic: { ...topic, name: 'orders' } }
-  expect(cluster.refused(other)).toBe(kafkaErrors.TOPIC_ALREADY_EXISTS.name)
-  const stolen = { ...create, topic: { ...topic, name: 'others' } }
-  expect(cluster.refused(stolen)).toBe(kafkaErrors.INVALID_REQUEST.name)
+  expect(cluster.errorOf(other)).toBe(kafkaErrors.TOPIC_ALREADY_EXISTS.name)
+  const reusedId = { ...create, topic: { ...topic, name: 'others' } }
+  expect(cluster.errorOf(reusedId)).toBe(kafkaErrors.INVALID_REQUEST.name)
 })
 
-it('a topic without a number gets the default, or while that is not set as many replicas as there are brokers', () => {
+it('the default replication factor is capped at the broker count unless configured', () => {
   const cluster = new TestCluster(1, 2)
   const create = {
     type: 'createTopic',
@@ -221,7 +224,7 @@ it('a topic without a number gets the default, or while that is not set as many 
     ...cluster.settings,
     defaults: { ...defaults, isReplicationFactorSet: true },
   }
-  expect(cluster.refused(create)).toBe(kafkaErrors.INVALID_REPLICATION_FACTOR.name)
+  expect(cluster.errorOf(create)).toBe(kafkaErrors.INVALID_REPLICATION_FACTOR.name)
   cluster.settings = {
     ...cluster.settings,
     defaults: { ...defaults, isReplicationFactorSet: false },
@@ -229,10 +232,10 @@ it('a topic without a number gets the default, or while that is not set as many 
   expect(cluster.run(create)).toMatchObject({ replicationFactor: 2 })
 })
 
-it('a topic is deleted by name or id, unless the controller forbids it', () => {
-  const named = { type: 'deleteTopic', name: 'orders', topicId: zeroTopicId } as const
+it('deletes a topic by name or id unless deletion is disabled', () => {
+  const byName = { type: 'deleteTopic', name: 'orders', topicId: zeroTopicId } as const
   const byId = { type: 'deleteTopic', name: null, topicId: id } as const
-  for (const command of [named, byId]) {
+  for (const command of [byName, byId]) {
     const cluster = new TestCluster(1)
     cluster.topic([1])
     expect(cluster.run(command)).toEqual({ topicId: id, name: 'orders' })
@@ -241,10 +244,10 @@ it('a topic is deleted by name or id, unless the controller forbids it', () => {
   const cluster = new TestCluster(1)
   cluster.topic([1])
   cluster.settings = { ...cluster.settings, isDeletionEnabled: false }
-  expect(cluster.refused(named)).toBe(kafkaErrors.TOPIC_DELETION_DISABLED.name)
+  expect(cluster.errorOf(byName)).toBe(kafkaErrors.TOPIC_DELETION_DISABLED.name)
 })
 
-it('a creation that is repeated is answered as the first time', () => {
+it('a retried createTopic returns the original response', () => {
   const cluster = new TestCluster(1, 2)
   const create = {
     type: 'createTopic',
@@ -252,12 +255,12 @@ it('a creation that is repeated is answered as the first time', () => {
     topicId: idOf(9),
     validateOnly: false,
   } as const
-  const first = cluster.accepted(create)
-  expect(cluster.accepted(create)).toEqual(first)
+  const first = cluster.runOrThrow(create)
+  expect(cluster.runOrThrow(create)).toEqual(first)
   expect(cluster.records).toEqual([])
 })
 
-it('a creation that is repeated after the deletion of its topic does not bring the topic back', () => {
+it('a createTopic retried after deletion does not recreate the topic', () => {
   const cluster = new TestCluster(1, 2)
   const create = {
     type: 'createTopic',
@@ -265,15 +268,15 @@ it('a creation that is repeated after the deletion of its topic does not bring t
     topicId: idOf(9),
     validateOnly: false,
   } as const
-  cluster.accepted(create)
-  cluster.accepted({ type: 'deleteTopic', name: 'a', topicId: idOf(0) })
-  const made = { topicId: idOf(9), partitions: 3, replicationFactor: 2 }
-  expect(cluster.accepted(create)).toEqual(made)
+  cluster.runOrThrow(create)
+  cluster.runOrThrow({ type: 'deleteTopic', name: 'a', topicId: idOf(0) })
+  const expected = { topicId: idOf(9), partitions: 3, replicationFactor: 2 }
+  expect(cluster.runOrThrow(create)).toEqual(expected)
   expect(cluster.image.topics.has('a')).toBe(false)
-  // Nor when nothing is left of it anywhere.
+  // The same holds after all replicas have been deleted.
   const deletions = [{ topicId: idOf(9), partition: -1 }]
-  for (const nodeId of [1, 2]) cluster.accepted({ type: 'confirmDeletion', nodeId, deletions })
+  for (const nodeId of [1, 2]) cluster.runOrThrow({ type: 'confirmDeletion', nodeId, deletions })
   expect(cluster.image.deletedTopics.size).toBe(0)
-  expect(cluster.accepted(create)).toEqual(made)
+  expect(cluster.runOrThrow(create)).toEqual(expected)
   expect(cluster.image.topics.has('a')).toBe(false)
 })

@@ -1,11 +1,11 @@
-/** Requests to the controller as data, which any broker can forward. */
+/** Serializable controller requests, which any broker can forward. */
 import type { Type, ValueOf } from '@naru/protocol'
 import type { DecideContext } from '../controller-settings.ts'
-import type { Decision, Refusal } from '../decision.ts'
+import type { Decision, Rejection } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { writtenLevel } from '../settings/feature-levels.ts'
+import { encodingLevel } from '../settings/feature-levels.ts'
 import type { CommandDefinition } from './command-definition.ts'
 import { definitions } from './command-table.ts'
 
@@ -17,33 +17,33 @@ export type ResponseOf<T extends CommandType> = ReadonlyDeep<ValueOf<Definitions
 
 export type Command = { [T in CommandType]: { readonly type: T } & RequestOf<T> }[CommandType]
 
-/** Decides a command on an image, without changing it. The first record has the time and the cause. */
+/** Evaluates a command without mutating the image. The first record holds the time and cause. */
 export function decide<T extends CommandType>(
   image: MetadataImage,
   command: Command & { readonly type: T },
   context: DecideContext,
-): Decision<ResponseOf<T> | Refusal> {
+): Decision<ResponseOf<T> | Rejection> {
   const definition = definitions[command.type] as CommandDefinition<unknown, unknown>
-  const { records, response, isPart } = definition.decide(image, command, context)
+  const { records, response, isPartial } = definition.decide(image, command, context)
   return {
-    records: explained(image, command, { records, nowMs: context.nowMs }),
+    records: withChangeRecord(image, command, { records, nowMs: context.nowMs }),
     response,
-    ...(isPart && { isPart }),
-  } as Decision<ResponseOf<T> | Refusal>
+    ...(isPartial && { isPartial }),
+  } as Decision<ResponseOf<T> | Rejection>
 }
 
-/** Whether a command is idempotent, and may be repeated after an unknown outcome. */
-export function isRepeatable(type: CommandType): boolean {
-  return definitions[type].isRepeatable
+/** Whether a command may be retried after an unknown outcome. */
+export function isIdempotent(type: CommandType): boolean {
+  return definitions[type].isIdempotent
 }
 
-function explained(
+function withChangeRecord(
   image: MetadataImage,
   command: Command,
   { records, nowMs }: { records: readonly MetadataRecord[]; nowMs: number },
 ): readonly MetadataRecord[] {
-  // Level 0 has no record for it.
-  if (records.length === 0 || writtenLevel(image, records) === 0) return records
+  // The `change` record does not exist at level 0.
+  if (records.length === 0 || encodingLevel(image, records) === 0) return records
   const cause = 'cause' in command ? command.cause : command.type
   return [{ type: 'change', timestampMs: BigInt(nowMs), cause }, ...records]
 }

@@ -1,20 +1,20 @@
 import { array, boolean, nullableString, string, struct } from '@naru/protocol'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { type Decision, isRefusal, type Refusal } from '../decision.ts'
+import { type Decision, isRejection, type Rejection } from '../decision.ts'
 import { enumeration } from '../enumeration.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { decideBrokerSettings } from '../settings/alter-broker-settings.ts'
-import { decideTopicConfig, replacingChanges } from '../settings/configs.ts'
+import { decideTopicConfig, toIncrementalChanges } from '../settings/configs.ts'
 import { decideGroupSettings } from '../settings/group-settings.ts'
 import { type ConfigChange, configOperations } from '../settings/setting-changes.ts'
-import { defineCommand, refused } from './command-definition.ts'
+import { defineCommand, rejectCommand } from './command-definition.ts'
 
 const changes = array(
   struct({ name: string, operation: enumeration(configOperations), value: nullableString }),
 )
 
-/** Commands for settings of topics, brokers and groups. */
+/** Commands that alter topic, broker and group configs. */
 export const configCommands = {
   alterTopicConfig: defineCommand({
     request: struct({
@@ -23,7 +23,7 @@ export const configCommands = {
       validateOnly: boolean,
     }),
     response: struct({}),
-    isRepeatable: false,
+    isIdempotent: false,
     decide(image, request, { settings }) {
       return alter(image, request, settings)
     },
@@ -35,9 +35,9 @@ export const configCommands = {
       validateOnly: boolean,
     }),
     response: struct({}),
-    isRepeatable: false,
+    isIdempotent: false,
     decide(image, { topic, configs, validateOnly }, { settings }) {
-      const replacing = replacingChanges(image, topic, configs)
+      const replacing = toIncrementalChanges(image, topic, configs)
       return alter(image, { topic, changes: replacing, validateOnly }, settings)
     },
   }),
@@ -45,15 +45,15 @@ export const configCommands = {
     /** `broker`: a node id, or empty for all brokers. */
     request: struct({ broker: string, changes, validateOnly: boolean }),
     response: struct({}),
-    isRepeatable: false,
+    isIdempotent: false,
     decide: decideBrokerSettings,
   }),
   alterGroupConfig: defineCommand({
     request: struct({ group: string, changes, validateOnly: boolean }),
     response: struct({}),
-    isRepeatable: false,
-    decide(image, { group, changes: asked, validateOnly }) {
-      return answered(decideGroupSettings(image, { group, changes: asked }), validateOnly)
+    isIdempotent: false,
+    decide(image, { group, changes: requested, validateOnly }) {
+      return toDecision(decideGroupSettings(image, { group, changes: requested }), validateOnly)
     },
   }),
 }
@@ -62,18 +62,18 @@ function alter(
   image: MetadataImage,
   request: { topic: string; changes: readonly ConfigChange[]; validateOnly: boolean },
   settings: ControllerSettings,
-): Decision<object | Refusal> {
+): Decision<object | Rejection> {
   const { topic, validateOnly } = request
-  return answered(
+  return toDecision(
     decideTopicConfig(image, { topic, changes: request.changes }, settings),
     validateOnly,
   )
 }
 
-function answered(
-  decided: readonly MetadataRecord[] | Refusal,
+function toDecision(
+  result: readonly MetadataRecord[] | Rejection,
   validateOnly: boolean,
-): Decision<object | Refusal> {
-  if (isRefusal(decided)) return refused(decided)
-  return { records: validateOnly ? [] : decided, response: {} }
+): Decision<object | Rejection> {
+  if (isRejection(result)) return rejectCommand(result)
+  return { records: validateOnly ? [] : result, response: {} }
 }

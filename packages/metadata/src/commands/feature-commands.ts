@@ -9,7 +9,7 @@ export const featureCommands = {
       validateOnly: boolean,
     }),
     response: struct({}),
-    isRepeatable: false,
+    isIdempotent: false,
     decide: decideUpdateFeatures,
   }),
 }

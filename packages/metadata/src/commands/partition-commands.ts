@@ -19,7 +19,7 @@ const partitionResults = struct({
   partitions: array(struct({ topicId: uuid, partition: int32, errorCode: int16, message: string })),
 })
 
-/** Commands of leaders and operators for partitions, with an answer for each. */
+/** Partition commands from leaders and operators. Each returns per-partition results. */
 export const partitionCommands = {
   alterPartition: defineCommand({
     request: struct({
@@ -54,13 +54,13 @@ export const partitionCommands = {
         }),
       ),
     }),
-    isRepeatable: false,
+    isIdempotent: false,
     decide: decideAlterPartition,
   }),
   electLeaders: defineCommand({
     request: struct({
       kind: enumeration(electionKinds),
-      isCommanded: boolean,
+      isManual: boolean,
       partitions: array(
         struct({
           topicId: uuid,
@@ -72,19 +72,19 @@ export const partitionCommands = {
       ),
     }),
     response: partitionResults,
-    isRepeatable: false,
+    isIdempotent: false,
     decide: decideElections,
   }),
   reassignPartitions: defineCommand({
     request: struct({
-      /** Whether the number of replicas may change (KIP-860). */
-      allowsOtherFactor: boolean,
+      /** KIP-860. */
+      allowReplicationFactorChange: boolean,
       partitions: array(
         struct({ topicId: uuid, partition: int32, replicas: nullableArray(int32) }),
       ),
     }),
     response: partitionResults,
-    isRepeatable: false,
+    isIdempotent: false,
     decide: decideReassignment,
   }),
 }

@@ -7,7 +7,7 @@ import type { TimelineEvent } from './events.ts'
 const change = { timestampMs: 1_700_000_000_123, cause: 'session timeout' }
 const orders = { topic: 'orders', topicId: idOf(1), partition: 3 }
 
-/** Each type once: what is missing here does not compile. */
+/** One event per type. A missing type fails to compile. */
 const byType: { readonly [T in TimelineEvent['type']]: TimelineEvent & { readonly type: T } } = {
   leaderElected: {
     type: 'leaderElected',
@@ -19,7 +19,7 @@ const byType: { readonly [T in TimelineEvent['type']]: TimelineEvent & { readonl
   },
   isrShrunk: { type: 'isrShrunk', ...orders, isr: [], nodes: [1, 2], ...change },
   isrGrown: { type: 'isrGrown', ...orders, isr: [1, 2], nodes: [2], ...change },
-  uncleanElection: { type: 'uncleanElection', ...orders, leader: 1, isCommanded: true, ...change },
+  uncleanElection: { type: 'uncleanElection', ...orders, leader: 1, isManual: true, ...change },
   reassignmentStarted: { type: 'reassignmentStarted', ...orders, replicas: [1, 4], ...change },
   reassignmentEnded: { type: 'reassignmentEnded', ...orders, replicas: [4], ...change },
   brokerRegistered: { type: 'brokerRegistered', nodeId: 1, brokerEpoch: 2n ** 60n, ...change },
@@ -41,13 +41,13 @@ const byType: { readonly [T in TimelineEvent['type']]: TimelineEvent & { readonl
 }
 const all = Object.values(byType)
 
-it('every event is read as it was written', () => {
+it('every event type round-trips', () => {
   expect(decodeTimelineEvents(encodeTimelineEvents(all))).toEqual(all)
   const early = [{ ...byType.brokerFenced, timestampMs: -1, cause: '' }]
   expect(decodeTimelineEvents(encodeTimelineEvents(early))).toEqual(early)
 })
 
-it('bytes that are cut off or go on are refused', () => {
+it('rejects truncated input and trailing bytes', () => {
   const bytes = encodeTimelineEvents(all)
   for (let length = 0; length < bytes.length; length++) {
     expect(() => decodeTimelineEvents(bytes.subarray(0, length))).toThrow(DecodeError)
@@ -55,17 +55,19 @@ it('bytes that are cut off or go on are refused', () => {
   expect(() => decodeTimelineEvents(Buffer.concat([bytes, Buffer.of(0)]))).toThrow(DecodeError)
 })
 
-it('an event that is not known yet is refused', () => {
+it('rejects an unknown event type or version', () => {
   const bytes = encodeTimelineEvents([byType.brokerFenced])
   const [type, version] = [bytes.length - 7, bytes.length - 6]
-  for (const at of [type, version]) {
+  for (const index of [type, version]) {
     const newer = Buffer.from(bytes)
-    newer[at] = 0x60
+    newer[index] = 0x60
     expect(() => decodeTimelineEvents(newer)).toThrow(/^Event .* has version/)
   }
 })
 
-it('two decisions are not mixed', () => {
+it('rejects a batch of events with different causes', () => {
   const other = { ...byType.brokerFenced, cause: 'fenceBroker' }
-  expect(() => encodeTimelineEvents([byType.brokerFenced, other])).toThrow('two decisions')
+  expect(() => encodeTimelineEvents([byType.brokerFenced, other])).toThrow(
+    'same timestamp and cause',
+  )
 })

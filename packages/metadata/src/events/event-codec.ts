@@ -1,6 +1,6 @@
 /**
- * Encodes the events of one decision: time and cause once, then each event with type and version, in the flexible encoding of the protocol.
- * New fields are tagged.
+ * Encodes the events of one log entry in the protocol's flexible encoding: the timestamp and cause
+ * once, then each event with its type and version. New fields must be tagged.
  */
 import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import {
@@ -17,7 +17,7 @@ import {
 } from '@naru/protocol'
 import type { TimelineEvent } from './events.ts'
 
-/** Of every event so far. */
+/** All events are still at version 0. */
 const version = 0
 
 const partition = { topic: string, topicId: uuid, partition: int32 }
@@ -30,7 +30,7 @@ const schemas: Readonly<Record<TimelineEvent['type'], object>> = {
   leaderElected: struct({ ...partition, leader: int32, previous: int32, leaderEpoch: int32 }),
   isrShrunk: isr,
   isrGrown: isr,
-  uncleanElection: struct({ ...partition, leader: int32, isCommanded: boolean }),
+  uncleanElection: struct({ ...partition, leader: int32, isManual: boolean }),
   reassignmentStarted: reassignment,
   reassignmentEnded: reassignment,
   brokerRegistered: struct({ nodeId: int32, brokerEpoch: int64 }),
@@ -45,29 +45,32 @@ const schemas: Readonly<Record<TimelineEvent['type'], object>> = {
   quorumLeaderElected: struct({ nodeId: int32, leaderEpoch: int32 }),
 }
 
-/** Position in the file format: never reorder. */
+/** The index is the type id on disk: never reorder. */
 const types = Object.keys(schemas) as TimelineEvent['type'][]
 const codecs = types.map((type) => resolve(schemas[type] as Type<object>))
-const positions = new Map(types.map((type, index) => [type, index]))
-const head = resolve(struct({ timestampMs: int64, cause: string }))
+const typeIds = new Map(types.map((type, index) => [type, index]))
+const headerCodec = resolve(struct({ timestampMs: int64, cause: string }))
 
 function resolve<T>(type: Type<T>): Codec<T> {
   const codec = type.resolve({ version, isFlexible: true })
-  if ('absent' in codec) throw new TypeError('An event is a struct')
+  if ('absent' in codec) throw new TypeError(`Event schema must be present in version ${version}`)
   return codec
 }
 
 /** At least one event; all have the same time and cause. */
 export function encodeTimelineEvents(events: readonly TimelineEvent[]): Buffer {
   const [first] = events
-  assert(first !== undefined, 'No decision without an event is encoded')
+  assert(first !== undefined, 'An event batch must not be empty')
   const { timestampMs, cause } = first
   const writer = new ByteWriter(64 * events.length)
-  head.write(writer, { timestampMs: BigInt(timestampMs), cause })
+  headerCodec.write(writer, { timestampMs: BigInt(timestampMs), cause })
   writer.unsignedVarint(events.length)
   for (const event of events) {
-    assert(event.timestampMs === timestampMs && event.cause === cause, 'Events of two decisions')
-    const index = positions.get(event.type) as number
+    assert(
+      event.timestampMs === timestampMs && event.cause === cause,
+      'Events in a batch must have the same timestamp and cause',
+    )
+    const index = typeIds.get(event.type) as number
     writer.unsignedVarint(index)
     writer.unsignedVarint(version)
     ;(codecs[index] as Codec<object>).write(writer, event)
@@ -75,22 +78,25 @@ export function encodeTimelineEvents(events: readonly TimelineEvent[]): Buffer {
   return Buffer.concat(writer.finishChunks())
 }
 
-/** Throws DecodeError when the bytes are damaged or of a newer version. */
+/** Throws DecodeError if the bytes are corrupt or have a newer version. */
 export function decodeTimelineEvents(bytes: Buffer): TimelineEvent[] {
   const reader = new ByteReader(bytes)
-  const { timestampMs, cause } = head.read(reader)
+  const { timestampMs, cause } = headerCodec.read(reader)
   const change = { timestampMs: Number(timestampMs), cause }
   const count = reader.unsignedVarint()
   const events: TimelineEvent[] = []
   for (let i = 0; i < count; i++) {
     const index = reader.unsignedVarint()
-    const found = reader.unsignedVarint()
+    const eventVersion = reader.unsignedVarint()
     const codec = codecs[index]
-    if (codec === undefined || found !== version) {
-      throw new DecodeError(`Event ${types[index] ?? 'of unknown type'} has version ${found}`)
+    if (codec === undefined || eventVersion !== version) {
+      throw new DecodeError(
+        `Event ${types[index] ?? 'of unknown type'} has version ${eventVersion}`,
+      )
     }
     events.push({ type: types[index], ...codec.read(reader), ...change } as TimelineEvent)
   }
-  if (reader.remaining > 0) throw new DecodeError('Bytes follow the events')
+  if (reader.remaining > 0)
+    throw new DecodeError(`Event batch has ${reader.remaining} trailing bytes`)
   return events
 }

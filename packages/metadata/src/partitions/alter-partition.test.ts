@@ -10,13 +10,13 @@ beforeEach(() => {
 
 const code = (name: keyof typeof kafkaErrors) => String(kafkaErrors[name].code)
 
-describe('a proposal for the ISR', () => {
-  it('of the leader is taken, with the state that comes of it', () => {
+describe('AlterPartition', () => {
+  it("applies the leader's proposal and returns the new state", () => {
     const { topicId, partition, leaderEpoch, partitionEpoch } = cluster.partition
     const isr = [1, 2].map((nodeId) => ({ nodeId, brokerEpoch: -1n }))
     const flags = { isRecovering: false, hasFlushed: false, bump: false }
     const proposed = { topicId, partition, leaderEpoch, partitionEpoch, isr, ...flags }
-    const { partitions } = cluster.accepted({
+    const { partitions } = cluster.runOrThrow({
       type: 'alterPartition',
       ...cluster.key(1),
       partitions: [
@@ -46,66 +46,66 @@ describe('a proposal for the ISR', () => {
     expect(cluster.partition).toMatchObject({ isr: [1, 2], partitionEpoch: 1 })
   })
 
-  it('is refused to an older process of the leader', () => {
+  it('rejects a stale broker epoch', () => {
     const old = cluster.key(1)
     cluster.start(1)
     const command = { type: 'alterPartition', ...old, partitions: [] } as const
-    expect(cluster.refused(command)).toBe('STALE_BROKER_EPOCH')
+    expect(cluster.errorOf(command)).toBe('STALE_BROKER_EPOCH')
   })
 
   it.each<[keyof typeof kafkaErrors, string, readonly number[], Record<string, unknown>]>([
-    ['NOT_CONTROLLER', 'with a later leader epoch than known', [1, 2], { leaderEpoch: 5 }],
-    ['NOT_CONTROLLER', 'with a later partition epoch than known', [1, 2], { partitionEpoch: 5 }],
-    ['FENCED_LEADER_EPOCH', 'of an earlier leader', [1, 2], { leaderEpoch: -1 }],
-    ['INVALID_UPDATE_VERSION', 'that is outdated', [1, 2], { partitionEpoch: -1 }],
+    ['NOT_CONTROLLER', 'with a future leader epoch', [1, 2], { leaderEpoch: 5 }],
+    ['NOT_CONTROLLER', 'with a future partition epoch', [1, 2], { partitionEpoch: 5 }],
+    ['FENCED_LEADER_EPOCH', 'with a stale leader epoch', [1, 2], { leaderEpoch: -1 }],
+    ['INVALID_UPDATE_VERSION', 'with a stale partition epoch', [1, 2], { partitionEpoch: -1 }],
     ['INVALID_REQUEST', 'with a broker that has no replica', [1, 4], {}],
     ['INVALID_REQUEST', 'without the leader', [2, 3], {}],
-    ['INVALID_REQUEST', 'with a broker twice', [1, 2, 2], {}],
-    ['INVALID_REQUEST', 'that brings back the recovery', [1], { isRecovering: true }],
-  ])('is refused with %s: one %s', (name, _, isr, changes) => {
+    ['INVALID_REQUEST', 'with a duplicate broker', [1, 2, 2], {}],
+    ['INVALID_REQUEST', 'that re-enters recovery', [1], { isRecovering: true }],
+  ])('returns %s for a proposal %s', (name, _, isr, changes) => {
     expect(cluster.propose(isr, changes)).toBe(code(name))
     expect(cluster.records).toEqual([])
   })
 
-  it('is refused to who does not lead', () => {
+  it('rejects a sender that is not the leader', () => {
     const { topicId, partition, leaderEpoch, partitionEpoch } = cluster.partition
     const isr = [{ nodeId: 2, brokerEpoch: -1n }]
     const flags = { isRecovering: false, hasFlushed: false, bump: false }
     const proposed = { topicId, partition, leaderEpoch, partitionEpoch, isr, ...flags }
     const command = { type: 'alterPartition', ...cluster.key(2), partitions: [proposed] } as const
-    expect(cluster.accepted(command).partitions[0]?.errorCode).toBe(
+    expect(cluster.runOrThrow(command).partitions[0]?.errorCode).toBe(
       kafkaErrors.INVALID_REQUEST.code,
     )
   })
 
-  it('is refused with a fenced member (KIP-841), or one about to stop', () => {
+  it('rejects a fenced or shutting-down member (KIP-841)', () => {
     cluster.fence(3)
     expect(cluster.propose([1, 2, 3])).toBe(code('INELIGIBLE_REPLICA'))
     cluster.unfence(3)
     expect(cluster.propose([1, 2, 3])).toBe('0')
-    cluster.accepted({ type: 'controlledShutdown', ...cluster.key(3) })
+    cluster.runOrThrow({ type: 'controlledShutdown', ...cluster.key(3) })
     expect(cluster.propose([1, 2, 3])).toBe(code('INELIGIBLE_REPLICA'))
   })
 
-  it('is refused with a member of another process than the leader has met (KIP-903)', () => {
+  it('rejects a member with a stale broker epoch (KIP-903)', () => {
     cluster.fence(3)
-    const met = cluster.key(3)
+    const staleKey = cluster.key(3)
     cluster.start(3)
     cluster.unfence(3)
-    const isr = [cluster.key(1), cluster.key(2), met]
+    const isr = [cluster.key(1), cluster.key(2), staleKey]
     expect(cluster.propose([], { isr })).toBe(code('INELIGIBLE_REPLICA'))
-    const unnamed = [cluster.key(1), cluster.key(2), { nodeId: 3, brokerEpoch: -1n }]
-    expect(cluster.propose([], { isr: unnamed })).toBe(code('INELIGIBLE_REPLICA'))
+    const withoutEpoch = [cluster.key(1), cluster.key(2), { nodeId: 3, brokerEpoch: -1n }]
+    expect(cluster.propose([], { isr: withoutEpoch })).toBe(code('INELIGIBLE_REPLICA'))
     expect(cluster.propose([1, 2, 3])).toBe('0')
   })
 
-  it('is refused with a member whose log directory failed', () => {
+  it('rejects a member whose log directory failed', () => {
     const directories = [directoryOfBroker(3)]
-    cluster.accepted({ type: 'reportOfflineDirectories', ...cluster.key(3), directories })
+    cluster.runOrThrow({ type: 'reportOfflineDirectories', ...cluster.key(3), directories })
     expect(cluster.propose([1, 2, 3])).toBe(code('INELIGIBLE_REPLICA'))
   })
 
-  it('voids earlier ones when it asks for a bump, though it changes nothing', () => {
+  it('fences earlier proposals with an epoch bump even if the ISR is unchanged', () => {
     const { partitionEpoch } = cluster.partition
     expect(cluster.propose([1, 2, 3])).toBe('0')
     expect(cluster.partition.partitionEpoch).toBe(partitionEpoch)
@@ -116,14 +116,14 @@ describe('a proposal for the ISR', () => {
 
 describe('durability', () => {
   const flush = (value: string) =>
-    cluster.accepted({
+    cluster.runOrThrow({
       type: 'alterTopicConfig',
       topic: 'orders',
       changes: [{ name: 'naru.flush', operation: 'set', value }],
       validateOnly: false,
     })
 
-  it('ends with the setting, and is back only when the leader says that all is flushed', () => {
+  it('is cleared by the config and restored only when the leader confirms a flush', () => {
     flush('async')
     expect(cluster.partition).toMatchObject({ isFlushed: false, partitionEpoch: 1 })
     expect(cluster.propose([1, 2, 3], { hasFlushed: true })).toBe('0')
@@ -136,7 +136,7 @@ describe('durability', () => {
     expect(cluster.partition).toMatchObject({ isFlushed: true, partitionEpoch: 2 })
   })
 
-  it('is not back while an eligible replica is away, which nobody can ask', () => {
+  it('is not restored while the ELR is non-empty', () => {
     flush('async')
     cluster.fence(2, 3)
     flush('ack')
@@ -148,7 +148,7 @@ describe('durability', () => {
 
 describe('min.insync.replicas', () => {
   const set = (value: string) =>
-    cluster.accepted({
+    cluster.runOrThrow({
       type: 'alterTopicConfig',
       topic: 'orders',
       changes: [{ name: 'min.insync.replicas', operation: 'set', value }],
@@ -163,9 +163,9 @@ describe('min.insync.replicas', () => {
     expect(cluster.partition).toMatchObject({ minIsr: 3, partitionEpoch: 1 })
   })
 
-  it('falls back to what the controller is configured with', () => {
+  it("falls back to the controller's default", () => {
     set('1')
-    cluster.accepted({
+    cluster.runOrThrow({
       type: 'replaceTopicConfig',
       topic: 'orders',
       configs: [],

@@ -1,11 +1,11 @@
-/** A leader's proposals for the in-sync set of its partitions. */
+/** Handles ISR changes proposed by partition leaders (KIP-497). */
 import { type KafkaError, kafkaErrors, type NodeId, type TopicId } from '@naru/model'
 import { type BrokerKey, currentBroker } from '../brokers/brokers.ts'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRefusal, type Refusal } from '../decision.ts'
+import { type Decision, isRejection, type Rejection } from '../decision.ts'
 import type { BrokerImage, MetadataImage, PartitionImage } from '../image.ts'
 import { type ChangedPartition, partitionRecords } from '../records/partition-records.ts'
-import { changedPartition } from './partition-change.ts'
+import { applyPartitionChange } from './partition-change.ts'
 import { changeContext, isActive, isDirectoryOnline, topicSetting } from './replicas.ts'
 
 export interface ProposedIsr {
@@ -13,13 +13,13 @@ export interface ProposedIsr {
   readonly partition: number
   readonly leaderEpoch: number
   readonly partitionEpoch: number
-  /** `brokerEpoch`: of the process that joins (KIP-903); -1 for present members. */
+  /** `brokerEpoch` is the epoch of a joining replica (KIP-903), or -1 for a current member. */
   readonly isr: readonly { nodeId: NodeId; brokerEpoch: bigint }[]
-  /** After an unclean election followers may have to cut committed records. */
+  /** Set after an unclean election, when followers may have to truncate committed records. */
   readonly isRecovering: boolean
-  /** Everything committed is on the disks of the proposed members. */
+  /** All proposed members have flushed every committed record. */
   readonly hasFlushed: boolean
-  /** Raises the partition epoch in any case, which voids all earlier proposals. */
+  /** Forces a partition epoch bump, which fences all earlier proposals. */
   readonly bump: boolean
 }
 
@@ -27,7 +27,7 @@ export interface AlteredPartition {
   readonly topicId: TopicId
   readonly partition: number
   readonly errorCode: number
-  /** The present state. Empty after an error. */
+  /** The resulting state. Empty on error. */
   readonly isr: readonly NodeId[]
   readonly leader: NodeId
   readonly leaderEpoch: number
@@ -41,9 +41,9 @@ export function decideAlterPartition(
   image: MetadataImage,
   request: BrokerKey & { readonly partitions: readonly ProposedIsr[] },
   context: DecideContext,
-): Decision<{ readonly partitions: readonly AlteredPartition[] } | Refusal> {
+): Decision<{ readonly partitions: readonly AlteredPartition[] } | Rejection> {
   const sender = currentBroker(image, request)
-  if (isRefusal(sender)) return { records: [], response: sender }
+  if (isRejection(sender)) return { records: [], response: sender }
   const changes: ChangedPartition[] = []
   const seen = new Set<PartitionImage>()
   const partitions = request.partitions.map((proposed) => {
@@ -57,12 +57,12 @@ export function decideAlterPartition(
           ? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
           : seen.has(before)
             ? kafkaErrors.INVALID_REQUEST
-            : refusedProposal(image, { sender, before, proposed })
+            : validateProposal(image, { sender, before, proposed })
     if (topic === undefined || before === undefined || error !== undefined) {
-      return unaltered(proposed, error as KafkaError)
+      return errorResult(proposed, error as KafkaError)
     }
     seen.add(before)
-    const after = altered(image, { sender, topic: topic.name, before, proposed }, context)
+    const after = applyProposal(image, { sender, topic: topic.name, before, proposed }, context)
     if (after !== before) changes.push({ before, after })
     const { isr, leader, leaderEpoch, partitionEpoch, minIsr, isFlushed, isRecovering } = after
     const state = { isr, leader, leaderEpoch, partitionEpoch, minIsr, isFlushed, isRecovering }
@@ -77,8 +77,8 @@ interface Proposal {
   readonly proposed: ProposedIsr
 }
 
-/** In the order of Kafka's checks. A leader with a later epoch has met a newer controller. */
-function refusedProposal(
+/** Validates in Kafka's order. A future epoch means that the leader has seen a newer controller. */
+function validateProposal(
   image: MetadataImage,
   { sender, before, proposed }: Proposal,
 ): KafkaError | undefined {
@@ -92,13 +92,13 @@ function refusedProposal(
   if (new Set(members).size !== members.length) return kafkaErrors.INVALID_REQUEST
   if (!members.every((id) => before.replicas.includes(id))) return kafkaErrors.INVALID_REQUEST
   if (!members.includes(sender.nodeId)) return kafkaErrors.INVALID_REQUEST
-  // Unlike in KIP-704, replicas may join during the recovery, which could last for ever if a replica never returns.
+  // Unlike in KIP-704, replicas may join during recovery, which never ends if a replica stays down.
   if (proposed.isRecovering && !before.isRecovering) return kafkaErrors.INVALID_REQUEST
-  const isEligible = isr.every((member) => mayBeInSync(image, { sender, before }, member))
+  const isEligible = isr.every((member) => isIsrEligible(image, { sender, before }, member))
   return isEligible ? undefined : kafkaErrors.INELIGIBLE_REPLICA
 }
 
-function mayBeInSync(
+function isIsrEligible(
   image: MetadataImage,
   { sender, before }: Omit<Proposal, 'proposed'>,
   member: { nodeId: NodeId; brokerEpoch: bigint },
@@ -106,29 +106,29 @@ function mayBeInSync(
   const { nodeId, brokerEpoch } = member
   const broker = image.brokers.get(nodeId)
   if (broker === undefined) return false
-  // A leader that is stopping stays in sync until another replica can take over.
+  // A leader in controlled shutdown stays in the ISR until another replica can lead.
   if (!isActive(broker) && nodeId !== sender.nodeId) return false
   if (!isDirectoryOnline(broker, before)) return false
   if (brokerEpoch === -1n) return before.isr.includes(nodeId)
   return brokerEpoch === broker.brokerEpoch
 }
 
-function altered(
+function applyProposal(
   image: MetadataImage,
   { sender, topic, before, proposed }: Proposal & { topic: string },
   { settings }: DecideContext,
 ): PartitionImage {
   const { isRecovering, bump } = proposed
   const members = proposed.isr.map(({ nodeId }) => nodeId)
-  // A leader that is stopping hands over as soon as possible.
-  const staying = sender.isShuttingDown ? members.filter((id) => id !== sender.nodeId) : members
-  const targetIsr = staying.length > 0 ? staying : members
-  const after = changedPartition(
+  // A leader in controlled shutdown transfers leadership as soon as possible.
+  const remaining = sender.isShuttingDown ? members.filter((id) => id !== sender.nodeId) : members
+  const targetIsr = remaining.length > 0 ? remaining : members
+  const after = applyPartitionChange(
     before,
     { targetIsr, isRecovering, bump },
     changeContext(image, topic, { settings }),
   )
-  // Eligible replicas may lack records that were acknowledged without a flush.
+  // ELR members may be missing records that were acknowledged without a flush.
   const isNowFlushed =
     proposed.hasFlushed &&
     !before.isFlushed &&
@@ -136,11 +136,11 @@ function altered(
     topicSetting(image, topic, { name: 'naru.flush', settings }) === 'ack'
   if (!isNowFlushed) return after
   const change = { targetIsr, isRecovering, bump, isFlushed: true }
-  return changedPartition(before, change, changeContext(image, topic, { settings }))
+  return applyPartitionChange(before, change, changeContext(image, topic, { settings }))
 }
 
-function unaltered({ topicId, partition }: ProposedIsr, error: KafkaError): AlteredPartition {
-  const nothing = { isr: [], leader: -1, leaderEpoch: -1, partitionEpoch: -1, minIsr: -1 }
+function errorResult({ topicId, partition }: ProposedIsr, error: KafkaError): AlteredPartition {
+  const emptyState = { isr: [], leader: -1, leaderEpoch: -1, partitionEpoch: -1, minIsr: -1 }
   const flags = { isFlushed: false, isRecovering: false }
-  return { topicId, partition, errorCode: error.code, ...nothing, ...flags }
+  return { topicId, partition, errorCode: error.code, ...emptyState, ...flags }
 }

@@ -14,10 +14,10 @@ const code = (name: keyof typeof kafkaErrors) => kafkaErrors[name].code
 function elect(
   kind: 'preferred' | 'unclean',
   candidates: readonly Candidate[] = [],
-  isCommanded = true,
+  isManual = true,
 ): number | undefined {
   const partitions = [{ topicId: idOf(1), partition: 0, candidates }]
-  const response = cluster.accepted({ type: 'electLeaders', kind, isCommanded, partitions })
+  const response = cluster.runOrThrow({ type: 'electLeaders', kind, isManual, partitions })
   return response.partitions[0]?.errorCode
 }
 
@@ -42,8 +42,8 @@ describe('the preferred leader', () => {
 })
 
 describe('an unclean election', () => {
-  /** All replicas lost the end of their logs, one after the other. */
-  const allLossy = (configs: Record<string, string> = {}) => {
+  /** Every replica restarts after an OS crash and may have lost its log tail. */
+  const crashAll = (configs: Record<string, string> = {}) => {
     cluster.topic([1, 2, 3], { 'naru.flush': 'async', ...configs })
     cluster.fence(1, 2, 3)
     for (const nodeId of [1, 2, 3]) {
@@ -53,8 +53,8 @@ describe('an unclean election', () => {
     expect(cluster.partition).toMatchObject({ leader: -1, isr: [], elr: [], lastKnownElr: [2, 3] })
   }
 
-  it('takes the longest log of the latest epoch among those that were complete last', () => {
-    allLossy()
+  it('prefers the last known ELR, then the latest epoch', () => {
+    crashAll()
     expect(elect('unclean', [candidate(1, 9, 9n), candidate(2, 3, 8n), candidate(3, 4, 1n)])).toBe(
       0,
     )
@@ -65,7 +65,7 @@ describe('an unclean election', () => {
       partition: 0,
       leader: 3,
       leaderEpoch: cluster.partition.leaderEpoch,
-      isCommanded: true,
+      isManual: true,
     })
   })
 
@@ -73,7 +73,7 @@ describe('an unclean election', () => {
     ['the later epoch', 3, 1n, 2, 9n, 1],
     ['the longer log', 3, 1n, 3, 9n, 2],
     ['the first replica', 3, 9n, 3, 9n, 1],
-  ])('takes %s of two', (_, epochA, endA, epochB, endB, leader) => {
+  ])('elects %s of two candidates', (_, epochA, endA, epochB, endB, leader) => {
     cluster.topic([1, 2], { 'min.insync.replicas': '1' })
     cluster.fence(1, 2)
     cluster.startAfter('unknown', 1)
@@ -83,11 +83,11 @@ describe('an unclean election', () => {
     expect(cluster.partition).toMatchObject({ leader, isr: [leader] })
   })
 
-  it('needs the permission of the topic, or an operator', () => {
-    allLossy()
+  it('requires unclean.leader.election.enable or an operator request', () => {
+    crashAll()
     const candidates = [candidate(2, 1, 1n)]
     expect(elect('unclean', candidates, false)).toBe(code('ELIGIBLE_LEADERS_NOT_AVAILABLE'))
-    cluster.accepted({
+    cluster.runOrThrow({
       type: 'alterTopicConfig',
       topic: 'orders',
       changes: [{ name: 'unclean.leader.election.enable', operation: 'set', value: 'true' }],
@@ -96,16 +96,16 @@ describe('an unclean election', () => {
     expect(elect('unclean', candidates, false)).toBe(0)
   })
 
-  it('does not count a candidate that has been restarted or fenced since it was asked', () => {
-    allLossy()
-    const asked = [candidate(2, 1, 1n), candidate(3, 1, 1n), candidate(4, 9, 9n)]
+  it('ignores a candidate that restarted or was fenced after reporting its log end', () => {
+    crashAll()
+    const candidates = [candidate(2, 1, 1n), candidate(3, 1, 1n), candidate(4, 9, 9n)]
     cluster.start(2)
     cluster.unfence(2)
     cluster.fence(3)
-    expect(elect('unclean', asked)).toBe(code('ELIGIBLE_LEADERS_NOT_AVAILABLE'))
+    expect(elect('unclean', candidates)).toBe(code('ELIGIBLE_LEADERS_NOT_AVAILABLE'))
   })
 
-  it('is not held where one leads, and becomes a clean one where a complete replica can', () => {
+  it('is skipped if there is a leader, and is clean if an ELR member is available', () => {
     cluster.topic([1, 2, 3])
     expect(elect('unclean', [candidate(2, 1, 1n)])).toBe(code('ELECTION_NOT_NEEDED'))
     const leaderless = { ...cluster.partition, leader: -1, isr: [], elr: [3] }
@@ -114,7 +114,7 @@ describe('an unclean election', () => {
     expect(cluster.partition).toMatchObject({ leader: 3, isr: [3], isRecovering: false })
   })
 
-  it('leaves nobody eligible besides: what others have is different now, not more', () => {
+  it('clears the ELR, whose logs may now diverge', () => {
     cluster.topic([1, 2, 3])
     cluster.fence(1)
     cluster.fence(2, 3)
@@ -127,8 +127,8 @@ describe('an unclean election', () => {
     expect(cluster.partition).toMatchObject({ leader: -1, elr: [1] })
   })
 
-  it('ends its recovery with a proposal of the leader, and lets others join before', () => {
-    allLossy()
+  it('allows ISR expansion during recovery, which the leader ends with AlterPartition', () => {
+    crashAll()
     elect('unclean', [candidate(2, 1, 1n)])
     expect(cluster.propose([2, 3], { isRecovering: true })).toBe('0')
     expect(cluster.partition).toMatchObject({ isRecovering: true, isr: [2, 3] })

@@ -1,10 +1,10 @@
-/** Requested elections: of the preferred leader, or of a replica that may lack records. */
+/** Preferred and unclean leader elections. */
 import { kafkaErrors, type NodeId, type TopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import type { Decision, Refusal } from '../decision.ts'
+import type { Decision, Rejection } from '../decision.ts'
 import type { MetadataImage, PartitionImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { changedPartition } from './partition-change.ts'
+import { applyPartitionChange } from './partition-change.ts'
 import { decideEach, type PartitionResult } from './partition-results.ts'
 import { changeContext } from './replicas.ts'
 import { allowsUnclean } from './unclean-elections.ts'
@@ -12,7 +12,7 @@ import { allowsUnclean } from './unclean-elections.ts'
 export const electionKinds = ['preferred', 'unclean'] as const
 export type ElectionKind = (typeof electionKinds)[number]
 
-/** The end of the log of a replica. */
+/** A replica and the end of its log. */
 export interface Candidate {
   readonly nodeId: NodeId
   readonly brokerEpoch: bigint
@@ -22,8 +22,8 @@ export interface Candidate {
 
 export interface ElectionRequest {
   readonly kind: ElectionKind
-  /** Requested by an operator. Else an unclean election needs the topic's permission. */
-  readonly isCommanded: boolean
+  /** Requested by an operator. Otherwise an unclean election must be enabled for the topic. */
+  readonly isManual: boolean
   readonly partitions: readonly {
     readonly topicId: TopicId
     readonly partition: number
@@ -37,50 +37,53 @@ export function decideElections(
   request: ElectionRequest,
   context: DecideContext,
 ): Decision<{ readonly partitions: readonly PartitionResult[] }> {
-  const { kind, isCommanded } = request
-  const decideOne = kind === 'preferred' ? preferred : unclean
-  return decideEach(image, request.partitions, ({ candidates }, found) =>
-    decideOne(image, { ...found, candidates, isCommanded }, context),
+  const { kind, isManual } = request
+  const decideOne = kind === 'preferred' ? electPreferred : electUnclean
+  return decideEach(image, request.partitions, ({ candidates }, resolved) =>
+    decideOne(image, { ...resolved, candidates, isManual }, context),
   )
 }
 
-interface Entry {
+interface Election {
   readonly topic: string
   readonly before: PartitionImage
   readonly candidates: readonly Candidate[]
-  readonly isCommanded: boolean
+  readonly isManual: boolean
 }
 
-function preferred(
+function electPreferred(
   image: MetadataImage,
-  { topic, before }: Entry,
+  { topic, before }: Election,
   { settings }: DecideContext,
-): readonly MetadataRecord[] | Refusal {
+): readonly MetadataRecord[] | Rejection {
   const first = before.replicas[0] as NodeId
   if (before.leader === first) {
-    return { error: kafkaErrors.ELECTION_NOT_NEEDED, message: `Broker ${first} leads already` }
+    return {
+      error: kafkaErrors.ELECTION_NOT_NEEDED,
+      message: `Broker ${first} is already the leader of ${topic}-${before.partition}`,
+    }
   }
   const context = changeContext(image, topic, { settings })
-  const after = changedPartition(before, { preferred: first }, context)
+  const after = applyPartitionChange(before, { preferred: first }, context)
   if (after.leader === first) return [{ type: 'partition', ...after }]
-  const message = `Broker ${first} is not in sync or cannot lead`
+  const message = `Preferred replica ${first} of ${topic}-${before.partition} is unavailable or not in the ISR`
   return { error: kafkaErrors.PREFERRED_LEADER_NOT_AVAILABLE, message }
 }
 
-function unclean(
+function electUnclean(
   image: MetadataImage,
-  { topic, before, candidates, isCommanded }: Entry,
+  { topic, before, candidates, isManual }: Election,
   { settings }: DecideContext,
-): readonly MetadataRecord[] | Refusal {
+): readonly MetadataRecord[] | Rejection {
   if (before.leader !== -1) {
-    const message = `Broker ${before.leader} leads already`
+    const message = `Broker ${before.leader} is already the leader of ${topic}-${before.partition}`
     return { error: kafkaErrors.ELECTION_NOT_NEEDED, message }
   }
   const context = changeContext(image, topic, { settings })
-  const clean = changedPartition(before, {}, context)
+  const clean = applyPartitionChange(before, {}, context)
   if (clean.leader !== -1) return [{ type: 'partition', ...clean }]
-  if (!isCommanded && !allowsUnclean(image, topic, settings)) {
-    const message = 'No complete replica is available, and the topic allows no other to lead'
+  if (!isManual && !allowsUnclean(image, topic, settings)) {
+    const message = `No ISR or ELR member of ${topic}-${before.partition} is available, and unclean election is disabled`
     return { error: kafkaErrors.ELIGIBLE_LEADERS_NOT_AVAILABLE, message }
   }
   const usable = candidates.filter(
@@ -89,28 +92,31 @@ function unclean(
       image.brokers.get(nodeId)?.brokerEpoch === brokerEpoch &&
       context.activityOf(before, nodeId) === 'active',
   )
-  const chosen = mostComplete(before, usable)
+  const chosen = bestCandidate(before, usable)
   if (chosen === undefined) {
-    const message = 'No replica that was asked is still there'
+    const message = `No replica of ${topic}-${before.partition} is available for an unclean election`
     return { error: kafkaErrors.ELIGIBLE_LEADERS_NOT_AVAILABLE, message }
   }
   const change = { targetIsr: [chosen], isRecovering: true }
-  // The log of the chosen replica now defines the partition. Others are not complete any more, even if they have more records.
-  const after = { ...changedPartition(before, change, context), elr: [], lastKnownElr: [] }
+  // The elected log is now authoritative. Other replicas lose eligibility even if they are longer.
+  const after = { ...applyPartitionChange(before, change, context), elr: [], lastKnownElr: [] }
   const { topicId, partition, leader, leaderEpoch } = after
   return [
-    { type: 'uncleanElection', topicId, partition, leader, leaderEpoch, isCommanded },
+    { type: 'uncleanElection', topicId, partition, leader, leaderEpoch, isManual },
     { type: 'partition', ...after },
   ]
 }
 
-/** Prefers the last known ELR, then the latest epoch, the longest log, and the order of the replicas. */
-function mostComplete(
+/**
+ * Prefers the last known ELR, then the latest epoch, the longest log, and the order of the
+ * replicas.
+ */
+function bestCandidate(
   { replicas, lastKnownElr }: PartitionImage,
   candidates: readonly Candidate[],
 ): NodeId | undefined {
-  const known = candidates.filter(({ nodeId }) => lastKnownElr.includes(nodeId))
-  const [best] = [...(known.length > 0 ? known : candidates)].sort(
+  const lastKnown = candidates.filter(({ nodeId }) => lastKnownElr.includes(nodeId))
+  const [best] = [...(lastKnown.length > 0 ? lastKnown : candidates)].sort(
     (a, b) =>
       b.lastEpoch - a.lastEpoch ||
       Number(b.logEndOffset - a.logEndOffset) ||

@@ -1,4 +1,4 @@
-/** The only way to change the replication state of a partition: the ISR, the ELR (KIP-966) and the leader. */
+/** All changes to a partition's ISR, ELR (KIP-966) and leader go through this module. */
 import type { NodeId } from '@naru/model'
 import type { PartitionImage } from '../image.ts'
 
@@ -17,17 +17,17 @@ export interface PartitionChange {
   readonly targetIsr?: readonly NodeId[]
   /** A replica that may have lost the end of its log, or all of it. */
   readonly unclean?: { readonly nodeId: NodeId; readonly lost: 'end' | 'everything' }
-  /** Leads if it is in sync, whoever leads now. */
+  /** Replaces the current leader if it is in the ISR. */
   readonly preferred?: NodeId
   readonly isRecovering?: boolean
   readonly isFlushed?: boolean
-  /** The setting has changed, so `minIsr` is computed again. */
+  /** `min.insync.replicas` changed, so `minIsr` must be recomputed. */
   readonly isMinIsrChange?: boolean
   /** New replicas: the start, end or cancellation of a reassignment. */
   readonly assignment?: Assignment
-  /** A replica is emptied: begins a new leader epoch, so that its old acknowledgements do not count. */
-  readonly isEmptied?: boolean
-  /** Raises the partition epoch even without other changes, which voids requests under way. */
+  /** A replica was wiped. Bumps the leader epoch to invalidate its earlier acknowledgements. */
+  readonly isWiped?: boolean
+  /** Bumps the partition epoch even without other changes, which fences in-flight requests. */
   readonly bump?: boolean
 }
 
@@ -37,22 +37,22 @@ export interface ChangeContext {
   readonly minIsrSetting: number
 }
 
-/** The changed partition, or the same object without changes. */
-export function changedPartition(
+/** Returns the updated partition, or `before` itself if nothing changes. */
+export function applyPartitionChange(
   before: PartitionImage,
   change: PartitionChange,
   context: ChangeContext,
 ): PartitionImage {
-  const assigned = assignedPartition(before, change, context)
+  const assigned = applyAssignment(before, change, context)
   const targetIsr = (change.targetIsr ?? before.isr).filter((id) => assigned.replicas.includes(id))
   const minIsr =
     change.isMinIsrChange || assigned !== before
       ? minIsrOf(assigned, context.minIsrSetting)
       : before.minIsr
-  const kept = eligible(assigned, { minIsr, targetIsr, unclean: change.unclean })
+  const eligibility = computeElr(assigned, { minIsr, targetIsr, unclean: change.unclean })
   const elected = elect(
     assigned,
-    { isr: targetIsr, ...kept, minIsr, preferred: change.preferred },
+    { isr: targetIsr, ...eligibility, minIsr, preferred: change.preferred },
     context,
   )
   const after = withEpochs(before, assigned, {
@@ -60,22 +60,22 @@ export function changedPartition(
     minIsr,
     isFlushed: change.isFlushed ?? before.isFlushed,
     isRecovering: change.isRecovering ?? before.isRecovering,
-    isEmptied: change.isEmptied ?? false,
+    isWiped: change.isWiped ?? false,
     bump: change.bump ?? false,
   })
-  // An election from the ELR may be what a reassignment was waiting for.
+  // An election from the ELR may complete a reassignment.
   const isComplete = finishedAssignment(after, after.isr, context) !== undefined
-  return isComplete ? changedPartition(after, {}, context) : after
+  return isComplete ? applyPartitionChange(after, {}, context) : after
 }
 
-/** Newcomers of a reassignment do not count, or a partition with one replica could not be written to until they are in sync. */
+/** Excludes adding replicas, or a single-replica partition would be unwritable until they sync. */
 export function minIsrOf(assignment: Assignment, setting: number): number {
   const { replicas, addingReplicas } = assignment
   return Math.min(setting, replicas.length - addingReplicas.length)
 }
 
 /** Changes the replicas, by request or at the end of a reassignment (KIP-455). */
-function assignedPartition(
+function applyAssignment(
   before: PartitionImage,
   change: PartitionChange,
   context: ChangeContext,
@@ -83,16 +83,16 @@ function assignedPartition(
   const assignment = change.assignment ?? before
   const targetIsr = change.targetIsr ?? before.isr
   const finished = finishedAssignment(assignment, targetIsr, context)
-  const now = finished ?? change.assignment
-  if (now === undefined) return before
-  const { replicas, directories, addingReplicas, removingReplicas } = now
-  const left = before.replicas.filter((id) => !replicas.includes(id))
-  const held = before.removedReplicas.filter((id) => !replicas.includes(id))
-  const removedReplicas = [...held, ...left]
+  const next = finished ?? change.assignment
+  if (next === undefined) return before
+  const { replicas, directories, addingReplicas, removingReplicas } = next
+  const removed = before.replicas.filter((id) => !replicas.includes(id))
+  const pendingDeletion = before.removedReplicas.filter((id) => !replicas.includes(id))
+  const removedReplicas = [...pendingDeletion, ...removed]
   return { ...before, replicas, directories, addingReplicas, removingReplicas, removedReplicas }
 }
 
-/** Undefined while a newcomer is not in sync, or too few replicas would remain. */
+/** Undefined while an adding replica is outside the ISR, or the final ISR would be too small. */
 function finishedAssignment(
   assignment: Assignment,
   targetIsr: readonly NodeId[],
@@ -101,22 +101,22 @@ function finishedAssignment(
   const { replicas, directories, addingReplicas, removingReplicas } = assignment
   if (addingReplicas.length === 0 && removingReplicas.length === 0) return undefined
   if (!addingReplicas.every((id) => targetIsr.includes(id))) return undefined
-  const staying = replicas.filter((id) => !removingReplicas.includes(id))
-  const inSync = targetIsr.filter((id) => staying.includes(id))
-  if (inSync.length < Math.min(context.minIsrSetting, staying.length)) return undefined
+  const remaining = replicas.filter((id) => !removingReplicas.includes(id))
+  const inSync = targetIsr.filter((id) => remaining.includes(id))
+  if (inSync.length < Math.min(context.minIsrSetting, remaining.length)) return undefined
   return {
-    replicas: staying,
-    directories: directories.filter((_, at) => staying.includes(replicas[at] as NodeId)),
+    replicas: remaining,
+    directories: directories.filter((_, index) => remaining.includes(replicas[index] as NodeId)),
     addingReplicas: [],
     removingReplicas: [],
   }
 }
 
 /**
- * The new ELR. While the ISR is smaller than `minIsr` nothing is committed, so replicas that leave it stay complete. Else those outside
- * fall behind.
+ * Computes the new ELR. Nothing commits while the ISR is below `minIsr`, so replicas that leave it
+ * remain complete. Otherwise replicas outside the ISR fall behind and are not eligible.
  */
-function eligible(
+function computeElr(
   partition: PartitionImage,
   change: {
     readonly minIsr: number
@@ -124,14 +124,14 @@ function eligible(
     readonly unclean: PartitionChange['unclean']
   },
 ): { elr: readonly NodeId[]; lastKnownElr: readonly NodeId[] } {
-  const { replicas, lastKnownElr: known } = partition
+  const { replicas, lastKnownElr: previousLastKnown } = partition
   const { minIsr, targetIsr, unclean } = change
   if (targetIsr.length >= minIsr) return { elr: [], lastKnownElr: [] }
   const candidates = [...new Set([...partition.elr, ...partition.isr])].filter((id) =>
     replicas.includes(id),
   )
   const elr = candidates.filter((id) => !targetIsr.includes(id) && id !== unclean?.nodeId)
-  let lastKnownElr = known.filter((id) => replicas.includes(id))
+  let lastKnownElr = previousLastKnown.filter((id) => replicas.includes(id))
   if (unclean?.lost === 'everything') {
     lastKnownElr = lastKnownElr.filter((id) => id !== unclean.nodeId)
   } else if (unclean !== undefined && candidates.includes(unclean.nodeId)) {
@@ -140,17 +140,17 @@ function eligible(
   return { elr, lastKnownElr }
 }
 
-interface Elected {
+interface ElectionResult {
   readonly leader: NodeId
   readonly isr: readonly NodeId[]
   readonly elr: readonly NodeId[]
   readonly lastKnownElr: readonly NodeId[]
 }
 
-/** Elects from the ISR, or from the ELR if that is empty, in the order of the replicas. */
+/** Elects in replica order from the ISR, or from the ELR if the ISR is empty. */
 function elect(
   partition: PartitionImage,
-  among: {
+  candidates: {
     readonly isr: readonly NodeId[]
     readonly elr: readonly NodeId[]
     readonly lastKnownElr: readonly NodeId[]
@@ -158,29 +158,29 @@ function elect(
     readonly preferred: NodeId | undefined
   },
   context: ChangeContext,
-): Elected {
+): ElectionResult {
   const { replicas, leader } = partition
-  const { isr, elr, lastKnownElr, minIsr, preferred } = among
+  const { isr, elr, lastKnownElr, minIsr, preferred } = candidates
   const isActive = (id: NodeId) => context.activityOf(partition, id) === 'active'
   const mayLead = (id: NodeId) => isr.includes(id) && isActive(id)
   const first = [preferred ?? leader, leader].find(mayLead)
-  const found = first ?? replicas.find(mayLead)
-  if (found !== undefined) return { leader: found, isr, elr, lastKnownElr }
+  const fromIsr = first ?? replicas.find(mayLead)
+  if (fromIsr !== undefined) return { leader: fromIsr, isr, elr, lastKnownElr }
   if (isr.includes(leader) && context.activityOf(partition, leader) === 'stopping') {
     return { leader, isr, elr, lastKnownElr }
   }
-  const last =
+  const fromElr =
     isr.length === 0 ? replicas.find((id) => elr.includes(id) && isActive(id)) : undefined
-  if (last === undefined) return { leader: -1, isr, elr, lastKnownElr }
-  if (minIsr <= 1) return { leader: last, isr: [last], elr: [], lastKnownElr: [] }
-  return { leader: last, isr: [last], elr: elr.filter((id) => id !== last), lastKnownElr }
+  if (fromElr === undefined) return { leader: -1, isr, elr, lastKnownElr }
+  if (minIsr <= 1) return { leader: fromElr, isr: [fromElr], elr: [], lastKnownElr: [] }
+  return { leader: fromElr, isr: [fromElr], elr: elr.filter((id) => id !== fromElr), lastKnownElr }
 }
 
-interface Outcome extends Elected {
+interface Outcome extends ElectionResult {
   readonly minIsr: number
   readonly isFlushed: boolean
   readonly isRecovering: boolean
-  readonly isEmptied: boolean
+  readonly isWiped: boolean
   readonly bump: boolean
 }
 
@@ -190,23 +190,23 @@ function withEpochs(
   assigned: PartitionImage,
   after: Outcome,
 ): PartitionImage {
-  const { bump, isEmptied } = after
-  const isOtherLeader = after.leader !== before.leader
+  const { bump, isWiped } = after
+  const isLeaderChange = after.leader !== before.leader
   const isReassigned =
     assigned !== before &&
     (before.replicas.some((id) => !assigned.replicas.includes(id)) ||
       (before.addingReplicas.length > 0 && assigned.addingReplicas.length === 0))
   const isChanged =
-    isOtherLeader ||
+    isLeaderChange ||
     isReassigned ||
-    isEmptied ||
+    isWiped ||
     after.minIsr !== before.minIsr ||
     after.isFlushed !== before.isFlushed ||
     after.isRecovering !== before.isRecovering ||
     !sameMembers(after.isr, before.isr) ||
     !sameMembers(after.elr, before.elr) ||
     !sameMembers(after.lastKnownElr, before.lastKnownElr) ||
-    isOtherAssignment(before, assigned)
+    isAssignmentChange(before, assigned)
   if (!isChanged && !bump) return before
   return {
     topicId: before.topicId,
@@ -215,7 +215,7 @@ function withEpochs(
     directories: assigned.directories,
     isr: after.isr,
     leader: after.leader,
-    leaderEpoch: before.leaderEpoch + (isOtherLeader || isReassigned || isEmptied ? 1 : 0),
+    leaderEpoch: before.leaderEpoch + (isLeaderChange || isReassigned || isWiped ? 1 : 0),
     partitionEpoch: before.partitionEpoch + 1,
     elr: after.elr,
     lastKnownElr: after.lastKnownElr,
@@ -228,7 +228,7 @@ function withEpochs(
   }
 }
 
-function isOtherAssignment(before: PartitionImage, assigned: PartitionImage): boolean {
+function isAssignmentChange(before: PartitionImage, assigned: PartitionImage): boolean {
   return (
     assigned !== before &&
     (!sameOrder(assigned.replicas, before.replicas) ||
@@ -243,5 +243,5 @@ function sameMembers<T>(a: readonly T[], b: readonly T[]): boolean {
 }
 
 function sameOrder<T>(a: readonly T[], b: readonly T[]): boolean {
-  return a.length === b.length && a.every((element, at) => element === b[at])
+  return a.length === b.length && a.every((element, index) => element === b[index])
 }

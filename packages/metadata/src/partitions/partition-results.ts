@@ -1,6 +1,6 @@
-/** Decides requests for many partitions, each by itself. */
+/** Evaluates each partition of a multi-partition request independently. */
 import { kafkaErrors, type TopicId } from '@naru/model'
-import { type Decision, isRefusal, type Refusal, refusal } from '../decision.ts'
+import { type Decision, isRejection, type Rejection, rejectWith } from '../decision.ts'
 import type { MetadataImage, PartitionImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 
@@ -11,30 +11,30 @@ export interface PartitionResult {
   readonly message: string
 }
 
-interface Asked {
+interface TopicIdPartition {
   readonly topicId: TopicId
   readonly partition: number
 }
 
-/** `decideOne` gets the present partition and the name of its topic. */
-export function decideEach<A extends Asked>(
+/** `decideOne` receives the current partition and its topic name. */
+export function decideEach<A extends TopicIdPartition>(
   image: MetadataImage,
-  asked: readonly A[],
+  requested: readonly A[],
   decideOne: (
-    asked: A,
-    found: { readonly topic: string; readonly before: PartitionImage },
-  ) => readonly MetadataRecord[] | Refusal,
+    requested: A,
+    resolved: { readonly topic: string; readonly before: PartitionImage },
+  ) => readonly MetadataRecord[] | Rejection,
 ): Decision<{ readonly partitions: readonly PartitionResult[] }> {
   const records: MetadataRecord[] = []
   const seen = new Set<PartitionImage>()
-  const partitions = asked.map((one) => {
-    const { topicId, partition } = one
-    const found = findPartition(image, one, seen)
-    const decided = isRefusal(found) ? found : decideOne(one, found)
-    if ('error' in decided) {
-      return { topicId, partition, errorCode: decided.error.code, message: decided.message }
+  const partitions = requested.map((entry) => {
+    const { topicId, partition } = entry
+    const resolved = findPartition(image, entry, seen)
+    const result = isRejection(resolved) ? resolved : decideOne(entry, resolved)
+    if ('error' in result) {
+      return { topicId, partition, errorCode: result.error.code, message: result.message }
     }
-    records.push(...decided)
+    records.push(...result)
     return { topicId, partition, errorCode: kafkaErrors.NONE.code, message: '' }
   })
   return { records, response: { partitions } }
@@ -42,16 +42,20 @@ export function decideEach<A extends Asked>(
 
 function findPartition(
   image: MetadataImage,
-  { topicId, partition }: Asked,
+  { topicId, partition }: TopicIdPartition,
   seen: Set<PartitionImage>,
-): { topic: string; before: PartitionImage } | Refusal {
+): { topic: string; before: PartitionImage } | Rejection {
   const topic = image.topicsById.get(topicId)
   const before = topic?.partitions[partition]
   if (topic === undefined || before === undefined) {
     const message = `Partition ${partition} of ${topic?.name ?? topicId} does not exist`
-    return refusal(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message)
+    return rejectWith(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message)
   }
-  if (seen.has(before)) return refusal(kafkaErrors.INVALID_REQUEST, 'The request names it twice')
+  if (seen.has(before))
+    return rejectWith(
+      kafkaErrors.INVALID_REQUEST,
+      `Duplicate partition ${topic.name}-${partition} in the request`,
+    )
   seen.add(before)
   return { topic: topic.name, before }
 }

@@ -1,17 +1,18 @@
 import { expect, it } from 'vitest'
 import { TestCluster } from '../testing/cluster.ts'
-import { ledElsewhere } from './preferred-leaders.ts'
+import { imbalancedPartitions } from './preferred-leaders.ts'
 
-it('names partitions that another leads than their first replica, once that one could', () => {
+it('lists a partition once its preferred replica is able to lead again', () => {
   const cluster = new TestCluster(1, 2, 3)
-  const named = () => [...ledElsewhere(cluster.image)].map(({ partition }) => partition)
+  const imbalanced = () =>
+    [...imbalancedPartitions(cluster.image)].map(({ partition }) => partition)
   cluster.topic([1, 2, 3])
-  expect(named()).toEqual([])
+  expect(imbalanced()).toEqual([])
   cluster.fence(1)
-  expect(named()).toEqual([])
+  expect(imbalanced()).toEqual([])
   cluster.unfence(1)
-  // It has to come up with the others first.
-  expect(named()).toEqual([])
+  // The preferred replica must rejoin the ISR first.
+  expect(imbalanced()).toEqual([])
   cluster.propose([2, 3, 1])
-  expect(named()).toEqual([0])
+  expect(imbalanced()).toEqual([0])
 })

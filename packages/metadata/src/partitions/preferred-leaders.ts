@@ -2,19 +2,19 @@ import type { TopicId } from '@naru/model'
 import type { MetadataImage } from '../image.ts'
 import { isAvailable } from './replicas.ts'
 
-export interface LedElsewhere {
+export interface ImbalancedPartition {
   readonly topicId: TopicId
   readonly partition: number
 }
 
 /** Partitions whose preferred replica could lead, but does not. */
-export function* ledElsewhere(image: MetadataImage): Generator<LedElsewhere> {
+export function* imbalancedPartitions(image: MetadataImage): Generator<ImbalancedPartition> {
   for (const { topicId, partitions } of image.topics.values()) {
-    for (const each of partitions) {
-      const preferred = each.replicas[0]
-      if (preferred === undefined || preferred === each.leader || each.leader === -1) continue
-      const mayLead = each.isr.includes(preferred) && isAvailable(image, each, preferred)
-      if (mayLead) yield { topicId, partition: each.partition }
+    for (const state of partitions) {
+      const preferred = state.replicas[0]
+      if (preferred === undefined || preferred === state.leader || state.leader === -1) continue
+      const mayLead = state.isr.includes(preferred) && isAvailable(image, state, preferred)
+      if (mayLead) yield { topicId, partition: state.partition }
     }
   }
 }

@@ -9,19 +9,19 @@ beforeEach(() => {
 
 const code = (name: keyof typeof kafkaErrors) => kafkaErrors[name].code
 
-function move(
+function reassign(
   replicas: readonly number[] | null,
-  { partition = 0, allowsOtherFactor = true } = {},
+  { partition = 0, allowReplicationFactorChange = true } = {},
 ): number | undefined {
   const partitions = [{ topicId: idOf(1), partition, replicas }]
-  const command = { type: 'reassignPartitions', allowsOtherFactor, partitions } as const
-  return cluster.accepted(command).partitions[0]?.errorCode
+  const command = { type: 'reassignPartitions', allowReplicationFactorChange, partitions } as const
+  return cluster.runOrThrow(command).partitions[0]?.errorCode
 }
 
 describe('a reassignment (KIP-455)', () => {
-  it('adds the newcomers after which the leaving go, and waits for their confirmation', () => {
+  it('adds new replicas, then removes old ones and awaits their deletion', () => {
     cluster.topic([1, 2])
-    expect(move([3, 2])).toBe(0)
+    expect(reassign([3, 2])).toBe(0)
     expect(cluster.partition).toMatchObject({
       replicas: [3, 2, 1],
       directories: [3, 2, 1].map(directoryOfBroker),
@@ -40,13 +40,13 @@ describe('a reassignment (KIP-455)', () => {
       removedReplicas: [1],
     })
     const deletions = [{ topicId: idOf(1), partition: 0 }]
-    cluster.accepted({ type: 'confirmDeletion', nodeId: 1, deletions })
+    cluster.runOrThrow({ type: 'confirmDeletion', nodeId: 1, deletions })
     expect(cluster.partition.removedReplicas).toEqual([])
   })
 
-  it('that only reorders is done at once', () => {
+  it('completes immediately if it only reorders replicas', () => {
     cluster.topic([1, 2])
-    expect(move([2, 1])).toBe(0)
+    expect(reassign([2, 1])).toBe(0)
     expect(cluster.partition).toMatchObject({
       replicas: [2, 1],
       directories: [2, 1].map(directoryOfBroker),
@@ -55,21 +55,21 @@ describe('a reassignment (KIP-455)', () => {
     })
   })
 
-  it('that only removes is done at once, when enough are in sync', () => {
+  it('that only removes replicas completes once the remaining ISR is large enough', () => {
     cluster.topic([1, 2, 3])
     cluster.fence(3)
-    expect(move([2, 3])).toBe(0)
+    expect(reassign([2, 3])).toBe(0)
     expect(cluster.partition).toMatchObject({ replicas: [2, 3, 1], removingReplicas: [1] })
     cluster.unfence(3)
     cluster.propose([1, 2, 3].filter((id) => cluster.partition.replicas.includes(id)))
     expect(cluster.partition).toMatchObject({ replicas: [2, 3], isr: [2, 3], removedReplicas: [1] })
   })
 
-  it('is taken back, if one is under way', () => {
+  it('can be cancelled only while in progress', () => {
     cluster.topic([1, 2])
-    expect(move(null)).toBe(code('NO_REASSIGNMENT_IN_PROGRESS'))
-    move([3, 4])
-    expect(move(null)).toBe(0)
+    expect(reassign(null)).toBe(code('NO_REASSIGNMENT_IN_PROGRESS'))
+    reassign([3, 4])
+    expect(reassign(null)).toBe(0)
     expect(cluster.partition).toMatchObject({
       replicas: [1, 2],
       addingReplicas: [],
@@ -79,10 +79,10 @@ describe('a reassignment (KIP-455)', () => {
     })
   })
 
-  it('is replaced by another that begins where it began', () => {
+  it('can be replaced by another that starts from the original replicas', () => {
     cluster.topic([1, 2])
-    move([3, 4])
-    expect(move([5, 1])).toBe(0)
+    reassign([3, 4])
+    expect(reassign([5, 1])).toBe(0)
     expect(cluster.partition).toMatchObject({
       replicas: [5, 1, 2],
       addingReplicas: [5],
@@ -91,43 +91,43 @@ describe('a reassignment (KIP-455)', () => {
     })
   })
 
-  it('is not taken back when only newcomers are left that are complete', () => {
+  it('cannot be cancelled if only adding replicas are complete', () => {
     cluster.topic([1], { 'min.insync.replicas': '1' })
-    move([3, 4])
+    reassign([3, 4])
     cluster.propose([1, 3])
     cluster.fence(1)
     expect(cluster.partition).toMatchObject({ isr: [3], leader: 3 })
-    expect(move(null)).toBe(code('INVALID_REPLICA_ASSIGNMENT'))
+    expect(reassign(null)).toBe(code('INVALID_REPLICA_ASSIGNMENT'))
     expect(cluster.partition).toMatchObject({ isr: [3], leader: 3 })
   })
 
-  it('to another number of replicas is refused where the request forbids it (KIP-860)', () => {
+  it('rejects a replication factor change if the request forbids it (KIP-860)', () => {
     cluster.topic([1, 2])
-    const strict = { allowsOtherFactor: false }
-    expect(move([1, 2, 3], strict)).toBe(code('INVALID_REPLICATION_FACTOR'))
-    expect(move([1], strict)).toBe(code('INVALID_REPLICATION_FACTOR'))
-    expect(move([3, 4], strict)).toBe(0)
-    // Those that come do not count.
-    expect(move([3, 4, 1], strict)).toBe(code('INVALID_REPLICATION_FACTOR'))
-    expect(move([5, 4], strict)).toBe(0)
-    expect(move(null, strict)).toBe(0)
+    const strict = { allowReplicationFactorChange: false }
+    expect(reassign([1, 2, 3], strict)).toBe(code('INVALID_REPLICATION_FACTOR'))
+    expect(reassign([1], strict)).toBe(code('INVALID_REPLICATION_FACTOR'))
+    expect(reassign([3, 4], strict)).toBe(0)
+    // Adding replicas do not count toward the current replication factor.
+    expect(reassign([3, 4, 1], strict)).toBe(code('INVALID_REPLICATION_FACTOR'))
+    expect(reassign([5, 4], strict)).toBe(0)
+    expect(reassign(null, strict)).toBe(0)
   })
 
   it.each([
-    ['to nowhere', []],
-    ['with a broker twice', [2, 2]],
-    ['to a stranger', [1, 9]],
-  ])('is refused %s', (_, replicas) => {
+    ['with no replicas', []],
+    ['with a duplicate broker', [2, 2]],
+    ['with an unknown broker', [1, 9]],
+  ])('is rejected %s', (_, replicas) => {
     cluster.topic([1, 2])
-    expect(move(replicas)).toBe(code('INVALID_REPLICA_ASSIGNMENT'))
-    expect(move([1], { partition: 7 })).toBe(code('UNKNOWN_TOPIC_OR_PARTITION'))
+    expect(reassign(replicas)).toBe(code('INVALID_REPLICA_ASSIGNMENT'))
+    expect(reassign([1], { partition: 7 })).toBe(code('UNKNOWN_TOPIC_OR_PARTITION'))
   })
 })
 
 describe('new partitions', () => {
-  it('are placed on brokers that take part only', () => {
+  it('are placed only on active brokers', () => {
     cluster.fence(1)
-    cluster.accepted({ type: 'controlledShutdown', ...cluster.key(2) })
+    cluster.runOrThrow({ type: 'controlledShutdown', ...cluster.key(2) })
     const topic = {
       name: 'wide',
       partitions: 6,
@@ -136,18 +136,18 @@ describe('new partitions', () => {
       configs: [],
     }
     const create = { type: 'createTopic', topic, topicId: idOf(2), validateOnly: false } as const
-    cluster.accepted(create)
+    cluster.runOrThrow(create)
     const placed = cluster.image.topics.get('wide')?.partitions.flatMap(({ replicas }) => replicas)
     expect([...new Set(placed)].sort()).toEqual([3, 4, 5])
     const wider = { ...topic, name: 'wider', replicationFactor: 4 }
     const other = { ...create, topic: wider, topicId: idOf(3) }
-    expect(cluster.refused(other)).toBe('INVALID_REPLICATION_FACTOR')
+    expect(cluster.errorOf(other)).toBe('INVALID_REPLICATION_FACTOR')
     cluster.fence(3)
     const grow = { type: 'createPartitions', name: 'wide', count: 7, validateOnly: false } as const
-    expect(cluster.refused({ ...grow, assignments: null })).toBe('INVALID_REPLICATION_FACTOR')
+    expect(cluster.errorOf({ ...grow, assignments: null })).toBe('INVALID_REPLICATION_FACTOR')
   })
 
-  it('begin with those in sync that take part, as far as they are named', () => {
+  it('start with only the active brokers of a manual assignment in the ISR', () => {
     cluster.fence(1)
     cluster.topic([1, 2])
     expect(cluster.partition).toMatchObject({ replicas: [1, 2], isr: [2], leader: 2, minIsr: 2 })
@@ -155,6 +155,6 @@ describe('new partitions', () => {
     const counts = { partitions: -1, replicationFactor: -1 }
     const topic = { name: 'fenced', ...counts, assignments, configs: [] }
     const create = { type: 'createTopic', topic, topicId: idOf(2), validateOnly: false } as const
-    expect(cluster.refused(create)).toBe('INVALID_REPLICA_ASSIGNMENT')
+    expect(cluster.errorOf(create)).toBe('INVALID_REPLICA_ASSIGNMENT')
   })
 })

@@ -1,16 +1,16 @@
-/** Moves partitions to other brokers (KIP-455): new replicas are added, and old ones removed when all new ones are in sync. */
+/** Partition reassignment (KIP-455). Old replicas are removed once all new ones are in the ISR. */
 import { kafkaErrors, type NodeId, type TopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRefusal, type Refusal } from '../decision.ts'
+import { type Decision, isRejection, type Rejection } from '../decision.ts'
 import type { MetadataImage, PartitionImage } from '../image.ts'
 import { directoryFor } from '../topics/topics.ts'
-import { type Assignment, changedPartition } from './partition-change.ts'
+import { type Assignment, applyPartitionChange } from './partition-change.ts'
 import { decideEach, type PartitionResult } from './partition-results.ts'
 import { changeContext } from './replicas.ts'
 
 export interface ReassignmentRequest {
-  /** Whether the number of replicas may change (KIP-860). */
-  readonly allowsOtherFactor: boolean
+  /** KIP-860. */
+  readonly allowReplicationFactorChange: boolean
   readonly partitions: readonly {
     readonly topicId: TopicId
     readonly partition: number
@@ -24,84 +24,92 @@ export function decideReassignment(
   request: ReassignmentRequest,
   context: DecideContext,
 ): Decision<{ readonly partitions: readonly PartitionResult[] }> {
-  const { allowsOtherFactor } = request
+  const { allowReplicationFactorChange } = request
   return decideEach(image, request.partitions, ({ replicas }, { topic, before }) => {
-    const after = reassigned(image, { topic, before, replicas, allowsOtherFactor }, context)
-    if (isRefusal(after)) return after
+    const after = reassign(
+      image,
+      { topic, before, replicas, allowReplicationFactorChange },
+      context,
+    )
+    if (isRejection(after)) return after
     return after === before ? [] : [{ type: 'partition', ...after }]
   })
 }
 
-interface Move {
+interface Reassignment {
   readonly topic: string
   readonly before: PartitionImage
   readonly replicas: readonly NodeId[] | null
-  readonly allowsOtherFactor: boolean
+  readonly allowReplicationFactorChange: boolean
 }
 
-function reassigned(
+function reassign(
   image: MetadataImage,
-  entry: Move,
+  entry: Reassignment,
   { settings }: DecideContext,
-): PartitionImage | Refusal {
+): PartitionImage | Rejection {
   const { topic, before } = entry
-  const isUnderWay = before.addingReplicas.length + before.removingReplicas.length > 0
-  if (entry.replicas === null && !isUnderWay) {
-    const message = 'No reassignment is under way'
+  const isInProgress = before.addingReplicas.length + before.removingReplicas.length > 0
+  if (entry.replicas === null && !isInProgress) {
+    const message = `No reassignment is in progress for ${topic}-${before.partition}`
     return { error: kafkaErrors.NO_REASSIGNMENT_IN_PROGRESS, message }
   }
-  // The replicas before any reassignment, from which a new one starts.
+  // The original replicas. A new reassignment replaces any in progress and starts from these.
   const base = before.replicas.filter((id) => !before.addingReplicas.includes(id))
   const target = entry.replicas ?? base
-  const problem = refusedTarget(image, base, target)
-  if (problem !== undefined) {
-    return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: problem }
+  const targetError = validateTarget(image, base, target)
+  if (targetError !== undefined) {
+    return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: targetError }
   }
-  if (!entry.allowsOtherFactor && target.length !== base.length) {
-    const message = `The number of replicas would become ${target.length}, and it is ${base.length}`
+  if (!entry.allowReplicationFactorChange && target.length !== base.length) {
+    const message = `Replication factor of ${topic}-${before.partition} must remain ${base.length}, got ${target.length}`
     return { error: kafkaErrors.INVALID_REPLICATION_FACTOR, message }
   }
   const assignment = assignmentTo(image, { before, base, target })
-  const lost = refusedLoss(before, assignment)
-  if (lost !== undefined) return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: lost }
-  return changedPartition(before, { assignment }, changeContext(image, topic, { settings }))
+  const lossError = validateNoDataLoss(before, assignment)
+  if (lossError !== undefined)
+    return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: lossError }
+  return applyPartitionChange(before, { assignment }, changeContext(image, topic, { settings }))
 }
 
-function refusedTarget(
+function validateTarget(
   image: MetadataImage,
   base: readonly NodeId[],
   target: readonly NodeId[],
 ): string | undefined {
-  if (target.length === 0) return 'The assignment is empty'
-  if (new Set(target).size !== target.length) return 'The assignment names a broker twice'
-  const stranger = target.find((id) => !base.includes(id) && !image.brokers.has(id))
-  return stranger === undefined ? undefined : `Broker ${stranger} is not registered`
+  if (target.length === 0) return 'Replica assignment must not be empty'
+  if (new Set(target).size !== target.length)
+    return `Replica assignment must not contain duplicate brokers, got [${target.join(', ')}]`
+  const unknownId = target.find((id) => !base.includes(id) && !image.brokers.has(id))
+  return unknownId === undefined ? undefined : `Broker ${unknownId} is not registered`
 }
 
-/** The wanted replicas come first, as the first is the preferred leader. */
+/** Target replicas come first, since the first replica is the preferred leader. */
 function assignmentTo(
   image: MetadataImage,
-  move: { before: PartitionImage; base: readonly NodeId[]; target: readonly NodeId[] },
+  reassignment: { before: PartitionImage; base: readonly NodeId[]; target: readonly NodeId[] },
 ): Assignment {
-  const { before, base, target } = move
+  const { before, base, target } = reassignment
   const removingReplicas = base.filter((id) => !target.includes(id))
   const replicas = [...target, ...removingReplicas]
   const directories = replicas.map((id) => {
-    const at = before.replicas.indexOf(id)
-    return before.directories[at] ?? directoryFor(image, id, before.partition)
+    const index = before.replicas.indexOf(id)
+    return before.directories[index] ?? directoryFor(image, id, before.partition)
   })
   const addingReplicas = target.filter((id) => !base.includes(id))
   return { replicas, directories, addingReplicas, removingReplicas }
 }
 
-/** Refuses to drop new replicas if only they are complete. */
-function refusedLoss(before: PartitionImage, { replicas }: Assignment): string | undefined {
-  const stays = (id: NodeId) => replicas.includes(id)
-  const inSync = before.isr.filter(stays)
-  if (inSync.length === before.isr.length && before.elr.every(stays)) return undefined
+/** Rejects dropping adding replicas that are needed for min ISR or hold the only complete copy. */
+function validateNoDataLoss(before: PartitionImage, { replicas }: Assignment): string | undefined {
+  const isRetained = (id: NodeId) => replicas.includes(id)
+  const inSync = before.isr.filter(isRetained)
+  if (inSync.length === before.isr.length && before.elr.every(isRetained)) return undefined
   if (before.isr.length >= before.minIsr && inSync.length < before.minIsr) {
-    return `It would leave ${inSync.length} replicas in sync of the ${before.minIsr} that are needed`
+    return `Reassignment would leave ${inSync.length} in-sync replicas, but min.insync.replicas is ${before.minIsr}`
   }
-  const isComplete = inSync.length > 0 || before.elr.some(stays)
-  return isComplete ? undefined : 'It would leave no complete replica'
+  const isComplete = inSync.length > 0 || before.elr.some(isRetained)
+  return isComplete
+    ? undefined
+    : `Reassignment to [${replicas.join(', ')}] would leave no replica with all committed records`
 }

@@ -1,4 +1,4 @@
-/** The inputs for changes of a partition: states of brokers and settings of its topic. */
+/** Inputs to partition changes: broker states and topic configs. */
 import type { NodeId } from '@naru/model'
 import { resourceTypes } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
@@ -6,12 +6,12 @@ import { type BrokerImage, configKey, type MetadataImage, type PartitionImage } 
 import { topicDefault } from '../settings/broker-settings.ts'
 import type { ChangeContext, ReplicaActivity } from './partition-change.ts'
 
-/** May take replicas and leaderships. */
+/** Whether the broker may be assigned replicas and elected leader. */
 export function isActive(broker: BrokerImage): boolean {
   return !broker.isFenced && !broker.isShuttingDown
 }
 
-/** `broker` replaces its state in the image. */
+/** `broker`, if given, overrides that broker's state in the image. */
 export function changeContext(
   image: MetadataImage,
   topic: string,
@@ -19,7 +19,7 @@ export function changeContext(
 ): ChangeContext {
   const { settings, broker: changed } = options
   return {
-    // Looked up only when needed: a fence creates a context for every topic.
+    // Lazy, because fencing a broker creates a context for every topic.
     get minIsrSetting() {
       return Number(topicSetting(image, topic, { name: 'min.insync.replicas', settings }))
     },
@@ -56,12 +56,12 @@ export function directoryOf(partition: PartitionImage, nodeId: NodeId): string |
   return partition.directories[partition.replicas.indexOf(nodeId)]
 }
 
-/** The effective value of a topic key: the topic's own, else the controller's. */
+/** The effective value of a topic config: the topic's override, else the controller's default. */
 export function topicSetting(
   image: MetadataImage,
   topic: string,
   { name, settings }: { name: string; settings: ControllerSettings },
 ): string {
-  const own = image.configs.get(configKey(resourceTypes.topic, topic))?.get(name)
-  return own ?? topicDefault(image, name, settings)
+  const override = image.configs.get(configKey(resourceTypes.topic, topic))?.get(name)
+  return override ?? topicDefault(image, name, settings)
 }

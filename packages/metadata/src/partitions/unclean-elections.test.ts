@@ -1,6 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { TestCluster } from '../testing/cluster.ts'
-import { electableUncleanly, mayNeedUnclean, uncleanElectionKey } from './unclean-elections.ts'
+import {
+  mayNeedUncleanElection,
+  uncleanElectionCandidates,
+  uncleanElectionKey,
+} from './unclean-elections.ts'
 
 let cluster: TestCluster
 beforeEach(() => {
@@ -9,7 +13,7 @@ beforeEach(() => {
 
 /** The replicas that could be elected. */
 const electable = () =>
-  [...electableUncleanly(cluster.image, cluster.settings)].map(({ replicas }) => replicas)
+  [...uncleanElectionCandidates(cluster.image, cluster.settings)].map(({ replicas }) => replicas)
 
 const onlyOneComplete = (configs: Record<string, string> = {}) => {
   cluster.topic([1, 2, 3], { 'min.insync.replicas': '1', ...configs })
@@ -22,35 +26,35 @@ const allowed = { [uncleanElectionKey]: 'true' }
 function setForBroker(broker: string, value: string | null): void {
   const operation = value === null ? 'delete' : 'set'
   const changes = [{ name: uncleanElectionKey, operation, value } as const]
-  cluster.accepted({ type: 'alterBrokerConfig', broker, changes, validateOnly: false })
+  cluster.runOrThrow({ type: 'alterBrokerConfig', broker, changes, validateOnly: false })
 }
 
 function setForTopic(value: string): void {
   const changes = [{ name: uncleanElectionKey, operation: 'set', value } as const]
-  cluster.accepted({ type: 'alterTopicConfig', topic: 'orders', changes, validateOnly: false })
+  cluster.runOrThrow({ type: 'alterTopicConfig', topic: 'orders', changes, validateOnly: false })
 }
 
-describe('who may be elected though it may lack records', () => {
-  it('is whoever is back of a partition that nobody leads', () => {
+describe('unclean election candidates', () => {
+  it('are the unfenced replicas of a leaderless partition', () => {
     onlyOneComplete(allowed)
     expect(electable()).toEqual([])
     cluster.unfence(3)
     expect(electable()).toEqual([[3]])
     cluster.unfence(2)
     expect(electable()).toEqual([[2, 3]])
-    // The complete one leads as soon as it is back.
+    // The ELR member is elected as soon as it is unfenced.
     cluster.unfence(1)
     expect(cluster.partition.leader).toBe(1)
     expect(electable()).toEqual([])
   })
 
-  it('is nobody where the only replica is away', () => {
+  it('are empty if the only replica is fenced', () => {
     cluster.topic([1], allowed)
     cluster.fence(1)
     expect(electable()).toEqual([])
   })
 
-  it('is nobody unless that is allowed', () => {
+  it('are empty unless unclean election is enabled', () => {
     onlyOneComplete()
     cluster.unfence(2)
     expect(electable()).toEqual([])
@@ -58,7 +62,7 @@ describe('who may be elected though it may lack records', () => {
     expect(electable()).toEqual([[2]])
   })
 
-  it('is allowed by the topic, else by the broker that is the controller, else by all, else by its file', () => {
+  it("follow config precedence: topic, controller's broker, cluster-wide, static", () => {
     onlyOneComplete()
     cluster.unfence(2)
     const isAllowed = () => electable().length > 0
@@ -83,38 +87,40 @@ describe('who may be elected though it may lack records', () => {
   })
 })
 
-describe('there may be more to elect after', () => {
-  const after = (change: () => void) => {
+describe('an unclean election check is triggered by', () => {
+  const triggersCheck = (change: () => void) => {
     change()
-    return mayNeedUnclean(cluster.records)
+    return mayNeedUncleanElection(cluster.records)
   }
 
   it.each<[string, boolean, () => void]>([
-    ['a fence that leaves nobody to lead', true, () => cluster.fence(1)],
-    ['a broker that is back', true, () => cluster.unfence(3)],
-    ['a setting of a topic', true, () => setForTopic('true')],
-    ['a setting of all', true, () => setForBroker('', 'true')],
-    ['a broker that starts', false, () => cluster.start(3)],
-    ['another in-sync set', false, () => cluster.propose([1], { bump: true })],
+    ['fencing the last ISR member', true, () => cluster.fence(1)],
+    ['unfencing a broker', true, () => cluster.unfence(3)],
+    ['a topic config change', true, () => setForTopic('true')],
+    ['a cluster-wide config change', true, () => setForBroker('', 'true')],
+    ['a broker registration', false, () => cluster.start(3)],
+    ['an ISR change', false, () => cluster.propose([1], { bump: true })],
   ])('%s: %s', (_, expected, change) => {
     cluster.topic([1, 2, 3], { 'min.insync.replicas': '1' })
     cluster.fence(2, 3)
-    expect(after(change)).toBe(expected)
+    expect(triggersCheck(change)).toBe(expected)
   })
 
-  it('what did not concern it, not', () => {
+  it('no unrelated change', () => {
     cluster.topic([1, 2, 3])
-    expect(after(() => cluster.fence(1))).toBe(false)
+    expect(triggersCheck(() => cluster.fence(1))).toBe(false)
     const changes = [{ name: 'retention.ms', operation: 'set', value: '1' } as const]
     const request = { topic: 'orders', changes, validateOnly: false }
-    expect(after(() => cluster.accepted({ type: 'alterTopicConfig', ...request }))).toBe(false)
+    expect(triggersCheck(() => cluster.runOrThrow({ type: 'alterTopicConfig', ...request }))).toBe(
+      false,
+    )
   })
 
-  it('a partition that is moved from where its only complete replica was', () => {
+  it('a full partition record without a leader', () => {
     cluster.topic([1])
     const { records } = cluster
-    expect(mayNeedUnclean(records)).toBe(false)
+    expect(mayNeedUncleanElection(records)).toBe(false)
     const leaderless = { type: 'partition', ...cluster.partition, leader: -1 } as const
-    expect(mayNeedUnclean([leaderless])).toBe(true)
+    expect(mayNeedUncleanElection([leaderless])).toBe(true)
   })
 })

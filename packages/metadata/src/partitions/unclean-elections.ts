@@ -1,4 +1,4 @@
-/** Finds partitions without a leader whose topics allow unclean elections (`unclean.leader.election.enable`). */
+/** Finds leaderless partitions whose topics have `unclean.leader.election.enable` set. */
 import type { NodeId, TopicId } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
 import type { MetadataImage } from '../image.ts'
@@ -8,15 +8,15 @@ import { changeContext, topicSetting } from './replicas.ts'
 
 export const uncleanElectionKey = 'unclean.leader.election.enable'
 
-export interface AskedReplicas {
+export interface LogEndQuery {
   readonly topicId: TopicId
   readonly partition: number
   readonly replicas: readonly NodeId[]
 }
 
-/** Asks the replicas of each partition for the ends of their logs. Those that do not answer in time are left out. */
+/** Queries each partition's replicas for their log ends. Replicas that time out are omitted. */
 export type LogEnds = (
-  partitions: readonly AskedReplicas[],
+  partitions: readonly LogEndQuery[],
 ) => Promise<readonly (readonly Candidate[])[]>
 
 export function allowsUnclean(
@@ -27,26 +27,26 @@ export function allowsUnclean(
   return topicSetting(image, topic, { name: uncleanElectionKey, settings }) === 'true'
 }
 
-/** The partitions, with their available replicas. Those without any are left out. */
-export function* electableUncleanly(
+/** Yields each such partition with its available replicas, if it has any. */
+export function* uncleanElectionCandidates(
   image: MetadataImage,
   settings: ControllerSettings,
-): Generator<AskedReplicas> {
+): Generator<LogEndQuery> {
   for (const { name, topicId, partitions } of image.topics.values()) {
     const { activityOf } = changeContext(image, name, { settings })
     let isAllowed: boolean | undefined
-    for (const each of partitions) {
-      if (each.leader !== -1) continue
+    for (const state of partitions) {
+      if (state.leader !== -1) continue
       isAllowed ??= allowsUnclean(image, name, settings)
       if (!isAllowed) break
-      const replicas = each.replicas.filter((id) => activityOf(each, id) === 'active')
-      if (replicas.length > 0) yield { topicId, partition: each.partition, replicas }
+      const replicas = state.replicas.filter((id) => activityOf(state, id) === 'active')
+      if (replicas.length > 0) yield { topicId, partition: state.partition, replicas }
     }
   }
 }
 
 /** Whether these records may make an unclean election possible. */
-export function mayNeedUnclean(records: readonly MetadataRecord[]): boolean {
+export function mayNeedUncleanElection(records: readonly MetadataRecord[]): boolean {
   return records.some((record) => {
     switch (record.type) {
       case 'partition':

@@ -5,35 +5,39 @@ import { imageRecords, restoreImage } from './image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from './records.ts'
 import { replay } from './replay.ts'
 
-/** A cluster in which everything has happened that leaves a trace. */
-function eventful(): TestCluster {
+/** A cluster with every kind of state that a snapshot must preserve. */
+function populatedCluster(): TestCluster {
   const cluster = new TestCluster(1, 2, 3, 4)
   cluster.topic([1, 2, 3], { 'retention.ms': '7' })
-  cluster.accepted({ type: 'deleteTopic', name: 'orders', topicId: idOf(0) })
+  cluster.runOrThrow({ type: 'deleteTopic', name: 'orders', topicId: idOf(0) })
   const deletions = [{ topicId: idOf(1), partition: -1 }]
-  cluster.accepted({ type: 'confirmDeletion', nodeId: 2, deletions })
-  const gone = { type: 'deleteTopic', name: 'orders', topicId: idOf(0) } as const
+  cluster.runOrThrow({ type: 'confirmDeletion', nodeId: 2, deletions })
+  const deletion = { type: 'deleteTopic', name: 'orders', topicId: idOf(0) } as const
   for (const id of [idOf(3), idOf(4)]) {
     cluster.topic([4], {}, id)
-    cluster.accepted(gone)
+    cluster.runOrThrow(deletion)
     const confirmed = [{ topicId: id, partition: -1 }]
-    cluster.accepted({ type: 'confirmDeletion', nodeId: 4, deletions: confirmed })
+    cluster.runOrThrow({ type: 'confirmDeletion', nodeId: 4, deletions: confirmed })
   }
   cluster.topic([1, 2, 3], { 'retention.ms': '8', 'naru.flush': 'async' }, idOf(2))
   const replicas = [4, 2, 3]
-  const move = { topicId: idOf(2), partition: 0, replicas }
-  cluster.accepted({ type: 'reassignPartitions', allowsOtherFactor: true, partitions: [move] })
+  const reassignment = { topicId: idOf(2), partition: 0, replicas }
+  cluster.runOrThrow({
+    type: 'reassignPartitions',
+    allowReplicationFactorChange: true,
+    partitions: [reassignment],
+  })
   cluster.fence(2, 3)
   cluster.startAfter('os-crash', 3)
   const directories = [directoryOfBroker(4)]
-  cluster.accepted({ type: 'reportOfflineDirectories', ...cluster.key(4), directories })
-  cluster.accepted({ type: 'controlledShutdown', ...cluster.key(1) })
-  cluster.accepted({ type: 'allocateProducerIds' })
+  cluster.runOrThrow({ type: 'reportOfflineDirectories', ...cluster.key(4), directories })
+  cluster.runOrThrow({ type: 'controlledShutdown', ...cluster.key(1) })
+  cluster.runOrThrow({ type: 'allocateProducerIds' })
   return cluster
 }
 
-it('a snapshot makes the same image, in place of whatever was there', () => {
-  const { image } = eventful()
+it('restoring a snapshot replaces the image contents in place', () => {
+  const { image } = populatedCluster()
   expect(image.deletedTopics.get(idOf(1))?.holders).toEqual([1, 3])
   const bytes = encodeMetadataRecords(imageRecords(image))
   const other = emptyImage()
@@ -46,7 +50,7 @@ it('a snapshot makes the same image, in place of whatever was there', () => {
   expect(other.topics).toBe(topics)
 })
 
-it('of the topics that were deleted it knows the last ten thousand ids, and those that somebody has to confirm', () => {
+it('retains the last 10,000 deleted topic ids and all unconfirmed deletions', () => {
   const cluster = new TestCluster(1)
   const { image } = cluster
   cluster.topic([1], {}, idOf(1))

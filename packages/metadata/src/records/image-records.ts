@@ -10,7 +10,7 @@ export function imageRecords(image: MetadataImage): MetadataRecord[] {
   for (const broker of image.brokers.values()) {
     const { isFenced, isShuttingDown, offlineDirectories, ...registration } = broker
     records.push({ type: 'broker', ...registration })
-    // The state after a registration needs no record of its own.
+    // The registration record implies this state.
     if (isFenced && !isShuttingDown && offlineDirectories.length === 0) continue
     const { nodeId, brokerEpoch } = broker
     const state = { isFenced, isShuttingDown, offlineDirectories }
@@ -44,12 +44,12 @@ function deletionRecords({ deletedTopics, deletedIds }: MetadataImage): Metadata
   })
 }
 
-/** Replaces the content of an image, which others hold, by these records. */
+/** Replaces the image's contents in place, because other components hold references to it. */
 export function restoreImage(image: MetadataImage, records: readonly MetadataRecord[]): void {
   image.clusterId = ''
   image.nextProducerId = 0n
   const { brokers, topics, topicsById, configs, deletedTopics, deletedIds, features } = image
-  const all = [brokers, topics, topicsById, configs, deletedTopics, deletedIds, features]
-  for (const each of all) each.clear()
+  const collections = [brokers, topics, topicsById, configs, deletedTopics, deletedIds, features]
+  for (const collection of collections) collection.clear()
   for (const record of records) replay(image, record)
 }

@@ -1,19 +1,19 @@
 /**
- * Compact codecs for partition records, written by hand for speed: the end of a broker may change tens of thousands of partitions at once,
- * and every broker has to decode and replay that.
+ * Compact partition record codecs, hand-written for speed: one broker failure can change tens of
+ * thousands of partitions, and every broker must decode and replay those records.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
 import type { NodeId, TopicId } from '@naru/model'
 import { type Codec, struct, type Type, type ValueOf } from '@naru/protocol'
 import { type PartitionImage, type PartitionState, partitionWith } from '../image.ts'
-import { readUuid, writeUuid } from './uuid-memo.ts'
+import { readUuid, writeUuid } from './uuid-cache.ts'
 
 interface PartitionStates {
   readonly topicId: TopicId
   readonly partitions: readonly PartitionState[]
 }
 
-/** New states of partitions of one topic. Not differences, so that a record is complete by itself. */
+/** New states for partitions of one topic. These are full states, not deltas. */
 export const partitionStates: Type<PartitionStates> = {
   resolve: () => ({
     read(reader) {
@@ -36,11 +36,11 @@ export function compactPartition<F extends Record<keyof PartitionImage, Type<unk
   from: number,
   fields: F,
 ): Type<{ -readonly [K in keyof F]: ValueOf<F[K]> }> {
-  const older = struct(fields)
+  const legacy = struct(fields)
   return {
     resolve: (version) =>
       version.version < from
-        ? older.resolve(version)
+        ? legacy.resolve(version)
         : (partitionCodec as unknown as Codec<{ -readonly [K in keyof F]: ValueOf<F[K]> }>),
   }
 }
@@ -63,8 +63,16 @@ const partitionCodec: Codec<PartitionImage> = {
     const addingReplicas = readNodes(reader)
     const removingReplicas = readNodes(reader)
     const removedReplicas = readNodes(reader)
-    const moves = { addingReplicas, removingReplicas, removedReplicas }
-    const rest = { topicId, replicas, directories, minIsr, isFlushed, isRecovering, ...moves }
+    const reassignment = { addingReplicas, removingReplicas, removedReplicas }
+    const rest = {
+      topicId,
+      replicas,
+      directories,
+      minIsr,
+      isFlushed,
+      isRecovering,
+      ...reassignment,
+    }
     return partitionWith(rest, state)
   },
   write(writer, partition) {
@@ -106,11 +114,11 @@ function writeState(writer: ByteWriter, state: PartitionState): void {
 }
 
 /** Shared by all empty lists: decoded values never change. */
-const nobody: readonly NodeId[] = []
+const noNodes: readonly NodeId[] = []
 
 function readNodes(reader: ByteReader): readonly NodeId[] {
   const count = readCount(reader)
-  if (count === 0) return nobody
+  if (count === 0) return noNodes
   const nodes: NodeId[] = []
   for (let i = 0; i < count; i++) nodes.push(reader.varint())
   return nodes
@@ -124,6 +132,9 @@ function writeNodes(writer: ByteWriter, nodes: readonly NodeId[]): void {
 /** Every element takes at least a byte, so a larger count is invalid. */
 function readCount(reader: ByteReader): number {
   const count = reader.unsignedVarint()
-  if (count > reader.remaining) throw new DecodeError(`List of ${count} is cut off`)
+  if (count > reader.remaining)
+    throw new DecodeError(
+      `List of ${count} elements exceeds the ${reader.remaining} remaining bytes`,
+    )
   return count
 }

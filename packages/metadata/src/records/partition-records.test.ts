@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { idOf, TestCluster } from '../testing/cluster.ts'
 import { partitionRecords } from './partition-records.ts'
 
-it('partitions of one topic share a record up to one that changes otherwise', () => {
+it('consecutive state-only changes of a topic share one record', () => {
   const cluster = new TestCluster(1, 2)
   cluster.image.features.set('naru.version', 2)
   cluster.topic([1, 2])

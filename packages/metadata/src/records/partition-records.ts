@@ -8,17 +8,17 @@ export interface ChangedPartition {
   readonly after: PartitionImage
 }
 
-/** In the order of the changes. Neighbouring changes of a topic share a record. */
+/** Preserves the order of the changes. Consecutive changes of a topic share a record. */
 export function partitionRecords(
   image: MetadataImage,
   changes: readonly ChangedPartition[],
 ): MetadataRecord[] {
-  const knowsStates = (image.features.get(naruVersion) ?? 0) >= statesLevel
+  const supportsStates = (image.features.get(naruVersion) ?? 0) >= statesLevel
   const records: MetadataRecord[] = []
   let topicId = ''
   let states: PartitionState[] = []
   for (const { before, after } of changes) {
-    if (!knowsStates || !isStateChange(before, after)) {
+    if (!supportsStates || !isStateChange(before, after)) {
       records.push({ type: 'partition', ...after })
       topicId = ''
       continue

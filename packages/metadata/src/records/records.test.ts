@@ -6,8 +6,8 @@ import { directoryOfBroker, idOf, TestCluster } from '../testing/cluster.ts'
 import { decodeMetadataRecords, encodeMetadataRecords, type MetadataRecord } from './records.ts'
 import { replay } from './replay.ts'
 
-/** As the first program wrote it: a cluster, its one broker, a topic with a partition, the removal of another. */
-const firstVersion = Buffer.from(
+/** Version 0 records: a cluster, one broker, a topic with one partition, and a deleted topic. */
+const version0Bytes = Buffer.from(
   [
     '08', // records
     '0000026300', // cluster 'c'
@@ -30,9 +30,9 @@ const firstVersion = Buffer.from(
   'hex',
 )
 
-it('records of the first version are read, and their broker is fenced', () => {
+it('replays version 0 records and leaves the broker fenced', () => {
   const image = emptyImage()
-  for (const record of decodeMetadataRecords(firstVersion)) replay(image, record)
+  for (const record of decodeMetadataRecords(version0Bytes)) replay(image, record)
   expect(image.brokers.get(1)).toMatchObject({
     brokerEpoch: 4n,
     isFenced: true,
@@ -62,9 +62,9 @@ it('records of the first version are read, and their broker is fenced', () => {
   expect(image.nextProducerId).toBe(5_000n)
 })
 
-it('a broker of the first version registers anew and leads what it led', () => {
+it('a version 0 broker re-registers and regains its leaderships', () => {
   const cluster = new TestCluster()
-  for (const record of decodeMetadataRecords(firstVersion)) replay(cluster.image, record)
+  for (const record of decodeMetadataRecords(version0Bytes)) replay(cluster.image, record)
   cluster.start(1, { directories: [cluster.directory(1, { brokerEpoch: -1n })] })
   expect(cluster.partition).toMatchObject({ leader: -1, isr: [], elr: [1] })
   expect(cluster.image.features.get('naru.version')).toBe(2)
@@ -72,7 +72,7 @@ it('a broker of the first version registers anew and leads what it led', () => {
   expect(cluster.partition).toMatchObject({ leader: 1, isr: [1], elr: [], leaderEpoch: 5 })
 })
 
-it('a level that is not reached yet is not written', () => {
+it('does not write fields or records above the feature level', () => {
   const orders: MetadataRecord = { type: 'topic', topicId: idOf(1), name: 'orders' }
   const removed: MetadataRecord = { type: 'removeTopic', topicId: idOf(1), holders: [7] }
   expect(decodeMetadataRecords(encodeMetadataRecords([orders, removed], 0))).toEqual([
@@ -116,7 +116,7 @@ const partitionStates = fc.record({
   partitions: fc.array(fc.record(state), { maxLength: 3 }),
 })
 
-it('a partition is what it was, in short and in full', () => {
+it('partition records round-trip in the compact and full formats', () => {
   fc.assert(
     fc.property(fc.array(partitions), (records) => {
       for (const level of [1, 2]) {
@@ -124,31 +124,31 @@ it('a partition is what it was, in short and in full', () => {
       }
     }),
   )
-  const short: fc.Arbitrary<MetadataRecord> = fc.oneof(partitions, partitionStates)
+  const compact: fc.Arbitrary<MetadataRecord> = fc.oneof(partitions, partitionStates)
   fc.assert(
-    fc.property(fc.array(short), (records) => {
+    fc.property(fc.array(compact), (records) => {
       expect(decodeMetadataRecords(encodeMetadataRecords(records))).toEqual(records)
     }),
   )
 })
 
-it('states of partitions are not written before their level', () => {
+it('does not write partitionStates below its feature level', () => {
   const record: MetadataRecord = { type: 'partitionStates', topicId: idOf(1), partitions: [] }
   expect(() => encodeMetadataRecords([record], 1)).toThrow('no record partitionStates')
 })
 
-it('whatever the bytes are, at worst they are refused', () => {
-  const damaged = (whole: Buffer) =>
-    fc.record({ at: fc.nat(whole.length - 1), byte: fc.nat(255) }).map(({ at, byte }) => {
-      const bytes = Buffer.from(whole)
-      bytes[at] = byte
+it('arbitrary bytes either decode or throw DecodeError', () => {
+  const corrupted = (original: Buffer) =>
+    fc.record({ at: fc.nat(original.length - 1), byte: fc.nat(255) }).map(({ at: index, byte }) => {
+      const bytes = Buffer.from(original)
+      bytes[index] = byte
       return bytes
     })
-  const short: fc.Arbitrary<MetadataRecord> = fc.oneof(partitions, partitionStates)
+  const compact: fc.Arbitrary<MetadataRecord> = fc.oneof(partitions, partitionStates)
   const bytesOf = fc.oneof(
     fc.uint8Array().map((bytes) => Buffer.from(bytes)),
-    damaged(firstVersion),
-    fc.array(short).chain((records) => damaged(encodeMetadataRecords(records))),
+    corrupted(version0Bytes),
+    fc.array(compact).chain((records) => corrupted(encodeMetadataRecords(records))),
   )
   fc.assert(
     fc.property(bytesOf, (bytes) => {

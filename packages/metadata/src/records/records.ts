@@ -1,6 +1,6 @@
 /**
- * The records of the metadata log, with type and version, in the flexible encoding of the protocol. The level of `naru.version` decides
- * which versions are written, so that older brokers can read them.
+ * Metadata log records, each with a type and version, in the protocol's flexible encoding. The
+ * `naru.version` level selects the versions to write, so that older brokers can read them.
  */
 import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import { zeroTopicId } from '@naru/model'
@@ -61,14 +61,14 @@ const schemas = {
   }),
   removeTopic: struct({
     topicId: uuid,
-    /** Brokers that have to confirm. Null: all with a replica. */
+    /** Brokers that must confirm the deletion. Null means every broker with a replica. */
     holders: since(1, nullableArray(int32), null),
   }),
   config: struct({
     resourceType: int16,
     resourceName: string,
     name: string,
-    /** Null takes the key away. */
+    /** Null deletes the key. */
     value: nullableString,
   }),
   producerIds: struct({ nextProducerId: int64 }),
@@ -88,12 +88,12 @@ const schemas = {
     partition: int32,
     leader: int32,
     leaderEpoch: int32,
-    /** Requested by an operator. Else allowed by the topic. */
-    isCommanded: boolean,
+    /** True if requested by an operator, false if enabled by the topic config. */
+    isManual: boolean,
   }),
   deletionConfirmed: struct({
     topicId: uuid,
-    /** A partition that was moved away; -1 for all of a deleted topic. */
+    /** A partition reassigned away from the broker, or -1 for an entire deleted topic. */
     partition: int32,
     nodeId: int32,
   }),
@@ -106,10 +106,10 @@ const schemas = {
 
 type Schemas = typeof schemas
 type RecordType = keyof Schemas
-/** Position in the file format: never reorder. */
+/** The index is the type id on disk: never reorder. */
 const types = Object.keys(schemas) as RecordType[]
 
-/** For each type, the levels of `naru.version` since which its versions are written. */
+/** The minimum `naru.version` level for each version of each record type. */
 const levels: { readonly [T in RecordType]: readonly number[] } = {
   cluster: [0],
   broker: [0, 1],
@@ -130,7 +130,7 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
 
 /** The newest level of `naru.version` that has records. */
 export const recordLevel = 2
-/** The level that `partitionStates`, `quorumLeader` and short `partition` records came with. */
+/** The level that introduced `partitionStates`, `quorumLeader` and compact `partition` records. */
 export const statesLevel = 2
 
 export type MetadataRecord = {
@@ -146,41 +146,45 @@ const codecs = types.map((type) =>
 
 function resolve(type: Type<unknown>, version: number): Codec<object> {
   const codec = type.resolve({ version, isFlexible: true })
-  if ('absent' in codec) throw new TypeError('A metadata record is a struct')
+  if ('absent' in codec)
+    throw new TypeError(`Metadata record schema must be present in version ${version}`)
   return codec as Codec<object>
 }
 
-interface Written {
+interface RecordEncoding {
   readonly index: number
   readonly version: number
   readonly codec: Codec<object>
 }
 
-/** Encodes `count` records one by one. `level`: of `naru.version`, which must support them. */
+/** Encodes `count` records incrementally at a `naru.version` level, which must support them. */
 export class MetadataRecordsWriter {
   readonly #writer = new ByteWriter(256)
   readonly #level: number
-  readonly #known = new Map<RecordType, Written>()
-  #missing: number
+  readonly #encodings = new Map<RecordType, RecordEncoding>()
+  #remaining: number
 
   constructor(count: number, level = recordLevel) {
-    this.#missing = count
+    this.#remaining = count
     this.#level = level
     this.#writer.unsignedVarint(count)
   }
 
   add(record: MetadataRecord): void {
     const { type } = record
-    const written = this.#known.get(type) ?? writtenAt(type, this.#level)
-    this.#known.set(type, written)
-    this.#writer.unsignedVarint(written.index)
-    this.#writer.unsignedVarint(written.version)
-    written.codec.write(this.#writer, record)
-    this.#missing--
+    const encoding = this.#encodings.get(type) ?? encodingAt(type, this.#level)
+    this.#encodings.set(type, encoding)
+    this.#writer.unsignedVarint(encoding.index)
+    this.#writer.unsignedVarint(encoding.version)
+    encoding.codec.write(this.#writer, record)
+    this.#remaining--
   }
 
   finish(): Buffer {
-    assert(this.#missing === 0, `${this.#missing} records are missing`)
+    assert(
+      this.#remaining === 0,
+      `Metadata batch is missing ${this.#remaining} of its declared records`,
+    )
     return Buffer.concat(this.#writer.finishChunks())
   }
 }
@@ -191,14 +195,14 @@ export function encodeMetadataRecords(records: readonly MetadataRecord[], level?
   return writer.finish()
 }
 
-function writtenAt(type: RecordType, level: number): Written {
+function encodingAt(type: RecordType, level: number): RecordEncoding {
   const index = types.indexOf(type)
   const version = levels[type].findLastIndex((from) => from <= level)
   assert(version >= 0, `naru.version ${level} has no record ${type}`)
   return { index, version, codec: codecs[index]?.[version] as Codec<object> }
 }
 
-/** Throws DecodeError when the bytes are damaged or of a newer version. */
+/** Throws DecodeError if the bytes are corrupt or have a newer version. */
 export function decodeMetadataRecords(bytes: Buffer): MetadataRecord[] {
   const reader = new ByteReader(bytes)
   const count = reader.unsignedVarint()
@@ -211,9 +215,10 @@ export function decodeMetadataRecords(bytes: Buffer): MetadataRecord[] {
     if (type === undefined || codec === undefined) {
       throw new DecodeError(`Metadata record ${type ?? 'of unknown type'} has version ${version}`)
     }
-    // Changes the new object, as a copy would take a third of the time.
+    // Mutates the decoded object: a copy would account for a third of the decoding time.
     records.push(Object.assign(codec.read(reader), { type }) as MetadataRecord)
   }
-  if (reader.remaining > 0) throw new DecodeError('Bytes follow the metadata records')
+  if (reader.remaining > 0)
+    throw new DecodeError(`Metadata batch has ${reader.remaining} trailing bytes`)
   return records
 }

@@ -10,11 +10,11 @@ import {
 } from '../image.ts'
 import type { MetadataRecord, RecordOf } from './records.ts'
 
-type Replays = {
+type ReplayHandlers = {
   [T in MetadataRecord['type']]: (image: MetadataImage, record: RecordOf<T>) => void
 }
 
-const replays: Replays = {
+const handlers: ReplayHandlers = {
   cluster(image, { clusterId }) {
     image.clusterId = clusterId
   },
@@ -24,12 +24,15 @@ const replays: Replays = {
   },
   brokerState(image, { type: _, ...state }) {
     const broker = image.brokers.get(state.nodeId)
-    assert(broker?.brokerEpoch === state.brokerEpoch, `State of stale broker ${state.nodeId}`)
+    assert(
+      broker?.brokerEpoch === state.brokerEpoch,
+      `brokerState record for broker ${state.nodeId} has stale epoch ${state.brokerEpoch}`,
+    )
     image.brokers.set(state.nodeId, { ...broker, ...state })
   },
   unregisterBroker(image, { nodeId }) {
     image.brokers.delete(nodeId)
-    // Nobody will confirm for it.
+    // An unregistered broker will never confirm its deletions.
     for (const deleted of [...image.deletedTopics.values()]) confirmTopic(image, deleted, nodeId)
     for (const topic of image.topics.values()) {
       for (const { partition } of topic.partitions) confirmPartition(topic, partition, nodeId)
@@ -42,12 +45,12 @@ const replays: Replays = {
   },
   partition(image, record) {
     const topic = image.topicsById.get(record.topicId)
-    assert(topic !== undefined, `Partition of unknown topic ${record.topicId}`)
+    assert(topic !== undefined, `partition record for unknown topic ${record.topicId}`)
     topic.partitions[record.partition] = partitionWith(record, record)
   },
   partitionStates(image, { topicId, partitions }) {
     const topic = image.topicsById.get(topicId)
-    assert(topic !== undefined, `States of unknown topic ${topicId}`)
+    assert(topic !== undefined, `partitionStates record for unknown topic ${topicId}`)
     for (const state of partitions) {
       const before = topic.partitions[state.partition]
       assert(before !== undefined, `State of unknown partition ${state.partition} of ${topicId}`)
@@ -55,17 +58,17 @@ const replays: Replays = {
     }
   },
   uncleanElection(image, { topicId, partition }) {
-    const known = image.topicsById.get(topicId)?.partitions[partition]
-    assert(known !== undefined, `Election for unknown partition ${partition} of ${topicId}`)
+    const existing = image.topicsById.get(topicId)?.partitions[partition]
+    assert(existing !== undefined, `Election for unknown partition ${partition} of ${topicId}`)
   },
   removeTopic(image, { topicId, holders }) {
     const topic = image.topicsById.get(topicId)
-    assert(topic !== undefined, `Removal of unknown topic ${topicId}`)
+    assert(topic !== undefined, `removeTopic record for unknown topic ${topicId}`)
     image.topicsById.delete(topicId)
     image.topics.delete(topic.name)
     image.configs.delete(configKey(resourceTypes.topic, topic.name))
-    rememberDeletion(image, topicId)
-    // An unregistered broker will not confirm. If it returns, its data is set aside, not deleted.
+    trackDeletedId(image, topicId)
+    // An unregistered broker will not confirm. If it returns, its data is quarantined, not deleted.
     const remaining = holders ?? holdersOf(topic).filter((id) => image.brokers.has(id))
     if (remaining.length === 0) return
     image.deletedTopics.set(topicId, { topicId, name: topic.name, holders: remaining })
@@ -94,19 +97,22 @@ const replays: Replays = {
   quorumLeader() {},
 }
 
-/** Ids of deleted topics that are kept, as a creation may be repeated for half a minute. */
-const deletedIdsMax = 10_000
+/** Deleted topic ids are retained because a createTopic may be retried for 30 s. */
+const maxDeletedIds = 10_000
 
-function rememberDeletion({ deletedIds }: MetadataImage, topicId: TopicId): void {
+function trackDeletedId({ deletedIds }: MetadataImage, topicId: TopicId): void {
   deletedIds.add(topicId)
   for (const oldest of deletedIds) {
-    if (deletedIds.size <= deletedIdsMax) break
+    if (deletedIds.size <= maxDeletedIds) break
     deletedIds.delete(oldest)
   }
 }
 
 function holdersOf({ partitions }: TopicImage): NodeId[] {
-  const holders = partitions.flatMap((each) => [...each.replicas, ...each.removedReplicas])
+  const holders = partitions.flatMap((partition) => [
+    ...partition.replicas,
+    ...partition.removedReplicas,
+  ])
   return [...new Set(holders)]
 }
 
@@ -125,6 +131,6 @@ function confirmPartition(topic: TopicImage, partition: number, nodeId: NodeId):
 
 /** The only function that changes an image. */
 export function replay(image: MetadataImage, record: MetadataRecord): void {
-  const apply = replays[record.type] as (image: MetadataImage, record: MetadataRecord) => void
+  const apply = handlers[record.type] as (image: MetadataImage, record: MetadataRecord) => void
   apply(image, record)
 }

@@ -1,14 +1,19 @@
 /** Validates changes of dynamic broker configs and applies them to partitions. */
-import { brokerSettingKey, checkedValue, kafkaErrors, resourceTypes } from '@naru/model'
+import {
+  dynamicBrokerConfigKey,
+  kafkaErrors,
+  resourceTypes,
+  validateConfigValue,
+} from '@naru/model'
 import { partitionChanges } from '../brokers/brokers.ts'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRefusal, type Refusal, refusal } from '../decision.ts'
+import { type Decision, isRejection, type Rejection, rejectWith } from '../decision.ts'
 import { configKey, type MetadataImage } from '../image.ts'
 import { minIsrOf } from '../partitions/partition-change.ts'
 import { topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { replay } from '../records/replay.ts'
-import { type ConfigChange, changedSettings, givenValue } from './setting-changes.ts'
+import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
 
 const { INVALID_CONFIG, INVALID_REQUEST } = kafkaErrors
 const minIsrKey = 'min.insync.replicas'
@@ -30,43 +35,48 @@ export function decideBrokerSettings(
   image: MetadataImage,
   { broker, changes, validateOnly }: AlterBrokerRequest,
   context: DecideContext,
-): Decision<object | Refusal> {
+): Decision<object | Rejection> {
   const resource = { resourceType: resourceTypes.broker, resourceName: broker }
-  const records = changedSettings(image, resource, changes, (change) =>
-    changedValue(image, broker, change),
+  const records = configRecords(image, resource, changes, (change) =>
+    resolveValue(image, broker, change),
   )
-  if (isRefusal(records)) return { records: [], response: records }
+  if (isRejection(records)) return { records: [], response: records }
   if (validateOnly) return { records: [], response: {} }
   if (broker !== '') return { records, response: {} }
   const updates = updateMinIsr(withClusterDefaults(image, records), context)
-  if (updates.isPart) return { ...updates, response: {} }
+  if (updates.isPartial) return { ...updates, response: {} }
   return { records: [...records, ...updates.records], response: {} }
 }
 
-function changedValue(
+function resolveValue(
   image: MetadataImage,
   broker: string,
   change: ConfigChange,
-): string | Refusal {
+): string | Rejection {
   const { name } = change
-  const key = brokerSettingKey(name)
+  const key = dynamicBrokerConfigKey(name)
   if (key === undefined)
-    return refusal(INVALID_REQUEST, `Cannot update these configs dynamically: ${name}`)
+    return rejectWith(INVALID_REQUEST, `Cannot update these configs dynamically: ${name}`)
   // Eligible leader replicas need one value per partition, whichever broker leads (KIP-966).
   if (name === minIsrKey && broker !== '') {
-    return refusal(
+    return rejectWith(
       INVALID_CONFIG,
       `Broker-level ${name} cannot be altered; set it cluster-wide or per topic`,
     )
   }
   const current = image.configs.get(configKey(resourceTypes.broker, broker))?.get(name)
-  const given = givenValue(change, key.type === 'list' ? (current ?? key.default) : undefined)
-  if (typeof given === 'object') return given
-  if (Buffer.byteLength(given) > maxValueBytes) {
-    return refusal(INVALID_CONFIG, `The value of ${name} must be at most ${maxValueBytes} bytes`)
+  const rawValue = applyOperation(
+    change,
+    key.type === 'list' ? (current ?? key.default) : undefined,
+  )
+  if (typeof rawValue === 'object') return rawValue
+  if (Buffer.byteLength(rawValue) > maxValueBytes) {
+    return rejectWith(INVALID_CONFIG, `The value of ${name} must be at most ${maxValueBytes} bytes`)
   }
-  const checked = checkedValue(key, given)
-  return checked.problem === undefined ? checked.value : refusal(INVALID_REQUEST, checked.problem)
+  const validated = validateConfigValue(key, rawValue)
+  return validated.problem === undefined
+    ? validated.value
+    : rejectWith(INVALID_REQUEST, validated.problem)
 }
 
 /** A view of the image after cluster-wide config records. */

@@ -5,21 +5,21 @@ import type { ConfigChange } from './setting-changes.ts'
 
 const name = 'leader.replication.throttled.rate'
 
-function altered(cluster: TestCluster, broker: string, ...changes: ConfigChange[]) {
-  return cluster.refused({ type: 'alterBrokerConfig', broker, changes, validateOnly: false })
+function alter(cluster: TestCluster, broker: string, ...changes: ConfigChange[]) {
+  return cluster.errorOf({ type: 'alterBrokerConfig', broker, changes, validateOnly: false })
 }
 
-describe('settings of brokers that run', () => {
-  it("a broker's own goes before that of all, and without both there is no limit", () => {
+describe('dynamic broker configs', () => {
+  it('per-broker overrides cluster-wide, which overrides the default', () => {
     const cluster = new TestCluster(1, 2)
     const rates = () => [1, 2].map((id) => brokerSetting(cluster.image, id, name))
     const unlimited = '9223372036854775807'
     expect(rates()).toEqual([unlimited, unlimited])
-    expect(altered(cluster, '1', { name, operation: 'set', value: ' 0700' })).toBeUndefined()
+    expect(alter(cluster, '1', { name, operation: 'set', value: ' 0700' })).toBeUndefined()
     expect(rates()).toEqual(['700', unlimited])
-    expect(altered(cluster, '', { name, operation: 'set', value: '900' })).toBeUndefined()
+    expect(alter(cluster, '', { name, operation: 'set', value: '900' })).toBeUndefined()
     expect(rates()).toEqual(['700', '900'])
-    expect(altered(cluster, '1', { name, operation: 'delete', value: null })).toBeUndefined()
+    expect(alter(cluster, '1', { name, operation: 'delete', value: null })).toBeUndefined()
     expect(rates()).toEqual(['900', '900'])
   })
 
@@ -29,15 +29,15 @@ describe('settings of brokers that run', () => {
     ['INVALID_REQUEST', [{ name, operation: 'set', value: null }]],
     ['INVALID_REQUEST', [{ name: 'log.dirs', operation: 'set', value: '/x' }]],
     ['INVALID_REQUEST', [1, 2].map(() => ({ name, operation: 'set', value: '1' }))],
-  ])('refuses with %s: %j', (error, changes) => {
+  ])('rejects with %s: %j', (error, changes) => {
     const cluster = new TestCluster(1)
-    expect(altered(cluster, '1', ...changes)).toBe(error)
+    expect(alter(cluster, '1', ...changes)).toBe(error)
     expect(cluster.image.configs.size).toBe(0)
   })
 
-  it('takes back what is not there, whatever it is', () => {
+  it('ignores deletion of an unknown key', () => {
     const cluster = new TestCluster(1)
-    expect(altered(cluster, '1', { name: 'x', operation: 'delete', value: null })).toBeUndefined()
+    expect(alter(cluster, '1', { name: 'x', operation: 'delete', value: null })).toBeUndefined()
     expect(cluster.records).toEqual([])
   })
 })
@@ -54,7 +54,7 @@ describe('cluster-wide topic defaults', () => {
   it('min.insync.replicas reaches existing partitions in bounded batches before it is visible', () => {
     const cluster = new TestCluster(1, 2, 3)
     cluster.topic([1, 2, 3])
-    cluster.accepted({
+    cluster.runOrThrow({
       type: 'createPartitions',
       name: 'orders',
       count: 3,
@@ -63,17 +63,17 @@ describe('cluster-wide topic defaults', () => {
     })
     cluster.settings = { ...cluster.settings, changesPerBatch: 1 }
     const visible: number[] = []
-    cluster.onPart = () => visible.push(cluster.image.configs.size)
-    altered(cluster, '', minIsr('3'))
+    cluster.onPartialBatch = () => visible.push(cluster.image.configs.size)
+    alter(cluster, '', minIsr('3'))
     expect(visible).toEqual([0, 0])
     expect(minIsrs(cluster)).toEqual([3, 3, 3])
-    altered(cluster, '', minIsr(null))
+    alter(cluster, '', minIsr(null))
     expect(minIsrs(cluster)).toEqual([2, 2, 2])
   })
 
   it('min.insync.replicas applies to new topics', () => {
     const cluster = new TestCluster(1, 2, 3)
-    altered(cluster, '', minIsr('3'))
+    alter(cluster, '', minIsr('3'))
     cluster.topic([1, 2, 3])
     expect(minIsrs(cluster)).toEqual([3])
   })
@@ -81,9 +81,9 @@ describe('cluster-wide topic defaults', () => {
   it('a topic override wins until it is deleted', () => {
     const cluster = new TestCluster(1, 2, 3)
     cluster.topic([1, 2, 3], { 'min.insync.replicas': '1' })
-    altered(cluster, '', minIsr('3'))
+    alter(cluster, '', minIsr('3'))
     expect(minIsrs(cluster)).toEqual([1])
-    cluster.accepted({
+    cluster.runOrThrow({
       type: 'alterTopicConfig',
       topic: 'orders',
       changes: [minIsr(null)],
@@ -96,17 +96,17 @@ describe('cluster-wide topic defaults', () => {
     const cluster = new TestCluster(1, 2, 3)
     cluster.topic([1, 2, 3])
     cluster.settings = settingsWith({ 'min.insync.replicas': '3' })
-    altered(cluster, '')
+    alter(cluster, '')
     expect(minIsrs(cluster)).toEqual([3])
   })
 
   it('min.insync.replicas is rejected per broker', () => {
-    expect(altered(new TestCluster(1), '1', minIsr('1'))).toBe('INVALID_CONFIG')
+    expect(alter(new TestCluster(1), '1', minIsr('1'))).toBe('INVALID_CONFIG')
   })
 
   it('appends to a list', () => {
     const cluster = new TestCluster(1)
-    altered(cluster, '', { name: 'log.cleanup.policy', operation: 'append', value: 'compact' })
+    alter(cluster, '', { name: 'log.cleanup.policy', operation: 'append', value: 'compact' })
     expect(brokerSetting(cluster.image, 1, 'log.cleanup.policy')).toBe('delete,compact')
   })
 })

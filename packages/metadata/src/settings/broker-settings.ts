@@ -1,21 +1,21 @@
 /** Looks up dynamic broker configs. */
-import { brokerSettingKey, type NodeId, resourceTypes, topicConfigKey } from '@naru/model'
+import { dynamicBrokerConfigKey, type NodeId, resourceTypes, topicConfigKey } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
 import { configKey, type MetadataImage } from '../image.ts'
 
-/** The effective setting: the broker's own, else that of all brokers, else the default. */
+/** The effective value: per-broker, else cluster-wide, else the default. */
 export function brokerSetting(image: MetadataImage, nodeId: NodeId, name: string): string {
-  return dynamicBrokerSetting(image, nodeId, name) ?? brokerSettingKey(name)?.default ?? ''
+  return dynamicBrokerSetting(image, nodeId, name) ?? dynamicBrokerConfigKey(name)?.default ?? ''
 }
 
 /** The default of a topic key, if it was set dynamically on brokers. */
-export function madeTopicDefault(
+export function dynamicTopicDefault(
   image: MetadataImage,
   nodeId: NodeId,
   name: string,
 ): string | undefined {
   const synonym = topicConfigKey(name)?.synonym ?? ''
-  if (brokerSettingKey(synonym) === undefined) return undefined
+  if (dynamicBrokerConfigKey(synonym) === undefined) return undefined
   return dynamicBrokerSetting(image, nodeId, synonym)
 }
 
@@ -25,7 +25,7 @@ export function topicDefault(
   name: string,
   settings: ControllerSettings,
 ): string {
-  return madeTopicDefault(image, settings.nodeId, name) ?? settings.configDefault(name)
+  return dynamicTopicDefault(image, settings.nodeId, name) ?? settings.configDefault(name)
 }
 
 /** The per-broker value, else the cluster-wide one. */

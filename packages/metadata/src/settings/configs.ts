@@ -1,49 +1,55 @@
-/** Decisions about topic configurations. */
+/** Validates and applies topic config changes. */
 import {
-  checkedTopicConfig,
   invalidTopicName,
   kafkaErrors,
   resourceTypes,
   topicConfigKey,
+  validateTopicConfig,
 } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { type Refusal, refusal } from '../decision.ts'
+import { type Rejection, rejectWith } from '../decision.ts'
 import { configKey, type MetadataImage } from '../image.ts'
-import { changedPartition } from '../partitions/partition-change.ts'
+import { applyPartitionChange } from '../partitions/partition-change.ts'
 import { changeContext, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
 import { validateRequiredConfig } from '../topics/offsets-topic.ts'
 import { topicDefault } from './broker-settings.ts'
-import { type ConfigChange, givenValue } from './setting-changes.ts'
+import { applyOperation, type ConfigChange } from './setting-changes.ts'
 
 interface TopicConfigRequest {
   readonly topic: string
   readonly changes: readonly ConfigChange[]
 }
 
-/** Changes settings of a topic, and its partitions if needed. */
+/** Alters a topic's configs and updates any partition state derived from them. */
 export function decideTopicConfig(
   image: MetadataImage,
   request: TopicConfigRequest,
   settings: ControllerSettings,
-): readonly MetadataRecord[] | Refusal {
+): readonly MetadataRecord[] | Rejection {
   if (request.topic === '') {
-    return refusal(kafkaErrors.INVALID_REQUEST, 'Topics have no settings in common')
+    return rejectWith(
+      kafkaErrors.INVALID_REQUEST,
+      'Topic name must not be empty: default configs are not supported for topics',
+    )
   }
   const invalid = invalidTopicName(request.topic)
-  if (invalid !== undefined) return refusal(kafkaErrors.INVALID_TOPIC_EXCEPTION, invalid)
+  if (invalid !== undefined) return rejectWith(kafkaErrors.INVALID_TOPIC_EXCEPTION, invalid)
   if (!image.topics.has(request.topic)) {
-    return refusal(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, `Topic ${request.topic} does not exist`)
+    return rejectWith(
+      kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
+      `Topic ${request.topic} does not exist`,
+    )
   }
   const records: RecordOf<'config'>[] = []
   const seen = new Set<string>()
   for (const change of request.changes) {
     if (seen.has(change.name)) {
-      const message = `The request changes ${change.name} twice`
-      return refusal(kafkaErrors.INVALID_REQUEST, message)
+      const message = `Duplicate config key ${change.name} in the request`
+      return rejectWith(kafkaErrors.INVALID_REQUEST, message)
     }
     seen.add(change.name)
-    const value = changedValue(image, { topic: request.topic, change }, settings)
+    const value = resolveValue(image, { topic: request.topic, change }, settings)
     if (typeof value === 'object' && value !== null) return value
     const rejected = validateRequiredConfig(request.topic, change.name, value)
     if (rejected !== undefined) return rejected
@@ -71,50 +77,50 @@ function changedPartitions(
     if (changed === undefined) return topicSetting(image, topic, { name, settings })
     return changed.value ?? topicDefault(image, name, settings)
   }
-  const isNamed = (name: string) => records.some((record) => record.name === name)
-  const isMinIsrChange = isNamed('min.insync.replicas')
-  // Only switches flushing off. For the other way the leader has to confirm that everything is flushed.
-  const isNoLongerFlushed = isNamed('naru.flush') && settingOf('naru.flush') !== 'ack'
+  const isAltered = (name: string) => records.some((record) => record.name === name)
+  const isMinIsrChange = isAltered('min.insync.replicas')
+  // Only clears `isFlushed`. Setting it requires the leader to confirm that all data is flushed.
+  const isNoLongerFlushed = isAltered('naru.flush') && settingOf('naru.flush') !== 'ack'
   if (!isMinIsrChange && !isNoLongerFlushed) return []
   const minIsrSetting = Number(settingOf('min.insync.replicas'))
   const context = { ...changeContext(image, topic, { settings }), minIsrSetting }
   const change = isNoLongerFlushed ? { isMinIsrChange, isFlushed: false } : { isMinIsrChange }
   const partitions = image.topics.get(topic)?.partitions ?? []
   return partitions.flatMap((before) => {
-    const after = changedPartition(before, change, context)
+    const after = applyPartitionChange(before, change, context)
     return after === before ? [] : [{ type: 'partition' as const, ...after }]
   })
 }
 
-/** For the older API: keys that are not named are reset to their defaults. */
-export function replacingChanges(
+/** Legacy AlterConfigs semantics: keys that are not listed revert to their defaults. */
+export function toIncrementalChanges(
   image: MetadataImage,
   topic: string,
-  wanted: readonly { name: string; value: string | null }[],
+  configs: readonly { name: string; value: string | null }[],
 ): ConfigChange[] {
-  const own = image.configs.get(configKey(resourceTypes.topic, topic))
-  const names = new Set(wanted.map(({ name }) => name))
-  const removed = [...(own?.keys() ?? [])].filter((name) => !names.has(name))
+  const overrides = image.configs.get(configKey(resourceTypes.topic, topic))
+  const names = new Set(configs.map(({ name }) => name))
+  const removed = [...(overrides?.keys() ?? [])].filter((name) => !names.has(name))
   return [
-    ...wanted.map(({ name, value }): ConfigChange => ({ name, operation: 'set', value })),
+    ...configs.map(({ name, value }): ConfigChange => ({ name, operation: 'set', value })),
     ...removed.map((name): ConfigChange => ({ name, operation: 'delete', value: null })),
   ]
 }
 
-function changedValue(
+function resolveValue(
   image: MetadataImage,
   { topic, change }: { topic: string; change: ConfigChange },
   settings: ControllerSettings,
-): string | null | Refusal {
+): string | null | Rejection {
   const { name, operation } = change
   if (operation === 'delete') return null
   const isList = topicConfigKey(name)?.type === 'list'
-  const value = givenValue(
+  const value = applyOperation(
     change,
     isList ? topicSetting(image, topic, { name, settings }) : undefined,
   )
   if (typeof value === 'object') return value
-  const checked = checkedTopicConfig(name, value)
-  if (checked.problem === undefined) return checked.value
-  return refusal(kafkaErrors.INVALID_CONFIG, checked.problem)
+  const validated = validateTopicConfig(name, value)
+  if (validated.problem === undefined) return validated.value
+  return rejectWith(kafkaErrors.INVALID_CONFIG, validated.problem)
 }

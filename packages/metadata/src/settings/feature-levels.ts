@@ -1,4 +1,4 @@
-/** Levels of the cluster's features (KIP-584), which decide what may be written. */
+/** Cluster feature levels (KIP-584), which gate the formats that may be written. */
 import type { MetadataImage } from '../image.ts'
 import { type MetadataRecord, recordLevel } from '../records/records.ts'
 
@@ -8,7 +8,7 @@ export interface SupportedFeature {
   readonly max: number
 }
 
-/** The level of this program's own formats. */
+/** Versions Naru's own formats. */
 export const naruVersion = 'naru.version'
 /** For Kafka's clients and tools. Nothing in Naru depends on it. */
 const metadataVersion = 'metadata.version'
@@ -18,14 +18,14 @@ export const supportedFeatures: readonly SupportedFeature[] = [
   { name: naruVersion, min: 1, max: recordLevel },
 ]
 
-/** What a new cluster begins with. */
+/** The feature levels of a new cluster. */
 export const initialLevels = [
   { name: metadataVersion, level: 29 },
   { name: naruVersion, level: recordLevel },
 ] as const
 
-/** The level at which records are written after this image. A batch that raises the level is written at the new one. */
-export function writtenLevel(image: MetadataImage, records: readonly MetadataRecord[]): number {
+/** The level at which to encode `records`. A batch that upgrades the level uses the new one. */
+export function encodingLevel(image: MetadataImage, records: readonly MetadataRecord[]): number {
   let level = image.features.get(naruVersion) ?? 0
   for (const record of records) {
     if (record.type === 'feature' && record.name === naruVersion && record.level > level) {

@@ -9,7 +9,7 @@ beforeEach(() => {
 })
 
 const update = (name: string, level: number, upgradeType: number, validateOnly = false) =>
-  cluster.refused({
+  cluster.errorOf({
     type: 'updateFeatures',
     updates: [{ name, level, upgradeType }],
     validateOnly,
@@ -22,7 +22,7 @@ const {
 } = upgradeTypes
 
 describe('a feature level (KIP-584)', () => {
-  it('begins within what this program supports', () => {
+  it('starts within the supported range', () => {
     for (const { name, level } of initialLevels) {
       expect(cluster.image.features.get(name)).toBe(level)
       const range = supportedFeatures.find((feature) => feature.name === name)
@@ -31,7 +31,7 @@ describe('a feature level (KIP-584)', () => {
     }
   })
 
-  it('goes up by an upgrade, down by a downgrade, and stays by either', () => {
+  it('can be upgraded and downgraded, and setting the current level is a no-op', () => {
     expect(update('metadata.version', 31, upgrade)).toBeUndefined()
     expect(cluster.image.features.get('metadata.version')).toBe(31)
     expect(update('metadata.version', 30, safeDowngrade)).toBeUndefined()
@@ -41,38 +41,38 @@ describe('a feature level (KIP-584)', () => {
     expect(cluster.image.features.get('metadata.version')).toBe(28)
   })
 
-  it('is only checked with validateOnly', () => {
+  it('is unchanged with validateOnly', () => {
     expect(update('metadata.version', 30, upgrade, true)).toBeUndefined()
     expect(update('metadata.version', 32, upgrade, true)).toBe('INVALID_UPDATE_VERSION')
     expect(cluster.image.features.get('metadata.version')).toBe(29)
   })
 
   it.each<[string, string, number, number]>([
-    ['an upgrade that goes down', 'metadata.version', 28, upgrade],
-    ['a downgrade that goes up', 'metadata.version', 30, safeDowngrade],
-    ['an unknown kind of change', 'metadata.version', 30, 0],
+    ['an upgrade to a lower level', 'metadata.version', 28, upgrade],
+    ['a downgrade to a higher level', 'metadata.version', 30, safeDowngrade],
+    ['an unknown upgrade type', 'metadata.version', 30, 0],
     ['a negative level', 'metadata.version', -1, unsafeDowngrade],
-    ['a level beyond the controller', 'metadata.version', 32, upgrade],
-    ['a level before the controller', 'metadata.version', 6, unsafeDowngrade],
+    ["a level above the controller's maximum", 'metadata.version', 32, upgrade],
+    ["a level below the controller's minimum", 'metadata.version', 6, unsafeDowngrade],
     ['an unknown feature', 'group.version', 1, upgrade],
-    ['the end of our own formats', 'naru.version', 0, unsafeDowngrade],
+    ['disabling naru.version', 'naru.version', 0, unsafeDowngrade],
   ])('is not changed by %s', (_, name, level, upgradeType) => {
     expect(update(name, level, upgradeType)).toBe('INVALID_UPDATE_VERSION')
   })
 
-  it('goes no further than every registered broker supports, fenced or not', () => {
+  it('must be supported by every registered broker, including fenced ones', () => {
     const features = [
       { name: 'metadata.version', min: 7, max: 29 },
       { name: 'naru.version', min: 1, max: 2 },
     ]
     cluster.start(3, { features })
     expect(update('metadata.version', 30, upgrade)).toBe('INVALID_UPDATE_VERSION')
-    cluster.accepted({ type: 'unregisterBroker', nodeId: 3 })
+    cluster.runOrThrow({ type: 'unregisterBroker', nodeId: 3 })
     expect(update('metadata.version', 30, upgrade)).toBeUndefined()
   })
 
-  it('is changed with all others or not at all', () => {
-    const refused = cluster.refused({
+  it('is updated atomically with the others in the request', () => {
+    const error = cluster.errorOf({
       type: 'updateFeatures',
       updates: [
         { name: 'metadata.version', level: 30, upgradeType: upgrade },
@@ -80,18 +80,18 @@ describe('a feature level (KIP-584)', () => {
       ],
       validateOnly: false,
     })
-    expect(refused).toBe('INVALID_UPDATE_VERSION')
+    expect(error).toBe('INVALID_UPDATE_VERSION')
     expect(cluster.image.features.get('metadata.version')).toBe(29)
-    const twice = { name: 'metadata.version', level: 30, upgradeType: upgrade }
+    const duplicate = { name: 'metadata.version', level: 30, upgradeType: upgrade }
     const command = {
       type: 'updateFeatures',
-      updates: [twice, twice],
+      updates: [duplicate, duplicate],
       validateOnly: false,
     } as const
-    expect(cluster.refused(command)).toBe('INVALID_REQUEST')
+    expect(cluster.errorOf(command)).toBe('INVALID_REQUEST')
   })
 
-  it('lets programs of two versions form a cluster at the older level', () => {
+  it('lets mixed-version brokers form a cluster at the older level', () => {
     const older = [
       { name: 'metadata.version', min: 7, max: 29 },
       { name: 'naru.version', min: 1, max: 1 },
@@ -112,7 +112,7 @@ describe('a feature level (KIP-584)', () => {
     expect(mixed.partition).toMatchObject({ leader: 2, isr: [2], elr: [1] })
   })
 
-  it('is written at as soon as it holds', () => {
+  it('changes the record format immediately after an upgrade', () => {
     const older = new TestCluster()
     const features = [
       { name: 'metadata.version', min: 7, max: 29 },
@@ -123,7 +123,7 @@ describe('a feature level (KIP-584)', () => {
     older.unfence(1)
     older.topic([1])
     const updates = [{ name: 'naru.version', level: 2, upgradeType: upgrade }]
-    older.accepted({ type: 'updateFeatures', updates, validateOnly: false })
+    older.runOrThrow({ type: 'updateFeatures', updates, validateOnly: false })
     older.fence(1)
     const types = older.records.map(({ type }) => type)
     expect(types).toEqual(['change', 'brokerState', 'partitionStates'])

@@ -6,17 +6,17 @@ import type { ConfigChange } from './setting-changes.ts'
 
 const name = 'consumer.session.timeout.ms'
 
-function altered(cluster: TestCluster, group: string, ...changes: ConfigChange[]) {
-  return cluster.refused({ type: 'alterGroupConfig', group, changes, validateOnly: false })
+function alter(cluster: TestCluster, group: string, ...changes: ConfigChange[]) {
+  return cluster.errorOf({ type: 'alterGroupConfig', group, changes, validateOnly: false })
 }
 
-it('keeps what a group has for itself, until that is taken back', () => {
+it('stores a group override until it is deleted', () => {
   const cluster = new TestCluster(1)
-  const own = () => cluster.image.configs.get(configKey(resourceTypes.group, 'g'))
-  expect(altered(cluster, 'g', { name, operation: 'set', value: ' 050000' })).toBeUndefined()
-  expect(own()).toEqual(new Map([[name, '50000']]))
-  expect(altered(cluster, 'g', { name, operation: 'delete', value: null })).toBeUndefined()
-  expect(own()).toBeUndefined()
+  const overrides = () => cluster.image.configs.get(configKey(resourceTypes.group, 'g'))
+  expect(alter(cluster, 'g', { name, operation: 'set', value: ' 050000' })).toBeUndefined()
+  expect(overrides()).toEqual(new Map([[name, '50000']]))
+  expect(alter(cluster, 'g', { name, operation: 'delete', value: null })).toBeUndefined()
+  expect(overrides()).toBeUndefined()
 })
 
 it.each<[string, string, ConfigChange[]]>([
@@ -26,8 +26,8 @@ it.each<[string, string, ConfigChange[]]>([
   ['INVALID_CONFIG', 'g', [{ name: 'retention.ms', operation: 'set', value: '1' }]],
   ['INVALID_REQUEST', 'g', [{ name, operation: 'set', value: null }]],
   ['INVALID_REQUEST', '', [{ name, operation: 'set', value: '50000' }]],
-])('refuses with %s for %j: %j', (error, group, changes) => {
+])('rejects with %s for %j: %j', (error, group, changes) => {
   const cluster = new TestCluster(1)
-  expect(altered(cluster, group, ...changes)).toBe(error)
+  expect(alter(cluster, group, ...changes)).toBe(error)
   expect(cluster.image.configs.size).toBe(0)
 })

@@ -1,25 +1,28 @@
-/** Decisions about the settings that groups have for themselves. */
-import { checkedGroupConfig, kafkaErrors, resourceTypes } from '@naru/model'
-import { type Refusal, refusal } from '../decision.ts'
+/** Validates and applies per-group config overrides. */
+import { kafkaErrors, resourceTypes, validateGroupConfig } from '@naru/model'
+import { type Rejection, rejectWith } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { type ConfigChange, changedSettings, givenValue } from './setting-changes.ts'
+import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
 
-/** The group need not be there yet. */
+/** The group does not have to exist yet. */
 export function decideGroupSettings(
   image: MetadataImage,
   { group, changes }: { readonly group: string; readonly changes: readonly ConfigChange[] },
-): readonly MetadataRecord[] | Refusal {
+): readonly MetadataRecord[] | Rejection {
   if (group === '') {
-    return refusal(kafkaErrors.INVALID_REQUEST, 'Groups have no settings in common')
+    return rejectWith(
+      kafkaErrors.INVALID_REQUEST,
+      'Group id must not be empty: default configs are not supported for groups',
+    )
   }
   const resource = { resourceType: resourceTypes.group, resourceName: group }
-  return changedSettings(image, resource, changes, (change) => {
-    const given = givenValue(change)
-    if (typeof given === 'object') return given
-    const checked = checkedGroupConfig(change.name, given)
-    return checked.problem === undefined
-      ? checked.value
-      : refusal(kafkaErrors.INVALID_CONFIG, checked.problem)
+  return configRecords(image, resource, changes, (change) => {
+    const rawValue = applyOperation(change)
+    if (typeof rawValue === 'object') return rawValue
+    const validated = validateGroupConfig(change.name, rawValue)
+    return validated.problem === undefined
+      ? validated.value
+      : rejectWith(kafkaErrors.INVALID_CONFIG, validated.problem)
   })
 }

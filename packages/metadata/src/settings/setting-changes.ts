@@ -1,10 +1,10 @@
 /** Incremental config changes (KIP-339). */
 import { kafkaErrors, listOf } from '@naru/model'
-import { type Refusal, refusal } from '../decision.ts'
+import { type Rejection, rejectWith } from '../decision.ts'
 import { configKey, type MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 
-/** By Kafka's numbers. */
+/** Indexed by Kafka's operation id. */
 export const configOperations = ['set', 'delete', 'append', 'subtract'] as const
 export type ConfigOperation = (typeof configOperations)[number]
 
@@ -16,38 +16,39 @@ export interface ConfigChange {
 
 const { INVALID_CONFIG, INVALID_REQUEST } = kafkaErrors
 
-/** `changedValue`: checks a value and returns its stored form. */
-export function changedSettings(
+/** Returns the config records. `resolveValue` validates a value and returns its stored form. */
+export function configRecords(
   image: MetadataImage,
   resource: { readonly resourceType: number; readonly resourceName: string },
   changes: readonly ConfigChange[],
-  changedValue: (change: ConfigChange) => string | Refusal,
-): readonly MetadataRecord[] | Refusal {
-  const own = image.configs.get(configKey(resource.resourceType, resource.resourceName))
+  resolveValue: (change: ConfigChange) => string | Rejection,
+): readonly MetadataRecord[] | Rejection {
+  const overrides = image.configs.get(configKey(resource.resourceType, resource.resourceName))
   const records: MetadataRecord[] = []
   const seen = new Set<string>()
   for (const change of changes) {
     const { name } = change
-    if (seen.has(name)) return refusal(INVALID_REQUEST, `The request changes ${name} twice`)
+    if (seen.has(name))
+      return rejectWith(INVALID_REQUEST, `Duplicate config key ${name} in the request`)
     seen.add(name)
-    const value = change.operation === 'delete' ? null : changedValue(change)
+    const value = change.operation === 'delete' ? null : resolveValue(change)
     if (typeof value === 'object' && value !== null) return value
-    // Deleting a setting that is not there is allowed: Kafka's tools delete all possible limits.
-    if (value === null && own?.has(name) !== true) continue
+    // Deleting an unset key is allowed: Kafka's tools delete all throttle keys unconditionally.
+    if (value === null && overrides?.has(name) !== true) continue
     records.push({ type: 'config', ...resource, name, value })
   }
   return records
 }
 
 /** The unvalidated result of a change. `currentList`: the current value, if the key is a list. */
-export function givenValue(
+export function applyOperation(
   { name, operation, value }: ConfigChange,
   currentList?: string,
-): string | Refusal {
-  if (value === null) return refusal(INVALID_REQUEST, `Null value for ${name}`)
+): string | Rejection {
+  if (value === null) return rejectWith(INVALID_REQUEST, `Value of ${name} must not be null`)
   if (operation === 'set') return value
   if (currentList === undefined)
-    return refusal(INVALID_CONFIG, `${name} is not a list: it can only be set`)
+    return rejectWith(INVALID_CONFIG, `Cannot ${operation}: ${name} is not a list`)
   const elements = new Set(listOf(currentList))
   for (const element of listOf(value)) {
     if (operation === 'append') elements.add(element)

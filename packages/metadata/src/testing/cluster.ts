@@ -1,9 +1,9 @@
-/** A controller in the small: what is decided is replayed from its bytes at once, one command after the other. */
+/** A minimal synchronous controller: each command's records are encoded, decoded and replayed. */
 import { topicConfigKey } from '@naru/model'
 import type { RegisteredDirectory, Registration } from '../brokers/registration.ts'
 import { type Command, type CommandType, decide, type ResponseOf } from '../commands/commands.ts'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { isRefusal, type Refusal } from '../decision.ts'
+import { isRejection, type Rejection } from '../decision.ts'
 import { emptyImage, type MetadataImage, type PartitionImage } from '../image.ts'
 import {
   decodeMetadataRecords,
@@ -11,7 +11,7 @@ import {
   type MetadataRecord,
 } from '../records/records.ts'
 import { replay } from '../records/replay.ts'
-import { supportedFeatures, writtenLevel } from '../settings/feature-levels.ts'
+import { encodingLevel, supportedFeatures } from '../settings/feature-levels.ts'
 
 /** A UUID for a number. */
 export function idOf(number: number): string {
@@ -35,14 +35,14 @@ export function settingsWith(changes: Record<string, string> = {}): ControllerSe
 export class TestCluster {
   image: MetadataImage = emptyImage()
   settings = settingsWith()
-  /** Of the controller's program. */
+  /** Feature levels that the controller supports. */
   features = supportedFeatures
   index = 0n
   nowMs = 1_000
-  /** Of the last command. */
+  /** The records of the last batch. */
   records: readonly MetadataRecord[] = []
-  /** After each batch of a decision but the last. */
-  onPart: () => void = () => {}
+  /** Called after each batch of a command except the last. */
+  onPartialBatch: () => void = () => {}
   #incarnations = 0
 
   /** Registers and unfences brokers. */
@@ -53,11 +53,11 @@ export class TestCluster {
     }
   }
 
-  run<T extends CommandType>(command: Command & { readonly type: T }): ResponseOf<T> | Refusal {
+  run<T extends CommandType>(command: Command & { readonly type: T }): ResponseOf<T> | Rejection {
     for (;;) {
-      const { response, isPart } = this.#decide<T>(command)
-      if (isPart !== true) return response
-      this.onPart()
+      const { response, isPartial } = this.#decide<T>(command)
+      if (isPartial !== true) return response
+      this.onPartialBatch()
     }
   }
 
@@ -66,26 +66,26 @@ export class TestCluster {
     this.index++
     const context = { index: this.index, nowMs, settings, features }
     const decision = decide<T>(this.image, command, context)
-    const level = writtenLevel(this.image, decision.records)
+    const level = encodingLevel(this.image, decision.records)
     this.records = decodeMetadataRecords(encodeMetadataRecords(decision.records, level))
     for (const record of this.records) replay(this.image, record)
     return decision
   }
 
-  /** Runs what is expected to be accepted. */
-  accepted<T extends CommandType>(command: Command & { readonly type: T }): ResponseOf<T> {
+  /** Runs a command and throws if it is rejected. */
+  runOrThrow<T extends CommandType>(command: Command & { readonly type: T }): ResponseOf<T> {
     const response = this.run<T>(command)
-    if (isRefusal(response)) throw new Error(`${command.type}: ${response.message}`)
+    if (isRejection(response)) throw new Error(`${command.type}: ${response.message}`)
     return response as ResponseOf<T>
   }
 
-  /** The name of the error of what is expected to be refused. */
-  refused<T extends CommandType>(command: Command & { readonly type: T }): string | undefined {
+  /** Runs a command and returns its error name, or undefined on success. */
+  errorOf<T extends CommandType>(command: Command & { readonly type: T }): string | undefined {
     const response = this.run<T>(command)
-    return isRefusal(response) ? response.error.name : undefined
+    return isRejection(response) ? response.error.name : undefined
   }
 
-  /** What a process says at its start, on the directory that the broker had before. */
+  /** A registration for a new incarnation on the broker's previous directory. */
   registration(nodeId: number, changes: Partial<Registration> = {}): Registration {
     const directoryId = directoryOfBroker(nodeId)
     return {
@@ -109,10 +109,10 @@ export class TestCluster {
   }
 
   start(nodeId: number, changes: Partial<Registration> = {}): void {
-    this.accepted({ type: 'registerBroker', ...this.registration(nodeId, changes) })
+    this.runOrThrow({ type: 'registerBroker', ...this.registration(nodeId, changes) })
   }
 
-  /** Starts after its machine lost what was not flushed. */
+  /** Restarts a broker after the given kind of shutdown. */
   startAfter(cleanliness: RegisteredDirectory['cleanliness'], nodeId: number): void {
     this.start(nodeId, { directories: [this.directory(nodeId, { cleanliness })] })
   }
@@ -123,12 +123,12 @@ export class TestCluster {
 
   fence(...nodeIds: number[]): void {
     for (const nodeId of nodeIds) {
-      this.accepted({ type: 'fenceBroker', ...this.key(nodeId), cause: 'session timeout' })
+      this.runOrThrow({ type: 'fenceBroker', ...this.key(nodeId), cause: 'session timeout' })
     }
   }
 
   unfence(...nodeIds: number[]): void {
-    for (const nodeId of nodeIds) this.accepted({ type: 'unfenceBroker', ...this.key(nodeId) })
+    for (const nodeId of nodeIds) this.runOrThrow({ type: 'unfenceBroker', ...this.key(nodeId) })
   }
 
   /** Creates the topic `orders` with one partition on these brokers. */
@@ -137,7 +137,7 @@ export class TestCluster {
     configs: Record<string, string> = {},
     topicId = idOf(1),
   ): void {
-    this.accepted({
+    this.runOrThrow({
       type: 'createTopic',
       topic: {
         name: 'orders',
@@ -153,7 +153,7 @@ export class TestCluster {
 
   get partition(): PartitionImage {
     const partition = this.image.topics.get('orders')?.partitions[0]
-    if (partition === undefined) throw new Error('No partition')
+    if (partition === undefined) throw new Error('Partition orders-0 does not exist')
     return partition
   }
 
@@ -163,7 +163,7 @@ export class TestCluster {
     const members = isr.map((nodeId) => this.key(nodeId))
     const flags = { isRecovering, hasFlushed: false, bump: false }
     const proposed = { topicId, partition, leaderEpoch, partitionEpoch, isr: members, ...flags }
-    const response = this.accepted({
+    const response = this.runOrThrow({
       type: 'alterPartition',
       ...this.key(leader),
       partitions: [{ ...proposed, ...changes }],

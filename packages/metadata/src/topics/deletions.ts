@@ -1,4 +1,4 @@
-/** Confirmations of brokers that they have deleted replicas. */
+/** Handles brokers' confirmations that they have deleted replicas. */
 import type { NodeId, TopicId } from '@naru/model'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
@@ -13,7 +13,7 @@ export interface ConfirmedDeletions {
   }[]
 }
 
-/** Ignores unknown confirmations, so that they can be repeated. */
+/** Ignores unknown deletions, which makes the command idempotent. */
 export function decideConfirmDeletion(
   image: MetadataImage,
   { nodeId, deletions }: ConfirmedDeletions,

@@ -20,8 +20,8 @@ function creation(configs: (typeof deletePolicy)[]): Command {
 
 it('an offsets topic created by an operator is compacted', () => {
   const cluster = new TestCluster(1)
-  expect(cluster.refused(creation([deletePolicy]))).toBe('INVALID_CONFIG')
-  cluster.accepted(creation([]))
+  expect(cluster.errorOf(creation([deletePolicy]))).toBe('INVALID_CONFIG')
+  cluster.runOrThrow(creation([]))
   const configs = cluster.image.configs.get(configKey(resourceTypes.topic, offsetsTopic))
   expect(configs?.get('cleanup.policy')).toBe('compact')
 })
@@ -47,6 +47,6 @@ it.each<[Command, string]>([
   ],
 ])('rejects a command that would lose offsets: $0.type', (command, error) => {
   const cluster = new TestCluster(1)
-  cluster.accepted(creation([]))
-  expect(cluster.refused(command)).toBe(error)
+  cluster.runOrThrow(creation([]))
+  expect(cluster.errorOf(command)).toBe(error)
 })

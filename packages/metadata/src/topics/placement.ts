@@ -1,24 +1,24 @@
 import type { NodeId } from '@naru/model'
 
 /**
- * Places replicas round-robin: partition p begins at broker p, which spreads the leaders evenly. `start` shifts this from topic to topic.
- * Neighbouring brokers are in different racks, if there are several.
+ * Places replicas round-robin: partition p starts at broker p, which spreads leaders evenly.
+ * `start` offsets this per topic. Brokers are ordered so that racks alternate.
  */
 export function placeReplicas(
   brokers: readonly { nodeId: NodeId; rack: string | null }[],
   options: { firstPartition: number; count: number; replicationFactor: number; start: number },
 ): NodeId[][] {
-  const circle = alternateRacks(brokers)
-  const placed: NodeId[][] = []
+  const ring = alternateRacks(brokers)
+  const assignments: NodeId[][] = []
   for (let i = 0; i < options.count; i++) {
     const from = options.start + options.firstPartition + i
     const replicas: NodeId[] = []
     for (let r = 0; r < options.replicationFactor; r++) {
-      replicas.push(circle[(from + r) % circle.length] as NodeId)
+      replicas.push(ring[(from + r) % ring.length] as NodeId)
     }
-    placed.push(replicas)
+    assignments.push(replicas)
   }
-  return placed
+  return assignments
 }
 
 function alternateRacks(brokers: readonly { nodeId: NodeId; rack: string | null }[]): NodeId[] {
@@ -28,13 +28,13 @@ function alternateRacks(brokers: readonly { nodeId: NodeId; rack: string | null 
     members.push(nodeId)
     racks.set(rack ?? '', members)
   }
-  const circle: NodeId[] = []
+  const ring: NodeId[] = []
   const columns = [...racks.values()]
-  for (let i = 0; circle.length < brokers.length; i++) {
+  for (let i = 0; ring.length < brokers.length; i++) {
     for (const column of columns) {
       const nodeId = column[i]
-      if (nodeId !== undefined) circle.push(nodeId)
+      if (nodeId !== undefined) ring.push(nodeId)
     }
   }
-  return circle
+  return ring
 }

@@ -1,6 +1,5 @@
-/** Decisions about topics and their partitions. */
+/** Topic and partition creation. */
 import {
-  checkedTopicConfig,
   invalidTopicName,
   isReservedTopic,
   kafkaErrors,
@@ -8,10 +7,11 @@ import {
   resourceTypes,
   type TopicId,
   topicNamesCollide,
+  validateTopicConfig,
   zeroTopicId,
 } from '@naru/model'
 import type { ControllerSettings, TopicDefaults } from '../controller-settings.ts'
-import { type Refusal, refusal } from '../decision.ts'
+import { type Rejection, rejectWith } from '../decision.ts'
 import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
@@ -19,8 +19,7 @@ import { topicDefault } from '../settings/broker-settings.ts'
 import { requiredConfigs, validateGrowth, validateRequiredConfig } from './offsets-topic.ts'
 import { placeReplicas } from './placement.ts'
 
-/** Most partitions that one request may create. */
-export const partitionsPerRequestMax = 10_000
+export const maxPartitionsPerRequest = 10_000
 
 export interface NewTopic {
   readonly name: string
@@ -39,22 +38,22 @@ export interface CreatedTopic {
   readonly records: readonly MetadataRecord[]
 }
 
-/** Creates a topic. The caller draws the id, so that the decision is deterministic. */
+/** Creates a topic. The caller generates the id to keep the command deterministic. */
 export function decideCreateTopic(
   image: MetadataImage,
   topic: NewTopic,
   options: { topicId: TopicId; settings: ControllerSettings },
-): CreatedTopic | Refusal {
+): CreatedTopic | Rejection {
   const { name } = topic
-  const problem = refusedName(image, name)
-  if (problem !== undefined) return problem
-  const configs = checkedConfigs(topic)
+  const rejection = validateName(image, name)
+  if (rejection !== undefined) return rejection
+  const configs = validateConfigs(topic)
   if ('error' in configs) return configs
   const assignment = assign(image, topic, options.settings.defaults)
   if ('error' in assignment) return assignment
   const { topicId, settings } = options
   if (image.topicsById.has(topicId)) {
-    return refusal(kafkaErrors.INVALID_REQUEST, `The topic id ${topicId} is in use`)
+    return rejectWith(kafkaErrors.INVALID_REQUEST, `The topic id ${topicId} is in use`)
   }
   const settingOf = (key: string) =>
     configs.find((config) => config.name === key)?.value ?? topicDefault(image, key, settings)
@@ -75,32 +74,37 @@ export function decideCreateTopic(
   return { topicId, partitions: assignment.length, replicationFactor, records }
 }
 
-function refusedName(image: MetadataImage, name: string): Refusal | undefined {
+function validateName(image: MetadataImage, name: string): Rejection | undefined {
   const invalid = invalidTopicName(name)
-  if (invalid !== undefined) return refusal(kafkaErrors.INVALID_TOPIC_EXCEPTION, invalid)
+  if (invalid !== undefined) return rejectWith(kafkaErrors.INVALID_TOPIC_EXCEPTION, invalid)
   if (isReservedTopic(name)) {
-    return refusal(kafkaErrors.INVALID_REQUEST, `${name} is the metadata log and no topic`)
+    return rejectWith(
+      kafkaErrors.INVALID_REQUEST,
+      `Topic name ${name} is reserved for the metadata log`,
+    )
   }
   if (image.topics.has(name)) {
-    return refusal(kafkaErrors.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
+    return rejectWith(kafkaErrors.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
   }
   for (const other of image.topics.keys()) {
     if (!topicNamesCollide(name, other)) continue
     const message = `Topic ${name} collides with ${other}: they differ only in . and _`
-    return refusal(kafkaErrors.INVALID_TOPIC_EXCEPTION, message)
+    return rejectWith(kafkaErrors.INVALID_TOPIC_EXCEPTION, message)
   }
   return undefined
 }
 
-function checkedConfigs(topic: NewTopic): readonly { name: string; value: string }[] | Refusal {
+function validateConfigs(topic: NewTopic): readonly { name: string; value: string }[] | Rejection {
   const configs = requiredConfigs(topic.name)
   for (const { name, value } of topic.configs) {
-    if (value === null) return refusal(kafkaErrors.INVALID_CONFIG, `Null value for ${name}`)
-    const checked = checkedTopicConfig(name, value)
-    if (checked.problem !== undefined) return refusal(kafkaErrors.INVALID_CONFIG, checked.problem)
-    const rejected = validateRequiredConfig(topic.name, name, checked.value)
+    if (value === null)
+      return rejectWith(kafkaErrors.INVALID_CONFIG, `Value of ${name} must not be null`)
+    const validated = validateTopicConfig(name, value)
+    if (validated.problem !== undefined)
+      return rejectWith(kafkaErrors.INVALID_CONFIG, validated.problem)
+    const rejected = validateRequiredConfig(topic.name, name, validated.value)
     if (rejected !== undefined) return rejected
-    configs.set(name, checked.value)
+    configs.set(name, validated.value)
   }
   return [...configs].map(([name, value]) => ({ name, value }))
 }
@@ -109,30 +113,33 @@ function assign(
   image: MetadataImage,
   topic: NewTopic,
   defaults: TopicDefaults,
-): readonly (readonly NodeId[])[] | Refusal {
-  if (topic.assignments.length > 0) return givenAssignment(image, topic)
+): readonly (readonly NodeId[])[] | Rejection {
+  if (topic.assignments.length > 0) return manualAssignment(image, topic)
   const count = topic.partitions === -1 ? defaults.partitions : topic.partitions
-  const brokers = placeable(image)
+  const brokers = activeBrokers(image)
   const replicationFactor =
     topic.replicationFactor === -1
       ? defaultFactor(defaults, brokers.length)
       : topic.replicationFactor
   if (replicationFactor < 1) {
-    const message = 'The replication factor must be above 0'
-    return refusal(kafkaErrors.INVALID_REPLICATION_FACTOR, message)
+    const message = `Replication factor must be >= 1, got ${replicationFactor}`
+    return rejectWith(kafkaErrors.INVALID_REPLICATION_FACTOR, message)
   }
   if (count < 1) {
-    return refusal(kafkaErrors.INVALID_PARTITIONS, 'The number of partitions must be above 0')
+    return rejectWith(
+      kafkaErrors.INVALID_PARTITIONS,
+      `Number of partitions must be >= 1, got ${count}`,
+    )
   }
-  if (count > partitionsPerRequestMax) return tooManyPartitions(count)
-  const problem = refusedFactor(brokers, replicationFactor)
-  if (problem !== undefined) return problem
+  if (count > maxPartitionsPerRequest) return tooManyPartitions(count)
+  const rejection = validateReplicationFactor(brokers, replicationFactor)
+  if (rejection !== undefined) return rejection
   const start = image.topics.size
   return placeReplicas(brokers, { firstPartition: 0, count, replicationFactor, start })
 }
 
 /** Brokers that new replicas may be placed on: a fenced one would start out of sync (KIP-841). */
-function placeable(image: MetadataImage): BrokerImage[] {
+function activeBrokers(image: MetadataImage): BrokerImage[] {
   return [...image.brokers.values()].filter(isActive)
 }
 
@@ -143,55 +150,58 @@ function defaultFactor(defaults: TopicDefaults, brokers: number): number {
     : Math.max(1, Math.min(replicationFactor, brokers))
 }
 
-function refusedFactor(
+function validateReplicationFactor(
   brokers: readonly BrokerImage[],
   replicationFactor: number,
-): Refusal | undefined {
+): Rejection | undefined {
   if (replicationFactor <= brokers.length) return undefined
-  const message = `Replication factor ${replicationFactor} is more than the ${brokers.length} brokers that can take replicas`
-  return refusal(kafkaErrors.INVALID_REPLICATION_FACTOR, message)
+  const message = `Replication factor ${replicationFactor} exceeds the ${brokers.length} available brokers`
+  return rejectWith(kafkaErrors.INVALID_REPLICATION_FACTOR, message)
 }
 
-export function tooManyPartitions(count: number): Refusal {
-  const message = `A request creates at most ${partitionsPerRequestMax} partitions, not ${count}`
-  return refusal(kafkaErrors.POLICY_VIOLATION, message)
+export function tooManyPartitions(count: number): Rejection {
+  const message = `A request may create at most ${maxPartitionsPerRequest} partitions, got ${count}`
+  return rejectWith(kafkaErrors.POLICY_VIOLATION, message)
 }
 
-function givenAssignment(
+function manualAssignment(
   image: MetadataImage,
   topic: NewTopic,
-): readonly (readonly NodeId[])[] | Refusal {
+): readonly (readonly NodeId[])[] | Rejection {
   const { assignments } = topic
   if (topic.partitions !== -1 || topic.replicationFactor !== -1) {
-    const message = 'With an assignment, partitions and replication factor must be -1'
-    return refusal(kafkaErrors.INVALID_REQUEST, message)
+    const message = `With a manual assignment, partitions and replication factor must be -1, got ${topic.partitions} and ${topic.replicationFactor}`
+    return rejectWith(kafkaErrors.INVALID_REQUEST, message)
   }
-  if (assignments.length > partitionsPerRequestMax) return tooManyPartitions(assignments.length)
+  if (assignments.length > maxPartitionsPerRequest) return tooManyPartitions(assignments.length)
   const ordered = [...assignments].sort((a, b) => a.partition - b.partition)
   if (ordered.some(({ partition }, index) => partition !== index)) {
-    const message = 'The assignment must name partitions 0, 1, 2 ... once each'
-    return refusal(kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message)
+    const message = `Assignment for ${topic.name} must list partitions 0 to ${assignments.length - 1} exactly once`
+    return rejectWith(kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message)
   }
   const replicas = ordered.map((entry) => entry.replicas)
-  return refusedReplicas(image, replicas, replicas[0]?.length ?? 0) ?? replicas
+  return validateAssignment(image, replicas, replicas[0]?.length ?? 0) ?? replicas
 }
 
-function refusedReplicas(
+function validateAssignment(
   image: MetadataImage,
   assignment: readonly (readonly NodeId[])[],
   factor: number,
-): Refusal | undefined {
-  const invalid = (message: string) => refusal(kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message)
+): Rejection | undefined {
+  const invalid = (message: string) => rejectWith(kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message)
   for (const [partition, replicas] of assignment.entries()) {
     if (replicas.length === 0) return invalid(`Partition ${partition} has no replicas`)
-    if (replicas.length !== factor) return invalid('Partitions differ in their number of replicas')
+    if (replicas.length !== factor)
+      return invalid(`Partition ${partition} must have ${factor} replicas, got ${replicas.length}`)
     if (new Set(replicas).size !== replicas.length) {
-      return invalid(`Partition ${partition} names a broker twice`)
+      return invalid(`Replica assignment of partition ${partition} contains duplicate brokers`)
     }
-    const stranger = replicas.find((nodeId) => !image.brokers.has(nodeId))
-    if (stranger !== undefined) return invalid(`Broker ${stranger} is not registered`)
+    const unknownId = replicas.find((nodeId) => !image.brokers.has(nodeId))
+    if (unknownId !== undefined) return invalid(`Broker ${unknownId} is not registered`)
     if (!replicas.some((nodeId) => isActive(image.brokers.get(nodeId) as BrokerImage))) {
-      return invalid(`The brokers of partition ${partition} are all fenced or about to stop`)
+      return invalid(
+        `All brokers assigned to partition ${partition} are fenced or in controlled shutdown`,
+      )
     }
   }
   return undefined
@@ -203,7 +213,7 @@ function newPartition(
     topicId: TopicId
     partition: number
     replicas: readonly NodeId[]
-    /** Of a setting of the topic. */
+    /** Returns the effective value of a topic config. */
     settingOf: (key: string) => string
   },
 ): MetadataRecord {
@@ -230,27 +240,27 @@ function newPartition(
   }
 }
 
-/** Distributes partitions over the working log directories of a broker. */
+/** Distributes partitions round-robin over a broker's online log directories. */
 export function directoryFor(image: MetadataImage, nodeId: NodeId, partition: number): string {
   const broker = image.brokers.get(nodeId)
   const offline = broker?.offlineDirectories ?? []
   const directories = (broker?.directories ?? []).filter((id) => !offline.includes(id))
-  const turn = image.topics.size + partition
-  return directories[turn % Math.max(1, directories.length)] ?? zeroTopicId
+  const index = image.topics.size + partition
+  return directories[index % Math.max(1, directories.length)] ?? zeroTopicId
 }
 
-/** Finds a topic by name or by id, as DeleteTopics names it. */
+/** Finds a topic by name, or by id if the name is null. */
 export function findTopic(
   image: MetadataImage,
-  named: { name: string | null; topicId: TopicId },
-): TopicImage | Refusal {
-  if (named.name !== null) {
-    const topic = image.topics.get(named.name)
-    const message = `Topic ${named.name} does not exist`
-    return topic ?? refusal(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message)
+  request: { name: string | null; topicId: TopicId },
+): TopicImage | Rejection {
+  if (request.name !== null) {
+    const topic = image.topics.get(request.name)
+    const message = `Topic ${request.name} does not exist`
+    return topic ?? rejectWith(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message)
   }
-  const message = `No topic has the id ${named.topicId}`
-  return image.topicsById.get(named.topicId) ?? refusal(kafkaErrors.UNKNOWN_TOPIC_ID, message)
+  const message = `Unknown topic id ${request.topicId}`
+  return image.topicsById.get(request.topicId) ?? rejectWith(kafkaErrors.UNKNOWN_TOPIC_ID, message)
 }
 
 /** Adds partitions to a topic. `count`: the new total. */
@@ -258,36 +268,39 @@ export function decideCreatePartitions(
   image: MetadataImage,
   request: { name: string; count: number; assignments: readonly (readonly NodeId[])[] | null },
   settings: ControllerSettings,
-): readonly MetadataRecord[] | Refusal {
+): readonly MetadataRecord[] | Rejection {
   const topic = image.topics.get(request.name)
   if (topic === undefined) {
-    return refusal(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, `Topic ${request.name} does not exist`)
+    return rejectWith(
+      kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
+      `Topic ${request.name} does not exist`,
+    )
   }
   const rejected = validateGrowth(topic.name)
   if (rejected !== undefined) return rejected
-  const present = topic.partitions.length
-  const added = request.count - present
+  const currentCount = topic.partitions.length
+  const added = request.count - currentCount
   if (added <= 0) {
-    const message = `Topic ${request.name} has ${present} partitions: the number can only grow, not become ${request.count}`
-    return refusal(kafkaErrors.INVALID_PARTITIONS, message)
+    const message = `Topic ${request.name} has ${currentCount} partitions: the new count must be greater, got ${request.count}`
+    return rejectWith(kafkaErrors.INVALID_PARTITIONS, message)
   }
-  if (added > partitionsPerRequestMax) return tooManyPartitions(added)
+  if (added > maxPartitionsPerRequest) return tooManyPartitions(added)
   const replicationFactor = topic.partitions[0]?.replicas.length ?? 1
   if (request.assignments !== null && request.assignments.length !== added) {
-    const message = `${added} partitions are added, ${request.assignments.length} assigned`
-    return refusal(kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message)
+    const message = `Expected ${added} assignments for the new partitions of ${request.name}, got ${request.assignments.length}`
+    return rejectWith(kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message)
   }
-  const brokers = placeable(image)
-  const problem =
+  const brokers = activeBrokers(image)
+  const rejection =
     request.assignments === null
-      ? refusedFactor(brokers, replicationFactor)
-      : refusedReplicas(image, request.assignments, replicationFactor)
-  if (problem !== undefined) return problem
-  const options = { firstPartition: present, count: added, replicationFactor, start: 0 }
-  const placed = request.assignments ?? placeReplicas(brokers, options)
+      ? validateReplicationFactor(brokers, replicationFactor)
+      : validateAssignment(image, request.assignments, replicationFactor)
+  if (rejection !== undefined) return rejection
+  const options = { firstPartition: currentCount, count: added, replicationFactor, start: 0 }
+  const assignments = request.assignments ?? placeReplicas(brokers, options)
   const { topicId, name } = topic
   const settingOf = (key: string) => topicSetting(image, name, { name: key, settings })
-  return placed.map((replicas, index) =>
-    newPartition(image, { topicId, partition: present + index, replicas, settingOf }),
+  return assignments.map((replicas, index) =>
+    newPartition(image, { topicId, partition: currentCount + index, replicas, settingOf }),
   )
 }

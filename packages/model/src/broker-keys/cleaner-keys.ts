@@ -1,9 +1,9 @@
-/** Keys of log compaction. */
+/** Log cleaner configs. */
 import type { ConfigKey } from '../config-key.ts'
 
 const long = { type: 'long', effect: 'works' } as const
 const double = { type: 'double', effect: 'works' } as const
-const forever = '9223372036854775807'
+const maxLong = '9223372036854775807'
 
 export const cleanerKeys: readonly ConfigKey[] = [
   {
@@ -11,7 +11,7 @@ export const cleanerKeys: readonly ConfigKey[] = [
     type: 'boolean',
     default: 'true',
     effect: 'works',
-    documentation: 'Whether this broker compacts logs. Without it compacted topics grow for ever.',
+    documentation: 'Enables the log cleaner. If disabled, compacted topics grow without bound.',
   },
   {
     name: 'log.cleaner.threads',
@@ -20,14 +20,14 @@ export const cleanerKeys: readonly ConfigKey[] = [
     min: 0,
     max: 64,
     effect: 'works',
-    documentation: 'Logs that are compacted at once, each in a thread of its own.',
+    documentation: 'Number of log cleaner threads, each compacting one log at a time.',
   },
   {
     name: 'log.cleaner.backoff.ms',
     ...long,
     default: '15000',
     min: 0,
-    documentation: 'How often the broker looks for logs that are to be compacted.',
+    documentation: 'Interval between checks for logs to compact.',
   },
   {
     name: 'log.cleaner.dedupe.buffer.size',
@@ -36,7 +36,7 @@ export const cleanerKeys: readonly ConfigKey[] = [
     min: 1048576,
     max: 2 ** 32,
     documentation:
-      'Most memory for the keys of logs in compaction, shared by the threads: about 30 bytes and the key for each. What does not fit is compacted another time.',
+      'Total offset map memory across all cleaner threads. Each entry uses about 30 bytes plus its key. Keys that do not fit are compacted in a later pass.',
   },
   {
     name: 'log.cleaner.io.buffer.size',
@@ -44,7 +44,7 @@ export const cleanerKeys: readonly ConfigKey[] = [
     default: '524288',
     min: 1024,
     effect: 'works',
-    documentation: 'Memory to read and write segments in compaction, shared by the threads.',
+    documentation: 'Total I/O buffer memory across all cleaner threads.',
   },
   {
     name: 'log.cleaner.io.buffer.load.factor',
@@ -52,14 +52,14 @@ export const cleanerKeys: readonly ConfigKey[] = [
     default: '0.9',
     min: 0.1,
     max: 0.95,
-    documentation: 'How full the table of keys may become.',
+    documentation: 'Maximum load factor of the offset map.',
   },
   {
     name: 'log.cleaner.io.max.bytes.per.second',
     ...double,
     default: '1.7976931348623157E308',
     min: 1,
-    documentation: 'Most bytes that compaction reads in a second, all threads together.',
+    documentation: 'Maximum bytes read per second across all cleaner threads.',
   },
   {
     name: 'log.cleaner.min.cleanable.ratio',
@@ -67,27 +67,27 @@ export const cleanerKeys: readonly ConfigKey[] = [
     default: '0.5',
     min: 0,
     max: 1,
-    documentation: 'Share of a log that must be uncompacted before it is compacted.',
+    documentation: 'Minimum dirty ratio at which a log is eligible for compaction.',
   },
   {
     name: 'log.cleaner.min.compaction.lag.ms',
     ...long,
     default: '0',
     min: 0,
-    documentation: 'Shortest time that a record of a compacted topic stays uncompacted.',
+    documentation: 'Minimum time that a record remains uncompacted.',
   },
   {
     name: 'log.cleaner.max.compaction.lag.ms',
     ...long,
-    default: forever,
+    default: maxLong,
     min: 1,
-    documentation: 'Longest time that a record of a compacted topic may stay uncompacted.',
+    documentation: 'Maximum time that a record remains ineligible for compaction.',
   },
   {
     name: 'log.cleaner.delete.retention.ms',
     ...long,
     default: '86400000',
     min: 0,
-    documentation: 'How long tombstones stay in a compacted topic.',
+    documentation: 'Retention time of tombstones in compacted topics.',
   },
 ]

@@ -10,12 +10,12 @@ const long = { type: 'long', effect: 'works' } as const
 const string = { type: 'string', effect: 'works' } as const
 const boolean = { type: 'boolean', effect: 'works' } as const
 const list = { type: 'list', effect: 'works' } as const
-/** By the names of Kafka's classes. */
+/** Kafka's class names for `replica.selector.class`. */
 export const replicaSelectors = {
   leader: 'org.apache.kafka.common.replica.LeaderSelector',
   rackAware: 'org.apache.kafka.common.replica.RackAwareReplicaSelector',
 } as const
-const forever = '9223372036854775807'
+const maxLong = '9223372036854775807'
 
 export const brokerConfigKeys: readonly ConfigKey[] = [
   {
@@ -30,49 +30,48 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...string,
     default: '',
     documentation:
-      'Where this broker stands: replicas are spread over racks, and consumers may be sent to theirs (`replica.selector.class`).',
+      'Rack of this broker, used for rack-aware replica placement and follower fetching (`replica.selector.class`).',
   },
   {
     name: 'listeners',
     ...list,
     default: 'PLAINTEXT://localhost:9092',
     documentation:
-      'Where the broker listens: NAME://host:port. An empty host or 0.0.0.0 binds every IPv4 and IPv6 address.',
+      'Listeners to bind, as NAME://host:port. An empty host or 0.0.0.0 binds every IPv4 and IPv6 address.',
   },
   {
     name: 'advertised.listeners',
     ...list,
     default: '',
     documentation:
-      'What clients are told to connect to; defaults to `listeners`. An empty host is the canonical host name. A listener on 0.0.0.0 defaults to that name in a cluster, and to localhost on a single broker.',
+      'Listeners advertised to clients; defaults to `listeners`. An empty host is the canonical host name. A listener on 0.0.0.0 defaults to that name in a cluster, and to localhost on a single broker.',
   },
   {
     name: 'listener.security.protocol.map',
     ...list,
     default: 'PLAINTEXT:PLAINTEXT',
     documentation:
-      'Protocol of each listener name. A listener with another than PLAINTEXT is refused.',
+      'Security protocol of each listener name. Only PLAINTEXT listeners are supported.',
   },
   {
     name: 'inter.broker.listener.name',
     ...string,
     default: '',
     documentation:
-      'Listener on which brokers ask each other for what their gRPC clients want; defaults to PLAINTEXT, else to the first of `listeners`.',
+      'Listener through which brokers forward the requests of gRPC clients. Defaults to PLAINTEXT if present, otherwise to the first of `listeners`.',
   },
   ...quorumKeys,
   {
     name: 'log.dirs',
     ...list,
     default: '',
-    documentation:
-      'Directories of the partition logs, one for each disk; `log.dir` where it is empty.',
+    documentation: 'Log directories, one per disk. Defaults to `log.dir`.',
   },
   {
     name: 'log.dir',
     ...string,
     default: '/tmp/naru-logs',
-    documentation: 'Directory of the partition logs where `log.dirs` is empty.',
+    documentation: 'Log directory used if `log.dirs` is not set.',
   },
   {
     name: 'naru.log.dir.candidates',
@@ -85,7 +84,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     name: 'metadata.log.dir',
     ...string,
     default: '',
-    documentation: 'Directory of the metadata; the first log directory where it is empty.',
+    documentation: 'Directory of the metadata log. Defaults to the first log directory.',
   },
   {
     name: 'naru.lost.directory.ids',
@@ -99,7 +98,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...int,
     default: '1',
     min: 1,
-    documentation: 'Partitions of a topic that is created without a number.',
+    documentation: 'Default partition count of new topics.',
   },
   {
     name: 'default.replication.factor',
@@ -107,52 +106,52 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     default: '3',
     min: 1,
     documentation:
-      'Replicas of a topic that is created without a number; while it is not set, as many as there are brokers where these are fewer.',
+      'Default replication factor of new topics. Unless set explicitly, it is capped at the number of brokers.',
   },
   {
     name: 'replica.lag.time.max.ms',
     ...long,
     default: '5000',
     min: 1,
-    documentation: 'How long a follower may be behind its leader before it is out of sync.',
+    documentation: 'Maximum time that a follower may lag before it is removed from the ISR.',
   },
   {
     name: 'replica.selector.class',
     ...string,
     default: '',
-    form: {
+    format: {
       pattern: /^(|org\.apache\.kafka\.common\.replica\.(Leader|RackAwareReplica)Selector)$/,
-      words: `empty, ${replicaSelectors.leader} or ${replicaSelectors.rackAware}`,
+      description: `empty, ${replicaSelectors.leader} or ${replicaSelectors.rackAware}`,
     },
     documentation:
-      'Which replica consumers are sent to: the leader where it is empty, or one in sync in the rack of the consumer (`client.rack`, `broker.rack`).',
+      'Selects the preferred read replica: the leader by default, or an in-sync replica whose `broker.rack` matches `client.rack`.',
   },
   {
     name: 'unclean.leader.election.enable',
     ...boolean,
     default: 'false',
     documentation:
-      'Whether, in topics that do not set it themselves, a replica that may lack acknowledged records leads where no complete one can. That of the controller counts.',
+      'Whether an out-of-sync replica may be elected leader as a last resort, at the risk of data loss. The value on the active controller is the default for all topics.',
   },
   {
     name: 'auto.leader.rebalance.enable',
     ...boolean,
     default: 'true',
-    documentation:
-      'Whether leaderships go back to the replicas that come first, once these can lead.',
+    documentation: 'Enables automatic preferred leader election.',
   },
   {
     name: 'leader.imbalance.check.interval.seconds',
     ...long,
     default: '300',
     min: 1,
-    documentation: 'How often the controller looks for leaderships that are to go back.',
+    documentation:
+      'Interval at which the controller checks for partitions not led by their preferred replica.',
   },
   {
     name: 'auto.create.topics.enable',
     ...boolean,
     default: 'true',
-    documentation: 'Whether asking for a topic that does not exist creates it.',
+    documentation: 'Whether a metadata request for an unknown topic creates the topic.',
   },
   {
     name: 'delete.topic.enable',
@@ -165,8 +164,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...int,
     default: '2',
     min: 1,
-    documentation:
-      'In-sync replicas that acks=all needs; counted as at most the number of replicas.',
+    documentation: 'Minimum ISR size for writes with acks=all, capped at the replication factor.',
   },
   {
     name: 'message.max.bytes',
@@ -181,7 +179,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...string,
     default: 'producer',
     oneOf: ['uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer'],
-    documentation: 'Codec in which batches are stored; `producer` keeps them as they came.',
+    documentation: 'Compression codec of stored batches; `producer` retains the original codec.',
   },
   {
     name: 'naru.flush',
@@ -189,12 +187,12 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     default: 'ack',
     oneOf: ['ack', 'async', 'never'],
     documentation:
-      'What an acknowledgement waits for: `ack` the disk, `async` and `never` the page cache.',
+      'When writes are acknowledged: after fsync (`ack`), or once in the page cache (`async`, `never`).',
   },
   {
     name: 'log.flush.interval.messages',
     ...long,
-    default: forever,
+    default: maxLong,
     min: 1,
     documentation: 'Default of the topic key `flush.messages`.',
   },
@@ -208,7 +206,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
   {
     name: 'log.flush.scheduler.interval.ms',
     ...long,
-    default: forever,
+    default: maxLong,
     min: 0,
     documentation: 'Used if `log.flush.interval.ms` is not set.',
   },
@@ -217,46 +215,46 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...int,
     default: '1073741824',
     min: 1048576,
-    documentation: 'Size at which a segment is closed.',
+    documentation: 'Size at which a segment is rolled.',
   },
   {
     name: 'log.roll.hours',
     ...int,
     default: '168',
     min: 1,
-    documentation: 'Age at which a segment is closed.',
+    documentation: 'Age at which a segment is rolled.',
   },
   {
     name: 'log.roll.ms',
     ...long,
     default: '',
     min: 1,
-    documentation: 'As log.roll.hours, which it comes before.',
+    documentation: 'Age at which a segment is rolled. Overrides `log.roll.hours`.',
   },
   {
     name: 'log.retention.hours',
     ...int,
     default: '168',
-    documentation: 'Time that records are kept; -1 for no limit.',
+    documentation: 'Retention time; -1 for no limit.',
   },
   {
     name: 'log.retention.minutes',
     ...int,
     default: '',
-    documentation: 'As log.retention.hours, which it comes before.',
+    documentation: 'Retention time. Overrides `log.retention.hours`.',
   },
   {
     name: 'log.retention.ms',
     ...long,
     default: '',
-    form: { pattern: /[1-9]/, words: '-1 (unlimited) or at least 1' },
-    documentation: 'As log.retention.minutes, which it comes before.',
+    format: { pattern: /[1-9]/, description: '-1 (unlimited) or at least 1' },
+    documentation: 'Retention time. Overrides `log.retention.minutes`.',
   },
   {
     name: 'log.retention.bytes',
     ...long,
     default: '-1',
-    documentation: 'Size that a partition is kept to; -1 for no limit.',
+    documentation: 'Retention size per partition; -1 for no limit.',
   },
   {
     name: 'log.retention.check.interval.ms',
@@ -270,33 +268,34 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...long,
     default: '60000',
     min: 0,
-    documentation: 'How long a removed segment stays for readers in the middle of it.',
+    documentation:
+      'Delay before the files of a deleted segment are removed, so that in-flight reads can finish.',
   },
   {
     name: 'log.index.interval.bytes',
     ...int,
     default: '4096',
     min: 0,
-    documentation: "Bytes of records between two entries of a segment's indexes.",
+    documentation: 'Bytes of records between index entries.',
   },
   {
     name: 'log.index.size.max.bytes',
     ...int,
     default: '10485760',
     min: 4,
-    documentation: "Size of a segment's offset index at which the segment is closed.",
+    documentation: 'Offset index size at which a segment is rolled.',
   },
   {
     name: 'log.message.timestamp.type',
     ...string,
     default: 'CreateTime',
     oneOf: ['CreateTime', 'LogAppendTime'],
-    documentation: "Whether records keep the producer's timestamp or take the broker's.",
+    documentation: 'Whether record timestamps are the create time or the log append time.',
   },
   {
     name: 'log.message.timestamp.before.max.ms',
     ...long,
-    default: forever,
+    default: maxLong,
     min: 0,
     documentation: 'How far a timestamp may be behind the clock.',
   },
@@ -313,7 +312,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     default: 'delete',
     oneOf: ['delete', 'compact'],
     documentation:
-      'What happens to closed segments: `delete` removes old ones, `compact` keeps the newest record of each key.',
+      'Default cleanup policy: `delete` removes old segments, `compact` retains the latest record per key.',
   },
   ...cleanerKeys,
   {
@@ -351,14 +350,14 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     default: '64',
     min: 3,
     documentation:
-      'Most journal files of a log directory. Only where thousands of partitions are written does it need more than a few.',
+      'Maximum journal files per log directory. More than a few are needed only with thousands of active partitions.',
   },
   {
     name: 'socket.request.max.bytes',
     ...int,
     default: '104857600',
     min: 1024,
-    documentation: 'Largest request that is taken.',
+    documentation: 'Maximum request size.',
   },
   {
     name: 'queued.max.request.bytes',
@@ -372,14 +371,15 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...int,
     default: '33554432',
     min: 1024,
-    documentation: 'Bytes of requests in work for one connection; beyond that it is not read.',
+    documentation:
+      'Maximum bytes of in-flight requests per connection. Above the limit, the broker stops reading from the connection.',
   },
   {
     name: 'connections.max.idle.ms',
     ...long,
     default: '600000',
-    form: { pattern: /[1-9]/, words: '-1 (unlimited) or at least 1' },
-    documentation: 'Time after which a connection that does nothing is closed; -1 for no limit.',
+    format: { pattern: /[1-9]/, description: '-1 (unlimited) or at least 1' },
+    documentation: 'Idle connection timeout; -1 for no limit.',
   },
   {
     name: 'max.connections',
@@ -419,28 +419,29 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...int,
     default: '1000',
     min: 0,
-    documentation: 'Fetch sessions that are remembered.',
+    documentation: 'Maximum number of cached fetch sessions.',
   },
   {
     name: 'fetch.max.bytes',
     ...int,
     default: '57671680',
     min: 1024,
-    documentation: 'Most bytes of an answer to a fetch, but for a first batch that is larger.',
+    documentation:
+      'Maximum size of a fetch response. The first batch is returned even if it is larger.',
   },
   {
     name: 'max.request.partition.size.limit',
     ...int,
     default: '2000',
     min: 1,
-    documentation: 'Most partitions that one answer describes page by page.',
+    documentation: 'Maximum partitions per DescribeTopicPartitions response.',
   },
   {
     name: 'producer.id.expiration.ms',
     ...int,
     default: '86400000',
     min: 1,
-    documentation: 'Time after which an idempotent producer that writes nothing is forgotten.',
+    documentation: 'Time after which the state of an idle producer id expires.',
   },
   ...groupKeys,
   {
@@ -448,13 +449,13 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...string,
     default: 'info',
     oneOf: ['debug', 'info', 'warn', 'error'],
-    documentation: 'Least severity of the lines that are logged.',
+    documentation: 'Minimum log level.',
   },
   {
     name: 'naru.log.format',
     ...string,
     default: 'auto',
     oneOf: ['auto', 'json', 'pretty'],
-    documentation: 'Form of log lines; `auto` is pretty on a terminal.',
+    documentation: 'Log output format; `auto` selects `pretty` on a terminal.',
   },
 ]

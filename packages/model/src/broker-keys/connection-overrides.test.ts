@@ -1,10 +1,13 @@
 import { expect, it } from 'vitest'
-import { brokerSettingKey } from '../broker-settings.ts'
-import { checkedValue } from '../config-key.ts'
+import { validateConfigValue } from '../config-key.ts'
+import { dynamicBrokerConfigKey } from '../dynamic-broker-config.ts'
 import { parseConnectionOverrides } from './connection-overrides.ts'
 
 function parse(text: string) {
-  const { problem } = checkedValue(brokerSettingKey('max.connections.per.ip.overrides')!, text)
+  const { problem } = validateConfigValue(
+    dynamicBrokerConfigKey('max.connections.per.ip.overrides')!,
+    text,
+  )
   if (problem !== undefined) throw new Error(problem)
   return parseConnectionOverrides(text)!
 }

@@ -1,4 +1,4 @@
-/** Keys of consumer groups and of `__consumer_offsets`. */
+/** Group coordinator and `__consumer_offsets` configs. */
 import type { ConfigKey } from '../config-key.ts'
 
 const int = { type: 'int', effect: 'works' } as const
@@ -11,28 +11,28 @@ export const groupKeys: readonly ConfigKey[] = [
     default: '3000',
     min: 0,
     documentation:
-      'How long a group that was empty waits for more members than the first, and again as long as some come.',
+      'Delay before the first rebalance of an empty group, extended while new members keep joining.',
   },
   {
     name: 'group.min.session.timeout.ms',
     ...int,
     default: '6000',
     min: 1,
-    documentation: 'The shortest session that a member of a classic group may ask for.',
+    documentation: 'Minimum session timeout for members of classic groups.',
   },
   {
     name: 'group.max.session.timeout.ms',
     ...int,
     default: '1800000',
     min: 1,
-    documentation: 'The longest session that a member of a classic group may ask for.',
+    documentation: 'Maximum session timeout for members of classic groups.',
   },
   {
     name: 'group.max.size',
     ...int,
     default: '2147483647',
     min: 1,
-    documentation: 'Most members of a classic group.',
+    documentation: 'Maximum number of members in a classic group.',
   },
   {
     name: 'group.consumer.assignment.interval.ms',
@@ -40,51 +40,50 @@ export const groupKeys: readonly ConfigKey[] = [
     default: '1000',
     min: 0,
     documentation:
-      'Partitions of a group with the consumer protocol are shared out at most so often: of members that come one after the other most are counted in at once.',
+      'Minimum interval between target assignment computations in a consumer group, which batches successive membership changes.',
   },
   {
     name: 'group.consumer.assignors',
     ...{ type: 'list', effect: 'works' },
     default: 'uniform,range',
     oneOf: ['uniform', 'range'],
-    form: { pattern: /[^\s,]/, words: 'must name at least one assignor' },
-    documentation:
-      'How members with the consumer protocol may have their partitions shared out; the first is for those that do not choose.',
+    format: { pattern: /[^\s,]/, description: 'a list of at least one assignor' },
+    documentation: 'Server-side assignors available to consumer groups. The first is the default.',
   },
   {
     name: 'group.consumer.heartbeat.interval.ms',
     ...int,
     default: '5000',
     min: 1,
-    documentation: 'How often members with the consumer protocol say that they are there.',
+    documentation: 'Heartbeat interval for members of consumer groups.',
   },
   {
     name: 'group.consumer.max.assignment.interval.ms',
     ...int,
     default: '15000',
     min: 0,
-    documentation: 'Largest interval that a group may have for itself.',
+    documentation: 'Upper bound for the group-level override of this interval.',
   },
   {
     name: 'group.consumer.max.heartbeat.interval.ms',
     ...int,
     default: '15000',
     min: 1,
-    documentation: 'Largest interval that a group may have for itself.',
+    documentation: 'Upper bound for the group-level override of this interval.',
   },
   {
     name: 'group.consumer.max.session.timeout.ms',
     ...int,
     default: '60000',
     min: 1,
-    documentation: 'Longest session that a group may have for itself.',
+    documentation: 'Upper bound for the group-level `consumer.session.timeout.ms`.',
   },
   {
     name: 'group.consumer.max.size',
     ...int,
     default: '2147483647',
     min: 1,
-    documentation: 'Most members of a group with the consumer protocol.',
+    documentation: 'Maximum number of members in a consumer group.',
   },
   {
     name: 'group.consumer.migration.policy',
@@ -93,28 +92,28 @@ export const groupKeys: readonly ConfigKey[] = [
     isCaseInsensitive: true,
     oneOf: ['bidirectional', 'upgrade', 'downgrade', 'disabled'],
     documentation:
-      'Whether a group with members changes from the classic protocol to the consumer protocol when the first member comes that speaks it (`upgrade`), and back when the last one goes (`downgrade`).',
+      'Allowed online migrations: from the classic to the consumer protocol when the first such member joins (`upgrade`), and back when the last one leaves (`downgrade`).',
   },
   {
     name: 'group.consumer.min.assignment.interval.ms',
     ...int,
     default: '0',
     min: 0,
-    documentation: 'Smallest interval that a group may have for itself.',
+    documentation: 'Lower bound for the group-level override of this interval.',
   },
   {
     name: 'group.consumer.min.heartbeat.interval.ms',
     ...int,
     default: '5000',
     min: 1,
-    documentation: 'Smallest interval that a group may have for itself.',
+    documentation: 'Lower bound for the group-level override of this interval.',
   },
   {
     name: 'group.consumer.min.session.timeout.ms',
     ...int,
     default: '45000',
     min: 1,
-    documentation: 'Shortest session that a group may have for itself.',
+    documentation: 'Lower bound for the group-level `consumer.session.timeout.ms`.',
   },
   {
     name: 'group.consumer.session.timeout.ms',
@@ -122,7 +121,7 @@ export const groupKeys: readonly ConfigKey[] = [
     default: '45000',
     min: 1,
     documentation:
-      'How long a member with the consumer protocol may be silent before others get its partitions.',
+      'Time without a heartbeat after which a member is removed from a consumer group.',
   },
   {
     name: 'naru.group.consumer.waiting.heartbeat.interval.ms',
@@ -130,21 +129,21 @@ export const groupKeys: readonly ConfigKey[] = [
     default: '500',
     min: 1,
     documentation:
-      'How often a member with the consumer protocol comes that waits for partitions of others, if that is more often than all come: nobody reads these partitions until then.',
+      'Heartbeat interval for a member that is waiting for other members to revoke partitions, if shorter than the regular interval. Limits how long those partitions go unconsumed.',
   },
   {
     name: 'offset.metadata.max.bytes',
     ...int,
     default: '4096',
     min: 0,
-    documentation: 'Most bytes of the text that a client leaves with a committed offset.',
+    documentation: 'Maximum size of the metadata in an offset commit.',
   },
   {
     name: 'offsets.commit.timeout.ms',
     ...int,
     default: '5000',
     min: 1,
-    documentation: 'How long a group waits for the replicas of what it writes.',
+    documentation: 'Timeout for replicating a write to `__consumer_offsets`.',
   },
   {
     name: 'offsets.retention.minutes',
@@ -152,14 +151,14 @@ export const groupKeys: readonly ConfigKey[] = [
     default: '10080',
     min: 1,
     documentation:
-      'How long committed offsets are kept when the group has no members, or none that reads the topic.',
+      'Retention time of committed offsets once the group is empty or no longer subscribes to the topic.',
   },
   {
     name: 'offsets.retention.check.interval.ms',
     ...long,
     default: '600000',
     min: 1,
-    documentation: 'How often is looked for offsets that may go.',
+    documentation: 'Interval between checks for expired offsets.',
   },
   {
     name: 'offsets.topic.num.partitions',
@@ -167,7 +166,7 @@ export const groupKeys: readonly ConfigKey[] = [
     default: '50',
     min: 1,
     documentation:
-      'Partitions of `__consumer_offsets`, which is made when the first group is asked for: groups are spread over their leaders.',
+      'Partition count of `__consumer_offsets`, which is created on first use. Its partition leaders are the group coordinators.',
   },
   {
     name: 'offsets.topic.replication.factor',
@@ -175,13 +174,13 @@ export const groupKeys: readonly ConfigKey[] = [
     default: '3',
     min: 1,
     documentation:
-      'Replicas of `__consumer_offsets`; while it is not set, as many as there are brokers where these are fewer.',
+      'Replication factor of `__consumer_offsets`. Unless set explicitly, it is capped at the number of brokers.',
   },
   {
     name: 'offsets.topic.segment.bytes',
     ...int,
     default: '104857600',
     min: 1,
-    documentation: 'Size of the segments of `__consumer_offsets`.',
+    documentation: 'Segment size of `__consumer_offsets`.',
   },
 ]

@@ -1,4 +1,4 @@
-/** Keys of the quorum and of the listeners for brokers, gRPC clients and probes. */
+/** Configs of the metadata quorum and of the internal, gRPC and HTTP listeners. */
 import type { ConfigKey } from '../config-key.ts'
 
 const int = { type: 'int', effect: 'works' } as const
@@ -11,35 +11,36 @@ export const quorumKeys: readonly ConfigKey[] = [
     default: '',
     oneOf: ['broker', 'controller'],
     documentation:
-      'Every node is a broker; `controller` says that it votes on the metadata too. Checked against `controller.quorum.voters`, which decides where this is empty. `controller` alone is refused.',
+      'Every node is a broker; `controller` also makes it a quorum voter. Must agree with `controller.quorum.voters`, from which it is derived if not set. Controller-only nodes are not supported.',
   },
   {
     name: 'controller.quorum.voters',
     ...list,
     default: '',
     documentation:
-      'The brokers that found the cluster and vote on its metadata, as id@host:port of their internal listeners: the same on each of them. A broker that is not among them looks for the cluster there. A broker that has neither this nor `controller.quorum.bootstrap.servers` is a cluster of its own, a quorum of one, and needs no internal listener.',
+      'Initial voters of the metadata quorum, as id@host:port of their internal listeners. Must be identical on all voters; other brokers use it to discover the cluster. Without this key or `controller.quorum.bootstrap.servers`, the broker forms a single-node cluster and needs no internal listener.',
   },
   {
     name: 'controller.quorum.bootstrap.servers',
     ...list,
     default: '',
     documentation:
-      'Internal listeners, as host:port, where a broker looks for the cluster that it joins. Its own address does not count: alone it means a quorum of one.',
+      'Internal listeners, as host:port, through which a broker discovers the cluster. Its own address is ignored; listing only that address forms a single-node quorum.',
   },
   {
     name: 'controller.quorum.election.timeout.ms',
     ...int,
     default: '600',
     min: 100,
-    documentation: 'Time without a word from the leader of the metadata after which voters elect.',
+    documentation:
+      'Time without contact from the quorum leader after which a voter starts an election.',
   },
   {
     name: 'controller.listener.names',
     ...list,
     default: '',
     documentation:
-      'Names in `listeners` that are not for clients (CONTROLLER where it is empty). The first of them is the internal listener where `naru.internal.listeners` is empty and there are voters or bootstrap servers.',
+      'Names in `listeners` that do not serve clients; defaults to CONTROLLER. If voters or bootstrap servers are configured, the first is the default for `naru.internal.listeners`.',
   },
   {
     name: 'broker.session.timeout.ms',
@@ -54,42 +55,42 @@ export const quorumKeys: readonly ConfigKey[] = [
     ...int,
     default: '200',
     min: 1,
-    documentation: 'How often a broker tells the controller that it is alive.',
+    documentation: 'Interval between broker heartbeats to the controller.',
   },
   {
     name: 'naru.internal.listeners',
     ...list,
     default: '',
     documentation:
-      "Where this broker listens for the other brokers: one host:port; an empty host means every address. Where it is empty: the listener of `controller.listener.names`, then this broker's own address among the voters, then the host of the inter-broker listener and the port 9291 + node.id; none for a broker without voters and bootstrap servers.",
+      "The host:port to bind for inter-broker traffic; an empty host binds every address. Defaults to the controller listener, then this broker's voter address, then the inter-broker listener's host with port 9291 + node.id. Has no default without voters or bootstrap servers.",
   },
   {
     name: 'naru.internal.advertised.listeners',
     ...list,
     default: '',
     documentation:
-      'Where the other brokers reach this one, as host:port; its own address among the voters where it is empty, else where it listens.',
+      "The host:port advertised to other brokers. Defaults to this broker's voter address, then to the internal listener.",
   },
   {
     name: 'naru.peer.addresses',
     ...list,
     default: '',
     documentation:
-      'Addresses, as id@host:port, at which this broker reaches others, whatever they advertise: for tests with proxies between brokers, and for special networks.',
+      'Overrides the advertised addresses of other brokers, as id@host:port. Intended for tests with proxies and for unusual network topologies.',
   },
   {
     name: 'naru.grpc.listeners',
     ...list,
     default: '',
     documentation:
-      'Where this broker listens for gRPC: one host:port; an empty host means every address. Off where it is empty.',
+      'The host:port to bind for gRPC; an empty host binds every address. Disabled if not set.',
   },
   {
     name: 'naru.grpc.advertised.listeners',
     ...list,
     default: '',
     documentation:
-      'Where gRPC clients are told to connect, as host:port; what `naru.grpc.listeners` says where it is empty. Clients of the Kafka port find it here; without a host, as in `:9192`, it is the host at which they have reached the broker.',
+      'The host:port advertised to gRPC clients; defaults to `naru.grpc.listeners`. Kafka clients discover it through DescribeConfigs, and replace an empty host, as in `:9192`, with the host they connected to.',
   },
   {
     name: 'naru.grpc.max.streams',
@@ -97,7 +98,7 @@ export const quorumKeys: readonly ConfigKey[] = [
     default: '1000',
     min: 1,
     documentation:
-      'Most gRPC streams that read records at a time, and most that write some. One whose client takes nothing costs the broker up to 1 MB; above it the answer is RESOURCE_EXHAUSTED.',
+      'Maximum concurrent gRPC streams, applied separately to consumers and producers. A stalled stream holds up to 1 MB. Further streams fail with RESOURCE_EXHAUSTED.',
   },
   {
     name: 'naru.grpc.keepalive.ms',
@@ -105,13 +106,13 @@ export const quorumKeys: readonly ConfigKey[] = [
     default: '20000',
     min: 1,
     documentation:
-      'Time after which a gRPC client is asked for a sign of life, and again the time in which it has to give one. Who does not is gone: its calls end, and its partitions go to other members of its groups.',
+      "Interval and timeout of gRPC keepalive pings. On timeout, the client's calls are closed and its partitions are reassigned to other group members.",
   },
   {
     name: 'naru.http.listeners',
     ...list,
     default: '',
     documentation:
-      'Where this broker tells over HTTP how it is (`/healthz/live`, `/healthz/ready`, `/healthz/cluster`, `/healthz/safe-to-stop`): one host:port; an empty host means every address. Open from before the recovery of the logs. Off where it is empty.',
+      'The host:port to bind for HTTP health checks (`/healthz/live`, `/healthz/ready`, `/healthz/cluster`, `/healthz/safe-to-stop`); an empty host binds every address. Opens before log recovery. Disabled if not set.',
   },
 ]

@@ -1,16 +1,16 @@
-/** A leader of replicas 1, 2 and 3, with what its broker sees of the others, and a log as long as it is told. */
+/** Test fixture: the leader of replicas 1, 2 and 3, with fake broker metadata and log offsets. */
 import type { NodeId } from '@naru/model'
 import type { FollowerProgress, ReplicaOffsets } from '../follower-progress.ts'
-import type { IsrProposal } from '../in-sync-set.ts'
+import type { IsrProposal } from '../isr-state.ts'
 import { LeaderEpochs } from '../leader-epochs.ts'
 import {
   PartitionLeader,
   type PartitionRegistration,
-  type SubscriptionAnswer,
   type SubscriptionRequest,
+  type SubscriptionResult,
 } from '../partition-leader.ts'
 
-export const lagMsMax = 5_000
+export const maxLagMs = 5_000
 
 export const healthy: PartitionRegistration = {
   replicas: [1, 2, 3],
@@ -22,7 +22,7 @@ export const healthy: PartitionRegistration = {
   isRecovering: false,
 }
 
-/** Written and flushed up to the same offset, unless it says otherwise. */
+/** Fully flushed by default. */
 export function offsets(logEndOffset: bigint, flushedOffset = logEndOffset): ReplicaOffsets {
   return { logEndOffset, flushedOffset }
 }
@@ -38,7 +38,7 @@ export class TestLeader {
   readonly inactive = new Set<NodeId>()
   nowMs: number
 
-  /** `endOffset`: of the log when the epoch began, all of it written in epoch 3. */
+  /** `endOffset` is the epoch start offset. All earlier records belong to epoch 3. */
   constructor(
     changes: Partial<PartitionRegistration> = {},
     { endOffset = 0n, highWatermark = 0n, startOffset = 0n, nowMs = 0 } = {},
@@ -55,16 +55,16 @@ export class TestLeader {
         epochOf: (nodeId) => this.brokerEpochs.get(nodeId),
         isActive: (nodeId) => this.brokerEpochs.has(nodeId) && !this.inactive.has(nodeId),
       },
-      lagMsMax,
+      maxLagMs,
       nowMs,
     })
-    this.leader.confirmed(offsets(endOffset))
+    this.leader.updateLocalOffsets(offsets(endOffset))
   }
 
-  /** Appended, and as far as `flushedOffset` on the leader's own disk. */
+  /** Appends up to `endOffset` on the leader and flushes up to `flushedOffset`. */
   write(endOffset: bigint, flushedOffset = endOffset): void {
-    this.leader.appended(endOffset)
-    this.leader.confirmed(offsets(endOffset, flushedOffset))
+    this.leader.onAppend(endOffset)
+    this.leader.updateLocalOffsets(offsets(endOffset, flushedOffset))
   }
 
   request(nodeId: NodeId, logEndOffset: bigint, changes: Partial<SubscriptionRequest> = {}) {
@@ -79,15 +79,18 @@ export class TestLeader {
     }
   }
 
-  asked(request: SubscriptionRequest): SubscriptionAnswer {
+  subscribe(request: SubscriptionRequest): SubscriptionResult {
     return this.leader.subscribe(request, this.epochs, this.nowMs)
   }
 
-  /** A follower whose log is a prefix of the leader's. */
+  /** Subscribes a follower whose log is a prefix of the leader's. */
   follow(nodeId: NodeId, logEndOffset: bigint, flushedOffset = logEndOffset): FollowerProgress {
-    const answer = this.asked(this.request(nodeId, logEndOffset, { flushedOffset }))
-    if (answer.kind !== 'accepted') throw new Error(`Broker ${nodeId} is ${answer.kind}`)
-    return answer.progress
+    const response = this.subscribe(this.request(nodeId, logEndOffset, { flushedOffset }))
+    if (response.kind !== 'accepted')
+      throw new Error(
+        `Expected the subscription of broker ${nodeId} to be accepted, got ${response.kind}`,
+      )
+    return response.progress
   }
 
   acknowledge(
@@ -95,18 +98,22 @@ export class TestLeader {
     logEndOffset: bigint,
     flushedOffset = logEndOffset,
   ): boolean {
-    return this.leader.acknowledged(progress, offsets(logEndOffset, flushedOffset), this.nowMs)
+    return this.leader.updateFollowerOffsets(
+      progress,
+      offsets(logEndOffset, flushedOffset),
+      this.nowMs,
+    )
   }
 
-  /** What the leader asks of the controller. */
+  /** The ISR change that the leader would send to the controller. */
   propose(): IsrProposal | undefined {
     return this.leader.takeProposal(this.nowMs)
   }
 
-  /** The controller's state after the next change. */
-  adopt(changes: Partial<PartitionRegistration>): void {
-    const { registration, inSync } = this.leader
-    const partitionEpoch = inSync.partitionEpoch + 1
-    this.leader.adopt({ ...registration, partitionEpoch, ...changes }, this.nowMs)
+  /** Applies a controller change with the next partition epoch. */
+  updateRegistration(changes: Partial<PartitionRegistration>): void {
+    const { registration, isr } = this.leader
+    const partitionEpoch = isr.partitionEpoch + 1
+    this.leader.updateRegistration({ ...registration, partitionEpoch, ...changes }, this.nowMs)
   }
 }

@@ -1,8 +1,8 @@
-// The older form: what is not named goes back to its default. Version 2 is flexible.
+// Non-incremental: configs that are not listed revert to their defaults. Version 2 is flexible.
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
-/** The answer that both forms of altering share. */
+/** Shared with IncrementalAlterConfigs. */
 export const alterConfigsResponse = s.struct({
   throttleTimeMs: s.int32,
   responses: s.array(

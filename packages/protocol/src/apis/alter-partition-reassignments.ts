@@ -1,4 +1,4 @@
-// KIP-455. Versions: 1 refuses another replication factor where it is told to (KIP-860).
+// KIP-455. Versions: 1 option to forbid replication factor changes (KIP-860).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
@@ -16,7 +16,7 @@ export const alterPartitionReassignmentsApi = defineApi({
         partitions: s.array(
           s.struct({
             partitionIndex: s.int32,
-            /** Null takes back a reassignment that is under way. */
+            /** Null cancels a pending reassignment. */
             replicas: s.nullableArray(s.int32),
           }),
         ),

@@ -1,4 +1,5 @@
-// Versions: 1 throttle; 3 flexible, client software and features (KIP-511, KIP-584); 4 features whose minimum is 0 (KAFKA-17011).
+// Versions: 1 throttle; 3 flexible, client software and features (KIP-511, KIP-584); 4 features
+// whose minimum is 0 (KAFKA-17011).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 

@@ -1,4 +1,4 @@
-// KIP-848. Version 1: whether a member speaks the classic protocol (KIP-1099).
+// KIP-848. Version 1: member type (KIP-1099).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 

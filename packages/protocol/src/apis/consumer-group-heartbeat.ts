@@ -1,4 +1,4 @@
-// KIP-848. Version 1: regular expressions, and the member makes its id itself (KIP-1082).
+// KIP-848. Version 1: regex subscriptions and client-generated member ids (KIP-1082).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
@@ -12,16 +12,16 @@ export const consumerGroupHeartbeatApi = defineApi({
   request: s.struct({
     groupId: s.string,
     memberId: s.string,
-    /** 0 to join, -1 to leave, -2 for a static member that will be back. */
+    /** 0 to join, -1 to leave, -2 for a static member that will rejoin. */
     memberEpoch: s.int32,
-    /** From here on null, or -1, stands for what has not changed since the last heartbeat. */
+    /** In this and the following fields, null or -1 means unchanged since the last heartbeat. */
     instanceId: s.nullableString,
     rackId: s.nullableString,
     rebalanceTimeoutMs: s.int32,
     subscribedTopicNames: s.nullableArray(s.string),
     subscribedTopicRegex: s.since(1, s.nullableString, null),
     serverAssignor: s.nullableString,
-    /** What the member owns. */
+    /** The partitions that the member owns. */
     topicPartitions: s.nullableArray(topicPartitions),
   }),
   response: s.struct({
@@ -31,7 +31,7 @@ export const consumerGroupHeartbeatApi = defineApi({
     memberId: s.nullableString,
     memberEpoch: s.int32,
     heartbeatIntervalMs: s.int32,
-    /** Null where it has not changed. */
+    /** Null if unchanged. */
     assignment: s.nullableStruct(s.struct({ topicPartitions: s.array(topicPartitions) })),
   }),
 })

@@ -1,4 +1,4 @@
-// Versions: 4 defaults as -1 (KIP-464); 5 flexible, configs in the answer (KIP-525); 7 topic id.
+// Versions: 4 defaults as -1 (KIP-464); 5 flexible, configs in the response (KIP-525); 7 topic id.
 import { zeroTopicId } from '@naru/model'
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
@@ -12,7 +12,7 @@ export const createTopicsApi = defineApi({
     topics: s.array(
       s.struct({
         name: s.string,
-        /** -1 for the default of the broker, or with assignments. */
+        /** -1 for the broker default, or with a manual assignment. */
         numPartitions: s.int32,
         replicationFactor: s.int16,
         /** Empty lets the broker place the replicas. */
@@ -21,7 +21,6 @@ export const createTopicsApi = defineApi({
       }),
     ),
     timeoutMs: s.int32,
-    /** Answer as if, but create nothing. */
     validateOnly: s.boolean,
   }),
   response: s.struct({
@@ -32,7 +31,7 @@ export const createTopicsApi = defineApi({
         topicId: s.since(7, s.uuid, zeroTopicId),
         errorCode: s.int16,
         errorMessage: s.errorMessage,
-        /** Why the configs are missing. */
+        /** Set if the configs could not be returned. */
         topicConfigErrorCode: s.tagged(0, 5, s.int16, 0),
         numPartitions: s.since(5, s.int32, -1),
         replicationFactor: s.since(5, s.int16, -1),

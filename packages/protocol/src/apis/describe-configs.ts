@@ -39,7 +39,9 @@ export const describeConfigsApi = defineApi({
             synonyms: s.array(
               s.struct({ name: s.string, value: s.nullableString, source: s.int8 }),
             ),
-            /** 1 boolean, 2 string, 3 int, 4 short, 5 long, 6 double, 7 list, 8 class, 9 password. */
+            /**
+             * 1 boolean, 2 string, 3 int, 4 short, 5 long, 6 double, 7 list, 8 class, 9 password.
+             */
             configType: s.since(3, s.int8, 0),
             documentation: s.since(3, s.nullableString, null),
           }),

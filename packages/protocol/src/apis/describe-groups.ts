@@ -1,9 +1,9 @@
-// For classic groups. Versions: 1 throttle; 3 authorized operations; 4 static members (KIP-345); 5 flexible; 6 an error for a group
-// that does not exist (KIP-1043), before that one in state Dead.
+// For classic groups. Versions: 1 throttle; 3 authorized operations; 4 static members (KIP-345); 5
+// flexible; 6 GROUP_ID_NOT_FOUND instead of state Dead for unknown groups (KIP-1043).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
-const notAsked = -2147483648
+const authorizedOperationsOmitted = -2147483648
 
 export const describeGroupsApi = defineApi({
   key: 15,
@@ -23,7 +23,7 @@ export const describeGroupsApi = defineApi({
         groupId: s.string,
         groupState: s.string,
         protocolType: s.string,
-        /** The name of the chosen assignor; like the bytes of the members, only in state Stable. */
+        /** The selected assignor. Like the member metadata, it is set only in state Stable. */
         protocolData: s.string,
         members: s.array(
           s.struct({
@@ -35,7 +35,7 @@ export const describeGroupsApi = defineApi({
             memberAssignment: s.bytes,
           }),
         ),
-        authorizedOperations: s.since(3, s.int32, notAsked),
+        authorizedOperations: s.since(3, s.int32, authorizedOperationsOmitted),
       }),
     ),
   }),

@@ -25,15 +25,17 @@ export const describeLogDirsApi = defineApi({
               s.struct({
                 partitionIndex: s.int32,
                 partitionSize: s.int64,
-                /** How far the replica is behind the high watermark, or a future one behind the current. */
+                /**
+                 * Lag behind the high watermark or, for a future replica, behind the current log.
+                 */
                 offsetLag: s.int64,
-                /** The copy that is on its way to another directory. */
+                /** True for a future replica, created by a move between log directories. */
                 isFutureKey: s.boolean,
               }),
             ),
           }),
         ),
-        /** Of the volume; -1 when unknown. */
+        /** Size of the volume, or -1 if unknown. */
         totalBytes: s.since(4, s.int64, -1n),
         usableBytes: s.since(4, s.int64, -1n),
       }),

@@ -1,4 +1,5 @@
-// KIP-595. Versions: 1 times of the last fetch (KIP-836); 2 directory ids, addresses, messages (KIP-853).
+// KIP-595. Versions: 1 times of the last fetch (KIP-836); 2 directory ids, addresses, messages
+// (KIP-853).
 import { zeroTopicId } from '@naru/model'
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'

@@ -12,7 +12,7 @@ export const describeTopicPartitionsApi = defineApi({
   request: s.struct({
     topics: s.array(s.struct({ name: s.string })),
     responsePartitionLimit: s.int32,
-    /** Where an earlier answer stopped. */
+    /** The `nextCursor` of the previous response. */
     cursor: s.nullableStruct(cursor),
   }),
   response: s.struct({
@@ -31,9 +31,9 @@ export const describeTopicPartitionsApi = defineApi({
             leaderEpoch: s.int32,
             replicaNodes: s.array(s.int32),
             isrNodes: s.array(s.int32),
-            /** Out of sync, but known to have all that is committed. */
+            /** Replicas outside the ISR that have all committed records. */
             eligibleLeaderReplicas: s.nullableArray(s.int32),
-            /** Was last in sync, when nothing better is known. */
+            /** Former ELR members that shut down uncleanly. */
             lastKnownElr: s.nullableArray(s.int32),
             offlineReplicas: s.array(s.int32),
           }),

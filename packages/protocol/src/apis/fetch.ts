@@ -1,5 +1,6 @@
-// Versions: 5 log start offset; 7 sessions (KIP-227); 9 current leader epoch (KIP-320); 11 rack (KIP-392); 12 flexible, last
-// fetched epoch; 13 topic ids (KIP-516); 15 replica state (KIP-903); 16 node endpoints (KIP-951); 17 replica directory; 18 high watermark.
+// Versions: 5 log start offset; 7 sessions (KIP-227); 9 current leader epoch (KIP-320); 11 rack
+// (KIP-392); 12 flexible, last fetched epoch; 13 topic ids (KIP-516); 15 replica state (KIP-903);
+// 16 node endpoints (KIP-951); 17 replica directory; 18 high watermark.
 import { zeroTopicId } from '@naru/model'
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
@@ -23,7 +24,7 @@ export const fetchApi = defineApi({
     isolationLevel: s.int8,
     /** 0 for no session, or a new one. */
     sessionId: s.since(7, s.int32, 0),
-    /** -1 no session or its end, 0 a new one, then counted up. */
+    /** -1 for sessionless or to close, 0 to create a session, then incremented per request. */
     sessionEpoch: s.since(7, s.int32, -1),
     topics: s.array(
       s.struct({
@@ -34,7 +35,7 @@ export const fetchApi = defineApi({
             partition: s.int32,
             currentLeaderEpoch: s.since(9, s.int32, -1),
             fetchOffset: s.int64,
-            /** -1 when the reader does not ask for divergence. */
+            /** -1 disables divergence detection. */
             lastFetchedEpoch: s.since(12, s.int32, -1),
             logStartOffset: s.since(5, s.int64, -1n),
             partitionMaxBytes: s.int32,
@@ -71,10 +72,10 @@ export const fetchApi = defineApi({
             partitionIndex: s.int32,
             errorCode: s.int16,
             highWatermark: s.int64,
-            /** Up to here read_committed consumers may read. */
+            /** The upper bound for read_committed consumers. */
             lastStableOffset: s.int64,
             logStartOffset: s.since(5, s.int64, -1n),
-            /** Where the log of the reader leaves ours (KIP-595). */
+            /** The point where the fetcher's log diverges from the leader's (KIP-595). */
             divergingEpoch: s.taggedOptional(0, 12, epochEndOffset),
             currentLeader: s.taggedOptional(
               1,
@@ -86,7 +87,7 @@ export const fetchApi = defineApi({
             abortedTransactions: s.nullableArray(
               s.struct({ producerId: s.int64, firstOffset: s.int64 }),
             ),
-            /** -1 unless the reader shall go to another replica. */
+            /** -1 unless the consumer should fetch from another replica. */
             preferredReadReplica: s.since(11, s.int32, -1),
             records: s.records,
           }),

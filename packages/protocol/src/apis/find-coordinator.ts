@@ -1,4 +1,5 @@
-// Versions: 1 key type, throttle, message; 3 flexible; 4 several keys (KIP-699); 5 abortable errors; 6 share groups.
+// Versions: 1 key type, throttle, message; 3 flexible; 4 several keys (KIP-699); 5 abortable
+// errors; 6 share groups.
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 

@@ -1,4 +1,5 @@
-// Versions: 2 flexible; 3 producer id and epoch to resume (KIP-360); 4 PRODUCER_FENCED; 5 abortable errors (KIP-890).
+// Versions: 2 flexible; 3 producer id and epoch to resume (KIP-360); 4 PRODUCER_FENCED; 5 abortable
+// errors (KIP-890).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
@@ -8,10 +9,10 @@ export const initProducerIdApi = defineApi({
   versions: [0, 5],
   flexibleSince: 2,
   request: s.struct({
-    /** Null for a producer that is only idempotent. */
+    /** Null for a non-transactional producer. */
     transactionalId: s.nullableString,
     transactionTimeoutMs: s.int32,
-    /** -1 for a new one. */
+    /** -1 to request a new id. */
     producerId: s.since(3, s.int64, -1n),
     producerEpoch: s.since(3, s.int16, -1),
   }),

@@ -1,5 +1,6 @@
-// Versions: 1 rebalance time-out; 2 throttle; 4 a new member is sent away to come back with its id (KIP-394); 5 static members
-// (KIP-345); 6 flexible; 7 protocol type (KIP-559); 8 reason (KIP-800); 9 the leader may leave the assignment alone (KIP-814).
+// Versions: 1 rebalance timeout; 2 throttle; 4 MEMBER_ID_REQUIRED (KIP-394); 5 static members
+// (KIP-345); 6 flexible; 7 protocol type (KIP-559); 8 reason (KIP-800); 9 skip assignment
+// (KIP-814).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
@@ -11,13 +12,13 @@ export const joinGroupApi = defineApi({
   request: s.struct({
     groupId: s.string,
     sessionTimeoutMs: s.int32,
-    /** -1 for as long as the session. */
+    /** -1 to use the session timeout. */
     rebalanceTimeoutMs: s.since(1, s.int32, -1),
     /** Empty for a new member. */
     memberId: s.string,
     groupInstanceId: s.since(5, s.nullableString, null),
     protocolType: s.string,
-    /** The assignors that the member knows, the one it likes best first. */
+    /** The member's supported assignors, in order of preference. */
     protocols: s.array(s.struct({ name: s.string, metadata: s.bytes })),
     reason: s.since(8, s.nullableString, null),
   }),

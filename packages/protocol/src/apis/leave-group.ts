@@ -1,4 +1,5 @@
-// Versions: 1 throttle; 3 several members, static ones too (KIP-345); 4 flexible; 5 reason (KIP-800).
+// Versions: 1 throttle; 3 several members, static ones too (KIP-345); 4 flexible; 5 reason
+// (KIP-800).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 

@@ -8,7 +8,7 @@ export const listGroupsApi = defineApi({
   versions: [0, 5],
   flexibleSince: 3,
   request: s.struct({
-    /** Empty for all, like the types. */
+    /** An empty filter matches all groups. */
     statesFilter: s.since(4, s.array(s.string), []),
     typesFilter: s.since(5, s.array(s.string), []),
   }),

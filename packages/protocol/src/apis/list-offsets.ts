@@ -1,5 +1,6 @@
-// Versions: 2 isolation level; 4 leader epoch (KIP-320); 6 flexible; 7 max timestamp (-3); 8 earliest local (-4);
-// 9 latest tiered (-5); 10 time-out (KIP-1075); 11 earliest pending upload (-6).
+// Versions: 2 isolation level; 4 leader epoch (KIP-320); 6 flexible; 7 max timestamp (-3); 8
+// earliest local (-4); 9 latest tiered (-5); 10 timeout (KIP-1075); 11 earliest pending upload
+// (-6).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
@@ -19,7 +20,7 @@ export const listOffsetsApi = defineApi({
           s.struct({
             partitionIndex: s.int32,
             currentLeaderEpoch: s.since(4, s.int32, -1),
-            /** In milliseconds, or one of the special values below zero. */
+            /** Epoch milliseconds, or a negative sentinel. */
             timestamp: s.int64,
           }),
         ),
@@ -37,7 +38,7 @@ export const listOffsetsApi = defineApi({
           s.struct({
             partitionIndex: s.int32,
             errorCode: s.int16,
-            /** -1 when nothing was found, and for the special values but max timestamp. */
+            /** -1 if no record matches, and for every sentinel except max timestamp. */
             timestamp: s.int64,
             offset: s.int64,
             leaderEpoch: s.since(4, s.int32, -1),

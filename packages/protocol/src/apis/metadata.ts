@@ -1,10 +1,11 @@
-// Versions: 1 controller, rack, null topics for all; 4 auto-creation; 5 offline replicas; 7 leader epoch; 8 authorized operations;
-// 9 flexible; 10 topic ids (KIP-516); 11 no cluster operations; 12 look-up by id; 13 top-level error (KIP-1102).
+// Versions: 1 controller, rack, null topics for all; 4 auto-creation; 5 offline replicas; 7 leader
+// epoch; 8 authorized operations; 9 flexible; 10 topic ids (KIP-516); 11 no cluster operations; 12
+// lookup by id; 13 top-level error (KIP-1102).
 import { zeroTopicId } from '@naru/model'
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
-const notAsked = -2147483648
+const authorizedOperationsOmitted = -2147483648
 
 export const metadataApi = defineApi({
   key: 3,
@@ -18,7 +19,7 @@ export const metadataApi = defineApi({
       s.nullableArray(
         s.struct({
           topicId: s.since(10, s.uuid, zeroTopicId),
-          /** Null for a look-up by id: allowed from version 12, carried from version 10. */
+          /** Null for a lookup by id: allowed from version 12, carried from version 10. */
           name: s.nullableSince(10, s.nullableString),
         }),
       ),
@@ -56,11 +57,11 @@ export const metadataApi = defineApi({
             offlineReplicas: s.since(5, s.array(s.int32), []),
           }),
         ),
-        topicAuthorizedOperations: s.since(8, s.int32, notAsked),
+        topicAuthorizedOperations: s.since(8, s.int32, authorizedOperationsOmitted),
       }),
     ),
-    /** A bit set; the smallest int32 when not asked for. */
-    clusterAuthorizedOperations: s.between(8, 10, s.int32, notAsked),
+    /** A bit field, or the minimum int32 if not requested. */
+    clusterAuthorizedOperations: s.between(8, 10, s.int32, authorizedOperationsOmitted),
     errorCode: s.since(13, s.int16, 0),
   }),
 })

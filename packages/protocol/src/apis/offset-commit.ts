@@ -1,5 +1,6 @@
-// Versions: 3 throttle; 5 no retention time (KIP-211); 6 leader epoch (KIP-320); 7 static members (KIP-345); 8 flexible;
-// 9 members of the consumer protocol (KIP-848); 10 topic ids instead of names.
+// Versions: 3 throttle; 5 no retention time (KIP-211); 6 leader epoch (KIP-320); 7 static members
+// (KIP-345); 8 flexible; 9 members of the consumer protocol (KIP-848); 10 topic ids instead of
+// names.
 import { zeroTopicId } from '@naru/model'
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
@@ -11,11 +12,11 @@ export const offsetCommitApi = defineApi({
   flexibleSince: 8,
   request: s.struct({
     groupId: s.string,
-    /** -1 when no member commits, but somebody from outside of the group. */
+    /** -1 for an admin client or a consumer with manual assignment. */
     generationIdOrMemberEpoch: s.int32,
     memberId: s.string,
     groupInstanceId: s.since(7, s.nullableString, null),
-    /** -1 for what the broker is configured with. */
+    /** -1 for the broker default. */
     retentionTimeMs: s.until(4, s.int64, -1n),
     topics: s.array(
       s.struct({

@@ -1,5 +1,6 @@
-// Versions: 2 null topics for all, top-level error; 3 throttle; 5 leader epoch (KIP-320); 6 flexible; 7 only stable offsets (KIP-447);
-// 8 several groups (KIP-709); 9 members of the consumer protocol (KIP-848); 10 topic ids instead of names.
+// Versions: 2 null topics for all, top-level error; 3 throttle; 5 leader epoch (KIP-320); 6
+// flexible; 7 only stable offsets (KIP-447); 8 several groups (KIP-709); 9 members of the consumer
+// protocol (KIP-848); 10 topic ids instead of names.
 import { zeroTopicId } from '@naru/model'
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'

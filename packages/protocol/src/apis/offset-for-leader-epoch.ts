@@ -28,7 +28,7 @@ export const offsetForLeaderEpochApi = defineApi({
           s.struct({
             errorCode: s.int16,
             partition: s.int32,
-            /** The epoch whose end is asked for. */
+            /** The epoch that ends at `endOffset`. */
             leaderEpoch: s.int32,
             endOffset: s.int64,
           }),

@@ -1,5 +1,6 @@
-// Versions: 8 record errors (KIP-467); 9 flexible; 10 current leader (KIP-951); 12 implicit transactions (KIP-890);
-// 13 topic ids (KIP-516). 0 to 2 are advertised for old clients that look for them, and refused (KAFKA-18659).
+// Versions: 8 record errors (KIP-467); 9 flexible; 10 current leader (KIP-951); 12 implicit
+// transactions (KIP-890); 13 topic ids (KIP-516). Versions 0 to 2 are rejected, but advertised
+// because old clients require them to be listed (KAFKA-18659).
 import { zeroTopicId } from '@naru/model'
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
@@ -36,14 +37,14 @@ export const produceApi = defineApi({
             /** -1 unless the topic has LogAppendTime. */
             logAppendTimeMs: s.int64,
             logStartOffset: s.since(5, s.int64, -1n),
-            /** The records that made the whole batch refused. */
+            /** The records that caused the batch to be rejected. */
             recordErrors: s.since(
               8,
               s.array(s.struct({ batchIndex: s.int32, batchIndexErrorMessage: s.errorMessage })),
               [],
             ),
             errorMessage: s.since(8, s.errorMessage, null),
-            /** Where to send it instead, with NOT_LEADER_OR_FOLLOWER. */
+            /** Leader hint, sent with NOT_LEADER_OR_FOLLOWER. */
             currentLeader: s.taggedOptional(
               0,
               10,

@@ -1,4 +1,4 @@
-// KIP-584. Versions: 1 kinds of downgrade, validation only (KIP-778); 2 an update fails or succeeds as a whole (KIP-1022).
+// KIP-584. Versions: 1 upgrade type, validate only (KIP-778); 2 atomic updates (KIP-1022).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
@@ -12,10 +12,10 @@ export const updateFeaturesApi = defineApi({
     featureUpdates: s.array(
       s.struct({
         feature: s.string,
-        /** 0 takes the feature away. */
+        /** 0 disables the feature. */
         maxVersionLevel: s.int16,
         allowDowngrade: s.until(0, s.boolean, false),
-        /** 1 upgrade, 2 downgrade that loses nothing, 3 downgrade that may. */
+        /** 1 upgrade, 2 safe downgrade, 3 unsafe downgrade. */
         upgradeType: s.since(1, s.int8, 1),
       }),
     ),

@@ -2,14 +2,14 @@ import { zeroTopicId } from '@naru/model'
 import * as s from '../schema.ts'
 import { VersionedMessage } from '../versioned-message.ts'
 
-/** Type 0 is what Kafka 0.8 wrote; its keys look the same. */
+/** Record type 0 dates from Kafka 0.8 and has the same key layout. */
 export const offsetCommitKey = new VersionedMessage({
   name: 'OffsetCommitKey',
   versions: [0, 1],
   type: s.struct({ group: s.string, topic: s.string, partition: s.int32 }),
 })
 
-// Versions: 1 is for offsets that say when they expire, and 2 to 4 are for those that leave it to the broker; 3 leader epoch; 4 topic id.
+// Versions: 1 explicit expire timestamp; 2 broker-controlled expiry; 3 leader epoch; 4 topic id.
 export const offsetCommitValue = new VersionedMessage({
   name: 'OffsetCommitValue',
   versions: [0, 4],

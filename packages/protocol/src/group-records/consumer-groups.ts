@@ -1,11 +1,11 @@
-// KIP-848. Each record says one thing of a group or of a member.
+// KIP-848. Each record holds one part of the state of a group or member.
 import * as s from '../schema.ts'
 import { VersionedMessage } from '../versioned-message.ts'
 
 const groupKey = s.struct({ groupId: s.string })
 const memberKey = s.struct({ groupId: s.string, memberId: s.string })
 
-/** The number of a record's type stands where a version does in other messages. */
+/** Keys store the record type in place of a version. */
 function key<T>(name: string, recordType: number, type: s.Type<T>): VersionedMessage<T> {
   return new VersionedMessage({ name, versions: [recordType, recordType], type })
 }
@@ -19,12 +19,12 @@ export const metadataValue = value(
   'ConsumerGroupMetadataValue',
   s.struct({
     epoch: s.int32,
-    /** Of the topics that the group subscribes to. */
+    /** Hash of the subscribed topics' metadata. */
     metadataHash: s.tagged(0, 0, s.int64, 0n),
   }),
 )
 
-/** Written up to Kafka 4.0; since then the hash of the group's metadata stands for it. */
+/** Written up to Kafka 4.0, then superseded by `metadataHash`. */
 export const partitionMetadataKey = key('ConsumerGroupPartitionMetadataKey', 4, groupKey)
 export const partitionMetadataValue = value(
   'ConsumerGroupPartitionMetadataValue',
@@ -52,7 +52,7 @@ export const memberMetadataValue = value(
     subscribedTopicRegex: s.nullableString,
     rebalanceTimeoutMs: s.int32,
     serverAssignor: s.nullableString,
-    /** Of a member that speaks the classic protocol. */
+    /** Set for a member that uses the classic protocol. */
     classicMemberMetadata: s.tagged(
       0,
       0,
@@ -115,9 +115,9 @@ export const regularExpressionKey = key(
 export const regularExpressionValue = value(
   'ConsumerGroupRegularExpressionValue',
   s.struct({
-    /** Those that match. */
+    /** The matching topics. */
     topics: s.array(s.string),
-    /** Of the metadata that it was resolved with. */
+    /** The metadata version at which the expression was resolved. */
     version: s.int64,
     timestamp: s.int64,
   }),

@@ -1,22 +1,22 @@
-/** The records of `__consumer_offsets`, as Apache Kafka keeps them: its tools read ours, and we read its. */
+/** The records of `__consumer_offsets`, byte-compatible with Apache Kafka and its tools. */
 import { ByteReader } from '@naru/base'
 import type { VersionedMessage } from '../versioned-message.ts'
 import * as classic from './classic-groups.ts'
 import * as consumer from './consumer-groups.ts'
 
-/** What a kind of record consists of, and the version in which its value is written: the one of Kafka 4.3. */
+/** A record type's schemas and the value version to write, which matches Kafka 4.3. */
 interface Kind<K, V> {
   readonly key: VersionedMessage<K>
   readonly value: VersionedMessage<V>
-  readonly writes: (value: V) => number
+  readonly versionFor: (value: V) => number
 }
 
 function kind<K, V>(
   key: VersionedMessage<K>,
   value: VersionedMessage<V>,
-  writes: (value: V) => number = () => value.definition.versions[1],
+  versionFor: (value: V) => number = () => value.definition.versions[1],
 ): Kind<K, V> {
-  return { key, value, writes }
+  return { key, value, versionFor }
 }
 
 const kinds = {
@@ -51,7 +51,7 @@ type RecordOf<T extends keyof Kinds> =
     ? {
         readonly type: T
         readonly key: K
-        /** Null takes back what the key said before. */
+        /** Null is a tombstone. */
         readonly value: V | null
       }
     : never
@@ -64,14 +64,14 @@ export interface KeyAndValue {
 }
 
 export function encodeGroupRecord({ type, key, value }: StoredGroupRecord): KeyAndValue {
-  const { key: keys, value: values, writes } = kinds[type] as Kind<unknown, unknown>
+  const { key: keys, value: values, versionFor } = kinds[type] as Kind<unknown, unknown>
   return {
     key: keys.encode(keys.definition.versions[1], key),
-    value: value === null ? null : values.encode(writes(value), value),
+    value: value === null ? null : values.encode(versionFor(value), value),
   }
 }
 
-/** Undefined for records of kinds that we do not have, such as share groups. */
+/** Returns undefined for unsupported record types, such as those of share groups. */
 export function decodeGroupRecord(stored: KeyAndValue): StoredGroupRecord | undefined {
   const recordType = new ByteReader(stored.key).int16()
   for (const [type, { key, value }] of Object.entries(kinds)) {
@@ -86,5 +86,5 @@ export function decodeGroupRecord(stored: KeyAndValue): StoredGroupRecord | unde
   return undefined
 }
 
-/** Every message that records are made of. */
+/** All key and value schemas. */
 export const groupRecordMessages = Object.values(kinds).flatMap(({ key, value }) => [key, value])

@@ -1,12 +1,12 @@
-/** Wants to lead: first asks for pre-votes, then campaigns in a new term. */
+/** The candidate role: runs a pre-vote, then an election in a new term. */
 import { preVoteTimeoutMs } from '../election-timeout.ts'
 import type { ReplicaKey } from '../entry.ts'
 import type { Message, MessageOf } from '../messages.ts'
 import { tally } from '../quorum.ts'
 import type { Replica } from '../replica.ts'
-import type { RoleBehaviour, Transition } from './role.ts'
+import type { RoleBehavior, Transition } from './role.ts'
 
-export class Candidate implements RoleBehaviour {
+export class Candidate implements RoleBehavior {
   readonly role = 'candidate'
   readonly leader = undefined
   readonly hasLiveLeader = false
@@ -15,41 +15,41 @@ export class Candidate implements RoleBehaviour {
   #isPreVote = true
   #deadlineMs = 0
 
-  constructor(replica: Replica, { isHandover }: { isHandover: boolean }) {
+  constructor(replica: Replica, { isTransfer }: { isTransfer: boolean }) {
     this.#replica = replica
-    if (isHandover) this.#campaign()
-    else this.#ask()
+    if (isTransfer) this.#campaign()
+    else this.#requestPreVotes()
   }
 
   get deadlineMs(): number {
     return this.#deadlineMs
   }
 
-  /** It has not campaigned yet. */
-  get isAsking(): boolean {
+  /** Whether the candidate is still in the pre-vote phase. */
+  get isPreCandidate(): boolean {
     return this.#isPreVote
   }
 
   step(message: Message): Transition {
-    const wanted = this.#isPreVote ? 'preVoteReply' : 'voteReply'
-    if (message.type !== wanted || this.#isOutdated(message)) return undefined
+    const expectedType = this.#isPreVote ? 'preVoteReply' : 'voteReply'
+    if (message.type !== expectedType || this.#isStale(message)) return undefined
     this.#votes.set(message.from, message.granted)
-    return this.#count()
+    return this.#tallyVotes()
   }
 
-  elapsed(): Transition {
+  tick(): Transition {
     const { nowMs, isElectable } = this.#replica
     if (nowMs < this.#deadlineMs) return undefined
     return isElectable
-      ? { to: 'candidate', isHandover: false }
+      ? { to: 'candidate', isTransfer: false }
       : { to: 'follower', leader: undefined }
   }
 
-  /** Its own vote counts once it is on the disk. */
+  /** The candidate's own vote counts once it is durable. */
   persisted(): Transition {
     if (this.#isPreVote || !this.#replica.isHardStateDurable) return undefined
     this.#votes.set(this.#replica.self, true)
-    return this.#count()
+    return this.#tallyVotes()
   }
 
   emit(): void {}
@@ -58,16 +58,16 @@ export class Candidate implements RoleBehaviour {
 
   /** A single voter wins at once. */
   begin(): Transition {
-    return this.#count()
+    return this.#tallyVotes()
   }
 
-  #ask(): void {
+  #requestPreVotes(): void {
     const { options, nowMs, term } = this.#replica
     this.#isPreVote = true
     this.#deadlineMs = nowMs + preVoteTimeoutMs(options.random, options.electionBaseMs)
     this.#votes.set(this.#replica.self, true)
-    const draft = { type: 'preVote', ...this.#lastEntry() } as const
-    for (const voter of this.#others()) this.#replica.sendUnbound(voter, draft, term + 1n)
+    const body = { type: 'preVote', ...this.#lastEntry() } as const
+    for (const voter of this.#others()) this.#replica.sendImmediately(voter, body, term + 1n)
   }
 
   #campaign(): void {
@@ -75,13 +75,13 @@ export class Candidate implements RoleBehaviour {
     this.#isPreVote = false
     this.#votes.clear()
     this.#replica.enterTerm(term + 1n, self)
-    this.#deadlineMs = nowMs + this.#replica.electionMs()
+    this.#deadlineMs = nowMs + this.#replica.nextElectionTimeoutMs()
     for (const voter of this.#others()) {
       this.#replica.send(voter, { type: 'vote', ...this.#lastEntry() })
     }
   }
 
-  #count(): Transition {
+  #tallyVotes(): Transition {
     const outcome = tally(this.#replica.membership.voters, this.#votes)
     if (outcome === 'lost') return { to: 'follower', leader: undefined }
     if (outcome === 'open') return undefined
@@ -90,8 +90,8 @@ export class Candidate implements RoleBehaviour {
     return undefined
   }
 
-  /** Whether the answer is for an earlier election. */
-  #isOutdated({ type, granted, term }: MessageOf<'preVoteReply' | 'voteReply'>): boolean {
+  /** Whether the response belongs to an earlier election. */
+  #isStale({ type, granted, term }: MessageOf<'preVoteReply' | 'voteReply'>): boolean {
     return type === 'preVoteReply' && granted && term !== this.#replica.term + 1n
   }
 

@@ -1,43 +1,46 @@
-/** Takes the log from a leader, or waits for one. A replica without a vote asks others for the leader. */
+/**
+ * The follower role: replicates the leader's log. Observers also use it, and poll their peers to
+ * find the leader.
+ */
 import { assert, crc32c, max, min } from '@naru/base'
 import { preVoteTimeoutMs, rankDelayMs } from '../election-timeout.ts'
 import type { ReplicaKey, Snapshot } from '../entry.ts'
 import type { Message, MessageOf } from '../messages.ts'
 import type { ReceivedChunk } from '../ready.ts'
 import type { Replica } from '../replica.ts'
-import type { RoleBehaviour, Transition } from './role.ts'
+import type { RoleBehavior, Transition } from './role.ts'
 
-interface Receiving {
+interface IncomingSnapshot {
   readonly snapshot: Snapshot
   nextOffset: number
   isStoring: boolean
 }
 
-export class Follower implements RoleBehaviour {
+export class Follower implements RoleBehavior {
   readonly role = 'follower'
   readonly #replica: Replica
   #leader: ReplicaKey | undefined
-  #heardMs = Number.NEGATIVE_INFINITY
-  #electionMs: number
-  #observeMs: number
-  #contact = 0
-  /** The log equals the leader's up to here, durable or not. */
+  #lastContactMs = Number.NEGATIVE_INFINITY
+  #electionDeadlineMs: number
+  #observeDeadlineMs: number
+  #nextContact = 0
+  /** The last index known to match the leader's log, durable or not. */
   #matchedIndex = 0n
   #acknowledgedIndex = -1n
-  #owesReply = false
-  #receiving: Receiving | undefined
-  /** The lost entries of a recovering replica lie at or below this. Undefined until a leader tells. */
+  #isReplyPending = false
+  #incoming: IncomingSnapshot | undefined
+  /** The index that a recovering replica must reach. Undefined until a leader sends it. */
   #recoverTo: bigint | undefined
 
   constructor(
     replica: Replica,
-    { leader, isFirst }: { leader: ReplicaKey | undefined; isFirst?: boolean },
+    { leader, isStartup }: { leader: ReplicaKey | undefined; isStartup?: boolean },
   ) {
     this.#replica = replica
     this.#leader = leader
-    this.#electionMs =
-      isFirst === true ? this.#firstElectionMs() : replica.nowMs + replica.electionMs()
-    this.#observeMs = replica.nowMs
+    this.#electionDeadlineMs =
+      isStartup === true ? this.#firstElectionMs() : replica.nowMs + replica.nextElectionTimeoutMs()
+    this.#observeDeadlineMs = replica.nowMs
   }
 
   get leader(): ReplicaKey | undefined {
@@ -47,50 +50,50 @@ export class Follower implements RoleBehaviour {
   get hasLiveLeader(): boolean {
     return (
       this.#leader !== undefined &&
-      this.#replica.nowMs - this.#heardMs < this.#replica.options.electionBaseMs
+      this.#replica.nowMs - this.#lastContactMs < this.#replica.options.electionBaseMs
     )
   }
 
   get deadlineMs(): number {
-    return this.#replica.isElectable ? this.#electionMs : this.#observeMs
+    return this.#replica.isElectable ? this.#electionDeadlineMs : this.#observeDeadlineMs
   }
 
   step(message: Message): Transition {
     switch (message.type) {
       case 'append':
-        this.#hear(message.from)
-        this.#append(message)
+        this.#recordLeaderContact(message.from)
+        this.#handleAppend(message)
         break
       case 'heartbeat':
-        this.#hear(message.from)
-        this.#recall(message.commitIndex)
+        this.#recordLeaderContact(message.from)
+        this.#restoreMatchIndex(message.commitIndex)
         this.#commitTo(message.commitIndex)
         if (message.recoverTo?.recoveries === this.#replica.recoveries) {
           this.#recoverTo = message.recoverTo.index
         }
-        this.#askForRecovery()
+        this.#requestRecoveryIndex()
         this.#replica.send(message.from, { type: 'heartbeatReply', round: message.round })
         break
       case 'snapshot':
-        this.#hear(message.from)
-        this.#receive(message)
+        this.#recordLeaderContact(message.from)
+        this.#handleSnapshot(message)
         break
       case 'timeoutNow':
-        if (this.#replica.isElectable) return { to: 'candidate', isHandover: true }
+        if (this.#replica.isElectable) return { to: 'candidate', isTransfer: true }
         break
       default:
     }
     return undefined
   }
 
-  elapsed(): Transition {
+  tick(): Transition {
     const { nowMs } = this.#replica
     if (this.#replica.isElectable) {
-      return nowMs >= this.#electionMs ? { to: 'candidate', isHandover: false } : undefined
+      return nowMs >= this.#electionDeadlineMs ? { to: 'candidate', isTransfer: false } : undefined
     }
-    if (nowMs >= this.#observeMs) {
-      this.#forget()
-      this.#lookForLeader()
+    if (nowMs >= this.#observeDeadlineMs) {
+      this.#clearLeader()
+      this.#discoverLeader()
     }
     return undefined
   }
@@ -99,63 +102,66 @@ export class Follower implements RoleBehaviour {
     return undefined
   }
 
-  /** Acknowledges what has reached the disk. */
+  /** Acknowledges durable entries. */
   emit(): void {
     this.#endRecovery()
-    if (!this.#owesReply || this.#leader === undefined) return
+    if (!this.#isReplyPending || this.#leader === undefined) return
     const matchIndex = min(this.#matchedIndex, this.#replica.log.durableIndex)
     if (matchIndex < this.#matchedIndex && matchIndex <= this.#acknowledgedIndex) return
-    this.#owesReply = matchIndex < this.#matchedIndex
+    this.#isReplyPending = matchIndex < this.#matchedIndex
     this.#acknowledgedIndex = matchIndex
     this.#reply({ matchIndex })
   }
 
   end(): void {}
 
-  /** It has voted: waits for the outcome. */
-  voted(): void {
-    this.#electionMs = this.#replica.nowMs + this.#replica.electionMs()
+  /** Resets the election timeout after granting a vote. */
+  onVoteGranted(): void {
+    this.#electionDeadlineMs = this.#replica.nowMs + this.#replica.nextElectionTimeoutMs()
   }
 
-  /** Another replica campaigns: waits briefly, as it may have died. */
-  madeWay(): void {
+  /** Defers campaigning for another pre-candidate, but only briefly in case that one fails. */
+  deferCampaign(): void {
     const { options, nowMs } = this.#replica
-    this.#electionMs = nowMs + preVoteTimeoutMs(options.random, options.electionBaseMs)
+    this.#electionDeadlineMs = nowMs + preVoteTimeoutMs(options.random, options.electionBaseMs)
   }
 
-  /** The leader is dead: the voters campaign one after the other, by rank. */
+  /** Schedules a campaign, staggered by voter rank, after the leader's process has exited. */
   forgetLeader(): void {
     const { membership, random, nowMs } = this.#context
     const candidates = membership.voters.filter((voter) => voter !== this.#leader)
     const rank = Math.max(0, candidates.indexOf(this.#replica.self))
-    this.#electionMs = nowMs + rankDelayMs(random, rank)
-    this.#forget()
+    this.#electionDeadlineMs = nowMs + rankDelayMs(random, rank)
+    this.#clearLeader()
   }
 
-  /** A follower that campaigns next says so then; one that may not is without a leader from now on. */
-  #forget(): void {
+  /**
+   * Only a non-electable replica emits a role event here; an electable one does so when it
+   * campaigns.
+   */
+  #clearLeader(): void {
     if (this.#leader === undefined) return
     const { term, isElectable, events } = this.#replica
     this.#leader = undefined
-    this.#heardMs = Number.NEGATIVE_INFINITY
+    this.#lastContactMs = Number.NEGATIVE_INFINITY
     if (!isElectable) events.push({ type: 'role', role: 'follower', term, leader: undefined })
   }
 
-  /** A piece is durable. `isUsable` false: the snapshot has to be sent again. */
-  chunkStored({ snapshot, offset, data }: ReceivedChunk, isUsable: boolean): void {
-    const receiving = this.#receiving
-    if (receiving?.snapshot.index !== snapshot.index || receiving.nextOffset !== offset) return
-    receiving.isStoring = false
-    receiving.nextOffset = isUsable ? offset + data.length : 0
-    const { nextOffset } = receiving
+  /** Acknowledges a stored chunk. If `isValid` is false, restarts the transfer. */
+  chunkStored({ snapshot, offset, data }: ReceivedChunk, isValid: boolean): void {
+    const incoming = this.#incoming
+    if (incoming?.snapshot.index !== snapshot.index || incoming.nextOffset !== offset) return
+    incoming.isStoring = false
+    incoming.nextOffset = isValid ? offset + data.length : 0
+    const { nextOffset } = incoming
     if (this.#leader === undefined) return
     this.#replica.send(this.#leader, { type: 'snapshotReply', index: snapshot.index, nextOffset })
   }
 
-  /** The snapshot is complete and on the disk; its state is committed, so the leader has it too. */
+  /** A snapshot contains only committed entries, so it matches the leader's log. */
   snapshotInstalled(snapshot: Snapshot): void {
-    this.#receiving = undefined
-    this.#matched(snapshot.index)
+    this.#incoming = undefined
+    this.#advanceMatchIndex(snapshot.index)
   }
 
   get #context() {
@@ -163,7 +169,7 @@ export class Follower implements RoleBehaviour {
     return { membership, random: options.random, nowMs }
   }
 
-  /** At the start the voters campaign by rank. A single voter does not wait. */
+  /** At startup, campaigns are staggered by voter rank. A single voter campaigns immediately. */
   #firstElectionMs(): number {
     const { membership, options, nowMs, self } = this.#replica
     if (membership.voters.length === 1) return nowMs
@@ -171,26 +177,26 @@ export class Follower implements RoleBehaviour {
     return nowMs + options.heartbeatMs + rankDelayMs(options.random, rank)
   }
 
-  #hear(leader: ReplicaKey): void {
+  #recordLeaderContact(leader: ReplicaKey): void {
     this.#leader = leader
-    this.#heardMs = this.#replica.nowMs
-    this.#replica.leaderFound()
-    this.#electionMs = this.#replica.nowMs + this.#replica.electionMs()
-    this.#observeMs = this.#replica.nowMs + this.#replica.options.electionBaseMs
+    this.#lastContactMs = this.#replica.nowMs
+    this.#replica.resetElectionBackoff()
+    this.#electionDeadlineMs = this.#replica.nowMs + this.#replica.nextElectionTimeoutMs()
+    this.#observeDeadlineMs = this.#replica.nowMs + this.#replica.options.electionBaseMs
   }
 
-  #append(message: MessageOf<'append'>): void {
+  #handleAppend(message: MessageOf<'append'>): void {
     const { log } = this.#replica
     const { prevIndex, prevTerm, entries } = message
     if (prevIndex < log.commitIndex) {
-      // The beginning is committed here already, and may be compacted.
-      this.#matched(log.commitIndex)
+      // The append starts within the committed prefix, which may be compacted.
+      this.#advanceMatchIndex(log.commitIndex)
       this.#mergeFrom(message, log.commitIndex)
       return
     }
     if (log.matches(prevIndex, prevTerm)) {
       this.#replica.merge(entries)
-      this.#matched(entries.at(-1)?.index ?? prevIndex)
+      this.#advanceMatchIndex(entries.at(-1)?.index ?? prevIndex)
       this.#commitTo(min(message.commitIndex, this.#matchedIndex))
       return
     }
@@ -199,80 +205,83 @@ export class Follower implements RoleBehaviour {
     this.#reply({ matchIndex: 0n, rejected: { prevIndex, hintIndex, hintTerm } })
   }
 
-  /** Takes the part of a message that lies above what is committed. */
+  /** Merges the entries above the local commit index. */
   #mergeFrom({ entries, commitIndex }: MessageOf<'append'>, committed: bigint): void {
     const { log } = this.#replica
     for (const { index, term } of entries) {
-      const known = index > committed ? term : (log.termAt(index) ?? term)
-      assert(known === term, `A leader contradicts the committed entry ${index}`)
+      const localTerm = index > committed ? term : (log.termAt(index) ?? term)
+      assert(
+        localTerm === term,
+        `Leader sent term ${term} for committed entry ${index}, expected ${localTerm}`,
+      )
     }
-    const fresh = entries.filter(({ index }) => index > committed)
-    if (fresh.length === 0) return
-    this.#replica.merge(fresh)
-    this.#matched((fresh.at(-1) as { index: bigint }).index)
+    const newEntries = entries.filter(({ index }) => index > committed)
+    if (newEntries.length === 0) return
+    this.#replica.merge(newEntries)
+    this.#advanceMatchIndex((newEntries.at(-1) as { index: bigint }).index)
     this.#commitTo(min(commitIndex, this.#matchedIndex))
   }
 
-  /** A heartbeat has an index that this replica has acknowledged, perhaps before its restart. */
-  #recall(acknowledged: bigint): void {
+  /** A heartbeat's commit index was acknowledged by this replica, possibly before a restart. */
+  #restoreMatchIndex(acknowledged: bigint): void {
     const { isRecovering, log } = this.#replica
     if (isRecovering) return
     this.#matchedIndex = max(this.#matchedIndex, min(acknowledged, log.lastIndex))
   }
 
-  #matched(index: bigint): void {
+  #advanceMatchIndex(index: bigint): void {
     if (index > this.#matchedIndex) this.#matchedIndex = index
-    this.#owesReply = true
+    this.#isReplyPending = true
     if (this.#acknowledgedIndex >= this.#matchedIndex) this.#acknowledgedIndex = -1n
   }
 
-  /** Commits only as far as the log is known to equal the leader's. */
+  /** Commits only up to the index known to match the leader's log. */
   #commitTo(index: bigint): void {
     this.#replica.log.commitTo(min(index, this.#matchedIndex))
   }
 
-  #receive(message: MessageOf<'snapshot'>): void {
+  #handleSnapshot(message: MessageOf<'snapshot'>): void {
     const { snapshot, offset, data, isLast } = message
     const { log } = this.#replica
     if (crc32c(data) !== message.crc) return
     if (snapshot.index <= log.commitIndex || log.matches(snapshot.index, snapshot.term)) {
-      this.#matched(max(log.commitIndex, snapshot.index))
+      this.#advanceMatchIndex(max(log.commitIndex, snapshot.index))
       this.#commitTo(snapshot.index)
       return
     }
-    const receiving = this.#receivingOf(snapshot)
-    if (receiving.isStoring) return
-    if (offset !== receiving.nextOffset) {
+    const incoming = this.#incomingFor(snapshot)
+    if (incoming.isStoring) return
+    if (offset !== incoming.nextOffset) {
       const { index } = snapshot
-      const { nextOffset } = receiving
+      const { nextOffset } = incoming
       this.#replica.send(message.from, { type: 'snapshotReply', index, nextOffset })
       return
     }
-    receiving.isStoring = true
+    incoming.isStoring = true
     this.#replica.received.push({ snapshot, offset, data, isLast })
   }
 
-  #receivingOf(snapshot: Snapshot): Receiving {
-    if (this.#receiving?.snapshot.index === snapshot.index) return this.#receiving
-    this.#receiving = { snapshot, nextOffset: 0, isStoring: false }
-    return this.#receiving
+  #incomingFor(snapshot: Snapshot): IncomingSnapshot {
+    if (this.#incoming?.snapshot.index === snapshot.index) return this.#incoming
+    this.#incoming = { snapshot, nextOffset: 0, isStoring: false }
+    return this.#incoming
   }
 
-  /** Ends the recovery when all entries that were lost are committed here again, and durable (R12). */
+  /** Ends recovery once all lost entries are committed and durable locally again (R12). */
   #endRecovery(): void {
     const { log, isRecovering, events } = this.#replica
     if (!isRecovering || this.#recoverTo === undefined) return
     if (min(log.commitIndex, log.durableIndex) < this.#recoverTo) return
     this.#replica.isRecovering = false
     events.push({ type: 'recovered' })
-    this.#owesReply = true
+    this.#isReplyPending = true
     this.#acknowledgedIndex = -1n
   }
 
-  /** Asks the leader how far the loss may reach. */
-  #askForRecovery(): void {
+  /** Sends an append response, which prompts the leader to send the recovery index. */
+  #requestRecoveryIndex(): void {
     if (!this.#replica.isRecovering || this.#recoverTo !== undefined) return
-    this.#owesReply = true
+    this.#isReplyPending = true
     this.#acknowledgedIndex = -1n
   }
 
@@ -282,17 +291,17 @@ export class Follower implements RoleBehaviour {
     this.#replica.send(this.#leader, { type: 'appendReply', ...body, isRecovering, recoveries })
   }
 
-  #lookForLeader(): void {
+  #discoverLeader(): void {
     const { membership, options } = this.#replica
     // The known voters may all have been replaced.
-    const known = new Set([...membership.voters, ...options.contacts])
-    const others = [...known].filter((replica) => replica !== this.#replica.self)
-    const next = others[this.#contact++ % Math.max(1, others.length)]
-    this.#observeMs = this.#replica.nowMs + options.heartbeatMs
+    const peers = new Set([...membership.voters, ...options.contacts])
+    const others = [...peers].filter((replica) => replica !== this.#replica.self)
+    const next = others[this.#nextContact++ % Math.max(1, others.length)]
+    this.#observeDeadlineMs = this.#replica.nowMs + options.heartbeatMs
     if (next !== undefined) this.#observe(next)
   }
 
-  #observe(whom: ReplicaKey): void {
-    this.#replica.sendUnbound(whom, { type: 'observe' }, this.#replica.term)
+  #observe(peer: ReplicaKey): void {
+    this.#replica.sendImmediately(peer, { type: 'observe' }, this.#replica.term)
   }
 }

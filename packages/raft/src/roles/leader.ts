@@ -1,4 +1,7 @@
-/** Leads its term: appends and replicates entries, commits them when a majority has them, and gives up when a majority is silent. */
+/**
+ * The leader role: appends, replicates and commits entries, and steps down if it loses contact with
+ * a majority.
+ */
 import { crc32c, max, min } from '@naru/base'
 import { type Entry, entryBytes, type ReplicaKey, type Snapshot } from '../entry.ts'
 import type { Message, MessageOf } from '../messages.ts'
@@ -6,53 +9,53 @@ import { Progress } from '../progress.ts'
 import { majority, reachedByMajority } from '../quorum.ts'
 import { ReadIndex } from '../read-index.ts'
 import type { Replica } from '../replica.ts'
-import type { RoleBehaviour, Transition } from './role.ts'
+import type { RoleBehavior, Transition } from './role.ts'
 
-/** Why a leader does not do what it is asked. */
-export type LeaderRefusal =
+/** Reasons for which a leader rejects a request. */
+export type LeaderRejection =
   /** Too many uncommitted proposals or waiting reads: retry later. */
   | 'busy'
-  /** It is handing over its leadership. */
+  /** A leadership transfer is in progress. */
   | 'handingOver'
-  /** No entry of its term is committed yet, so it does not know the commit index. */
+  /** The leader has not committed an entry in its term yet. */
   | 'notReady'
   | 'changeInProgress'
   | 'alreadyVoter'
   | 'unknownVoter'
   | 'lastVoter'
-  /** No majority of the remaining voters answers. */
+  /** The remaining voters would not have a live majority. */
   | 'noMajority'
-  /** The replica to add or to hand over to does not follow the log closely. */
+  /** The new voter or transfer target is not caught up. */
   | 'lagging'
 
-/** An entry before it has a place. */
+/** An entry without its index and term. */
 export type Proposal =
   | { readonly kind: 'data'; readonly payload: Buffer }
   | { readonly kind: 'noop' }
   | { readonly kind: 'voters'; readonly voters: readonly ReplicaKey[] }
 
-export class Leader implements RoleBehaviour {
+export class Leader implements RoleBehavior {
   readonly role = 'leader'
   readonly hasLiveLeader = true
   readonly #replica: Replica
   readonly #progress = new Map<ReplicaKey, Progress>()
   readonly #reads: ReadIndex
-  /** Index of the first entry of its term. */
+  /** Index of the first entry of the current term. */
   readonly #termStart: bigint
-  #heartbeatMs: number
+  #nextHeartbeatMs: number
   #isHeartbeatDue = true
-  #quorumMs: number
+  #checkQuorumDeadlineMs: number
   #uncommittedBytes = 0
-  #handover:
+  #leadershipTransfer:
     | { readonly target: ReplicaKey; readonly deadlineMs: number; isSent: boolean }
     | undefined
 
   constructor(replica: Replica) {
     this.#replica = replica
-    replica.leaderFound()
+    replica.resetElectionBackoff()
     this.#reads = new ReadIndex(replica.options.limits.reads)
-    this.#heartbeatMs = replica.nowMs + replica.options.heartbeatMs
-    this.#quorumMs = replica.nowMs + replica.options.electionBaseMs
+    this.#nextHeartbeatMs = replica.nowMs + replica.options.heartbeatMs
+    this.#checkQuorumDeadlineMs = replica.nowMs + replica.options.electionBaseMs
     this.#termStart = replica.log.lastIndex + 1n
     this.#trackVoters(replica.log.lastIndex + 1n)
     this.#append([{ kind: 'noop' }])
@@ -63,13 +66,13 @@ export class Leader implements RoleBehaviour {
   }
 
   get deadlineMs(): number {
-    const handoverMs = this.#handover?.deadlineMs ?? Number.POSITIVE_INFINITY
+    const transferDeadlineMs = this.#leadershipTransfer?.deadlineMs ?? Number.POSITIVE_INFINITY
     // A quorum of one needs no timer.
-    if (this.#progress.size === 0) return handoverMs
-    return Math.min(this.#heartbeatMs, this.#quorumMs, handoverMs)
+    if (this.#progress.size === 0) return transferDeadlineMs
+    return Math.min(this.#nextHeartbeatMs, this.#checkQuorumDeadlineMs, transferDeadlineMs)
   }
 
-  /** Progress of the others, for status reports. */
+  /** Replication progress by peer, for status reports. */
   get progress(): ReadonlyMap<ReplicaKey, Progress> {
     return this.#progress
   }
@@ -79,104 +82,105 @@ export class Leader implements RoleBehaviour {
     if (progress === undefined) return undefined
     switch (message.type) {
       case 'appendReply':
-        progress.heardMs = this.#replica.nowMs
-        this.#appendReply(progress, message)
-        this.#noteCaughtUp(progress)
+        progress.lastContactMs = this.#replica.nowMs
+        this.#handleAppendReply(progress, message)
+        this.#updateCaughtUp(progress)
         return this.#advanceCommit()
       case 'heartbeatReply':
-        progress.heard(this.#replica.nowMs)
+        progress.onHeartbeatReply(this.#replica.nowMs)
         progress.round = Math.max(progress.round, message.round)
-        this.#noteCaughtUp(progress)
+        this.#updateCaughtUp(progress)
         this.#confirmReads()
-        this.#repeatChunk(progress)
+        this.#maybeResendChunk(progress)
         break
       case 'snapshotReply':
-        progress.heardMs = this.#replica.nowMs
-        this.#snapshotReply(progress, message)
+        progress.lastContactMs = this.#replica.nowMs
+        this.#handleSnapshotReply(progress, message)
         break
       default:
     }
     return undefined
   }
 
-  elapsed(): Transition {
+  tick(): Transition {
     const { nowMs, options } = this.#replica
-    if (nowMs >= this.#heartbeatMs) {
-      this.#heartbeatMs = nowMs + options.heartbeatMs
+    if (nowMs >= this.#nextHeartbeatMs) {
+      this.#nextHeartbeatMs = nowMs + options.heartbeatMs
       this.#isHeartbeatDue = true
-      if (this.#handover !== undefined) this.#handover.isSent = false
-      this.#forgetSilentObservers()
+      if (this.#leadershipTransfer !== undefined) this.#leadershipTransfer.isSent = false
+      this.#evictInactiveObservers()
     }
-    if (this.#handover !== undefined && nowMs >= this.#handover.deadlineMs) {
-      this.#handover = undefined
+    if (this.#leadershipTransfer !== undefined && nowMs >= this.#leadershipTransfer.deadlineMs) {
+      this.#leadershipTransfer = undefined
     }
-    return nowMs >= this.#quorumMs ? this.#checkQuorum() : undefined
+    return nowMs >= this.#checkQuorumDeadlineMs ? this.#checkQuorum() : undefined
   }
 
   persisted(): Transition {
     return this.#advanceCommit()
   }
 
-  /** Sends new entries to all, those since the last call together. */
+  /** Sends due heartbeats, and batches the entries appended since the last call. */
   emit(): void {
-    if (this.#knowsCommitted && this.#reads.begin(this.#replica.log.commitIndex)) {
+    if (this.#hasCommittedInTerm && this.#reads.begin(this.#replica.log.commitIndex)) {
       this.#isHeartbeatDue = true
       this.#confirmReads()
     }
     for (const [replica, progress] of this.#progress) {
-      if (this.#isHeartbeatDue) this.#heartbeat(replica, progress)
+      if (this.#isHeartbeatDue) this.#sendHeartbeat(replica, progress)
       this.#replicate(replica, progress)
       this.#requestChunk(replica, progress)
     }
     this.#isHeartbeatDue = false
-    this.#handOver()
+    this.#maybeSendTimeoutNow()
   }
 
   end(): void {
     this.#replica.failedReads.push(...this.#reads.abandon())
   }
 
-  /** Sends the log to a replica without a vote, from now on. */
-  follow(replica: ReplicaKey): void {
+  /** Starts replicating to an observer. */
+  addObserver(replica: ReplicaKey): void {
     if (this.#progress.has(replica)) return
     const { membership, options } = this.#replica
-    const observers = [...this.#progress.keys()].filter((each) => !membership.isVoter(each))
+    const observers = [...this.#progress.keys()].filter((key) => !membership.isVoter(key))
     if (observers.length >= options.limits.observers) return
     this.#track(replica, this.#replica.log.lastIndex + 1n)
   }
 
-  propose(proposals: readonly Proposal[]): { index: bigint } | LeaderRefusal {
-    if (this.#handover !== undefined) return 'handingOver'
+  propose(proposals: readonly Proposal[]): { index: bigint } | LeaderRejection {
+    if (this.#leadershipTransfer !== undefined) return 'handingOver'
     const limit = this.#replica.options.limits.uncommittedBytes
     if (this.#uncommittedBytes >= limit) return 'busy'
     return { index: this.#append(proposals) }
   }
 
-  read(id: number): LeaderRefusal | undefined {
+  read(id: number): LeaderRejection | undefined {
     return this.#reads.add(id) ? undefined : 'busy'
   }
 
   /** Adds or removes one voter (Raft thesis §4.1; conditions of KIP-853). */
   changeVoters(
     change: { add: ReplicaKey } | { remove: ReplicaKey },
-  ): { index: bigint } | LeaderRefusal {
+  ): { index: bigint } | LeaderRejection {
     const { membership, log } = this.#replica
-    if (this.#handover !== undefined) return 'handingOver'
-    if (!this.#knowsCommitted) return 'notReady'
+    if (this.#leadershipTransfer !== undefined) return 'handingOver'
+    if (!this.#hasCommittedInTerm) return 'notReady'
     if (membership.index > log.commitIndex) return 'changeInProgress'
-    const voters = 'add' in change ? this.#with(change.add) : this.#without(change.remove)
+    const voters =
+      'add' in change ? this.#votersWith(change.add) : this.#votersWithout(change.remove)
     if (typeof voters === 'string') return voters
     return { index: this.#append([{ kind: 'voters', voters }]) }
   }
 
-  /** Hands the leadership to `target` as soon as it has the whole log. */
-  transferTo(target: ReplicaKey): LeaderRefusal | undefined {
+  /** Transfers leadership to `target` once it has the entire log. */
+  transferTo(target: ReplicaKey): LeaderRejection | undefined {
     const { membership, nowMs, options, self } = this.#replica
     if (target === self) return undefined
     const progress = this.#progress.get(target)
     if (!membership.isVoter(target) || progress === undefined) return 'unknownVoter'
     if (progress.isRecovering || progress.state === 'snapshot') return 'lagging'
-    this.#handover = { target, deadlineMs: nowMs + options.electionBaseMs, isSent: false }
+    this.#leadershipTransfer = { target, deadlineMs: nowMs + options.electionBaseMs, isSent: false }
     return undefined
   }
 
@@ -196,8 +200,8 @@ export class Leader implements RoleBehaviour {
     if (snapshot !== undefined) this.#progress.get(to)?.startSnapshot(snapshot)
   }
 
-  /** An entry of its own term is committed, so its commit index is right (Raft §5.4.2). */
-  get #knowsCommitted(): boolean {
+  /** The commit index is current only after an entry of this term commits (Raft §5.4.2). */
+  get #hasCommittedInTerm(): boolean {
     return this.#replica.log.commitIndex >= this.#termStart
   }
 
@@ -212,20 +216,20 @@ export class Leader implements RoleBehaviour {
     return log.lastIndex
   }
 
-  /** The voters with one more, or why not. */
-  #with(replica: ReplicaKey): ReplicaKey[] | LeaderRefusal {
+  /** The voter set with `replica` added, or the rejection reason. */
+  #votersWith(replica: ReplicaKey): ReplicaKey[] | LeaderRejection {
     const { membership, log, options } = this.#replica
     if (membership.isVoter(replica)) return 'alreadyVoter'
     const progress = this.#progress.get(replica)
     if (progress === undefined || progress.isRecovering) return 'lagging'
-    const behind = log.lastIndex - progress.matchIndex
-    if (progress.state !== 'replicate' || behind > BigInt(options.limits.inflightMessages)) {
+    const lag = log.lastIndex - progress.matchIndex
+    if (progress.state !== 'replicate' || lag > BigInt(options.limits.inflightMessages)) {
       return 'lagging'
     }
     return [...membership.voters, replica]
   }
 
-  #without(replica: ReplicaKey): ReplicaKey[] | LeaderRefusal {
+  #votersWithout(replica: ReplicaKey): ReplicaKey[] | LeaderRejection {
     const { membership } = this.#replica
     if (!membership.isVoter(replica)) return 'unknownVoter'
     if (membership.voters.length === 1) return 'lastVoter'
@@ -236,8 +240,8 @@ export class Leader implements RoleBehaviour {
 
   #isAlive(voter: ReplicaKey): boolean {
     const { nowMs, options, self } = this.#replica
-    const heardMs = voter === self ? nowMs : this.#progress.get(voter)?.heardMs
-    return heardMs !== undefined && nowMs - heardMs < options.electionBaseMs
+    const lastContactMs = voter === self ? nowMs : this.#progress.get(voter)?.lastContactMs
+    return lastContactMs !== undefined && nowMs - lastContactMs < options.electionBaseMs
   }
 
   #trackVoters(nextIndex: bigint): void {
@@ -247,28 +251,30 @@ export class Leader implements RoleBehaviour {
   }
 
   #track(replica: ReplicaKey, nextIndex: bigint): void {
-    const { inflightMessages: messagesMax, inflightBytes: bytesMax } = this.#replica.options.limits
-    const window = { messagesMax, bytesMax }
+    const { inflightMessages: maxMessages, inflightBytes: maxBytes } = this.#replica.options.limits
+    const window = { maxMessages, maxBytes }
     const { nowMs } = this.#replica
     this.#progress.set(replica, new Progress({ nextIndex, nowMs, window }))
   }
 
-  #forgetSilentObservers(): void {
+  #evictInactiveObservers(): void {
     const { membership, nowMs, options } = this.#replica
-    for (const [replica, { heardMs }] of this.#progress) {
-      const isSilent = nowMs - heardMs > 10 * options.electionBaseMs
-      if (isSilent && !membership.isVoter(replica)) this.#progress.delete(replica)
+    for (const [replica, { lastContactMs }] of this.#progress) {
+      const isInactive = nowMs - lastContactMs > 10 * options.electionBaseMs
+      if (isInactive && !membership.isVoter(replica)) this.#progress.delete(replica)
     }
   }
 
-  #heartbeat(replica: ReplicaKey, progress: Progress): void {
+  #sendHeartbeat(replica: ReplicaKey, progress: Progress): void {
     const { log } = this.#replica
     const { matchIndex } = progress
     const commitIndex = min(matchIndex, log.commitIndex)
     const { round } = this.#reads
     const { isRecovering, recoveries } = progress
-    const isTold = isRecovering && this.#knowsCommitted
-    const recoverTo = isTold ? { recoverTo: { recoveries, index: log.commitIndex } } : {}
+    const includesRecoveryIndex = isRecovering && this.#hasCommittedInTerm
+    const recoverTo = includesRecoveryIndex
+      ? { recoverTo: { recoveries, index: log.commitIndex } }
+      : {}
     this.#replica.send(replica, { type: 'heartbeat', commitIndex, round, ...recoverTo })
   }
 
@@ -283,53 +289,56 @@ export class Leader implements RoleBehaviour {
       }
       const { appendBytes } = options.limits
       const entries = progress.hasWindow ? log.slice(progress.nextIndex, appendBytes) : []
-      const isNews = entries.length > 0 || progress.toldCommitIndex < log.commitIndex
-      if (!isNews && !progress.wantsNudge && progress.state !== 'probe') return
+      const hasUpdate = entries.length > 0 || progress.sentCommitIndex < log.commitIndex
+      if (!hasUpdate && !progress.needsLossCheck && progress.state !== 'probe') return
       const { commitIndex } = log
       this.#replica.send(replica, { type: 'append', prevIndex, prevTerm, entries, commitIndex })
-      progress.toldCommitIndex = commitIndex
-      progress.wantsNudge = false
+      progress.sentCommitIndex = commitIndex
+      progress.needsLossCheck = false
       if (entries.length === 0) {
-        progress.isWaiting = progress.state === 'probe'
+        progress.isProbeInFlight = progress.state === 'probe'
         return
       }
       const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0)
-      progress.sent((entries.at(-1) as Entry).index, bytes)
+      progress.onSent((entries.at(-1) as Entry).index, bytes)
     }
   }
 
-  #appendReply(progress: Progress, message: MessageOf<'appendReply'>): void {
-    // Sent before the replica has lost entries.
+  #handleAppendReply(progress: Progress, message: MessageOf<'appendReply'>): void {
+    // Stale response from before the replica lost entries.
     if (message.recoveries < progress.recoveries) return
-    const hasLost = message.recoveries > progress.recoveries
+    const hasLostEntries = message.recoveries > progress.recoveries
     progress.recoveries = message.recoveries
     progress.isRecovering = message.isRecovering
     const { rejected } = message
     const { log } = this.#replica
-    if (hasLost) progress.lost((rejected?.prevIndex ?? log.lastIndex) + 1n)
+    if (hasLostEntries) progress.onEntriesLost((rejected?.prevIndex ?? log.lastIndex) + 1n)
     if (rejected === undefined) {
-      if (!hasLost) progress.accepted(message.matchIndex)
+      if (!hasLostEntries) progress.onAccepted(message.matchIndex)
       return
     }
     const next = log.lastAtOrBelow(rejected.hintIndex, rejected.hintTerm) + 1n
     const nextIndex = min(next, rejected.prevIndex)
-    progress.rejected(rejected.prevIndex, nextIndex)
+    progress.onRejected(rejected.prevIndex, nextIndex)
   }
 
-  /** Commits what a majority of the voters has on its disks, if it is of this term (Raft §5.4.2, figure 8). */
+  /**
+   * Commits the highest index that is durable on a majority, if it is of this term (Raft §5.4.2,
+   * figure 8).
+   */
   #advanceCommit(): Transition {
     const { log, membership, term } = this.#replica
     const index = reachedByMajority(membership.voters, (voter) => this.#durableIndexOf(voter))
     if (index === undefined || log.termAt(index) !== term) return undefined
-    const before = log.commitIndex
+    const previousCommitIndex = log.commitIndex
     if (!log.commitTo(index)) return undefined
-    this.#noteCommitted(before)
+    this.#releaseUncommittedBytes(previousCommitIndex)
     if (membership.index > index || membership.isVoter(this.#replica.self)) return undefined
     this.#resign()
     return { to: 'follower', leader: undefined }
   }
 
-  #noteCaughtUp(progress: Progress): void {
+  #updateCaughtUp(progress: Progress): void {
     const { log, nowMs } = this.#replica
     if (progress.matchIndex >= log.lastIndex) progress.caughtUpMs = nowMs
   }
@@ -340,16 +349,16 @@ export class Leader implements RoleBehaviour {
     return progress === undefined || progress.isRecovering ? 0n : progress.matchIndex
   }
 
-  #noteCommitted(before: bigint): void {
+  #releaseUncommittedBytes(previousCommitIndex: bigint): void {
     const { log } = this.#replica
-    const from = max(before + 1n, this.#termStart)
+    const from = max(previousCommitIndex + 1n, this.#termStart)
     for (let index = from; index <= log.commitIndex; index++) {
       const entry = log.entryAt(index)
       if (entry !== undefined) this.#uncommittedBytes -= entryBytes(entry)
     }
   }
 
-  /** It has removed itself: asks the most advanced voter to campaign. */
+  /** After its own removal commits, the leader sends timeoutNow to the most caught-up voter. */
   #resign(): void {
     const { membership } = this.#replica
     const byMatch = membership.voters
@@ -367,25 +376,25 @@ export class Leader implements RoleBehaviour {
     if (round !== undefined) this.#replica.reads.push(...this.#reads.confirm(round))
   }
 
-  /** Gives up when a majority has been silent for too long: it may have another leader by now (Raft thesis §6.2). */
+  /** Steps down if no majority has responded within the election timeout (Raft thesis §6.2). */
   #checkQuorum(): Transition {
     const { membership, nowMs, options, self } = this.#replica
-    const heardMs = reachedByMajority(membership.voters, (voter) =>
-      voter === self ? nowMs : (this.#progress.get(voter)?.heardMs ?? 0),
+    const lastContactMs = reachedByMajority(membership.voters, (voter) =>
+      voter === self ? nowMs : (this.#progress.get(voter)?.lastContactMs ?? 0),
     )
-    const aliveUntilMs = (heardMs ?? nowMs) + options.electionBaseMs
+    const aliveUntilMs = (lastContactMs ?? nowMs) + options.electionBaseMs
     if (aliveUntilMs <= nowMs) return { to: 'follower', leader: undefined }
-    this.#quorumMs = aliveUntilMs
+    this.#checkQuorumDeadlineMs = aliveUntilMs
     return undefined
   }
 
-  #handOver(): void {
-    const handover = this.#handover
-    if (handover === undefined || handover.isSent) return
-    const progress = this.#progress.get(handover.target)
+  #maybeSendTimeoutNow(): void {
+    const transfer = this.#leadershipTransfer
+    if (transfer === undefined || transfer.isSent) return
+    const progress = this.#progress.get(transfer.target)
     if (progress?.matchIndex !== this.#replica.log.lastIndex) return
-    handover.isSent = true
-    this.#replica.send(handover.target, { type: 'timeoutNow' })
+    transfer.isSent = true
+    this.#replica.send(transfer.target, { type: 'timeoutNow' })
   }
 
   #startSnapshot(progress: Progress): void {
@@ -393,15 +402,18 @@ export class Leader implements RoleBehaviour {
     if (snapshot !== undefined) progress.startSnapshot(snapshot)
   }
 
-  #snapshotReply(progress: Progress, { index, nextOffset }: MessageOf<'snapshotReply'>): void {
+  #handleSnapshotReply(
+    progress: Progress,
+    { index, nextOffset }: MessageOf<'snapshotReply'>,
+  ): void {
     const { transfer } = progress
     if (transfer?.snapshot.index !== index) return
     transfer.offset = nextOffset
     transfer.sentMs = undefined
   }
 
-  /** Repeats a piece without an answer for two heartbeats. */
-  #repeatChunk({ transfer }: Progress): void {
+  /** Resends a chunk that has been unacknowledged for two heartbeat intervals. */
+  #maybeResendChunk({ transfer }: Progress): void {
     const { nowMs, options } = this.#replica
     if (transfer?.sentMs === undefined) return
     if (nowMs - transfer.sentMs > 2 * options.heartbeatMs) transfer.sentMs = undefined

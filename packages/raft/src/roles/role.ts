@@ -2,29 +2,29 @@ import type { ReplicaKey } from '../entry.ts'
 import type { Message } from '../messages.ts'
 import type { Role } from '../ready.ts'
 
-/** The next role. Undefined: unchanged. */
+/** The next role, or undefined to keep the current one. */
 export type Transition =
   | undefined
-  /** In the present term. `leader`: if known. */
+  /** Stays in the current term. `leader` is undefined if unknown. */
   | { readonly to: 'follower'; readonly leader: ReplicaKey | undefined }
-  /** `isHandover`: the leader has asked for it, so no pre-vote is needed. */
-  | { readonly to: 'candidate'; readonly isHandover: boolean }
+  /** A leadership transfer skips the pre-vote. */
+  | { readonly to: 'candidate'; readonly isTransfer: boolean }
   | { readonly to: 'leader' }
 
-/** The behaviour in one role. Gets only messages of the present term, and no requests for votes. */
-export interface RoleBehaviour {
+/** Role-specific behavior. Receives only messages of the current term, excluding vote requests. */
+export interface RoleBehavior {
   readonly role: Role
   readonly leader: ReplicaKey | undefined
-  /** When to call `elapsed`, by the caller's clock. */
+  /** When to call `tick`, on the caller's clock. */
   readonly deadlineMs: number
   /** There is a live leader, so the replica grants no pre-votes. */
   readonly hasLiveLeader: boolean
   step(message: Message): Transition
-  elapsed(): Transition
-  /** Something was written to the disk. */
+  tick(): Transition
+  /** Called when a write becomes durable. */
   persisted(): Transition
-  /** Called before messages are taken: adds those that were gathered. */
+  /** Enqueues batched messages. Called before each `Ready` is built. */
   emit(): void
-  /** It will be something else. */
+  /** Called before a transition to another role. */
   end(): void
 }

@@ -1,12 +1,14 @@
-/** What replicas say and do, in words short enough for a script's expected output. */
+/** Compact formatting of messages, writes and events for the expected output of scripts. */
 import type { Entry } from '../entry.ts'
 import type { Message, MessageOf } from '../messages.ts'
 import type { Persist, RaftEvent } from '../ready.ts'
 
 export function formatEntry(entry: Entry): string {
-  const place = `${entry.index}/${entry.term}`
-  if (entry.kind === 'data') return `${place} "${entry.payload}"`
-  return entry.kind === 'voters' ? `${place} voters ${entry.voters.join(',')}` : `${place} noop`
+  const position = `${entry.index}/${entry.term}`
+  if (entry.kind === 'data') return `${position} "${entry.payload}"`
+  return entry.kind === 'voters'
+    ? `${position} voters ${entry.voters.join(',')}`
+    : `${position} noop`
 }
 
 export function formatMessage(message: Message): string {

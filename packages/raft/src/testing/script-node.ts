@@ -1,4 +1,7 @@
-/** A replica with a disk that is a variable, for scripts: it does what `Ready` asks, at once or when it is told to. */
+/**
+ * A scripted replica with in-memory storage. Writes complete immediately unless the script holds
+ * them.
+ */
 import type { Random } from '@naru/base'
 import type { Entry, ReplicaKey, Snapshot } from '../entry.ts'
 import type { Message } from '../messages.ts'
@@ -10,11 +13,11 @@ import { formatEntry, formatEvent, formatMessage, formatPersist } from './format
 
 const electionBaseMs = 600
 const heartbeatMs = 150
-/** A snapshot of a script is this many bytes, sent in pieces of that many. */
+/** Sizes of the fake snapshot and its chunks. */
 const snapshotBytes = 10
 const chunkBytes = 4
 
-/** No chance in scripts: every draw is the same, so that deadlines can be foretold. */
+/** Constant randomness, so that deadlines are predictable. */
 const noRandom: Random = { uint32: () => 0, bytes: (length) => Buffer.alloc(length) }
 
 export interface NodeOptions {
@@ -29,7 +32,7 @@ export class ScriptNode {
   readonly #options: NodeOptions
   raft: Raft
   stored: StoredState
-  /** A slow disk: writes end when the script says so. */
+  /** Simulates a stalled disk: writes complete only on `release`. */
   isHeld = false
   #writing: Persist | undefined
   readonly applied: Entry[] = []
@@ -40,7 +43,7 @@ export class ScriptNode {
     this.raft = this.#start(nowMs)
   }
 
-  /** The process dies and starts again; what was being written is lost. */
+  /** Simulates a crash and restart. The in-flight write is lost. */
   restart(nowMs: number, change: Partial<StoredState> = {}): void {
     this.#writing = undefined
     this.stored = { ...this.stored, ...change }
@@ -48,7 +51,7 @@ export class ScriptNode {
     this.raft = this.#start(nowMs)
   }
 
-  /** Does everything that there is to do, and gives the messages. */
+  /** Processes `Ready`s until idle and returns the sent messages. */
   run(nowMs: number): Message[] {
     const sent: Message[] = []
     for (let isBusy = true; isBusy; ) {
@@ -64,8 +67,8 @@ export class ScriptNode {
         this.#print(`applies ${ready.committed.map(formatEntry).join(', ')}`)
         this.applied.push(...ready.committed)
       }
-      for (const read of ready.reads) this.#print(`may answer read ${read.id} at ${read.index}`)
-      for (const id of ready.failedReads) this.#print(`cannot answer read ${id}`)
+      for (const read of ready.reads) this.#print(`may serve read ${read.id} at ${read.index}`)
+      for (const id of ready.failedReads) this.#print(`cannot serve read ${id}`)
       const hadSnapshot = this.#serveSnapshots(ready)
       const hasWritten = !this.isHeld && this.finishWrite(nowMs)
       isBusy = hadSnapshot || hasWritten || ready.committed.length > 0
@@ -73,13 +76,13 @@ export class ScriptNode {
     return sent
   }
 
-  /** What was being written is on the disk. */
+  /** Completes the in-flight write, if any. */
   finishWrite(nowMs: number): boolean {
     const writing = this.#writing
     if (writing === undefined) return false
     this.#writing = undefined
     const first = writing.entries[0]?.index
-    const kept =
+    const retained =
       writing.reset !== undefined
         ? []
         : this.stored.entries.filter(({ index }) => first === undefined || index < first)
@@ -87,13 +90,13 @@ export class ScriptNode {
       ...this.stored,
       hardState: writing.hardState ?? this.stored.hardState,
       snapshot: writing.reset ?? this.stored.snapshot,
-      entries: [...kept, ...writing.entries],
+      entries: [...retained, ...writing.entries],
     }
     this.raft.persisted(nowMs)
     return true
   }
 
-  /** Takes a snapshot of what it has applied. */
+  /** Takes a snapshot at the applied index. */
   takeSnapshot(): Snapshot {
     const { index, term } = this.applied.at(-1) as Entry
     const snapshot = { index, term, voters: this.raft.votersAt(index) }

@@ -1,24 +1,24 @@
 /**
- * The messages of `replication.proto`. In a frame that was received, lists are there, empty when nothing was said; in one that is sent,
- * whatever is empty may be left out.
+ * The messages of `replication.proto`. Lists are always present in received frames; outgoing frames
+ * may omit empty fields.
  */
 
-/** Everything that the followers had to say in one turn. */
+/** All messages from a broker's follower replicas in one event-loop tick. */
 export interface FollowerFrame {
-  readonly hello: Greeting | undefined
+  readonly hello: Handshake | undefined
   readonly subscriptions: readonly Subscription[]
   readonly acknowledgements: readonly Acknowledgement[]
-  /** Ids of subscriptions that are given up. */
+  /** Ids of cancelled subscriptions. */
   readonly cancelled: readonly number[]
   readonly credits: readonly Credit[]
 }
 
-/** Everything that the leaders had to say in one turn. */
+/** All messages from a broker's leader replicas in one event-loop tick. */
 export interface LeaderFrame {
-  readonly hello: Greeting | undefined
+  readonly hello: Handshake | undefined
   readonly accepted: readonly Accepted[]
   readonly diverging: readonly Divergence[]
-  readonly refused: readonly Refusal[]
+  readonly refused: readonly Rejection[]
   readonly batches: readonly Batches[]
   /** Record bytes of the next frame if it is unusually large, else 0. */
   readonly nextFrameBytes: number
@@ -29,7 +29,7 @@ export type OutgoingLeaderFrame = Partial<
   Omit<LeaderFrame, 'batches'> & { readonly batches: readonly OutgoingBatches[] }
 >
 
-export interface Greeting {
+export interface Handshake {
   readonly clusterId: string
   readonly nodeId: number
   readonly expectedNodeId: number
@@ -46,7 +46,7 @@ export interface Subscription {
   readonly flushedOffset: bigint
   /** -1 for an empty log. */
   readonly lastEpoch: number
-  /** Undefined: a follower of an earlier version, which serves no readers. */
+  /** Undefined for older followers, which do not serve consumer fetches. */
   readonly logStartOffset: bigint | undefined
 }
 
@@ -58,7 +58,7 @@ export interface Acknowledgement {
 
 export interface Credit {
   readonly id: number
-  /** -1: without limit. */
+  /** -1 means unlimited. */
   readonly bytes: number
 }
 
@@ -74,24 +74,24 @@ export interface Divergence {
   readonly endOffset: bigint
 }
 
-export interface Refusal {
+export interface Rejection {
   readonly id: number
   readonly errorCode: number
   readonly logStartOffset: bigint
 }
 
-interface BatchesHead {
+interface BatchesHeader {
   readonly id: number
   readonly logStartOffset: bigint
   readonly highWatermark: bigint
 }
 
-export interface Batches extends BatchesHead {
-  /** A view of the frame that came. */
+export interface Batches extends BatchesHeader {
+  /** A zero-copy view of the received frame. */
   readonly records: Buffer
 }
 
-export interface OutgoingBatches extends BatchesHead {
-  /** Written one behind the other. */
+export interface OutgoingBatches extends BatchesHeader {
+  /** Concatenated on the wire. */
   readonly records: readonly Buffer[]
 }

@@ -5,12 +5,12 @@ export type {
   Credit,
   Divergence,
   FollowerFrame,
-  Greeting,
+  Handshake,
   LeaderFrame,
   OutgoingBatches,
   OutgoingFollowerFrame,
   OutgoingLeaderFrame,
-  Refusal,
+  Rejection,
   Subscription,
 } from './frames.ts'
 export { replicationCodecs } from './replication-codecs.ts'

@@ -1,4 +1,4 @@
-// The codec by hand against protobufjs, with the same proto file.
+// Checks the hand-written codec against protobufjs, using the same proto file.
 import { fileURLToPath } from 'node:url'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import { DecodeError } from '@naru/base'
@@ -18,7 +18,7 @@ const replicate = service['Replicate'] as MethodDefinition<object, object>
 
 const int32 = fc.oneof(fc.integer(), fc.constantFrom(0, -1, 127, 128, 16_383, 16_384))
 const edges = [7n, 14n, 21n, 28n, 32n, 35n, 42n, 49n, 53n, 56n, 63n].flatMap((bits) =>
-  [-1n, 0n, 1n].map((more) => BigInt.asIntN(64, (1n << bits) + more)),
+  [-1n, 0n, 1n].map((delta) => BigInt.asIntN(64, (1n << bits) + delta)),
 )
 const int64 = fc.oneof(
   fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
@@ -26,10 +26,10 @@ const int64 = fc.oneof(
   fc.constantFrom(0n, -1n, ...edges),
 )
 const text = fc.string({ unit: 'binary', maxLength: 200 })
-const bytes = fc.uint8Array({ maxLength: 300 }).map((each) => Buffer.from(each))
+const bytes = fc.uint8Array({ maxLength: 300 }).map((element) => Buffer.from(element))
 const listOf = <T>(element: fc.Arbitrary<T>) => fc.array(element, { maxLength: 5 })
 
-const greeting = fc.record({
+const handshake = fc.record({
   clusterId: text,
   nodeId: int32,
   expectedNodeId: int32,
@@ -38,7 +38,7 @@ const greeting = fc.record({
 })
 const followerFrames: fc.Arbitrary<OutgoingFollowerFrame> = fc.record(
   {
-    hello: greeting,
+    hello: handshake,
     subscriptions: listOf(
       fc.record({
         id: int32,
@@ -59,7 +59,7 @@ const followerFrames: fc.Arbitrary<OutgoingFollowerFrame> = fc.record(
 )
 const leaderFrames: fc.Arbitrary<OutgoingLeaderFrame> = fc.record(
   {
-    hello: greeting,
+    hello: handshake,
     accepted: listOf(fc.record({ id: int32, logStartOffset: int64, highWatermark: int64 })),
     diverging: listOf(fc.record({ id: int32, epoch: int32, endOffset: int64 })),
     refused: listOf(fc.record({ id: int32, errorCode: int32, logStartOffset: int64 })),
@@ -71,18 +71,18 @@ const leaderFrames: fc.Arbitrary<OutgoingLeaderFrame> = fc.record(
   { requiredKeys: [] },
 )
 
-/** As protobufjs has it: 64-bit integers as strings, records as one buffer. */
-function asLoaded(value: unknown): unknown {
+/** Converts to the protobufjs representation: 64-bit integers as strings, records as one buffer. */
+function toProtobufjs(value: unknown): unknown {
   if (typeof value === 'bigint') return String(value)
   if (Buffer.isBuffer(value) || typeof value !== 'object' || value === null) return value
   if (!Array.isArray(value)) {
-    const entries = Object.entries(value).map(([name, each]) => {
-      const isRecords = name === 'records' && Array.isArray(each)
-      return [name, isRecords ? Buffer.concat(each) : asLoaded(each)]
+    const entries = Object.entries(value).map(([name, element]) => {
+      const isRecords = name === 'records' && Array.isArray(element)
+      return [name, isRecords ? Buffer.concat(element) : toProtobufjs(element)]
     })
     return Object.fromEntries(entries)
   }
-  return value.map(asLoaded)
+  return value.map(toProtobufjs)
 }
 
 const emptyFollower = {
@@ -100,15 +100,18 @@ const emptyLeader = {
   batches: [],
   nextFrameBytes: 0,
 }
-const complete = (frame: object, empty: object) => ({ ...empty, ...(asLoaded(frame) as object) })
-/** What was received, but with null for an absent message. */
+const complete = (frame: object, empty: object) => ({
+  ...empty,
+  ...(toProtobufjs(frame) as object),
+})
+/** Normalizes a decoded frame, with null for an absent message. */
 const received = (frame: object | undefined) => {
   const { hello = null, ...rest } = frame as { hello?: object }
-  return asLoaded({ hello, ...rest })
+  return toProtobufjs({ hello, ...rest })
 }
 
-describe('the frames of followers', () => {
-  it('are what protobufjs reads', () => {
+describe('follower frames', () => {
+  it('encode to bytes that protobufjs decodes', () => {
     fc.assert(
       fc.property(followerFrames, (frame) => {
         const { frame: loaded } = replicate.requestDeserialize(request.encode(frame)) as {
@@ -119,18 +122,18 @@ describe('the frames of followers', () => {
     )
   })
 
-  it('are read as protobufjs writes them', () => {
+  it('decode from bytes that protobufjs encodes', () => {
     fc.assert(
       fc.property(followerFrames, (frame) => {
-        const written = replicate.requestSerialize({ frame: asLoaded(frame) as object })
+        const written = replicate.requestSerialize({ frame: toProtobufjs(frame) as object })
         expect(received(request.decode(written))).toEqual(complete(frame, emptyFollower))
       }),
     )
   })
 })
 
-describe('the frames of leaders', () => {
-  it('are what protobufjs reads', () => {
+describe('leader frames', () => {
+  it('encode to bytes that protobufjs decodes', () => {
     fc.assert(
       fc.property(leaderFrames, (frame) => {
         const { frame: loaded } = replicate.responseDeserialize(response.encode(frame)) as {
@@ -141,43 +144,43 @@ describe('the frames of leaders', () => {
     )
   })
 
-  it('are read as protobufjs writes them', () => {
+  it('decode from bytes that protobufjs encodes', () => {
     fc.assert(
       fc.property(leaderFrames, (frame) => {
-        const written = replicate.responseSerialize({ frame: asLoaded(frame) as object })
+        const written = replicate.responseSerialize({ frame: toProtobufjs(frame) as object })
         expect(received(response.decode(written))).toEqual(complete(frame, emptyLeader))
       }),
     )
   })
 
-  it('give records as a view of what came', () => {
+  it('expose records as a view of the received buffer', () => {
     const parts = [Buffer.from('one'), Buffer.alloc(0), Buffer.from('two')]
-    const head = { id: 1, logStartOffset: 2n, highWatermark: -1n }
-    const encoded = response.encode({ batches: [{ ...head, records: parts }] })
+    const header = { id: 1, logStartOffset: 2n, highWatermark: -1n }
+    const encoded = response.encode({ batches: [{ ...header, records: parts }] })
     const [batches] = response.decode(encoded)?.batches ?? []
-    expect(batches).toEqual({ ...head, records: Buffer.from('onetwo') })
+    expect(batches).toEqual({ ...header, records: Buffer.from('onetwo') })
     expect(batches?.records.buffer).toBe(encoded.buffer)
   })
 })
 
-it('goes by the path of the method', () => {
+it('uses the method path of the proto definition', () => {
   expect(streamCodecs().replication.path).toBe(replicate.path)
 })
 
-it('tells an empty frame from none', () => {
+it('distinguishes an empty frame from the end of the stream', () => {
   for (const codec of [request, response]) {
     expect(codec.decode(codec.encode(undefined))).toBeUndefined()
     expect(codec.decode(codec.encode({}))).toBeDefined()
   }
 })
 
-/** A frame in its wrapper, both as bytes of fields. */
+/** Wraps encoded fields in the frame envelope. */
 function wrapped(...fields: readonly number[]): Buffer {
   return Buffer.from([0x0a, fields.length, ...fields])
 }
 
-describe('bytes of others', () => {
-  it('may have fields that are not known here', () => {
+describe('decoder', () => {
+  it('skips unknown fields', () => {
     const unknown = [
       [0x50, 0x80, 0x80, 0x01],
       [0x51, 1, 2, 3, 4, 5, 6, 7, 8],
@@ -190,35 +193,35 @@ describe('bytes of others', () => {
     }
   })
 
-  it('may have a list of numbers packed, or each by itself, or both', () => {
+  it('accepts packed, unpacked and mixed repeated fields', () => {
     const bytes = wrapped(0x20, 1, 0x22, 2, 2, 3, 0x20, 4, 0x22, 0)
     expect(request.decode(bytes)?.cancelled).toEqual([1, 2, 3, 4])
   })
 
   it.each([
-    ['ends inside of a varint', wrapped(0x20, 0x80)],
-    ['ends inside of a frame', Buffer.from([0x0a, 5, 0x20])],
+    ['ends inside a varint', wrapped(0x20, 0x80)],
+    ['ends inside a frame', Buffer.from([0x0a, 5, 0x20])],
     ['has a length beyond its message', wrapped(0x22, 2, 1)],
     ['has a varint of eleven bytes', wrapped(0x20, ...Array(10).fill(0x80), 1)],
     ['has a length of more than 32 bits', wrapped(0x22, ...Array(5).fill(0xff), 1)],
-    ['has another wire type', wrapped(0x18, 1)],
-    ['has a number for a frame', Buffer.from([0x08, 1])],
+    ['has the wrong wire type', wrapped(0x18, 1)],
+    ['has a varint instead of a frame', Buffer.from([0x08, 1])],
     ['has a group', wrapped(0x53, 0x54)],
-    ['has a wire type that does not exist', wrapped(0x57)],
-    ['has a field without a number', wrapped(0x00, 0x01)],
-    ['has a fixed number that is cut off', wrapped(0x51, 1, 2, 3)],
-  ])('are refused when one %s', (_, bytes) => {
+    ['has an unknown wire type', wrapped(0x57)],
+    ['has field number 0', wrapped(0x00, 0x01)],
+    ['has a truncated fixed64', wrapped(0x51, 1, 2, 3)],
+  ])('rejects input that %s', (_, bytes) => {
     expect(() => request.decode(bytes)).toThrow(DecodeError)
   })
 
-  it('are refused wherever they are cut off, or read as what they say', () => {
+  it('rejects truncated input, and throws only DecodeError on corrupt input', () => {
     fc.assert(
-      fc.property(leaderFrames, fc.nat(), fc.nat({ max: 255 }), (frame, place, byte) => {
+      fc.property(leaderFrames, fc.nat(), fc.nat({ max: 255 }), (frame, seed, byte) => {
         const encoded = response.encode(frame)
-        const at = place % encoded.length
-        const cutOff = encoded.subarray(0, at)
-        if (at > 0) expect(() => response.decode(cutOff)).toThrow(DecodeError)
-        encoded[at] = byte
+        const index = seed % encoded.length
+        const truncated = encoded.subarray(0, index)
+        if (index > 0) expect(() => response.decode(truncated)).toThrow(DecodeError)
+        encoded[index] = byte
         try {
           response.decode(encoded)
         } catch (error) {

@@ -1,9 +1,9 @@
 /**
- * `replication.proto` by hand: hundreds of megabytes a second pass here, so records are copied once when they are sent and not at all
- * when they are received, and 64-bit integers never become strings.
+ * Hand-written codec for `replication.proto`. It handles hundreds of MB/s, so records are copied
+ * once on send and never on receive, and 64-bit integers are never converted to strings.
  */
 import { type Allocate, type Message, message } from '../wire/message-codec.ts'
-import { bytes, int32, int32s, int64, many, one, text } from '../wire/wire-fields.ts'
+import { bytes, int32, int32s, int64, optional, repeated, text } from '../wire/wire-fields.ts'
 import { int64Kind } from '../wire/wire-kinds.ts'
 import type {
   Accepted,
@@ -12,23 +12,23 @@ import type {
   Credit,
   Divergence,
   FollowerFrame,
-  Greeting,
+  Handshake,
   LeaderFrame,
   OutgoingBatches,
   OutgoingFollowerFrame,
   OutgoingLeaderFrame,
-  Refusal,
+  Rejection,
   Subscription,
 } from './frames.ts'
 
-/** The wrapper in which a frame travels; undefined is the end of the stream. */
+/** Codec for a frame in its envelope. An undefined frame marks the end of the stream. */
 export interface FrameCodec<In, Out> {
   encode(frame: In | undefined, allocate?: Allocate): Buffer
-  /** Throws DecodeError on bytes that are not such a message. */
+  /** Throws DecodeError on malformed input. */
   decode(bytes: Buffer): Out | undefined
 }
 
-const greeting = message<Greeting, Greeting>({
+const handshake = message<Handshake, Handshake>({
   clusterId: text(1),
   nodeId: int32(2),
   expectedNodeId: int32(3),
@@ -44,7 +44,7 @@ const subscription = message<Subscription, Subscription>({
   logEndOffset: int64(5),
   flushedOffset: int64(6),
   lastEpoch: int32(7),
-  logStartOffset: one(8, int64Kind),
+  logStartOffset: optional(8, int64Kind),
 })
 
 const acknowledgement = message<Acknowledgement, Acknowledgement>({
@@ -70,7 +70,7 @@ const divergence = message<Divergence, Divergence>({
   endOffset: int64(3),
 })
 
-const refusal = message<Refusal, Refusal>({
+const rejection = message<Rejection, Rejection>({
   id: int32(1),
   errorCode: int32(2),
   logStartOffset: int64(3),
@@ -84,26 +84,26 @@ const batches = message<OutgoingBatches, Batches>({
 })
 
 const followerFrame = message<OutgoingFollowerFrame, FollowerFrame>({
-  hello: one(1, greeting),
-  subscriptions: many(2, subscription),
-  acknowledgements: many(3, acknowledgement),
+  hello: optional(1, handshake),
+  subscriptions: repeated(2, subscription),
+  acknowledgements: repeated(3, acknowledgement),
   cancelled: int32s(4),
-  credits: many(5, credit),
+  credits: repeated(5, credit),
 })
 
 const leaderFrame = message<OutgoingLeaderFrame, LeaderFrame>({
-  hello: one(1, greeting),
-  accepted: many(2, accepted),
-  diverging: many(3, divergence),
-  refused: many(4, refusal),
-  batches: many(5, batches),
+  hello: optional(1, handshake),
+  accepted: repeated(2, accepted),
+  diverging: repeated(3, divergence),
+  refused: repeated(4, rejection),
+  batches: repeated(5, batches),
   nextFrameBytes: int32(6),
 })
 
 export const replicationCodecs = {
-  /** From the one who opened the stream. */
+  /** Follower to leader. */
   request: wrapped(followerFrame),
-  /** From the one who serves it. */
+  /** Leader to follower. */
   response: wrapped(leaderFrame),
 } as const
 
@@ -111,7 +111,7 @@ function wrapped<In extends object, Out extends object>(
   frame: Message<In, Out>,
 ): FrameCodec<In, Out> {
   const wrapper = message<{ frame: In | undefined }, { frame: Out | undefined }>({
-    frame: one(1, frame),
+    frame: optional(1, frame),
   })
   return {
     encode: (value, allocate = Buffer.allocUnsafe) => wrapper.encode({ frame: value }, allocate),

@@ -1,4 +1,4 @@
-/** Messages of Protocol Buffers from tables of their fields. */
+/** Builds protobuf message codecs from field tables. */
 import { assert, DecodeError } from '@naru/base'
 import type { Field } from './wire-fields.ts'
 import { delimitedSize, type Kind } from './wire-kinds.ts'
@@ -11,9 +11,9 @@ type Fields<In, Out> = {
 export type Allocate = (size: number) => Buffer
 type AnyField = Field<unknown, unknown>
 
-/** A message: as a field of another it stands behind its length, as a whole it has none. */
+/** A message codec. Nested messages are length-prefixed; top-level messages are not. */
 export interface Message<In, Out> extends Kind<In, Out> {
-  /** Into one buffer of exactly its size. */
+  /** Encodes into a single buffer of the exact size. */
   encode(message: In, allocate: Allocate): Buffer
   decode(bytes: Buffer): Out
 }
@@ -30,49 +30,51 @@ export function message<In extends object, Out extends object>(
       body.write(writer, value)
       writer.length(end)
     },
-    read: (reader) => reader.within(() => body.read(reader)),
+    read: (reader) => reader.delimited(() => body.read(reader)),
     encode(value, allocate) {
       const writer = new WireWriter(allocate(body.size(value)))
       body.write(writer, value)
-      assert(writer.position === 0, 'a message is smaller than its size was counted')
+      assert(writer.position === 0, 'encoded message is smaller than its computed size')
       return writer.buffer
     },
     decode: (bytes) => body.read(new WireReader(bytes)),
   }
 }
 
-function bodyOf<In extends object, Out extends object>(named: readonly [string, AnyField][]) {
+function bodyOf<In extends object, Out extends object>(entries: readonly [string, AnyField][]) {
   const byNumber: ([string, AnyField] | undefined)[] = []
-  for (const each of named) byNumber[each[1].number] = each
-  const backward = named.toReversed()
+  for (const entry of entries) byNumber[entry[1].number] = entry
+  const reversed = entries.toReversed()
   return {
     size(message: In): number {
       let size = 0
-      for (const [name, field] of named) size += field.size(fieldOf(message, name))
+      for (const [name, field] of entries) size += field.size(fieldOf(message, name))
       return size
     },
     write(writer: WireWriter, message: In): void {
-      for (const [name, field] of backward) field.write(writer, fieldOf(message, name))
+      for (const [name, field] of reversed) field.write(writer, fieldOf(message, name))
     },
     read(reader: WireReader): Out {
       const message: Record<string, unknown> = {}
-      for (const [name, field] of named) message[name] = field.initial()
+      for (const [name, field] of entries) message[name] = field.initial()
       while (reader.position < reader.end) {
         const tag = reader.uint32()
-        const found = byNumber[tag >>> 3]
-        if (found === undefined) reader.skip(tag)
-        else message[found[0]] = readField(reader, found[1], message[found[0]], tag & 7)
+        const entry = byNumber[tag >>> 3]
+        if (entry === undefined) reader.skip(tag)
+        else message[entry[0]] = readField(reader, entry[1], message[entry[0]], tag & 7)
       }
       return message as Out
     },
   }
 }
 
-function readField(reader: WireReader, field: AnyField, before: unknown, wireType: number) {
+function readField(reader: WireReader, field: AnyField, previous: unknown, wireType: number) {
   if (wireType !== field.wireType && wireType !== field.unpackedWireType) {
-    throw new DecodeError(`Field ${field.number} comes with wire type ${wireType}`)
+    throw new DecodeError(
+      `Field ${field.number} has wire type ${wireType}, expected ${field.wireType}`,
+    )
   }
-  return field.read(reader, before, wireType)
+  return field.read(reader, previous, wireType)
 }
 
 function fieldOf(message: object, name: string): unknown {

@@ -1,4 +1,4 @@
-/** Fields of messages. What equals the default of its type is not written (proto3). */
+/** Protobuf field codecs. Default values are not encoded (proto3). */
 import {
   bytesKind,
   int32Kind,
@@ -10,19 +10,19 @@ import {
 import { type WireReader, wireTypes } from './wire-reader.ts'
 import { varintSize, type WireWriter } from './wire-writer.ts'
 
-/** One field: what is given when a message is sent, and what is there when it was received. */
+/** A field codec. `In` is the type that it encodes, `Out` the type that it decodes to. */
 export interface Field<In, Out> {
   readonly number: number
   readonly wireType: number
-  /** Another form in which a list may come. */
+  /** The wire type of a repeated field that arrives unpacked. */
   readonly unpackedWireType?: number
-  /** Before anything was read. */
+  /** The value of an absent field. */
   initial(): Out
-  /** With the tags; zero for what is not written. */
+  /** Encoded size including tags, or 0 if the field is omitted. */
   size(value: In | undefined): number
   write(writer: WireWriter, value: In | undefined): void
-  /** What is there after one more occurrence. */
-  read(reader: WireReader, before: Out, wireType: number): Out
+  /** Merges one more occurrence of the field into its previous value. */
+  read(reader: WireReader, previous: Out, wireType: number): Out
 }
 
 export function int32(number: number): Field<number, number> {
@@ -42,47 +42,48 @@ export function bytes(number: number): Field<readonly Buffer[], Buffer> {
   return scalar(number, bytesKind, Buffer.alloc(0), isEmpty)
 }
 
-/** A message that may be absent, or a number whose absence means something. */
-export function one<In, Out>(number: number, of: Kind<In, Out>): Field<In, Out | undefined> {
-  return scalar(number, of, undefined, () => false)
+/** A field with explicit presence: a nested message or an `optional` scalar. */
+export function optional<In, Out>(number: number, kind: Kind<In, Out>): Field<In, Out | undefined> {
+  return scalar(number, kind, undefined, () => false)
 }
 
-export function many<In, Out>(
+export function repeated<In, Out>(
   number: number,
-  of: Kind<In, Out>,
+  kind: Kind<In, Out>,
 ): Field<readonly In[], readonly Out[]> {
   const tagSize = varintSize(number << 3)
   return {
     number,
-    wireType: of.wireType,
+    wireType: kind.wireType,
     initial: () => [],
     size(values = []) {
       let size = 0
-      for (const value of values) size += tagSize + of.size(value)
+      for (const value of values) size += tagSize + kind.size(value)
       return size
     },
     write(writer, values = []) {
-      for (let at = values.length - 1; at >= 0; at--) {
-        of.write(writer, values[at] as In)
-        writer.tag(number, of.wireType)
+      for (let index = values.length - 1; index >= 0; index--) {
+        kind.write(writer, values[index] as In)
+        writer.tag(number, kind.wireType)
       }
     },
-    read(reader, before, _) {
-      const list = before as Out[]
-      list.push(of.read(reader))
+    read(reader, previous, _) {
+      const list = previous as Out[]
+      list.push(kind.read(reader))
       return list
     },
   }
 }
 
-/** Written packed, read in either form (proto3). */
+/** Encoded packed; decoded packed or unpacked (proto3). */
 export function int32s(number: number): Field<readonly number[], readonly number[]> {
   return {
     ...scalar(number, packedInt32Kind, [], (values) => values.length === 0),
     unpackedWireType: wireTypes.varint,
-    read(reader, before, wireType) {
-      const more = wireType === wireTypes.varint ? [reader.int32()] : packedInt32Kind.read(reader)
-      return before.length === 0 ? more : [...before, ...more]
+    read(reader, previous, wireType) {
+      const decoded =
+        wireType === wireTypes.varint ? [reader.int32()] : packedInt32Kind.read(reader)
+      return previous.length === 0 ? decoded : [...previous, ...decoded]
     },
   }
 }
@@ -90,14 +91,14 @@ export function int32s(number: number): Field<readonly number[], readonly number
 function scalar<In, Out>(
   number: number,
   kind: Kind<In, Out>,
-  absent: Out,
+  defaultValue: Out,
   isDefault: (value: In) => boolean,
 ): Field<In, Out> {
   const tagSize = varintSize(number << 3)
   return {
     number,
     wireType: kind.wireType,
-    initial: () => absent,
+    initial: () => defaultValue,
     size: (value) => (value === undefined || isDefault(value) ? 0 : tagSize + kind.size(value)),
     write(writer, value) {
       if (value === undefined || isDefault(value)) return

@@ -1,4 +1,4 @@
-/** How values of one type stand on the wire: behind their tag, with their length where they have one. */
+/** The wire encoding of a value type: everything after the tag, including any length prefix. */
 import { type WireReader, wireTypes } from './wire-reader.ts'
 import { int32Size, int64Size, varintSize, type WireWriter } from './wire-writer.ts'
 
@@ -34,7 +34,7 @@ export const textKind: Kind<string, string> = {
   read: (reader) => reader.text(),
 }
 
-/** Given as buffers that are written one behind the other; read as one view. */
+/** Encodes a list of buffers as their concatenation; decodes to a single view. */
 export const bytesKind: Kind<readonly Buffer[], Buffer> = {
   wireType: wireTypes.delimited,
   size(parts) {
@@ -44,7 +44,7 @@ export const bytesKind: Kind<readonly Buffer[], Buffer> = {
   },
   write(writer, parts) {
     const { position: end } = writer
-    for (let at = parts.length - 1; at >= 0; at--) writer.bytes(parts[at] as Buffer)
+    for (let index = parts.length - 1; index >= 0; index--) writer.bytes(parts[index] as Buffer)
     writer.length(end)
   },
   read: (reader) => reader.bytes(),
@@ -59,11 +59,11 @@ export const packedInt32Kind: Kind<readonly number[], number[]> = {
   },
   write(writer, values) {
     const { position: end } = writer
-    for (let at = values.length - 1; at >= 0; at--) writer.int32(values[at] as number)
+    for (let index = values.length - 1; index >= 0; index--) writer.int32(values[index] as number)
     writer.length(end)
   },
   read: (reader) =>
-    reader.within(() => {
+    reader.delimited(() => {
       const values: number[] = []
       while (reader.position < reader.end) values.push(reader.int32())
       return values

@@ -1,4 +1,7 @@
-/** The wire format of Protocol Buffers, read. Every method throws {@link DecodeError} instead of reading past the end. */
+/**
+ * Protobuf wire format reader. Every method throws {@link DecodeError} instead of reading past the
+ * end.
+ */
 import { isUtf8 } from 'node:buffer'
 import { DecodeError } from '@naru/base'
 
@@ -7,23 +10,24 @@ export const wireTypes = { varint: 0, fixed64: 1, delimited: 2, fixed32: 5 } as 
 export class WireReader {
   readonly buffer: Buffer
   position = 0
-  /** Of the message that is being read. */
+  /** End position of the current message. */
   end: number
-  /** The varint that was read last: its lowest 28 bits, the 28 above them, the highest 8. */
+  /** The last varint read: bits 0-27, 28-55 and 56-63. */
   #low = 0
   #middle = 0
   #high = 0
-  #goesOn = false
+  #hasContinuation = false
 
   constructor(buffer: Buffer) {
     this.buffer = buffer
     this.end = buffer.length
   }
 
-  /** A number below 2^32: a tag or a length. */
+  /** Reads a tag or a length, which must be below 2^32. */
   uint32(): number {
     this.#varint()
-    if (this.#high !== 0 || this.#middle > 0xf) throw new DecodeError('A varint is too large')
+    if (this.#high !== 0 || this.#middle > 0xf)
+      throw new DecodeError('Varint tag or length exceeds 32 bits')
     return (this.#low | (this.#middle << 28)) >>> 0
   }
 
@@ -43,26 +47,26 @@ export class WireReader {
 
   text(): string {
     const size = this.uint32()
-    const from = this.#take(size)
+    const from = this.#advance(size)
     const text = this.buffer.toString('utf8', from, from + size)
-    // It stands for what is not UTF-8 as well as for itself.
+    // U+FFFD is either a replacement for invalid UTF-8 or a literal character.
     if (text.includes('\ufffd') && !isUtf8(this.buffer.subarray(from, from + size))) {
-      throw new DecodeError('A text is not UTF-8')
+      throw new DecodeError(`String at position ${from} is not valid UTF-8`)
     }
     return text
   }
 
-  /** A view. */
+  /** Returns a view, not a copy. */
   bytes(): Buffer {
     const size = this.uint32()
-    const from = this.#take(size)
+    const from = this.#advance(size)
     return this.buffer.subarray(from, from + size)
   }
 
-  /** Has `read` see the bytes that a length says belong together, and nothing behind them. */
-  within<T>(read: () => T): T {
+  /** Reads a length prefix and limits `read` to that many bytes. */
+  delimited<T>(read: () => T): T {
     const size = this.uint32()
-    const from = this.#take(size)
+    const from = this.#advance(size)
     const outerEnd = this.end
     this.position = from
     this.end = from + size
@@ -71,37 +75,37 @@ export class WireReader {
     return value
   }
 
-  /** Moves past a field that is not known here. */
+  /** Skips an unknown field. */
   skip(tag: number): void {
     const wireType = tag & 7
-    if (tag < 8) throw new DecodeError('No field has the number 0')
+    if (tag < 8) throw new DecodeError('Field number must be >= 1, got 0')
     if (wireType === wireTypes.varint) this.#varint()
-    else if (wireType === wireTypes.fixed64) this.#take(8)
-    else if (wireType === wireTypes.delimited) this.#take(this.uint32())
-    else if (wireType === wireTypes.fixed32) this.#take(4)
-    else throw new DecodeError(`Wire type ${wireType} is not used`)
+    else if (wireType === wireTypes.fixed64) this.#advance(8)
+    else if (wireType === wireTypes.delimited) this.#advance(this.uint32())
+    else if (wireType === wireTypes.fixed32) this.#advance(4)
+    else throw new DecodeError(`Unsupported wire type ${wireType}`)
   }
 
   #varint(): void {
     this.#low = this.#septets(4)
-    this.#middle = this.#goesOn ? this.#septets(4) : 0
-    this.#high = this.#goesOn ? this.#septets(2) & 0xff : 0
-    if (this.#goesOn) throw new DecodeError('A varint has more than ten bytes')
+    this.#middle = this.#hasContinuation ? this.#septets(4) : 0
+    this.#high = this.#hasContinuation ? this.#septets(2) & 0xff : 0
+    if (this.#hasContinuation) throw new DecodeError('Varint is longer than 10 bytes')
   }
 
-  /** Of the next bytes, `count` at most, seven bits each. */
+  /** Reads up to `count` 7-bit groups of a varint. */
   #septets(count: number): number {
     let value = 0
-    this.#goesOn = true
-    for (let at = 0; at < count && this.#goesOn; at++) {
-      const byte = this.buffer[this.#take(1)] as number
-      value |= (byte & 0x7f) << (7 * at)
-      this.#goesOn = byte > 0x7f
+    this.#hasContinuation = true
+    for (let index = 0; index < count && this.#hasContinuation; index++) {
+      const byte = this.buffer[this.#advance(1)] as number
+      value |= (byte & 0x7f) << (7 * index)
+      this.#hasContinuation = byte > 0x7f
     }
     return value
   }
 
-  #take(size: number): number {
+  #advance(size: number): number {
     const from = this.position
     if (size > this.end - from) {
       throw new DecodeError(`Cannot read ${size} bytes: ${this.end - from} remain`)

@@ -1,14 +1,15 @@
 /**
- * The wire format of Protocol Buffers, written from the back to the front: when the length of a message is due, the message stands
- * there already. So sizes are counted once, for the allocation, and not again at each level.
+ * Protobuf wire format writer. Writes back to front, so a nested message's length is known when its
+ * prefix is written. Sizes are thus computed once, for the allocation, rather than at every nesting
+ * level.
  */
 import { assert } from '@naru/base'
 
 const lowBits = 0x0fff_ffff
-/** Behind four bytes of a varint, seven bits in each: shifts go no further than 32 bits. */
+/** 2^28, the range of four varint bytes. Larger values need division, since shifts are 32-bit. */
 const highUnit = 0x1000_0000
 
-/** Of an unsigned varint below 2^53. */
+/** `value` must be unsigned and below 2^53. */
 export function varintSize(value: number): number {
   if (value < 0x80) return 1
   if (value < 0x4000) return 2
@@ -17,7 +18,7 @@ export function varintSize(value: number): number {
   return 4 + varintSize(Math.floor(value / highUnit))
 }
 
-/** Negative numbers are extended to 64 bits. */
+/** Negative values are sign-extended to 64 bits. */
 export function int32Size(value: number): number {
   return value < 0 ? 10 : varintSize(value)
 }
@@ -31,7 +32,7 @@ export function int64Size(value: bigint): number {
 
 const scratch = new DataView(new ArrayBuffer(8))
 
-/** As `Number` does it, in a tenth of the time; negative numbers are extended to 64 bits, and become large ones. */
+/** Like `Number(value)` but ten times faster. Negative values are treated as unsigned 64-bit. */
 function unsigned(value: bigint): number {
   scratch.setBigInt64(0, value)
   return scratch.getUint32(0) * 0x1_0000_0000 + scratch.getUint32(4)
@@ -39,7 +40,7 @@ function unsigned(value: bigint): number {
 
 export class WireWriter {
   readonly buffer: Buffer
-  /** Where what has been written begins. */
+  /** Start of the written bytes. */
   position: number
 
   /** Fills `buffer` from its end. */
@@ -51,15 +52,15 @@ export class WireWriter {
   /** Unsigned, below 2^53. */
   varint(value: number): void {
     const { buffer } = this
-    let at = this.#reserve(varintSize(value))
+    let index = this.#reserve(varintSize(value))
     let rest = value
     if (value >= highUnit) {
       const low = value & lowBits
-      for (let shift = 0; shift < 28; shift += 7) buffer[at++] = (low >>> shift) | 0x80
+      for (let shift = 0; shift < 28; shift += 7) buffer[index++] = (low >>> shift) | 0x80
       rest = Math.floor(value / highUnit)
     }
-    for (; rest >= 0x80; rest >>>= 7) buffer[at++] = (rest & 0x7f) | 0x80
-    buffer[at] = rest
+    for (; rest >= 0x80; rest >>>= 7) buffer[index++] = (rest & 0x7f) | 0x80
+    buffer[index] = rest
   }
 
   int32(value: number): void {
@@ -82,7 +83,7 @@ export class WireWriter {
     value.copy(this.buffer, this.#reserve(value.length))
   }
 
-  /** Of what was written since `end`. */
+  /** Writes the length prefix for the bytes written since position `end`. */
   length(end: number): void {
     this.varint(end - this.position)
   }
@@ -93,15 +94,15 @@ export class WireWriter {
 
   #bigVarint(value: bigint): void {
     const { buffer } = this
-    let at = this.#reserve(int64Size(value))
+    let index = this.#reserve(int64Size(value))
     let rest = BigInt.asUintN(64, value)
-    for (; rest >= 0x80n; rest >>= 7n) buffer[at++] = Number(rest & 0x7fn) | 0x80
-    buffer[at] = Number(rest)
+    for (; rest >= 0x80n; rest >>= 7n) buffer[index++] = Number(rest & 0x7fn) | 0x80
+    buffer[index] = Number(rest)
   }
 
   #reserve(size: number): number {
     this.position -= size
-    assert(this.position >= 0, 'a message is larger than its size was counted')
+    assert(this.position >= 0, 'encoded message is larger than its computed size')
     return this.position
   }
 }

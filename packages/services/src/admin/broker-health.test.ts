@@ -1,4 +1,4 @@
-import { emptyImage, type MetadataImage, refusal, replay } from '@naru/metadata'
+import { emptyImage, type MetadataImage, rejectWith, replay } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { BrokerHealth } from './broker-health.ts'
@@ -16,7 +16,7 @@ const clock = {
   now: () => clockMs,
   monotonic: () => clockMs,
   setTimer: () => ({ cancel() {} }),
-  afterTurn() {},
+  setImmediate() {},
 }
 
 beforeEach(() => {
@@ -26,7 +26,7 @@ beforeEach(() => {
   health = new BrokerHealth({ nodeId: 1, clock })
 })
 
-/** A partition of `orders`, for which two have to be in sync. */
+/** Adds a partition to the topic `orders`. */
 function addPartition(partition: number, replicas: number[], isr: number[], minIsr = 2): void {
   if (partition === 0) replay(image, { type: 'topic', topicId, name: 'orders' })
   replay(image, {
@@ -39,7 +39,9 @@ function addPartition(partition: number, replicas: number[], isr: number[], minI
   })
 }
 
-/** Voters by the time since they had all entries, and one that is silent. */
+/**
+ * `agesMs` gives each voter's time since it was last caught up. `silent` is an unresponsive voter.
+ */
 function quorumOf(agesMs: Readonly<Record<number, number>>, silent?: number): QuorumStatus {
   const voters = Object.entries(agesMs).map(([id, ageMs]) => ({
     nodeId: Number(id),
@@ -51,7 +53,9 @@ function quorumOf(agesMs: Readonly<Record<number, number>>, silent?: number): Qu
   return { leaderId: 2, leaderEpoch: 1, highWatermark: 9n, voters, observers: [], nodes: [] }
 }
 
-function join(quorum: QuorumStatus | ReturnType<typeof refusal> = quorumOf({ 1: 0, 2: 0, 3: 0 })) {
+function join(
+  quorum: QuorumStatus | ReturnType<typeof rejectWith> = quorumOf({ 1: 0, 2: 0, 3: 0 }),
+) {
   const cluster = {
     quorum: async () => quorum,
     health: async () => ({
@@ -68,10 +72,10 @@ function join(quorum: QuorumStatus | ReturnType<typeof refusal> = quorumOf({ 1: 
       return isRegistered
     },
   }
-  health.joined({ metadata, cluster })
+  health.onJoined({ metadata, cluster })
 }
 
-function registered(isFenced: boolean): void {
+function register(isFenced: boolean): void {
   replay(image, {
     ...{ type: 'broker', nodeId: 1, brokerEpoch: 5n, incarnationId: topicId, rack: null },
     ...{ metadataDirectory: topicId, endpoints: [], directories: [], features: [] },
@@ -83,57 +87,57 @@ function registered(isFenced: boolean): void {
 }
 
 describe('readiness()', () => {
-  it('tells how far the recovery is, and guesses what is left of it', () => {
-    expect(health.readiness()).toMatchObject({ isWell: false, status: 'starting' })
+  it('reports recovery progress and the estimated remaining time', () => {
+    expect(health.readiness()).toMatchObject({ isHealthy: false, status: 'starting' })
     health.stage = 'recovering'
     clockMs = 1_000
-    health.recovers({ found: 90, recovered: 0 })
+    health.onRecoveryProgress({ found: 90, recovered: 0 })
     expect(health.readiness().recovery).toEqual({ found: 90, recovered: 0 })
     clockMs = 4_000
-    health.recovers({ found: 90, recovered: 30 })
+    health.onRecoveryProgress({ found: 90, recovered: 30 })
     const recovery = { found: 90, recovered: 30, leftMs: 6_000 }
-    expect(health.readiness()).toMatchObject({ isWell: false, status: 'recovering', recovery })
-    health.recovers({ found: 90, recovered: 90 })
+    expect(health.readiness()).toMatchObject({ isHealthy: false, status: 'recovering', recovery })
+    health.onRecoveryProgress({ found: 90, recovered: 90 })
     const { recovery: last, reasons } = health.readiness()
     expect(last).toEqual({ found: 90, recovered: 90 })
-    expect(reasons).toEqual(['It has recovered its logs, and opens them'])
+    expect(reasons).toEqual(['Recovery is complete; the broker is opening its logs'])
     health.stage = 'joining'
     expect(health.readiness().recovery).toBeUndefined()
   })
 
-  it('follows the controller, and no other broker', () => {
-    join(refusal(kafkaErrors.REQUEST_TIMED_OUT, 'No leader'))
-    expect(health.readiness()).toMatchObject({ isWell: false, status: 'fenced' })
-    registered(false)
-    expect(health.readiness()).toEqual({ isWell: true, status: 'ready', reasons: [] })
+  it('depends only on the registration and fencing of this broker', () => {
+    join(rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'No leader'))
+    expect(health.readiness()).toMatchObject({ isHealthy: false, status: 'fenced' })
+    register(false)
+    expect(health.readiness()).toEqual({ isHealthy: true, status: 'ready', reasons: [] })
     isRegistered = false
     expect(health.readiness().status).toBe('fenced')
     isRegistered = true
-    registered(true)
+    register(true)
     expect(health.readiness().status).toBe('fenced')
     health.stage = 'stopping'
-    expect(health.readiness()).toMatchObject({ isWell: false, status: 'stopping' })
+    expect(health.readiness()).toMatchObject({ isHealthy: false, status: 'stopping' })
   })
 })
 
-it('the cluster is well while the quorum has a leader and every partition one', async () => {
-  expect(await health.clusterHealth()).toMatchObject({ isWell: false, status: 'starting' })
+it('the cluster is healthy while the quorum and all partitions have leaders', async () => {
+  expect(await health.clusterHealth()).toMatchObject({ isHealthy: false, status: 'starting' })
   join()
-  expect(await health.clusterHealth()).toEqual({ isWell: true, status: 'healthy', reasons: [] })
-  join(refusal(kafkaErrors.REQUEST_TIMED_OUT, 'No leader'))
-  expect(await health.clusterHealth()).toMatchObject({ isWell: false, status: 'unhealthy' })
+  expect(await health.clusterHealth()).toEqual({ isHealthy: true, status: 'healthy', reasons: [] })
+  join(rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'No leader'))
+  expect(await health.clusterHealth()).toMatchObject({ isHealthy: false, status: 'unhealthy' })
 })
 
 describe('stopSafety()', () => {
   const reasons = async () => (await health.stopSafety()).reasons
 
-  it('is there while enough replicas and voters remain', async () => {
+  it('is safe while enough replicas and voters remain', async () => {
     addPartition(0, [1, 2, 3], [1, 2, 3])
     join()
-    expect(await health.stopSafety()).toEqual({ isWell: true, status: 'safe', reasons: [] })
+    expect(await health.stopSafety()).toEqual({ isHealthy: true, status: 'safe', reasons: [] })
   })
 
-  it('names the partitions that need this broker, be it to catch up', async () => {
+  it('lists partitions that would be under min ISR, even if this broker is out of sync', async () => {
     addPartition(0, [1, 2, 3], [1, 2])
     addPartition(1, [1, 2, 3], [2])
     addPartition(2, [1], [1], 1)
@@ -145,18 +149,22 @@ describe('stopSafety()', () => {
     ])
   })
 
-  it('counts the voters that have the newest entries', async () => {
+  it('counts only caught-up voters', async () => {
     join(quorumOf({ 1: 0, 2: 0, 3: 60_000 }))
-    expect(await reasons()).toEqual(['The quorum would lack 1 of the voters that make a majority'])
+    expect(await reasons()).toEqual([
+      'The quorum would be 1 caught-up voter(s) short of a majority',
+    ])
     join(quorumOf({ 1: 0, 2: 0, 3: 0, 4: 0, 5: 60_000 }))
     expect(await reasons()).toEqual([])
     join(quorumOf({ 1: 0, 2: 0, 3: 1_000 }))
     expect(await reasons()).toEqual([])
     join(quorumOf({ 1: 0, 2: 0, 3: 1_000 }, 3))
-    expect(await reasons()).toEqual(['The quorum would lack 1 of the voters that make a majority'])
+    expect(await reasons()).toEqual([
+      'The quorum would be 1 caught-up voter(s) short of a majority',
+    ])
     join(quorumOf({ 2: 0, 3: 60_000, 4: 0 }))
     expect(await reasons()).toEqual([])
-    join(refusal(kafkaErrors.REQUEST_TIMED_OUT, 'nobody answers'))
-    expect(await reasons()).toEqual([expect.stringContaining('nobody answers')])
+    join(rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'no response'))
+    expect(await reasons()).toEqual([expect.stringContaining('no response')])
   })
 })

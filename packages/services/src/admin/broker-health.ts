@@ -2,29 +2,29 @@
 import type { Clock } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { RecoveryProgress } from '@naru/log'
-import { isRefusal } from '@naru/metadata'
+import { isRejection } from '@naru/metadata'
 import type { ClusterAdmin } from './cluster-admin.ts'
-import { obstaclesToStop } from './stop-safety.ts'
+import { shutdownBlockers } from './stop-safety.ts'
 
 export interface HealthReport {
-  readonly isWell: boolean
-  /** One word for programs, which stays. */
+  readonly isHealthy: boolean
+  /** A stable, machine-readable status. */
   readonly status: string
-  /** Why it is not well, in sentences. */
+  /** Human-readable reasons for a failed check. */
   readonly reasons: readonly string[]
-  /** Progress of the log directory that is being recovered. `leftMs`: an estimate. */
+  /** Progress of the log directory being recovered. `leftMs` estimates the remaining time. */
   readonly recovery?: RecoveryProgress & { readonly leftMs?: number }
 }
 
-/** The stages of a broker that does not serve yet, or no more. */
+/** Lifecycle stages in which the broker does not serve requests. */
 const stages = {
-  starting: 'It waits for the quorum to have a leader, and copies the metadata',
-  recovering: 'It recovers its logs',
-  joining: 'It waits for the controller to count on it',
-  stopping: 'It hands its partitions to others and stops',
+  starting: 'The broker is waiting for a quorum leader and catching up on metadata',
+  recovering: 'The broker is recovering its logs',
+  joining: 'The broker is waiting to be registered and unfenced by the controller',
+  stopping: 'The broker is transferring partition leadership and shutting down',
 } as const
 
-interface Joined {
+interface ClusterAccess {
   readonly metadata: Pick<MetadataRuntime, 'image' | 'isRegistered'>
   readonly cluster: Pick<ClusterAdmin, 'health' | 'quorum'>
 }
@@ -34,72 +34,75 @@ export class BrokerHealth {
   readonly #nodeId: number
   readonly #clock: Clock
   #recovery: (RecoveryProgress & { readonly sinceMs: number }) | undefined
-  #joined: Joined | undefined
+  #access: ClusterAccess | undefined
 
   constructor({ nodeId, clock }: { readonly nodeId: number; readonly clock: Clock }) {
     this.#nodeId = nodeId
     this.#clock = clock
   }
 
-  /** A log directory is that far. */
-  recovers(progress: RecoveryProgress): void {
-    const isNext = progress.recovered === 0
-    const sinceMs = isNext ? undefined : this.#recovery?.sinceMs
+  /** Records the recovery progress of the current log directory. */
+  onRecoveryProgress(progress: RecoveryProgress): void {
+    const isNewDirectory = progress.recovered === 0
+    const sinceMs = isNewDirectory ? undefined : this.#recovery?.sinceMs
     this.#recovery = { ...progress, sinceMs: sinceMs ?? this.#clock.monotonic() }
   }
 
-  joined(joined: Joined): void {
-    this.#joined = joined
+  onJoined(access: ClusterAccess): void {
+    this.#access = access
     this.stage = 'serving'
   }
 
-  /** Whether clients should be sent here. Depends on this broker only, or brokers could wait for each other. */
+  /**
+   * Whether clients should be routed here. Depends only on this broker, so that brokers cannot
+   * deadlock on each other's readiness.
+   */
   readiness(): HealthReport {
-    if (this.stage !== 'serving') return this.#underWay(this.stage)
-    if (this.#isActive) return { isWell: true, status: 'ready', reasons: [] }
-    const reason = 'The controller has fenced it: it was silent, or has not caught up since'
-    return { isWell: false, status: 'fenced', reasons: [reason] }
+    if (this.stage !== 'serving') return this.#stageReport(this.stage)
+    if (this.#isActive) return { isHealthy: true, status: 'ready', reasons: [] }
+    const reason = 'The broker is fenced: it missed heartbeats or has not caught up on metadata'
+    return { isHealthy: false, status: 'fenced', reasons: [reason] }
   }
 
   /** Whether all partitions can be written and read, as far as this broker knows. */
   async clusterHealth(): Promise<HealthReport> {
-    if (this.#joined === undefined) return this.readiness()
-    const { leaderId, offlinePartitions } = await this.#joined.cluster.health()
+    if (this.#access === undefined) return this.readiness()
+    const { leaderId, offlinePartitions } = await this.#access.cluster.health()
     const reasons: string[] = []
     if (leaderId < 0) reasons.push('The quorum has no leader')
     if (offlinePartitions > 0) reasons.push(`Partitions without a leader: ${offlinePartitions}`)
-    const isWell = reasons.length === 0
-    return { isWell, status: isWell ? 'healthy' : 'unhealthy', reasons }
+    const isHealthy = reasons.length === 0
+    return { isHealthy, status: isHealthy ? 'healthy' : 'unhealthy', reasons }
   }
 
-  /** Whether a broker may be stopped now: writes with acks=all and the quorum go on without it. */
+  /** Whether acks=all writes and the quorum stay available if the broker is stopped now. */
   async stopSafety(nodeId = this.#nodeId): Promise<HealthReport> {
-    if (this.#joined === undefined) return this.readiness()
-    const { metadata, cluster } = this.#joined
+    if (this.#access === undefined) return this.readiness()
+    const { metadata, cluster } = this.#access
     const quorum = await cluster.quorum()
-    const reasons = isRefusal(quorum)
-      ? [`Nobody leads the quorum who could say how the others are: ${quorum.message}`]
-      : obstaclesToStop(nodeId, { topics: metadata.image.topics.values(), quorum })
-    const isWell = reasons.length === 0
-    return { isWell, status: isWell ? 'safe' : 'unsafe', reasons }
+    const reasons = isRejection(quorum)
+      ? [`Cannot get the voter status from the quorum leader: ${quorum.message}`]
+      : shutdownBlockers(nodeId, { topics: metadata.image.topics.values(), quorum })
+    const isHealthy = reasons.length === 0
+    return { isHealthy, status: isHealthy ? 'safe' : 'unsafe', reasons }
   }
 
   get #isActive(): boolean {
-    if (this.#joined === undefined) return false
-    const { image, isRegistered } = this.#joined.metadata
+    if (this.#access === undefined) return false
+    const { image, isRegistered } = this.#access.metadata
     return isRegistered && image.brokers.get(this.#nodeId)?.isFenced === false
   }
 
-  #underWay(stage: keyof typeof stages): HealthReport {
-    const report = { isWell: false, status: stage, reasons: [stages[stage]] }
+  #stageReport(stage: keyof typeof stages): HealthReport {
+    const report = { isHealthy: false, status: stage, reasons: [stages[stage]] }
     if (stage !== 'recovering' || this.#recovery === undefined) return report
     const { found, recovered, sinceMs } = this.#recovery
     if (recovered === found) {
-      const reasons = ['It has recovered its logs, and opens them']
+      const reasons = ['Recovery is complete; the broker is opening its logs']
       return { ...report, reasons, recovery: { found, recovered } }
     }
-    const tookMs = this.#clock.monotonic() - sinceMs
-    const leftMs = Math.round((tookMs / recovered) * (found - recovered))
+    const elapsedMs = this.#clock.monotonic() - sinceMs
+    const leftMs = Math.round((elapsedMs / recovered) * (found - recovered))
     return { ...report, recovery: { found, recovered, ...(recovered > 0 && { leftMs }) } }
   }
 }

@@ -1,14 +1,14 @@
-/** What administrators see of the cluster and change: its quorum, brokers and features. */
-import type { Refusal } from '@naru/metadata'
+/** Administration of the metadata quorum, brokers and features. */
+import type { Rejection } from '@naru/metadata'
 import type { NodeId, upgradeTypes } from '@naru/model'
 
 export interface ReplicaStatus {
   readonly nodeId: NodeId
-  /** Of the metadata directory. A node with another disk is another replica. */
+  /** Id of the metadata directory. A node with a replaced disk is a different replica (KIP-853). */
   readonly directoryId: string
-  /** Offset after its last entry; -1 when not known. */
+  /** -1 if unknown. */
   readonly logEndOffset: bigint
-  /** By the leader's clock, in milliseconds since 1970; -1 when not known. */
+  /** Wall-clock time on the leader; -1 if unknown. */
   readonly lastFetchMs: number
   readonly lastCaughtUpMs: number
 }
@@ -19,7 +19,7 @@ export interface QuorumStatus {
   readonly highWatermark: bigint
   readonly voters: readonly ReplicaStatus[]
   readonly observers: readonly ReplicaStatus[]
-  /** Where the voters are reached. */
+  /** The voters' endpoints. */
   readonly nodes: readonly {
     readonly nodeId: NodeId
     readonly endpoints: readonly { listener: string; host: string; port: number }[]
@@ -32,9 +32,9 @@ export interface ClusterHealth {
   readonly leaderId: NodeId
   readonly aliveBrokerIds: readonly NodeId[]
   readonly fencedBrokerIds: readonly NodeId[]
-  /** Without a leader. */
+  /** Partitions without a leader. */
   readonly offlinePartitions: number
-  /** With replicas that are not in sync. */
+  /** Partitions whose ISR is smaller than their replica set. */
   readonly underReplicatedPartitions: number
 }
 
@@ -45,26 +45,29 @@ export interface VoterKey {
 
 export interface FeatureUpdate {
   readonly feature: string
-  /** 0 takes the feature away. */
+  /** 0 disables the feature. */
   readonly level: number
-  /** Whether the level may be lowered, and whether metadata may be lost by that. */
+  /** Whether a downgrade is allowed, and whether it may lose metadata. */
   readonly kind: keyof typeof upgradeTypes
 }
 
-/** Any broker takes these requests and forwards them to the controller. */
+/** Any broker accepts these requests and forwards them to the controller. */
 export interface ClusterAdmin {
-  /** As far as this broker knows; -1 when it knows of none. */
+  /** The active controller as known to this broker, or -1. */
   readonly controllerId: NodeId
   health(): Promise<ClusterHealth>
-  quorum(): Promise<QuorumStatus | Refusal>
-  /** Resolves when it is committed. Waits some seconds by default for a replica that has to catch up. */
-  addVoter(voter: VoterKey, timeoutMs?: number): Promise<Refusal | undefined>
-  removeVoter(voter: VoterKey): Promise<Refusal | undefined>
-  transferLeader(nodeId: NodeId): Promise<Refusal | undefined>
-  unregisterBroker(nodeId: NodeId): Promise<Refusal | undefined>
-  /** All of them or none. */
+  quorum(): Promise<QuorumStatus | Rejection>
+  /**
+   * Resolves once the change is committed. By default, waits a few seconds for the replica to catch
+   * up.
+   */
+  addVoter(voter: VoterKey, timeoutMs?: number): Promise<Rejection | undefined>
+  removeVoter(voter: VoterKey): Promise<Rejection | undefined>
+  transferLeader(nodeId: NodeId): Promise<Rejection | undefined>
+  unregisterBroker(nodeId: NodeId): Promise<Rejection | undefined>
+  /** Applies the updates atomically. */
   updateFeatures(
     updates: readonly FeatureUpdate[],
-    how: { readonly validateOnly: boolean; readonly timeoutMs: number },
-  ): Promise<Refusal | undefined>
+    options: { readonly validateOnly: boolean; readonly timeoutMs: number },
+  ): Promise<Rejection | undefined>
 }

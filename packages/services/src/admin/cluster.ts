@@ -5,7 +5,7 @@ import {
   type MetadataRuntime,
   type QuorumChange,
 } from '@naru/consensus'
-import { type Refusal, refusal, refusalIn } from '@naru/metadata'
+import { asRejection, type Rejection, rejectWith } from '@naru/metadata'
 import { type KafkaError, kafkaErrors, type NodeId, upgradeTypes } from '@naru/model'
 import type {
   ClusterAdmin,
@@ -15,23 +15,35 @@ import type {
   VoterKey,
 } from './cluster-admin.ts'
 
-type QuorumRefusal = NonNullable<Awaited<ReturnType<MetadataRuntime['changeQuorum']>>>
+type QuorumRejection = NonNullable<Awaited<ReturnType<MetadataRuntime['changeQuorum']>>>
 
-/** The Kafka error and message for each refusal of the quorum. */
-const refusals: Readonly<Record<QuorumRefusal, readonly [KafkaError, string]>> = {
-  notLeader: [kafkaErrors.NOT_CONTROLLER, 'The node that was asked does not lead the quorum'],
-  busy: [kafkaErrors.REQUEST_TIMED_OUT, 'Too much is under way: try again later'],
-  handingOver: [kafkaErrors.REQUEST_TIMED_OUT, 'The leader is handing over: try again later'],
-  notReady: [kafkaErrors.REQUEST_TIMED_OUT, 'The leader is new and has nothing committed yet'],
-  changeInProgress: [kafkaErrors.REQUEST_TIMED_OUT, 'Another change of the voters is under way'],
-  alreadyVoter: [kafkaErrors.DUPLICATE_VOTER, 'This replica is a voter already'],
+/** Maps each reason for rejecting a quorum change to a Kafka error and message. */
+const quorumErrors: Readonly<Record<QuorumRejection, readonly [KafkaError, string]>> = {
+  notLeader: [
+    kafkaErrors.NOT_CONTROLLER,
+    'The node that received the request is not the quorum leader',
+  ],
+  busy: [
+    kafkaErrors.REQUEST_TIMED_OUT,
+    'The quorum leader has too many pending proposals; retry later',
+  ],
+  handingOver: [
+    kafkaErrors.REQUEST_TIMED_OUT,
+    'A quorum leadership transfer is in progress; retry later',
+  ],
+  notReady: [
+    kafkaErrors.REQUEST_TIMED_OUT,
+    'The quorum leader has not yet committed an entry in its term',
+  ],
+  changeInProgress: [kafkaErrors.REQUEST_TIMED_OUT, 'Another voter change is in progress'],
+  alreadyVoter: [kafkaErrors.DUPLICATE_VOTER, 'The replica is already a voter'],
   unknownVoter: [kafkaErrors.VOTER_NOT_FOUND, 'No voter has this node id and directory id'],
   lastVoter: [kafkaErrors.INVALID_REQUEST, 'The last voter cannot be removed'],
   noMajority: [
     kafkaErrors.REQUEST_TIMED_OUT,
-    'A majority of the voters that would remain does not answer',
+    'A majority of the resulting voter set is unreachable',
   ],
-  lagging: [kafkaErrors.REQUEST_TIMED_OUT, 'The replica does not follow the log closely yet'],
+  lagging: [kafkaErrors.REQUEST_TIMED_OUT, 'The replica has not caught up with the metadata log'],
 }
 
 export class Cluster implements ClusterAdmin {
@@ -48,7 +60,7 @@ export class Cluster implements ClusterAdmin {
   async health(): Promise<ClusterHealth> {
     const { brokers, topics } = this.#metadata.image
     const ids = (isFenced: boolean) =>
-      [...brokers.values()].filter((each) => each.isFenced === isFenced).map(({ nodeId }) => nodeId)
+      [...brokers.values()].filter((node) => node.isFenced === isFenced).map(({ nodeId }) => nodeId)
     let offlinePartitions = 0
     let underReplicatedPartitions = 0
     for (const { partitions } of topics.values()) {
@@ -66,8 +78,8 @@ export class Cluster implements ClusterAdmin {
     }
   }
 
-  quorum(): Promise<QuorumStatus | Refusal> {
-    return orRefusal(async () => {
+  quorum(): Promise<QuorumStatus | Rejection> {
+    return mapConsensusError(async () => {
       const { replicas, ...view } = await this.#metadata.quorum()
       const statuses = replicas.map(({ isVoter, lastFetchMs, lastCaughtUpMs, ...replica }) => ({
         isVoter,
@@ -77,50 +89,50 @@ export class Cluster implements ClusterAdmin {
           lastCaughtUpMs: Number(lastCaughtUpMs),
         },
       }))
-      const of = (isVoter: boolean) =>
-        statuses.filter((each) => each.isVoter === isVoter).map(({ status }) => status)
-      const voters = of(true)
-      return { ...view, voters, observers: of(false), nodes: this.#nodes(voters) }
+      const statusesOf = (isVoter: boolean) =>
+        statuses.filter((node) => node.isVoter === isVoter).map(({ status }) => status)
+      const voters = statusesOf(true)
+      return { ...view, voters, observers: statusesOf(false), nodes: this.#nodes(voters) }
     })
   }
 
-  addVoter(voter: VoterKey, timeoutMs?: number): Promise<Refusal | undefined> {
+  addVoter(voter: VoterKey, timeoutMs?: number): Promise<Rejection | undefined> {
     return this.#change({ kind: 'add', ...voter }, timeoutMs)
   }
 
-  removeVoter(voter: VoterKey): Promise<Refusal | undefined> {
+  removeVoter(voter: VoterKey): Promise<Rejection | undefined> {
     return this.#change({ kind: 'remove', ...voter })
   }
 
-  transferLeader(nodeId: NodeId): Promise<Refusal | undefined> {
+  transferLeader(nodeId: NodeId): Promise<Rejection | undefined> {
     return this.#change({ kind: 'transfer', nodeId, directoryId: '' })
   }
 
-  async unregisterBroker(nodeId: NodeId): Promise<Refusal | undefined> {
-    return refusalIn(await this.#metadata.submit({ type: 'unregisterBroker', nodeId }))
+  async unregisterBroker(nodeId: NodeId): Promise<Rejection | undefined> {
+    return asRejection(await this.#metadata.submit({ type: 'unregisterBroker', nodeId }))
   }
 
   async updateFeatures(
     updates: readonly FeatureUpdate[],
     { validateOnly, timeoutMs }: { readonly validateOnly: boolean; readonly timeoutMs: number },
-  ): Promise<Refusal | undefined> {
-    const wanted = updates.map(({ feature: name, level, kind }) => ({
+  ): Promise<Rejection | undefined> {
+    const requested = updates.map(({ feature: name, level, kind }) => ({
       name,
       level,
       upgradeType: upgradeTypes[kind],
     }))
-    const command = { type: 'updateFeatures', updates: wanted, validateOnly } as const
-    return refusalIn(await this.#metadata.submit(command, timeoutMs))
+    const command = { type: 'updateFeatures', updates: requested, validateOnly } as const
+    return asRejection(await this.#metadata.submit(command, timeoutMs))
   }
 
-  #change(change: QuorumChange, timeoutMs?: number): Promise<Refusal | undefined> {
-    return orRefusal(async () => {
-      const refused = await this.#metadata.changeQuorum(change, timeoutMs)
-      return refused === undefined ? undefined : refusal(...refusals[refused])
+  #change(change: QuorumChange, timeoutMs?: number): Promise<Rejection | undefined> {
+    return mapConsensusError(async () => {
+      const reason = await this.#metadata.changeQuorum(change, timeoutMs)
+      return reason === undefined ? undefined : rejectWith(...quorumErrors[reason])
     })
   }
 
-  /** Addresses of the voters for each other, not for clients. */
+  /** The voters' inter-broker endpoints. */
   #nodes(voters: readonly VoterKey[]): QuorumStatus['nodes'] {
     const { brokers } = this.#metadata.image
     return voters.map(({ nodeId }) => {
@@ -133,11 +145,11 @@ export class Cluster implements ClusterAdmin {
   }
 }
 
-async function orRefusal<T>(ask: () => Promise<T>): Promise<T | Refusal> {
+async function mapConsensusError<T>(operation: () => Promise<T>): Promise<T | Rejection> {
   try {
-    return await ask()
+    return await operation()
   } catch (error) {
     if (!(error instanceof ConsensusError)) throw error
-    return refusal(kafkaErrors.REQUEST_TIMED_OUT, error.message)
+    return rejectWith(kafkaErrors.REQUEST_TIMED_OUT, error.message)
   }
 }

@@ -1,20 +1,23 @@
-/** Elections and reassignments of partitions. The controller decides each partition by itself. */
+/**
+ * Leader elections and partition reassignments. The controller handles each partition
+ * independently.
+ */
 import type { MetadataRuntime } from '@naru/consensus'
 import {
   type ElectionKind,
-  isRefusal,
+  isRejection,
   type LogEnds,
   type PartitionImage,
   type PartitionResult,
-  type Refusal,
-  refusal,
+  type Rejection,
+  rejectWith,
   uncleanElectionKey,
 } from '@naru/metadata'
 import {
   kafkaErrorByCode,
   kafkaErrors,
-  type NamedPartition,
   type NodeId,
+  type TopicPartition,
   topicPartitionKey,
 } from '@naru/model'
 import type { TopicConfigs } from '../configs/topic-configs.ts'
@@ -23,34 +26,34 @@ import { explainPartition, type PartitionExplanation } from './partition-explana
 import type { PartitionHistory } from './partition-history.ts'
 import { type PartitionProgress, progressOf } from './partition-progress.ts'
 
-export interface PartitionMove extends NamedPartition {
+export interface ReassignmentTarget extends TopicPartition {
   /** Null cancels a reassignment. */
   readonly replicas: readonly NodeId[] | null
 }
 
-export interface PartitionOutcome extends NamedPartition {
-  readonly refusal: Refusal | undefined
+export interface PartitionOutcome extends TopicPartition {
+  readonly rejection: Rejection | undefined
 }
 
-export interface Reassignment extends NamedPartition {
-  /** Those that stay, come and go. */
+export interface Reassignment extends TopicPartition {
+  /** The full replica set, including adding and removing replicas. */
   readonly replicas: readonly NodeId[]
   readonly adding: readonly NodeId[]
   readonly removing: readonly NodeId[]
 }
 
 export interface PartitionAdminOptions {
-  readonly metadata: Pick<MetadataRuntime, 'image' | 'submit' | 'foresee'>
+  readonly metadata: Pick<MetadataRuntime, 'image' | 'submit' | 'dryRun'>
   readonly logEnds: LogEnds
   readonly history: Pick<PartitionHistory, 'of'>
   readonly topicConfigs: Pick<TopicConfigs, 'setting'>
   readonly partitions: Pick<Partitions, 'all'>
 }
 
-/** Partitions in one command, whose records are one entry of the metadata log. */
-const perCommandMax = 1_000
+/** Bounds the size of a command, whose records form one metadata log entry. */
+const maxPartitionsPerCommand = 1_000
 
-type Found = NamedPartition & { readonly image: PartitionImage }
+type ResolvedPartition = TopicPartition & { readonly image: PartitionImage }
 
 export class PartitionAdmin {
   readonly #options: PartitionAdminOptions
@@ -59,60 +62,67 @@ export class PartitionAdmin {
     this.#options = options
   }
 
-  /** The same as a dry run. */
-  get foresight(): Pick<PartitionAdmin, 'elect' | 'reassign'> {
+  /** Variants that report outcomes without committing changes. */
+  get dryRun(): Pick<PartitionAdmin, 'elect' | 'reassign'> {
     const { metadata } = this.#options
-    const foresee = metadata.foresee.bind(metadata)
-    const instead = { image: metadata.image, submit: foresee, foresee }
-    return new PartitionAdmin({ ...this.#options, metadata: instead })
+    const dryRun = metadata.dryRun.bind(metadata)
+    const dryRunMetadata = { image: metadata.image, submit: dryRun, dryRun }
+    return new PartitionAdmin({ ...this.#options, metadata: dryRunMetadata })
   }
 
   /**
-   * Makes the preferred replica of each partition its leader, or with an unclean election one that may have lost records. Null means every
-   * partition that needs it. Resolves with an outcome for each, or a refusal when no controller has answered.
+   * Runs a preferred or unclean leader election. Null selects all partitions that need one.
+   * Resolves with an outcome per partition, or a top-level error if the controller is unavailable.
    */
   async elect(
     kind: ElectionKind,
-    asked: readonly NamedPartition[] | null,
-    left: () => number,
-  ): Promise<PartitionOutcome[] | Refusal> {
-    const wanted = asked ?? this.#inNeedOf(kind)
-    const outcomes = await this.#each(wanted, async (found) => {
-      const images = found.map(({ image }) => image)
+    requested: readonly TopicPartition[] | null,
+    remainingMs: () => number,
+  ): Promise<PartitionOutcome[] | Rejection> {
+    const selected = requested ?? this.#needingElection(kind)
+    const outcomes = await this.#submitInBatches(selected, async (resolved) => {
+      const images = resolved.map(({ image }) => image)
       const ends = kind === 'unclean' ? await this.#options.logEnds(images) : []
-      const partitions = images.map(({ topicId, partition }, at) => {
-        return { topicId, partition, candidates: ends[at] ?? [] }
+      const partitions = images.map(({ topicId, partition }, index) => {
+        return { topicId, partition, candidates: ends[index] ?? [] }
       })
-      const command = { type: 'electLeaders', kind, isCommanded: true, partitions } as const
-      return this.#options.metadata.submit(command, left())
+      const command = { type: 'electLeaders', kind, isManual: true, partitions } as const
+      return this.#options.metadata.submit(command, remainingMs())
     })
-    if (isRefusal(outcomes) || asked !== null) return outcomes
-    // Another request was faster: nothing to report.
-    return outcomes.filter(({ refusal: no }) => no?.error !== kafkaErrors.ELECTION_NOT_NEEDED)
+    if (isRejection(outcomes) || requested !== null) return outcomes
+    // Omit partitions that a concurrent election has already handled.
+    return outcomes.filter(({ rejection }) => rejection?.error !== kafkaErrors.ELECTION_NOT_NEEDED)
   }
 
-  /** Starts to move partitions to other brokers, or cancels a move. The last entry for a partition wins. */
+  /** Starts or cancels reassignments. The last entry for a partition wins. */
   reassign(
-    moves: readonly PartitionMove[],
-    { allowsOtherFactor, left }: { allowsOtherFactor: boolean; left: () => number },
-  ): Promise<PartitionOutcome[] | Refusal> {
-    const targets = new Map(moves.map((move) => [keyOf(move), move.replicas]))
-    return this.#each(moves, (found) => {
-      const partitions = found.map(({ image, ...named }) => ({
+    reassignments: readonly ReassignmentTarget[],
+    { allowsOtherFactor, remainingMs }: { allowsOtherFactor: boolean; remainingMs: () => number },
+  ): Promise<PartitionOutcome[] | Rejection> {
+    const targets = new Map(reassignments.map((target) => [keyOf(target), target.replicas]))
+    return this.#submitInBatches(reassignments, (resolved) => {
+      const partitions = resolved.map(({ image, ...topicPartition }) => ({
         topicId: image.topicId,
         partition: image.partition,
-        replicas: targets.get(keyOf(named)) ?? null,
+        replicas: targets.get(keyOf(topicPartition)) ?? null,
       }))
-      const command = { type: 'reassignPartitions', allowsOtherFactor, partitions } as const
-      return this.#options.metadata.submit(command, left())
+      const command = {
+        type: 'reassignPartitions',
+        allowReplicationFactorChange: allowsOtherFactor,
+        partitions,
+      } as const
+      return this.#options.metadata.submit(command, remainingMs())
     })
   }
 
-  /** The reassignments under way, of these partitions or of all (null). */
-  reassignments(asked: readonly NamedPartition[] | null): Reassignment[] {
-    const among = asked === null ? this.#all() : asked.map((named) => this.#find(named))
-    return [...among]
-      .filter((found) => found !== undefined)
+  /** Ongoing reassignments of the given partitions, or of all partitions if null. */
+  reassignments(requested: readonly TopicPartition[] | null): Reassignment[] {
+    const candidates =
+      requested === null
+        ? this.#all()
+        : requested.map((topicPartition) => this.#find(topicPartition))
+    return [...candidates]
+      .filter((resolved) => resolved !== undefined)
       .map(({ topic, partition, image }) => ({
         ...{ topic, partition, replicas: image.replicas },
         ...{ adding: image.addingReplicas, removing: image.removingReplicas },
@@ -120,18 +130,18 @@ export class PartitionAdmin {
       .filter(({ adding, removing }) => adding.length + removing.length > 0)
   }
 
-  /** Why a partition is as it is. */
-  explain(named: NamedPartition): PartitionExplanation | Refusal {
-    const found = this.#find(named)
-    if (found === undefined) return unknown(named)
-    const { topic, partition, image } = found
+  /** Explains the current state of a partition. */
+  explain(topicPartition: TopicPartition): PartitionExplanation | Rejection {
+    const resolved = this.#find(topicPartition)
+    if (resolved === undefined) return unknownPartitionError(topicPartition)
+    const { topic, partition, image } = resolved
     const { history, metadata, topicConfigs } = this.#options
     const past = history.of(image.topicId, partition)
     const allowsUnclean = topicConfigs.setting(topic, uncleanElectionKey) === 'true'
     return explainPartition(metadata.image, { topic, partition: image, allowsUnclean }, past)
   }
 
-  /** Of the partitions that lead here. */
+  /** Replication progress of the partitions that this broker leads. */
   progress(): PartitionProgress[] {
     return [...this.#options.partitions.all()]
       .map(progressOf)
@@ -139,55 +149,58 @@ export class PartitionAdmin {
   }
 
   /** Sends the existing partitions to the controller, without duplicates, in several commands. */
-  async #each(
-    asked: readonly NamedPartition[],
+  async #submitInBatches(
+    requested: readonly TopicPartition[],
     submit: (
-      found: readonly Found[],
-    ) => Promise<{ readonly partitions: readonly PartitionResult[] } | Refusal>,
-  ): Promise<PartitionOutcome[] | Refusal> {
-    const unique = new Map(asked.map((named) => [keyOf(named), this.#find(named)]))
-    const found = [...unique.values()].filter((each) => each !== undefined)
-    const refusals = new Map<string, Refusal>()
-    for (let from = 0; from < found.length; from += perCommandMax) {
-      const some = found.slice(from, from + perCommandMax)
-      const answer = await submit(some)
-      if (isRefusal(answer)) return answer
-      for (const [index, { errorCode, message }] of answer.partitions.entries()) {
+      resolved: readonly ResolvedPartition[],
+    ) => Promise<{ readonly partitions: readonly PartitionResult[] } | Rejection>,
+  ): Promise<PartitionOutcome[] | Rejection> {
+    const unique = new Map(
+      requested.map((topicPartition) => [keyOf(topicPartition), this.#find(topicPartition)]),
+    )
+    const resolved = [...unique.values()].filter((entry) => entry !== undefined)
+    const errors = new Map<string, Rejection>()
+    for (let from = 0; from < resolved.length; from += maxPartitionsPerCommand) {
+      const batch = resolved.slice(from, from + maxPartitionsPerCommand)
+      const response = await submit(batch)
+      if (isRejection(response)) return response
+      for (const [index, { errorCode, message }] of response.partitions.entries()) {
         if (errorCode === kafkaErrors.NONE.code) continue
-        const key = keyOf(some[index] as Found)
-        refusals.set(key, refusal(kafkaErrorByCode(errorCode), message))
+        const key = keyOf(batch[index] as ResolvedPartition)
+        errors.set(key, rejectWith(kafkaErrorByCode(errorCode), message))
       }
     }
-    return asked.map((named) => {
-      const key = keyOf(named)
-      const no = unique.get(key) === undefined ? unknown(named) : refusals.get(key)
-      return { topic: named.topic, partition: named.partition, refusal: no }
+    return requested.map((topicPartition) => {
+      const key = keyOf(topicPartition)
+      const rejection =
+        unique.get(key) === undefined ? unknownPartitionError(topicPartition) : errors.get(key)
+      return { topic: topicPartition.topic, partition: topicPartition.partition, rejection }
     })
   }
 
-  #inNeedOf(kind: ElectionKind): Found[] {
-    const isInNeed = ({ image }: Found) =>
+  #needingElection(kind: ElectionKind): ResolvedPartition[] {
+    const needsElection = ({ image }: ResolvedPartition) =>
       kind === 'preferred' ? image.leader !== image.replicas[0] : image.leader === -1
-    return [...this.#all()].filter(isInNeed)
+    return [...this.#all()].filter(needsElection)
   }
 
-  *#all(): Generator<Found> {
+  *#all(): Generator<ResolvedPartition> {
     for (const { name: topic, partitions } of this.#options.metadata.image.topics.values()) {
       for (const image of partitions) yield { topic, partition: image.partition, image }
     }
   }
 
-  #find({ topic, partition }: NamedPartition): Found | undefined {
+  #find({ topic, partition }: TopicPartition): ResolvedPartition | undefined {
     const image = this.#options.metadata.image.topics.get(topic)?.partitions[partition]
     return image && { topic, partition, image }
   }
 }
 
-function keyOf({ topic, partition }: NamedPartition): string {
+function keyOf({ topic, partition }: TopicPartition): string {
   return topicPartitionKey(topic, partition)
 }
 
-function unknown({ topic, partition }: NamedPartition): Refusal {
-  const message = `There is no partition ${partition} of a topic ${topic}`
-  return refusal(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message)
+function unknownPartitionError({ topic, partition }: TopicPartition): Rejection {
+  const message = `Partition ${topic}-${partition} does not exist`
+  return rejectWith(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message)
 }

@@ -1,157 +1,167 @@
-/** Explains the state of a partition in sentences. Based on the metadata, so that all brokers say the same. */
+/**
+ * A human-readable explanation of a partition's state. Derived from metadata, so all brokers agree.
+ */
 import type { MetadataImage, PartitionImage } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
-import type { PartitionPast } from './partition-history.ts'
+import type { LastChanges } from './partition-history.ts'
 import { explainReplica, type ReplicaExplanation } from './replica-explanation.ts'
 
 export interface PartitionExplanation {
   readonly topic: string
   readonly partition: PartitionImage
   readonly replicas: readonly ReplicaExplanation[]
-  readonly past: PartitionPast
-  /** About the leader, the in-sync set, reassignments and the last changes. */
+  readonly past: LastChanges
+  /** Covers the leader, the ISR, any reassignment and the latest changes. */
   readonly sentences: readonly string[]
 }
 
 export function explainPartition(
   image: MetadataImage,
-  found: {
+  target: {
     readonly topic: string
     readonly partition: PartitionImage
-    /** By the setting of the topic or its default. */
+    /** The topic's effective `unclean.leader.election.enable`. */
     readonly allowsUnclean: boolean
   },
-  past: PartitionPast,
+  past: LastChanges,
 ): PartitionExplanation {
-  const { topic, partition, allowsUnclean } = found
+  const { topic, partition, allowsUnclean } = target
   const replicas = partition.replicas.map((id) => explainReplica(image, partition, id))
   const sentences = [
     ...(partition.leader === -1
-      ? [nobodyLeads(partition), uncleanOutlook(partition, allowsUnclean)]
-      : [whoLeads(partition, replicas)]),
-    whoIsInSync(partition),
-    ...eligible(partition),
-    ...underWay(partition),
+      ? [describeNoLeader(partition), describeUncleanElection(partition, allowsUnclean)]
+      : [describeLeader(partition, replicas)]),
+    describeIsr(partition),
+    ...describeElr(partition),
+    ...describeReassignment(partition),
     ...lastElection(past),
     ...lastIsrChange(past),
   ]
   return { topic, partition, replicas, past, sentences }
 }
 
-function whoLeads(
+function describeLeader(
   { leader, replicas }: PartitionImage,
   explained: readonly ReplicaExplanation[],
 ): string {
   const [preferred] = explained
   if (preferred === undefined || preferred.nodeId === leader) {
-    return `Broker ${leader} leads: it is the first of the replicas ${listed(replicas)}, which is the preferred leader.`
+    return `Broker ${leader} is the leader and the preferred replica (first of ${formatIds(replicas)}).`
   }
   const { nodeId, isAvailable, state, reason } = preferred
-  const instead = `Broker ${leader} leads, and not the preferred leader ${nodeId}`
+  const prefix = `Broker ${leader} is the leader instead of the preferred leader ${nodeId}`
   return isAvailable && state === 'inSync'
-    ? `${instead}, which could: an election of the preferred leader would give it back.`
-    : `${instead}, which is ${reason}.`
+    ? `${prefix}, which is eligible: a preferred leader election would restore it.`
+    : `${prefix}, which is ${reason}.`
 }
 
-function nobodyLeads({ isr, elr, lastKnownElr }: PartitionImage): string {
+function describeNoLeader({ isr, elr, lastKnownElr }: PartitionImage): string {
   const complete = isr.length > 0 ? isr : elr
   if (complete.length > 0) {
-    const who = isr.length > 0 ? 'the last in sync' : 'known to have all that was acknowledged'
-    return `Nobody leads: ${brokers(complete)}, ${who}, cannot. The first of them that is back leads, and nothing is lost.`
+    const label = isr.length > 0 ? 'ISR' : 'ELR'
+    return `The partition has no leader: no ${label} member is available (${brokers(complete)}). The first to return becomes leader without data loss.`
   }
-  const best = lastKnownElr.length > 0 ? `; ${brokers(lastKnownElr)} had it last` : ''
-  return `Nobody leads: no replica is known to have all that was acknowledged${best}. Only an unclean election helps, and may lose records.`
+  const lastKnown = lastKnownElr.length > 0 ? ` (last known ELR: ${brokers(lastKnownElr)})` : ''
+  return `The partition has no leader: no replica is known to have all acknowledged records${lastKnown}. Only an unclean election can restore it, and may lose records.`
 }
 
-/** What will happen to a partition without a leader. */
-function uncleanOutlook({ isr, elr, replicas }: PartitionImage, allowsUnclean: boolean): string {
+/** Explains whether an unclean election can recover a leaderless partition. */
+function describeUncleanElection(
+  { isr, elr, replicas }: PartitionImage,
+  allowsUnclean: boolean,
+): string {
   const others = replicas.filter((id) => !isr.includes(id) && !elr.includes(id))
   if (others.length === 0) return 'There is no other replica, so no unclean election could help.'
   const setting = 'unclean.leader.election.enable'
   return allowsUnclean
-    ? `${setting} is true: ${brokers(others)} may lead as soon as one is back, and what it lacks is lost.`
-    : `${setting} is false: ${brokers(others)} will not lead unless an operator asks for it (naru partition elect --unclean).`
+    ? `${setting} is true: ${brokers(others)} can be elected once available, which may lose records.`
+    : `${setting} is false: ${brokers(others)} can be elected only by an operator (naru partition elect --unclean).`
 }
 
-function whoIsInSync({ isr, replicas, minIsr }: PartitionImage): string {
-  const isWhole = isr.length === replicas.length
-  const few = `${isr.length} of ${replicas.length} replicas ${isr.length === 1 ? 'is' : 'are'} in sync`
+function describeIsr({ isr, replicas, minIsr }: PartitionImage): string {
+  const isFullIsr = isr.length === replicas.length
+  const partial = `${isr.length} of ${replicas.length} replicas ${isr.length === 1 ? 'is' : 'are'} in sync`
   const all = replicas.length === 1 ? 'The only replica is' : `All ${replicas.length} replicas are`
-  const who = isr.length === 0 ? 'none' : listed(isr)
-  const count = isWhole ? `${all} in sync` : `${few} (${who})`
-  if (isr.length >= minIsr) return `${count}; writes with acks=all take ${minIsr}.`
-  return `${count}, and min.insync.replicas asks for ${minIsr}: writes with acks=all are refused.`
+  const label = isr.length === 0 ? 'none' : formatIds(isr)
+  const count = isFullIsr ? `${all} in sync` : `${partial} (${label})`
+  if (isr.length >= minIsr) return `${count}; acks=all writes require ${minIsr}.`
+  return `${count}, but min.insync.replicas is ${minIsr}: acks=all writes are rejected.`
 }
 
-function eligible({ elr, isRecovering }: PartitionImage): string[] {
+function describeElr({ elr, isRecovering }: PartitionImage): string[] {
   const sentences: string[] = []
   if (elr.length > 0) {
-    const why = 'nothing is acknowledged while too few are in sync'
-    sentences.push(`${capital(brokers(elr))} can still lead without loss (ELR): ${why}.`)
+    const reason = 'the high watermark does not advance below min ISR'
+    sentences.push(
+      `${capitalize(brokers(elr))} can still be elected without data loss (ELR): ${reason}.`,
+    )
   }
   if (isRecovering) {
-    sentences.push('The leader was elected uncleanly: what others have beyond its log is cut back.')
+    sentences.push(
+      'The leader was elected uncleanly: followers truncate any records beyond its log.',
+    )
   }
   return sentences
 }
 
-function underWay({ addingReplicas, removingReplicas }: PartitionImage): string[] {
+function describeReassignment({ addingReplicas, removingReplicas }: PartitionImage): string[] {
   if (addingReplicas.length + removingReplicas.length === 0) return []
-  const coming = addingReplicas.length > 0 ? `${brokers(addingReplicas)} to come` : undefined
-  const going = removingReplicas.length > 0 ? `${brokers(removingReplicas)} to go` : undefined
-  const said = [coming, going].filter((each) => each !== undefined).join(', ')
-  return [`A reassignment is under way, with ${said}: it ends when all that come are in sync.`]
-}
-
-function lastElection({ election }: PartitionPast): string[] {
-  if (election === undefined) return []
-  const { leader, previous, leaderEpoch, isUnclean } = election
-  const change = `from ${previous < 0 ? 'nobody' : previous} to ${leader < 0 ? 'nobody' : leader}`
-  const kind = isUnclean ? ', uncleanly: acknowledged records may be lost' : ''
+  const adding = addingReplicas.length > 0 ? `adding ${brokers(addingReplicas)}` : undefined
+  const removing = removingReplicas.length > 0 ? `removing ${brokers(removingReplicas)}` : undefined
+  const changes = [adding, removing].filter((part) => part !== undefined).join(', ')
   return [
-    `The last election went ${change} in epoch ${leaderEpoch}${kind} (${reasonIn(election)}).`,
+    `A reassignment is in progress (${changes}). It completes when all added replicas are in sync.`,
   ]
 }
 
-function lastIsrChange({ isrChange }: PartitionPast): string[] {
-  if (isrChange === undefined) return []
-  const { left, joined } = isrChange
-  const said = [
-    left.length > 0 ? `${brokers(left)} left` : undefined,
-    joined.length > 0 ? `${brokers(joined)} joined` : undefined,
-  ].filter((each) => each !== undefined)
-  return [`The replicas in sync changed last when ${said.join(' and ')} (${reasonIn(isrChange)}).`]
+function lastElection({ election }: LastChanges): string[] {
+  if (election === undefined) return []
+  const { leader, previous, leaderEpoch, isUnclean } = election
+  const change = `from ${previous < 0 ? 'none' : previous} to ${leader < 0 ? 'none' : leader}`
+  const kind = isUnclean ? ', uncleanly: acknowledged records may be lost' : ''
+  return [
+    `The last election changed the leader ${change} in epoch ${leaderEpoch}${kind} (${describeCause(election)}).`,
+  ]
 }
 
-/** The cause of an event in words. */
-function reasonIn({ cause }: { cause: string }): string {
-  return cause === '' ? 'for a reason that was not noted' : (causes[cause] ?? cause)
+function lastIsrChange({ isrChange }: LastChanges): string[] {
+  if (isrChange === undefined) return []
+  const { left, joined } = isrChange
+  const changes = [
+    left.length > 0 ? `${brokers(left)} left` : undefined,
+    joined.length > 0 ? `${brokers(joined)} joined` : undefined,
+  ].filter((part) => part !== undefined)
+  return [`The ISR last changed when ${changes.join(' and ')} (${describeCause(isrChange)}).`]
+}
+
+function describeCause({ cause }: { cause: string }): string {
+  return cause === '' ? 'cause not recorded' : (causes[cause] ?? cause)
 }
 
 const causes: Readonly<Record<string, string>> = {
-  alterPartition: 'as the leader found it',
-  electLeaders: 'an election was held',
-  reassignPartitions: 'a reassignment was asked for',
-  registerBroker: 'a broker started anew',
-  unfenceBroker: 'a broker came back',
-  controlledShutdown: 'a broker was about to stop',
+  alterPartition: 'requested by the leader',
+  electLeaders: 'an election was triggered',
+  reassignPartitions: 'a reassignment was requested',
+  registerBroker: 'a broker restarted',
+  unfenceBroker: 'a broker was unfenced',
+  controlledShutdown: 'a broker began a controlled shutdown',
   reportOfflineDirectories: 'a log directory failed',
-  reportLostReplicas: 'a replica was found damaged',
+  reportLostReplicas: 'a replica was corrupt',
   unregisterBroker: 'a broker was unregistered',
   stopped: 'a broker stopped',
-  'session timeout': 'a broker was silent for too long',
+  'session timeout': 'a broker session timed out',
   'connection lost': 'the connection to a broker was lost',
-  'asked for it': 'a broker asked to be fenced',
+  'asked for it': 'a broker requested fencing',
 }
 
 function brokers(ids: readonly NodeId[]): string {
-  return `${ids.length === 1 ? 'broker' : 'brokers'} ${listed(ids)}`
+  return `${ids.length === 1 ? 'broker' : 'brokers'} ${formatIds(ids)}`
 }
 
-function listed(ids: readonly NodeId[]): string {
+function formatIds(ids: readonly NodeId[]): string {
   return ids.join(', ')
 }
 
-function capital(text: string): string {
+function capitalize(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}`
 }

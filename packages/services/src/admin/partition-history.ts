@@ -1,13 +1,16 @@
-/** The last changes of each partition, from the events of the metadata log. The image has only the present state. */
+/**
+ * Tracks the latest changes of each partition from metadata events, since the image holds only the
+ * current state.
+ */
 import type { TimelineEvent } from '@naru/metadata'
 import type { NodeId, TopicId } from '@naru/model'
 
 export interface LastElection {
-  /** -1 when nobody could lead. */
+  /** -1 if no replica was eligible. */
   readonly leader: NodeId
   readonly previous: NodeId
   readonly leaderEpoch: number
-  /** Milliseconds since 1970; -1 when not known. */
+  /** Milliseconds since the Unix epoch; -1 if unknown. */
   readonly timestampMs: number
   readonly cause: string
   /** Records that were acknowledged may be lost. */
@@ -21,69 +24,74 @@ export interface LastIsrChange {
   readonly cause: string
 }
 
-export interface PartitionPast {
+export interface LastChanges {
   readonly election?: LastElection
   readonly isrChange?: LastIsrChange
 }
 
-/** Topics that are remembered. The one that has not changed for longest is dropped first. */
-const topicsMax = 10_000
+/** Limit on tracked topics. The oldest entry is evicted first. */
+const maxTopics = 10_000
 
-type Changing<T> = { -readonly [K in keyof T]: T[K] }
+type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 type Event = TimelineEvent & { readonly topicId: TopicId; readonly partition: number }
 
 export class PartitionHistory {
-  readonly #pasts = new Map<TopicId, Map<number, PartitionPast>>()
-  /** Of elections that are told right after. */
+  readonly #changes = new Map<TopicId, Map<number, LastChanges>>()
+  /** Marks the `leaderElected` event that follows as unclean. */
   #unclean: Event | undefined
 
-  of(topicId: TopicId, partition: number): PartitionPast {
-    return this.#pasts.get(topicId)?.get(partition) ?? {}
+  of(topicId: TopicId, partition: number): LastChanges {
+    return this.#changes.get(topicId)?.get(partition) ?? {}
   }
 
-  /** In the order of the log. */
-  note(events: readonly TimelineEvent[]): void {
+  /** `events` must be in log order. */
+  record(events: readonly TimelineEvent[]): void {
     for (const event of events) {
-      if (event.type === 'topicDeleted') this.#pasts.delete(event.topicId)
+      if (event.type === 'topicDeleted') this.#changes.delete(event.topicId)
       else if (event.type === 'uncleanElection') this.#unclean = event
-      else if (event.type === 'leaderElected') this.#noteElection(event)
-      else if (event.type === 'isrShrunk') this.#noteIsr(event, { left: event.nodes, joined: [] })
-      else if (event.type === 'isrGrown') this.#noteIsr(event, { left: [], joined: event.nodes })
+      else if (event.type === 'leaderElected') this.#recordElection(event)
+      else if (event.type === 'isrShrunk')
+        this.#recordIsrChange(event, { left: event.nodes, joined: [] })
+      else if (event.type === 'isrGrown')
+        this.#recordIsrChange(event, { left: [], joined: event.nodes })
     }
     this.#unclean = undefined
   }
 
-  #noteElection(event: TimelineEvent & { readonly type: 'leaderElected' }): void {
+  #recordElection(event: TimelineEvent & { readonly type: 'leaderElected' }): void {
     const { leader, previous, leaderEpoch, timestampMs, cause } = event
     // The same leader in a new epoch: a reassignment has ended.
     if (leader === previous) return
     const isUnclean =
       this.#unclean?.topicId === event.topicId && this.#unclean.partition === event.partition
-    const past = this.#pastOf(event)
-    past.election = { leader, previous, leaderEpoch, timestampMs, cause, isUnclean }
+    const changes = this.#getOrCreate(event)
+    changes.election = { leader, previous, leaderEpoch, timestampMs, cause, isUnclean }
   }
 
   /** Merges the brokers that left and joined in one decision. */
-  #noteIsr(event: Event, { left, joined }: { left: readonly NodeId[]; joined: readonly NodeId[] }) {
+  #recordIsrChange(
+    event: Event,
+    { left, joined }: { left: readonly NodeId[]; joined: readonly NodeId[] },
+  ) {
     const { timestampMs, cause, type } = event
-    const past = this.#pastOf(event)
-    const before = past.isrChange
-    const isSame =
+    const changes = this.#getOrCreate(event)
+    const before = changes.isrChange
+    const isSameDecision =
       type === 'isrGrown' && before?.timestampMs === timestampMs && before.cause === cause
-    past.isrChange = { left: isSame ? before.left : left, joined, timestampMs, cause }
+    changes.isrChange = { left: isSameDecision ? before.left : left, joined, timestampMs, cause }
   }
 
-  #pastOf({ topicId, partition }: Event): Changing<PartitionPast> {
-    const past = this.#pasts.get(topicId)?.get(partition)
-    return past ?? this.#newPast(topicId, partition)
+  #getOrCreate({ topicId, partition }: Event): Mutable<LastChanges> {
+    const changes = this.#changes.get(topicId)?.get(partition)
+    return changes ?? this.#create(topicId, partition)
   }
 
-  #newPast(topicId: TopicId, partition: number): Changing<PartitionPast> {
-    const past: Changing<PartitionPast> = {}
-    const ofTopic = this.#pasts.get(topicId) ?? new Map<number, PartitionPast>()
-    this.#pasts.set(topicId, ofTopic.set(partition, past))
-    const [oldest] = this.#pasts.keys()
-    if (this.#pasts.size > topicsMax) this.#pasts.delete(oldest as TopicId)
-    return past
+  #create(topicId: TopicId, partition: number): Mutable<LastChanges> {
+    const changes: Mutable<LastChanges> = {}
+    const byPartition = this.#changes.get(topicId) ?? new Map<number, LastChanges>()
+    this.#changes.set(topicId, byPartition.set(partition, changes))
+    const [oldest] = this.#changes.keys()
+    if (this.#changes.size > maxTopics) this.#changes.delete(oldest as TopicId)
+    return changes
   }
 }

@@ -1,22 +1,22 @@
-import type { NamedPartition, NodeId } from '@naru/model'
-import type { PartitionHost } from '../partitions/partition-host.ts'
+import type { NodeId, TopicPartition } from '@naru/model'
+import type { LocalReplica } from '../partitions/local-replica.ts'
 
-/** The end of a log and of its followers, as the leader sees them. */
-export interface PartitionProgress extends NamedPartition {
+/** The log end offsets of a leader and its followers, as tracked by the leader. */
+export interface PartitionProgress extends TopicPartition {
   readonly logEndOffset: bigint
   readonly highWatermark: bigint
   readonly sizeBytes: number
-  /** Those that have come to this leader. */
+  /** Followers that have connected to this leader. */
   readonly followers: readonly { readonly nodeId: NodeId; readonly logEndOffset: bigint }[]
 }
 
-/** Undefined when the partition does not lead here or is not loaded. */
+/** Undefined if the local replica is not the leader or is not loaded. */
 export function progressOf({
   topic,
   partition,
   log,
   leader,
-}: Pick<PartitionHost, 'topic' | 'partition' | 'log' | 'leader'>): PartitionProgress | undefined {
+}: Pick<LocalReplica, 'topic' | 'partition' | 'log' | 'leader'>): PartitionProgress | undefined {
   if (leader === undefined) return undefined
   const { logEndOffset, highWatermark } = leader
   const followers = [...leader.followers.values()].map(({ nodeId, logEndOffset: end }) => {

@@ -8,7 +8,10 @@ import {
 } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
 
-/** `eligible`: out of sync, but with all acknowledged records. `lastKnown`: was eligible until it lost data. */
+/**
+ * `eligible`: out of sync, but with all acknowledged records. `lastKnown`: was eligible until it
+ * lost data.
+ */
 export type ReplicaState = 'leader' | 'inSync' | 'eligible' | 'lastKnown' | 'outOfSync'
 
 export interface ReplicaExplanation {
@@ -18,7 +21,7 @@ export interface ReplicaExplanation {
   readonly isAvailable: boolean
   readonly isAdded: boolean
   readonly isRemoved: boolean
-  /** Why it is as it is, in words. */
+  /** Human-readable description of the state. */
   readonly reason: string
 }
 
@@ -28,11 +31,11 @@ export function explainReplica(
   nodeId: NodeId,
 ): ReplicaExplanation {
   const state = stateOf(partition, nodeId)
-  const obstacle = obstacleOf(image.brokers.get(nodeId), partition, nodeId)
+  const unavailableReason = findUnavailableReason(image.brokers.get(nodeId), partition, nodeId)
   const isAdded = partition.addingReplicas.includes(nodeId)
   const isRemoved = partition.removingReplicas.includes(nodeId)
-  const reason = reasonOf(state, { obstacle, isAdded, isRemoved })
-  return { nodeId, state, isAvailable: obstacle === undefined, isAdded, isRemoved, reason }
+  const reason = reasonOf(state, { unavailableReason, isAdded, isRemoved })
+  return { nodeId, state, isAvailable: unavailableReason === undefined, isAdded, isRemoved, reason }
 }
 
 function stateOf(partition: PartitionImage, nodeId: NodeId): ReplicaState {
@@ -43,44 +46,44 @@ function stateOf(partition: PartitionImage, nodeId: NodeId): ReplicaState {
   return lastKnownElr.includes(nodeId) ? 'lastKnown' : 'outOfSync'
 }
 
-/** Why the replica cannot lead. Undefined when it can. */
-function obstacleOf(
+/** Returns undefined if the replica is available. */
+function findUnavailableReason(
   broker: BrokerImage | undefined,
   partition: PartitionImage,
   nodeId: NodeId,
 ): string | undefined {
   if (broker === undefined) return 'its broker is not registered'
-  if (broker.isFenced) return 'its broker is fenced: it is down, or has not caught up after a start'
+  if (broker.isFenced) return 'its broker is fenced (down, or catching up after a restart)'
   if (!isDirectoryOnline(broker, partition)) {
     const directory = directoryOf(partition, nodeId) ?? ''
     return broker.offlineDirectories.includes(directory)
       ? `its log directory ${directory} is offline`
-      : `its broker does not have the log directory ${directory} any more`
+      : `its broker no longer has log directory ${directory}`
   }
-  return broker.isShuttingDown ? 'its broker is about to stop' : undefined
+  return broker.isShuttingDown ? 'its broker is in controlled shutdown' : undefined
 }
 
-const saidOfState = {
-  leader: 'leads',
+const stateDescriptions = {
+  leader: 'leader',
   inSync: 'in sync',
-  eligible: 'out of sync, yet it has all that was acknowledged (ELR)',
-  lastKnown: 'out of sync; it had all that was acknowledged until its machine lost data',
+  eligible: 'out of sync, but has all acknowledged records (ELR)',
+  lastKnown: 'out of sync; it had all acknowledged records until an unclean shutdown',
   outOfSync: 'out of sync',
 } as const satisfies Readonly<Record<ReplicaState, string>>
 
 function reasonOf(
   state: ReplicaState,
   {
-    obstacle,
+    unavailableReason,
     isAdded,
     isRemoved,
-  }: { obstacle: string | undefined; isAdded: boolean; isRemoved: boolean },
+  }: { unavailableReason: string | undefined; isAdded: boolean; isRemoved: boolean },
 ): string {
-  const parts: string[] = [saidOfState[state]]
+  const parts: string[] = [stateDescriptions[state]]
   const isBehind = state !== 'leader' && state !== 'inSync'
-  if (obstacle !== undefined) parts.push(obstacle)
+  if (unavailableReason !== undefined) parts.push(unavailableReason)
   else if (isBehind) parts.push('it has not caught up with the leader')
   if (isAdded) parts.push('it is being added')
-  if (isRemoved) parts.push('it goes when those that are added are in sync')
+  if (isRemoved) parts.push('it will be removed once the added replicas are in sync')
   return parts.join('; ')
 }

@@ -1,34 +1,35 @@
-/** Whether a cluster can do without one of its brokers. */
+/** Checks whether the cluster stays available without a given broker. */
 import type { TopicImage } from '@naru/metadata'
 import { isCaughtUp, type NodeId } from '@naru/model'
 import type { QuorumStatus } from './cluster-admin.ts'
 
-/** Partitions that are named; more are counted. */
-const namedMax = 3
+/** Further partitions are summarized as a count. */
+const maxListedPartitions = 3
 
-/** The reasons against stopping a broker now. */
-export function obstaclesToStop(
+/** Returns the reasons why stopping the broker now is unsafe. */
+export function shutdownBlockers(
   nodeId: NodeId,
   cluster: { readonly topics: Iterable<TopicImage>; readonly quorum: QuorumStatus },
 ): string[] {
-  const obstacles: string[] = []
+  const blockers: string[] = []
   const missing = votersMissing(nodeId, cluster.quorum)
   if (missing > 0) {
-    obstacles.push(`The quorum would lack ${missing} of the voters that make a majority`)
+    blockers.push(`The quorum would be ${missing} caught-up voter(s) short of a majority`)
   }
-  const names = partitionsInNeed(nodeId, cluster.topics)
+  const names = partitionsAtRisk(nodeId, cluster.topics)
   if (names.length > 0) {
-    const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : ''
-    const named = names.slice(0, namedMax).join(', ')
-    obstacles.push(`Too few replicas would be in sync (min.insync.replicas): ${named}${more}`)
+    const more =
+      names.length > maxListedPartitions ? ` and ${names.length - maxListedPartitions} more` : ''
+    const listed = names.slice(0, maxListedPartitions).join(', ')
+    blockers.push(`Too few replicas would be in sync (min.insync.replicas): ${listed}${more}`)
   }
-  return obstacles
+  return blockers
 }
 
 /** How many caught-up voters would be missing for a majority without that node. */
 function votersMissing(nodeId: NodeId, { leaderId, voters }: QuorumStatus): number {
   if (!voters.some((voter) => voter.nodeId === nodeId)) return 0
-  // The leader's own entry has its time.
+  // The leader's own entry carries its current time.
   const nowMs = voters.find((voter) => voter.nodeId === leaderId)?.lastFetchMs ?? 0
   const others = voters.filter((voter) => {
     const silentMs = nowMs - voter.lastFetchMs
@@ -39,7 +40,7 @@ function votersMissing(nodeId: NodeId, { leaderId, voters }: QuorumStatus): numb
 }
 
 /** Partitions with a replica on that broker that would have too few in-sync replicas without it. */
-function partitionsInNeed(nodeId: NodeId, topics: Iterable<TopicImage>): string[] {
+function partitionsAtRisk(nodeId: NodeId, topics: Iterable<TopicImage>): string[] {
   const names: string[] = []
   for (const { name, partitions } of topics) {
     for (const { partition, replicas, isr, minIsr } of partitions) {

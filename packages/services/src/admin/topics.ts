@@ -1,12 +1,15 @@
-/** Creates, changes and deletes topics through the controller. Answers when the partitions can be used, or after the given timeout. */
+/**
+ * Creates, alters and deletes topics through the controller. Calls resolve when the partitions are
+ * usable or the timeout expires.
+ */
 import { type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import {
+  asRejection,
   type ConfigChange,
   type NewTopic,
-  type Refusal,
+  type Rejection,
   type ResponseOf,
-  refusalIn,
 } from '@naru/metadata'
 import type { NodeId, TopicId } from '@naru/model'
 
@@ -24,51 +27,50 @@ export class Topics {
     this.#options = options
   }
 
-  /** Creates a topic. `validateOnly`: a dry run. */
   create(
     topic: NewTopic,
     validateOnly: boolean,
     timeoutMs?: number,
-  ): Promise<CreatedTopic | Refusal> {
+  ): Promise<CreatedTopic | Rejection> {
     const { metadata, random } = this.#options
     const topicId = randomId(random)
     return metadata.submit({ type: 'createTopic', topic, topicId, validateOnly }, timeoutMs)
   }
 
   delete(
-    named: { name: string | null; topicId: TopicId },
+    topic: { name: string | null; topicId: TopicId },
     timeoutMs?: number,
-  ): Promise<ResponseOf<'deleteTopic'> | Refusal> {
-    return this.#options.metadata.submit({ type: 'deleteTopic', ...named }, timeoutMs)
+  ): Promise<ResponseOf<'deleteTopic'> | Rejection> {
+    return this.#options.metadata.submit({ type: 'deleteTopic', ...topic }, timeoutMs)
   }
 
   /** Adds partitions; `count` is the new total. */
-  async grow(
+  async createPartitions(
     request: { name: string; count: number; assignments: readonly (readonly NodeId[])[] | null },
     validateOnly: boolean,
     timeoutMs?: number,
-  ): Promise<Refusal | undefined> {
+  ): Promise<Rejection | undefined> {
     const command = { type: 'createPartitions', ...request, validateOnly } as const
-    return refusalIn(await this.#options.metadata.submit(command, timeoutMs))
+    return asRejection(await this.#options.metadata.submit(command, timeoutMs))
   }
 
-  /** Changes a topic's own settings. */
+  /** Incrementally alters a topic's config overrides. */
   async alterConfig(
     topic: string,
     changes: readonly ConfigChange[],
     validateOnly: boolean,
-  ): Promise<Refusal | undefined> {
+  ): Promise<Rejection | undefined> {
     const command = { type: 'alterTopicConfig', topic, changes, validateOnly } as const
-    return refusalIn(await this.#options.metadata.submit(command))
+    return asRejection(await this.#options.metadata.submit(command))
   }
 
-  /** Replaces a topic's own settings with those given. */
+  /** Replaces all of a topic's config overrides. */
   async replaceConfig(
     topic: string,
-    wanted: readonly { name: string; value: string | null }[],
+    configs: readonly { name: string; value: string | null }[],
     validateOnly: boolean,
-  ): Promise<Refusal | undefined> {
-    const command = { type: 'replaceTopicConfig', topic, configs: wanted, validateOnly } as const
-    return refusalIn(await this.#options.metadata.submit(command))
+  ): Promise<Rejection | undefined> {
+    const command = { type: 'replaceTopicConfig', topic, configs, validateOnly } as const
+    return asRejection(await this.#options.metadata.submit(command))
   }
 }

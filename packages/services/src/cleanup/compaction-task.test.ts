@@ -3,25 +3,27 @@ import { LogDirectoryError } from '@naru/log'
 import { expect, it } from 'vitest'
 import { CompactionTask } from './compaction-task.ts'
 
-/** How often a log is looked at in three turns, when each time fails. */
-async function triesOf(code: LogDirectoryError['code']): Promise<number> {
-  let tries = 0
-  const host = {
+/** Counts the attempts to open an always-failing log over three cleaner runs. */
+async function countAttempts(code: LogDirectoryError['code']): Promise<number> {
+  let attempts = 0
+  const replica = {
     isOnline: true,
     log: { name: 'orders-0', logStartOffset: 0n, logEndOffset: 9n },
     config: { compaction: {} },
     open: async () => {
-      tries++
-      throw new LogDirectoryError(code, '/data/orders-0', 'It fails')
+      attempts++
+      throw new LogDirectoryError(code, '/data/orders-0', 'Injected failure')
     },
   }
-  const partitions = { all: () => [host] }
+  const partitions = { all: () => [replica] }
   const cleanerConfig = () => ({ threads: 1 })
   const task = new CompactionTask({ partitions, cleanerConfig, logger: silentLogger } as never)
-  for (let turn = 0; turn < 3; turn++) await task.runOnce()
-  return tries
+  for (let run = 0; run < 3; run++) await task.runOnce()
+  return attempts
 }
 
-it('gives up a damaged log, and tries one again that could not be read this time', async () => {
-  expect([await triesOf('LOG_CORRUPT'), await triesOf('LOG_UNREADABLE')]).toEqual([1, 3])
+it('marks a corrupt log uncleanable, and retries after a transient read error', async () => {
+  expect([await countAttempts('LOG_CORRUPT'), await countAttempts('LOG_UNREADABLE')]).toEqual([
+    1, 3,
+  ])
 })

@@ -1,26 +1,29 @@
-/** Compacts logs of topics with `cleanup.policy=compact`, every `log.cleaner.backoff.ms`, the dirtiest log first. */
+/**
+ * Compacts logs of topics with `cleanup.policy=compact`, every `log.cleaner.backoff.ms`, the
+ * dirtiest log first.
+ */
 import { type Clock, type Logger, max, type Random, type Timer } from '@naru/base'
 import {
   batchAt,
   type CompactionLimits,
   type Compactor,
   type DirtyRange,
+  describeSegments,
   dirtyRange,
   type Log,
   LogDirectoryError,
   type RetainedSegment,
-  segmentFacts,
 } from '@naru/log'
 import type { CompactionConfig } from '@naru/model'
 import { maxTimestampAt, noTimestamp } from '@naru/records'
-import type { PartitionHost } from '../partitions/partition-host.ts'
+import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 
 interface CleanerConfig {
   readonly intervalMs: number
   /** `log.cleaner.threads` */
   readonly threads: number
-  /** Of each thread. */
+  /** Per cleaner thread. */
   readonly limits: CompactionLimits
 }
 
@@ -35,7 +38,7 @@ export interface CompactionTaskOptions {
 }
 
 interface DirtyLog {
-  readonly host: PartitionHost
+  readonly replica: LocalReplica
   readonly range: DirtyRange
   readonly config: CompactionConfig
 }
@@ -43,8 +46,8 @@ interface DirtyLog {
 export class CompactionTask {
   readonly #options: CompactionTaskOptions
   readonly #compactors = new Set<Compactor>()
-  /** Logs that cannot be compacted, since they are damaged or have an unknown codec. They are not tried again. */
-  readonly #failed = new WeakSet<Log>()
+  /** Logs that are corrupt or use an unknown codec. They are not retried. */
+  readonly #uncleanable = new WeakSet<Log>()
   #timer: Timer | undefined
   #running: Promise<void> | undefined
   #isStopped = false
@@ -70,7 +73,7 @@ export class CompactionTask {
     this.start()
   }
 
-  /** Aborts a compaction, which leaves its log as it was. */
+  /** Aborts running compactions, leaving their logs unchanged. */
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#timer?.cancel()
@@ -80,8 +83,8 @@ export class CompactionTask {
 
   async runOnce(): Promise<void> {
     const due: DirtyLog[] = []
-    for (const host of this.#options.partitions.all()) {
-      const dirty = await this.#unlessFailed(host, () => this.#dirtyLog(host))
+    for (const replica of this.#options.partitions.all()) {
+      const dirty = await this.#unlessFailed(replica, () => this.#dirtyLog(replica))
       if (dirty?.range.isDue === true) due.push(dirty)
     }
     due.sort((a, b) => b.range.dirtyRatio - a.range.dirtyRatio)
@@ -95,76 +98,79 @@ export class CompactionTask {
     this.#compactors.add(compactor)
     for (let next = due.shift(); next !== undefined && !this.#isStopped; next = due.shift()) {
       const dirty = next
-      await this.#unlessFailed(dirty.host, () => this.#compact(dirty, compactor))
+      await this.#unlessFailed(dirty.replica, () => this.#compact(dirty, compactor))
     }
     this.#compactors.delete(compactor)
     await compactor.close()
   }
 
-  async #compact({ host, range, config }: DirtyLog, compactor: Compactor): Promise<void> {
+  async #compact({ replica, range, config }: DirtyLog, compactor: Compactor): Promise<void> {
     const { clock, random, logger, cleanerConfig } = this.#options
-    const { log, directory } = host
+    const { log, directory } = replica
     const before = log.sizeBytes
-    const beganMs = clock.monotonic()
+    const startMs = clock.monotonic()
     const outcome = await directory.compact(
       log,
       {
         limits: cleanerConfig().limits,
         seed: random.bytes(8),
-        producedAt: await newestBatches(host),
+        producerBatchOffsets: await newestBatches(replica),
         nowMs: clock.now(),
         deleteRetentionMs: config.deleteRetentionMs,
         endOffset: range.endOffset,
       },
       compactor,
     )
-    const ms = Math.round(clock.monotonic() - beganMs)
+    const ms = Math.round(clock.monotonic() - startMs)
     const details = { log: log.name, ms, bytes: before, bytesNow: log.sizeBytes }
     if (outcome === 'full') logger.warn('log-not-compacted', { ...details, reason: 'disk full' })
-    else logger.info(outcome === 'done' ? 'log-compacted' : 'log-compaction-void', details)
+    else logger.info(outcome === 'done' ? 'log-compacted' : 'log-compaction-aborted', details)
   }
 
   /** Undefined when there is nothing to compact. */
-  async #dirtyLog(host: PartitionHost): Promise<DirtyLog | undefined> {
-    const { log, isOnline } = host
-    const config = host.config.compaction
+  async #dirtyLog(replica: LocalReplica): Promise<DirtyLog | undefined> {
+    const { log, isOnline } = replica
+    const config = replica.config.compaction
     if (config === undefined || !isOnline || log.logStartOffset === log.logEndOffset) {
       return undefined
     }
-    await host.open()
-    const replica = host.readable({ ofFollowers: true })
-    if (!('isLeader' in replica)) return undefined
+    await replica.open()
+    const role = replica.readable({ allowFollower: true })
+    if (!('isLeader' in role)) return undefined
     const nowMs = this.#options.clock.now()
-    rollOld(log, config, nowMs)
+    maybeRoll(log, config, nowMs)
     if (log.segments.length === 1) return undefined
-    const segments = await segmentFacts(log)
+    const segments = await describeSegments(log)
     const range = dirtyRange(segments, config, {
       cleanOffset: log.cleanOffset,
-      committedOffset: replica.lastStableOffset,
+      committedOffset: role.lastStableOffset,
       oldestDirtyMs: await oldestDirtyMs(log, segments, config),
       nowMs,
     })
-    return range === undefined ? undefined : { host, range, config }
+    return range === undefined ? undefined : { replica, range, config }
   }
 
   /** A failure of one log does not stop the others. */
-  async #unlessFailed<T>(host: PartitionHost, work: () => Promise<T>): Promise<T | undefined> {
-    const { log } = host
-    if (this.#failed.has(log)) return undefined
+  async #unlessFailed<T>(replica: LocalReplica, work: () => Promise<T>): Promise<T | undefined> {
+    const { log } = replica
+    if (this.#uncleanable.has(log)) return undefined
     try {
       return await work()
     } catch (error) {
-      if (!host.isOnline) return undefined
-      const isPassing = error instanceof LogDirectoryError && error.code === 'LOG_UNREADABLE'
-      if (!isPassing) this.#failed.add(log)
+      if (!replica.isOnline) return undefined
+      const isTransient = error instanceof LogDirectoryError && error.code === 'LOG_UNREADABLE'
+      if (!isTransient) this.#uncleanable.add(log)
       this.#options.logger.error('log-compaction-failed', { log: log.name, err: error })
       return undefined
     }
   }
 }
 
-/** Closes an old active segment, since only closed ones are compacted. */
-function rollOld(log: Log, { maxLagMs }: CompactionConfig, nowMs: number): void {
+/**
+ * Rolls an active segment older than `max.compaction.lag.ms`, since only closed segments are
+ * compacted.
+ */
+function maybeRoll(log: Log, { maxLagMs }: CompactionConfig, nowMs: number): void {
   const { firstTimestamp = noTimestamp, firstAppendMs = nowMs } = log.activeSegment
   const oldestMs = firstTimestamp >= 0n ? Number(firstTimestamp) : firstAppendMs
   if (nowMs - oldestMs > maxLagMs) log.roll()
@@ -183,11 +189,17 @@ async function oldestDirtyMs(
   const timestamp = maxTimestampAt(batch, 0)
   if (timestamp >= 0n) return Number(timestamp)
   const { baseOffset, firstAppendMs } = log.segmentOf(offset)
-  return firstAppendMs ?? segments.find((segment) => segment.baseOffset === baseOffset)?.newestMs
+  return (
+    firstAppendMs ??
+    segments.find((segment) => segment.baseOffset === baseOffset)?.largestTimestampMs
+  )
 }
 
-/** The first offset of each producer's newest batch. These batches stay, since a start may restore the producers from them. */
-async function newestBatches(host: PartitionHost): Promise<bigint[]> {
-  const producers = await host.producers()
+/**
+ * The base offset of each producer's last batch. These batches are retained, because recovery may
+ * rebuild producer state from them.
+ */
+async function newestBatches(replica: LocalReplica): Promise<bigint[]> {
+  const producers = await replica.producers()
   return [...producers.entries()].flatMap(({ batches }) => batches.at(-1)?.baseOffset ?? [])
 }

@@ -1,7 +1,12 @@
 /** Deletes expired segments, every `log.retention.check.interval.ms`. */
 import type { Clock, Logger, Timer } from '@naru/base'
-import { expiredSegments, isActiveSegmentExpired, LogDirectoryError, segmentFacts } from '@naru/log'
-import type { PartitionHost } from '../partitions/partition-host.ts'
+import {
+  describeSegments,
+  expiredSegments,
+  isActiveSegmentExpired,
+  LogDirectoryError,
+} from '@naru/log'
+import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 
 interface RetentionTaskOptions {
@@ -13,7 +18,7 @@ interface RetentionTaskOptions {
   readonly producerExpirationMs: () => number
 }
 
-/** Between expedited checks. */
+/** Minimum time between expedited checks. */
 const minIntervalMs = 3_000
 
 export class RetentionTask {
@@ -54,36 +59,36 @@ export class RetentionTask {
   }
 
   async runOnce(): Promise<void> {
-    for (const host of this.#options.partitions.all()) {
+    for (const replica of this.#options.partitions.all()) {
       try {
-        await this.#apply(host)
+        await this.#apply(replica)
       } catch (error) {
         if (!(error instanceof LogDirectoryError)) throw error
-        this.#options.logger.warn('retention-failed', { log: host.log.name, err: error })
+        this.#options.logger.warn('retention-failed', { log: replica.log.name, err: error })
       }
     }
   }
 
-  async #apply(host: PartitionHost): Promise<void> {
-    const { log, config } = host
-    host.expireProducers(this.#options.producerExpirationMs())
-    if (!host.isOnline || (config.retentionMs < 0 && config.retentionBytes < 0)) return
-    // An empty log is not even loaded for this.
+  async #apply(replica: LocalReplica): Promise<void> {
+    const { log, config } = replica
+    replica.expireProducers(this.#options.producerExpirationMs())
+    if (!replica.isOnline || (config.retentionMs < 0 && config.retentionBytes < 0)) return
+    // Avoids loading an empty log.
     if (log.logStartOffset === log.logEndOffset) return
-    const leader = await host.open()
-    // Followers take over the start of their leader's log.
+    const leader = await replica.open()
+    // Followers adopt the leader's log start offset.
     if (leader === undefined) return
     const nowMs = this.#options.clock.now()
-    const active = (await segmentFacts(log)).at(-1)
+    const active = (await describeSegments(log)).at(-1)
     if (active === undefined) return
     const isIdle = log.confirmedOffset === log.logEndOffset
     if (isIdle && isActiveSegmentExpired(active, config, nowMs)) log.roll()
-    const segments = await segmentFacts(log)
+    const segments = await describeSegments(log)
     const { highWatermark } = leader
     const count = expiredSegments(segments, config, { nowMs, highWatermark })
     const next = segments[count]
     if (count === 0 || next === undefined) return
-    await host.moveStart(next.baseOffset)
+    await replica.advanceStartOffset(next.baseOffset)
     this.#options.logger.info('segments-deleted', { log: log.name, count, start: next.baseOffset })
   }
 }

@@ -1,11 +1,11 @@
-/** The configuration of this broker: its file, and settings that were changed while it ran. */
+/** The static and dynamic configuration of this broker. */
 import type { MetadataRuntime } from '@naru/consensus'
-import { type ConfigChange, configKey, type Refusal, refusalIn } from '@naru/metadata'
+import { asRejection, type ConfigChange, configKey, type Rejection } from '@naru/metadata'
 import {
   brokerKeyFallbacks,
-  brokerSettingKey,
-  brokerSettingKeys,
   configSources,
+  dynamicBrokerConfigKey,
+  dynamicBrokerConfigKeys,
   type NodeId,
   resourceTypes,
 } from '@naru/model'
@@ -19,8 +19,8 @@ export interface DescribedBrokerConfig extends DescribedConfig {
 export interface BrokerConfigsOptions {
   readonly nodeId: NodeId
   readonly metadata: MetadataRuntime
-  /** From its file and its environment. */
-  readonly ofFile: () => readonly (DescribedConfig & { readonly isSensitive: boolean })[]
+  /** Static configs, from the properties file and the environment. */
+  readonly describeStatic: () => readonly (DescribedConfig & { readonly isSensitive: boolean })[]
 }
 
 export class BrokerConfigs {
@@ -30,32 +30,41 @@ export class BrokerConfigs {
     this.#options = options
   }
 
-  /** All keys, with the settings of the file and those that were changed. */
+  /** Describes every key, with dynamic values overriding static ones. */
   describe(): DescribedBrokerConfig[] {
-    const { nodeId, ofFile } = this.#options
-    const made = this.#made([
+    const { nodeId, describeStatic } = this.#options
+    const dynamicConfigs = this.#describeDynamic([
       [String(nodeId), configSources.dynamicBroker],
       ['', configSources.dynamicAllBrokers],
     ])
-    const madeOf = new Map(made.map((config) => [config.name, config]))
-    const staticConfigs = ofFile()
+    const dynamicByName = new Map(dynamicConfigs.map((config) => [config.name, config]))
+    const staticConfigs = describeStatic()
     const synonymsOf = new Map(staticConfigs.map(({ name, synonyms }) => [name, synonyms]))
-    const filed = staticConfigs.map((config) => {
+    const merged = staticConfigs.map((config) => {
       const { name } = config
-      const dynamic = madeOf.get(name)
-      madeOf.delete(name)
-      const own = [...(dynamic?.synonyms ?? []), ...config.synonyms]
-      // Kafka lists fallbacks, such as hours for milliseconds, only after a value of the key itself.
-      const fallbacks = own.length === 0 ? [] : Object.keys(brokerKeyFallbacks[name] ?? {})
-      const synonyms = [...own, ...fallbacks.flatMap((each) => synonymsOf.get(each) ?? [])]
-      return { ...(dynamic ?? config), synonyms, isReadOnly: brokerSettingKey(name) === undefined }
+      const dynamic = dynamicByName.get(name)
+      dynamicByName.delete(name)
+      const directSynonyms = [...(dynamic?.synonyms ?? []), ...config.synonyms]
+      // Kafka lists fallbacks, such as hours for milliseconds, only after a value of the key
+      // itself.
+      const fallbacks =
+        directSynonyms.length === 0 ? [] : Object.keys(brokerKeyFallbacks[name] ?? {})
+      const synonyms = [
+        ...directSynonyms,
+        ...fallbacks.flatMap((fallback) => synonymsOf.get(fallback) ?? []),
+      ]
+      return {
+        ...(dynamic ?? config),
+        synonyms,
+        isReadOnly: dynamicBrokerConfigKey(name) === undefined,
+      }
     })
-    return [...filed, ...madeOf.values()]
+    return [...merged, ...dynamicByName.values()]
   }
 
-  /** The settings that were made for all brokers. */
-  describeOfAll(): DescribedBrokerConfig[] {
-    return this.#made([['', configSources.dynamicAllBrokers]])
+  /** The dynamic cluster-wide defaults. */
+  describeClusterDefaults(): DescribedBrokerConfig[] {
+    return this.#describeDynamic([['', configSources.dynamicAllBrokers]])
   }
 
   /** Changes settings of this broker, or of all brokers (empty name). */
@@ -63,16 +72,18 @@ export class BrokerConfigs {
     broker: string,
     changes: readonly ConfigChange[],
     validateOnly: boolean,
-  ): Promise<Refusal | undefined> {
+  ): Promise<Rejection | undefined> {
     const command = { type: 'alterBrokerConfig', broker, changes, validateOnly } as const
-    return refusalIn(await this.#options.metadata.submit(command))
+    return asRejection(await this.#options.metadata.submit(command))
   }
 
-  /** Like Kafka, leaves out keys that are not set. The winning source comes first. */
-  #made(places: readonly (readonly [broker: string, source: number])[]): DescribedBrokerConfig[] {
+  /** Like Kafka, omits keys that are not set. Synonyms are in order of precedence. */
+  #describeDynamic(
+    scopes: readonly (readonly [broker: string, source: number])[],
+  ): DescribedBrokerConfig[] {
     const { configs } = this.#options.metadata.image
-    return brokerSettingKeys.flatMap(({ name, type, documentation }) => {
-      const synonyms = places.flatMap(([broker, source]) => {
+    return dynamicBrokerConfigKeys.flatMap(({ name, type, documentation }) => {
+      const synonyms = scopes.flatMap(([broker, source]) => {
         const value = configs.get(configKey(resourceTypes.broker, broker))?.get(name)
         return value === undefined ? [] : [{ name, value, source }]
       })

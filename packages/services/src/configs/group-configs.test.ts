@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { GroupConfigs } from './group-configs.ts'
 
 const session = 'consumer.session.timeout.ms'
-const standard: Readonly<Record<string, number>> = {
+const brokerDefaults: Readonly<Record<string, number>> = {
   'group.consumer.assignment.interval.ms': 1_000,
   'group.consumer.heartbeat.interval.ms': 5_000,
   'group.consumer.session.timeout.ms': 45_000,
@@ -12,9 +12,9 @@ const standard: Readonly<Record<string, number>> = {
   'group.consumer.max.session.timeout.ms': 60_000,
 }
 
-function configsOf(own: Readonly<Record<string, string>> = {}) {
+function setUp(overrides: Readonly<Record<string, string>> = {}) {
   const image = emptyImage()
-  const settings = new Map(Object.entries(own))
+  const settings = new Map(Object.entries(overrides))
   if (settings.size > 0) image.configs.set(configKey(resourceTypes.group, 'g'), settings)
   const submitted: Command[] = []
   const submit = async (command: Command) => {
@@ -24,17 +24,17 @@ function configsOf(own: Readonly<Record<string, string>> = {}) {
   const isSet = (name: string) => name === 'group.consumer.heartbeat.interval.ms'
   const configs = new GroupConfigs({
     metadata: { image, submit: submit as never },
-    ofBroker: (name) => ({ value: standard[name] ?? 0, isSet: isSet(name) }),
+    brokerConfig: (name) => ({ value: brokerDefaults[name] ?? 0, isSet: isSet(name) }),
   })
   return { configs, submitted }
 }
 
-it('a group has what brokers say in the place of what it does not say itself', () => {
-  expect(configsOf().configs.timesOf('g')).toBeUndefined()
-  const { configs } = configsOf({ [session]: '50000' })
+it('falls back to broker configs for keys that the group does not override', () => {
+  expect(setUp().configs.groupTimeouts('g')).toBeUndefined()
+  const { configs } = setUp({ [session]: '50000' })
   expect(configs.names).toEqual(['g'])
-  expect(configs.timesOf('other')).toBeUndefined()
-  expect(configs.timesOf('g')).toEqual({
+  expect(configs.groupTimeouts('other')).toBeUndefined()
+  expect(configs.groupTimeouts('g')).toEqual({
     ...{ assignmentIntervalMs: 1_000, heartbeatIntervalMs: 5_000, sessionTimeoutMs: 50_000 },
   })
 })
@@ -42,17 +42,19 @@ it('a group has what brokers say in the place of what it does not say itself', (
 it.each([
   ['30000', 40_000],
   ['90000', 60_000],
-])('%s is beyond bounds that were moved since: %i holds', (own, sessionTimeoutMs) => {
-  expect(configsOf({ [session]: own }).configs.timesOf('g')).toMatchObject({ sessionTimeoutMs })
+])('clamps the out-of-range override %s to %i', (overrides, sessionTimeoutMs) => {
+  expect(setUp({ [session]: overrides }).configs.groupTimeouts('g')).toMatchObject({
+    sessionTimeoutMs,
+  })
 })
 
-it('refuses what is beyond the bounds, and asks the controller for the rest', async () => {
-  const { configs, submitted } = configsOf()
+it('rejects out-of-range values and forwards valid ones to the controller', async () => {
+  const { configs, submitted } = setUp()
   const set = (value: string) =>
     configs.alter('g', [{ name: session, operation: 'set', value }], false)
   expect(await set('39999')).toMatchObject({
     error: { name: 'INVALID_CONFIG' },
-    message: `${session} must be at least 40000 (group.consumer.min.session.timeout.ms)`,
+    message: `${session} must be at least 40000 (group.consumer.min.session.timeout.ms), got 39999`,
   })
   expect(await set('60001')).toMatchObject({ error: { name: 'INVALID_CONFIG' } })
   expect(submitted).toEqual([])
@@ -60,8 +62,8 @@ it('refuses what is beyond the bounds, and asks the controller for the rest', as
   expect(submitted).toMatchObject([{ type: 'alterGroupConfig', group: 'g' }])
 })
 
-it('tells where each value comes from', () => {
-  const described = configsOf({ [session]: '50000' }).configs.describe('g')
+it('reports the source of each value', () => {
+  const described = setUp({ [session]: '50000' }).configs.describe('g')
   expect(described.map(({ name, value, source }) => [name, value, source])).toEqual([
     ['consumer.assignment.interval.ms', '1000', 5],
     ['consumer.heartbeat.interval.ms', '5000', 4],

@@ -1,14 +1,20 @@
-/** Settings of single groups, within the bounds that brokers set. */
+/** Per-group config overrides, bounded by broker configs. */
 import type { MetadataRuntime } from '@naru/consensus'
-import type { ConsumerGroupTimes } from '@naru/group-coordinator'
-import { type ConfigChange, configKey, type Refusal, refusal, refusalIn } from '@naru/metadata'
+import type { ConsumerGroupTimeouts } from '@naru/group-coordinator'
 import {
-  checkedGroupConfig,
+  asRejection,
+  type ConfigChange,
+  configKey,
+  type Rejection,
+  rejectWith,
+} from '@naru/metadata'
+import {
   configSources,
   type GroupConfigKey,
   groupConfigKeys,
   kafkaErrors,
   resourceTypes,
+  validateGroupConfig,
 } from '@naru/model'
 import type { DescribedConfig } from './topic-configs.ts'
 
@@ -16,8 +22,8 @@ type Synonym = DescribedConfig['synonyms'][number]
 
 export interface GroupConfigsOptions {
   readonly metadata: Pick<MetadataRuntime, 'image' | 'submit'>
-  /** A key in this broker's file. `isSet`: whether it is in there. */
-  readonly ofBroker: (name: string) => { readonly value: number; readonly isSet: boolean }
+  /** Looks up a static broker config. `isSet` is false if the default applies. */
+  readonly brokerConfig: (name: string) => { readonly value: number; readonly isSet: boolean }
 }
 
 export class GroupConfigs {
@@ -27,34 +33,34 @@ export class GroupConfigs {
     this.#options = options
   }
 
-  /** The groups that have any. */
+  /** The groups that have overrides. */
   get names(): string[] {
     const prefix = configKey(resourceTypes.group, '')
     const keys = [...this.#options.metadata.image.configs.keys()]
     return keys.filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length))
   }
 
-  /** Undefined for a group without settings. */
-  timesOf(groupId: string): ConsumerGroupTimes | undefined {
-    const own = this.#ownOf(groupId)
-    if (own === undefined) return undefined
+  /** Undefined for a group without overrides. */
+  groupTimeouts(groupId: string): ConsumerGroupTimeouts | undefined {
+    const overrides = this.#overrides(groupId)
+    if (overrides === undefined) return undefined
     return {
-      assignmentIntervalMs: this.#effective(own, 'consumer.assignment.interval.ms'),
-      heartbeatIntervalMs: this.#effective(own, 'consumer.heartbeat.interval.ms'),
-      sessionTimeoutMs: this.#effective(own, 'consumer.session.timeout.ms'),
+      assignmentIntervalMs: this.#effective(overrides, 'consumer.assignment.interval.ms'),
+      heartbeatIntervalMs: this.#effective(overrides, 'consumer.heartbeat.interval.ms'),
+      sessionTimeoutMs: this.#effective(overrides, 'consumer.session.timeout.ms'),
     }
   }
 
-  /** Every key, with where its value comes from. */
+  /** Describes every key with its config source. */
   describe(groupId: string): DescribedConfig[] {
-    const own = this.#ownOf(groupId)
+    const overrides = this.#overrides(groupId)
     return groupConfigKeys.map((key) => {
       const { name, type, documentation } = key
-      const made = own?.get(name)
+      const override = overrides?.get(name)
       const { dynamicGroup: source } = configSources
       const synonyms = [
-        ...(made === undefined ? [] : [{ name, value: made, source }]),
-        ...this.#filed(key),
+        ...(override === undefined ? [] : [{ name, value: override, source }]),
+        ...this.#staticSynonyms(key),
       ]
       const [effective] = synonyms as [Synonym]
       return {
@@ -68,50 +74,58 @@ export class GroupConfigs {
     })
   }
 
-  #filed({ default: standard, ofBroker: { default: name } }: GroupConfigKey): Synonym[] {
-    const { value, isSet } = this.#options.ofBroker(name)
-    const filed = { name, value: String(value), source: configSources.staticBroker }
-    return [...(isSet ? [filed] : []), { name, value: standard, source: configSources.default }]
+  #staticSynonyms({
+    default: defaultValue,
+    brokerKeys: { default: name },
+  }: GroupConfigKey): Synonym[] {
+    const { value, isSet } = this.#options.brokerConfig(name)
+    const staticSynonym = { name, value: String(value), source: configSources.staticBroker }
+    return [
+      ...(isSet ? [staticSynonym] : []),
+      { name, value: defaultValue, source: configSources.default },
+    ]
   }
 
   async alter(
     group: string,
     changes: readonly ConfigChange[],
     validateOnly: boolean,
-  ): Promise<Refusal | undefined> {
-    const beyond = changes.flatMap((change) => this.#beyondBounds(change) ?? [])
-    if (beyond[0] !== undefined) return refusal(kafkaErrors.INVALID_CONFIG, beyond[0])
+  ): Promise<Rejection | undefined> {
+    const violations = changes.flatMap((change) => this.#validateBounds(change) ?? [])
+    if (violations[0] !== undefined) return rejectWith(kafkaErrors.INVALID_CONFIG, violations[0])
     const command = { type: 'alterGroupConfig', group, changes, validateOnly } as const
-    return refusalIn(await this.#options.metadata.submit(command))
+    return asRejection(await this.#options.metadata.submit(command))
   }
 
-  #ownOf(groupId: string): ReadonlyMap<string, string> | undefined {
+  #overrides(groupId: string): ReadonlyMap<string, string> | undefined {
     return this.#options.metadata.image.configs.get(configKey(resourceTypes.group, groupId))
   }
 
-  /** The bounds may have changed since: then the nearest allowed value holds, as in Kafka. */
-  #effective(own: ReadonlyMap<string, string>, name: string): number {
-    const key = groupConfigKeys.find((each) => each.name === name) as GroupConfigKey
-    const made = own.get(name)
-    if (made === undefined) return this.#options.ofBroker(key.ofBroker.default).value
+  /** Clamps the override, as Kafka does, because the bounds may have changed since it was set. */
+  #effective(overrides: ReadonlyMap<string, string>, name: string): number {
+    const key = groupConfigKeys.find((candidate) => candidate.name === name) as GroupConfigKey
+    const override = overrides.get(name)
+    if (override === undefined) return this.#options.brokerConfig(key.brokerKeys.default).value
     const { min, max } = this.#boundsOf(key)
-    return Math.min(Math.max(Number(made), min), max)
+    return Math.min(Math.max(Number(override), min), max)
   }
 
-  #boundsOf({ ofBroker }: GroupConfigKey): { min: number; max: number } {
-    const numberOf = (name: string) => this.#options.ofBroker(name).value
-    return { min: numberOf(ofBroker.min), max: numberOf(ofBroker.max) }
+  #boundsOf({ brokerKeys }: GroupConfigKey): { min: number; max: number } {
+    const numberOf = (name: string) => this.#options.brokerConfig(name).value
+    return { min: numberOf(brokerKeys.min), max: numberOf(brokerKeys.max) }
   }
 
-  /** An invalid value passes: the controller refuses it. */
-  #beyondBounds({ name, operation, value: given }: ConfigChange): string | undefined {
-    const key = groupConfigKeys.find((each) => each.name === name)
-    if (key === undefined || operation !== 'set' || given === null) return undefined
-    const checked = checkedGroupConfig(name, given)
+  /** Ignores unparsable values, which the controller rejects. */
+  #validateBounds({ name, operation, value: rawValue }: ConfigChange): string | undefined {
+    const key = groupConfigKeys.find((candidate) => candidate.name === name)
+    if (key === undefined || operation !== 'set' || rawValue === null) return undefined
+    const checked = validateGroupConfig(name, rawValue)
     if (checked.problem !== undefined) return undefined
     const { min, max } = this.#boundsOf(key)
     const value = Number(checked.value)
-    if (value < min) return `${name} must be at least ${min} (${key.ofBroker.min})`
-    return value > max ? `${name} must be at most ${max} (${key.ofBroker.max})` : undefined
+    if (value < min) return `${name} must be at least ${min} (${key.brokerKeys.min}), got ${value}`
+    return value > max
+      ? `${name} must be at most ${max} (${key.brokerKeys.max}), got ${value}`
+      : undefined
   }
 }

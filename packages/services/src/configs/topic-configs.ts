@@ -1,4 +1,4 @@
-import { configKey, type MetadataImage, madeTopicDefault } from '@naru/metadata'
+import { configKey, dynamicTopicDefault, type MetadataImage } from '@naru/metadata'
 import {
   configSources,
   type NodeId,
@@ -26,10 +26,10 @@ export interface DescribedConfig {
 }
 
 /** The broker's defaults for topics. */
-export interface TopicDefaultsOfBroker {
-  /** Settings of this broker that were changed while it ran win over its file. */
+export interface BrokerTopicDefaults {
+  /** Selects this broker's dynamic configs, which override its static ones. */
   readonly nodeId: NodeId
-  /** By topic key. */
+  /** Static defaults, keyed by topic config name. */
   readonly topicDefaults: ReadonlyMap<string, string>
 }
 
@@ -41,12 +41,12 @@ export function defaultTopicConfig(
   return brokerDefaults.get(name) ?? topicConfigKey(name)?.default ?? ''
 }
 
-/** The effective settings of topics: the topic's own, else the broker's, else Kafka's default. */
+/** Resolves effective topic configs: topic override, then broker config, then Kafka's default. */
 export class TopicConfigs {
   readonly #image: MetadataImage
-  readonly #broker: TopicDefaultsOfBroker
+  readonly #broker: BrokerTopicDefaults
 
-  constructor(image: MetadataImage, broker: TopicDefaultsOfBroker) {
+  constructor(image: MetadataImage, broker: BrokerTopicDefaults) {
     this.#image = image
     this.#broker = broker
   }
@@ -57,46 +57,50 @@ export class TopicConfigs {
 
   setting(topic: string, name: string): string {
     const { nodeId, topicDefaults } = this.#broker
-    const own = this.#image.configs.get(configKey(resourceTypes.topic, topic))?.get(name)
-    const made = own ?? madeTopicDefault(this.#image, nodeId, name)
-    return made ?? defaultTopicConfig(topicDefaults, name)
+    const override = this.#image.configs.get(configKey(resourceTypes.topic, topic))?.get(name)
+    const dynamic = override ?? dynamicTopicDefault(this.#image, nodeId, name)
+    return dynamic ?? defaultTopicConfig(topicDefaults, name)
   }
 
-  /** Every key of a topic, with where its value comes from. */
+  /** Describes every key of a topic with its config source. */
   describe(topic: string): DescribedConfig[] {
     return topicConfigKeys.map((key) => {
       const { name, type, documentation } = key
-      const standard = { name: key.synonym, value: key.default, source: configSources.default }
-      const synonyms = [...this.#made(topic, key), ...this.#filed(key)]
-      if (key.synonym !== '' && key.isSynonymUnset !== true) synonyms.push(standard)
-      const effective = synonyms[0] ?? standard
-      const note =
+      const defaultSynonym = {
+        name: key.synonym,
+        value: key.default,
+        source: configSources.default,
+      }
+      const synonyms = [...this.#dynamicSynonyms(topic, key), ...this.#staticSynonyms(key)]
+      if (key.synonym !== '' && key.isSynonymUnset !== true) synonyms.push(defaultSynonym)
+      const effective = synonyms[0] ?? defaultSynonym
+      const description =
         key.effect === 'accepted' ? `${documentation} (accepted, no effect)` : documentation
       const { value, source } = effective
-      return { name, value, source, type, documentation: note, synonyms }
+      return { name, value, source, type, documentation: description, synonyms }
     })
   }
 
-  /** What the metadata have. */
-  #made(topic: string, { name, synonym }: TopicConfigKey): Synonym[] {
+  /** Dynamic values from the metadata, in order of precedence. */
+  #dynamicSynonyms(topic: string, { name, synonym }: TopicConfigKey): Synonym[] {
     const { dynamicTopic, dynamicBroker, dynamicAllBrokers } = configSources
-    const { topic: ofTopic, broker: ofBroker } = resourceTypes
-    const places = [
-      { name, source: dynamicTopic, key: configKey(ofTopic, topic) },
+    const { topic: topicType, broker: brokerType } = resourceTypes
+    const scopes = [
+      { name, source: dynamicTopic, key: configKey(topicType, topic) },
       {
         name: synonym,
         source: dynamicBroker,
-        key: configKey(ofBroker, String(this.#broker.nodeId)),
+        key: configKey(brokerType, String(this.#broker.nodeId)),
       },
-      { name: synonym, source: dynamicAllBrokers, key: configKey(ofBroker, '') },
+      { name: synonym, source: dynamicAllBrokers, key: configKey(brokerType, '') },
     ]
-    return places.flatMap(({ key, ...place }) => {
-      const value = this.#image.configs.get(key)?.get(place.name)
-      return value === undefined ? [] : [{ ...place, value }]
+    return scopes.flatMap(({ key, ...scope }) => {
+      const value = this.#image.configs.get(key)?.get(scope.name)
+      return value === undefined ? [] : [{ ...scope, value }]
     })
   }
 
-  #filed({ name, synonym }: TopicConfigKey): Synonym[] {
+  #staticSynonyms({ name, synonym }: TopicConfigKey): Synonym[] {
     const value = this.#broker.topicDefaults.get(name)
     return value === undefined ? [] : [{ name: synonym, value, source: configSources.staticBroker }]
   }

@@ -1,21 +1,21 @@
 import type { CoordinatorLog } from '@naru/coordinator-runtime'
 import { appendFromCoordinator } from '../partitions/leader-append.ts'
-import type { PartitionHost } from '../partitions/partition-host.ts'
+import type { LocalReplica } from '../partitions/local-replica.ts'
 
-/** Read at once. Decoding this much takes a few milliseconds. */
+/** Bytes per read during loading. Decoding this much takes a few milliseconds. */
 const readBytes = 1 << 20
 
-/** The log of a coordinator in its partition. `timeoutMs`: how long a write may take to be committed. */
-export function coordinatorLog(host: PartitionHost, timeoutMs: number): CoordinatorLog {
-  const { log } = host
+/** Adapts a leader replica to CoordinatorLog. `timeoutMs` bounds the wait for a commit. */
+export function coordinatorLog(replica: LocalReplica, timeoutMs: number): CoordinatorLog {
+  const { log } = replica
   return {
     logStartOffset: log.logStartOffset,
     logEndOffset: log.logEndOffset,
-    // Includes uncommitted records, which will be committed when the followers have them.
+    // Includes uncommitted records, which commit once the followers have replicated them.
     read: (offset) =>
-      log.read({ offset, maxBytes: readBytes, upTo: log.logEndOffset, atLeastOne: true }),
-    append: (batch) => appendFromCoordinator(host, batch)?.endOffset,
+      log.read({ offset, maxBytes: readBytes, upTo: log.logEndOffset, minOneBatch: true }),
+    append: (batch) => appendFromCoordinator(replica, batch)?.endOffset,
     whenCommitted: (endOffset, done) =>
-      host.whenAcknowledged(endOffset, { acks: -1, timeoutMs }, done),
+      replica.whenAcknowledged(endOffset, { acks: -1, timeoutMs }, done),
   }
 }

@@ -1,7 +1,15 @@
-/** The groups that this broker coordinates: those in the partitions of `__consumer_offsets` that it leads. */
+/**
+ * The groups that this broker coordinates: those in the partitions of `__consumer_offsets` that it
+ * leads.
+ */
 import { type Clock, type Logger, type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { type Answer, Coordination, type Moment, type RecordCodec } from '@naru/coordinator-runtime'
+import {
+  type ClockReading,
+  CoordinatorRuntime,
+  type RecordCodec,
+  type Responder,
+} from '@naru/coordinator-runtime'
 import {
   GroupCoordinator,
   type GroupRecord,
@@ -10,7 +18,7 @@ import {
 } from '@naru/group-coordinator'
 import type { MetadataRecord, TimelineEvent } from '@naru/metadata'
 import { type KafkaError, kafkaErrors, type NodeId, offsetsTopic, zeroTopicId } from '@naru/model'
-import type { PartitionHost } from '../partitions/partition-host.ts'
+import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { storageError } from '../storage-error.ts'
 import { coordinatorLog } from './coordinator-log.ts'
@@ -23,18 +31,18 @@ export interface GroupCoordinatorsOptions {
   readonly codec: RecordCodec<GroupRecord>
   readonly settings: GroupSettings
   /** `offsets.commit.timeout.ms` */
-  readonly commitMsMax: number
+  readonly commitTimeoutMs: number
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
 }
 
-type Command<T> = (coordinator: GroupCoordinator, answer: Answer<T>, at: Moment) => void
+type Command<T> = (coordinator: GroupCoordinator, respond: Responder<T>, time: ClockReading) => void
 
 /** One partition of `__consumer_offsets`, in one leader epoch of this broker. */
-interface Led {
-  readonly coordination: Coordination<GroupCoordinator, GroupRecord>
-  readonly leader: PartitionHost['leader']
+interface CoordinatorShard {
+  readonly runtime: CoordinatorRuntime<GroupCoordinator, GroupRecord>
+  readonly leader: LocalReplica['leader']
   unwatch(): void
 }
 
@@ -46,7 +54,7 @@ const maxMemberIdPrefixLength = 1_000
 export class GroupCoordinators {
   readonly #options: GroupCoordinatorsOptions
   readonly #topics: GroupTopics
-  readonly #led = new Map<number, Led>()
+  readonly #shards = new Map<number, CoordinatorShard>()
   #isStopped = false
 
   constructor(options: GroupCoordinatorsOptions) {
@@ -54,7 +62,7 @@ export class GroupCoordinators {
     this.#topics = new GroupTopics(() => options.metadata.image.topics)
   }
 
-  /** A new member id, from the client id as in Kafka. */
+  /** Generates a member id prefixed with the client id, as Kafka does. */
   newMemberId(client: string): string {
     const prefix = client.slice(0, maxMemberIdPrefixLength).toWellFormed()
     return `${prefix}-${randomId(this.#options.random)}`
@@ -65,139 +73,144 @@ export class GroupCoordinators {
     if (groupId === '') return kafkaErrors.INVALID_GROUP_ID
     const topic = await this.#options.topic.ensure()
     if ('code' in topic) return topic
-    const leader = topic.partitions[partitionOf(groupId, topic.partitions.length)]?.leader ?? -1
+    const leader = topic.partitions[partitionFor(groupId, topic.partitions.length)]?.leader ?? -1
     return leader < 0 ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : leader
   }
 
-  /** Asks the coordinator of a group. NOT_COORDINATOR when that is another broker. */
-  async ask<T>(groupId: string, command: Command<T>): Promise<T | KafkaError> {
+  /**
+   * Runs `command` on the group's coordinator. Returns NOT_COORDINATOR if that is another broker.
+   */
+  async execute<T>(groupId: string, command: Command<T>): Promise<T | KafkaError> {
     if (groupId === '') return kafkaErrors.INVALID_GROUP_ID
     const count = this.#options.topic.image?.partitions.length ?? 0
     if (count === 0) return kafkaErrors.NOT_COORDINATOR
-    const coordination = await this.#coordinationOf(partitionOf(groupId, count))
-    return coordination?.ask(command) ?? kafkaErrors.NOT_COORDINATOR
+    const runtime = await this.#getRuntime(partitionFor(groupId, count))
+    return runtime?.execute(command) ?? kafkaErrors.NOT_COORDINATOR
   }
 
-  /** Like `ask`, for offset commits: rejected once they have used their share of a full disk. */
+  /**
+   * Like `execute`, for offset commits, which are rejected once the reserve of a full disk is
+   * exhausted.
+   */
   async commit<T>(groupId: string, command: Command<T>): Promise<T | KafkaError> {
     const { topic, partitions } = this.#options
-    const partition = partitionOf(groupId, topic.image?.partitions.length ?? 1)
-    const host = partitions.leadingAlone(offsetsTopic, partition)
-    const isExhausted = !('code' in host) && host.directory.reserve?.isExhausted
-    return isExhausted ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : this.ask(groupId, command)
+    const partition = partitionFor(groupId, topic.image?.partitions.length ?? 1)
+    const replica = partitions.getTrustedLeader(offsetsTopic, partition)
+    const isExhausted = !('code' in replica) && replica.directory.reserve?.isExhausted
+    return isExhausted ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : this.execute(groupId, command)
   }
 
-  /** Asks the coordinators of all partitions that this broker leads. */
-  async askAll<T>(command: Command<T>): Promise<(T | KafkaError)[]> {
+  /** Runs `command` on the coordinators of all partitions that this broker leads. */
+  async executeAll<T>(command: Command<T>): Promise<(T | KafkaError)[]> {
     const { partitions } = this.#options.topic.image ?? { partitions: [] }
-    const answers: (T | KafkaError)[] = []
+    const results: (T | KafkaError)[] = []
     for (const { partition } of partitions) {
-      const coordination = await this.#coordinationOf(partition)
-      if (coordination !== undefined) answers.push(await coordination.ask(command))
+      const runtime = await this.#getRuntime(partition)
+      if (runtime !== undefined) results.push(await runtime.execute(command))
     }
-    return answers
+    return results
   }
 
-  /** At the start: loads the coordinators, so that members that have died meanwhile time out. */
-  async begin(): Promise<void> {
+  /** Loads the coordinators eagerly at startup, so that dead members time out. */
+  async start(): Promise<void> {
     for (const { partition } of this.#options.topic.image?.partitions ?? []) {
-      await this.#coordinationOf(partition)
+      await this.#getRuntime(partition)
     }
   }
 
-  /** A partition has begun to lead here, or its replicas have changed. */
-  lead(host: PartitionHost): void {
-    const { leader, topic, partition } = host
+  /** Called when a local replica becomes leader or its assignment changes. */
+  onElection(replica: LocalReplica): void {
+    const { leader, topic, partition } = replica
     if (topic !== offsetsTopic || leader === undefined || this.#isStopped) return
-    if (this.#led.get(partition)?.leader === leader) return
-    this.#end(partition)
-    const unwatch = host.watch(() => {
-      if (host.leader !== leader) this.#end(partition)
+    if (this.#shards.get(partition)?.leader === leader) return
+    this.#unload(partition)
+    const unwatch = replica.watch(() => {
+      if (replica.leader !== leader) this.#unload(partition)
     })
-    const coordination = this.#coordinate(host)
-    this.#led.set(partition, { leader, unwatch, coordination })
-    // Perhaps nobody led it when they were.
-    this.#forgetDeleted(coordination)
+    const runtime = this.#createRuntime(replica)
+    this.#shards.set(partition, { leader, unwatch, runtime })
+    // Topics may have been deleted while the partition had no leader.
+    this.#deleteOrphanedOffsets(runtime)
   }
 
   /** Deletes the committed offsets of deleted topics. */
-  note(events: readonly TimelineEvent[]): void {
+  onEvents(events: readonly TimelineEvent[]): void {
     if (!events.some(({ type }) => type === 'topicDeleted')) return
-    for (const { coordination } of this.#led.values()) this.#forgetDeleted(coordination)
+    for (const { runtime } of this.#shards.values()) this.#deleteOrphanedOffsets(runtime)
   }
 
-  /** After a change of the metadata: groups that read new, larger or deleted topics reassign partitions. */
-  follow(records: readonly MetadataRecord[]): void {
+  /** Tracks created, expanded and deleted topics, so that subscribed groups rebalance. */
+  onMetadataRecords(records: readonly MetadataRecord[]): void {
     const { topicsById } = this.#options.metadata.image
     const changed = records.flatMap((record) => {
       if (record.type === 'topic') return [record.name]
       if (record.type === 'partition') return [topicsById.get(record.topicId)?.name ?? '']
       return record.type === 'removeTopic' ? [''] : []
     })
-    if (changed.length > 0) this.#topics.changed(new Set(changed))
+    if (changed.length > 0) this.#topics.onTopicsChanged(new Set(changed))
   }
 
   stop(): void {
     this.#isStopped = true
-    for (const partition of [...this.#led.keys()]) this.#end(partition)
+    for (const partition of [...this.#shards.keys()]) this.#unload(partition)
   }
 
   /** Loads the coordinator on first use. */
-  async #coordinationOf(partition: number): Promise<Led['coordination'] | undefined> {
-    // Many answers need no other replica, so a leader that may have been replaced must not give them.
-    const host = this.#options.partitions.leadingAlone(offsetsTopic, partition)
-    if ('code' in host) return undefined
+  async #getRuntime(partition: number): Promise<CoordinatorShard['runtime'] | undefined> {
+    // Many responses require no replication, so a possibly deposed leader must not serve them.
+    const replica = this.#options.partitions.getTrustedLeader(offsetsTopic, partition)
+    if ('code' in replica) return undefined
     try {
-      if (host.leader === undefined) await host.open()
+      if (replica.leader === undefined) await replica.open()
     } catch (error) {
       storageError(error)
     }
-    return this.#led.get(partition)?.coordination
+    return this.#shards.get(partition)?.runtime
   }
 
-  #forgetDeleted(coordination: Led['coordination']): void {
+  #deleteOrphanedOffsets(runtime: CoordinatorShard['runtime']): void {
     const { topicsById } = this.#options.metadata.image
-    void coordination.ask<undefined>((coordinator, answer) => {
-      coordinator.forgetTopics((id) => id !== zeroTopicId && !topicsById.has(id))
-      answer(undefined)
+    void runtime.execute<undefined>((coordinator, respond) => {
+      coordinator.onTopicsDeleted((id) => id !== zeroTopicId && !topicsById.has(id))
+      respond(undefined)
     })
   }
 
-  #coordinate(host: PartitionHost): Led['coordination'] {
-    const { settings, codec, clock, logger, commitMsMax } = this.#options
-    const coordination = new Coordination({
+  #createRuntime(replica: LocalReplica): CoordinatorShard['runtime'] {
+    const { settings, codec, clock, logger, commitTimeoutMs } = this.#options
+    const runtime = new CoordinatorRuntime({
       core: new GroupCoordinator(settings, this.#topics),
       codec,
-      log: coordinatorLog(host, commitMsMax),
+      log: coordinatorLog(replica, commitTimeoutMs),
       clock,
-      logger: logger.child(`groups-${host.partition}`),
+      logger: logger.child(`groups-${replica.partition}`),
       onFailed: (err, phase) => {
-        logger.error('coordinator-failed', { partition: host.partition, phase, err })
-        clock.setTimer(reloadDelayMs[phase], () => this.#reload(host, coordination))
+        logger.error('coordinator-failed', { partition: replica.partition, phase, err })
+        clock.setTimer(reloadDelayMs[phase], () => this.#reload(replica, runtime))
       },
     })
-    return coordination
+    return runtime
   }
 
-  #reload(host: PartitionHost, failed: Led['coordination']): void {
-    if (this.#led.get(host.partition)?.coordination !== failed) return
-    this.#end(host.partition)
-    this.lead(host)
+  #reload(replica: LocalReplica, failed: CoordinatorShard['runtime']): void {
+    if (this.#shards.get(replica.partition)?.runtime !== failed) return
+    this.#unload(replica.partition)
+    this.onElection(replica)
   }
 
-  #end(partition: number): void {
-    const led = this.#led.get(partition)
-    if (led === undefined) return
-    this.#led.delete(partition)
-    led.unwatch()
-    led.coordination.end()
+  #unload(partition: number): void {
+    const shard = this.#shards.get(partition)
+    if (shard === undefined) return
+    this.#shards.delete(partition)
+    shard.unwatch()
+    shard.runtime.close()
   }
 }
 
 /** The partition of a group, as in Kafka: by Java's `hashCode` of its name. */
-function partitionOf(groupId: string, count: number): number {
+function partitionFor(groupId: string, count: number): number {
   let hash = 0
   for (let i = 0; i < groupId.length; i++) hash = (Math.imul(31, hash) + groupId.charCodeAt(i)) | 0
-  // The smallest int has no absolute value: it counts as 0, as in Kafka.
+  // Like Kafka's `Utils.abs`, maps Integer.MIN_VALUE to 0.
   return hash === -(2 ** 31) ? 0 : Math.abs(hash) % count
 }

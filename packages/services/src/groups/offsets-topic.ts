@@ -1,6 +1,6 @@
 import { type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { isRefusal, placeReplicas, type TopicImage } from '@naru/metadata'
+import { isRejection, placeReplicas, type TopicImage } from '@naru/metadata'
 import { type KafkaError, kafkaErrors, offsetsTopic } from '@naru/model'
 
 export interface OffsetsTopicOptions {
@@ -8,13 +8,16 @@ export interface OffsetsTopicOptions {
   readonly random: Random
   /** `offsets.topic.num.partitions` */
   readonly partitions: number
-  /** `offsets.topic.replication.factor`. Undefined: three, or the number of brokers if that is lower. */
+  /**
+   * `offsets.topic.replication.factor`. Undefined: three, or the number of brokers if that is
+   * lower.
+   */
   readonly replicationFactor: number | undefined
   readonly configs: readonly { readonly name: string; readonly value: string }[]
 }
 
-const usualReplicas = 3
-const creationMsMax = 5_000
+const defaultReplicationFactor = 3
+const createTimeoutMs = 5_000
 
 /** Creates `__consumer_offsets` when a group is first used. */
 export class OffsetsTopic {
@@ -34,18 +37,22 @@ export class OffsetsTopic {
     this.#creating ??= this.#create().finally(() => {
       this.#creating = undefined
     })
-    const refused = await this.#creating
-    return this.image ?? refused ?? kafkaErrors.COORDINATOR_NOT_AVAILABLE
+    const error = await this.#creating
+    return this.image ?? error ?? kafkaErrors.COORDINATOR_NOT_AVAILABLE
   }
 
   /**
-   * Also counts brokers that are down: they take their replicas when they return. A cluster that is starting waits for its brokers, or the
-   * topic would have too few replicas for good.
+   * Placement includes offline brokers, which create their replicas when they return. A new cluster
+   * waits for its brokers to register; otherwise the replication factor would be permanently too
+   * low.
    */
   async #create(): Promise<KafkaError | undefined> {
     const { metadata, random, partitions: count, configs } = this.#options
     const brokers = [...metadata.image.brokers.values()]
-    const expected = Math.min(usualReplicas, Math.max(brokers.length, metadata.voterIds.length))
+    const expected = Math.min(
+      defaultReplicationFactor,
+      Math.max(brokers.length, metadata.voterIds.length),
+    )
     const replicationFactor = this.#options.replicationFactor ?? expected
     if (brokers.length < replicationFactor) return kafkaErrors.COORDINATOR_NOT_AVAILABLE
     const placed = placeReplicas(brokers, { firstPartition: 0, count, replicationFactor, start: 0 })
@@ -60,8 +67,8 @@ export class OffsetsTopic {
           assignments: placed.map((replicas, partition) => ({ partition, replicas })),
         },
       },
-      creationMsMax,
+      createTimeoutMs,
     )
-    return isRefusal(created) ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : undefined
+    return isRejection(created) ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : undefined
   }
 }

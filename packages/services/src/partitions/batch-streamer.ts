@@ -7,8 +7,8 @@ import {
   compressionOf,
   createCompressor,
   DecompressionLimitError,
-  decompressedBytesMax,
   decompressionError,
+  maxDecompressedBytes,
   type RecordScanner,
   readBatchHeader,
   slicesOf,
@@ -26,12 +26,12 @@ const chunkBytes = 256 << 10
  * a time, which bounds decompression memory and leaves threads of the pool to disk I/O.
  */
 export class BatchStreamer {
-  /** Also limits the time that small batches take per turn. */
+  /** Also limits the time that small batches take per event-loop tick. */
   readonly slicer: TimeSlicer
   readonly #memory: MemoryPool
   #tail: Promise<unknown> = Promise.resolve()
 
-  constructor(clock: Pick<Clock, 'monotonic' | 'afterTurn'>, memory: MemoryPool) {
+  constructor(clock: Pick<Clock, 'monotonic' | 'setImmediate'>, memory: MemoryPool) {
     this.#memory = memory
     this.slicer = new TimeSlicer(clock)
   }
@@ -74,7 +74,7 @@ export class BatchStreamer {
     for await (const output of this.#decompress(batch)) {
       using _lease = this.#memory.charge('decompression', output.length)
       size += output.length
-      if (size > decompressedBytesMax) throw new DecompressionLimitError(decompressedBytesMax)
+      if (size > maxDecompressedBytes) throw new DecompressionLimitError(maxDecompressedBytes)
       for (const chunk of slicesOf(output, chunkBytes)) {
         if (this.slicer.shouldYield()) await this.slicer.yield()
         yield chunk
@@ -86,9 +86,9 @@ export class BatchStreamer {
     const type = compressionOf(readBatchHeader(batch).attributes) ?? 'none'
     const payload = batch.subarray(batchHeaderBytes)
     try {
-      for (const part of compressedParts(type, payload, decompressedBytesMax)) {
+      for (const part of compressedParts(type, payload, maxDecompressedBytes)) {
         if (this.slicer.shouldYield()) await this.slicer.yield()
-        yield* part.stream?.() ?? [part.decompress(decompressedBytesMax)]
+        yield* part.stream?.() ?? [part.decompress(maxDecompressedBytes)]
       }
     } catch (error) {
       throw decompressionError(type, error)

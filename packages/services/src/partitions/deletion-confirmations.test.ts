@@ -1,5 +1,5 @@
 import { silentLogger } from '@naru/base'
-import { emptyImage, refusal } from '@naru/metadata'
+import { emptyImage, rejectWith } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { SimulatedClock } from '@naru/simulator'
 import { beforeEach, expect, it } from 'vitest'
@@ -10,93 +10,91 @@ import {
 } from './deletion-confirmations.ts'
 
 const nodeId = 2
-const timedOut = refusal(kafkaErrors.REQUEST_TIMED_OUT, 'no controller')
+const timedOut = rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'no controller')
 
 let clock: SimulatedClock
 let confirmations: DeletionConfirmations
 let image: ReturnType<typeof emptyImage>
-/** What the controller was told, and when. */
-let told: { readonly atMs: number; readonly topics: readonly string[] }[]
-/** Whether it hears it. */
-let isThere: boolean
-/** Whether its answer arrives. */
-let isAnswered: boolean
+/** Requests sent to the controller, with their times. */
+let requests: { readonly atMs: number; readonly topics: readonly string[] }[]
+let isControllerUp: boolean
+let isResponseDelivered: boolean
 
 beforeEach(() => {
   clock = new SimulatedClock()
   image = emptyImage()
-  told = []
-  isThere = true
-  isAnswered = true
+  requests = []
+  isControllerUp = true
+  isResponseDelivered = true
   const submit = async ({ deletions }: { deletions: readonly Deletion[] }) => {
-    told.push({ atMs: clock.monotonic(), topics: deletions.map(({ topicId }) => topicId) })
-    if (isThere) for (const { topicId } of deletions) image.deletedTopics.delete(topicId)
-    return isThere && isAnswered ? {} : timedOut
+    requests.push({ atMs: clock.monotonic(), topics: deletions.map(({ topicId }) => topicId) })
+    if (isControllerUp) for (const { topicId } of deletions) image.deletedTopics.delete(topicId)
+    return isControllerUp && isResponseDelivered ? {} : timedOut
   }
   const metadata = { image, submit } as unknown as DeletionConfirmationsOptions['metadata']
   confirmations = new DeletionConfirmations({ nodeId, metadata, clock, logger: silentLogger })
 })
 
-/** The records are there, and the data is not any more. */
-function gone(...topicIds: readonly string[]): Deletion[] {
+/** Marks topics as deleted in the metadata and returns their local deletions. */
+function deleteTopics(...topicIds: readonly string[]): Deletion[] {
   for (const topicId of topicIds) {
     image.deletedTopics.set(topicId, { topicId, name: topicId, holders: [nodeId] })
   }
   return topicIds.map((topicId) => ({ topicId, partition: -1 }))
 }
 
-const topics = () => told.map((each) => each.topics)
+const topics = () => requests.map((request) => request.topics)
 
-it('says once what is heard', async () => {
-  confirmations.add(gone('a'))
-  await clock.drive(clock.pause(300_000))
+it('sends an acknowledged confirmation only once', async () => {
+  confirmations.add(deleteTopics('a'))
+  await clock.drive(clock.sleep(300_000))
   expect(topics()).toEqual([['a']])
 })
 
-it('says it again until it is heard, ever more rarely, along with what came meanwhile', async () => {
-  isThere = false
-  confirmations.add(gone('a'))
-  await clock.drive(clock.pause(200))
-  confirmations.add(gone('b'))
-  await clock.drive(clock.pause(300_000))
-  const pauses = told.slice(1).map(({ atMs }, index) => atMs - (told[index]?.atMs ?? 0))
-  expect(pauses.slice(0, 6)).toEqual([1_000, 2_000, 4_000, 8_000, 16_000, 30_000])
-  expect(Math.max(...pauses)).toBe(30_000)
+it('retries with exponential backoff and includes newer deletions', async () => {
+  isControllerUp = false
+  confirmations.add(deleteTopics('a'))
+  await clock.drive(clock.sleep(200))
+  confirmations.add(deleteTopics('b'))
+  await clock.drive(clock.sleep(300_000))
+  const backoffs = requests.slice(1).map(({ atMs }, index) => atMs - (requests[index]?.atMs ?? 0))
+  expect(backoffs.slice(0, 6)).toEqual([1_000, 2_000, 4_000, 8_000, 16_000, 30_000])
+  expect(Math.max(...backoffs)).toBe(30_000)
   expect(topics().slice(0, 2)).toEqual([['a'], ['a', 'b']])
-  isThere = true
-  await clock.drive(clock.pause(30_000))
+  isControllerUp = true
+  await clock.drive(clock.sleep(30_000))
   expect([...image.deletedTopics.keys()]).toEqual([])
-  const count = told.length
-  await clock.drive(clock.pause(300_000))
-  expect(told).toHaveLength(count)
-  // The next one is as urgent as the first.
-  isThere = false
-  confirmations.add(gone('c'))
-  await clock.drive(clock.pause(1_500))
+  const count = requests.length
+  await clock.drive(clock.sleep(300_000))
+  expect(requests).toHaveLength(count)
+  // A success resets the backoff.
+  isControllerUp = false
+  confirmations.add(deleteTopics('c'))
+  await clock.drive(clock.sleep(1_500))
   expect(topics().slice(count)).toEqual([['c'], ['c']])
 })
 
-it('does not repeat what was heard though the answer was lost', async () => {
-  isAnswered = false
-  confirmations.add(gone('a'))
-  await clock.drive(clock.pause(300_000))
+it('does not resend a confirmation that was applied but whose response was lost', async () => {
+  isResponseDelivered = false
+  confirmations.add(deleteTopics('a'))
+  await clock.drive(clock.sleep(300_000))
   expect(topics()).toEqual([['a']])
 })
 
-it('says much in several parts, one after the other', async () => {
+it('splits many deletions into sequential requests', async () => {
   const names = Array.from({ length: 4_500 }, (_, index) => `t${index}`)
-  confirmations.add(gone(...names))
-  await clock.drive(clock.pause(1_000))
+  confirmations.add(deleteTopics(...names))
+  await clock.drive(clock.sleep(1_000))
   expect(topics().map(({ length }) => length)).toEqual([2_000, 2_000, 500])
   expect(topics().flat()).toEqual(names)
 })
 
-it('is silent after its stop', async () => {
-  isThere = false
-  confirmations.add(gone('a'))
-  await clock.drive(clock.pause(500))
+it('sends nothing after stop()', async () => {
+  isControllerUp = false
+  confirmations.add(deleteTopics('a'))
+  await clock.drive(clock.sleep(500))
   confirmations.stop()
-  confirmations.add(gone('b'))
-  await clock.drive(clock.pause(300_000))
+  confirmations.add(deleteTopics('b'))
+  await clock.drive(clock.sleep(300_000))
   expect(topics()).toEqual([['a']])
 })

@@ -1,23 +1,23 @@
 /**
- * Tells the controller which deletions this broker has carried out. The metadata keep a deleted topic until all its brokers have confirmed
- * that.
+ * Reports completed local deletions to the controller. A deleted topic stays in the metadata until
+ * all its brokers have confirmed.
  */
 import type { Clock, Logger, Timer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { isRefusal } from '@naru/metadata'
+import { isRejection } from '@naru/metadata'
 import type { TopicId } from '@naru/model'
 import { type NodeId, topicPartitionKey } from '@naru/model'
 
-/** `partition` is -1 for all of a deleted topic. */
+/** `partition` is -1 for an entire topic. */
 export interface Deletion {
   readonly topicId: TopicId
   readonly partition: number
 }
 
-const deletionsMax = 2_000
-/** Pause before a retry; doubles each time. */
-const retryMsMin = 1_000
-const retryMsMax = 30_000
+const maxDeletions = 2_000
+/** Exponential retry backoff. */
+const minBackoffMs = 1_000
+const maxBackoffMs = 30_000
 
 export interface DeletionConfirmationsOptions {
   readonly nodeId: NodeId
@@ -28,11 +28,11 @@ export interface DeletionConfirmationsOptions {
 
 export class DeletionConfirmations {
   readonly #options: DeletionConfirmationsOptions
-  /** Bounded: what the metadata do not know is dropped before it is sent. */
-  readonly #due = new Map<string, Deletion>()
-  #retryMs = retryMsMin
+  /** Bounded, because entries that the metadata no longer lists are dropped before each request. */
+  readonly #pending = new Map<string, Deletion>()
+  #backoffMs = minBackoffMs
   #timer: Timer | undefined
-  #isBusy = false
+  #isInFlight = false
   #isStopped = false
 
   constructor(options: DeletionConfirmationsOptions) {
@@ -41,57 +41,60 @@ export class DeletionConfirmations {
 
   add(deletions: readonly Deletion[]): void {
     for (const deletion of deletions) {
-      this.#due.set(topicPartitionKey(deletion.topicId, deletion.partition), deletion)
+      this.#pending.set(topicPartitionKey(deletion.topicId, deletion.partition), deletion)
     }
     if (this.#timer === undefined) this.#confirm()
   }
 
-  /** The next start finds unconfirmed deletions again. */
+  /** Unconfirmed deletions are rediscovered at the next startup. */
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()
   }
 
   #confirm(): void {
-    if (this.#isBusy || this.#isStopped) return
-    const asked = this.#take()
-    if (asked.size === 0) return
-    this.#isBusy = true
-    void this.#submit(asked).finally(() => {
-      this.#isBusy = false
+    if (this.#isInFlight || this.#isStopped) return
+    const batch = this.#nextBatch()
+    if (batch.size === 0) return
+    this.#isInFlight = true
+    void this.#submit(batch).finally(() => {
+      this.#isInFlight = false
       if (this.#timer === undefined) this.#confirm()
     })
   }
 
-  async #submit(asked: ReadonlyMap<string, Deletion>): Promise<void> {
+  async #submit(batch: ReadonlyMap<string, Deletion>): Promise<void> {
     const { nodeId, metadata, clock, logger } = this.#options
-    const deletions = [...asked.values()]
-    const answer = await metadata.submit({ type: 'confirmDeletion', nodeId, deletions })
-    if (!isRefusal(answer)) {
-      this.#retryMs = retryMsMin
-      for (const [key, deletion] of asked) {
+    const deletions = [...batch.values()]
+    const response = await metadata.submit({ type: 'confirmDeletion', nodeId, deletions })
+    if (!isRejection(response)) {
+      this.#backoffMs = minBackoffMs
+      for (const [key, deletion] of batch) {
         // The replica may have been added and removed again meanwhile.
-        if (this.#due.get(key) === deletion) this.#due.delete(key)
+        if (this.#pending.get(key) === deletion) this.#pending.delete(key)
       }
       return
     }
     if (this.#isStopped) return
-    logger.warn('deletions-unconfirmed', { count: deletions.length, reason: answer.message })
-    this.#timer = clock.setTimer(this.#retryMs, () => {
+    logger.warn('deletions-unconfirmed', { count: deletions.length, reason: response.message })
+    this.#timer = clock.setTimer(this.#backoffMs, () => {
       this.#timer = undefined
       this.#confirm()
     })
-    this.#retryMs = Math.min(2 * this.#retryMs, retryMsMax)
+    this.#backoffMs = Math.min(2 * this.#backoffMs, maxBackoffMs)
   }
 
-  /** Drops confirmations that the controller does not wait for: it has them already, or the replica is to return. */
-  #take(): Map<string, Deletion> {
-    const taken = new Map<string, Deletion>()
-    for (const [key, deletion] of this.#due) {
-      if (!this.#isAwaited(deletion)) this.#due.delete(key)
-      else if (taken.size < deletionsMax) taken.set(key, deletion)
+  /**
+   * Drops confirmations that the controller no longer expects: already applied, or the replica was
+   * reassigned back.
+   */
+  #nextBatch(): Map<string, Deletion> {
+    const batch = new Map<string, Deletion>()
+    for (const [key, deletion] of this.#pending) {
+      if (!this.#isAwaited(deletion)) this.#pending.delete(key)
+      else if (batch.size < maxDeletions) batch.set(key, deletion)
     }
-    return taken
+    return batch
   }
 
   #isAwaited({ topicId, partition }: Deletion): boolean {

@@ -1,15 +1,15 @@
-/** Sends the in-sync sets that leaders propose to the controller: many partitions in one request, one request at a time. */
-import { type Clock, type Logger, pause } from '@naru/base'
+/** Batches ISR changes into AlterPartition requests, with one request in flight at a time. */
+import { type Clock, type Logger, sleep } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { NodeId } from '@naru/model'
 import type { IsrProposal } from '@naru/partition'
-import type { LeadingReplica } from '@naru/replication'
-import type { PartitionHost } from './partition-host.ts'
+import type { LeaderReplica } from '@naru/replication'
+import type { LocalReplica } from './local-replica.ts'
 
-const partitionsMax = 2_000
-const answerMs = 5_000
-/** Pause after a refusal. The metadata that the leader lacks are probably on their way. */
-const retryMs = 100
+const maxPartitions = 2_000
+const requestTimeoutMs = 5_000
+/** Backoff after a rejection, which usually means that newer metadata is about to arrive. */
+const retryBackoffMs = 100
 
 export interface IsrProposalsOptions {
   readonly nodeId: NodeId
@@ -18,36 +18,38 @@ export interface IsrProposalsOptions {
   readonly logger: Logger
 }
 
-interface Proposed {
-  readonly host: PartitionHost
-  readonly leading: LeadingReplica
+interface PendingProposal {
+  readonly replica: LocalReplica
+  readonly leading: LeaderReplica
   readonly proposal: IsrProposal
 }
 
 export class IsrProposals {
   readonly #options: IsrProposalsOptions
-  readonly #due = new Set<PartitionHost>()
-  /** Refused ones wait for the retry: their leaders would repeat the proposal with each acknowledgement. */
-  readonly #refused = new Set<PartitionHost>()
-  #isBusy = false
+  readonly #pending = new Set<LocalReplica>()
+  /**
+   * Rejected proposals back off; otherwise the leader would resend them on every acknowledgement.
+   */
+  readonly #backingOff = new Set<LocalReplica>()
+  #isInFlight = false
 
   constructor(options: IsrProposalsOptions) {
     this.#options = options
   }
 
-  /** The leader has a proposal. */
-  add(host: PartitionHost): void {
-    if (this.#refused.has(host)) return
-    this.#due.add(host)
+  /** Enqueues a leader that has a pending ISR change. */
+  add(replica: LocalReplica): void {
+    if (this.#backingOff.has(replica)) return
+    this.#pending.add(replica)
     this.#schedule()
   }
 
   #schedule(): void {
-    if (this.#isBusy || this.#due.size === 0) return
-    this.#isBusy = true
-    this.#options.clock.afterTurn(() => {
+    if (this.#isInFlight || this.#pending.size === 0) return
+    this.#isInFlight = true
+    this.#options.clock.setImmediate(() => {
       void this.#propose().finally(() => {
-        this.#isBusy = false
+        this.#isInFlight = false
         this.#schedule()
       })
     })
@@ -57,51 +59,51 @@ export class IsrProposals {
     const { nodeId, metadata, clock, logger } = this.#options
     const { brokerEpoch } = metadata.membership
     if (brokerEpoch === undefined) {
-      // Until this process is registered, the metadata mean the one before.
-      await pause(clock, retryMs)
+      // Until this process is registered, the metadata refers to the previous incarnation.
+      await sleep(clock, retryBackoffMs)
       return
     }
-    const proposed = this.#take()
+    const proposed = this.#nextBatch()
     if (proposed.length === 0) return
-    const partitions = proposed.map(requested)
+    const partitions = proposed.map(toPartitionRequest)
     const request = { type: 'alterPartition', nodeId, brokerEpoch, partitions } as const
-    const answer = await metadata.submit(request, answerMs)
+    const response = await metadata.submit(request, requestTimeoutMs)
     // Accepted proposals are in the metadata by now, and adopted by the leaders.
-    if ('error' in answer) logger.warn('isr-unanswered', { reason: answer.error })
-    const left = proposed.filter(({ leading, proposal }) => {
-      leading.core.unanswered(proposal)
-      return leading.core.isProposalDue && !leading.isOver
+    if ('error' in response) logger.warn('alter-partition-failed', { reason: response.error })
+    const unresolved = proposed.filter(({ leading, proposal }) => {
+      leading.core.onProposalFailed(proposal)
+      return leading.core.isProposalDue && !leading.isClosed
     })
-    if (left.length === 0) return
-    for (const { host } of left) this.#refused.add(host)
-    clock.setTimer(retryMs, () => {
-      for (const { host } of left) {
-        this.#refused.delete(host)
-        this.add(host)
+    if (unresolved.length === 0) return
+    for (const { replica } of unresolved) this.#backingOff.add(replica)
+    clock.setTimer(retryBackoffMs, () => {
+      for (const { replica } of unresolved) {
+        this.#backingOff.delete(replica)
+        this.add(replica)
       }
     })
   }
 
-  #take(): Proposed[] {
-    const proposed: Proposed[] = []
+  #nextBatch(): PendingProposal[] {
+    const proposed: PendingProposal[] = []
     const nowMs = this.#options.clock.monotonic()
-    for (const host of this.#due) {
-      if (proposed.length >= partitionsMax) break
-      this.#due.delete(host)
-      const { leading } = host
+    for (const replica of this.#pending) {
+      if (proposed.length >= maxPartitions) break
+      this.#pending.delete(replica)
+      const { leading } = replica
       const proposal = leading?.core.takeProposal(nowMs)
       if (leading !== undefined && proposal !== undefined)
-        proposed.push({ host, leading, proposal })
+        proposed.push({ replica, leading, proposal })
     }
     return proposed
   }
 }
 
-function requested({ host, leading, proposal }: Proposed) {
+function toPartitionRequest({ replica, leading, proposal }: PendingProposal) {
   const { core } = leading
   return {
-    topicId: host.topicId,
-    partition: host.partition,
+    topicId: replica.topicId,
+    partition: replica.partition,
     leaderEpoch: core.leaderEpoch,
     partitionEpoch: proposal.partitionEpoch,
     isr: proposal.members.map((id) => ({ nodeId: id, brokerEpoch: core.brokerEpochOf(id) })),

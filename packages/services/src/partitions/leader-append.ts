@@ -1,21 +1,21 @@
 /** Appends to the log of a partition that this broker leads. */
-import { refusal } from '@naru/metadata'
+import { rejectWith } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import {
   assignLogAppendTime,
   assignOffset,
-  type BatchRefusal,
+  type BatchRejection,
   readBatchHeader,
 } from '@naru/records'
-import type { LeadingReplica } from '@naru/replication'
-import type { PartitionHost } from './partition-host.ts'
+import type { LeaderReplica } from '@naru/replication'
+import type { LocalReplica } from './local-replica.ts'
 import type { PreparedBatch } from './produced-batch.ts'
 
-export interface Appended {
+export interface AppendInfo {
   readonly baseOffset: bigint
-  /** The high watermark that acknowledges it. */
+  /** The batch is committed once the high watermark reaches this offset. */
   readonly endOffset: bigint
-  /** -1, except with `LogAppendTime` and for a repeated batch: then its largest timestamp. */
+  /** The batch's max timestamp for `LogAppendTime` topics and for duplicates; otherwise -1. */
   readonly logAppendTimeMs: bigint
 }
 
@@ -24,62 +24,68 @@ export type Acks = 0 | 1 | -1
 
 /** Appends one batch, unless it is a duplicate. The caller waits for `endOffset`. */
 export function appendFromClient(
-  host: PartitionHost,
+  replica: LocalReplica,
   prepared: PreparedBatch,
   acks: Acks,
-): Appended | BatchRefusal {
-  const leading = host.leading
-  if (!host.isOnline)
-    return refusal(kafkaErrors.KAFKA_STORAGE_ERROR, host.directory.offline?.message ?? '')
+): AppendInfo | BatchRejection {
+  const leading = replica.leading
+  if (!replica.isOnline)
+    return rejectWith(kafkaErrors.KAFKA_STORAGE_ERROR, replica.directory.offline?.message ?? '')
   if (leading === undefined) {
-    return refusal(kafkaErrors.NOT_LEADER_OR_FOLLOWER, 'It leads no more')
+    return rejectWith(
+      kafkaErrors.NOT_LEADER_OR_FOLLOWER,
+      `Broker ${replica.deps.nodeId} is not the leader of ${replica.log.name}`,
+    )
   }
-  if (acks === -1 && !leading.core.hasEnoughInSync) {
-    const { members } = leading.core.inSync
-    const message = `In sync are ${members.length}: min.insync.replicas is ${leading.core.registration.minIsr}`
-    return refusal(kafkaErrors.NOT_ENOUGH_REPLICAS, message)
+  if (acks === -1 && !leading.core.hasMinIsr) {
+    const { members } = leading.core.isr
+    const message = `ISR size of ${replica.log.name} is ${members.length}, but min.insync.replicas is ${leading.core.registration.minIsr}`
+    return rejectWith(kafkaErrors.NOT_ENOUGH_REPLICAS, message)
   }
   if ('error' in prepared) return prepared
-  const verdict = host.state.producers.check(prepared.header)
-  if (verdict.kind === 'refuse') return refusal(verdict.error, verdict.message)
+  const verdict = replica.state.producers.check(prepared.header)
+  if (verdict.kind === 'reject') return rejectWith(verdict.error, verdict.message)
   if (verdict.kind !== 'duplicate') {
-    const { directory, log } = host
+    const { directory, log } = replica
     if (!directory.admit(log, prepared.batch.length)) {
       const message = `Cannot append to ${log.name}: log directory ${directory.path} is full`
-      return refusal(kafkaErrors.KAFKA_STORAGE_ERROR, message)
+      return rejectWith(kafkaErrors.KAFKA_STORAGE_ERROR, message)
     }
-    return write(host, leading, prepared.batch, host.around.clock.now())
+    return write(replica, leading, prepared.batch, replica.deps.clock.now())
   }
-  const { baseOffset, lastOffset, timestamp } = verdict.of
+  const { baseOffset, lastOffset, timestamp } = verdict.original
   return { baseOffset, endOffset: lastOffset + 1n, logAppendTimeMs: timestamp }
 }
 
 /**
- * Appends records of a coordinator, also while too few replicas are in sync, since its memory has them already. Undefined when the
- * partition is led elsewhere.
+ * Appends coordinator records even below min ISR, since they are already applied in memory. Returns
+ * undefined if this broker is not the leader.
  */
-export function appendFromCoordinator(host: PartitionHost, batch: Buffer): Appended | undefined {
-  const leading = host.leading
-  if (leading === undefined || !host.isOnline) return undefined
+export function appendFromCoordinator(
+  replica: LocalReplica,
+  batch: Buffer,
+): AppendInfo | undefined {
+  const leading = replica.leading
+  if (leading === undefined || !replica.isOnline) return undefined
   // Only accounted for: offset commits are rejected before they reach the coordinator.
-  host.directory.admit(host.log, batch.length)
-  return write(host, leading, batch, host.around.clock.now())
+  replica.directory.admit(replica.log, batch.length)
+  return write(replica, leading, batch, replica.deps.clock.now())
 }
 
 function write(
-  host: PartitionHost,
-  leading: LeadingReplica,
+  replica: LocalReplica,
+  leading: LeaderReplica,
   batch: Buffer,
   nowMs: number,
-): Appended {
-  const isStamped = host.config.hasLogAppendTime
+): AppendInfo {
+  const usesLogAppendTime = replica.config.hasLogAppendTime
   const { leaderEpoch, logEndOffset: baseOffset } = leading.core
   assignOffset(batch, 0, { baseOffset, leaderEpoch })
-  if (isStamped) assignLogAppendTime(batch, 0, batch.length, BigInt(nowMs))
+  if (usesLogAppendTime) assignLogAppendTime(batch, 0, batch.length, BigInt(nowMs))
   const header = readBatchHeader(batch)
-  host.log.append(batch, header)
-  host.state.replay(header)
-  leading.appended(batch, header)
+  replica.log.append(batch, header)
+  replica.state.replay(header)
+  leading.onAppend(batch, header)
   const endOffset = header.lastOffset + 1n
-  return { baseOffset, endOffset, logAppendTimeMs: isStamped ? BigInt(nowMs) : -1n }
+  return { baseOffset, endOffset, logAppendTimeMs: usesLogAppendTime ? BigInt(nowMs) : -1n }
 }

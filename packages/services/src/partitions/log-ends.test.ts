@@ -2,28 +2,28 @@ import { beforeEach, expect, it } from 'vitest'
 import { idOf } from '../../../metadata/src/testing/cluster.ts'
 import { ReplicaLogEnds } from './log-ends.ts'
 
-/** By broker: whether it answers, and under which registration. */
+/** Broker epochs by node id; undefined for an unregistered broker. */
 let epochs: Map<number, bigint | undefined>
-/** What lies on a broker, by partition. */
+/** Log end offsets by broker and partition. */
 let ends: Map<number, ReadonlyMap<number, bigint>>
-let silent: Set<number>
-/** Who says what nobody understands. */
-let garbled: Set<number>
-let questions: number[]
+let unresponsive: Set<number>
+/** Brokers that send a malformed response. */
+let malformed: Set<number>
+let requests: number[]
 
 beforeEach(() => {
   epochs = new Map([1, 2, 3].map((nodeId) => [nodeId, BigInt(10 * nodeId)]))
   ends = new Map()
-  silent = new Set()
-  garbled = new Set()
-  questions = []
+  unresponsive = new Set()
+  malformed = new Set()
+  requests = []
 })
 
 const topicId = idOf(1)
-const asked = (partition: number, ...replicas: number[]) => ({ topicId, partition, replicas })
+const replicaSet = (partition: number, ...replicas: number[]) => ({ topicId, partition, replicas })
 
 function brokerOf(nodeId: number): ReplicaLogEnds {
-  const host = (partition: number) => {
+  const replica = (partition: number) => {
     const logEndOffset = ends.get(nodeId)?.get(partition)
     return logEndOffset === undefined
       ? undefined
@@ -32,27 +32,27 @@ function brokerOf(nodeId: number): ReplicaLogEnds {
   return new ReplicaLogEnds({
     metadata: {
       membership: { brokerEpoch: epochs.get(nodeId) } as never,
-      askBroker: async (id, { payload }) => {
-        questions.push(id)
-        if (silent.has(id)) return undefined
-        return garbled.has(id) ? Buffer.from('?') : brokerOf(id).answer(payload)
+      callBroker: async (id, { payload }) => {
+        requests.push(id)
+        if (unresponsive.has(id)) return undefined
+        return malformed.has(id) ? Buffer.from('?') : brokerOf(id).handleRequest(payload)
       },
     },
     partitions: {
-      topicNamed: (id) => (id === topicId ? 'orders' : undefined),
-      get: (_, partition) => host(partition) as never,
+      topicName: (id) => (id === topicId ? 'orders' : undefined),
+      get: (_, partition) => replica(partition) as never,
     },
   })
 }
 
-const found = async (...partitions: ReturnType<typeof asked>[]) =>
-  (await brokerOf(1).of(partitions)).map((candidates) =>
+const findCandidates = async (...partitions: ReturnType<typeof replicaSet>[]) =>
+  (await brokerOf(1).fetchCandidates(partitions)).map((candidates) =>
     candidates
       .map(({ nodeId, brokerEpoch, logEndOffset }) => `${nodeId}@${brokerEpoch}: ${logEndOffset}`)
       .sort(),
   )
 
-it('asks each broker once for all that it holds, itself too', async () => {
+it('sends one request to each broker, including itself', async () => {
   ends.set(1, new Map([[0, 5n]]))
   ends.set(
     2,
@@ -61,24 +61,27 @@ it('asks each broker once for all that it holds, itself too', async () => {
       [1, 0n],
     ]),
   )
-  expect(await found(asked(0, 1, 2), asked(1, 2))).toEqual([['1@10: 5', '2@20: 7'], ['2@20: 0']])
-  expect(questions.sort()).toEqual([1, 2])
+  expect(await findCandidates(replicaSet(0, 1, 2), replicaSet(1, 2))).toEqual([
+    ['1@10: 5', '2@20: 7'],
+    ['2@20: 0'],
+  ])
+  expect(requests.sort()).toEqual([1, 2])
 })
 
-it('leaves out who does not answer, who is not registered, and what a broker does not have', async () => {
+it('omits unresponsive brokers, unregistered brokers and missing replicas', async () => {
   for (const nodeId of [1, 2, 3]) ends.set(nodeId, new Map([[0, 3n]]))
-  silent.add(2)
+  unresponsive.add(2)
   epochs.set(3, undefined)
-  expect(await found(asked(0, 1, 2, 3), asked(1, 1))).toEqual([['1@10: 3'], []])
+  expect(await findCandidates(replicaSet(0, 1, 2, 3), replicaSet(1, 1))).toEqual([['1@10: 3'], []])
 })
 
-it('leaves out whom it does not understand', async () => {
+it('omits a broker whose response is malformed', async () => {
   for (const nodeId of [1, 2]) ends.set(nodeId, new Map([[0, 3n]]))
-  garbled.add(2)
-  expect(await found(asked(0, 1, 2))).toEqual([['1@10: 3']])
+  malformed.add(2)
+  expect(await findCandidates(replicaSet(0, 1, 2))).toEqual([['1@10: 3']])
 })
 
-it('knows nothing of a topic that is not there', async () => {
+it('returns no candidates for an unknown topic', async () => {
   ends.set(1, new Map([[0, 3n]]))
-  expect(await found({ ...asked(0, 1), topicId: idOf(2) })).toEqual([[]])
+  expect(await findCandidates({ ...replicaSet(0, 1), topicId: idOf(2) })).toEqual([[]])
 })

@@ -1,28 +1,30 @@
-/** Asks brokers for the ends of their logs, from which an unclean election chooses. */
+/** Queries the log end offsets of replicas, to select the best candidate in an unclean election. */
 import { DecodeError } from '@naru/base'
 import { coder, type MetadataRuntime } from '@naru/consensus'
-import type { AskedReplicas, Candidate } from '@naru/metadata'
+import type { Candidate, LogEndQuery } from '@naru/metadata'
 import { type NodeId, type TopicId, topicPartitionKey } from '@naru/model'
 import { array, int32, int64, struct, uuid } from '@naru/protocol'
 import { storageError } from '../storage-error.ts'
 import type { Partitions } from './partitions.ts'
 
-/** Name of the request between brokers. */
+/** Name of the inter-broker operation. */
 export const logEndsOperation = 'logEnds'
-const answerMs = 1_000
+const requestTimeoutMs = 1_000
 
-const question = coder(struct({ partitions: array(struct({ topicId: uuid, partition: int32 })) }))
-/** In the order of the question. */
-const answer = coder(
+const requestCodec = coder(
+  struct({ partitions: array(struct({ topicId: uuid, partition: int32 })) }),
+)
+/** `ends` is in request order. */
+const responseCodec = coder(
   struct({ brokerEpoch: int64, ends: array(struct({ lastEpoch: int32, logEndOffset: int64 })) }),
 )
 
-/** Where nothing can be said of a replica. */
-const unknown = { lastEpoch: -1, logEndOffset: -1n }
+/** Reported for a missing or unreadable replica. */
+const unknownEnd = { lastEpoch: -1, logEndOffset: -1n }
 
 export interface ReplicaLogEndsOptions {
-  readonly metadata: Pick<MetadataRuntime, 'askBroker' | 'membership'>
-  readonly partitions: Pick<Partitions, 'get' | 'topicNamed'>
+  readonly metadata: Pick<MetadataRuntime, 'callBroker' | 'membership'>
+  readonly partitions: Pick<Partitions, 'get' | 'topicName'>
 }
 
 export class ReplicaLogEnds {
@@ -32,70 +34,70 @@ export class ReplicaLogEnds {
     this.#options = options
   }
 
-  /** Asks each broker once for all its replicas. Those that do not answer in time are left out. */
-  async of(partitions: readonly AskedReplicas[]): Promise<Candidate[][]> {
-    const byBroker = new Map<NodeId, AskedReplicas[]>()
-    for (const asked of partitions) {
-      for (const nodeId of asked.replicas) {
-        const held = byBroker.get(nodeId) ?? []
-        byBroker.set(nodeId, held)
-        held.push(asked)
+  /** Sends one request per broker. Brokers that time out are omitted. */
+  async fetchCandidates(partitions: readonly LogEndQuery[]): Promise<Candidate[][]> {
+    const byBroker = new Map<NodeId, LogEndQuery[]>()
+    for (const requested of partitions) {
+      for (const nodeId of requested.replicas) {
+        const hosted = byBroker.get(nodeId) ?? []
+        byBroker.set(nodeId, hosted)
+        hosted.push(requested)
       }
     }
-    const found = new Map(partitions.map((asked) => [keyOf(asked), [] as Candidate[]]))
+    const candidates = new Map(partitions.map((requested) => [keyOf(requested), [] as Candidate[]]))
     await Promise.all(
-      [...byBroker].map(async ([nodeId, held]) => {
-        for (const [at, end] of (await this.#ask(nodeId, held)).entries()) {
+      [...byBroker].map(async ([nodeId, hosted]) => {
+        for (const [index, end] of (await this.#query(nodeId, hosted)).entries()) {
           if (end.brokerEpoch < 0n || end.logEndOffset < 0n) continue
-          found.get(keyOf(held[at] as AskedReplicas))?.push({ nodeId, ...end })
+          candidates.get(keyOf(hosted[index] as LogEndQuery))?.push({ nodeId, ...end })
         }
       }),
     )
-    return partitions.map((asked) => found.get(keyOf(asked)) ?? [])
+    return partitions.map((requested) => candidates.get(keyOf(requested)) ?? [])
   }
 
-  async #ask(nodeId: NodeId, partitions: readonly AskedReplicas[]) {
-    const payload = question.encode({ partitions: [...partitions] })
-    const request = { operation: logEndsOperation, payload, timeoutMs: answerMs }
-    const bytes = await this.#options.metadata.askBroker(nodeId, request)
-    const answered = bytes === undefined ? undefined : understood(bytes)
-    if (answered === undefined) return []
-    const { brokerEpoch, ends } = answered
+  async #query(nodeId: NodeId, partitions: readonly LogEndQuery[]) {
+    const payload = requestCodec.encode({ partitions: [...partitions] })
+    const request = { operation: logEndsOperation, payload, timeoutMs: requestTimeoutMs }
+    const bytes = await this.#options.metadata.callBroker(nodeId, request)
+    const response = bytes === undefined ? undefined : tryDecodeResponse(bytes)
+    if (response === undefined) return []
+    const { brokerEpoch, ends } = response
     return ends.slice(0, partitions.length).map((end) => ({ brokerEpoch, ...end }))
   }
 
-  /** Answers another broker, or this one. */
-  async answer(payload: Buffer): Promise<Buffer> {
-    const { partitions } = question.decode(payload)
-    // An unregistered broker is no candidate.
+  /** Handles a request from any broker, including this one. */
+  async handleRequest(payload: Buffer): Promise<Buffer> {
+    const { partitions } = requestCodec.decode(payload)
+    // An unregistered broker is not a candidate.
     const brokerEpoch = this.#options.metadata.membership.brokerEpoch ?? -1n
-    const ends = await Promise.all(partitions.map((each) => this.#endOf(each)))
-    return answer.encode({ brokerEpoch, ends })
+    const ends = await Promise.all(partitions.map((partition) => this.#endOf(partition)))
+    return responseCodec.encode({ brokerEpoch, ends })
   }
 
   async #endOf({ topicId, partition }: { topicId: TopicId; partition: number }) {
     const { partitions } = this.#options
-    const name = partitions.topicNamed(topicId)
-    const host = name === undefined ? undefined : partitions.get(name, partition)
+    const name = partitions.topicName(topicId)
+    const replica = name === undefined ? undefined : partitions.get(name, partition)
     try {
-      return (await host?.logEnd()) ?? unknown
+      return (await replica?.logEnd()) ?? unknownEnd
     } catch (error) {
       storageError(error)
-      return unknown
+      return unknownEnd
     }
   }
 }
 
-/** An invalid answer, of another version perhaps, must not crash the controller. */
-function understood(bytes: Buffer) {
+/** A malformed response, e.g. from another version, must not crash the controller. */
+function tryDecodeResponse(bytes: Buffer) {
   try {
-    return answer.decode(bytes)
+    return responseCodec.decode(bytes)
   } catch (error) {
     if (error instanceof DecodeError) return undefined
     throw error
   }
 }
 
-function keyOf({ topicId, partition }: AskedReplicas): string {
+function keyOf({ topicId, partition }: LogEndQuery): string {
   return topicPartitionKey(topicId, partition)
 }

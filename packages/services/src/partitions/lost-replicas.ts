@@ -1,33 +1,37 @@
 /**
- * Handles replicas that have lost data. First the controller is told, so that the replica counts for nothing. Then its log is put aside,
- * and it is filled from its leader. A replica that is the best one left stays in use.
+ * Handles replicas that have lost data. The controller is notified first, so that it stops treating
+ * the replica as complete. The log is then quarantined and re-replicated from the leader. The last
+ * complete replica stays in service.
  */
-import { type Clock, type Logger, pause } from '@naru/base'
+import { type Clock, type Logger, sleep } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { LogDirectoryError } from '@naru/log'
-import { isRefusal, type RequestOf, type ResponseOf } from '@naru/metadata'
+import { isRejection, type RequestOf, type ResponseOf } from '@naru/metadata'
 import { kafkaErrors, type NodeId } from '@naru/model'
-import type { PartitionHost } from './partition-host.ts'
+import type { LocalReplica } from './local-replica.ts'
 import type { Partitions } from './partitions.ts'
 
-const replicasMax = 2_000
-const answerMs = 5_000
-const retryMs = 1_000
+const maxReplicas = 2_000
+const requestTimeoutMs = 5_000
+const retryBackoffMs = 1_000
 
 type LostReplica = RequestOf<'reportLostReplicas'>['replicas'][number]
-type Judged = ResponseOf<'reportLostReplicas'>['replicas'][number]
+type ReportResult = ResponseOf<'reportLostReplicas'>['replicas'][number]
 
 export interface LostReplicasOptions {
   readonly nodeId: NodeId
   readonly metadata: Pick<MetadataRuntime, 'submit' | 'membership'>
-  readonly partitions: Pick<Partitions, 'all' | 'renew' | 'absent' | 'makeAbsent'>
+  readonly partitions: Pick<
+    Partitions,
+    'all' | 'recreate' | 'missingReplicas' | 'createMissingReplicas'
+  >
   readonly clock: Clock
   readonly logger: Logger
 }
 
 export class LostReplicas {
   readonly #options: LostReplicasOptions
-  readonly #corrupt = new Set<PartitionHost>()
+  readonly #corrupt = new Set<LocalReplica>()
   #isBusy = false
   #isStopped = false
 
@@ -36,94 +40,98 @@ export class LostReplicas {
   }
 
   /**
-   * Reports lost replicas before this broker takes part under a registration. Resolves when the controller knows, or has a newer
-   * registration of this broker.
+   * Reports lost replicas before this broker becomes active in `brokerEpoch`. Resolves when the
+   * controller has accepted the report or the epoch is stale.
    */
   async report(brokerEpoch: bigint): Promise<void> {
     const { partitions } = this.#options
-    const damaged = [...partitions.all()].filter(({ log }) => log.isDamaged)
+    const corrupt = [...partitions.all()].filter(({ log }) => log.isCorrupt)
     const replicas: LostReplica[] = [
-      ...damaged.map(({ topicId, partition }) => ({ topicId, partition, lost: 'end' }) as const),
-      ...partitions.absent(),
+      ...corrupt.map(({ topicId, partition }) => ({ topicId, partition, lost: 'end' }) as const),
+      ...partitions.missingReplicas(),
     ]
-    for (let at = 0; at < replicas.length; at += replicasMax) {
-      const isTold = await this.#tell(brokerEpoch, replicas.slice(at, at + replicasMax))
-      if (!isTold) return
+    for (let start = 0; start < replicas.length; start += maxReplicas) {
+      const isReported = await this.#reportWithRetry(
+        brokerEpoch,
+        replicas.slice(start, start + maxReplicas),
+      )
+      if (!isReported) return
     }
-    const lacking = await partitions.makeAbsent()
-    for (const { log } of damaged) log.isDamaged = false
-    // Makes the cleared marks durable: reported again at the next start, they would remove replicas that are complete by then.
-    const directories = new Set([...lacking, ...damaged.map((host) => host.directory)])
+    const incomplete = await partitions.createMissingReplicas()
+    for (const { log } of corrupt) log.isCorrupt = false
+    // Persist the cleared flags. Otherwise the next startup would report replicas that have since
+    // recovered.
+    const directories = new Set([...incomplete, ...corrupt.map((replica) => replica.directory)])
     await Promise.all(
-      [...directories].map((directory) => directory.checkpoint().catch(unlessOffline)),
+      [...directories].map((directory) => directory.checkpoint().catch(ignoreDirectoryFailure)),
     )
   }
 
-  /** A replica that is in use was found damaged. */
-  add(host: PartitionHost): void {
-    this.#corrupt.add(host)
-    host.withdraw()
-    void this.#work()
+  /** Called when corruption is detected in an active replica. */
+  add(replica: LocalReplica): void {
+    this.#corrupt.add(replica)
+    replica.suspend()
+    void this.#processQueue()
   }
 
   stop(): void {
     this.#isStopped = true
   }
 
-  /** False when this registration is over: the next one repeats the report. */
-  async #tell(brokerEpoch: bigint, replicas: readonly LostReplica[]): Promise<boolean> {
+  /** Returns false if the broker epoch is stale; the next registration repeats the report. */
+  async #reportWithRetry(brokerEpoch: bigint, replicas: readonly LostReplica[]): Promise<boolean> {
     const { logger } = this.#options
     while (!this.#isStopped) {
-      const answer = await this.#submit(brokerEpoch, { isStarting: true, replicas })
-      if (!isRefusal(answer)) {
-        logger.error('replicas-incomplete', { replicas: answer.replicas })
+      const response = await this.#submit(brokerEpoch, { isStarting: true, replicas })
+      if (!isRejection(response)) {
+        logger.error('replicas-incomplete', { replicas: response.replicas })
         return true
       }
-      const { error, message } = answer
+      const { error, message } = response
       const { STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED } = kafkaErrors
       if (error === STALE_BROKER_EPOCH || error === BROKER_ID_NOT_REGISTERED) return false
-      logger.warn('lost-replicas-untold', { reason: message })
-      await pause(this.#options.clock, retryMs)
+      logger.warn('lost-replicas-report-failed', { reason: message })
+      await sleep(this.#options.clock, retryBackoffMs)
     }
     return false
   }
 
-  async #work(): Promise<void> {
+  async #processQueue(): Promise<void> {
     if (this.#isBusy) return
     this.#isBusy = true
     while (this.#corrupt.size > 0 && !this.#isStopped) {
-      const hosts = [...this.#corrupt].slice(0, replicasMax)
+      const batch = [...this.#corrupt].slice(0, maxReplicas)
       const { brokerEpoch } = this.#options.metadata.membership
-      const replicas = hosts.map(({ topicId, partition }) => {
+      const replicas = batch.map(({ topicId, partition }) => {
         return { topicId, partition, lost: 'everything' } as const
       })
       const request = { isStarting: false, replicas }
-      const answer =
+      const response =
         brokerEpoch === undefined ? undefined : await this.#submit(brokerEpoch, request)
-      if (answer === undefined || isRefusal(answer)) {
-        await pause(this.#options.clock, retryMs)
+      if (response === undefined || isRejection(response)) {
+        await sleep(this.#options.clock, retryBackoffMs)
         continue
       }
-      for (const [index, host] of hosts.entries()) {
-        this.#corrupt.delete(host)
-        await this.#settle(host, answer.replicas[index])
+      for (const [index, replica] of batch.entries()) {
+        this.#corrupt.delete(replica)
+        await this.#applyResult(replica, response.replicas[index])
       }
     }
     this.#isBusy = false
   }
 
-  async #settle(host: PartitionHost, judged: Judged | undefined): Promise<void> {
+  async #applyResult(replica: LocalReplica, result: ReportResult | undefined): Promise<void> {
     const { partitions, logger } = this.#options
-    const { corruption, name } = host.log
-    if (judged?.isGivenUp !== true) {
-      const hint = 'It is the last complete replica: what is readable of it is served'
-      logger.error('replica-damaged', { log: name, err: corruption, hint })
-      host.keep()
+    const { corruption, name } = replica.log
+    if (result?.isDiscarded !== true) {
+      const hint = 'This is the last complete replica; its readable records are still served'
+      logger.error('replica-corrupt', { log: name, err: corruption, hint })
+      replica.retain()
       return
     }
-    const hint = 'Its files are put aside, and it is filled from its leader'
-    logger.error('replica-damaged', { log: name, err: corruption, hint })
-    await partitions.renew(host)
+    const hint = 'The log is quarantined and will be re-replicated from the leader'
+    logger.error('replica-corrupt', { log: name, err: corruption, hint })
+    await partitions.recreate(replica)
   }
 
   #submit(
@@ -133,12 +141,12 @@ export class LostReplicas {
     const { nodeId, metadata } = this.#options
     return metadata.submit(
       { type: 'reportLostReplicas', nodeId, brokerEpoch, ...request },
-      answerMs,
+      requestTimeoutMs,
     )
   }
 }
 
-/** A directory that fails reports that itself. */
-function unlessOffline(error: unknown): void {
+/** A failed log directory reports its own failure. */
+function ignoreDirectoryFailure(error: unknown): void {
   if (!(error instanceof LogDirectoryError)) throw error
 }

@@ -1,4 +1,5 @@
-// What a partition derives from its log, on the disk of this machine: after a cut it is what the log itself would tell.
+// Verifies on a real file system that the derived state after truncation equals a full replay of
+// the log.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,7 +20,7 @@ const config = {
   fileDeleteDelayMs: 0,
 }
 
-// It flushes a disk that others may use.
+// fsync can be slow on a shared disk.
 vi.setConfig({ testTimeout: 60_000 })
 
 let path: string
@@ -43,7 +44,7 @@ async function open(): Promise<LogDirectory> {
     random: systemRandom,
     logger: silentLogger,
     openFiles: new OpenFiles(nodeFileSystem, 100),
-    journal: { fileCount: 3, fileBytes: size, fileBytesMax: size, fileCountMax: 3 },
+    journal: { fileCount: 3, fileBytes: size, maxFileBytes: size, maxFileCount: 3 },
     configOf: () => config,
     onOffline: (error) => {
       throw error
@@ -53,7 +54,7 @@ async function open(): Promise<LogDirectory> {
   return directory
 }
 
-/** One record of producer 1 to 3, in an epoch that rises every ten offsets. */
+/** Appends one record from one of three producers. The leader epoch increases every ten offsets. */
 function append(log: Log, state: PartitionState): void {
   const offset = Number(log.logEndOffset)
   const records = [{ key: null, value: Buffer.alloc(200, offset), headers: [], timestamp: 1n }]
@@ -69,7 +70,7 @@ function append(log: Log, state: PartitionState): void {
   state.replay(header)
 }
 
-async function confirmed(log: Log): Promise<void> {
+async function awaitConfirmed(log: Log): Promise<void> {
   if (log.confirmedOffset === log.logEndOffset) return
   await new Promise<void>((resolve) => {
     log.onConfirmed = () => {
@@ -78,11 +79,11 @@ async function confirmed(log: Log): Promise<void> {
   })
 }
 
-/** What the whole log tells, batch by batch. */
-async function rebuilt(log: Log): Promise<PartitionState> {
+/** Rebuilds the state by replaying every batch. */
+async function rebuild(log: Log): Promise<PartitionState> {
   const state = new PartitionState()
   for (let offset = log.logStartOffset; offset < log.logEndOffset; ) {
-    const bytes = await log.read({ offset, maxBytes: 1, upTo: log.logEndOffset, atLeastOne: true })
+    const bytes = await log.read({ offset, maxBytes: 1, upTo: log.logEndOffset, minOneBatch: true })
     const header = readBatchHeader(bytes)
     state.replay(header)
     offset = header.lastOffset + 1n
@@ -90,7 +91,7 @@ async function rebuilt(log: Log): Promise<PartitionState> {
   return state
 }
 
-/** Of each producer the newest batch: a snapshot has no more, as Kafka's. */
+/** Compares only each producer's last batch, because snapshots store no more, as in Kafka. */
 function contentOf(state: PartitionState): unknown {
   const producers = [...state.producers.entries()].map(({ producerId, epoch, batches }) => ({
     producerId,
@@ -101,7 +102,7 @@ function contentOf(state: PartitionState): unknown {
   return { producers, epochs: state.epochs.entries }
 }
 
-async function logWith(
+async function createFilledLog(
   directory: LogDirectory,
   flushMode: FlushMode,
 ): Promise<[Log, PartitionState]> {
@@ -116,49 +117,52 @@ async function logWith(
   const state = new PartitionState()
   await directory.load(log, state)
   for (let i = 0; i < 60; i++) append(log, state)
-  await confirmed(log)
+  await awaitConfirmed(log)
   return [log, state]
 }
 
-describe.each(['ack', 'async', 'never'] as const)('a log of mode %s', (flushMode) => {
-  it.each([57n, 33n])('cut at %i has the producers and epochs of what remains', async (end) => {
-    const directory = await open()
-    const [log, state] = await logWith(directory, flushMode)
-    expect(log.segments.length).toBeGreaterThan(3)
-    // What a leader notes when it begins, before anything is written.
-    state.epochs.assign(9, log.logEndOffset)
-    expect(await directory.truncate(log, end)).toBe(end)
-    expect(contentOf(state)).toEqual(contentOf(await rebuilt(log)))
-    for (let i = 0; i < 20; i++) append(log, state)
-    await confirmed(log)
-    expect(contentOf(state)).toEqual(contentOf(await rebuilt(log)))
-    await directory.close()
-    const again = (await open()).logs.get('a-0') as Log
-    const loaded = new PartitionState()
-    await opened.at(-1)?.load(again, loaded)
-    expect(again.logEndOffset).toBe(end + 20n)
-    expect(contentOf(loaded)).toEqual(contentOf(await rebuilt(again)))
-  })
+describe.each(['ack', 'async', 'never'] as const)('a log with flush mode %s', (flushMode) => {
+  it.each([57n, 33n])(
+    'rebuilds producer state and leader epochs after truncation to %i',
+    async (end) => {
+      const directory = await open()
+      const [log, state] = await createFilledLog(directory, flushMode)
+      expect(log.segments.length).toBeGreaterThan(3)
+      // A new leader records its epoch before appending anything.
+      state.epochs.assign(9, log.logEndOffset)
+      expect(await directory.truncate(log, end)).toBe(end)
+      expect(contentOf(state)).toEqual(contentOf(await rebuild(log)))
+      for (let i = 0; i < 20; i++) append(log, state)
+      await awaitConfirmed(log)
+      expect(contentOf(state)).toEqual(contentOf(await rebuild(log)))
+      await directory.close()
+      const reopened = (await open()).logs.get('a-0') as Log
+      const loaded = new PartitionState()
+      await opened.at(-1)?.load(reopened, loaded)
+      expect(reopened.logEndOffset).toBe(end + 20n)
+      expect(contentOf(loaded)).toEqual(contentOf(await rebuild(reopened)))
+    },
+  )
 
-  it('that begins anew has none of them', async () => {
+  it('clears producer state and leader epochs when restarted at a new offset', async () => {
     const directory = await open()
-    const [log, state] = await logWith(directory, flushMode)
-    await directory.restartAt(log, 500n)
+    const [log, state] = await createFilledLog(directory, flushMode)
+    await directory.truncateFullyAndStartAt(log, 500n)
     expect(contentOf(state)).toEqual(contentOf(new PartitionState()))
     for (let i = 0; i < 20; i++) append(log, state)
-    await confirmed(log)
+    await awaitConfirmed(log)
     await directory.close()
-    const again = (await open()).logs.get('a-0') as Log
+    const reopened = (await open()).logs.get('a-0') as Log
     const loaded = new PartitionState()
-    await opened.at(-1)?.load(again, loaded)
-    expect([again.logStartOffset, again.logEndOffset]).toEqual([500n, 520n])
-    expect(contentOf(loaded)).toEqual(contentOf(await rebuilt(again)))
+    await opened.at(-1)?.load(reopened, loaded)
+    expect([reopened.logStartOffset, reopened.logEndOffset]).toEqual([500n, 520n])
+    expect(contentOf(loaded)).toEqual(contentOf(await rebuild(reopened)))
   })
 })
 
-it('a log with nothing above the new end forgets an epoch that began there all the same', async () => {
+it('truncating to the log end offset removes an epoch that starts there', async () => {
   const directory = await open()
-  const [log, state] = await logWith(directory, 'ack')
+  const [log, state] = await createFilledLog(directory, 'ack')
   state.epochs.assign(9, log.logEndOffset)
   expect(await directory.truncate(log, 60n)).toBe(60n)
   expect(state.epochs.latest).toBe(5)

@@ -31,7 +31,7 @@ export class PartitionState implements DerivedState {
     for (const entry of entries) this.producers.restore(entry)
     const starts = stored.epochs === undefined ? undefined : decodeLeaderEpochs(stored.epochs)
     for (const { epoch, startOffset } of starts ?? []) {
-      // The replay notes later epochs again.
+      // Replay restores later epochs.
       if (startOffset <= stored.offset) this.epochs.assign(epoch, startOffset)
     }
     return true

@@ -1,4 +1,4 @@
-/** The partitions of this broker. Keeps them in line with the metadata. */
+/** Manages this broker's local replicas and reconciles them with the metadata. */
 import type { Logger } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
 import {
@@ -17,11 +17,11 @@ import {
   type TopicId,
   topicPartitionKey,
 } from '@naru/model'
-import type { LeadingReplica } from '@naru/replication'
+import type { LeaderReplica } from '@naru/replication'
 import type { Deletion } from './deletion-confirmations.ts'
-import { PartitionHost, type ReplicaSurroundings } from './partition-host.ts'
+import { LocalReplica, type ReplicaDependencies } from './local-replica.ts'
 import { ReplicaLoader } from './replica-loader.ts'
-import { logOf, removeUnclaimedLogs, unlessOffline } from './replica-logs.ts'
+import { getOrCreateLog, ignoreDirectoryFailure, removeUnclaimedLogs } from './replica-logs.ts'
 
 export interface PartitionsOptions {
   readonly nodeId: NodeId
@@ -29,100 +29,108 @@ export interface PartitionsOptions {
   /** By directory id. */
   readonly directories: ReadonlyMap<string, LogDirectory>
   readonly logger: Logger
-  readonly around: ReplicaSurroundings
+  readonly deps: ReplicaDependencies
   readonly configOf: (topic: string) => TopicConfig
-  /** Whether this process is registered. Before that the metadata mean the previous process, which may have had more replicas. */
+  /**
+   * Until this process is registered, the metadata refers to the previous incarnation, which may
+   * have had more replicas.
+   */
   readonly isRegistered: () => boolean
   /** Deletions that this broker has carried out. */
   readonly onDeleted: (deletions: readonly Deletion[]) => void
 }
 
-/** `unknown`: the previous process did not have the log either. */
-export interface AbsentReplica {
+/** `unknown`: the previous incarnation did not have the log either. */
+export interface MissingReplica {
   readonly topicId: TopicId
   readonly partition: number
   readonly lost: 'everything' | 'unknown'
 }
 
 const parallelCreations = 16
-/** The event loop gets a turn after this many topics: the end of a broker may change thousands. */
-const topicsPerTurn = 500
+/** Yield to the event loop after this many topics: a broker failure may change thousands. */
+const topicsPerTick = 500
 
 export class Partitions {
   readonly #options: PartitionsOptions
-  readonly #hosts = new Map<string, PartitionHost[]>()
-  /** Of the topics that have hosts, by name. */
+  readonly #replicas = new Map<string, LocalReplica[]>()
+  /** Ids of the topics in `#replicas`, by name. */
   readonly #topicIds = new Map<string, TopicId>()
   readonly #loader: ReplicaLoader
-  #topicsInTurn = 0
-  #turn: Promise<void> = Promise.resolve()
-  /** The controller knows the replicas that were missing at the start. */
+  #topicsThisTick = 0
+  #tail: Promise<void> = Promise.resolve()
+  /** Whether the replicas that were missing at startup have been reported to the controller. */
   #isReported = false
 
   constructor(options: PartitionsOptions) {
     this.#options = options
-    this.#loader = new ReplicaLoader(options.around.clock, options.logger)
+    this.#loader = new ReplicaLoader(options.deps.clock, options.logger)
   }
 
-  get(topic: string, partition: number): PartitionHost | undefined {
-    return this.#hosts.get(topic)?.[partition]
+  get(topic: string, partition: number): LocalReplica | undefined {
+    return this.#replicas.get(topic)?.[partition]
   }
 
-  /** The partition if this broker leads it, else the error for clients. */
-  leading(topic: string, partition: number): PartitionHost | KafkaError {
+  /** Returns the local replica if it is the leader; otherwise a client error. */
+  getLeader(topic: string, partition: number): LocalReplica | KafkaError {
     const { image, nodeId } = this.#options
-    const known = image.topics.get(topic)?.partitions[partition]
-    if (known === undefined) return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
-    if (known.leader !== nodeId) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    const host = this.get(topic, partition)
+    const existing = image.topics.get(topic)?.partitions[partition]
+    if (existing === undefined) return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
+    if (existing.leader !== nodeId) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    const replica = this.get(topic, partition)
     // The image is ahead: the replica is not open yet, or belongs to a deleted topic of that name.
-    if (host?.topicId !== known.topicId) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    return host.isLeading ? host : kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    if (replica?.topicId !== existing.topicId) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    return replica.isLeading ? replica : kafkaErrors.NOT_LEADER_OR_FOLLOWER
   }
 
-  /** A replica in any role, else the error for clients. */
-  replica(topic: string, partition: number): PartitionHost | KafkaError {
+  /** Returns the local replica in any role, or a client error. */
+  getReplica(topic: string, partition: number): LocalReplica | KafkaError {
     const { image, nodeId } = this.#options
-    const known = image.topics.get(topic)?.partitions[partition]
-    if (known === undefined || known.leader === nodeId) return this.leading(topic, partition)
-    const host = this.get(topic, partition)
-    return host?.topicId === known.topicId ? host : kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    const existing = image.topics.get(topic)?.partitions[partition]
+    if (existing === undefined || existing.leader === nodeId)
+      return this.getLeader(topic, partition)
+    const replica = this.get(topic, partition)
+    return replica?.topicId === existing.topicId ? replica : kafkaErrors.NOT_LEADER_OR_FOLLOWER
   }
 
-  /** Like `leading`, for answers that need no other replica. Refuses when this leader may have been replaced. */
-  leadingAlone(topic: string, partition: number): PartitionHost | KafkaError {
-    if (!this.#options.around.isTrusted()) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    return this.leading(topic, partition)
+  /**
+   * Like `getLeader`, for requests that require no replication. Fails if this leader may have been
+   * deposed.
+   */
+  getTrustedLeader(topic: string, partition: number): LocalReplica | KafkaError {
+    if (!this.#options.deps.isTrusted()) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    return this.getLeader(topic, partition)
   }
 
-  /** For followers. Undefined when the partition does not lead here. */
-  leadingReplica(topicId: TopicId, partition: number): LeadingReplica | undefined {
-    const name = this.topicNamed(topicId)
-    const host = name === undefined ? undefined : this.get(name, partition)
-    return host?.topicId === topicId ? host.leading : undefined
+  /** Lookup for replication streams. Undefined if this broker is not the leader. */
+  leadingReplica(topicId: TopicId, partition: number): LeaderReplica | undefined {
+    const name = this.topicName(topicId)
+    const replica = name === undefined ? undefined : this.get(name, partition)
+    return replica?.topicId === topicId ? replica.leading : undefined
   }
 
-  /** Replicas that lead here and have followers elsewhere. */
-  *replicated(): Generator<LeadingReplica> {
+  /** Local leaders that have followers. */
+  *replicated(): Generator<LeaderReplica> {
     for (const { leading } of this.all()) if (leading?.core.isReplicated) yield leading
   }
 
-  topicNamed(topicId: TopicId): string | undefined {
+  topicName(topicId: TopicId): string | undefined {
     return this.#options.image.topicsById.get(topicId)?.name
   }
 
-  *all(): Generator<PartitionHost> {
-    for (const hosts of this.#hosts.values()) yield* hosts.filter((host) => host !== undefined)
+  *all(): Generator<LocalReplica> {
+    for (const replicas of this.#replicas.values())
+      yield* replicas.filter((replica) => replica !== undefined)
   }
 
-  /** At the start: takes over the logs on the disks, creates missing ones, and sets unknown ones aside. */
-  async adopt(): Promise<void> {
-    const { image, around } = this.#options
-    around.onBrokerSettings()
+  /** At startup, opens the replicas whose logs are on disk and quarantines stray logs. */
+  async initialize(): Promise<void> {
+    const { image, deps } = this.#options
+    deps.onBrokerSettings()
     const claimed = new Set<Log>()
     for (const topic of [...image.topics.values()]) {
-      await this.#yieldTurn()
-      await this.#ensure(topic, claimed)
+      await this.#maybeYield()
+      await this.#ensureReplicas(topic, claimed)
     }
     await removeUnclaimedLogs(this.#options, claimed)
     this.#confirmDeletions(image.deletedTopics.keys())
@@ -130,23 +138,23 @@ export class Partitions {
   }
 
   /**
-   * After a change of the metadata. Resolves when the partitions can be used. The records tell which topics have changed; their state comes
-   * from the image, which may be newer.
+   * Applies a metadata change and resolves when the partitions are usable. The records identify the
+   * changed topics; their state comes from the image, which may be newer.
    */
-  follow(records: readonly MetadataRecord[]): Promise<void> {
-    return this.#inTurn(() => this.#follow(records))
+  applyRecords(records: readonly MetadataRecord[]): Promise<void> {
+    return this.#serialize(() => this.#applyRecords(records))
   }
 
-  /** The metadata were replaced by a snapshot. */
-  followAll(): Promise<void> {
-    return this.#inTurn(() => this.#followAll())
+  /** Reconciles all topics after a metadata snapshot was installed. */
+  applySnapshot(): Promise<void> {
+    return this.#serialize(() => this.#applySnapshot())
   }
 
-  async #follow(records: readonly MetadataRecord[]): Promise<void> {
+  async #applyRecords(records: readonly MetadataRecord[]): Promise<void> {
     const { image } = this.#options
     const changed = new Set<string>()
     const removed: TopicId[] = []
-    let hasOtherBrokers = false
+    let haveBrokersChanged = false
     if (records.some(isBrokerConfig)) await this.#configureAll()
     for (const record of records) {
       if (record.type === 'removeTopic') removed.push(record.topicId)
@@ -154,153 +162,158 @@ export class Partitions {
         changed.add(this.#nameOf(record.topicId))
       } else if (record.type === 'config' && record.resourceType === resourceTypes.topic) {
         await this.#configure(record.resourceName)
-      } else if (record.type === 'broker' || record.type === 'brokerState') hasOtherBrokers = true
+      } else if (record.type === 'broker' || record.type === 'brokerState')
+        haveBrokersChanged = true
     }
     for (const topicId of removed) changed.add(this.#nameOf(topicId))
     for (const name of changed) {
-      await this.#yieldTurn()
+      await this.#maybeYield()
       await this.#reconcile(name, image.topics.get(name))
     }
-    if (hasOtherBrokers) for (const leading of this.replicated()) leading.brokersChanged()
+    if (haveBrokersChanged) for (const leading of this.replicated()) leading.onBrokersChanged()
     this.#confirmDeletions(removed)
   }
 
-  async #followAll(): Promise<void> {
-    const { image, around } = this.#options
-    around.onBrokerSettings()
-    for (const name of new Set([...this.#hosts.keys(), ...image.topics.keys()])) {
-      await this.#yieldTurn()
+  async #applySnapshot(): Promise<void> {
+    const { image, deps } = this.#options
+    deps.onBrokerSettings()
+    for (const name of new Set([...this.#replicas.keys(), ...image.topics.keys()])) {
+      await this.#maybeYield()
       await this.#reconcile(name, image.topics.get(name))
       await this.#configure(name)
     }
-    // The snapshot does not tell which brokers have changed.
-    for (const leading of this.replicated()) leading.brokersChanged()
+    // A snapshot does not identify which brokers changed.
+    for (const leading of this.replicated()) leading.onBrokersChanged()
     this.#confirmDeletions(image.deletedTopics.keys())
   }
 
-  /** A log directory went offline: fails the requests of its partitions. */
-  directoryFailed(directory: LogDirectory): void {
-    for (const host of this.all()) {
-      if (host.directory === directory) host.fail(kafkaErrors.KAFKA_STORAGE_ERROR)
+  /** Fails pending requests for the partitions of an offline log directory. */
+  onDirectoryFailure(directory: LogDirectory): void {
+    for (const replica of this.all()) {
+      if (replica.directory === directory) replica.fail(kafkaErrors.KAFKA_STORAGE_ERROR)
     }
   }
 
-  /** Replicas that should be here and are missing, until they are reported: they were lost, or never created. */
-  *absent(): Generator<AbsentReplica> {
+  /** Assigned replicas that were lost or never created. Empty once they have been reported. */
+  *missingReplicas(): Generator<MissingReplica> {
     const { image, nodeId, directories } = this.#options
     if (this.#isReported) return
     for (const { name, partitions } of image.topics.values()) {
       for (const partition of partitions) {
-        const isHere = this.get(name, partition.partition)?.topicId === partition.topicId
-        if (isHere || !partition.replicas.includes(nodeId)) continue
+        const isOpen = this.get(name, partition.partition)?.topicId === partition.topicId
+        if (isOpen || !partition.replicas.includes(nodeId)) continue
         const directory = directories.get(directoryOf(partition, nodeId) ?? '')
         // The registration has accounted for directories that are offline or replaced.
         if (directory === undefined) continue
-        const lost = directory.lacksLogs ? 'everything' : 'unknown'
+        const lost = directory.hasMissingLogs ? 'everything' : 'unknown'
         yield { topicId: partition.topicId, partition: partition.partition, lost }
       }
     }
   }
 
   /**
-   * Creates absent replicas, empty, once nobody relies on them. Returns the log directories that lacked logs, and do not any more. The caller
-   * makes that durable.
+   * Creates empty logs for the missing replicas after they have been reported. Returns the log
+   * directories whose missing-logs flag was cleared; the caller must checkpoint them.
    */
-  makeAbsent(): Promise<LogDirectory[]> {
-    return this.#inTurn(async () => {
+  createMissingReplicas(): Promise<LogDirectory[]> {
+    return this.#serialize(async () => {
       const { image, directories } = this.#options
-      const topicIds = new Set([...this.absent()].map(({ topicId }) => topicId))
+      const topicIds = new Set([...this.missingReplicas()].map(({ topicId }) => topicId))
       this.#isReported = true
       for (const topicId of topicIds) {
         const topic = image.topicsById.get(topicId)
-        if (topic !== undefined) await this.#ensure(topic, new Set())
+        if (topic !== undefined) await this.#ensureReplicas(topic, new Set())
       }
-      const lacking = [...directories.values()].filter(({ lacksLogs }) => lacksLogs)
-      for (const directory of lacking) directory.lacksLogs = false
-      return lacking
+      const incomplete = [...directories.values()].filter(({ hasMissingLogs }) => hasMissingLogs)
+      for (const directory of incomplete) directory.hasMissingLogs = false
+      return incomplete
     })
   }
 
-  /** Puts the log of a damaged replica aside, and creates an empty one for its leader to fill. */
-  renew(host: PartitionHost): Promise<void> {
-    return this.#inTurn(async () => {
-      const { topic, partition, directory, log } = host
-      const hosts = this.#hosts.get(topic) ?? []
-      if (hosts[partition] !== host) return
-      host.remove(kafkaErrors.KAFKA_STORAGE_ERROR)
-      delete hosts[partition]
-      await unlessOffline(() => directory.deleteLog(log, { suffix: 'damaged' }))
-      const known = this.#options.image.topicsById.get(host.topicId)
-      if (known !== undefined) await this.#ensure(known, new Set())
+  /** Quarantines the log of a corrupt replica and creates an empty one to replicate into. */
+  recreate(replica: LocalReplica): Promise<void> {
+    return this.#serialize(async () => {
+      const { topic, partition, directory, log } = replica
+      const replicas = this.#replicas.get(topic) ?? []
+      if (replicas[partition] !== replica) return
+      replica.remove(kafkaErrors.KAFKA_STORAGE_ERROR)
+      delete replicas[partition]
+      await ignoreDirectoryFailure(() => directory.deleteLog(log, { suffix: 'damaged' }))
+      const existing = this.#options.image.topicsById.get(replica.topicId)
+      if (existing !== undefined) await this.#ensureReplicas(existing, new Set())
     })
   }
 
-  /** One change of what is here after the other. */
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(work)
-    this.#turn = done.then(
+  /** Serializes changes to the set of local replicas. */
+  #serialize<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#tail.then(work)
+    this.#tail = done.then(
       () => {},
       () => {},
     )
     return done
   }
 
-  /** Gives the event loop a turn now and then. */
-  async #yieldTurn(): Promise<void> {
-    if (++this.#topicsInTurn < topicsPerTurn) return
-    this.#topicsInTurn = 0
-    await new Promise<void>((resolve) => this.#options.around.clock.afterTurn(resolve))
+  async #maybeYield(): Promise<void> {
+    if (++this.#topicsThisTick < topicsPerTick) return
+    this.#topicsThisTick = 0
+    await new Promise<void>((resolve) => this.#options.deps.clock.setImmediate(resolve))
   }
 
-  /** Brings the partitions of a topic in line with its image. Undefined: the topic is gone. */
+  /** Reconciles a topic's replicas with its image, which is undefined if the topic was deleted. */
   async #reconcile(name: string, topic: TopicImage | undefined): Promise<void> {
     const topicId = this.#topicIds.get(name)
     if (topicId !== undefined && topicId !== topic?.topicId) await this.#remove(name, topicId)
     if (topic === undefined) return
-    await this.#ensure(topic, new Set())
+    await this.#ensureReplicas(topic, new Set())
     this.#confirmRemovals(topic)
   }
 
-  async #ensure(topic: TopicImage, claimed: Set<Log>): Promise<void> {
+  async #ensureReplicas(topic: TopicImage, claimed: Set<Log>): Promise<void> {
     const { nodeId } = this.#options
-    const hosts = this.#hosts.get(topic.name) ?? []
-    this.#hosts.set(topic.name, hosts)
+    const replicas = this.#replicas.get(topic.name) ?? []
+    this.#replicas.set(topic.name, replicas)
     this.#topicIds.set(topic.name, topic.topicId)
-    const mine = topic.partitions.filter((partition) => partition.replicas.includes(nodeId))
+    const assigned = topic.partitions.filter((partition) => partition.replicas.includes(nodeId))
     let next = 0
     const runner = async () => {
-      while (next < mine.length) {
-        const partition = mine[next++] as PartitionImage
+      while (next < assigned.length) {
+        const partition = assigned[next++] as PartitionImage
         const { partition: number } = partition
-        if (this.#isElsewhere(hosts[number], partition)) await this.#moveAway(hosts, number)
-        const host = hosts[number] ?? (await this.#create(topic, partition))
-        if (host === undefined) continue
-        host.assume(this.#assignmentOf(partition))
-        hosts[number] = host
-        claimed.add(host.log)
-        if (partition.replicas.length > 1) this.#loader.add(host)
+        if (this.#isInWrongDirectory(replicas[number], partition))
+          await this.#removeReplica(replicas, number)
+        const replica = replicas[number] ?? (await this.#create(topic, partition))
+        if (replica === undefined) continue
+        replica.applyAssignment(this.#assignmentOf(partition))
+        replicas[number] = replica
+        claimed.add(replica.log)
+        if (partition.replicas.length > 1) this.#loader.add(replica)
       }
     }
-    await Promise.all(Array.from({ length: Math.min(parallelCreations, mine.length) }, runner))
+    await Promise.all(Array.from({ length: Math.min(parallelCreations, assigned.length) }, runner))
     for (const { partition, removedReplicas } of topic.partitions) {
-      if (removedReplicas.includes(nodeId)) await this.#moveAway(hosts, partition)
+      if (removedReplicas.includes(nodeId)) await this.#removeReplica(replicas, partition)
     }
-  }
-
-  /** Leads nothing before this process is registered: until then the metadata mean the one before. */
-  #assignmentOf(partition: PartitionImage): PartitionImage {
-    const { nodeId, isRegistered } = this.#options
-    const isMeant = partition.leader !== nodeId || isRegistered()
-    return isMeant ? partition : { ...partition, leader: -1 }
   }
 
   /**
-   * The replica was moved away and back before this broker took notice, and has got another log directory. It would be looked for there after
-   * the next start, where nothing is.
+   * Withholds leadership until this process is registered, since it was granted to the previous
+   * incarnation.
    */
-  #isElsewhere(host: PartitionHost | undefined, partition: PartitionImage): boolean {
+  #assignmentOf(partition: PartitionImage): PartitionImage {
+    const { nodeId, isRegistered } = this.#options
+    const isApplicable = partition.leader !== nodeId || isRegistered()
+    return isApplicable ? partition : { ...partition, leader: -1 }
+  }
+
+  /**
+   * True if the replica was reassigned away and back, to a different log directory, before this
+   * broker applied the first change. The log must be recreated there, or it would appear lost at
+   * the next startup.
+   */
+  #isInWrongDirectory(replica: LocalReplica | undefined, partition: PartitionImage): boolean {
     const directory = this.#directoryOf(partition)
-    return host !== undefined && directory !== undefined && host.directory !== directory
+    return replica !== undefined && directory !== undefined && replica.directory !== directory
   }
 
   /** Undefined when this broker has no such directory. */
@@ -309,26 +322,26 @@ export class Partitions {
     return this.#options.directories.get(directories[replicas.indexOf(nodeId)] ?? '')
   }
 
-  /** Removes a replica that was moved away (KIP-455). */
-  async #moveAway(hosts: PartitionHost[], partition: number): Promise<void> {
-    const host = hosts[partition]
-    if (host === undefined) return
-    delete hosts[partition]
-    host.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    await unlessOffline(() => host.directory.deleteLog(host.log))
+  /** Removes a replica that was reassigned away (KIP-455). */
+  async #removeReplica(replicas: LocalReplica[], partition: number): Promise<void> {
+    const replica = replicas[partition]
+    if (replica === undefined) return
+    delete replicas[partition]
+    replica.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    await ignoreDirectoryFailure(() => replica.directory.deleteLog(replica.log))
   }
 
   #confirmRemovals({ topicId, name, partitions }: TopicImage): void {
     const { nodeId, onDeleted } = this.#options
-    const gone = partitions.filter(
+    const deleted = partitions.filter(
       ({ partition, removedReplicas }) =>
         removedReplicas.includes(nodeId) && this.get(name, partition) === undefined,
     )
-    if (gone.length > 0) onDeleted(gone.map(({ partition }) => ({ topicId, partition })))
+    if (deleted.length > 0) onDeleted(deleted.map(({ partition }) => ({ topicId, partition })))
   }
 
-  async #create(topic: TopicImage, partition: PartitionImage): Promise<PartitionHost | undefined> {
-    const { around, configOf, logger } = this.#options
+  async #create(topic: TopicImage, partition: PartitionImage): Promise<LocalReplica | undefined> {
+    const { deps, configOf, logger } = this.#options
     const offline = { topic: topic.name, partition: partition.partition }
     const directory = this.#directoryOf(partition)
     if (directory === undefined || directory.offline !== undefined) {
@@ -337,18 +350,19 @@ export class Partitions {
     }
     const config = configOf(topic.name)
     const name = topicPartitionKey(topic.name, partition.partition)
-    // The previous process may have had the log. No empty one replaces it while the replica counts as complete.
+    // The previous incarnation may have had this log. Do not replace it with an empty one while the
+    // controller considers the replica complete.
     if (!this.#isReported && directory.logs.get(name) === undefined) return undefined
     try {
-      const log = await logOf(directory, { name, topicId: topic.topicId, config })
-      return new PartitionHost({
+      const log = await getOrCreateLog(directory, { name, topicId: topic.topicId, config })
+      return new LocalReplica({
         topic: topic.name,
         topicId: topic.topicId,
         partition: partition.partition,
         log,
         directory,
         config,
-        around,
+        deps,
       })
     } catch (error) {
       if (!(error instanceof LogDirectoryError)) throw error
@@ -357,56 +371,59 @@ export class Partitions {
     }
   }
 
-  /** Deletes data only for a topic that the metadata call deleted. Other data is set aside. */
+  /**
+   * Deletes data only if the metadata marks the topic as deleted. Otherwise the logs are renamed as
+   * stray.
+   */
   async #remove(name: string, topicId: TopicId): Promise<void> {
-    const hosts = this.#hosts.get(name) ?? []
-    this.#hosts.delete(name)
+    const replicas = this.#replicas.get(name) ?? []
+    this.#replicas.delete(name)
     this.#topicIds.delete(name)
     const suffix = this.#options.image.deletedTopics.has(topicId) ? 'delete' : 'stray'
-    for (const host of hosts) {
-      if (host === undefined) continue
-      host.remove(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
-      await unlessOffline(() => host.directory.deleteLog(host.log, { suffix }))
+    for (const replica of replicas) {
+      if (replica === undefined) continue
+      replica.remove(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
+      await ignoreDirectoryFailure(() => replica.directory.deleteLog(replica.log, { suffix }))
     }
   }
 
-  /** Name of a present or deleted topic; empty when this broker never had it. */
+  /** Name of an existing or deleted topic; empty if this broker never hosted it. */
   #nameOf(topicId: TopicId): string {
     const { topicsById, deletedTopics } = this.#options.image
-    const known = topicsById.get(topicId) ?? deletedTopics.get(topicId)
-    if (known !== undefined) return known.name
+    const existing = topicsById.get(topicId) ?? deletedTopics.get(topicId)
+    if (existing !== undefined) return existing.name
     for (const [name, id] of this.#topicIds) if (id === topicId) return name
     return ''
   }
 
-  /** Confirms deleted topics to the controller, which may then forget them. */
+  /** Confirms topic deletions, so that the controller can remove them from the metadata. */
   #confirmDeletions(topicIds: Iterable<TopicId>): void {
     const { image, nodeId, onDeleted } = this.#options
-    const kept = new Set(this.#topicIds.values())
-    const gone = [...topicIds].filter((topicId) => {
+    const hosted = new Set(this.#topicIds.values())
+    const deleted = [...topicIds].filter((topicId) => {
       const isHolder = image.deletedTopics.get(topicId)?.holders.includes(nodeId) ?? false
-      return isHolder && !kept.has(topicId)
+      return isHolder && !hosted.has(topicId)
     })
-    if (gone.length > 0) onDeleted(gone.map((topicId) => ({ topicId, partition: -1 })))
+    if (deleted.length > 0) onDeleted(deleted.map((topicId) => ({ topicId, partition: -1 })))
   }
 
   /** Broker configs are the defaults of every topic. */
   async #configureAll(): Promise<void> {
-    this.#options.around.onBrokerSettings()
-    for (const topic of [...this.#hosts.keys()]) {
-      await this.#yieldTurn()
+    this.#options.deps.onBrokerSettings()
+    for (const topic of [...this.#replicas.keys()]) {
+      await this.#maybeYield()
       await this.#configure(topic)
     }
   }
 
   async #configure(topic: string): Promise<void> {
     const config = this.#options.configOf(topic)
-    for (const host of this.#hosts.get(topic) ?? []) {
-      if (host === undefined) continue
-      host.config = config
-      host.log.config = config
-      await unlessOffline(() => host.directory.setFlushMode(host.log, config.flush))
-      host.configured()
+    for (const replica of this.#replicas.get(topic) ?? []) {
+      if (replica === undefined) continue
+      replica.config = config
+      replica.log.config = config
+      await ignoreDirectoryFailure(() => replica.directory.setFlushMode(replica.log, config.flush))
+      replica.onConfigChanged()
     }
   }
 }

@@ -1,11 +1,11 @@
 /** Validates a producer's batch, and converts it to the form in which the topic stores it. */
 import { DecodeError } from '@naru/base'
-import { refusal } from '@naru/metadata'
+import { rejectWith } from '@naru/metadata'
 import { isInternalTopic, kafkaErrors, type TopicConfig } from '@naru/model'
 import {
   assignCreateTime,
   type BatchHeader,
-  type BatchRefusal,
+  type BatchRejection,
   type CompressionType,
   compressionOf,
   hasLogAppendTime,
@@ -19,36 +19,41 @@ import {
   validateBatch,
 } from '@naru/records'
 import { maxInlineBytes } from './batch-streamer.ts'
-import type { PartitionHost } from './partition-host.ts'
+import type { LocalReplica } from './local-replica.ts'
 
-/** `header` is the producer's. */
-export type PreparedBatch = { readonly batch: Buffer; readonly header: BatchHeader } | BatchRefusal
+/** `header` is the original header sent by the producer. */
+export type PreparedBatch =
+  | { readonly batch: Buffer; readonly header: BatchHeader }
+  | BatchRejection
 
 /** Compressing is far slower than decompressing. */
 const maxInlineRecompressedBytes = 256 << 10
 
 /** Returns a promise only for a batch that is too large to process in one step. */
 export function prepareBatch(
-  host: PartitionHost,
+  replica: LocalReplica,
   bytes: Buffer,
   produceVersion: number,
 ): PreparedBatch | Promise<PreparedBatch> {
-  const { topic, config } = host
+  const { topic, config } = replica
   if (isInternalTopic(topic)) {
-    return refusal(kafkaErrors.INVALID_TOPIC_EXCEPTION, `Only brokers write to ${topic}`)
+    return rejectWith(
+      kafkaErrors.INVALID_TOPIC_EXCEPTION,
+      `Cannot produce to internal topic ${topic}`,
+    )
   }
   const codec = codecOf(config)
-  const rules = rulesOf(host, produceVersion)
+  const rules = rulesOf(replica, produceVersion)
   const maxBytes = codec === undefined ? maxInlineBytes : maxInlineRecompressedBytes
   const validation = validateBatch(bytes, rules, maxBytes)
-  if (validation === undefined) return prepareLargeBatch(host, bytes, rules)
+  if (validation === undefined) return prepareLargeBatch(replica, bytes, rules)
   const header = accept(bytes, validation)
   if ('error' in header) return header
   return checkSize(codec === undefined ? bytes : recompressBatch(bytes, codec), header, config)
 }
 
 async function prepareLargeBatch(
-  { config, around: { streamer } }: PartitionHost,
+  { config, deps: { streamer } }: LocalReplica,
   bytes: Buffer,
   rules: ValidationRules,
 ): Promise<PreparedBatch> {
@@ -57,7 +62,7 @@ async function prepareLargeBatch(
     await streamer.scan(bytes, validator.scanner)
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
-    return refusal(kafkaErrors.INVALID_RECORD, error.message)
+    return rejectWith(kafkaErrors.INVALID_RECORD, error.message)
   }
   const header = accept(bytes, validator.result())
   if ('error' in header) return header
@@ -70,27 +75,27 @@ async function prepareLargeBatch(
   return checkSize(batch, header, config)
 }
 
-function rulesOf({ config, around }: PartitionHost, produceVersion: number): ValidationRules {
+function rulesOf({ config, deps }: LocalReplica, produceVersion: number): ValidationRules {
   return {
     produceVersion,
     maxMessageBytes: config.maxMessageBytes,
-    needsKeys: config.compaction !== undefined,
+    requiresKeys: config.compaction !== undefined,
     timestamps: config.hasLogAppendTime
       ? undefined
       : {
-          nowMs: BigInt(around.clock.now()),
+          nowMs: BigInt(deps.clock.now()),
           beforeMaxMs: config.timestampBeforeMaxMs,
           afterMaxMs: config.timestampAfterMaxMs,
         },
   }
 }
 
-/** Rejects what clients may not write, and corrects the maximum timestamp in `bytes`. */
-function accept(bytes: Buffer, validation: Validation): BatchHeader | BatchRefusal {
-  if (validation.refusal !== undefined) return validation.refusal
+/** Rejects invalid and transactional batches, and corrects the max timestamp in `bytes`. */
+function accept(bytes: Buffer, validation: Validation): BatchHeader | BatchRejection {
+  if (validation.rejection !== undefined) return validation.rejection
   const { header, newestTimestamp } = validation
   if (isTransactional(header.attributes)) {
-    return refusal(
+    return rejectWith(
       kafkaErrors.UNSUPPORTED_VERSION,
       'Transactions are not supported by this version',
     )
@@ -105,8 +110,8 @@ function checkSize(batch: Buffer, header: BatchHeader, config: TopicConfig): Pre
   const { maxMessageBytes, segmentBytes } = config
   if (batch.length > maxMessageBytes) return tooLarge(batch.length, maxMessageBytes)
   if (batch.length <= segmentBytes) return { batch, header }
-  const message = `The batch has ${batch.length} bytes: segment.bytes is ${segmentBytes}`
-  return refusal(kafkaErrors.RECORD_LIST_TOO_LARGE, message)
+  const message = `Batch size ${batch.length} exceeds segment.bytes (${segmentBytes})`
+  return rejectWith(kafkaErrors.RECORD_LIST_TOO_LARGE, message)
 }
 
 /** Undefined if the topic keeps the producer's codec. */

@@ -1,22 +1,25 @@
-/** What readers may see of a replica, and the errors for other offsets. */
+/** The consumer-visible view of a replica, and validation of fetch positions against it. */
 import { clamp, min } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
-import type { FollowingReplica } from '@naru/replication'
+import type { FollowerReplica } from '@naru/replication'
 
 export interface ReadableReplica {
   readonly isLeader: boolean
   readonly logStartOffset: bigint
-  /** Exclusive end of what readers see. */
+  /** Exclusive upper bound of the offsets visible to consumers. */
   readonly highWatermark: bigint
   /** Exclusive end for read_committed. */
   readonly lastStableOffset: bigint
   readonly logEndOffset: bigint
-  /** False for a follower that may differ from its leader: other replicas may have records that it lacks. */
-  readonly isSettled: boolean
-  /** The error for a client that knows another leader epoch (KIP-320). -1: no check. */
+  /** False for a follower whose log has not been reconciled with the leader's. */
+  readonly isReconciled: boolean
+  /** Returns an error if the client's leader epoch differs (KIP-320). -1 skips the check. */
   checkEpoch(currentLeaderEpoch: number): KafkaError | undefined
-  /** The largest epoch at or below `leaderEpoch` and its end, as far as readers see. Epoch -1: not known. */
+  /**
+   * The largest epoch at or below `leaderEpoch` and its consumer-visible end offset. The epoch is
+   * -1 if unknown.
+   */
   endOfEpoch(leaderEpoch: number): { readonly epoch: number; readonly endOffset: bigint }
 }
 
@@ -25,7 +28,7 @@ type EndOfEpoch = ReadableReplica['endOfEpoch']
 export function readableLeader(core: PartitionLeader, endOfEpoch: EndOfEpoch): ReadableReplica {
   return {
     isLeader: true,
-    isSettled: true,
+    isReconciled: true,
     logStartOffset: core.logStartOffset,
     highWatermark: core.highWatermark,
     lastStableOffset: core.lastStableOffset,
@@ -35,15 +38,15 @@ export function readableLeader(core: PartitionLeader, endOfEpoch: EndOfEpoch): R
   }
 }
 
-/** Without a readable end the log looks empty. */
+/** The log appears empty until the follower knows its readable end. */
 export function readableFollower(
-  { core, isSettled, readableEnd, logStartOffset, logEndOffset }: FollowingReplica,
+  { core, isReconciled, readableEnd, logStartOffset, logEndOffset }: FollowerReplica,
   endOfEpoch: EndOfEpoch,
 ): ReadableReplica {
   const highWatermark = clamp(readableEnd ?? logStartOffset, logStartOffset, logEndOffset)
   return {
     isLeader: false,
-    isSettled,
+    isReconciled,
     logStartOffset,
     highWatermark,
     lastStableOffset: highWatermark,
@@ -59,27 +62,27 @@ export function readableFollower(
 export interface ReadPosition {
   readonly fetchOffset: bigint
   readonly currentLeaderEpoch: number
-  /** Epoch of the last record that the client has (KIP-320). -1: no check. */
+  /** Leader epoch of the last record that the client fetched (KIP-320). -1 skips the check. */
   readonly lastFetchedEpoch: number
 }
 
-/** Why a position cannot be read here. Undefined: it can, now or later. */
-export type ReadObstacle =
+/** The reason why a fetch position cannot be served by this replica. */
+export type PositionFailure =
   | { readonly kind: 'error'; readonly error: KafkaError }
-  /** The client has records that this log lacks. The two agree up to the end of that epoch. */
+  /** The client has fetched records that are not in this log. The two agree up to `endOffset`. */
   | { readonly kind: 'diverging'; readonly epoch: number; readonly endOffset: bigint }
 
-export function readObstacle(
+export function validatePosition(
   replica: ReadableReplica,
   position: ReadPosition,
-): ReadObstacle | undefined {
+): PositionFailure | undefined {
   const { fetchOffset, lastFetchedEpoch } = position
   const fenced = replica.checkEpoch(Math.max(-1, position.currentLeaderEpoch))
-  if (fenced !== undefined) return refused(fenced)
+  if (fenced !== undefined) return toFailure(fenced)
   if (fetchOffset < replica.logStartOffset) return outOfRange(replica)
-  // A follower may know of less that is committed than readers of its leader (KIP-392).
+  // A follower's high watermark may lag behind the leader's (KIP-392).
   if (!replica.isLeader && fetchOffset > replica.highWatermark) {
-    return refused(kafkaErrors.OFFSET_NOT_AVAILABLE)
+    return toFailure(kafkaErrors.OFFSET_NOT_AVAILABLE)
   }
   if (lastFetchedEpoch >= 0) {
     const end = replica.endOfEpoch(lastFetchedEpoch)
@@ -90,11 +93,15 @@ export function readObstacle(
   return fetchOffset > replica.logEndOffset ? outOfRange(replica) : undefined
 }
 
-/** This error makes clients reset their position, so only a settled replica gives it. */
-function outOfRange({ isSettled }: ReadableReplica): ReadObstacle {
-  return refused(isSettled ? kafkaErrors.OFFSET_OUT_OF_RANGE : kafkaErrors.OFFSET_NOT_AVAILABLE)
+/**
+ * OFFSET_OUT_OF_RANGE makes clients reset their position, so only a reconciled replica returns it.
+ */
+function outOfRange({ isReconciled }: ReadableReplica): PositionFailure {
+  return toFailure(
+    isReconciled ? kafkaErrors.OFFSET_OUT_OF_RANGE : kafkaErrors.OFFSET_NOT_AVAILABLE,
+  )
 }
 
-function refused(error: KafkaError): ReadObstacle {
+function toFailure(error: KafkaError): PositionFailure {
   return { kind: 'error', error }
 }

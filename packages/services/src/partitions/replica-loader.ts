@@ -1,6 +1,6 @@
 import type { Clock, Logger } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
-import type { PartitionHost } from './partition-host.ts'
+import type { LocalReplica } from './local-replica.ts'
 
 const maxConcurrentLoads = 16
 /** Backoff for a log that could not be loaded for lack of descriptors. */
@@ -10,7 +10,7 @@ const retryBackoffMs = 1_000
 export class ReplicaLoader {
   readonly #clock: Clock
   readonly #logger: Logger
-  readonly #queue = new Set<PartitionHost>()
+  readonly #queue = new Set<LocalReplica>()
   #inFlight = 0
 
   constructor(clock: Clock, logger: Logger) {
@@ -18,23 +18,23 @@ export class ReplicaLoader {
     this.#logger = logger
   }
 
-  add(host: PartitionHost): void {
-    this.#queue.add(host)
+  add(replica: LocalReplica): void {
+    this.#queue.add(replica)
     if (this.#inFlight >= maxConcurrentLoads) return
     this.#inFlight++
     void this.#drain().finally(() => this.#inFlight--)
   }
 
   async #drain(): Promise<void> {
-    for (const host of this.#queue) {
-      this.#queue.delete(host)
+    for (const replica of this.#queue) {
+      this.#queue.delete(replica)
       try {
-        await host.open()
+        await replica.open()
       } catch (error) {
         if (!(error instanceof LogDirectoryError)) throw error
-        this.#logger.error('partition-offline', { log: host.log.name, err: error })
+        this.#logger.error('partition-offline', { log: replica.log.name, err: error })
         const isRetriable = error.code === 'LOG_UNREADABLE'
-        if (isRetriable) this.#clock.setTimer(retryBackoffMs, () => this.add(host))
+        if (isRetriable) this.#clock.setTimer(retryBackoffMs, () => this.add(replica))
       }
     }
   }

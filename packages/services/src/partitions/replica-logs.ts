@@ -16,17 +16,17 @@ interface LocalLogs {
   readonly logger: Logger
 }
 
-/** Brings the flush mode of a log up to date: the settings may have changed while the broker was down. */
-export async function logOf(
+/** Also updates the flush mode, since the config may have changed while the broker was down. */
+export async function getOrCreateLog(
   directory: LogDirectory,
   { name, topicId, config }: { name: string; topicId: TopicId; config: TopicConfig },
 ): Promise<Log> {
-  const found = directory.logs.get(name)
-  if (found !== undefined && directory.topicIdOf(found) === topicId) {
-    await directory.setFlushMode(found, config.flush)
-    return found
+  const existing = directory.logs.get(name)
+  if (existing !== undefined && directory.topicIdOf(existing) === topicId) {
+    await directory.setFlushMode(existing, config.flush)
+    return existing
   }
-  if (found !== undefined) await directory.deleteLog(found, { suffix: 'stray' })
+  if (existing !== undefined) await directory.deleteLog(existing, { suffix: 'stray' })
   return directory.createLog({ name, topicId, firstOffset: 0n, flushMode: config.flush, config })
 }
 
@@ -48,12 +48,12 @@ export async function removeUnclaimedLogs(
         image.deletedTopics.has(topicId) || partition?.removedReplicas.includes(nodeId)
       if (!isDeleted) logger.error('stray-log', { log: log.path })
       const suffix = isDeleted ? 'delete' : 'stray'
-      await unlessOffline(() => directory.deleteLog(log, { suffix }))
+      await ignoreDirectoryFailure(() => directory.deleteLog(log, { suffix }))
     }
   }
 }
 
-interface FoundLog {
+interface DiscoveredLog {
   readonly nodeId: NodeId
   readonly name: string
   readonly topicId: TopicId
@@ -64,7 +64,7 @@ interface FoundLog {
 /** Whether the metadata expects a log where it was found, either to serve it or to delete it. */
 export function isAssignedLog(
   image: MetadataImage,
-  { nodeId, name, topicId, otherDirectories }: FoundLog,
+  { nodeId, name, topicId, otherDirectories }: DiscoveredLog,
 ): boolean {
   const deleted = image.deletedTopics.get(topicId)
   if (deleted !== undefined)
@@ -91,8 +91,8 @@ function partitionOf(
     : undefined
 }
 
-/** Ignores the failure of a log directory, which reports that itself. */
-export async function unlessOffline(work: () => Promise<unknown>): Promise<void> {
+/** Ignores LogDirectoryError: a failed log directory reports its own failure. */
+export async function ignoreDirectoryFailure(work: () => Promise<unknown>): Promise<void> {
   try {
     await work()
   } catch (error) {

@@ -1,4 +1,4 @@
-import type { MemoryLease, MemoryPool, SpareBuffers } from '@naru/base'
+import type { BufferPool, MemoryLease, MemoryPool } from '@naru/base'
 
 /**
  * The record buffers of one fetch response. Only the first read waits for the pool, while nothing
@@ -6,16 +6,16 @@ import type { MemoryLease, MemoryPool, SpareBuffers } from '@naru/base'
  */
 export class FetchMemory {
   readonly #pool: MemoryPool
-  readonly #spare: SpareBuffers
+  readonly #bufferPool: BufferPool
   readonly #buffers: Buffer[] = []
   #allocatedBytes = 0
   #lease: MemoryLease | undefined
   #wait: AbortController | undefined
   #isCancelled = false
 
-  constructor(pool: MemoryPool, spare: SpareBuffers) {
+  constructor(pool: MemoryPool, bufferPool: BufferPool) {
     this.#pool = pool
-    this.#spare = spare
+    this.#bufferPool = bufferPool
   }
 
   /** Reserves `bytes` unless there is a reservation. False if that requires `acquire`. */
@@ -50,7 +50,7 @@ export class FetchMemory {
   }
 
   readonly allocate = (size: number): Buffer => {
-    const buffer = this.#spare.allocate(size)
+    const buffer = this.#bufferPool.allocate(size)
     this.#buffers.push(buffer)
     this.#allocatedBytes += size
     this.#reserveAtLeast(this.#allocatedBytes)
@@ -65,7 +65,7 @@ export class FetchMemory {
 
   /** Recycles the buffers, which must no longer be in use. */
   release(): void {
-    for (const buffer of this.#buffers.splice(0)) this.#spare.release(buffer)
+    for (const buffer of this.#buffers.splice(0)) this.#bufferPool.release(buffer)
     this.#allocatedBytes = 0
     this.#lease?.release()
     this.#lease = undefined

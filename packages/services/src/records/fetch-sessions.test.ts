@@ -11,24 +11,24 @@ function partition(number: number): SessionPartition {
 function sessions(slots = 10) {
   const clock = new SimulatedClock()
   const cache = new FetchSessions({ clock, random: new SeededRandom(1), slots })
-  const plan = (sessionId: number, sessionEpoch: number, more: Partial<SessionRequest> = {}) =>
+  const plan = (sessionId: number, sessionEpoch: number, overrides: Partial<SessionRequest> = {}) =>
     cache.plan({
       sessionId,
       sessionEpoch,
       usesTopicIds: false,
       partitions: [],
       forgotten: [],
-      ...more,
+      ...overrides,
     })
   const open = (...numbers: number[]) => plan(0, 0, { partitions: numbers.map(partition) })
   return { cache, clock, plan, open }
 }
 
-const told = { highWatermark: 5n, lastStableOffset: 5n, logStartOffset: 0n }
-const withRecords = { told, hasRecords: true, isNotable: false }
-const withoutNews = { told, hasRecords: false, isNotable: false }
+const offsets = { highWatermark: 5n, lastStableOffset: 5n, logStartOffset: 0n }
+const withRecords = { offsets, hasRecords: true, isForced: false }
+const unchanged = { offsets, hasRecords: false, isForced: false }
 const numbersOf = (plan: { partitions: readonly SessionPartition[] }) =>
-  plan.partitions.map((each) => each.partition)
+  plan.partitions.map((entry) => entry.partition)
 
 describe('FetchSessions', () => {
   it('bounds the memory of all sessions together', () => {
@@ -43,29 +43,29 @@ describe('FetchSessions', () => {
     expect(plan(0, 0, { partitions }).sessionId).not.toBe(0)
   })
 
-  it('sends a partition that had its turn to the end', () => {
+  it('rotates a partition that returned records to the end', () => {
     const { plan, open } = sessions()
     const opened = open(0, 1, 2)
-    for (const each of opened.partitions) opened.isNews?.(each, withoutNews)
+    for (const entry of opened.partitions) opened.mustRespond?.(entry, unchanged)
     const first = plan(opened.sessionId, 1)
-    expect(first.isNews?.(partition(0), withRecords)).toBe(true)
-    expect(first.isNews?.(partition(1), withoutNews)).toBe(false)
+    expect(first.mustRespond?.(partition(0), withRecords)).toBe(true)
+    expect(first.mustRespond?.(partition(1), unchanged)).toBe(false)
     const second = plan(opened.sessionId, 2)
     expect(numbersOf(second)).toEqual([1, 2, 0])
-    second.isNews?.(partition(1), withRecords)
+    second.mustRespond?.(partition(1), withRecords)
     expect(numbersOf(plan(opened.sessionId, 3, { partitions: [partition(0)] }))).toEqual([2, 0, 1])
   })
 
-  it('ends with its last partition', () => {
+  it('closes a session when its last partition is removed', () => {
     const { cache, plan, open } = sessions()
     const { sessionId } = open(0, 1)
-    const forgotten = [0, 1].map((each) => ({ topic: 't', topicId: '', partition: each }))
+    const forgotten = [0, 1].map((entry) => ({ topic: 't', topicId: '', partition: entry }))
     expect(plan(sessionId, 1, { forgotten })).toMatchObject({ sessionId: 0, partitions: [] })
     expect(cache.size).toBe(0)
     expect(plan(sessionId, 2).error).toBe(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)
   })
 
-  it('judges the epoch before the kind of ids', () => {
+  it('validates the session epoch before topic id usage', () => {
     const { plan, open } = sessions()
     const { sessionId } = open(0)
     const usesTopicIds = true
@@ -76,12 +76,12 @@ describe('FetchSessions', () => {
     expect(plan(sessionId, 1).error).toBe(kafkaErrors.NONE)
   })
 
-  it('gives a new client the slot of one that has not come for long, or none', async () => {
+  it('evicts only idle sessions when the cache is full', async () => {
     const { clock, plan, open } = sessions(2)
     const older = open(0)
     const newer = open(0)
     expect(open(0).sessionId).toBe(0)
-    await clock.drive(clock.pause(120_000))
+    await clock.drive(clock.sleep(120_000))
     expect(plan(older.sessionId, 1).error).toBe(kafkaErrors.NONE)
     expect(open(0).sessionId).not.toBe(0)
     expect(plan(newer.sessionId, 1).error).toBe(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)

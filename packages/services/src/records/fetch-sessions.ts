@@ -1,6 +1,6 @@
 /**
- * Incremental fetch sessions (KIP-227): the broker remembers the partitions of a client. Requests contain only changes, and answers only
- * partitions with news.
+ * Incremental fetch sessions (KIP-227). The broker caches each client's partitions, so requests and
+ * responses contain only the partitions that changed.
  */
 import type { Clock, Random } from '@naru/base'
 import { type KafkaError, kafkaErrors, type TopicId } from '@naru/model'
@@ -15,8 +15,8 @@ export interface SessionPartition {
   readonly lastFetchedEpoch: number
 }
 
-/** What the client was told last. */
-export interface Told {
+/** The offsets reported for a partition in a response. */
+export interface ReportedOffsets {
   highWatermark: bigint
   lastStableOffset: bigint
   logStartOffset: bigint
@@ -24,10 +24,13 @@ export interface Told {
 
 interface Session {
   epoch: number
-  usedMs: number
+  lastUsedMs: number
   sizeBytes: number
   readonly usesTopicIds: boolean
-  readonly partitions: Map<string, { request: SessionPartition; told: Told | undefined }>
+  readonly partitions: Map<
+    string,
+    { request: SessionPartition; offsets: ReportedOffsets | undefined }
+  >
 }
 
 export interface SessionRequest {
@@ -40,25 +43,28 @@ export interface SessionRequest {
 
 export interface SessionPlan {
   readonly error: KafkaError
-  /** 0 when the request stands alone. */
+  /** 0 for a sessionless fetch. */
   readonly sessionId: number
   readonly partitions: readonly SessionPartition[]
-  /** Whether the answer for a partition has to be sent; if so, remembers it. Undefined for full answers. */
-  readonly isNews?: (partition: SessionPartition, answer: SessionAnswer) => boolean
+  /**
+   * Returns whether the response must include the partition, and caches its offsets. Undefined for
+   * a sessionless fetch.
+   */
+  readonly mustRespond?: (partition: SessionPartition, response: PartitionResponseInfo) => boolean
 }
 
-export interface SessionAnswer {
-  readonly told: Told
+export interface PartitionResponseInfo {
+  readonly offsets: ReportedOffsets
   readonly hasRecords: boolean
-  /** Errors and diverging epochs are sent each time. */
-  readonly isNotable: boolean
+  /** Set for errors, diverging epochs and preferred read replicas. */
+  readonly isForced: boolean
 }
 
 const finalEpoch = -1
 const initialEpoch = 0
 /** A session that was used this recently is not evicted for a new one. */
-const idleMsMin = 120_000
-/** Of all sessions. Clients that get no session fall back to full fetch requests. */
+const minIdleMs = 120_000
+/** Shared by all sessions. Clients that get no session fall back to full fetch requests. */
 const maxCacheBytes = 64 << 20
 
 export class FetchSessions {
@@ -79,7 +85,7 @@ export class FetchSessions {
     return this.#sessions.size
   }
 
-  /** Which partitions a request is about. */
+  /** Updates the session and resolves the partitions to fetch. */
   plan(request: SessionRequest): SessionPlan {
     const { sessionId, sessionEpoch } = request
     if (sessionEpoch === finalEpoch || sessionEpoch === initialEpoch) {
@@ -88,44 +94,44 @@ export class FetchSessions {
       return this.#create(request)
     }
     const session = this.#sessions.get(sessionId)
-    if (session === undefined) return this.#refuse(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)
+    if (session === undefined) return this.#reject(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)
     if (sessionEpoch !== session.epoch) {
-      return this.#refuse(kafkaErrors.INVALID_FETCH_SESSION_EPOCH)
+      return this.#reject(kafkaErrors.INVALID_FETCH_SESSION_EPOCH)
     }
     if (session.usesTopicIds !== request.usesTopicIds) {
-      return this.#refuse(kafkaErrors.FETCH_SESSION_TOPIC_ID_ERROR)
+      return this.#reject(kafkaErrors.FETCH_SESSION_TOPIC_ID_ERROR)
     }
-    return this.#continue(sessionId, session, request)
+    return this.#incremental(sessionId, session, request)
   }
 
   #create(request: SessionRequest): SessionPlan {
     const sizeBytes = sizeOf(request.partitions)
-    if (!this.#makeRoom(1, sizeBytes)) return this.#full(0, request)
+    if (!this.#ensureCapacity(1, sizeBytes)) return this.#full(0, request)
     const session: Session = {
       epoch: 1,
       sizeBytes,
-      usedMs: this.#clock.monotonic(),
+      lastUsedMs: this.#clock.monotonic(),
       usesTopicIds: request.usesTopicIds,
       partitions: new Map(),
     }
     for (const partition of request.partitions) {
-      session.partitions.set(keyOf(partition), { request: partition, told: undefined })
+      session.partitions.set(keyOf(partition), { request: partition, offsets: undefined })
     }
     const id = this.#newId()
     this.#sizeBytes += sizeBytes
     this.#sessions.set(id, session)
-    return { ...this.#full(id, request), isNews: newsOf(session, { isFull: true }) }
+    return { ...this.#full(id, request), mustRespond: responseFilter(session, { isFull: true }) }
   }
 
-  #continue(id: number, session: Session, request: SessionRequest): SessionPlan {
+  #incremental(id: number, session: Session, request: SessionRequest): SessionPlan {
     session.epoch = session.epoch === 0x7fffffff ? 1 : session.epoch + 1
-    session.usedMs = this.#clock.monotonic()
+    session.lastUsedMs = this.#clock.monotonic()
     this.#sessions.delete(id)
     this.#sessions.set(id, session)
     for (const partition of request.forgotten) session.partitions.delete(keyOf(partition))
     for (const partition of request.partitions) {
-      const told = session.partitions.get(keyOf(partition))?.told
-      session.partitions.set(keyOf(partition), { request: partition, told })
+      const offsets = session.partitions.get(keyOf(partition))?.offsets
+      session.partitions.set(keyOf(partition), { request: partition, offsets })
     }
     if (session.partitions.size === 0) {
       this.#remove(id)
@@ -133,9 +139,9 @@ export class FetchSessions {
     }
     const partitions = [...session.partitions.values()].map((entry) => entry.request)
     const growthBytes = sizeOf(partitions) - session.sizeBytes
-    if (!this.#makeRoom(0, growthBytes)) {
+    if (!this.#ensureCapacity(0, growthBytes)) {
       this.#remove(id)
-      return this.#refuse(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)
+      return this.#reject(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)
     }
     session.sizeBytes += growthBytes
     this.#sizeBytes += growthBytes
@@ -143,7 +149,7 @@ export class FetchSessions {
       error: kafkaErrors.NONE,
       sessionId: id,
       partitions,
-      isNews: newsOf(session, { isFull: false }),
+      mustRespond: responseFilter(session, { isFull: false }),
     }
   }
 
@@ -151,7 +157,7 @@ export class FetchSessions {
     return { error: kafkaErrors.NONE, sessionId, partitions: request.partitions }
   }
 
-  #refuse(error: KafkaError): SessionPlan {
+  #reject(error: KafkaError): SessionPlan {
     return { error, sessionId: 0, partitions: [] }
   }
 
@@ -162,12 +168,12 @@ export class FetchSessions {
     }
   }
 
-  /** Evicts idle sessions as needed. False if there is still no room. */
-  #makeRoom(slots: number, bytes: number): boolean {
+  /** Evicts idle sessions as needed. Returns false if capacity is still insufficient. */
+  #ensureCapacity(slots: number, bytes: number): boolean {
     const fits = () =>
       this.#sessions.size + slots <= this.#slots && this.#sizeBytes + bytes <= maxCacheBytes
-    for (const [id, { usedMs }] of this.#sessions) {
-      if (fits() || this.#clock.monotonic() - usedMs < idleMsMin) break
+    for (const [id, { lastUsedMs }] of this.#sessions) {
+      if (fits() || this.#clock.monotonic() - lastUsedMs < minIdleMs) break
       this.#remove(id)
     }
     return fits()
@@ -188,26 +194,27 @@ function keyOf(partition: { topic: string; topicId: TopicId; partition: number }
   return `${partition.topic}:${partition.topicId}:${partition.partition}`
 }
 
-function newsOf(
+function responseFilter(
   { partitions }: Session,
   { isFull }: { isFull: boolean },
-): (partition: SessionPartition, answer: SessionAnswer) => boolean {
-  return (partition, { told: now, hasRecords, isNotable }) => {
+): (partition: SessionPartition, response: PartitionResponseInfo) => boolean {
+  return (partition, { offsets: current, hasRecords, isForced }) => {
     const key = keyOf(partition)
     const entry = partitions.get(key)
     if (entry === undefined) return true
-    const { told } = entry
+    const { offsets } = entry
     const isSame =
-      told !== undefined &&
-      told.highWatermark === now.highWatermark &&
-      told.lastStableOffset === now.lastStableOffset &&
-      told.logStartOffset === now.logStartOffset
-    entry.told = now
+      offsets !== undefined &&
+      offsets.highWatermark === current.highWatermark &&
+      offsets.lastStableOffset === current.lastStableOffset &&
+      offsets.logStartOffset === current.logStartOffset
+    entry.offsets = current
     if (hasRecords && !isFull) {
-      // A partition that was answered moves to the end, or the first ones would fill every answer.
+      // Rotate partitions that returned records to the end, so that the first ones cannot starve
+      // the rest.
       partitions.delete(key)
       partitions.set(key, entry)
     }
-    return isFull || hasRecords || isNotable || !isSame
+    return isFull || hasRecords || isForced || !isSame
   }
 }

@@ -1,29 +1,34 @@
-/** Reads many partitions at once. The answer waits until there are enough records, or until its time is over. */
+/**
+ * Multi-partition fetch. The response is delayed until `minBytes` are available or `maxWaitMs`
+ * expires.
+ */
 import type { Clock } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
 import { endOffsetOf } from '@naru/records'
-import type { PartitionHost } from '../partitions/partition-host.ts'
+import type { LocalReplica } from '../partitions/local-replica.ts'
 import {
   type ReadableReplica,
   type ReadPosition,
-  readObstacle,
+  validatePosition,
 } from '../partitions/readable-replica.ts'
 import { storageError } from '../storage-error.ts'
 import type { FetchMemory } from './fetch-memory.ts'
 import { hasRecords, readRecords } from './readable-records.ts'
 
 export interface FetchPartition extends ReadPosition {
-  /** Undefined when this broker does not have the partition: then `missing` is the error. */
-  readonly host: PartitionHost | undefined
+  /**
+   * Undefined if this broker cannot serve the partition, in which case `missing` holds the error.
+   */
+  readonly replica: LocalReplica | undefined
   readonly missing?: KafkaError
   readonly maxBytes: number
 }
 
 /** For clients that can read from followers (KIP-392). */
 export interface FollowerReads {
-  /** The follower to which the leader sends the client, if any. */
+  /** The preferred read replica for the client, if any. */
   nearest(leader: PartitionLeader, fetchOffset: bigint): NodeId | undefined
 }
 
@@ -35,7 +40,7 @@ export interface FetchRequest {
   readonly isReadCommitted: boolean
   /** Undefined for a client that reads from leaders only. */
   readonly followers?: FollowerReads | undefined
-  /** Registers a callback for the end of the connection. */
+  /** Registers a callback for connection close. */
   readonly onClose: (callback: () => void) => void
   readonly memory: FetchMemory
 }
@@ -47,7 +52,7 @@ export interface FetchedPartition {
   readonly logStartOffset: bigint
   readonly records: Buffer
   readonly divergingEpoch: { epoch: number; endOffset: bigint } | null
-  /** The client is to go on there. */
+  /** The replica that the client should fetch from instead. */
   readonly preferredReplica?: NodeId | undefined
 }
 
@@ -65,50 +70,53 @@ export async function fetch(
   request: FetchRequest,
 ): Promise<FetchedPartition[]> {
   const deadline = clock.monotonic() + request.maxWaitMs
-  // An answer cannot hold more than `maxBytes`.
+  // A response cannot exceed `maxBytes`.
   const minBytes = Math.min(request.minBytes, request.maxBytes)
-  const waiter: { isOver: boolean; wake: (() => void) | undefined } = {
-    isOver: false,
+  const waiter: { isClosed: boolean; wake: (() => void) | undefined } = {
+    isClosed: false,
     wake: undefined,
   }
   request.onClose(() => {
-    waiter.isOver = true
+    waiter.isClosed = true
     request.memory.cancel()
     waiter.wake?.()
   })
-  for (const { host } of request.partitions) if (host?.leader === undefined) await opened(host)
+  for (const { replica } of request.partitions)
+    if (replica?.leader === undefined) await tryOpen(replica)
   let isCurrent = false
   for (;;) {
     const results: FetchedPartition[] = []
     let bytes = 0
-    let isAnswer = false
+    let mustComplete = false
     for (const partition of request.partitions) {
-      const slicer = partition.host?.around.streamer.slicer
+      const slicer = partition.replica?.deps.streamer.slicer
       if (slicer?.shouldYield()) await slicer.yield()
       const maxBytes = Math.min(partition.maxBytes, request.maxBytes - bytes)
       const limits = { maxBytes, atLeastOne: bytes === 0 }
       const result = await readPartition(partition, request, limits)
       if (hasRecords(result.records)) bytes += result.records.length
-      isAnswer ||= !canWait(result)
+      mustComplete ||= !canWait(result)
       results.push(result)
     }
     if (!isCurrent && results.some(isOutOfRange)) {
-      // A replaced leader that does not know it yet lacks the records of its successor. Some clients would start over at the log's start.
+      // A deposed leader is missing its successor's records, and a spurious OFFSET_OUT_OF_RANGE
+      // would make clients reset their position. Confirm leadership first.
       isCurrent = await metadata.isCurrent()
-      if (!isCurrent) return results.map((result) => (isOutOfRange(result) ? doubted : result))
+      if (!isCurrent)
+        return results.map((result) => (isOutOfRange(result) ? unconfirmedLeaderResult : result))
       request.memory.release()
       continue
     }
     const remainingMs = deadline - clock.monotonic()
     const isEnough = bytes >= minBytes || results.length === 0
-    if (isEnough || isAnswer || remainingMs <= 0 || waiter.isOver) return results
-    // Waiting does not help where records were left out for lack of room.
-    if (bytes > 0 && results.some((each, i) => isCutShort(each, request.partitions[i])))
+    if (isEnough || mustComplete || remainingMs <= 0 || waiter.isClosed) return results
+    // Waiting does not help if the size limits already excluded records.
+    if (bytes > 0 && results.some((result, i) => isSizeLimited(result, request.partitions[i])))
       return results
     // A parked fetch holds no records.
     const highWatermarks = results.splice(0).map(({ highWatermark }) => highWatermark)
     request.memory.release()
-    await advance(clock, request, highWatermarks, { remainingMs, waiter })
+    await awaitRecords(clock, request, highWatermarks, { remainingMs, waiter })
   }
 }
 
@@ -116,16 +124,20 @@ function isOutOfRange({ error }: FetchedPartition): boolean {
   return error === kafkaErrors.OFFSET_OUT_OF_RANGE
 }
 
-/** Whether waiting may bring records. */
+/** Whether waiting may yield records. */
 function canWait({ error, divergingEpoch, preferredReplica }: FetchedPartition): boolean {
-  // A follower will soon know the new end. An error would send the client back and forth.
+  // The follower's high watermark will catch up soon. An error would bounce the client between
+  // replicas.
   const isEarly = error === kafkaErrors.OFFSET_NOT_AVAILABLE
   const hasFailed = error !== kafkaErrors.NONE && !isEarly
   return !hasFailed && divergingEpoch === null && preferredReplica === undefined
 }
 
-/** Whether the limits have left out records. Batches are whole, so limits are rarely met exactly. */
-function isCutShort(
+/**
+ * Whether the size limits excluded records. Batches are never split, so limits are rarely met
+ * exactly.
+ */
+function isSizeLimited(
   { records, highWatermark }: FetchedPartition,
   partition: FetchPartition | undefined,
 ): boolean {
@@ -134,9 +146,9 @@ function isCutShort(
 }
 
 /** A log that cannot be loaded fails its partition, not the whole request. */
-async function opened(host: PartitionHost | undefined): Promise<void> {
+async function tryOpen(replica: LocalReplica | undefined): Promise<void> {
   try {
-    await host?.open()
+    await replica?.open()
   } catch (error) {
     storageError(error)
   }
@@ -147,28 +159,29 @@ async function readPartition(
   request: FetchRequest,
   limits: { maxBytes: number; atLeastOne: boolean },
 ): Promise<FetchedPartition> {
-  const { host, fetchOffset } = partition
+  const { replica, fetchOffset } = partition
   const { followers, memory } = request
-  if (host === undefined) return failed(partition.missing ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
-  const replica = host.readable({ ofFollowers: followers !== undefined })
-  if (!('isLeader' in replica)) return failed(replica)
-  const { highWatermark } = replica
-  const base = nothingOf(replica)
-  const obstacle = readObstacle(replica, partition)
-  if (obstacle?.kind === 'diverging') {
-    const { epoch, endOffset } = obstacle
+  if (replica === undefined)
+    return errorResult(partition.missing ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
+  const view = replica.readable({ allowFollower: followers !== undefined })
+  if (!('isLeader' in view)) return errorResult(view)
+  const { highWatermark } = view
+  const base = emptyResult(view)
+  const failure = validatePosition(view, partition)
+  if (failure?.kind === 'diverging') {
+    const { epoch, endOffset } = failure
     return { ...base, divergingEpoch: { epoch, endOffset } }
   }
-  if (obstacle?.error === kafkaErrors.OFFSET_NOT_AVAILABLE) {
-    return { ...base, error: obstacle.error }
+  if (failure?.error === kafkaErrors.OFFSET_NOT_AVAILABLE) {
+    return { ...base, error: failure.error }
   }
-  if (obstacle !== undefined) return failed(obstacle.error)
-  if (host.leader !== undefined) {
-    const preferredReplica = followers?.nearest(host.leader, fetchOffset)
+  if (failure !== undefined) return errorResult(failure.error)
+  if (replica.leader !== undefined) {
+    const preferredReplica = followers?.nearest(replica.leader, fetchOffset)
     if (preferredReplica !== undefined) return { ...base, preferredReplica }
   }
   if (fetchOffset >= highWatermark || (limits.maxBytes <= 0 && !limits.atLeastOne)) return base
-  const firstBatchBytes = Math.min(host.config.maxMessageBytes, maxFirstBatchBytes)
+  const firstBatchBytes = Math.min(replica.config.maxMessageBytes, maxFirstBatchBytes)
   if (!memory.tryAcquire(firstBatchBytes)) {
     // The replica may change during the wait.
     return (await memory.acquire(firstBatchBytes))
@@ -178,20 +191,20 @@ async function readPartition(
   const maxBytes = memory.extend(Math.max(1, limits.maxBytes))
   if (maxBytes === 0) return base
   try {
-    const records = await readRecords(host.log, {
+    const records = await readRecords(replica.log, {
       offset: fetchOffset,
       maxBytes,
       upTo: highWatermark,
-      atLeastOne: limits.atLeastOne,
+      minOneBatch: limits.atLeastOne,
       allocate: memory.allocate,
     })
     return { ...base, records }
   } catch (error) {
-    return failed(host.failureOf(error))
+    return errorResult(replica.toClientError(error))
   }
 }
 
-function nothingOf({
+function emptyResult({
   highWatermark,
   lastStableOffset,
   logStartOffset,
@@ -200,7 +213,7 @@ function nothingOf({
   return { error: kafkaErrors.NONE, ...state, records: noRecords, divergingEpoch: null }
 }
 
-function failed(error: KafkaError): FetchedPartition {
+function errorResult(error: KafkaError): FetchedPartition {
   return {
     error,
     highWatermark: -1n,
@@ -211,32 +224,32 @@ function failed(error: KafkaError): FetchedPartition {
   }
 }
 
-const doubted = failed(kafkaErrors.OFFSET_NOT_AVAILABLE)
+const unconfirmedLeaderResult = errorResult(kafkaErrors.OFFSET_NOT_AVAILABLE)
 
-/** Waits until a partition has new records, the time is over or the connection has ended. */
-function advance(
+/** Waits until a high watermark advances, the timeout expires or the connection closes. */
+function awaitRecords(
   clock: Clock,
   request: FetchRequest,
   highWatermarks: readonly bigint[],
   { remainingMs, waiter }: { remainingMs: number; waiter: { wake: (() => void) | undefined } },
 ): Promise<void> {
   return new Promise((resolve) => {
-    const stops: (() => void)[] = []
+    const unwatchers: (() => void)[] = []
     const wake = () => {
       timer.cancel()
-      for (const stop of stops.splice(0)) stop()
+      for (const unwatch of unwatchers.splice(0)) unwatch()
       waiter.wake = undefined
       resolve()
     }
     const timer = clock.setTimer(remainingMs, wake)
     waiter.wake = wake
-    for (const [index, { host }] of request.partitions.entries()) {
-      if (host === undefined) continue
-      stops.push(host.watch(wake))
+    for (const [index, { replica }] of request.partitions.entries()) {
+      if (replica === undefined) continue
+      unwatchers.push(replica.watch(wake))
       // The partition may have changed while others were read.
-      const replica = host.readable({ ofFollowers: request.followers !== undefined })
-      const hasMoved = !('isLeader' in replica) || replica.highWatermark !== highWatermarks[index]
-      if (hasMoved) queueMicrotask(wake)
+      const view = replica.readable({ allowFollower: request.followers !== undefined })
+      const hasChanged = !('isLeader' in view) || view.highWatermark !== highWatermarks[index]
+      if (hasChanged) queueMicrotask(wake)
     }
   })
 }

@@ -1,34 +1,34 @@
 import type { MetadataRuntime } from '@naru/consensus'
-import { isRefusal, type Refusal } from '@naru/metadata'
+import { isRejection, type Rejection } from '@naru/metadata'
 
 /** How long to wait for a controller. Producers retry. */
-const waitMs = 2_000
+const controllerTimeoutMs = 2_000
 
-/** Gives out unique producer ids, from blocks that the controller has reserved for this broker. */
+/** Allocates unique producer ids from blocks that the controller has reserved for this broker. */
 export class ProducerIds {
   readonly #metadata: MetadataRuntime
   #next = 0n
   #end = 0n
-  #taking: Promise<Refusal | undefined> | undefined
+  #pendingBlock: Promise<Rejection | undefined> | undefined
 
   constructor(metadata: MetadataRuntime) {
     this.#metadata = metadata
   }
 
-  async allocate(): Promise<bigint | Refusal> {
+  async allocate(): Promise<bigint | Rejection> {
     while (this.#next >= this.#end) {
-      this.#taking ??= this.#takeBlock().finally(() => {
-        this.#taking = undefined
+      this.#pendingBlock ??= this.#requestBlock().finally(() => {
+        this.#pendingBlock = undefined
       })
-      const refused = await this.#taking
-      if (refused !== undefined) return refused
+      const error = await this.#pendingBlock
+      if (error !== undefined) return error
     }
     return this.#next++
   }
 
-  async #takeBlock(): Promise<Refusal | undefined> {
-    const block = await this.#metadata.submit({ type: 'allocateProducerIds' }, waitMs)
-    if (isRefusal(block)) return block
+  async #requestBlock(): Promise<Rejection | undefined> {
+    const block = await this.#metadata.submit({ type: 'allocateProducerIds' }, controllerTimeoutMs)
+    if (isRejection(block)) return block
     this.#next = block.firstProducerId
     this.#end = block.firstProducerId + BigInt(block.count)
     return undefined

@@ -1,4 +1,4 @@
-/** Reads for clients from a log that may be compacted, and then contains batches without records. */
+/** Client reads from a log that may contain empty batches after compaction. */
 import type { Log, ReadRequest } from '@naru/log'
 import { batchSizeAt, endOffsetOf, recordCountAt } from '@naru/records'
 
@@ -26,14 +26,14 @@ export function hasRecords(bytes: Buffer): boolean {
 
 /** Works in place, and keeps the last batch even if it is empty. */
 function dropEmptyBatches(bytes: Buffer): Buffer {
-  let kept = 0
-  for (let at = 0; at < bytes.length; ) {
-    const end = at + batchSizeAt(bytes, at)
-    if (recordCountAt(bytes, at) > 0 || end === bytes.length) {
-      if (kept < at) bytes.copyWithin(kept, at, end)
-      kept += end - at
+  let keptBytes = 0
+  for (let position = 0; position < bytes.length; ) {
+    const end = position + batchSizeAt(bytes, position)
+    if (recordCountAt(bytes, position) > 0 || end === bytes.length) {
+      if (keptBytes < position) bytes.copyWithin(keptBytes, position, end)
+      keptBytes += end - position
     }
-    at = end
+    position = end
   }
-  return kept === bytes.length ? bytes : bytes.subarray(0, kept)
+  return keptBytes === bytes.length ? bytes : bytes.subarray(0, keptBytes)
 }

@@ -1,10 +1,13 @@
 import type { BrokerImage } from '@naru/metadata'
-import { FollowerProgress, InSyncSet } from '@naru/partition'
+import { FollowerProgress, IsrState } from '@naru/partition'
 import { expect, it } from 'vitest'
 import { rackAwareSelector } from './replica-selectors.ts'
 
-/** Broker 1 leads in rack a, 2 and 3 follow in b: the one with 100, the other with 90. */
-function setting() {
+/**
+ * Broker 1 is the leader in rack a. Followers 2 and 3 are in rack b, with log end offsets 100 and
+ * 90.
+ */
+function setUp() {
   const follower = (nodeId: number, logEndOffset: bigint) =>
     new FollowerProgress({
       ...{ nodeId, brokerEpoch: 1n, logStartOffset: 0n, caughtUpMs: 0, nowMs: 0 },
@@ -24,44 +27,44 @@ function setting() {
   const change = (nodeId: number, changes: Partial<BrokerImage>) =>
     brokers.set(nodeId, { ...brokers.get(nodeId), ...changes } as BrokerImage)
   const select = ({ isr = [1, 2, 3], rack = 'b' } = {}) => {
-    const inSync = new InSyncSet({ partitionEpoch: 0, isr })
-    const reader = { rack, listener: 'PLAINTEXT', fetchOffset: 80n }
-    return rackAwareSelector(1, { brokers })({ inSync, followers }, reader)
+    const inSync = new IsrState({ partitionEpoch: 0, isr })
+    const client = { rack, listener: 'PLAINTEXT', fetchOffset: 80n }
+    return rackAwareSelector(1, { brokers })({ isr: inSync, followers }, client)
   }
   return { followers, change, select }
 }
 
-it('sends readers to the follower in their rack that is furthest, and no others', () => {
-  const { select } = setting()
+it("selects the most caught-up follower in the client's rack, if there is one", () => {
+  const { select } = setUp()
   expect(select()).toBe(2)
   expect(select({ rack: 'a' })).toBeUndefined()
   expect(select({ rack: 'c' })).toBeUndefined()
   expect(select({ rack: '' })).toBeUndefined()
 })
 
-it('passes over one that is out of sync', () => {
-  expect(setting().select({ isr: [1, 3] })).toBe(3)
+it('skips an out-of-sync follower', () => {
+  expect(setUp().select({ isr: [1, 3] })).toBe(3)
 })
 
-it('passes over one whose stream is gone, though it is not fenced yet', () => {
-  const { followers, select } = setting()
-  followers.get(2)?.ended()
+it('skips a disconnected follower that is not fenced yet', () => {
+  const { followers, select } = setUp()
+  followers.get(2)?.markEnded()
   expect(select()).toBe(3)
 })
 
 it.each<[string, Partial<BrokerImage>]>([
   ['is fenced', { isFenced: true }],
-  ['is about to stop', { isShuttingDown: true }],
-  ['does not listen where the reader comes from', { endpoints: [] }],
-  ['stands elsewhere', { rack: 'c' }],
-])('passes over one whose broker %s', (_, changes) => {
-  const { change, select } = setting()
+  ['is shutting down', { isShuttingDown: true }],
+  ["has no endpoint on the client's listener", { endpoints: [] }],
+  ['is in another rack', { rack: 'c' }],
+])('skips a follower whose broker %s', (_, changes) => {
+  const { change, select } = setUp()
   change(2, changes)
   expect(select()).toBe(3)
 })
 
-it('knows the rack of the leader from its registration', () => {
-  const { change, select } = setting()
+it("prefers the leader if it is registered in the client's rack", () => {
+  const { change, select } = setUp()
   change(1, { rack: 'b' })
   expect(select()).toBeUndefined()
 })

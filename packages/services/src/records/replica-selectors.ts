@@ -1,9 +1,9 @@
-/** Chooses the replica for a reader, by `replica.selector.class` (KIP-392). */
+/** Selects a consumer's preferred read replica according to `replica.selector.class` (KIP-392). */
 import { isActive, type MetadataImage } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
 import { nearestReplica, type PartitionLeader, type ServingFollower } from '@naru/partition'
 
-export interface Reader {
+export interface ClientMetadata {
   /** `client.rack`; empty when not set. */
   readonly rack: string
   /** Name of the listener that the client uses. */
@@ -11,15 +11,15 @@ export interface Reader {
   readonly fetchOffset: bigint
 }
 
-/** The follower to read from. Undefined: the leader. */
+/** Returns the follower to fetch from, or undefined for the leader. */
 export type ReplicaSelector = (
-  leader: Pick<PartitionLeader, 'inSync' | 'followers'>,
-  reader: Reader,
+  leader: Pick<PartitionLeader, 'isr' | 'followers'>,
+  client: ClientMetadata,
 ) => NodeId | undefined
 
 export const leaderSelector: ReplicaSelector = () => undefined
 
-/** Chooses a follower in the reader's rack, if the leader is in another. */
+/** Selects a follower in the client's rack if the leader is in a different rack. */
 export function rackAwareSelector(
   nodeId: NodeId,
   image: Pick<MetadataImage, 'brokers'>,
@@ -34,15 +34,15 @@ export function rackAwareSelector(
 
 /** In-sync followers with an open stream: a broker that has just died may not be fenced yet. */
 function* servingFollowers(
-  { inSync, followers }: Pick<PartitionLeader, 'inSync' | 'followers'>,
+  { isr, followers }: Pick<PartitionLeader, 'isr' | 'followers'>,
   { image, listener }: { image: Pick<MetadataImage, 'brokers'>; listener: string },
 ): Generator<ServingFollower> {
-  for (const nodeId of inSync.members) {
+  for (const nodeId of isr.members) {
     const progress = followers.get(nodeId)
     const broker = image.brokers.get(nodeId)
     if (progress === undefined || progress.hasEnded || broker === undefined) continue
-    const isReached = broker.endpoints.some((endpoint) => endpoint.listener === listener)
-    if (!isActive(broker) || !isReached) continue
+    const isRoutable = broker.endpoints.some((endpoint) => endpoint.listener === listener)
+    if (!isActive(broker) || !isRoutable) continue
     const { logStartOffset, logEndOffset } = progress
     yield { nodeId, rack: broker.rack, logStartOffset, logEndOffset }
   }

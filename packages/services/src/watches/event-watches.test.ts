@@ -1,4 +1,3 @@
-// Who may watch, and how it ends.
 import { FileSystemError } from '@naru/base'
 import type { TimelineItem, TimelinePage } from '@naru/consensus'
 import { systemClock } from '@naru/platform'
@@ -12,11 +11,11 @@ const gap = (index: bigint): TimelineItem => {
   return { kind: 'gap', fromIndex: index, index, reason: 'observer' }
 }
 
-/** Pages one after the other; then there is no more until the signal. */
+/** A timeline that returns `pages` in order, then blocks until aborted. */
 function timelineOf(...pages: (TimelinePage | Error)[]): Timeline {
-  const timeline: Pick<Timeline, 'version' | 'written' | 'events' | 'changed'> = {
+  const timeline: Pick<Timeline, 'version' | 'flush' | 'events' | 'changed'> = {
     version: 0,
-    written: async () => {},
+    flush: async () => {},
     events: async ({ from }) => {
       const page = pages.shift() ?? { items: [], next: from, isEnd: true }
       if (page instanceof Error) throw page
@@ -32,8 +31,8 @@ function timelineOf(...pages: (TimelinePage | Error)[]): Timeline {
 }
 
 function watches(metadata: Partial<Metadata>): EventWatches {
-  const known = { timeline: undefined, voterIds: [3, 1, 2], ...metadata }
-  return new EventWatches({ nodeId: 4, metadata: known, clock: systemClock })
+  const merged = { timeline: undefined, voterIds: [3, 1, 2], ...metadata }
+  return new EventWatches({ nodeId: 4, metadata: merged, clock: systemClock })
 }
 
 const request = { fromIndex: 0n, maxAgeMs: Number.POSITIVE_INFINITY, isFollowing: true }
@@ -41,15 +40,15 @@ const page = (index: bigint, isEnd: boolean): TimelinePage => {
   return { items: [gap(index)], next: { index: index + 1n }, isEnd }
 }
 
-it('reads to the end, or goes on until it is aborted', async () => {
+it('reads to the end, or follows until aborted', async () => {
   const abort = new AbortController()
   const events = watches({ timeline: timelineOf(page(1n, false), page(2n, true), page(3n, true)) })
-  const told: EventsPage[] = []
-  for await (const each of events.watch(request, abort.signal)) {
-    told.push(each as EventsPage)
-    if (told.length === 3) abort.abort()
+  const received: EventsPage[] = []
+  for await (const result of events.watch(request, abort.signal)) {
+    received.push(result as EventsPage)
+    if (received.length === 3) abort.abort()
   }
-  expect(told.map(({ nextIndex }) => nextIndex)).toEqual([2n, 3n, 4n])
+  expect(received.map(({ nextIndex }) => nextIndex)).toEqual([2n, 3n, 4n])
   const once = watches({ timeline: timelineOf(page(1n, false), page(2n, true), page(3n, true)) })
   const all = await Array.fromAsync(
     once.watch({ ...request, isFollowing: false }, new AbortController().signal),
@@ -57,21 +56,21 @@ it('reads to the end, or goes on until it is aborted', async () => {
   expect(all).toHaveLength(2)
 })
 
-it('names the voters where there is nothing to read, also when the vote is taken meanwhile', async () => {
+it('redirects to the voters when this broker stops being a voter', async () => {
   const abort = new AbortController()
   const metadata = { timeline: timelineOf(page(1n, false)), voterIds: [3, 1, 2] }
   const events = new EventWatches({ nodeId: 4, metadata, clock: systemClock })
-  const watching = events.watch(request, abort.signal)
-  expect((await watching.next()).value).toMatchObject({ nextIndex: 2n })
+  const stream = events.watch(request, abort.signal)
+  expect((await stream.next()).value).toMatchObject({ nextIndex: 2n })
   Object.assign(metadata, { timeline: undefined })
-  expect((await watching.next()).value).toMatchObject({
+  expect((await stream.next()).value).toMatchObject({
     error: { name: 'NOT_CONTROLLER' },
-    message: 'Broker 4 has no vote in the quorum and keeps no events: ask one of 1, 2, 3',
+    message: 'Broker 4 is not a quorum voter and stores no events; use one of brokers 1, 2, 3',
   })
-  expect((await watching.next()).done).toBe(true)
+  expect((await stream.next()).done).toBe(true)
 })
 
-it('refuses when the file cannot be read', async () => {
+it('returns KAFKA_STORAGE_ERROR when the timeline file is unreadable', async () => {
   const failing = timelineOf(new FileSystemError('EIO', 'open', '/timeline/events-1'))
   const { value } = await watches({ timeline: failing })
     .watch(request, new AbortController().signal)
@@ -82,14 +81,14 @@ it('refuses when the file cannot be read', async () => {
   })
 })
 
-it('takes a bounded number of watchers, and others when some have gone', async () => {
+it('limits concurrent watchers and frees the slot of a closed one', async () => {
   const abort = new AbortController()
-  const pages = Array.from({ length: 70 }, (_, at) => page(BigInt(at + 1), false))
+  const pages = Array.from({ length: 70 }, (_, index) => page(BigInt(index + 1), false))
   const events = watches({ timeline: timelineOf(...pages) })
-  const begun = Array.from({ length: 64 }, () => events.watch(request, abort.signal))
-  for (const watching of begun) await watching.next()
+  const streams = Array.from({ length: 64 }, () => events.watch(request, abort.signal))
+  for (const stream of streams) await stream.next()
   const next = async () => (await events.watch(request, abort.signal).next()).value
   expect(await next()).toMatchObject({ error: { name: 'THROTTLING_QUOTA_EXCEEDED' } })
-  await begun[0]?.return()
+  await streams[0]?.return()
   expect(await next()).toMatchObject({ nextIndex: 66n })
 })

@@ -1,28 +1,31 @@
-/** Streams the events of the cluster from the timeline of this broker. Each watcher reads at its own pace, so nothing is buffered. */
+/**
+ * Streams the events of the cluster from the timeline of this broker. Each watcher reads at its own
+ * pace, so nothing is buffered.
+ */
 import { type Clock, FileSystemError, max } from '@naru/base'
 import type { MetadataRuntime, TimelineItem, TimelinePosition } from '@naru/consensus'
-import { type Refusal, refusal } from '@naru/metadata'
+import { type Rejection, rejectWith } from '@naru/metadata'
 import { kafkaErrors, type NodeId } from '@naru/model'
 
 export interface EventsRequest {
-  /** Index of the metadata log; at least 1. */
+  /** Metadata log index to start from; at least 1. */
   readonly fromIndex: bigint
-  /** By the clock of this broker. */
+  /** Measured by this broker's clock. */
   readonly maxAgeMs: number
-  /** Goes on with what happens from now on. */
+  /** Keep streaming new events after reaching the end. */
   readonly isFollowing: boolean
 }
 
 export interface EventsPage {
   /** A few hundred events at most. */
   readonly items: readonly TimelineItem[]
-  /** Where any voter can go on. */
+  /** The index from which the watch can resume on any voter. */
   readonly nextIndex: bigint
 }
 
 export interface EventWatcher {
-  /** Ends with a refusal when it cannot go on. */
-  watch(request: EventsRequest, signal: AbortSignal): AsyncGenerator<EventsPage | Refusal>
+  /** Yields an error as its last item if the watch cannot continue. */
+  watch(request: EventsRequest, signal: AbortSignal): AsyncGenerator<EventsPage | Rejection>
 }
 
 export interface EventWatchesOptions {
@@ -32,7 +35,7 @@ export interface EventWatchesOptions {
 }
 
 /** Each event costs a read for each watcher. */
-const watchersMax = 64
+const maxWatchers = 64
 const pageEvents = 256
 
 export class EventWatches implements EventWatcher {
@@ -46,10 +49,10 @@ export class EventWatches implements EventWatcher {
   async *watch(
     request: EventsRequest,
     signal: AbortSignal,
-  ): AsyncGenerator<EventsPage | Refusal, void> {
-    if (this.#watchers >= watchersMax) {
-      const message = `${watchersMax} others watch already: ask another voter, or later`
-      yield refusal(kafkaErrors.THROTTLING_QUOTA_EXCEEDED, message)
+  ): AsyncGenerator<EventsPage | Rejection, void> {
+    if (this.#watchers >= maxWatchers) {
+      const message = `Event watcher limit of ${maxWatchers} reached; retry later or on another voter`
+      yield rejectWith(kafkaErrors.THROTTLING_QUOTA_EXCEEDED, message)
       return
     }
     this.#watchers++
@@ -57,7 +60,7 @@ export class EventWatches implements EventWatcher {
       yield* this.#pages(request, signal)
     } catch (error) {
       if (!(error instanceof FileSystemError)) throw error
-      yield refusal(kafkaErrors.KAFKA_STORAGE_ERROR, error.message)
+      yield rejectWith(kafkaErrors.KAFKA_STORAGE_ERROR, error.message)
     } finally {
       this.#watchers--
     }
@@ -66,15 +69,15 @@ export class EventWatches implements EventWatcher {
   async *#pages(
     { fromIndex, maxAgeMs, isFollowing }: EventsRequest,
     signal: AbortSignal,
-  ): AsyncGenerator<EventsPage | Refusal, void> {
+  ): AsyncGenerator<EventsPage | Rejection, void> {
     const { metadata, clock } = this.#options
     const sinceMs = Math.max(0, clock.now() - maxAgeMs)
     let from: TimelinePosition = { index: max(fromIndex, 1n) }
-    await metadata.timeline?.written()
+    await metadata.timeline?.flush()
     while (!signal.aborted) {
       const { timeline } = metadata
       if (timeline === undefined) {
-        yield this.#notKept()
+        yield this.#notVoterError()
         return
       }
       const { version } = timeline
@@ -87,10 +90,10 @@ export class EventWatches implements EventWatcher {
     }
   }
 
-  #notKept(): Refusal {
+  #notVoterError(): Rejection {
     const { nodeId, metadata } = this.#options
     const voters = metadata.voterIds.toSorted((a, b) => a - b).join(', ')
-    const message = `Broker ${nodeId} has no vote in the quorum and keeps no events: ask one of ${voters}`
-    return refusal(kafkaErrors.NOT_CONTROLLER, message)
+    const message = `Broker ${nodeId} is not a quorum voter and stores no events; use one of brokers ${voters}`
+    return rejectWith(kafkaErrors.NOT_CONTROLLER, message)
   }
 }

@@ -1,42 +1,42 @@
-/** What a watcher of the metadata still has to be sent: everything at first, then changes. */
+/** Tracks the metadata not yet sent to one watcher: a full snapshot first, then deltas. */
 import type { BrokerImage, MetadataImage, TopicImage } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
 
 export interface MetadataUpdate {
-  /** New, or other than before; as they are now. */
+  /** Current state of new or changed brokers. */
   readonly brokers: readonly BrokerImage[]
   readonly removedBrokerIds: readonly NodeId[]
   readonly topics: readonly TopicImage[]
   /** By name. */
   readonly deletedTopics: readonly string[]
-  /** There is nothing more to tell at the moment. */
+  /** Whether the watcher is up to date after this update. */
   readonly isComplete: boolean
 }
 
-/** Deleted topics come before new ones, which may have the same names. */
+/** Deletions apply before creations, which may reuse the same names. */
 export interface TopicChanges {
-  readonly gone: readonly string[]
-  readonly come: readonly string[]
+  readonly deleted: readonly string[]
+  readonly created: readonly string[]
   readonly changed: readonly string[]
 }
 
-/** Partitions in one update, some hundred KB. */
-const updateSizeMax = 10_000
-/** What a topic takes beside its partitions. */
+/** Maximum partitions per update, which amounts to a few hundred KB. */
+const maxUpdateSize = 10_000
+/** The overhead of a topic, in units of partitions. */
 const topicSize = 10
 
 export class MetadataWatch {
   readonly #image: MetadataImage
-  readonly #wanted: ReadonlySet<string> | undefined
+  readonly #requested: ReadonlySet<string> | undefined
   readonly #brokers = new Map<NodeId, BrokerImage>()
   /** Names of changed topics, and whether the watcher knows a topic of that name. */
   readonly #topics = new Map<string, boolean>()
 
-  /** `wanted`: names of topics, or all. */
-  constructor(image: MetadataImage, wanted: readonly string[] | undefined) {
+  /** `requested` lists the topics to watch; undefined watches all. */
+  constructor(image: MetadataImage, requested: readonly string[] | undefined) {
     this.#image = image
-    this.#wanted = wanted && new Set(wanted)
-    this.note({ gone: [], come: [...image.topics.keys()], changed: [] })
+    this.#requested = requested && new Set(requested)
+    this.enqueue({ deleted: [], created: [...image.topics.keys()], changed: [] })
   }
 
   get isBehind(): boolean {
@@ -45,28 +45,28 @@ export class MetadataWatch {
     return [...brokers].some(([nodeId, broker]) => this.#brokers.get(nodeId) !== broker)
   }
 
-  note({ gone, come, changed }: TopicChanges): void {
-    for (const name of gone.filter(this.#isWanted)) {
-      // What came and went unheard was never there.
+  enqueue({ deleted, created, changed }: TopicChanges): void {
+    for (const name of deleted.filter(this.#isWatched)) {
+      // A topic created and deleted between updates is never reported.
       if (this.#topics.get(name) === false) this.#topics.delete(name)
       else this.#topics.set(name, true)
     }
-    for (const name of come.filter(this.#isWanted)) {
+    for (const name of created.filter(this.#isWatched)) {
       if (!this.#topics.has(name)) this.#topics.set(name, false)
     }
-    for (const name of changed.filter(this.#isWanted)) {
+    for (const name of changed.filter(this.#isWatched)) {
       if (!this.#topics.has(name)) this.#topics.set(name, true)
     }
   }
 
-  /** As much of what is left as one update holds. */
+  /** Dequeues as many pending changes as fit in one update. */
   next(): MetadataUpdate {
     const brokers = this.#changedBrokers()
     const topics: TopicImage[] = []
     const deletedTopics: string[] = []
     let size = 0
     for (const name of this.#topics.keys()) {
-      if (size >= updateSizeMax) break
+      if (size >= maxUpdateSize) break
       const topic = this.#image.topics.get(name)
       if (topic === undefined) deletedTopics.push(name)
       else topics.push(topic)
@@ -77,15 +77,15 @@ export class MetadataWatch {
   }
 
   #changedBrokers(): Pick<MetadataUpdate, 'brokers' | 'removedBrokerIds'> {
-    const now = this.#image.brokers
-    const removedBrokerIds = [...this.#brokers.keys()].filter((nodeId) => !now.has(nodeId))
+    const current = this.#image.brokers
+    const removedBrokerIds = [...this.#brokers.keys()].filter((nodeId) => !current.has(nodeId))
     for (const nodeId of removedBrokerIds) this.#brokers.delete(nodeId)
-    const brokers = [...now.values()].filter(
+    const brokers = [...current.values()].filter(
       (broker) => this.#brokers.get(broker.nodeId) !== broker,
     )
     for (const broker of brokers) this.#brokers.set(broker.nodeId, broker)
     return { brokers, removedBrokerIds }
   }
 
-  readonly #isWanted = (name: string) => this.#wanted?.has(name) ?? true
+  readonly #isWatched = (name: string) => this.#requested?.has(name) ?? true
 }

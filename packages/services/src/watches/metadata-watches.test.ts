@@ -1,4 +1,3 @@
-// What watchers of the metadata hear, quick and slow ones.
 import {
   emptyImage,
   type MetadataImage,
@@ -24,7 +23,7 @@ afterEach(() => abort.abort())
 
 function apply(...records: MetadataRecord[]): void {
   for (const record of records) replay(image, record)
-  watches.follow(records)
+  watches.onMetadataRecords(records)
 }
 
 const idOf = (name: string) => name.padEnd(22, 'A')
@@ -52,18 +51,18 @@ const removal = (name: string) => {
   return { type: 'removeTopic', topicId: idOf(name), holders: [] } as const
 }
 
-/** Names of topics and what became of them. */
-function told(update: unknown) {
+/** Reduces an update to its changed and deleted topic names. */
+function summarize(update: unknown) {
   const { topics, deletedTopics, isComplete } = update as MetadataUpdate
   return { topics: topics.map(({ name }) => name), deletedTopics, isComplete }
 }
 
 function watch(topics?: readonly string[]) {
   const updates = watches.watch(topics, abort.signal)
-  return async () => told((await updates.next()).value)
+  return async () => summarize((await updates.next()).value)
 }
 
-it('tells what there is, then each change', async () => {
+it('sends a snapshot, then each change', async () => {
   apply(...topic('a'), ...topic('b'))
   const next = watch()
   expect(await next()).toEqual({ topics: ['a', 'b'], deletedTopics: [], isComplete: true })
@@ -75,7 +74,7 @@ it('tells what there is, then each change', async () => {
   expect(await deleted).toEqual({ topics: [], deletedTopics: ['a'], isComplete: true })
 })
 
-it('does not speak of what clients cannot see', async () => {
+it('omits changes that are not visible to clients', async () => {
   apply(...topic('a'), ...topic('b'))
   const next = watch()
   await next()
@@ -85,30 +84,30 @@ it('does not speak of what clients cannot see', async () => {
   expect((await changed).topics).toEqual(['b'])
 })
 
-it('tells who is slow how things are in the end', async () => {
+it('coalesces changes for a slow watcher', async () => {
   apply(...topic('a'), ...topic('b'))
   const next = watch()
   await next()
   apply(partition('a', { leader: 2 }))
-  apply(...topic('passing'))
-  apply(removal('passing'))
+  apply(...topic('transient'))
+  apply(removal('transient'))
   apply(removal('b'), { type: 'topic', topicId: idOf('b2'), name: 'b' })
   apply(partition('a', { leader: 1 }))
   apply(removal('a'))
   expect(await next()).toEqual({ topics: ['b'], deletedTopics: ['a'], isComplete: true })
 })
 
-it('hears from a snapshot what is no more', async () => {
+it('detects deleted topics when a snapshot is installed', async () => {
   apply(...topic('a'), ...topic('b'), ...topic('c'))
   const next = watch()
   await next()
   const records = [...topic('b'), { type: 'topic', topicId: idOf('c2'), name: 'c' } as const]
   restoreImage(image, records)
-  watches.follow(records)
+  watches.onMetadataRecords(records)
   expect(await next()).toEqual({ topics: ['c'], deletedTopics: ['a'], isComplete: true })
 })
 
-it('tells only of the topics that are asked for, also of those that come later', async () => {
+it('sends only the requested topics, including those created later', async () => {
   apply(...topic('a'), ...topic('b'))
   const next = watch(['b', 'later'])
   expect((await next()).topics).toEqual(['b'])
@@ -118,7 +117,7 @@ it('tells only of the topics that are asked for, also of those that come later',
   expect((await changed).topics).toEqual(['later'])
 })
 
-it('tells of many topics in several updates', async () => {
+it('splits many topics into several updates', async () => {
   for (let index = 0; index < 1_000; index++) apply(...topic(`topic-${index}`))
   const next = watch()
   const first = await next()
@@ -128,11 +127,11 @@ it('tells of many topics in several updates', async () => {
   expect(new Set([...first.topics, ...second.topics]).size).toBe(1_000)
 })
 
-it('refuses more watchers than it can serve, until one goes', async () => {
+it('rejects watchers beyond the limit until one closes', async () => {
   const all = Array.from({ length: 101 }, () => watches.watch(undefined, abort.signal))
-  const answers = await Promise.all(all.map((each) => each.next()))
-  const refused = answers.filter(({ value }) => 'error' in Object(value))
-  expect(refused).toHaveLength(1)
+  const results = await Promise.all(all.map((stream) => stream.next()))
+  const rejected = results.filter(({ value }) => 'error' in Object(value))
+  expect(rejected).toHaveLength(1)
   await all[0]?.return(undefined)
   expect(await watch()()).toMatchObject({ isComplete: true })
 })

@@ -1,6 +1,8 @@
-/** Streams the brokers and topics, then their changes. A slow watcher gets only the latest state. */
+/**
+ * Streams the brokers and topics, then their changes. A slow watcher gets only the latest state.
+ */
 import type { Clock } from '@naru/base'
-import { type MetadataImage, type MetadataRecord, type Refusal, refusal } from '@naru/metadata'
+import { type MetadataImage, type MetadataRecord, type Rejection, rejectWith } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { type MetadataUpdate, MetadataWatch } from './metadata-watch.ts'
 import { TopicComparison } from './topic-comparison.ts'
@@ -10,19 +12,19 @@ export interface MetadataWatcher {
   watch(
     topics: readonly string[] | undefined,
     signal: AbortSignal,
-  ): AsyncGenerator<MetadataUpdate | Refusal, void>
+  ): AsyncGenerator<MetadataUpdate | Rejection, void>
 }
 
-/** Each is told of every election. */
-const watchersMax = 100
-const silenceMsMax = 5_000
+/** Bounds the fan-out of each leader election. */
+const maxWatchers = 100
+const keepaliveIntervalMs = 5_000
 
 export class MetadataWatches implements MetadataWatcher {
   readonly #image: MetadataImage
   readonly #clock: Clock
   /** Watches, each with a function that wakes it. */
   readonly #watches = new Map<MetadataWatch, () => void>()
-  /** Only while somebody watches. */
+  /** Exists only while there are watchers. */
   #comparison: TopicComparison | undefined
 
   constructor(image: MetadataImage, clock: Clock) {
@@ -30,12 +32,12 @@ export class MetadataWatches implements MetadataWatcher {
     this.#clock = clock
   }
 
-  /** These records are applied. */
-  follow(records: readonly MetadataRecord[]): void {
+  /** Called after `records` have been applied to the image. */
+  onMetadataRecords(records: readonly MetadataRecord[]): void {
     if (this.#comparison === undefined) return
-    const changes = this.#comparison.after(records)
+    const changes = this.#comparison.diff(records)
     for (const [watch, wake] of this.#watches) {
-      watch.note(changes)
+      watch.enqueue(changes)
       if (watch.isBehind) wake()
     }
   }
@@ -43,10 +45,10 @@ export class MetadataWatches implements MetadataWatcher {
   async *watch(
     topics: readonly string[] | undefined,
     signal: AbortSignal,
-  ): AsyncGenerator<MetadataUpdate | Refusal, void> {
-    if (this.#watches.size >= watchersMax) {
-      const message = `${watchersMax} others watch already: ask another broker, or later`
-      yield refusal(kafkaErrors.THROTTLING_QUOTA_EXCEEDED, message)
+  ): AsyncGenerator<MetadataUpdate | Rejection, void> {
+    if (this.#watches.size >= maxWatchers) {
+      const message = `Metadata watcher limit of ${maxWatchers} reached; retry later or on another broker`
+      yield rejectWith(kafkaErrors.THROTTLING_QUOTA_EXCEEDED, message)
       return
     }
     this.#comparison ??= new TopicComparison(this.#image)
@@ -55,7 +57,7 @@ export class MetadataWatches implements MetadataWatcher {
     try {
       while (!signal.aborted) {
         yield watch.next()
-        if (!watch.isBehind) await this.#news(watch, signal)
+        if (!watch.isBehind) await this.#awaitChange(watch, signal)
       }
     } finally {
       this.#watches.delete(watch)
@@ -64,14 +66,14 @@ export class MetadataWatches implements MetadataWatcher {
   }
 
   /** Resolves when there is a change, or an empty update is due. */
-  #news(watch: MetadataWatch, signal: AbortSignal): Promise<void> {
+  #awaitChange(watch: MetadataWatch, signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
         timer.cancel()
         signal.removeEventListener('abort', wake)
         resolve()
       }
-      const timer = this.#clock.setTimer(silenceMsMax, wake)
+      const timer = this.#clock.setTimer(keepaliveIntervalMs, wake)
       signal.addEventListener('abort', wake)
       this.#watches.set(watch, wake)
       if (signal.aborted) wake()

@@ -1,4 +1,4 @@
-/** Finds the topics that look different to clients after a change of the metadata. Many records do not concern clients. */
+/** Detects client-visible topic changes. Many metadata records do not affect clients. */
 import type { MetadataImage, MetadataRecord, PartitionImage, TopicImage } from '@naru/metadata'
 import type { NodeId, TopicId } from '@naru/model'
 import type { TopicChanges } from './metadata-watch.ts'
@@ -7,62 +7,65 @@ type Changes = Record<keyof TopicChanges, string[]>
 
 export class TopicComparison {
   readonly #image: MetadataImage
-  /** As they were when they were last compared. */
-  readonly #known = new Map<TopicId, TopicImage>()
+  /** Topic state as of the last comparison. */
+  readonly #previous = new Map<TopicId, TopicImage>()
 
   constructor(image: MetadataImage) {
     this.#image = image
-    for (const topic of image.topics.values()) this.#keep(topic)
+    for (const topic of image.topics.values()) this.#remember(topic)
   }
 
-  /** `records` are applied. */
-  after(records: readonly MetadataRecord[]): TopicChanges {
-    const changes: Changes = { gone: [], come: [], changed: [] }
-    const named = records.flatMap((record) => ('topicId' in record ? [record.topicId] : []))
-    for (const topicId of new Set(named)) this.#compare(topicId, changes)
-    // A snapshot does not name deleted topics.
-    if (this.#known.size > this.#image.topicsById.size) {
-      for (const topicId of [...this.#known.keys()]) this.#compare(topicId, changes)
+  /** `records` must already be applied to the image. */
+  diff(records: readonly MetadataRecord[]): TopicChanges {
+    const changes: Changes = { deleted: [], created: [], changed: [] }
+    const topicIds = records.flatMap((record) => ('topicId' in record ? [record.topicId] : []))
+    for (const topicId of new Set(topicIds)) this.#compare(topicId, changes)
+    // A snapshot has no records for deleted topics.
+    if (this.#previous.size > this.#image.topicsById.size) {
+      for (const topicId of [...this.#previous.keys()]) this.#compare(topicId, changes)
     }
     return changes
   }
 
   #compare(topicId: TopicId, changes: Changes): void {
-    const before = this.#known.get(topicId)
-    const now = this.#image.topicsById.get(topicId)
-    if (now !== undefined && (before === undefined || !looksSame(before, now))) {
-      changes[before === undefined ? 'come' : 'changed'].push(now.name)
-      this.#keep(now)
-    } else if (now === undefined && before !== undefined) {
-      changes.gone.push(before.name)
-      this.#known.delete(topicId)
+    const before = this.#previous.get(topicId)
+    const current = this.#image.topicsById.get(topicId)
+    if (current !== undefined && (before === undefined || !topicsEqual(before, current))) {
+      changes[before === undefined ? 'created' : 'changed'].push(current.name)
+      this.#remember(current)
+    } else if (current === undefined && before !== undefined) {
+      changes.deleted.push(before.name)
+      this.#previous.delete(topicId)
     }
   }
 
-  #keep(topic: TopicImage): void {
-    this.#known.set(topic.topicId, { ...topic, partitions: [...topic.partitions] })
+  #remember(topic: TopicImage): void {
+    this.#previous.set(topic.topicId, { ...topic, partitions: [...topic.partitions] })
   }
 }
 
-function looksSame({ partitions: before }: TopicImage, { partitions: now }: TopicImage): boolean {
+function topicsEqual(
+  { partitions: before }: TopicImage,
+  { partitions: current }: TopicImage,
+): boolean {
   return (
-    before.length === now.length &&
-    before.every((partition, index) => isSame(partition, now[index] as PartitionImage))
+    before.length === current.length &&
+    before.every((partition, index) => partitionsEqual(partition, current[index] as PartitionImage))
   )
 }
 
-function isSame(a: PartitionImage, b: PartitionImage): boolean {
+function partitionsEqual(a: PartitionImage, b: PartitionImage): boolean {
   if (a === b) return true
   return (
     a.leader === b.leader &&
     a.leaderEpoch === b.leaderEpoch &&
-    areSame(a.replicas, b.replicas) &&
-    areSame(a.isr, b.isr) &&
-    areSame(a.addingReplicas, b.addingReplicas) &&
-    areSame(a.removingReplicas, b.removingReplicas)
+    idsEqual(a.replicas, b.replicas) &&
+    idsEqual(a.isr, b.isr) &&
+    idsEqual(a.addingReplicas, b.addingReplicas) &&
+    idsEqual(a.removingReplicas, b.removingReplicas)
   )
 }
 
-function areSame(a: readonly NodeId[], b: readonly NodeId[]): boolean {
+function idsEqual(a: readonly NodeId[], b: readonly NodeId[]): boolean {
   return a.length === b.length && a.every((nodeId, index) => nodeId === b[index])
 }

@@ -1,30 +1,30 @@
-// How the decisions of a coordinator become durable, and when they are told: on a log that the test commits by hand.
+// Tests when a coordinator persists records and sends responses, using a manually committed log.
 import { silentLogger } from '@naru/base'
-import { Coordination, type CoordinatorLog } from '@naru/coordinator-runtime'
+import { type CoordinatorLog, CoordinatorRuntime } from '@naru/coordinator-runtime'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { assignOffset, readBatchHeader } from '@naru/records'
 import { describe, expect, it } from 'vitest'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 
-/** Adds up what it is given; each number is a record. */
-class Sum {
+/** A state machine that sums numbers and writes each one as a record. */
+class SumStateMachine {
   total = 0
   nextDeadlineMs = Number.POSITIVE_INFINITY
-  beganAtMs: number | undefined
+  loadedAtMs: number | undefined
   #records: number[] = []
-  #answers: ((failed?: KafkaError) => void)[] = []
+  #responders: ((error?: KafkaError) => void)[] = []
 
-  add(number: number, answer: (result: number | KafkaError) => void): void {
+  add(number: number, respond: (result: number | KafkaError) => void): void {
     this.total += number
     const { total } = this
     if (number !== 0) this.#records.push(number)
-    this.#answers.push((failed) => answer(failed ?? total))
+    this.#responders.push((error) => respond(error ?? total))
   }
 
-  take() {
-    const output = { records: this.#records, answers: this.#answers }
+  drain() {
+    const output = { records: this.#records, responses: this.#responders }
     this.#records = []
-    this.#answers = []
+    this.#responders = []
     return output
   }
 
@@ -32,8 +32,8 @@ class Sum {
     this.total += number
   }
 
-  begin({ nowMs }: { nowMs: number }): void {
-    this.beganAtMs = nowMs
+  onLoaded({ nowMs }: { nowMs: number }): void {
+    this.loadedAtMs = nowMs
   }
 
   expire({ nowMs }: { nowMs: number }): void {
@@ -52,23 +52,24 @@ const codec = {
   decode: (_: Buffer, value: Buffer | null) => Number(value),
 }
 
-class World implements CoordinatorLog {
+class TestEnvironment implements CoordinatorLog {
   readonly clock = new SimulatedClock()
   readonly batches: Buffer[] = []
   readonly logStartOffset = 0n
   logEndOffset = 0n
   isLeading = true
   readMs = 0
-  readonly #waiting: { endOffset: bigint; done: (error: KafkaError | undefined) => void }[] = []
+  readonly #commitWaiters: { endOffset: bigint; done: (error: KafkaError | undefined) => void }[] =
+    []
   onFailed = (error: unknown): void => {
     throw error
   }
-  core = new Sum()
-  coordination = this.lead()
+  core = new SumStateMachine()
+  coordination = this.becomeLeader()
 
-  lead(): Coordination<Sum, number> {
-    this.core = new Sum()
-    this.coordination = new Coordination({
+  becomeLeader(): CoordinatorRuntime<SumStateMachine, number> {
+    this.core = new SumStateMachine()
+    this.coordination = new CoordinatorRuntime({
       ...{ core: this.core, codec, log: this, clock: this.clock, logger: silentLogger },
       onFailed: (error) => this.onFailed(error),
     })
@@ -76,7 +77,7 @@ class World implements CoordinatorLog {
   }
 
   async read(offset: bigint): Promise<Buffer> {
-    if (this.readMs > 0) await this.clock.pause(this.readMs)
+    if (this.readMs > 0) await this.clock.sleep(this.readMs)
     const isLater = (batch: Buffer) => readBatchHeader(batch).lastOffset >= offset
     return this.batches.find(isLater) ?? Buffer.alloc(0)
   }
@@ -91,23 +92,23 @@ class World implements CoordinatorLog {
 
   whenCommitted(endOffset: bigint, done: (error: KafkaError | undefined) => void): void {
     if (endOffset <= this.committed) done(undefined)
-    else this.#waiting.push({ endOffset, done })
+    else this.#commitWaiters.push({ endOffset, done })
   }
 
   committed = 0n
 
   commit(error?: KafkaError): void {
     if (error === undefined) this.committed = this.logEndOffset
-    for (const { done } of this.#waiting.splice(0)) done(error)
+    for (const { done } of this.#commitWaiters.splice(0)) done(error)
   }
 
   add(number: number): { result?: number | KafkaError } {
-    const asked: { result?: number | KafkaError } = {}
-    const answered = this.coordination.ask<number>((core, answer) => core.add(number, answer))
-    void answered.then((result) => {
-      asked.result = result
+    const request: { result?: number | KafkaError } = {}
+    const response = this.coordination.execute<number>((core, respond) => core.add(number, respond))
+    void response.then((result) => {
+      request.result = result
     })
-    return asked
+    return request
   }
 
   async run(ms = 10): Promise<void> {
@@ -118,111 +119,111 @@ class World implements CoordinatorLog {
   }
 }
 
-describe('Coordination', () => {
-  it('tells nobody what is not committed, also who only asks', async () => {
-    const world = new World()
-    await world.run()
-    const added = world.add(5)
-    await world.run()
-    const asked = world.add(0)
-    await world.run()
-    expect([added.result, asked.result]).toEqual([undefined, undefined])
-    world.commit()
-    await world.run()
-    expect([added.result, asked.result]).toEqual([5, 5])
-    const again = world.add(0)
-    await world.clock.settle()
-    expect(again.result).toBe(5)
+describe('coordinator runtime', () => {
+  it('defers responses, including reads, until prior writes are committed', async () => {
+    const env = new TestEnvironment()
+    await env.run()
+    const added = env.add(5)
+    await env.run()
+    const request = env.add(0)
+    await env.run()
+    expect([added.result, request.result]).toEqual([undefined, undefined])
+    env.commit()
+    await env.run()
+    expect([added.result, request.result]).toEqual([5, 5])
+    const secondRead = env.add(0)
+    await env.clock.settle()
+    expect(secondRead.result).toBe(5)
   })
 
-  it('writes what came in one turn in one batch', async () => {
-    const world = new World()
-    await world.run()
-    for (const number of [1, 2, 3]) world.add(number)
-    await world.run()
-    expect(world.batches.map((batch) => readBatchHeader(batch).recordCount)).toEqual([3])
+  it('batches the writes of one event-loop tick', async () => {
+    const env = new TestEnvironment()
+    await env.run()
+    for (const number of [1, 2, 3]) env.add(number)
+    await env.run()
+    expect(env.batches.map((batch) => readBatchHeader(batch).recordCount)).toEqual([3])
   })
 
-  it('goes on with what the log has', async () => {
-    const world = new World()
-    await world.run()
+  it('restores its state from the log', async () => {
+    const env = new TestEnvironment()
+    await env.run()
     for (const number of [1, 2, 3]) {
-      world.add(number)
-      await world.run()
+      env.add(number)
+      await env.run()
     }
-    world.coordination.end()
-    world.readMs = 20
-    world.lead()
-    const early = world.add(4)
-    await world.run(200)
-    world.commit()
-    await world.run()
+    env.coordination.close()
+    env.readMs = 20
+    env.becomeLeader()
+    const early = env.add(4)
+    await env.run(200)
+    env.commit()
+    await env.run()
     expect(early.result).toBe(10)
-    expect(world.core.beganAtMs).toBeGreaterThan(60)
+    expect(env.core.loadedAtMs).toBeGreaterThan(60)
   })
 
-  it('keeps nobody waiting for long who comes while the log is read', async () => {
-    const world = new World()
-    await world.run()
-    world.add(1)
-    await world.run()
-    world.readMs = 5_000
-    world.lead()
-    const early = world.add(1)
-    await world.run(600)
+  it('responds with COORDINATOR_LOAD_IN_PROGRESS when loading is slow', async () => {
+    const env = new TestEnvironment()
+    await env.run()
+    env.add(1)
+    await env.run()
+    env.readMs = 5_000
+    env.becomeLeader()
+    const early = env.add(1)
+    await env.run(600)
     expect(early.result).toBe(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
-    const later = world.add(1)
-    await world.run()
+    const later = env.add(1)
+    await env.run()
     expect(later.result).toBe(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
-    await world.run(6_000)
-    expect(world.core.total).toBe(1)
+    await env.run(6_000)
+    expect(env.core.total).toBe(1)
   })
 
-  it('sends those who wait to the next coordinator when it is over', async () => {
-    const world = new World()
-    await world.run()
-    const waiting = world.add(1)
-    await world.run()
-    world.coordination.end()
-    const late = world.add(1)
-    await world.run()
+  it('fails pending requests with NOT_COORDINATOR when closed', async () => {
+    const env = new TestEnvironment()
+    await env.run()
+    const waiting = env.add(1)
+    await env.run()
+    env.coordination.close()
+    const late = env.add(1)
+    await env.run()
     const error = kafkaErrors.NOT_COORDINATOR
     expect([waiting.result, late.result]).toEqual([error, error])
   })
 
-  it('is over when the log is led elsewhere', async () => {
-    const world = new World()
-    await world.run()
-    world.isLeading = false
-    const refused = world.add(1)
-    await world.run()
-    expect(refused.result).toBe(kafkaErrors.NOT_COORDINATOR)
+  it('responds with NOT_COORDINATOR after losing leadership', async () => {
+    const env = new TestEnvironment()
+    await env.run()
+    env.isLeading = false
+    const rejected = env.add(1)
+    await env.run()
+    expect(rejected.result).toBe(kafkaErrors.NOT_COORDINATOR)
   })
 
-  it('says so where nobody knows whether a write will last, and goes on', async () => {
-    const world = new World()
-    await world.run()
-    const doubtful = world.add(1)
-    await world.run()
-    world.commit(kafkaErrors.REQUEST_TIMED_OUT)
-    await world.run()
-    expect(doubtful.result).toBe(kafkaErrors.COORDINATOR_NOT_AVAILABLE)
-    const next = world.add(1)
-    await world.run()
-    world.commit()
-    await world.run()
+  it('responds with COORDINATOR_NOT_AVAILABLE on a write timeout and keeps serving', async () => {
+    const env = new TestEnvironment()
+    await env.run()
+    const timedOut = env.add(1)
+    await env.run()
+    env.commit(kafkaErrors.REQUEST_TIMED_OUT)
+    await env.run()
+    expect(timedOut.result).toBe(kafkaErrors.COORDINATOR_NOT_AVAILABLE)
+    const next = env.add(1)
+    await env.run()
+    env.commit()
+    await env.run()
     expect(next.result).toBe(2)
   })
 
-  it('does what is due by itself', async () => {
-    const world = new World()
-    await world.run()
-    world.core.nextDeadlineMs = 500
-    const asked = world.add(0)
-    await world.run(400)
-    expect([asked.result, world.batches.length]).toEqual([0, 0])
-    await world.run(200)
-    expect([world.core.total, world.batches.length]).toEqual([1_000, 1])
+  it('runs expirations at their deadline', async () => {
+    const env = new TestEnvironment()
+    await env.run()
+    env.core.nextDeadlineMs = 500
+    const request = env.add(0)
+    await env.run(400)
+    expect([request.result, env.batches.length]).toEqual([0, 0])
+    await env.run(200)
+    expect([env.core.total, env.batches.length]).toEqual([1_000, 1])
   })
 })
 
@@ -231,33 +232,33 @@ describe('an exception', () => {
     throw new RangeError('bug')
   }
 
-  async function loaded() {
-    const world = new World()
+  async function setup() {
+    const env = new TestEnvironment()
     const failures: unknown[] = []
-    world.onFailed = (error) => void failures.push(error)
-    await world.run()
-    return { world, failures }
+    env.onFailed = (error) => void failures.push(error)
+    await env.run()
+    return { world: env, failures }
   }
 
   it.each([
-    ['a command', (core: Sum) => core.add(bug(), () => {})],
-    ['the codec', (core: Sum) => core.add(0.5, () => {})],
+    ['a command', (core: SumStateMachine) => core.add(bug(), () => {})],
+    ['the codec', (core: SumStateMachine) => core.add(0.5, () => {})],
   ])('in %s fails that request, has others retry, and writes nothing', async (_, command) => {
-    const { world, failures } = await loaded()
-    const other = world.add(1)
-    expect(await world.coordination.ask(command)).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
-    await world.run()
+    const { world: env, failures } = await setup()
+    const other = env.add(1)
+    expect(await env.coordination.execute(command)).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
+    await env.run()
     expect(other.result).toBe(kafkaErrors.NOT_COORDINATOR)
-    expect(world.batches).toEqual([])
+    expect(env.batches).toEqual([])
     expect(failures).toEqual([expect.any(RangeError)])
   })
 
-  it('in a timer ends the coordinator', async () => {
-    const { world, failures } = await loaded()
-    world.core.nextDeadlineMs = world.clock.monotonic() + 1
-    world.core.expire = bug
-    world.add(0)
-    await world.run()
+  it('in a timer closes the coordinator', async () => {
+    const { world: env, failures } = await setup()
+    env.core.nextDeadlineMs = env.clock.monotonic() + 1
+    env.core.expire = bug
+    env.add(0)
+    await env.run()
     expect(failures).toEqual([expect.any(RangeError)])
   })
 })

@@ -1,8 +1,8 @@
-import { MemoryPool, SpareBuffers } from '@naru/base'
+import { BufferPool, MemoryPool } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { assignOffset, encodeBatch } from '@naru/records'
-import type { FollowingReplica } from '@naru/replication'
-import { FetchMemory, type FetchRequest, fetch, type PartitionHost } from '@naru/services'
+import type { FollowerReplica } from '@naru/replication'
+import { FetchMemory, type FetchRequest, fetch, type LocalReplica } from '@naru/services'
 import { describe, expect, it } from 'vitest'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 import { assignment, type SingleReplica, startReplica } from './single-replica.ts'
@@ -11,78 +11,78 @@ const waitMs = 10_000
 const { FENCED_LEADER_EPOCH, NONE, NOT_LEADER_OR_FOLLOWER } = kafkaErrors
 const { OFFSET_NOT_AVAILABLE, OFFSET_OUT_OF_RANGE } = kafkaErrors
 
-const nobodyNearer = { nearest: () => undefined }
+const noPreferredReplica = { nearest: () => undefined }
 
-class World {
+class TestEnvironment {
   readonly clock = new SimulatedClock()
   readonly memory = new MemoryPool(256 << 20, this.clock)
-  /** Whether the controller confirms that this broker knows who leads. */
+  /** Whether the controller confirms that this broker's leadership metadata is current. */
   isCurrent = true
-  #replica!: SingleReplica
+  #fixture!: SingleReplica
 
-  static async start(changes: Partial<typeof assignment> = {}): Promise<World> {
-    const world = new World()
-    const started = startReplica(world.clock, { ...assignment, ...changes })
-    world.#replica = await world.clock.drive(started)
-    return world
+  static async start(overrides: Partial<typeof assignment> = {}): Promise<TestEnvironment> {
+    const env = new TestEnvironment()
+    const started = startReplica(env.clock, { ...assignment, ...overrides })
+    env.#fixture = await env.clock.drive(started)
+    return env
   }
 
-  get host(): PartitionHost {
-    return this.#replica.host
+  get replica(): LocalReplica {
+    return this.#fixture.replica
   }
 
-  get following(): FollowingReplica {
-    return this.#replica.following
+  get follower(): FollowerReplica {
+    return this.#fixture.follower
   }
 
-  /** The leader takes the log for a part of its own. */
+  /** Simulates the leader accepting the follower's log as a prefix of its own. */
   accept(): void {
-    this.following.subscribe(1)
-    this.following.accepted({ id: 1, logStartOffset: 0n, highWatermark: 0n })
+    this.follower.subscribe(1)
+    this.follower.handleAccepted({ id: 1, logStartOffset: 0n, highWatermark: 0n })
   }
 
-  /** The leader sends so many records, one in a batch, and how far it has committed. */
+  /** Simulates the leader sending `count` single-record batches and its high watermark. */
   send(count: number, highWatermark: bigint): void {
-    const { logEndOffset } = this.host.log
+    const { logEndOffset } = this.replica.log
     const batches = Array.from({ length: count }, (_, index) => {
       const bytes = encodeBatch([{ key: null, value: null, headers: [], timestamp: 0n }])
-      const place = { baseOffset: logEndOffset + BigInt(index), leaderEpoch: 4 }
-      assignOffset(bytes, 0, place)
+      const offsets = { baseOffset: logEndOffset + BigInt(index), leaderEpoch: 4 }
+      assignOffset(bytes, 0, offsets)
       return bytes
     })
     const records = Buffer.concat(batches)
-    this.following.received({ id: 1, logStartOffset: 0n, highWatermark, records })
+    this.follower.handleBatches({ id: 1, logStartOffset: 0n, highWatermark, records })
   }
 
-  /** Everything that was sent is on the disk. */
-  async written(): Promise<void> {
-    const { log } = this.host
+  /** Waits until all received batches are written. */
+  async waitForWrites(): Promise<void> {
+    const { log } = this.replica
     for (let steps = 0; steps < 1_000 && log.confirmedOffset < log.logEndOffset; steps++) {
       await this.clock.step()
     }
     expect(log.confirmedOffset).toBe(log.logEndOffset)
   }
 
-  read(fetchOffset: bigint, changes: Partial<FetchRequest> = {}, currentLeaderEpoch = -1) {
+  read(fetchOffset: bigint, overrides: Partial<FetchRequest> = {}, currentLeaderEpoch = -1) {
     const position = { fetchOffset, currentLeaderEpoch, lastFetchedEpoch: -1 }
     const metadata = { isCurrent: async () => this.isCurrent }
     return fetch(
       { clock: this.clock, metadata },
       {
-        partitions: [{ host: this.host, maxBytes: 1 << 20, ...position }],
+        partitions: [{ replica: this.replica, maxBytes: 1 << 20, ...position }],
         ...{ maxWaitMs: waitMs, minBytes: 1, maxBytes: 1 << 20, isReadCommitted: false },
-        followers: nobodyNearer,
+        followers: noPreferredReplica,
         onClose: () => {},
-        memory: new FetchMemory(this.memory, new SpareBuffers(0)),
-        ...changes,
+        memory: new FetchMemory(this.memory, new BufferPool(0)),
+        ...overrides,
       },
     )
   }
 
-  /** The answer, and whether it came before its time was over. */
-  async answer(reading: ReturnType<World['read']>) {
+  /** Awaits the fetch response and reports whether it arrived well before `maxWaitMs`. */
+  async awaitResponse(pendingFetch: ReturnType<TestEnvironment['read']>) {
     const startMs = this.clock.monotonic()
-    const [result] = await this.clock.drive(reading)
+    const [result] = await this.clock.drive(pendingFetch)
     const { error, highWatermark, records, preferredReplica } = result as NonNullable<typeof result>
     const isEarly = this.clock.monotonic() - startMs < waitMs / 2
     return { error, highWatermark, hasRecords: records.length > 0, preferredReplica, isEarly }
@@ -90,143 +90,145 @@ class World {
 }
 
 describe('fetch memory', () => {
-  async function withRecords(): Promise<World> {
-    const world = await World.start()
-    world.accept()
-    world.send(2, 2n)
-    await world.written()
-    return world
+  async function withRecords(): Promise<TestEnvironment> {
+    const env = await TestEnvironment.start()
+    env.accept()
+    env.send(2, 2n)
+    await env.waitForWrites()
+    return env
   }
 
   it('is released while a fetch waits for more records', async () => {
-    const world = await withRecords()
-    const reading = world.read(0n, { minBytes: 10_000 })
-    await world.clock.drive(world.clock.pause(waitMs / 2))
-    expect(world.memory.usedBytes).toBe(0)
-    expect(await world.answer(reading)).toMatchObject({ hasRecords: true })
+    const env = await withRecords()
+    const pendingFetch = env.read(0n, { minBytes: 10_000 })
+    await env.clock.drive(env.clock.sleep(waitMs / 2))
+    expect(env.memory.usedBytes).toBe(0)
+    expect(await env.awaitResponse(pendingFetch)).toMatchObject({ hasRecords: true })
   })
 
   it('is reserved before reading', async () => {
-    const world = await withRecords()
-    const held = world.memory.charge('response', world.memory.available('response'))
-    const reading = world.read(0n)
-    expect(await world.clock.drive(Promise.race([reading, world.clock.pause(100)]))).toBeUndefined()
-    held.release()
-    expect(await world.answer(reading)).toMatchObject({ hasRecords: true })
+    const env = await withRecords()
+    const reservation = env.memory.charge('response', env.memory.available('response'))
+    const pendingFetch = env.read(0n)
+    expect(
+      await env.clock.drive(Promise.race([pendingFetch, env.clock.sleep(100)])),
+    ).toBeUndefined()
+    reservation.release()
+    expect(await env.awaitResponse(pendingFetch)).toMatchObject({ hasRecords: true })
   })
 })
 
 describe('a follower', () => {
-  it('gives what is committed as soon as it hears of that', async () => {
-    const world = await World.start()
-    world.accept()
-    world.send(2, 0n)
-    await world.written()
-    const reading = world.read(0n)
-    await world.clock.settle()
-    world.send(0, 2n)
-    const answer = await world.answer(reading)
-    expect(answer).toMatchObject({ highWatermark: 2n, hasRecords: true, isEarly: true })
+  it('completes a delayed fetch when the high watermark advances', async () => {
+    const env = await TestEnvironment.start()
+    env.accept()
+    env.send(2, 0n)
+    await env.waitForWrites()
+    const pendingFetch = env.read(0n)
+    await env.clock.settle()
+    env.send(0, 2n)
+    const response = await env.awaitResponse(pendingFetch)
+    expect(response).toMatchObject({ highWatermark: 2n, hasRecords: true, isEarly: true })
   })
 
-  it('shows what it has written, though more is committed', async () => {
-    const world = await World.start()
-    world.accept()
-    world.send(1, 1n)
-    expect(world.host.readable({ ofFollowers: true })).toMatchObject({ highWatermark: 0n })
-    const answer = await world.answer(world.read(0n))
-    expect(answer).toMatchObject({ highWatermark: 1n, hasRecords: true, isEarly: true })
+  it('caps its high watermark at the locally written offset', async () => {
+    const env = await TestEnvironment.start()
+    env.accept()
+    env.send(1, 1n)
+    expect(env.replica.readable({ allowFollower: true })).toMatchObject({ highWatermark: 0n })
+    const response = await env.awaitResponse(env.read(0n))
+    expect(response).toMatchObject({ highWatermark: 1n, hasRecords: true, isEarly: true })
   })
 
-  it('has a reader wait that is ahead of it, and then says so', async () => {
-    const world = await World.start()
-    world.accept()
-    world.send(2, 0n)
-    await world.written()
-    const late = { error: OFFSET_NOT_AVAILABLE, hasRecords: false, isEarly: false }
-    expect(await world.answer(world.read(1n))).toMatchObject(late)
-    const reading = world.read(1n)
-    await world.clock.settle()
-    world.send(0, 2n)
-    const answer = await world.answer(reading)
-    expect(answer).toMatchObject({ error: NONE, hasRecords: true, isEarly: true })
+  it('delays a fetch above the high watermark, then returns OFFSET_NOT_AVAILABLE', async () => {
+    const env = await TestEnvironment.start()
+    env.accept()
+    env.send(2, 0n)
+    await env.waitForWrites()
+    const expired = { error: OFFSET_NOT_AVAILABLE, hasRecords: false, isEarly: false }
+    expect(await env.awaitResponse(env.read(1n))).toMatchObject(expired)
+    const pendingFetch = env.read(1n)
+    await env.clock.settle()
+    env.send(0, 2n)
+    const response = await env.awaitResponse(pendingFetch)
+    expect(response).toMatchObject({ error: NONE, hasRecords: true, isEarly: true })
   })
 
-  it('shows nothing after an unclean election before its leader has the same log', async () => {
-    const world = await World.start()
-    world.accept()
-    world.send(2, 2n)
-    await world.written()
-    world.host.assume({ ...assignment, leaderEpoch: 5, isRecovering: true })
-    await world.clock.settle()
-    const reading = world.read(0n)
-    await world.clock.settle()
-    expect(world.host.readable({ ofFollowers: true })).toMatchObject({ highWatermark: 0n })
-    world.accept()
-    const answer = await world.answer(reading)
-    expect(answer).toMatchObject({ highWatermark: 2n, hasRecords: true, isEarly: true })
+  it('serves no records after an unclean election until the leader validates its log', async () => {
+    const env = await TestEnvironment.start()
+    env.accept()
+    env.send(2, 2n)
+    await env.waitForWrites()
+    env.replica.applyAssignment({ ...assignment, leaderEpoch: 5, isRecovering: true })
+    await env.clock.settle()
+    const pendingFetch = env.read(0n)
+    await env.clock.settle()
+    expect(env.replica.readable({ allowFollower: true })).toMatchObject({ highWatermark: 0n })
+    env.accept()
+    const response = await env.awaitResponse(pendingFetch)
+    expect(response).toMatchObject({ highWatermark: 2n, hasRecords: true, isEarly: true })
   })
 
-  // kafkajs takes it for the leader, and would read the partition from the beginning.
-  it('calls nothing out of range that it may lack', async () => {
-    const world = await World.start()
-    world.accept()
-    world.send(2, 9n)
-    await world.written()
-    expect(await world.answer(world.read(5n))).toMatchObject({ error: OFFSET_NOT_AVAILABLE })
-    world.send(7, 9n)
-    await world.written()
-    expect(await world.answer(world.read(10n))).toMatchObject({ error: OFFSET_NOT_AVAILABLE })
+  // kafkajs treats the error as authoritative and would reset to the earliest offset.
+  it('never returns OFFSET_OUT_OF_RANGE for offsets it may not have replicated', async () => {
+    const env = await TestEnvironment.start()
+    env.accept()
+    env.send(2, 9n)
+    await env.waitForWrites()
+    expect(await env.awaitResponse(env.read(5n))).toMatchObject({ error: OFFSET_NOT_AVAILABLE })
+    env.send(7, 9n)
+    await env.waitForWrites()
+    expect(await env.awaitResponse(env.read(10n))).toMatchObject({ error: OFFSET_NOT_AVAILABLE })
   })
 
-  it('shows nothing while its log is begun anew: what it holds may have been committed by nobody', async () => {
-    const world = await World.start()
-    world.accept()
-    world.send(2, 0n)
-    await world.written()
+  it('serves no records during a log reset, because they may be uncommitted', async () => {
+    const env = await TestEnvironment.start()
+    env.accept()
+    env.send(2, 0n)
+    await env.waitForWrites()
     const { code: errorCode } = kafkaErrors.OFFSET_OUT_OF_RANGE
-    world.following.refused({ id: 1, errorCode, logStartOffset: 100n })
-    const readable = () => world.host.readable({ ofFollowers: true })
-    expect(readable()).toMatchObject({ highWatermark: 0n, isSettled: false })
-    await world.clock.drive(world.following.changing ?? Promise.resolve())
+    env.follower.handleRejected({ id: 1, errorCode, logStartOffset: 100n })
+    const readable = () => env.replica.readable({ allowFollower: true })
+    expect(readable()).toMatchObject({ highWatermark: 0n, isReconciled: false })
+    await env.clock.drive(env.follower.pendingChange ?? Promise.resolve())
     expect(readable()).toMatchObject({ logStartOffset: 100n, highWatermark: 100n })
   })
 
   it.each([
-    ['nobody leads', { leader: -1 }, NOT_LEADER_OR_FOLLOWER],
-    ['another leads', { leader: 3 }, FENCED_LEADER_EPOCH],
-    ['it leads itself', { leader: 1 }, FENCED_LEADER_EPOCH],
-  ])('lets no reader wait when %s', async (_, changes, error) => {
-    const world = await World.start()
-    world.accept()
-    const reading = world.read(0n, {}, 4)
-    await world.clock.settle()
-    world.host.assume({ ...assignment, ...changes, leaderEpoch: 5 })
-    expect(await world.answer(reading)).toMatchObject({ error, isEarly: true })
+    ['the partition becomes leaderless', { leader: -1 }, NOT_LEADER_OR_FOLLOWER],
+    ['another broker becomes leader', { leader: 3 }, FENCED_LEADER_EPOCH],
+    ['it becomes leader', { leader: 1 }, FENCED_LEADER_EPOCH],
+  ])('fails a delayed fetch when %s', async (_, overrides, error) => {
+    const env = await TestEnvironment.start()
+    env.accept()
+    const pendingFetch = env.read(0n, {}, 4)
+    await env.clock.settle()
+    env.replica.applyAssignment({ ...assignment, ...overrides, leaderEpoch: 5 })
+    expect(await env.awaitResponse(pendingFetch)).toMatchObject({ error, isEarly: true })
   })
 
-  it('gives nothing to clients that read from leaders only', async () => {
-    const world = await World.start()
-    world.accept()
-    const answer = await world.answer(world.read(0n, { followers: undefined }))
-    expect(answer).toMatchObject({ error: NOT_LEADER_OR_FOLLOWER, isEarly: true })
+  it('rejects clients that do not support fetching from followers', async () => {
+    const env = await TestEnvironment.start()
+    env.accept()
+    const response = await env.awaitResponse(env.read(0n, { followers: undefined }))
+    expect(response).toMatchObject({ error: NOT_LEADER_OR_FOLLOWER, isEarly: true })
   })
 })
 
-it('a leader sends a reader away at once, and without records', async () => {
-  const world = await World.start({ leader: 1 })
-  const away = { followers: { nearest: () => 2 } }
-  const sent = { error: NONE, preferredReplica: 2, hasRecords: false, isEarly: true }
-  expect(await world.answer(world.read(0n, away))).toMatchObject(sent)
-  const fenced = await world.answer(world.read(0n, away, 3))
+it('a leader returns the preferred read replica immediately, without records', async () => {
+  const env = await TestEnvironment.start({ leader: 1 })
+  const redirect = { followers: { nearest: () => 2 } }
+  const expected = { error: NONE, preferredReplica: 2, hasRecords: false, isEarly: true }
+  expect(await env.awaitResponse(env.read(0n, redirect))).toMatchObject(expected)
+  const fenced = await env.awaitResponse(env.read(0n, redirect, 3))
   expect(fenced).toMatchObject({ error: FENCED_LEADER_EPOCH, preferredReplica: undefined })
 })
 
-// What it lacks its successor may have, and kafkajs would read the partition from the beginning.
-it('a leader calls nothing out of range before it knows that nobody has taken its place', async () => {
-  const world = await World.start({ leader: 1 })
-  const answer = () => world.answer(world.read(9n))
-  expect(await answer()).toMatchObject({ error: OFFSET_OUT_OF_RANGE, isEarly: true })
-  world.isCurrent = false
-  expect(await answer()).toMatchObject({ error: OFFSET_NOT_AVAILABLE, isEarly: true })
+// A newer leader may have the offset, and kafkajs would reset to the earliest offset.
+it('a leader returns OFFSET_OUT_OF_RANGE only after confirming its leadership', async () => {
+  const env = await TestEnvironment.start({ leader: 1 })
+  const fetchPastEnd = () => env.awaitResponse(env.read(9n))
+  expect(await fetchPastEnd()).toMatchObject({ error: OFFSET_OUT_OF_RANGE, isEarly: true })
+  env.isCurrent = false
+  expect(await fetchPastEnd()).toMatchObject({ error: OFFSET_NOT_AVAILABLE, isEarly: true })
 })

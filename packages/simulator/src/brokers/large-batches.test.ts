@@ -26,23 +26,23 @@ const small = () => encodeBatch([{ key: null, value: null, headers: [], timestam
 
 async function startLeader(compressionType = 'producer', maxMessageBytes = 8 << 20) {
   const clock = new SimulatedClock()
-  const { host } = await clock.drive(startReplica(clock, { ...assignment, leader: 1 }))
-  host.config = { ...host.config, compressionType, maxMessageBytes }
+  const { replica } = await clock.drive(startReplica(clock, { ...assignment, leader: 1 }))
+  replica.config = { ...replica.config, compressionType, maxMessageBytes }
   // zlib works in real time, so there is no bound on the simulated steps.
   const drive = <T>(promise: Promise<T>) => clock.drive(promise, Number.POSITIVE_INFINITY)
   const send = (bytes: Buffer) =>
     new Promise<ProduceResult>((resolve) =>
-      produce(host, { bytes, produceVersion: 9, acks: 0, timeoutMs: 0 }, resolve),
+      produce(replica, { bytes, produceVersion: 9, acks: 0, timeoutMs: 0 }, resolve),
     )
-  return { clock, drive, host, send }
+  return { clock, drive, replica, send }
 }
 
 it.each(compressionTypes)('streams a large %s batch, in order with later ones', async (type) => {
-  const { drive, host, send } = await startLeader()
-  const sent = Promise.all([small(), large(type), small()].map(send))
-  expect(host.log.logEndOffset).toBe(1n)
-  expect((await drive(sent)).map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 6n])
-  expect(await drive(offsetForTimestamp(host, 4n, 7n))).toMatchObject({ offset: 4n })
+  const { drive, replica, send } = await startLeader()
+  const results = Promise.all([small(), large(type), small()].map(send))
+  expect(replica.log.logEndOffset).toBe(1n)
+  expect((await drive(results)).map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 6n])
+  expect(await drive(offsetForTimestamp(replica, 4n, 7n))).toMatchObject({ offset: 4n })
 })
 
 it.each(compressionTypes)('rejects a large %s batch that is truncated', async (type) => {
@@ -54,9 +54,11 @@ it.each(compressionTypes)('rejects a large %s batch that is truncated', async (t
 })
 
 it.each(compressionTypes)('recompresses a large batch to %s', async (type) => {
-  const { drive, host, send } = await startLeader(type === 'none' ? 'uncompressed' : type)
+  const { drive, replica, send } = await startLeader(type === 'none' ? 'uncompressed' : type)
   await drive(send(large(type === 'lz4' ? 'zstd' : 'lz4')))
-  const stored = await drive(host.log.read({ offset: 0n, upTo: 5n, maxBytes: 1, atLeastOne: true }))
+  const stored = await drive(
+    replica.log.read({ offset: 0n, upTo: 5n, maxBytes: 1, minOneBatch: true }),
+  )
   expect(compressionOf(readBatchHeader(stored).attributes)).toBe(type)
   expect(recordsOf(stored).filter((record) => record.value?.equals(value))).toHaveLength(5)
 })
@@ -75,13 +77,13 @@ it('rejects a batch that decompresses to more than 256 MiB', async () => {
   expect(result.message).toContain('exceeds the limit of 268435456 bytes')
 })
 
-it('defers small batches once the time slice of the turn is used up', async () => {
-  const { clock, drive, host, send } = await startLeader()
+it('defers small batches once the time slice of the event-loop tick is exhausted', async () => {
+  const { clock, drive, replica, send } = await startLeader()
   const first = send(small())
   const slow = vi.spyOn(clock, 'monotonic').mockReturnValue(clock.monotonic() + 100)
   const second = send(small())
   slow.mockRestore()
-  const sent = Promise.all([first, second, send(small())])
-  expect(host.log.logEndOffset).toBe(1n)
-  expect((await drive(sent)).map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 2n])
+  const results = Promise.all([first, second, send(small())])
+  expect(replica.log.logEndOffset).toBe(1n)
+  expect((await drive(results)).map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 2n])
 })

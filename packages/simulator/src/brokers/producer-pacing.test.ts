@@ -13,35 +13,36 @@ const firstOffsets = (length: number) => Array.from({ length }, (_, offset) => B
 async function startLeader(minIsr = 1) {
   const clock = new SimulatedClock()
   const assigned = { ...assignment, leader: 1, minIsr }
-  const { host } = await clock.drive(startReplica(clock, assigned))
-  const { leading } = host
-  assert(leading !== undefined, 'Broker 1 is the leader')
+  const { replica } = await clock.drive(startReplica(clock, assigned))
+  const { leading } = replica
+  assert(leading !== undefined, 'Expected broker 1 to be the leader')
   const follower = { nodeId: 2, brokerEpoch: 1n, leaderEpoch: 4, lastEpoch: -1, ...offsets(0n) }
   const subscription = leading.subscribe(follower)
-  assert(subscription.kind === 'accepted', 'The follower is accepted')
+  assert(subscription.kind === 'accepted', 'Expected the subscription to be accepted')
   /** The offset or error of each request. */
   const results: (bigint | string)[] = []
   return {
-    host,
+    replica,
     results,
     send(count: number, acks: Acks = -1, timeoutMs = 60_000) {
       for (let i = 0; i < count; i++) {
         const index = results.push('pending') - 1
         const bytes = encodeBatch([{ key: null, value, headers: [], timestamp: 0n }])
-        produce(host, { bytes, produceVersion: 9, acks, timeoutMs }, ({ error, baseOffset }) => {
+        produce(replica, { bytes, produceVersion: 9, acks, timeoutMs }, ({ error, baseOffset }) => {
           results[index] = error.code === 0 ? baseOffset : error.name
         })
       }
     },
-    /** Lets time pass, and returns whether the leader wants to change the ISR. */
+    /** Advances the clock and returns whether an ISR change is due. */
     async run(ms: number) {
-      await clock.drive(clock.pause(ms))
+      await clock.drive(clock.sleep(ms))
       leading.tick()
       return leading.core.isProposalDue
     },
-    replicate: (offset: bigint) => leading.acknowledged(subscription.progress, offsets(offset)),
-    change: (to: Partial<typeof assignment>) =>
-      host.assume({ ...assigned, partitionEpoch: 1, ...to }),
+    replicate: (offset: bigint) =>
+      leading.onAcknowledgement(subscription.progress, offsets(offset)),
+    change: (overrides: Partial<typeof assignment>) =>
+      replica.applyAssignment({ ...assigned, partitionEpoch: 1, ...overrides }),
   }
 }
 
@@ -67,14 +68,14 @@ it('a stuck follower leaves the ISR, and the producer continues', async () => {
 it.each([
   ['NOT_ENOUGH_REPLICAS', { isr: [1] }],
   ['NOT_LEADER_OR_FOLLOWER', { leader: 2, leaderEpoch: 5 }],
-])('waiting appends fail with %s and are not stored', async (error, to) => {
-  const { host, send, run, change, results } = await startLeader(2)
+])('waiting appends fail with %s and are not stored', async (error, overrides) => {
+  const { replica, send, run, change, results } = await startLeader(2)
   send(6)
   await run(1_000)
-  change(to)
+  change(overrides)
   await run(1_000)
   expect(results.slice(4)).toEqual([error, error])
-  expect(host.log.logEndOffset).toBe(4n)
+  expect(replica.log.logEndOffset).toBe(4n)
 })
 
 it('acks=1 does not wait for followers, and does not overtake waiting appends', async () => {

@@ -1,32 +1,35 @@
-/** The replica of one partition on broker 1, with its real shells on a simulated disk. The test plays its leader. */
+/**
+ * Fixture: a real replica of one partition on broker 1, on a simulated disk. The test acts as its
+ * leader.
+ */
 import { MemoryPool, silentLogger } from '@naru/base'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage } from '@naru/metadata'
-import { type FollowingReplica, RecentBytes } from '@naru/replication'
-import { BatchStreamer, PartitionHost, TopicConfigs } from '@naru/services'
+import { BatchCacheBudget, type FollowerReplica } from '@naru/replication'
+import { BatchStreamer, LocalReplica, TopicConfigs } from '@naru/services'
 import { SeededRandom } from '../machine/seeded-random.ts'
 import type { SimulatedClock } from '../machine/simulated-clock.ts'
 import { SimulatedDisk } from '../machine/simulated-disk.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
-const journal = { fileCount: 3, fileBytes: 16 << 10, fileBytesMax: 16 << 10, fileCountMax: 3 }
+const journal = { fileCount: 3, fileBytes: 16 << 10, maxFileBytes: 16 << 10, maxFileCount: 3 }
 
-/** Broker 2 leads in epoch 4. */
+/** Broker 2 is the leader in epoch 4. */
 export const assignment = {
   ...{ leader: 2, leaderEpoch: 4, replicas: [1, 2], isr: [1, 2], partitionEpoch: 0 },
   ...{ minIsr: 1, isFlushed: true, isRecovering: false },
 }
 
 export interface SingleReplica {
-  readonly host: PartitionHost
-  /** Of its latest epoch as a follower. */
-  readonly following: FollowingReplica
+  readonly replica: LocalReplica
+  /** The follower role of the most recent epoch. */
+  readonly follower: FollowerReplica
 }
 
-/** `subscribe`: called when the replica wants a new subscription. */
+/** `subscribe` is called when the replica requests a new subscription. */
 export async function startReplica(
   clock: SimulatedClock,
-  as: typeof assignment,
+  initialAssignment: typeof assignment,
   subscribe = () => {},
 ): Promise<SingleReplica> {
   const disk = new SimulatedDisk(clock, new SeededRandom(5))
@@ -42,33 +45,33 @@ export async function startReplica(
       throw error
     },
   })
-  const made = { name: 'orders-0', topicId, firstOffset: 0n, flushMode: 'ack', config } as const
-  const log = await directory.createLog(made)
-  let following: FollowingReplica | undefined
-  const around = {
-    ...{ nodeId: 1, clock, logger: silentLogger, lagMsMax: 5_000 },
+  const request = { name: 'orders-0', topicId, firstOffset: 0n, flushMode: 'ack', config } as const
+  const log = await directory.createLog(request)
+  let follower: FollowerReplica | undefined
+  const deps = {
+    ...{ nodeId: 1, clock, logger: silentLogger, maxLagMs: 5_000 },
     brokers: { epochOf: () => 1n, isActive: () => true },
-    recentBytes: new RecentBytes(),
+    recentBytes: new BatchCacheBudget(),
     streamer: new BatchStreamer(clock, new MemoryPool(1 << 20, clock)),
-    follow: (replica: FollowingReplica) => {
-      following = replica
+    follow: (replica: FollowerReplica) => {
+      follower = replica
     },
     unfollow() {},
-    onLeading() {},
+    onLeadership() {},
     isTrusted: () => true,
     onProposalDue() {},
     onBrokerSettings() {},
-    onDamaged() {},
+    onCorruption() {},
   }
-  const named = { topic: 'orders', topicId, partition: 0 }
-  const host = new PartitionHost({ ...named, log, directory, config, around })
-  host.assume(as)
-  await host.open()
-  following?.attach({ acknowledge() {}, subscribe, subscribeLater() {}, throttleChanged() {} })
+  const topicPartition = { topic: 'orders', topicId, partition: 0 }
+  const replica = new LocalReplica({ ...topicPartition, log, directory, config, deps })
+  replica.applyAssignment(initialAssignment)
+  await replica.open()
+  follower?.attach({ acknowledge() {}, subscribe, subscribeLater() {}, throttleChanged() {} })
   return {
-    host,
-    get following() {
-      return following as FollowingReplica
+    replica,
+    get follower() {
+      return follower as FollowerReplica
     },
   }
 }

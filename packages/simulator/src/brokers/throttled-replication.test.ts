@@ -1,4 +1,5 @@
-// Replicas that catch up under a limit (KIP-73): two brokers as `createBroker` composes them, without a quorum, on virtual time.
+// Replication throttling (KIP-73) between two brokers, wired as in `createBroker` but without a
+// quorum, in virtual time.
 
 import { MemoryPool, silentLogger } from '@naru/base'
 import { createReplication } from '@naru/broker'
@@ -19,21 +20,21 @@ type Side = 'leader' | 'follower'
 const topic = 'orders'
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
 const directoryIds = ['BBBBBBBBBBBBBBBBBBBBBA', 'CCCCCCCCCCCCCCCCCCCCCA']
-const journal = { fileCount: 3, fileBytes: 1 << 20, fileBytesMax: 1 << 20, fileCountMax: 6 }
+const journal = { fileCount: 3, fileBytes: 1 << 20, maxFileBytes: 1 << 20, maxFileCount: 6 }
 const nodeIds = [1, 2]
 const [leaderId, followerId] = [1, 2]
 const batchBytes = 10_000
 const batchCount = 20
-/** Bytes a second: a partition takes 20 s. */
+/** Bytes per second. One partition takes 20 s to replicate. */
 const rate = 10_000
 
 const addressOf = (nodeId: number) => ({ host: `n${nodeId}`, port: 1 })
 
-function partition(number: number, isr: readonly number[]): MetadataRecord {
+function partition(partitionIndex: number, isr: readonly number[]): MetadataRecord {
   return {
     type: 'partition',
     topicId,
-    partition: number,
+    partition: partitionIndex,
     replicas: nodeIds,
     directories: directoryIds,
     isr,
@@ -51,41 +52,41 @@ function partition(number: number, isr: readonly number[]): MetadataRecord {
   }
 }
 
-class World {
+class TestEnvironment {
   readonly clock = new SimulatedClock()
   readonly image: MetadataImage = emptyImage()
   readonly #random = new SeededRandom(7)
   readonly #network = new SimulatedNetwork(this.clock, this.#random.split())
   readonly #brokers = new Map<number, Partitions>()
 
-  /** `isr`: of all partitions. What they hold the follower lacks. */
+  /** `isr` applies to all partitions. The leader starts with data and the follower starts empty. */
   static async start({ partitions = 2, isr = [leaderId], settings = [] as Settings } = {}) {
-    const world = new World()
-    replay(world.image, { type: 'topic', topicId, name: topic })
+    const env = new TestEnvironment()
+    replay(env.image, { type: 'topic', topicId, name: topic })
     for (const id of nodeIds) {
       const endpoints = [{ listener: internalListener, ...addressOf(id) }]
       const fields = { incarnationId: `i${id}`, rack: null, endpoints, directories: [] }
-      const newer = { metadataDirectory: directoryIds[0] as string, features: [] }
-      const broker = { nodeId: id, brokerEpoch: BigInt(id), ...fields, ...newer }
-      replay(world.image, { type: 'broker', ...broker })
+      const extraFields = { metadataDirectory: directoryIds[0] as string, features: [] }
+      const broker = { nodeId: id, brokerEpoch: BigInt(id), ...fields, ...extraFields }
+      replay(env.image, { type: 'broker', ...broker })
     }
-    for (let i = 0; i < partitions; i++) replay(world.image, partition(i, isr))
-    for (const record of settings) replay(world.image, record)
-    await world.clock.drive(world.#start(leaderId))
-    for (let i = 0; i < partitions; i++) await world.write(i)
-    await world.clock.drive(world.#start(followerId))
-    return world
+    for (let i = 0; i < partitions; i++) replay(env.image, partition(i, isr))
+    for (const record of settings) replay(env.image, record)
+    await env.clock.drive(env.#start(leaderId))
+    for (let i = 0; i < partitions; i++) await env.write(i)
+    await env.clock.drive(env.#start(followerId))
+    return env
   }
 
-  async write(number: number, count = batchCount): Promise<void> {
-    const host = this.#brokers.get(leaderId)?.get(topic, number)
-    await this.clock.drive(Promise.resolve(host?.open()))
+  async write(partitionIndex: number, count = batchCount): Promise<void> {
+    const replica = this.#brokers.get(leaderId)?.get(topic, partitionIndex)
+    await this.clock.drive(Promise.resolve(replica?.open()))
     for (let i = 0; i < count; i++) {
       const value = Buffer.alloc(batchBytes - 80, i)
       const record = { key: null, value, headers: [], timestamp: BigInt(this.clock.now()) }
-      if (host !== undefined)
+      if (replica !== undefined)
         produce(
-          host,
+          replica,
           { bytes: encodeBatch([record]), produceVersion: 9, acks: 1, timeoutMs: 30_000 },
           () => {},
         )
@@ -93,19 +94,20 @@ class World {
     await this.run(20)
   }
 
-  /** Batches that the follower has. */
-  has(number: number): number {
-    return Number(this.#brokers.get(followerId)?.get(topic, number)?.log.logEndOffset)
+  /** The number of batches that the follower has replicated. */
+  replicatedCount(partitionIndex: number): number {
+    return Number(this.#brokers.get(followerId)?.get(topic, partitionIndex)?.log.logEndOffset)
   }
 
-  /** Lets virtual time pass. */
+  /** Advances virtual time. */
   run(ms: number): Promise<void> {
-    return this.clock.drive(this.clock.pause(ms), 1_000_000)
+    return this.clock.drive(this.clock.sleep(ms), 1_000_000)
   }
 
-  async change(...records: readonly MetadataRecord[]): Promise<void> {
+  async applyRecords(...records: readonly MetadataRecord[]): Promise<void> {
     for (const record of records) replay(this.image, record)
-    for (const broker of this.#brokers.values()) await this.clock.drive(broker.follow(records))
+    for (const broker of this.#brokers.values())
+      await this.clock.drive(broker.applyRecords(records))
   }
 
   async #start(nodeId: number): Promise<void> {
@@ -126,7 +128,7 @@ class World {
     const metadata = {
       image,
       incarnationId: `i${nodeId}`,
-      membership: { isTrusted: true },
+      membership: { hasValidLease: true },
       submit: async () => ({ replicas: [] }),
     } as unknown as Parameters<typeof createReplication>[1]
     const replication = createReplication(
@@ -135,14 +137,14 @@ class World {
         network,
         clock,
         logger: silentLogger,
-        lagMsMax: 5_000,
+        maxLagMs: 5_000,
         peerAddresses: new Map(),
         memory: new MemoryPool(64 << 20, clock),
       },
       metadata,
     )
     const partitions = new Partitions({
-      ...{ nodeId, image, logger: silentLogger, around: replication.around },
+      ...{ nodeId, image, logger: silentLogger, deps: replication.deps },
       directories: new Map([[directoryIds[nodeId - 1] as string, directory]]),
       configOf: (name) => configs.of(name),
       isRegistered: () => true,
@@ -151,8 +153,8 @@ class World {
     this.#brokers.set(nodeId, partitions)
     replication.serve(partitions)
     await network.listen(addressOf(nodeId), (stream) => replication.accept(stream))
-    await partitions.adopt()
-    await replication.registered(BigInt(nodeId))
+    await partitions.initialize()
+    await replication.onRegistered(BigInt(nodeId))
   }
 }
 
@@ -171,143 +173,149 @@ function replicas(side: Side, value: string | null) {
   return setting('topic', topic, `${side}.replication.throttled.replicas`, value)
 }
 
-/** Of all brokers. */
+/** Sets the cluster-wide default rate. */
 function rateOf(side: Side, value: number | null) {
   const text = value === null ? null : String(value)
   return setting('broker', '', `${side}.replication.throttled.rate`, text)
 }
 
-/** What the throttle of a side is told of a partition. */
-function named(side: Side, number: number): string {
-  return `${number}:${side === 'leader' ? leaderId : followerId}`
+/** The `partition:broker` entry for the throttled replicas list. */
+function throttleEntry(side: Side, partitionIndex: number): string {
+  return `${partitionIndex}:${side === 'leader' ? leaderId : followerId}`
 }
 
-/** Batches that may have come: what the time gives, what a second may have left, and one that is not whole. */
-function most(ms: number, bytesPerSecond = rate): number {
+/**
+ * Upper bound on replicated batches: the quota for `ms`, a one-second burst, and one batch of
+ * overshoot.
+ */
+function maxBatches(ms: number, bytesPerSecond = rate): number {
   return Math.ceil(((ms / 1_000 + 1) * bytesPerSecond) / batchBytes) + 1
 }
 
-it('nothing is held back without a limit', async () => {
-  const world = await World.start()
-  await world.run(200)
-  expect([world.has(0), world.has(1)]).toEqual([batchCount, batchCount])
+it('replication is unthrottled by default', async () => {
+  const env = await TestEnvironment.start()
+  await env.run(200)
+  expect([env.replicatedCount(0), env.replicatedCount(1)]).toEqual([batchCount, batchCount])
 })
 
-describe.each<Side>(['leader', 'follower'])('a replica that the %s throttles', (side) => {
-  const limits = (...numbers: number[]) => [
-    replicas(side, numbers.map((number) => named(side, number)).join(',')),
+describe.each<Side>(['leader', 'follower'])('a replica throttled on the %s', (side) => {
+  const limits = (...partitionIndexes: number[]) => [
+    replicas(
+      side,
+      partitionIndexes.map((partitionIndex) => throttleEntry(side, partitionIndex)).join(','),
+    ),
     rateOf(side, rate),
   ]
 
-  it('comes up at the rate, and others of the same stream at once', async () => {
-    const world = await World.start({ settings: limits(0) })
-    await world.run(200)
-    expect(world.has(1)).toBe(batchCount)
-    expect(world.has(0)).toBeLessThanOrEqual(most(200))
-    await world.run(8_000)
-    expect(world.has(0)).toBeLessThanOrEqual(most(8_200))
-    expect(world.has(0)).toBeGreaterThanOrEqual(6)
-    await world.write(1)
-    await world.run(200)
-    expect(world.has(1)).toBe(2 * batchCount)
-    expect(world.has(0)).toBeLessThan(batchCount)
-    await world.run(14_000)
-    expect(world.has(0)).toBe(batchCount)
+  it('catches up at the configured rate without delaying other partitions on the stream', async () => {
+    const env = await TestEnvironment.start({ settings: limits(0) })
+    await env.run(200)
+    expect(env.replicatedCount(1)).toBe(batchCount)
+    expect(env.replicatedCount(0)).toBeLessThanOrEqual(maxBatches(200))
+    await env.run(8_000)
+    expect(env.replicatedCount(0)).toBeLessThanOrEqual(maxBatches(8_200))
+    expect(env.replicatedCount(0)).toBeGreaterThanOrEqual(6)
+    await env.write(1)
+    await env.run(200)
+    expect(env.replicatedCount(1)).toBe(2 * batchCount)
+    expect(env.replicatedCount(0)).toBeLessThan(batchCount)
+    await env.run(14_000)
+    expect(env.replicatedCount(0)).toBe(batchCount)
   })
 
-  it('needs both, the rate and its name in the topic', async () => {
+  it('is throttled only if a rate is set and the replica is listed', async () => {
     const other = side === 'leader' ? followerId : leaderId
-    const world = await World.start({
+    const env = await TestEnvironment.start({
       settings: [replicas(side, `0:${other}`), rateOf(side, rate)],
     })
-    await world.run(200)
-    expect(world.has(0)).toBe(batchCount)
-    const unlimited = await World.start({ settings: [replicas(side, '*')] })
+    await env.run(200)
+    expect(env.replicatedCount(0)).toBe(batchCount)
+    const unlimited = await TestEnvironment.start({ settings: [replicas(side, '*')] })
     await unlimited.run(200)
-    expect(unlimited.has(0)).toBe(batchCount)
+    expect(unlimited.replicatedCount(0)).toBe(batchCount)
   })
 
-  it('shares the rate with others that it throttles, and none of them waits for the rest', async () => {
-    const world = await World.start({
+  it('shares the rate fairly with other throttled replicas', async () => {
+    const env = await TestEnvironment.start({
       partitions: 4,
       settings: [replicas(side, '*'), rateOf(side, rate)],
     })
-    await world.run(20_000)
-    const has = [0, 1, 2, 3].map((number) => world.has(number))
-    const sum = has.reduce((a, b) => a + b)
-    expect(sum).toBeLessThanOrEqual(most(20_000) + 3)
+    await env.run(20_000)
+    const counts = [0, 1, 2, 3].map((partitionIndex) => env.replicatedCount(partitionIndex))
+    const sum = counts.reduce((a, b) => a + b)
+    expect(sum).toBeLessThanOrEqual(maxBatches(20_000) + 3)
     expect(sum).toBeGreaterThanOrEqual(16)
-    expect(Math.min(...has)).toBeGreaterThanOrEqual(2)
+    expect(Math.min(...counts)).toBeGreaterThanOrEqual(2)
   })
 
   it.each([
-    ['a higher rate', rateOf(side, 1e9)],
-    ['no rate any more', rateOf(side, null)],
-    ['its name taken away', replicas(side, null)],
-  ])('comes up at once with %s', async (_, change) => {
-    const world = await World.start({ settings: limits(0) })
-    await world.run(2_000)
-    expect(world.has(0)).toBeLessThan(batchCount / 2)
-    await world.change(change)
-    await world.run(200)
-    expect(world.has(0)).toBe(batchCount)
+    ['the rate is raised', rateOf(side, 1e9)],
+    ['the rate is removed', rateOf(side, null)],
+    ['it is removed from the throttled list', replicas(side, null)],
+  ])('catches up immediately when %s', async (_, change) => {
+    const env = await TestEnvironment.start({ settings: limits(0) })
+    await env.run(2_000)
+    expect(env.replicatedCount(0)).toBeLessThan(batchCount / 2)
+    await env.applyRecords(change)
+    await env.run(200)
+    expect(env.replicatedCount(0)).toBe(batchCount)
   })
 
-  it('is held back again when it is named again, and more at a lower rate', async () => {
-    const world = await World.start({ settings: limits(0) })
-    await world.run(2_000)
-    await world.change(replicas(side, null), replicas(side, named(side, 0)))
-    await world.run(2_000)
-    const before = world.has(0)
-    expect(before).toBeLessThanOrEqual(most(4_000))
-    await world.change(rateOf(side, rate / 100))
-    await world.run(10_000)
-    expect(world.has(0) - before).toBeLessThanOrEqual(2)
+  it('stays throttled when listed again, and slows down when the rate is lowered', async () => {
+    const env = await TestEnvironment.start({ settings: limits(0) })
+    await env.run(2_000)
+    await env.applyRecords(replicas(side, null), replicas(side, throttleEntry(side, 0)))
+    await env.run(2_000)
+    const before = env.replicatedCount(0)
+    expect(before).toBeLessThanOrEqual(maxBatches(4_000))
+    await env.applyRecords(rateOf(side, rate / 100))
+    await env.run(10_000)
+    expect(env.replicatedCount(0) - before).toBeLessThanOrEqual(2)
   })
 
-  it('gets one batch after the other though each is larger than what the rate gives', async () => {
-    const world = await World.start({ settings: [replicas(side, '*'), rateOf(side, 1)] })
-    await world.run(200)
-    const before = world.has(0) + world.has(1)
+  it('makes progress even if each batch exceeds the quota', async () => {
+    const env = await TestEnvironment.start({ settings: [replicas(side, '*'), rateOf(side, 1)] })
+    await env.run(200)
+    const before = env.replicatedCount(0) + env.replicatedCount(1)
     expect(before).toBeLessThanOrEqual(1)
-    await world.run(60_000)
-    const after = world.has(0) + world.has(1)
+    await env.run(60_000)
+    const after = env.replicatedCount(0) + env.replicatedCount(1)
     expect(after - before).toBeGreaterThanOrEqual(5)
     expect(after - before).toBeLessThanOrEqual(6)
-    expect(Math.min(world.has(0), world.has(1))).toBeGreaterThanOrEqual(2)
+    expect(Math.min(env.replicatedCount(0), env.replicatedCount(1))).toBeGreaterThanOrEqual(2)
   })
 
-  it('is not held back while it is in sync', async () => {
+  it('is not throttled while in the ISR', async () => {
     const settings = [replicas(side, '*'), rateOf(side, 1)]
-    const world = await World.start({ isr: nodeIds, settings })
-    await world.run(200)
-    expect([world.has(0), world.has(1)]).toEqual([batchCount, batchCount])
+    const env = await TestEnvironment.start({ isr: nodeIds, settings })
+    await env.run(200)
+    expect([env.replicatedCount(0), env.replicatedCount(1)]).toEqual([batchCount, batchCount])
   })
 })
 
-it('what comes to a replica in sync is not taken from what others may take in', async () => {
-  const world = await World.start({
+it('traffic to an in-sync replica does not count against the follower quota', async () => {
+  const env = await TestEnvironment.start({
     settings: [replicas('follower', '*'), rateOf('follower', rate)],
   })
-  await world.change({ ...partition(0, nodeIds), partitionEpoch: 1 } as MetadataRecord)
-  await world.run(200)
-  expect(world.has(0)).toBe(batchCount)
-  await world.run(8_000)
-  expect(world.has(1)).toBeLessThanOrEqual(most(8_200))
-  expect(world.has(1)).toBeGreaterThanOrEqual(6)
+  await env.applyRecords({ ...partition(0, nodeIds), partitionEpoch: 1 } as MetadataRecord)
+  await env.run(200)
+  expect(env.replicatedCount(0)).toBe(batchCount)
+  await env.run(8_000)
+  expect(env.replicatedCount(1)).toBeLessThanOrEqual(maxBatches(8_200))
+  expect(env.replicatedCount(1)).toBeGreaterThanOrEqual(6)
 })
 
-it('a replica that both sides throttle comes up at the lower rate', async () => {
+it('a replica throttled on both sides catches up at the lower rate', async () => {
   const settings = [
     replicas('leader', '*'),
     rateOf('leader', 10 * rate),
     replicas('follower', '*'),
     rateOf('follower', rate),
   ]
-  const world = await World.start({ partitions: 1, settings })
-  await world.run(8_000)
-  expect(world.has(0)).toBeLessThanOrEqual(most(8_000))
-  expect(world.has(0)).toBeGreaterThanOrEqual(6)
-  await world.run(16_000)
-  expect(world.has(0)).toBe(batchCount)
+  const env = await TestEnvironment.start({ partitions: 1, settings })
+  await env.run(8_000)
+  expect(env.replicatedCount(0)).toBeLessThanOrEqual(maxBatches(8_000))
+  expect(env.replicatedCount(0)).toBeGreaterThanOrEqual(6)
+  await env.run(16_000)
+  expect(env.replicatedCount(0)).toBe(batchCount)
 })

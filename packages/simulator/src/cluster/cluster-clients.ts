@@ -1,6 +1,9 @@
-/** Clients that change and read the metadata through any broker, one request at a time, and record the answers. */
+/**
+ * Clients that read and write metadata through random brokers, one request at a time, and record
+ * the responses.
+ */
 import { randomId } from '@naru/base'
-import { configKey, isRefusal } from '@naru/metadata'
+import { configKey, isRejection } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
 import {
   type ProducerIdBlock,
@@ -11,114 +14,127 @@ import {
 } from '../linearizability/metadata-models.ts'
 import { type Call, checkHistory, OperationHistory } from '../linearizability/operation-history.ts'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import { mustHold } from '../raft/raft-history.ts'
-import type { NodeLife } from './cluster-node.ts'
-import type { ClusterWorld } from './cluster-world.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
+import type { Incarnation } from './cluster-node.ts'
+import type { SimulatedCluster } from './simulated-cluster.ts'
 
-const names = ['a', 'b', 'c']
-const setting = 'retention.ms'
+const topicNames = ['a', 'b', 'c']
+const configName = 'retention.ms'
 const operationsPerTopic = 100
-/** Steps of the search for an order of the operations on one topic. */
-const stepsMax = 200_000
+/** Step budget of the linearizability search, per topic. */
+const maxSteps = 200_000
 
 interface Creation {
   readonly topicId: string
   readonly call: Call<TopicOutput>
   readonly partitions: number
-  answer: 'created' | 'refused' | undefined
+  outcome: 'created' | 'rejected' | undefined
 }
 
-type Runtime = NonNullable<NodeLife['runtime']>
+type Runtime = NonNullable<Incarnation['runtime']>
 
 export class ClusterClients {
-  readonly #world: ClusterWorld
+  readonly #cluster: SimulatedCluster
   readonly #random: SeededRandom
   readonly #topics = new OperationHistory<TopicInput, TopicOutput>()
   readonly #producerIds = new OperationHistory<'allocate', ProducerIdBlock>()
   readonly #creations: Creation[] = []
-  /** By client: the process that it waits for. */
-  readonly #waiting = new Map<number, NodeLife>()
-  readonly #asked = new Map<string, number>()
-  answered = 0
+  /** The process handling each client's in-flight request. */
+  readonly #inFlight = new Map<number, Incarnation>()
+  readonly #requestCounts = new Map<string, number>()
+  responseCount = 0
 
-  constructor(world: ClusterWorld) {
-    this.#world = world
-    this.#random = world.random.split()
+  constructor(cluster: SimulatedCluster) {
+    this.#cluster = cluster
+    this.#random = cluster.random.split()
   }
 
-  /** Every client that waits for nobody asks something. */
-  act(): void {
-    for (let client = 0; client < this.#world.options.clients; client++) {
-      const life = this.#waiting.get(client)
-      if (life !== undefined && life.process.state !== 'dead') continue
-      this.#waiting.delete(client)
-      const { ready } = this.#world
-      if (ready.length > 0 && this.#random.chance(0.7)) this.#ask(client, this.#random.pick(ready))
+  /** Gives each idle client a chance to send a request. */
+  step(): void {
+    for (let client = 0; client < this.#cluster.options.clients; client++) {
+      const incarnation = this.#inFlight.get(client)
+      if (incarnation !== undefined && incarnation.process.state !== 'dead') continue
+      this.#inFlight.delete(client)
+      const { ready } = this.#cluster
+      if (ready.length > 0 && this.#random.chance(0.7))
+        this.#sendRequest(client, this.#random.pick(ready))
     }
   }
 
-  /** Everything about every topic is read through every broker. */
+  /** Reads every topic and its config through every broker. */
   async readAll(): Promise<void> {
-    const reads = this.#world.ready.flatMap(({ runtime }) =>
-      names.flatMap((name) => [
+    const reads = this.#cluster.ready.flatMap(({ runtime }) =>
+      topicNames.flatMap((name) => [
         this.#read(runtime as Runtime, { type: 'describe', name }),
-        this.#read(runtime as Runtime, { type: 'readConfig', name, key: setting }),
+        this.#read(runtime as Runtime, { type: 'readConfig', name, key: configName }),
       ]),
     )
     let isDone = false
     void Promise.all(reads).then(() => {
       isDone = true
     })
-    // What was asked over a link that is dead is given up only then.
-    await this.#world.runUntil(this.#world.clock.monotonic() + 35_000, () => isDone)
-    mustHold(isDone, 'progress', () => 'reads are not answered')
+    // Long enough for a request sent over a dead link to time out.
+    await this.#cluster.runUntil(this.#cluster.clock.monotonic() + 35_000, () => isDone)
+    checkInvariant(isDone, 'progress', () => 'metadata reads did not complete within 35 s')
   }
 
-  /** Throws when no order of what was done explains what was answered. */
+  /** Throws if the recorded history is not linearizable. */
   check(): void {
-    for (const { topicId, call, partitions, answer } of this.#creations) {
-      const isMade = this.#world.truth.hasHad(topicId)
-      mustHold(isMade || answer !== 'created', 'nothing acknowledged is lost', () => topicId)
-      if (isMade && answer !== 'created') call.ok({ type: 'created', id: topicId, partitions })
-      if (!isMade && answer === undefined) call.failed()
+    for (const { topicId, call, partitions, outcome } of this.#creations) {
+      const wasCreated = this.#cluster.committedMetadata.wasCreated(topicId)
+      checkInvariant(
+        wasCreated || outcome !== 'created',
+        'acknowledged topic creations are durable',
+        () => topicId,
+      )
+      if (wasCreated && outcome !== 'created') call.ok({ type: 'created', id: topicId, partitions })
+      if (!wasCreated && outcome === undefined) call.failed()
     }
     const objectOf = ({ name }: TopicInput) => name
     const verdicts = [
-      checkHistory(topicModel, this.#topics.operations, { objectOf, stepsMax }),
+      checkHistory(topicModel, this.#topics.operations, { objectOf, maxSteps }),
       checkHistory(producerIdModel, this.#producerIds.operations, {
         objectOf: () => 'producer ids',
-        stepsMax,
+        maxSteps,
       }),
     ]
     for (const { violations, undecided } of verdicts) {
-      const [found] = violations
-      mustHold(found === undefined, 'linearizable', () => `${found?.object}: ${found?.detail}`)
-      mustHold(undecided.length === 0, 'linearizable', () => `${undecided.join()}: undecided`)
+      const [violation] = violations
+      checkInvariant(
+        violation === undefined,
+        'linearizable',
+        () => `${violation?.object}: ${violation?.detail}`,
+      )
+      checkInvariant(
+        undecided.length === 0,
+        'linearizable',
+        () => `search budget exhausted for ${undecided.join()}`,
+      )
     }
   }
 
-  #ask(client: number, life: NodeLife): void {
-    const name = this.#random.pick(names)
-    const asked = this.#asked.get(name) ?? 0
-    const answer =
-      asked < operationsPerTopic && this.#random.chance(0.9)
-        ? this.#askTopic(life.runtime as Runtime, name)
-        : this.#allocate(life.runtime as Runtime)
-    this.#asked.set(name, asked + 1)
-    this.#waiting.set(client, life)
-    // A bug shows where it is.
-    answer.then(
+  #sendRequest(client: number, incarnation: Incarnation): void {
+    const name = this.#random.pick(topicNames)
+    const requestCount = this.#requestCounts.get(name) ?? 0
+    const response =
+      requestCount < operationsPerTopic && this.#random.chance(0.9)
+        ? this.#sendTopicRequest(incarnation.runtime as Runtime, name)
+        : this.#allocate(incarnation.runtime as Runtime)
+    this.#requestCounts.set(name, requestCount + 1)
+    this.#inFlight.set(client, incarnation)
+    // Attribute an unexpected error to the process that threw it.
+    response.then(
       () => {
-        this.answered++
-        this.#waiting.delete(client)
+        this.responseCount++
+        this.#inFlight.delete(client)
       },
       (error: unknown) => {
-        life.bug ??= error
+        incarnation.unexpectedError ??= error
       },
     )
   }
 
-  #askTopic(runtime: Runtime, name: string): Promise<void> {
+  #sendTopicRequest(runtime: Runtime, name: string): Promise<void> {
     switch (this.#random.below(8)) {
       case 0:
       case 1:
@@ -135,11 +151,11 @@ export class ClusterClients {
         return this.#change(runtime, {
           type: 'setConfig',
           name,
-          key: setting,
+          key: configName,
           value: String(1_000 + this.#random.below(100)),
         })
       case 5:
-        return this.#read(runtime, { type: 'readConfig', name, key: setting })
+        return this.#read(runtime, { type: 'readConfig', name, key: configName })
       default:
         return this.#read(runtime, { type: 'describe', name })
     }
@@ -149,9 +165,9 @@ export class ClusterClients {
     const topicId = randomId(this.#random)
     const partitions = 1 + this.#random.below(3)
     const call = this.#topics.invoke({ type: 'create', name, partitions })
-    const creation: Creation = { topicId, call, partitions, answer: undefined }
+    const creation: Creation = { topicId, call, partitions, outcome: undefined }
     this.#creations.push(creation)
-    const answer = await runtime.submit({
+    const response = await runtime.submit({
       type: 'createTopic',
       topic: {
         name,
@@ -165,14 +181,14 @@ export class ClusterClients {
       topicId,
       validateOnly: false,
     })
-    if (!isRefusal(answer)) {
-      creation.answer = 'created'
+    if (!isRejection(response)) {
+      creation.outcome = 'created'
       call.ok({ type: 'created', id: topicId, partitions })
-    } else if (answer.error.name === 'TOPIC_ALREADY_EXISTS') {
-      creation.answer = 'refused'
+    } else if (response.error.name === 'TOPIC_ALREADY_EXISTS') {
+      creation.outcome = 'rejected'
       call.ok({ type: 'alreadyExists' })
-    } else if (answer.error.name !== 'REQUEST_TIMED_OUT') {
-      creation.answer = 'refused'
+    } else if (response.error.name !== 'REQUEST_TIMED_OUT') {
+      creation.outcome = 'rejected'
       call.failed()
     }
   }
@@ -182,23 +198,27 @@ export class ClusterClients {
     input: TopicInput & { readonly type: 'delete' | 'addPartitions' | 'setConfig' },
   ): Promise<void> {
     const call = this.#topics.invoke(input)
-    const answer = await runtime.submit(commandOf(input))
-    if (!isRefusal(answer)) call.ok({ type: 'done' })
-    else if (answer.error.name === 'UNKNOWN_TOPIC_OR_PARTITION') call.ok({ type: 'unknownTopic' })
-    else if (answer.error.name === 'INVALID_PARTITIONS') call.ok({ type: 'notMore' })
-    else if (answer.error.name !== 'REQUEST_TIMED_OUT') call.failed()
+    const response = await runtime.submit(commandOf(input))
+    if (!isRejection(response)) call.ok({ type: 'done' })
+    else if (response.error.name === 'UNKNOWN_TOPIC_OR_PARTITION') call.ok({ type: 'unknownTopic' })
+    else if (response.error.name === 'INVALID_PARTITIONS') call.ok({ type: 'invalidPartitions' })
+    else if (response.error.name !== 'REQUEST_TIMED_OUT') call.failed()
   }
 
-  /** From the broker's own copy, once the controller has said how far everything acknowledged reaches. */
+  /** Reads the broker's local image after a no-op command that acts as a read barrier. */
   async #read(
     runtime: Runtime,
     input: TopicInput & { readonly type: 'describe' | 'readConfig' },
   ): Promise<void> {
     const { name } = input
     const call = this.#topics.invoke(input)
-    const nothing = randomId(this.#random)
-    const barrier = await runtime.submit({ type: 'deleteTopic', name: null, topicId: nothing })
-    if (!isRefusal(barrier) || barrier.error.name !== 'UNKNOWN_TOPIC_ID') return call.failed()
+    const unknownTopicId = randomId(this.#random)
+    const barrier = await runtime.submit({
+      type: 'deleteTopic',
+      name: null,
+      topicId: unknownTopicId,
+    })
+    if (!isRejection(barrier) || barrier.error.name !== 'UNKNOWN_TOPIC_ID') return call.failed()
     const topic = runtime.image.topics.get(name)
     if (topic === undefined) return call.ok({ type: 'unknownTopic' })
     if (input.type === 'describe') {
@@ -211,9 +231,9 @@ export class ClusterClients {
 
   async #allocate(runtime: Runtime): Promise<void> {
     const call = this.#producerIds.invoke('allocate')
-    const answer = await runtime.submit({ type: 'allocateProducerIds' })
-    if (isRefusal(answer)) return
-    call.ok({ first: Number(answer.firstProducerId), length: answer.count })
+    const response = await runtime.submit({ type: 'allocateProducerIds' })
+    if (isRejection(response)) return
+    call.ok({ first: Number(response.firstProducerId), length: response.count })
   }
 }
 

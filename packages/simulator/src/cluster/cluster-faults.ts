@@ -1,138 +1,147 @@
-/** Faults of a cluster, and actions of its operators. */
+/** Faults and operator actions injected into a simulated cluster. */
 import { upgradeTypes } from '@naru/model'
 import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { ClusterNode } from './cluster-node.ts'
-import type { ClusterWorld } from './cluster-world.ts'
-import { newerProgram, olderProgram } from './program-versions.ts'
+import type { SimulatedCluster } from './simulated-cluster.ts'
+import { newerVersion, olderVersion } from './software-versions.ts'
 
-export type Fault = (world: ClusterWorld, random: SeededRandom) => void
+export type Fault = (cluster: SimulatedCluster, random: SeededRandom) => void
 
-function kill(world: ClusterWorld, random: SeededRandom): void {
-  world.kill(random.pick(world.nodes), { isPowerLost: false })
+function kill(cluster: SimulatedCluster, random: SeededRandom): void {
+  cluster.kill(random.pick(cluster.nodes), { isPowerLost: false })
 }
 
-function killLeader(world: ClusterWorld): void {
-  const { leader } = world
-  if (leader !== undefined) world.kill(leader.node, { isPowerLost: false })
+function killLeader(cluster: SimulatedCluster): void {
+  const { leader } = cluster
+  if (leader !== undefined) cluster.kill(leader.node, { isPowerLost: false })
 }
 
-function losePower(world: ClusterWorld, random: SeededRandom): void {
-  world.kill(random.pick(world.nodes), { isPowerLost: true })
+function losePower(cluster: SimulatedCluster, random: SeededRandom): void {
+  cluster.kill(random.pick(cluster.nodes), { isPowerLost: true })
 }
 
-/** All at once, or most. */
-function losePowerOfAll(world: ClusterWorld, random: SeededRandom): void {
+/** Simultaneous power loss on most or all nodes. */
+function loseClusterPower(cluster: SimulatedCluster, random: SeededRandom): void {
   if (random.chance(0.7)) return
-  for (const node of world.nodes) if (random.chance(0.8)) world.kill(node, { isPowerLost: true })
+  for (const node of cluster.nodes)
+    if (random.chance(0.8)) cluster.kill(node, { isPowerLost: true })
 }
 
-function stop(world: ClusterWorld, random: SeededRandom): void {
-  random.pick(world.nodes).stop()
+function stop(cluster: SimulatedCluster, random: SeededRandom): void {
+  random.pick(cluster.nodes).stop()
 }
 
-/** SIGSTOP for a while. */
-function freeze(world: ClusterWorld, random: SeededRandom): void {
+/** Sends SIGSTOP, then SIGCONT after a random delay. */
+function freeze(cluster: SimulatedCluster, random: SeededRandom): void {
   const { host } =
-    world.leader !== undefined && random.chance(0.4) ? world.leader.node : random.pick(world.nodes)
-  world.network.stop(host)
-  world.clock.setTimer(random.pick([30, 500, 3_000, 8_000]), () => world.network.goOn(host))
+    cluster.leader !== undefined && random.chance(0.4)
+      ? cluster.leader.node
+      : random.pick(cluster.nodes)
+  cluster.network.stop(host)
+  cluster.clock.setTimer(random.pick([30, 500, 3_000, 8_000]), () => cluster.network.resume(host))
 }
 
-function cutOne(world: ClusterWorld, random: SeededRandom): void {
-  const a = random.pick(world.nodes)
-  const b = random.pick(world.nodes)
-  if (a !== b) world.network.cut(a.host, b.host)
+function blockRandomLink(cluster: SimulatedCluster, random: SeededRandom): void {
+  const a = random.pick(cluster.nodes)
+  const b = random.pick(cluster.nodes)
+  if (a !== b) cluster.network.block(a.host, b.host)
 }
 
-/** Parts the hosts in two. */
-function cutSome(world: ClusterWorld, random: SeededRandom): void {
-  const side = new Set(world.nodes.filter(() => random.chance(0.5)))
-  for (const a of world.nodes) {
-    for (const b of world.nodes) if (side.has(a) !== side.has(b)) world.network.cut(a.host, b.host)
+/** Partitions the network into two random groups. */
+function partitionNetwork(cluster: SimulatedCluster, random: SeededRandom): void {
+  const side = new Set(cluster.nodes.filter(() => random.chance(0.5)))
+  for (const a of cluster.nodes) {
+    for (const b of cluster.nodes)
+      if (side.has(a) !== side.has(b)) cluster.network.block(a.host, b.host)
   }
 }
 
-function cutLeader(world: ClusterWorld): void {
-  const leader = world.leader?.node
-  for (const { host } of world.nodes) {
-    if (leader !== undefined && host !== leader.host) world.network.part(leader.host, host)
+function isolateLeader(cluster: SimulatedCluster): void {
+  const leader = cluster.leader?.node
+  for (const { host } of cluster.nodes) {
+    if (leader !== undefined && host !== leader.host) cluster.network.partition(leader.host, host)
   }
 }
 
-function heal(world: ClusterWorld): void {
-  world.network.healAll()
+function heal(cluster: SimulatedCluster): void {
+  cluster.network.healAll()
 }
 
-/** A part of what a replica had acknowledged is damaged, at the end of its log or before; perhaps the leader dies soon. */
-function damage(world: ClusterWorld, random: SeededRandom): void {
-  const node = random.pick(world.nodes)
-  if (node.life === undefined || !world.isWhole) return
-  world.kill(node, { isPowerLost: random.chance(0.5) })
-  node.disk.damage(random.pick([0, 0, 1, 5, 30]))
-  world.start(node)
-  const { leader } = world
+/**
+ * Corrupts an acknowledged entry at or near the end of a replica's log, and sometimes kills the
+ * leader shortly afterwards.
+ */
+function corruptLog(cluster: SimulatedCluster, random: SeededRandom): void {
+  const node = random.pick(cluster.nodes)
+  if (node.incarnation === undefined || !cluster.canTolerateDataLoss) return
+  cluster.kill(node, { isPowerLost: random.chance(0.5) })
+  node.disk.corrupt(random.pick([0, 0, 1, 5, 30]))
+  cluster.start(node)
+  const { leader } = cluster
   if (leader === undefined || random.chance(0.5)) return
-  world.clock.setTimer(random.below(400), () => {
-    const isFaulty = world.clock.monotonic() < world.options.faultyMs
-    if (isFaulty && leader.node.life === leader) world.kill(leader.node, { isPowerLost: false })
+  cluster.clock.setTimer(random.below(400), () => {
+    const isFaultPhase = cluster.clock.monotonic() < cluster.options.faultPhaseMs
+    if (isFaultPhase && leader.node.incarnation === leader)
+      cluster.kill(leader.node, { isPowerLost: false })
   })
 }
 
-/** A node comes back with an empty disk: another replica, without a vote. */
-function replaceDisk(world: ClusterWorld, random: SeededRandom): void {
-  const node = random.pick(world.nodes)
-  if (node.life === undefined || !world.isWhole || world.replaced.size > 2) return
-  world.replaceDisk(node)
-  if (random.chance(0.7)) world.start(node)
+/** Gives a node an empty disk, which makes it a new, non-voting replica. */
+function replaceDisk(cluster: SimulatedCluster, random: SeededRandom): void {
+  const node = random.pick(cluster.nodes)
+  if (node.incarnation === undefined || !cluster.canTolerateDataLoss || cluster.replaced.size > 2)
+    return
+  cluster.replaceDisk(node)
+  if (random.chance(0.7)) cluster.start(node)
 }
 
-/** While the first quorum forms, a node gets another disk before it has anything. */
-function replaceEmptyDisk(world: ClusterWorld, random: SeededRandom): void {
-  const node = random.pick(world.nodes)
-  const { disk, life, id } = node
-  const isNew = disk.lastIndex === 0n && life !== undefined && id <= world.options.voters
-  // The founder's own disk names the quorum; of the others one can be missed.
-  if (!isNew || id === 1 || world.options.voters < 3 || world.replaced.size > 0) return
-  world.replaceDisk(node)
-  world.start(node)
+/** Replaces a node's still-empty disk during quorum bootstrap. */
+function replaceEmptyDisk(cluster: SimulatedCluster, random: SeededRandom): void {
+  const node = random.pick(cluster.nodes)
+  const { disk, incarnation, id } = node
+  const isNew = disk.lastIndex === 0n && incarnation !== undefined && id <= cluster.options.voters
+  // The bootstrap node's disk defines the quorum; the loss of one other disk is tolerated.
+  if (!isNew || id === 1 || cluster.options.voters < 3 || cluster.replaced.size > 0) return
+  cluster.replaceDisk(node)
+  cluster.start(node)
 }
 
-/** What an operator does about a replaced disk: the old voter goes, the new one comes. */
-export function operate(world: ClusterWorld, random: SeededRandom): void {
-  const voters = world.leader?.view?.last?.voters ?? []
-  for (const [gone, { disk }] of world.replaced) {
-    if (voters.includes(gone)) world.changeQuorum('remove', gone, random)
-    else if (!voters.includes(disk.key) && !world.replaced.has(disk.key)) {
-      world.changeQuorum('add', disk.key, random)
+/** Operator action after a disk replacement: remove the old voter, then add the new one. */
+export function replaceLostVoters(cluster: SimulatedCluster, random: SeededRandom): void {
+  const voters = cluster.leader?.view?.last?.voters ?? []
+  for (const [lostReplica, { disk }] of cluster.replaced) {
+    if (voters.includes(lostReplica)) cluster.changeQuorum('remove', lostReplica, random)
+    else if (!voters.includes(disk.key) && !cluster.replaced.has(disk.key)) {
+      cluster.changeQuorum('add', disk.key, random)
     }
   }
 }
 
-/** A voter is removed, or one that is none is added, for no reason. */
-function changeVoter(world: ClusterWorld, random: SeededRandom): void {
-  const voters = world.leader?.view?.last?.voters ?? []
-  const node = random.pick(world.nodes)
+/** Removes a random voter or promotes a random observer. */
+function changeVoter(cluster: SimulatedCluster, random: SeededRandom): void {
+  const voters = cluster.leader?.view?.last?.voters ?? []
+  const node = random.pick(cluster.nodes)
   const { key } = node.disk
-  if (node.life === undefined) return
-  if (!voters.includes(key)) world.changeQuorum('add', key, random)
-  else if (voters.length > 3 || (world.isWhole && voters.length > 2)) {
-    world.changeQuorum('remove', key, random)
+  if (node.incarnation === undefined) return
+  if (!voters.includes(key)) cluster.changeQuorum('add', key, random)
+  else if (voters.length > 3 || (cluster.canTolerateDataLoss && voters.length > 2)) {
+    cluster.changeQuorum('remove', key, random)
   }
 }
 
-function transfer(world: ClusterWorld, random: SeededRandom): void {
-  const node: ClusterNode = random.pick(world.nodes)
-  world.changeQuorum('transfer', node.disk.key, random)
+function transferLeadership(cluster: SimulatedCluster, random: SeededRandom): void {
+  const node: ClusterNode = random.pick(cluster.nodes)
+  cluster.changeQuorum('transfer', node.disk.key, random)
 }
 
-/** A broker is taken for one that will not come back; if it lives and was fenced, it registers anew. */
-function unregister(world: ClusterWorld, random: SeededRandom): void {
-  const nodeId = random.pick(world.nodes).id
-  world.submit({ type: 'unregisterBroker', nodeId }, random)
+/** Unregisters a broker. A fenced broker that is still running registers again. */
+function unregister(cluster: SimulatedCluster, random: SeededRandom): void {
+  const nodeId = random.pick(cluster.nodes).id
+  cluster.submit({ type: 'unregisterBroker', nodeId }, random)
 }
 
-/** A level of a feature goes up, or down; it waits for the last broker that does not know it. */
-function changeLevel(world: ClusterWorld, random: SeededRandom): void {
+/** Upgrades or downgrades a feature level, which requires support from every broker. */
+function changeFeatureLevel(cluster: SimulatedCluster, random: SeededRandom): void {
   const { upgrade, 'safe-downgrade': safeDowngrade } = upgradeTypes
   const [name, level, upgradeType] = random.pick([
     ['metadata.version', 30, upgrade],
@@ -142,13 +151,16 @@ function changeLevel(world: ClusterWorld, random: SeededRandom): void {
     ['naru.version', 1, safeDowngrade],
   ] as const)
   const updates = [{ name, level, upgradeType }]
-  world.submit({ type: 'updateFeatures', updates, validateOnly: false }, random)
+  cluster.submit({ type: 'updateFeatures', updates, validateOnly: false }, random)
 }
 
-/** A broker gets the newer program, or the older one again, which is refused where the cluster has a level that it does not know. */
-function changeProgram(world: ClusterWorld, random: SeededRandom): void {
-  const node = random.pick(world.nodes)
-  node.program = random.pick([newerProgram, newerProgram, olderProgram])
+/**
+ * Upgrades or downgrades a broker's software. Registration is rejected if that version does not
+ * support the finalized feature levels.
+ */
+function changeSoftwareVersion(cluster: SimulatedCluster, random: SeededRandom): void {
+  const node = random.pick(cluster.nodes)
+  node.softwareVersion = random.pick([newerVersion, newerVersion, olderVersion])
   node.stop()
 }
 
@@ -156,36 +168,39 @@ export const faults: readonly Fault[] = [
   kill,
   killLeader,
   losePower,
-  losePowerOfAll,
+  loseClusterPower,
   stop,
   freeze,
-  cutOne,
-  cutSome,
-  cutLeader,
+  blockRandomLink,
+  partitionNetwork,
+  isolateLeader,
   heal,
-  operate,
-  transfer,
-  changeLevel,
-  changeProgram,
+  replaceLostVoters,
+  transferLeadership,
+  changeFeatureLevel,
+  changeSoftwareVersion,
   unregister,
 ]
 
-/** What comes and goes without a loss of anything that was written. */
-export const interruptions: readonly Fault[] = [
+/** Transient faults that lose no written data. */
+export const transientFaults: readonly Fault[] = [
   kill,
   killLeader,
   stop,
   freeze,
-  cutOne,
-  cutSome,
-  cutLeader,
+  blockRandomLink,
+  partitionNetwork,
+  isolateLeader,
   heal,
-  transfer,
+  transferLeadership,
 ]
 
-/** What was not flushed is lost. */
-export const powerLosses: readonly Fault[] = [losePower, losePowerOfAll]
+/** Faults that lose unflushed data. */
+export const powerLosses: readonly Fault[] = [losePower, loseClusterPower]
 
-/** Data is lost for good; then who votes is changed with a reason only, or what is left might be no majority. */
-export const losses: readonly Fault[] = [damage, replaceDisk, replaceEmptyDisk]
-export const changes: readonly Fault[] = [changeVoter]
+/**
+ * Faults that lose durable data. Not combined with random voter changes, which could leave the
+ * surviving replicas without a majority.
+ */
+export const dataLossFaults: readonly Fault[] = [corruptLog, replaceDisk, replaceEmptyDisk]
+export const voterChanges: readonly Fault[] = [changeVoter]

@@ -9,87 +9,87 @@ import {
 } from '@naru/base'
 import { MetadataRuntime, SessionError } from '@naru/consensus'
 import {
-  type AskedReplicas,
   type Candidate,
-  type Cleanliness,
   type ControllerSettings,
   defaultTiming,
   initialLevels,
+  type LogEndQuery,
   type MetadataRecord,
   type RegisteredDirectory,
+  type ShutdownKind,
 } from '@naru/metadata'
 import { topicConfigKey } from '@naru/model'
 import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { SimulatedProcess } from '../machine/simulated-process.ts'
 import type { ClusterOptions } from './cluster-options.ts'
+import { withDurabilityChecks } from './durability-checks.ts'
 import { type LogArchive, LogView } from './log-archive.ts'
-import { newerProgram, type ProgramVersion } from './program-versions.ts'
-import { heldToDisk } from './promise-tap.ts'
 import { RaftDisk } from './raft-disk.ts'
 import { SimulatedRaftStorage } from './simulated-raft-storage.ts'
+import { newerVersion, type SoftwareVersion } from './software-versions.ts'
 
 export const internalPort = 19_092
 
-/** What a process does besides keeping the metadata. */
-export interface NodeWork {
-  /** A stream of a broker that follows partitions of this one. */
+/** The services that a broker process runs on top of the metadata runtime. */
+export interface NodeServices {
+  /** Accepts a replication stream from a follower. */
   acceptReplication(stream: MessageStream): void
-  /** Brings it in line with the metadata. */
+  /** Starts the services and subscribes them to metadata updates. */
   open(runtime: MetadataRuntime, network: MessageNetwork): Promise<void>
-  /** As the registration names them. */
+  /** The log directories to report in the broker registration. */
   directories(): Promise<RegisteredDirectory[]>
-  /** Each registration, before anything relies on it. */
-  registered(brokerEpoch: bigint): Promise<void>
-  /** Everything is up; it takes part when this resolves. */
+  /** Called after each registration, before the broker epoch is used. */
+  onRegistered(brokerEpoch: bigint): Promise<void>
+  /** Resolves when startup is complete and the broker may be unfenced. */
   ready(): Promise<void>
-  /** The process has given up its leaderships and ends. */
+  /** Called after controlled shutdown has transferred all leaderships. */
   close(runtime: MetadataRuntime): Promise<void>
 }
 
-export interface NodeWorld {
+export interface NodeEnvironment {
   readonly options: ClusterOptions
   readonly archive: LogArchive
-  /** Of all nodes. */
+  /** The internal addresses of all nodes. */
   readonly addresses: readonly Address[]
-  diskMs(): number
+  diskLatencyMs(): number
   diskFails(): boolean
-  onSnapshot(life: NodeLife, index: bigint, state: Buffer): void
-  workOf(life: NodeLife): NodeWork
-  /** A part of a process says something. */
-  onEvent(life: NodeLife, event: string, fields: Readonly<Record<string, unknown>>): void
+  onSnapshot(incarnation: Incarnation, index: bigint, state: Buffer): void
+  createServices(incarnation: Incarnation): NodeServices
+  /** Receives each event that the process logs. */
+  onEvent(incarnation: Incarnation, event: string, fields: Readonly<Record<string, unknown>>): void
 }
 
-/** One process of a node. */
-export interface NodeLife {
+/** The state of one run of a node's process. */
+export interface Incarnation {
   readonly node: ClusterNode
   readonly process: SimulatedProcess
-  work: NodeWork | undefined
+  services: NodeServices | undefined
   runtime: MetadataRuntime | undefined
   view: LogView | undefined
-  /** As its replica goes by them, on its disk or not. */
+  /** The replica's current voter set, which may not be durable yet. */
   voters: readonly string[]
-  /** Up to where its copy has been held to the truth. */
+  /** The last index at which the local image was checked against the committed metadata. */
   checkedIndex: bigint
-  /** Where the last snapshot ends that has taken the place of its log: what it replaced was perhaps never committed. */
+  /** The index of the last installed snapshot. The entries it replaced may be uncommitted. */
   restoredIndex: bigint
   isLeader: boolean
   isStopping: boolean
-  /** Why the process has to end. */
-  end: 'stopped' | 'failed' | undefined
-  /** What must not happen. */
-  bug: unknown
+  /** Set when the process must exit. */
+  exitReason: 'stopped' | 'failed' | undefined
+  /** An unexpected error, which fails the simulation. */
+  unexpectedError: unknown
 }
 
 export class ClusterNode {
   readonly id: number
   readonly host: string
   disk: RaftDisk
-  life: NodeLife | undefined
-  /** How the last process ended, and the registration that it left on the disk. */
-  cleanliness: Cleanliness = 'unknown'
+  incarnation: Incarnation | undefined
+  /** The shutdown state and broker epoch that the previous process left on disk. */
+  cleanliness: ShutdownKind = 'unknown'
   brokerEpoch = -1n
-  /** What is started next. */
-  program: ProgramVersion = newerProgram
+  /** The software version used at the next startup. */
+  softwareVersion: SoftwareVersion = newerVersion
   readonly random: SeededRandom
 
   constructor(id: number, random: SeededRandom) {
@@ -103,18 +103,18 @@ export class ClusterNode {
     return this.disk.key.slice(this.disk.key.indexOf('/') + 1)
   }
 
-  /** Another disk, with nothing on it. */
+  /** Replaces the disk with an empty one. */
   replaceDisk(): void {
     this.disk = this.#newDisk()
     this.cleanliness = 'unknown'
     this.brokerEpoch = -1n
   }
 
-  start(process: SimulatedProcess, network: MessageNetwork, world: NodeWorld): void {
-    const life: NodeLife = {
+  start(process: SimulatedProcess, network: MessageNetwork, env: NodeEnvironment): void {
+    const incarnation: Incarnation = {
       node: this,
       process,
-      work: undefined,
+      services: undefined,
       runtime: undefined,
       view: undefined,
       voters: [],
@@ -122,68 +122,78 @@ export class ClusterNode {
       restoredIndex: 0n,
       isLeader: false,
       isStopping: false,
-      end: undefined,
-      bug: undefined,
+      exitReason: undefined,
+      unexpectedError: undefined,
     }
-    this.life = life
-    this.#live(life, network, world).catch((error: unknown) => noteFailure(life, error))
+    this.incarnation = incarnation
+    this.#run(incarnation, network, env).catch((error: unknown) =>
+      recordFailure(incarnation, error),
+    )
   }
 
-  /** As SIGTERM. */
+  /** Starts a controlled shutdown, as on SIGTERM. */
   stop(): void {
-    const { life } = this
-    const runtime = life?.runtime
-    if (life === undefined || runtime === undefined || life.isStopping) return
-    life.isStopping = true
+    const { incarnation } = this
+    const runtime = incarnation?.runtime
+    if (incarnation === undefined || runtime === undefined || incarnation.isStopping) return
+    incarnation.isStopping = true
     runtime.membership
       .leave()
-      .then(() => life.work?.close(runtime))
+      .then(() => incarnation.services?.close(runtime))
       .then(() => runtime[Symbol.asyncDispose]())
       .then(() => {
-        life.end = 'stopped'
+        incarnation.exitReason = 'stopped'
       })
-      .catch((error: unknown) => noteFailure(life, error))
+      .catch((error: unknown) => recordFailure(incarnation, error))
   }
 
-  async #live(life: NodeLife, network: MessageNetwork, world: NodeWorld): Promise<void> {
-    const work = world.workOf(life)
-    life.work = work
-    const runtime = await this.#open(life, network, world)
-    life.runtime = runtime
-    await work.open(runtime, network)
+  async #run(
+    incarnation: Incarnation,
+    network: MessageNetwork,
+    env: NodeEnvironment,
+  ): Promise<void> {
+    const services = env.createServices(incarnation)
+    incarnation.services = services
+    const runtime = await this.#open(incarnation, network, env)
+    incarnation.runtime = runtime
+    await services.open(runtime, network)
     const { membership } = runtime
     const { host, port } = runtime.internalAddress
     const registration = async () => ({
       rack: null,
       endpoints: [{ listener: 'naru.internal', host, port }],
-      directories: await work.directories(),
+      directories: await services.directories(),
     })
     await membership.register(registration, async (epoch) => {
-      await work.registered(epoch)
+      await services.onRegistered(epoch)
       this.brokerEpoch = epoch
       this.cleanliness = 'process-crash'
     })
-    await work.ready()
-    if (!life.isStopping) await membership.takePart()
+    await services.ready()
+    if (!incarnation.isStopping) await membership.requestUnfence()
   }
 
-  #open(life: NodeLife, network: MessageNetwork, world: NodeWorld): Promise<MetadataRuntime> {
+  #open(
+    incarnation: Incarnation,
+    network: MessageNetwork,
+    env: NodeEnvironment,
+  ): Promise<MetadataRuntime> {
     const { id: nodeId, directoryId, disk, host } = this
-    const { options } = world
-    const { process } = life
+    const { options } = env
+    const { process } = incarnation
     const random = this.random.split()
-    const logger = loggerOf((event, fields) => world.onEvent(life, event, fields))
-    const voters = Array.from({ length: options.voters }, (_, at) => {
-      return [at + 1, { host: `n${at + 1}`, port: internalPort }] as const
+    const logger = createEventLogger((event, fields) => env.onEvent(incarnation, event, fields))
+    const voters = Array.from({ length: options.voters }, (_, index) => {
+      return [index + 1, { host: `n${index + 1}`, port: internalPort }] as const
     })
     return MetadataRuntime.open({
       nodeId,
       directoryId,
-      openStorage: () => this.#openStorage(life, disk, world),
+      openStorage: () => this.#openStorage(incarnation, disk, env),
       quorum: {
         voters: new Map(voters),
-        // All of them: a leader that is named nowhere cannot be reached by a newcomer yet.
-        bootstrapServers: world.addresses,
+        // List every node: a new node cannot yet reach a leader that is missing from its config.
+        bootstrapServers: env.addresses,
         electionTimeoutMs: options.electionTimeoutMs,
         listen: { host, port: internalPort },
         advertised: { host, port: internalPort },
@@ -191,40 +201,39 @@ export class ClusterNode {
       },
       logLimits: options.logLimits,
       controller: controllerSettings(nodeId, options),
-      firstRecords: (): MetadataRecord[] => [
+      bootstrapRecords: (): MetadataRecord[] => [
         { type: 'cluster', clusterId: randomId(random) },
         ...initialLevels.map((feature) => ({ type: 'feature', ...feature }) as const),
       ],
       liveness: { ...defaultTiming, ...options.liveness },
-      features: this.program.features,
-      network: heldToDisk(network, disk),
-      acceptReplication: (stream) => life.work?.acceptReplication(stream),
-      logEnds: async (partitions) => partitions.map((asked) => inventedEnds(life, asked)),
+      features: this.softwareVersion.features,
+      network: withDurabilityChecks(network, disk),
+      acceptReplication: (stream) => incarnation.services?.acceptReplication(stream),
+      logEnds: async (partitions) => partitions.map((request) => fakeLogEnds(incarnation, request)),
       clock: process,
       random,
       logger,
-      onFatal: (error) => noteFailure(life, error),
+      onFatal: (error) => recordFailure(incarnation, error),
     })
   }
 
-  async #openStorage(life: NodeLife, disk: RaftDisk, world: NodeWorld) {
+  async #openStorage(incarnation: Incarnation, disk: RaftDisk, env: NodeEnvironment) {
     const storage = await SimulatedRaftStorage.open(disk, {
-      process: life.process,
-      delayMs: () => world.diskMs(),
-      fails: () => world.diskFails(),
+      process: incarnation.process,
+      delayMs: () => env.diskLatencyMs(),
+      fails: () => env.diskFails(),
       onPersist: ({ reset, entries }) => {
-        if (reset !== undefined) life.view?.reset(reset.index, reset.term)
-        life.view?.append(entries)
+        if (reset !== undefined) incarnation.view?.reset(reset.index, reset.term)
+        incarnation.view?.append(entries)
       },
-      onSnapshot: (index, state) => world.onSnapshot(life, index, state),
+      onSnapshot: (index, state) => env.onSnapshot(incarnation, index, state),
       onReceived: (index) => {
-        life.restoredIndex = index
+        incarnation.restoredIndex = index
       },
     })
     const { snapshot, entries } = storage.stored
-    const base =
-      snapshot === undefined ? undefined : world.archive.at(snapshot.index, snapshot.term)
-    life.view = new LogView(world.archive, disk.key, base, entries)
+    const base = snapshot === undefined ? undefined : env.archive.at(snapshot.index, snapshot.term)
+    incarnation.view = new LogView(env.archive, disk.key, base, entries)
     return storage
   }
 
@@ -243,8 +252,8 @@ export function controllerSettings(nodeId: number, options: ClusterOptions): Con
   }
 }
 
-/** Nobody here has logs: whoever is elected, what is checked is that it may be. */
-function inventedEnds({ runtime }: NodeLife, { replicas }: AskedReplicas): Candidate[] {
+/** These brokers have no partition logs, so only the elected leader's eligibility is checked. */
+function fakeLogEnds({ runtime }: Incarnation, { replicas }: LogEndQuery): Candidate[] {
   return replicas.map((nodeId) => ({
     nodeId,
     brokerEpoch: runtime?.image.brokers.get(nodeId)?.brokerEpoch ?? -1n,
@@ -253,22 +262,24 @@ function inventedEnds({ runtime }: NodeLife, { replicas }: AskedReplicas): Candi
   }))
 }
 
-/** A disk that fails and a controller that does not take this broker end the process; anything else is a bug. */
-export function noteFailure(life: NodeLife, error: unknown): void {
-  if (error instanceof FileSystemError || error instanceof SessionError) life.end ??= 'failed'
-  else life.bug ??= error
+/** A disk or session error terminates the process; any other error is a bug. */
+export function recordFailure(incarnation: Incarnation, error: unknown): void {
+  if (error instanceof FileSystemError || error instanceof SessionError)
+    incarnation.exitReason ??= 'failed'
+  else incarnation.unexpectedError ??= error
 }
 
-export function loggerOf(
-  note: (event: string, fields: Readonly<Record<string, unknown>>) => void,
+export function createEventLogger(
+  onEvent: (event: string, fields: Readonly<Record<string, unknown>>) => void,
 ): Logger {
-  const say = (event: string, fields: Readonly<Record<string, unknown>> = {}) => note(event, fields)
+  const log = (event: string, fields: Readonly<Record<string, unknown>> = {}) =>
+    onEvent(event, fields)
   const error: Logger['error'] = (event, fields = {}) => {
-    // A broker contains these bugs; a simulation must expose them.
+    // A broker catches and logs these bugs; a simulation must fail on them.
     const isCoordinatorBug = event === 'coordinator-failed' && fields['phase'] === 'running'
     if (isCoordinatorBug || event === 'command-failed') throw fields['err']
-    say(event, fields)
+    log(event, fields)
   }
-  const logger: Logger = { debug: say, info: say, warn: say, error, child: () => logger }
+  const logger: Logger = { debug: log, info: log, warn: log, error, child: () => logger }
   return logger
 }

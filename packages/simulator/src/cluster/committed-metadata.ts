@@ -1,4 +1,6 @@
-/** The committed metadata log of a cluster, and the image that it gives. All replicas are checked against it. */
+/**
+ * The committed metadata log and its image: the reference that all replicas are checked against.
+ */
 import { crc32c } from '@naru/base'
 import {
   cloneImage,
@@ -12,24 +14,24 @@ import {
   restoreImage,
 } from '@naru/metadata'
 import type { ReplicaKey } from '@naru/raft'
-import { mustHold } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
 import type { ArchivedEntry } from './log-archive.ts'
-import { PartitionPromises } from './partition-promises.ts'
+import { PartitionInvariants } from './partition-invariants.ts'
 
 export class CommittedMetadata {
   readonly image: MetadataImage = emptyImage()
-  /** By index, from 1 on. */
+  /** Committed entries, starting at index 1. */
   readonly #log: ArchivedEntry[] = []
-  /** Of the image, by index, from 1 on. */
+  /** The image hash after each entry, starting at index 1. */
   readonly #hashes: number[] = []
-  readonly #promises = new PartitionPromises()
+  readonly #invariants = new PartitionInvariants()
   readonly #topicIds = new Set<string>()
   readonly #onCommitted: (item: ArchivedEntry) => void
-  /** Images are compared at every so many indexes. */
-  readonly #stride: bigint
+  /** Interval, in log indexes, between image comparisons. */
+  readonly #checkInterval: bigint
 
-  constructor(stride: number, onCommitted: (item: ArchivedEntry) => void) {
-    this.#stride = BigInt(stride)
+  constructor(checkInterval: number, onCommitted: (item: ArchivedEntry) => void) {
+    this.#checkInterval = BigInt(checkInterval)
     this.#onCommitted = onCommitted
   }
 
@@ -46,52 +48,55 @@ export class CommittedMetadata {
   }
 
   /** Whether a topic with that id was ever created. */
-  hasHad(topicId: string): boolean {
+  wasCreated(topicId: string): boolean {
     return this.#topicIds.has(topicId)
   }
 
-  /** Everybody applies the same (Raft §5.4.3). */
-  applied(replica: ReplicaKey, item: ArchivedEntry): void {
+  /** Checks that all replicas apply the same entry at each index (Raft §5.4.3). */
+  recordApplied(replica: ReplicaKey, item: ArchivedEntry): void {
     const { index, term } = item.entry
-    const known = this.at(index)
-    if (known !== undefined) {
-      mustHold(
-        known === item,
+    const existing = this.at(index)
+    if (existing !== undefined) {
+      checkInvariant(
+        existing === item,
         'state machine safety',
-        () => `${replica} applies ${index}/${term}, committed is term ${known.entry.term}`,
+        () =>
+          `${replica} applied ${index}/${term}, but the committed term is ${existing.entry.term}`,
       )
       return
     }
     const added: ArchivedEntry[] = []
-    let each: ArchivedEntry | undefined = item
-    for (; each !== undefined && each.entry.index > this.lastIndex; each = each.previous) {
-      added.push(each)
+    let cursor: ArchivedEntry | undefined = item
+    for (; cursor !== undefined && cursor.entry.index > this.lastIndex; cursor = cursor.previous) {
+      added.push(cursor)
     }
-    mustHold(
-      each === this.last,
+    checkInvariant(
+      cursor === this.last,
       'state machine safety',
-      () => `${replica} applies ${index}/${term} behind ${each?.entry.index}/${each?.entry.term}`,
+      () =>
+        `${replica} applied ${index}/${term} after ${cursor?.entry.index}/${cursor?.entry.term}`,
     )
     for (const next of added.reverse()) this.#commit(next)
   }
 
-  /** A copy at an index is what the log up to there makes. */
-  checkImage(who: string, index: bigint, image: MetadataImage): void {
-    const expected = index % this.#stride === 0n ? this.#hashes[Number(index) - 1] : undefined
+  /** Checks that a replica's image equals a replay of the committed log up to `index`. */
+  checkImage(replica: string, index: bigint, image: MetadataImage): void {
+    const expected =
+      index % this.#checkInterval === 0n ? this.#hashes[Number(index) - 1] : undefined
     if (expected === undefined || expected === hashOf(image)) return
-    mustHold(false, 'a copy is what the log makes', () => `${who} at ${index}`)
+    checkInvariant(false, 'image matches the committed log', () => `${replica} at ${index}`)
   }
 
-  /** A snapshot is the state at its index. */
-  checkSnapshot(who: string, index: bigint, state: Buffer): void {
+  /** Checks that a snapshot contains the state at its index. */
+  checkSnapshot(replica: string, index: bigint, state: Buffer): void {
     const expected = this.#hashes[Number(index) - 1]
     const image = emptyImage()
     restoreImage(image, decodeMetadataRecords(state))
-    const isRight = expected === undefined || expected === hashOf(image)
-    mustHold(isRight, 'a snapshot is what the log makes', () => `${who} at ${index}`)
+    const matches = expected === undefined || expected === hashOf(image)
+    checkInvariant(matches, 'snapshot matches the committed log', () => `${replica} at ${index}`)
   }
 
-  /** Whether a copy is the same as this. */
+  /** Whether `image` equals the committed image. */
   isEqual(image: MetadataImage): boolean {
     return hashOf(image) === hashOf(this.image)
   }
@@ -110,24 +115,24 @@ export class CommittedMetadata {
       if (record.type === 'topic') {
         const { topicId, name } = record
         const isNew = !this.#topicIds.has(topicId)
-        mustHold(isNew, 'the id of a topic never comes back', () => `${name} at ${index}`)
+        checkInvariant(isNew, 'topic ids are never reused', () => `${name} at ${index}`)
         this.#topicIds.add(topicId)
       }
       replay(this.image, record)
     }
-    checkLevels(index, this.image)
-    this.#promises.check({ index, before, after: this.image, records })
+    checkFeatureLevels(index, this.image)
+    this.#invariants.check({ index, before, after: this.image, records })
   }
 }
 
-/** Whoever is registered can read what is written (KIP-584). */
-function checkLevels(index: bigint, { features, brokers }: MetadataImage): void {
+/** Every registered broker must support every finalized feature level (KIP-584). */
+function checkFeatureLevels(index: bigint, { features, brokers }: MetadataImage): void {
   for (const [name, level] of features) {
     for (const broker of brokers.values()) {
-      const known = broker.features.find((feature) => feature.name === name)
-      const isKnown = known !== undefined && level >= known.min && level <= known.max
-      mustHold(isKnown, 'every broker knows every level', () => {
-        return `at ${index}: broker ${broker.nodeId} and ${name} ${level}`
+      const existing = broker.features.find((feature) => feature.name === name)
+      const isSupported = existing !== undefined && level >= existing.min && level <= existing.max
+      checkInvariant(isSupported, 'brokers support all finalized feature levels', () => {
+        return `at index ${index}: broker ${broker.nodeId} does not support ${name} level ${level}`
       })
     }
   }

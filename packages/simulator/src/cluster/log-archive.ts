@@ -1,14 +1,17 @@
-/** Every entry that any replica ever held, with the one before it: what logs have in common, and where they part. */
+/**
+ * Every entry that any replica ever appended, linked to its predecessor, to show where logs match
+ * and where they diverge.
+ */
 import type { Entry, ReplicaKey } from '@naru/raft'
-import { chainHash, mustHold } from '../raft/raft-history.ts'
+import { chainHash, checkInvariant } from '../raft/raft-history.ts'
 
 export interface ArchivedEntry {
   readonly entry: Entry
-  /** Stands for the log up to here. */
+  /** Hash of the log up to and including this entry. */
   readonly hash: number
-  /** Undefined for the first. */
+  /** Undefined for the first entry. */
   readonly previous: ArchivedEntry | undefined
-  /** Those in force with it. */
+  /** The voter set in effect at this entry. */
   readonly voters: readonly ReplicaKey[]
 }
 
@@ -19,32 +22,36 @@ export class LogArchive {
     return this.#entries.get(`${index}/${term}`)
   }
 
-  /** Same index and term: same log up to there (Raft §5.3). */
+  /** Checks log matching: the same index and term imply the same prefix (Raft §5.3). */
   add(replica: ReplicaKey, entry: Entry, previous: ArchivedEntry | undefined): ArchivedEntry {
-    const before = previous?.entry.index ?? 0n
-    mustHold(entry.index === before + 1n, 'log without gaps', () => `${replica} at ${entry.index}`)
-    const place = `${entry.index}/${entry.term}`
+    const previousIndex = previous?.entry.index ?? 0n
+    checkInvariant(
+      entry.index === previousIndex + 1n,
+      'log is contiguous',
+      () => `${replica} at ${entry.index}`,
+    )
+    const key = `${entry.index}/${entry.term}`
     const hash = chainHash(previous?.hash ?? 0, entry)
     const voters = entry.kind === 'voters' ? entry.voters : (previous?.voters ?? [])
-    const known = this.#entries.get(place) ?? { entry, hash, previous, voters }
-    mustHold(
-      known.hash === hash && known.previous === previous,
+    const existing = this.#entries.get(key) ?? { entry, hash, previous, voters }
+    checkInvariant(
+      existing.hash === hash && existing.previous === previous,
       'log matching',
-      () => `${replica} at ${place}`,
+      () => `${replica} at ${key}`,
     )
-    this.#entries.set(place, known)
-    return known
+    this.#entries.set(key, existing)
+    return existing
   }
 }
 
-/** The log of one process as its core has it: what it was started with, and everything that it was told to write. */
+/** A mirror of one Raft core's log: the entries loaded at startup plus every requested write. */
 export class LogView {
   readonly #archive: LogArchive
   readonly #replica: ReplicaKey
   readonly #entries = new Map<bigint, ArchivedEntry>()
   #lastIndex: bigint
 
-  /** `base`: the entry that a snapshot ends with. */
+  /** `base` is the last entry covered by the snapshot. */
   constructor(
     archive: LogArchive,
     replica: ReplicaKey,
@@ -62,31 +69,35 @@ export class LogView {
     return this.#entries.get(this.#lastIndex)
   }
 
-  /** Whether the log holds an entry, perhaps in a snapshot. */
-  holds({ entry: { index }, ...item }: ArchivedEntry): boolean {
-    let each = this.#entries.get(index) ?? this.last
-    while (each !== undefined && each.entry.index > index) each = each.previous
-    return each?.hash === item.hash
+  /** Whether the log or its snapshot contains the entry. */
+  contains({ entry: { index }, ...item }: ArchivedEntry): boolean {
+    let cursor = this.#entries.get(index) ?? this.last
+    while (cursor !== undefined && cursor.entry.index > index) cursor = cursor.previous
+    return cursor?.hash === item.hash
   }
 
   at(index: bigint): ArchivedEntry | undefined {
     return this.#entries.get(index)
   }
 
-  /** Replaces what is there from the first of `entries` on. */
+  /** Appends `entries`, overwriting any existing suffix from their first index. */
   append(entries: readonly Entry[]): void {
     const [first] = entries
     if (first === undefined) return
-    this.#cut(first.index)
+    this.#truncate(first.index)
     for (const entry of entries) {
       this.#put(this.#archive.add(this.#replica, entry, this.#entries.get(entry.index - 1n)))
     }
   }
 
-  /** Starts over behind a snapshot. */
+  /** Discards the log and restarts it after a snapshot. */
   reset(index: bigint, term: bigint): void {
     const base = this.#archive.at(index, term)
-    mustHold(base !== undefined, 'snapshot of a log', () => `${this.#replica} at ${index}/${term}`)
+    checkInvariant(
+      base !== undefined,
+      'snapshot ends at a known entry',
+      () => `${this.#replica} at ${index}/${term}`,
+    )
     this.#entries.clear()
     this.#put(base as ArchivedEntry)
   }
@@ -96,7 +107,7 @@ export class LogView {
     this.#lastIndex = item.entry.index
   }
 
-  #cut(from: bigint): void {
+  #truncate(from: bigint): void {
     for (let index = from; index <= this.#lastIndex; index++) this.#entries.delete(index)
     this.#lastIndex = from - 1n
   }

@@ -1,6 +1,6 @@
 /**
- * What the disk of one replica holds, and what a start finds there. A write under way when its process dies is there in part: each of
- * its stages is there whole or not at all, in their order, so no entry is newer than the term.
+ * The durable state of one Raft replica. A crash applies a prefix of the atomic stages of each
+ * in-flight write, so no entry's term exceeds the persisted term.
  */
 import { crc32c, max } from '@naru/base'
 import {
@@ -13,10 +13,10 @@ import {
   type StoredState,
 } from '@naru/raft'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import { mustHold } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
 
-/** Kept beside the newest, since it may be on its way to another replica. */
-const snapshotsKept = 2
+/** The previous snapshot is retained because a transfer of it may be in flight. */
+const retainedSnapshots = 2
 
 interface StoredSnapshot {
   readonly snapshot: Snapshot
@@ -33,17 +33,17 @@ export class RaftDisk {
   entries: readonly Entry[] = []
   isRecovering = false
   recoveries = 0
-  /** Somebody has the storage open. */
-  isHeld = false
+  /** Whether a process has the storage open. */
+  isLocked = false
   received = Buffer.alloc(0)
-  /** In the order in which they were stored, the last one first. */
+  /** Most recently stored first. */
   #snapshots: readonly StoredSnapshot[] = []
-  readonly #underWay = new Set<DiskWrite>()
-  /** Taken away by a compaction that is not synced yet. */
+  readonly #inFlight = new Set<DiskWrite>()
+  /** Entries removed by a compaction that has not been synced yet. */
   #compacted: readonly Entry[] = []
-  /** Cannot be read, and a start will see it. */
-  #damagedIndex: bigint | undefined
-  /** Terms of the entries that were lost by damage, until the replica is whole again. */
+  /** The index of an unreadable entry, detected at the next startup. */
+  #corruptIndex: bigint | undefined
+  /** Terms of the entries lost to corruption, by index, until recovery completes. */
   readonly #lost = new Map<bigint, bigint>()
 
   constructor(key: ReplicaKey) {
@@ -52,69 +52,73 @@ export class RaftDisk {
 
   get lastIndex(): bigint {
     const last = this.entries.at(-1)?.index ?? 0n
-    const covered = this.#newest?.index ?? 0n
+    const covered = this.#latestSnapshot?.index ?? 0n
     return max(last, covered)
   }
 
-  /** It has the entry, or a snapshot of it, or had it and knows that it has to get it back. */
-  holds(index: bigint, term: bigint): boolean {
+  /** Whether the entry is in the log, covered by a snapshot, or lost and being recovered. */
+  contains(index: bigint, term: bigint): boolean {
     if (this.isRecovering && this.#lost.get(index) === term) return true
-    if (index <= (this.#newest?.index ?? 0n)) return true
+    if (index <= (this.#latestSnapshot?.index ?? 0n)) return true
     const first = this.entries[0]?.index ?? 0n
     return this.entries[Number(index - first)]?.term === term
   }
 
-  /** A received one may be newer than one that was taken before and stored after it. */
-  get #newest(): Snapshot | undefined {
+  /** Selected by index, since an older local snapshot may be stored after a received one. */
+  get #latestSnapshot(): Snapshot | undefined {
     const all = this.#snapshots.map(({ snapshot }) => snapshot)
     return all.sort((a, b) => (a.index > b.index ? -1 : 1))[0]
   }
 
   begin(stages: DiskWrite['stages']): DiskWrite {
     const write = { stages }
-    this.#underWay.add(write)
+    this.#inFlight.add(write)
     return write
   }
 
   complete(write: DiskWrite): void {
-    this.#underWay.delete(write)
+    this.#inFlight.delete(write)
     for (const stage of write.stages) stage()
   }
 
-  /** The process is gone. */
+  /** Simulates a process crash or power loss. */
   interrupt(random: SeededRandom, { isPowerLost }: { isPowerLost: boolean }): void {
-    for (const { stages } of this.#underWay) {
+    for (const { stages } of this.#inFlight) {
       for (const stage of stages.slice(0, random.below(stages.length + 1))) stage()
     }
-    this.#underWay.clear()
-    if (isPowerLost && random.chance(0.5)) this.#bringBackCompacted()
+    this.#inFlight.clear()
+    if (isPowerLost && random.chance(0.5)) this.#undoCompaction()
     this.#compacted = []
-    this.isHeld = false
+    this.isLocked = false
   }
 
-  /** The entry `back` places before the last, and so all that follow it, cannot be read any more. */
-  damage(back: number): void {
-    const at = this.entries.at(-1 - back) ?? this.entries[0]
-    if (at !== undefined) this.#damagedIndex = at.index
+  /** Corrupts the entry `distance` before the last, making the log unreadable from there. */
+  corrupt(distance: number): void {
+    const entry = this.entries.at(-1 - distance) ?? this.entries[0]
+    if (entry !== undefined) this.#corruptIndex = entry.index
   }
 
-  /** What a start finds. */
+  /** Returns the state recovered at startup. */
   open(): StoredState {
-    this.isHeld = true
+    this.isLocked = true
     this.received = Buffer.alloc(0)
-    const snapshot = this.#newest
-    const damagedIndex = this.#damagedIndex
-    this.#damagedIndex = undefined
-    let found = this.entries
-    if (damagedIndex !== undefined) {
-      found = found.filter(({ index }) => index < damagedIndex)
-      for (const { index, term } of this.entries.slice(found.length)) this.#lost.set(index, term)
+    const snapshot = this.#latestSnapshot
+    const corruptIndex = this.#corruptIndex
+    this.#corruptIndex = undefined
+    let readable = this.entries
+    if (corruptIndex !== undefined) {
+      readable = readable.filter(({ index }) => index < corruptIndex)
+      for (const { index, term } of this.entries.slice(readable.length)) this.#lost.set(index, term)
       this.isRecovering = true
       this.recoveries++
     }
-    const isGap = (found[0]?.index ?? 0n) > (snapshot?.index ?? 0n) + 1n
-    mustHold(!isGap, 'no gap behind the snapshot', () => `${this.key} begins at ${found[0]?.index}`)
-    this.entries = snapshot === undefined ? found : entriesAfter(snapshot, found)
+    const isGap = (readable[0]?.index ?? 0n) > (snapshot?.index ?? 0n) + 1n
+    checkInvariant(
+      !isGap,
+      'no gap after the snapshot',
+      () => `log of ${this.key} starts at index ${readable[0]?.index}`,
+    )
+    this.entries = snapshot === undefined ? readable : entriesAfter(snapshot, readable)
     const { hardState, entries, isRecovering, recoveries } = this
     return { hardState, snapshot, entries, isRecovering, recoveries }
   }
@@ -128,7 +132,7 @@ export class RaftDisk {
     return stages
   }
 
-  recovered(): void {
+  markRecovered(): void {
     this.isRecovering = false
     this.#lost.clear()
   }
@@ -141,33 +145,34 @@ export class RaftDisk {
   saveSnapshot(snapshot: Snapshot, state: Buffer): void {
     const bytes = Buffer.concat([Buffer.alloc(4), state])
     bytes.writeUInt32BE(crc32c(state))
-    const others = this.#snapshots.filter((each) => each.snapshot.index !== snapshot.index)
-    this.#snapshots = [{ snapshot, bytes }, ...others].slice(0, snapshotsKept)
+    const others = this.#snapshots.filter((stored) => stored.snapshot.index !== snapshot.index)
+    this.#snapshots = [{ snapshot, bytes }, ...others].slice(0, retainedSnapshots)
   }
 
-  /** As it is sent to others. */
+  /** Returns a snapshot in its transfer format: checksum, then state. */
   snapshotBytes(index: bigint): Buffer | undefined {
     return this.#snapshots.find(({ snapshot }) => snapshot.index === index)?.bytes
   }
 
   #writeHardState(hardState: HardState): void {
     const { term, vote } = this.hardState
-    const isForward =
+    const isMonotonic =
       hardState.term > term ||
       (hardState.term === term && (vote === undefined || hardState.vote === vote))
-    mustHold(isForward, 'term and vote never go back', () => `${this.key}: ${term}/${vote}`)
+    checkInvariant(isMonotonic, 'term and vote never regress', () => `${this.key}: ${term}/${vote}`)
     this.hardState = hardState
   }
 
-  #writeEntries(kept: readonly Entry[], entries: readonly Entry[]): void {
+  #writeEntries(existing: readonly Entry[], entries: readonly Entry[]): void {
     const [first] = entries
-    const before = first === undefined ? kept : kept.filter(({ index }) => index < first.index)
+    const before =
+      first === undefined ? existing : existing.filter(({ index }) => index < first.index)
     this.entries = [...before, ...entries]
-    // A later sync covers what was written before it.
+    // This sync also makes earlier compactions durable.
     this.#compacted = []
   }
 
-  #bringBackCompacted(): void {
+  #undoCompaction(): void {
     const last = this.#compacted.at(-1)?.index
     if (last !== undefined && (this.entries[0]?.index ?? last + 1n) === last + 1n) {
       this.entries = [...this.#compacted, ...this.entries]
@@ -175,8 +180,8 @@ export class RaftDisk {
   }
 }
 
-/** The state in a snapshot as it is sent; undefined when it does not add up. */
-export function stateIn(bytes: Buffer | undefined): Buffer | undefined {
+/** Extracts the state from a transferred snapshot; undefined if the checksum does not match. */
+export function decodeSnapshot(bytes: Buffer | undefined): Buffer | undefined {
   if (bytes === undefined || bytes.length < 4) return undefined
   const state = bytes.subarray(4)
   return crc32c(state) === bytes.readUInt32BE(0) ? state : undefined

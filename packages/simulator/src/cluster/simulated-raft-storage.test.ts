@@ -1,4 +1,4 @@
-// The simulated storage is one: it does what every storage of a replica does, and loses what it may lose.
+// Runs the RaftStorage contract against the simulated storage, and tests its crash model.
 import { FileSystemError } from '@naru/base'
 import { expect, it } from 'vitest'
 import {
@@ -31,20 +31,20 @@ class Machine {
     })
   }
 
-  end(isPowerLost: boolean): void {
+  crash(isPowerLost: boolean): void {
     this.process.kill()
     this.disk.interrupt(random, { isPowerLost })
     this.process = new SimulatedProcess(this.clock)
   }
 
   async restart(isPowerLost = false): Promise<SimulatedRaftStorage> {
-    this.end(isPowerLost)
+    this.crash(isPowerLost)
     return this.clock.drive(this.open())
   }
 }
 
-/** Virtual time passes whenever somebody waits. */
-function driven(machine: Machine, storage: SimulatedRaftStorage): SimulatedRaftStorage {
+/** Wraps the storage so that each call advances virtual time until it settles. */
+function withAutoAdvance(machine: Machine, storage: SimulatedRaftStorage): SimulatedRaftStorage {
   return new Proxy(storage, {
     get(target, name) {
       const value = Reflect.get(target, name, target) as unknown
@@ -57,12 +57,12 @@ function driven(machine: Machine, storage: SimulatedRaftStorage): SimulatedRaftS
 raftStorageContract(async () => {
   const machine = new Machine()
   return {
-    storage: driven(machine, await machine.clock.drive(machine.open())),
-    reopen: async () => driven(machine, await machine.restart()),
+    storage: withAutoAdvance(machine, await machine.clock.drive(machine.open())),
+    reopen: async () => withAutoAdvance(machine, await machine.restart()),
   }
 })
 
-it('has a write under way whole, in part or not at all when its process dies, never entries newer than the term', async () => {
+it('crash applies a prefix of an in-flight write, never entries without their term', async () => {
   const seen = new Set<string>()
   for (let round = 0; round < 60; round++) {
     const machine = new Machine()
@@ -75,25 +75,25 @@ it('has a write under way whole, in part or not at all when its process dies, ne
   expect([...seen].sort()).toEqual(['0 0', '3 0', '3 2'])
 })
 
-it('says that entries are damaged, until the replica has everything again', async () => {
+it('reports corruption across restarts until recovery completes', async () => {
   const machine = new Machine()
   const storage = await machine.clock.drive(machine.open())
   const hardState = { term: 1n, vote: undefined }
   await machine.clock.drive(storage.persist(write({ hardState, entries: entries(1, 9, 1) })))
-  machine.end(false)
-  machine.disk.damage(3)
-  const again = await machine.clock.drive(machine.open())
-  expect(again.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
-  expect(again.stored.entries).toEqual(entries(1, 5, 1))
+  machine.crash(false)
+  machine.disk.corrupt(3)
+  const second = await machine.clock.drive(machine.open())
+  expect(second.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
+  expect(second.stored.entries).toEqual(entries(1, 5, 1))
   const third = await machine.restart()
   expect(third.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
-  await machine.clock.drive(third.noteRecovered())
+  await machine.clock.drive(third.markRecovered())
   const fourth = await machine.restart()
   expect(fourth.stored).toMatchObject({ isRecovering: false, recoveries: 1 })
 })
 
-it('can forget a compaction when the power fails', async () => {
-  const found = new Set<bigint | undefined>()
+it('power loss can undo a compaction', async () => {
+  const firstIndexes = new Set<bigint | undefined>()
   for (let round = 0; round < 20; round++) {
     const machine = new Machine()
     const storage = await machine.clock.drive(machine.open())
@@ -102,15 +102,15 @@ it('can forget a compaction when the power fails', async () => {
     const snapshot = { index: 7n, term: 1n, voters: ['1/a'] }
     await machine.clock.drive(storage.saveSnapshot(snapshot, Buffer.from('state')))
     await machine.clock.drive(storage.compact(5n))
-    machine.end(true)
-    found.add(machine.disk.entries[0]?.index)
+    machine.crash(true)
+    firstIndexes.add(machine.disk.entries[0]?.index)
     const { stored } = await machine.clock.drive(machine.open())
     expect(stored.entries).toEqual(entries(8, 9, 1))
   }
-  expect([...found].sort()).toEqual([1n, 6n])
+  expect([...firstIndexes].sort()).toEqual([1n, 6n])
 })
 
-it('fails, and what it has come to is seen at the next start', async () => {
+it('rejects a write with FileSystemError when the disk fails', async () => {
   const machine = new Machine()
   const storage = await machine.clock.drive(machine.open())
   machine.isFailing = true

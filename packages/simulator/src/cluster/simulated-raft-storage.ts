@@ -1,22 +1,22 @@
-/** The storage of a replica on a simulated disk: everything takes time of the process, and may fail. */
+/** Raft storage on a simulated disk. Every operation takes virtual time and may fail. */
 import { FileSystemError } from '@naru/base'
 import type { RaftStorage } from '@naru/consensus'
 import type { Persist, Snapshot, StoredState } from '@naru/raft'
 import type { SimulatedProcess } from '../machine/simulated-process.ts'
-import { mustHold } from '../raft/raft-history.ts'
-import { type RaftDisk, stateIn } from './raft-disk.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
+import { decodeSnapshot, type RaftDisk } from './raft-disk.ts'
 
 export interface StoragePorts {
   readonly process: SimulatedProcess
-  /** What the next operation takes. */
+  /** The latency of the next operation. */
   delayMs(): number
   /** Whether the next operation fails. */
   fails(): boolean
-  /** The core has changed its log. */
+  /** Called when the Raft core changes its log. */
   onPersist(write: Persist): void
-  /** A snapshot is on the disk. */
+  /** Called when a snapshot is durable. */
   onSnapshot(index: bigint, state: Buffer): void
-  /** A snapshot of another replica is about to take the place of everything up to there. */
+  /** Called before a received snapshot replaces the log up to `index`. */
   onReceived(index: bigint): void
 }
 
@@ -24,51 +24,52 @@ export class SimulatedRaftStorage implements RaftStorage {
   readonly stored: StoredState
   readonly #disk: RaftDisk
   readonly #ports: StoragePorts
-  #underWay: Promise<unknown> = Promise.resolve()
+  #inFlight: Promise<unknown> = Promise.resolve()
 
   private constructor(disk: RaftDisk, ports: StoragePorts) {
-    mustHold(!disk.isHeld, 'one process holds a disk', () => disk.key)
+    checkInvariant(!disk.isLocked, 'only one process opens a disk', () => disk.key)
     this.#disk = disk
     this.#ports = ports
     this.stored = disk.open()
   }
 
   static async open(disk: RaftDisk, ports: StoragePorts): Promise<SimulatedRaftStorage> {
-    await ports.process.pause(ports.delayMs())
+    await ports.process.sleep(ports.delayMs())
     return new SimulatedRaftStorage(disk, ports)
   }
 
   async persist(write: Persist): Promise<void> {
     const { onPersist } = this.#ports
-    // The first voters are told to nobody before they are durable: a founder that dies may name others the next time.
-    const isFounding = write.entries[0]?.index === 1n
-    if (!isFounding) onPersist(write)
-    await this.#operate('write', this.#disk.stagesOf(write), () => {})
-    if (isFounding) onPersist(write)
+    // The initial voter set is not sent until it is durable, so a bootstrap node that crashes
+    // earlier may choose a different set after restarting.
+    const isBootstrap = write.entries[0]?.index === 1n
+    if (!isBootstrap) onPersist(write)
+    await this.#execute('write', this.#disk.stagesOf(write), () => {})
+    if (isBootstrap) onPersist(write)
   }
 
-  noteRecovered(): Promise<void> {
-    return this.#operate('write', [() => this.#disk.recovered()], () => {})
+  markRecovered(): Promise<void> {
+    return this.#execute('write', [() => this.#disk.markRecovered()], () => {})
   }
 
   compact(index: bigint): Promise<void> {
-    return this.#operate('write', [() => this.#disk.compact(index)], () => {})
+    return this.#execute('write', [() => this.#disk.compact(index)], () => {})
   }
 
   async saveSnapshot(snapshot: Snapshot, data: Buffer): Promise<void> {
-    await this.#operate('write', [() => this.#disk.saveSnapshot(snapshot, data)], () => {})
+    await this.#execute('write', [() => this.#disk.saveSnapshot(snapshot, data)], () => {})
     this.#ports.onSnapshot(snapshot.index, data)
   }
 
   loadSnapshot(index: bigint): Promise<Buffer | undefined> {
-    return this.#operate('read', [], () => stateIn(this.#disk.snapshotBytes(index)))
+    return this.#execute('read', [], () => decodeSnapshot(this.#disk.snapshotBytes(index)))
   }
 
-  readSnapshot(index: bigint, offset: number, bytesMax: number) {
-    return this.#operate('read', [], () => {
+  readSnapshot(index: bigint, offset: number, maxBytes: number) {
+    return this.#execute('read', [], () => {
       const bytes = this.#disk.snapshotBytes(index)
       if (bytes === undefined) return undefined
-      const data = bytes.subarray(offset, offset + bytesMax)
+      const data = bytes.subarray(offset, offset + maxBytes)
       return { data, isLast: offset + data.length >= bytes.length }
     })
   }
@@ -76,16 +77,16 @@ export class SimulatedRaftStorage implements RaftStorage {
   receive(_: Snapshot, offset: number, data: Buffer): Promise<void> {
     const disk = this.#disk
     const write = () => {
-      // A file that is shorter has zeros in between.
+      // Writing past the end of a file leaves a zero-filled hole.
       const before = Buffer.alloc(offset)
       disk.received.copy(before)
       disk.received = Buffer.concat([before, data])
     }
-    return this.#operate('write', [write], () => {})
+    return this.#execute('write', [write], () => {})
   }
 
   async finishReceived(snapshot: Snapshot): Promise<Buffer | undefined> {
-    const state = await this.#operate('read', [], () => stateIn(this.#disk.received))
+    const state = await this.#execute('read', [], () => decodeSnapshot(this.#disk.received))
     this.#disk.received = Buffer.alloc(0)
     if (state === undefined) return undefined
     await this.saveSnapshot(snapshot, state)
@@ -94,24 +95,24 @@ export class SimulatedRaftStorage implements RaftStorage {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#underWay
-    await this.#ports.process.pause(this.#ports.delayMs())
-    this.#disk.isHeld = false
+    await this.#inFlight
+    await this.#ports.process.sleep(this.#ports.delayMs())
+    this.#disk.isLocked = false
   }
 
-  #operate<T>(kind: string, stages: (() => void)[], result: () => T): Promise<T> {
+  #execute<T>(kind: string, stages: (() => void)[], result: () => T): Promise<T> {
     const { process, delayMs, fails } = this.#ports
     const write = this.#disk.begin(stages)
     const operation = new Promise<T>((resolve, reject) => {
       const hasFailed = fails()
       process.setTimer(delayMs(), () => {
-        // What it has come to is found out by the next start.
+        // The effect of a failed write is unknown until the next startup.
         if (hasFailed) return reject(new FileSystemError('EIO', kind, `/${this.#disk.key}`))
         this.#disk.complete(write)
         resolve(result())
       })
     })
-    this.#underWay = Promise.allSettled([this.#underWay, operation])
+    this.#inFlight = Promise.allSettled([this.#inFlight, operation])
     return operation
   }
 }

@@ -1,4 +1,4 @@
-// The controller with more to change than goes into one batch.
+// Tests controller operations that span several metadata batches.
 import {
   type Command,
   decodeMetadataRecords,
@@ -18,13 +18,13 @@ import { SimulatedClock } from '../machine/simulated-clock.ts'
 const changesPerBatch = 2
 const partitions = 5
 
-/** A log that takes and commits everything at once, a controller on it, and brokers with a topic. */
-class World {
+/** A controller on a log that commits immediately, with three brokers and one topic. */
+class TestEnvironment {
   readonly clock = new SimulatedClock()
   readonly cluster = new TestCluster(1, 2, 3)
-  /** Of the batches that were proposed. */
+  /** The record types of each proposed batch. */
   readonly types: string[][] = []
-  /** What controllers told of themselves. */
+  /** The proposed `quorumLeader` records. */
   readonly leaders: MetadataRecord[] = []
   onBatch: () => void = () => {}
   logEnds: LogEnds | undefined
@@ -35,7 +35,7 @@ class World {
       return { partition, replicas: [1, 2] }
     })
     const topic = { name: 'orders', partitions: -1, replicationFactor: -1, assignments }
-    this.cluster.accepted({
+    this.cluster.runOrThrow({
       type: 'createTopic',
       topic: { ...topic, configs: [] },
       topicId: idOf(1),
@@ -76,15 +76,15 @@ class World {
       clock,
       settings: cluster.settings,
       features: supportedFeatures,
-      rebalanceMs,
+      rebalanceIntervalMs: rebalanceMs,
       logEnds: this.logEnds,
-      firstRecords: () => [],
+      bootstrapRecords: () => [],
       onReady() {},
       sessions: {
         timing: defaultTiming,
         post() {},
-        enclose() {},
-        answerHere() {},
+        piggyback() {},
+        respondLocally() {},
         probe: async () => 'lost' as const,
       },
     })
@@ -95,15 +95,15 @@ class World {
   }
 }
 
-it('tells of itself before it decides anything', async () => {
-  const world = new World()
-  const controller = world.controller()
-  await world.clock.drive(controller.readIndex())
-  expect(world.leaders).toEqual([{ type: 'quorumLeader', nodeId: 3, leaderEpoch: 7 }])
-  expect(world.types).toEqual([])
+it('writes a quorumLeader record before processing commands', async () => {
+  const env = new TestEnvironment()
+  const controller = env.controller()
+  await env.clock.drive(controller.readIndex())
+  expect(env.leaders).toEqual([{ type: 'quorumLeader', nodeId: 3, leaderEpoch: 7 }])
+  expect(env.types).toEqual([])
   controller.stop()
-  // A broker of the level before could not read it.
-  const older = new World()
+  // Brokers at the previous feature level cannot decode the record.
+  const older = new TestEnvironment()
   older.cluster.image.features.set('naru.version', 1)
   const other = older.controller()
   await older.clock.drive(other.readIndex())
@@ -111,128 +111,128 @@ it('tells of itself before it decides anything', async () => {
   other.stop()
 })
 
-it('takes a broker out of its partitions first, a batch in each turn, and fences it last', async () => {
-  const world = new World()
-  const controller = world.controller()
-  const { index } = await world.clock.drive(controller.submit(world.fence(1)))
-  expect(world.types).toEqual([
+it('removes a broker from its partitions, one batch per tick, before fencing it', async () => {
+  const env = new TestEnvironment()
+  const controller = env.controller()
+  const { index } = await env.clock.drive(controller.submit(env.fence(1)))
+  expect(env.types).toEqual([
     ['change', 'partitionStates'],
     ['change', 'partitionStates'],
     ['change', 'brokerState', 'partitionStates'],
   ])
-  expect(index).toBe(world.cluster.index)
-  expect(world.partitions.map(({ leader }) => leader)).toEqual([2, 2, 2, 2, 2])
+  expect(index).toBe(env.cluster.index)
+  expect(env.partitions.map(({ leader }) => leader)).toEqual([2, 2, 2, 2, 2])
   controller.stop()
 })
 
-it('lets others have a word between the batches', async () => {
-  const world = new World()
-  const controller = world.controller()
-  await world.clock.drive(controller.readIndex())
-  const fenced = controller.submit(world.fence(1))
+it('interleaves other commands between batches', async () => {
+  const env = new TestEnvironment()
+  const controller = env.controller()
+  await env.clock.drive(controller.readIndex())
+  const fenced = controller.submit(env.fence(1))
   const ids = controller.submit({ type: 'allocateProducerIds' })
-  await world.clock.drive(Promise.all([fenced, ids]))
-  expect(world.types[1]).toEqual(['change', 'producerIds'])
+  await env.clock.drive(Promise.all([fenced, ids]))
+  expect(env.types[1]).toEqual(['change', 'producerIds'])
   controller.stop()
 })
 
-it('takes one broker after the other, though they would hand everything to each other', async () => {
-  const world = new World()
-  const controller = world.controller()
-  const fences = [1, 2].map((nodeId) => controller.submit(world.fence(nodeId)))
-  await world.clock.drive(Promise.all(fences))
-  expect(world.partitions.map(({ leader, leaderEpoch }) => [leader, leaderEpoch])).toEqual(
+it('fences brokers sequentially so that leadership does not bounce between them', async () => {
+  const env = new TestEnvironment()
+  const controller = env.controller()
+  const fences = [1, 2].map((nodeId) => controller.submit(env.fence(nodeId)))
+  await env.clock.drive(Promise.all(fences))
+  expect(env.partitions.map(({ leader, leaderEpoch }) => [leader, leaderEpoch])).toEqual(
     Array(partitions).fill([-1, 2]),
   )
   controller.stop()
 })
 
-it('decides nothing more on what it knew, once it leads no more', async () => {
-  const world = new World()
-  const controller = world.controller()
-  world.onBatch = () => controller.stop()
-  const fenced = world.clock.drive(controller.submit(world.fence(1)))
+it('aborts a multi-batch operation after losing leadership', async () => {
+  const env = new TestEnvironment()
+  const controller = env.controller()
+  env.onBatch = () => controller.stop()
+  const fenced = env.clock.drive(controller.submit(env.fence(1)))
   await expect(fenced).rejects.toMatchObject({ code: 'NOT_LEADER' })
-  expect(world.types).toHaveLength(1)
+  expect(env.types).toHaveLength(1)
 })
 
-it('finishes what the controller before it began', async () => {
-  const world = new World()
-  const { cluster, clock } = world
+it('completes an operation begun by the previous controller', async () => {
+  const env = new TestEnvironment()
+  const { cluster, clock } = env
   cluster.fence(1, 2)
-  const first = world.controller()
-  world.onBatch = () => first.stop()
+  const first = env.controller()
+  env.onBatch = () => first.stop()
   const unfence = { type: 'unfenceBroker', ...cluster.key(2) } as const
   await expect(clock.drive(first.submit(unfence))).rejects.toMatchObject({ code: 'NOT_LEADER' })
   expect(cluster.image.brokers.get(2)?.isFenced).toBe(false)
-  expect(world.partitions.map(({ leader }) => leader)).toEqual([2, 2, -1, -1, -1])
-  world.onBatch = () => {}
-  const next = world.controller()
+  expect(env.partitions.map(({ leader }) => leader)).toEqual([2, 2, -1, -1, -1])
+  env.onBatch = () => {}
+  const next = env.controller()
   await clock.drive(next.readIndex())
-  expect(world.partitions.map(({ leader }) => leader)).toEqual([2, 2, 2, 2, 2])
+  expect(env.partitions.map(({ leader }) => leader)).toEqual([2, 2, 2, 2, 2])
   next.stop()
 })
 
-it('gives leaderships back by itself to those that come first', async () => {
-  const world = new World()
-  const { clock, cluster } = world
+it('periodically elects preferred leaders', async () => {
+  const env = new TestEnvironment()
+  const { clock, cluster } = env
   cluster.fence(1)
   cluster.unfence(1)
-  for (const state of world.partitions) {
+  for (const state of env.partitions) {
     replay(cluster.image, { type: 'partition', ...state, isr: [2, 1], elr: [] })
   }
-  world.rebalanceMs = 500
-  const controller = world.controller()
-  const leaders = () => world.partitions.map(({ leader }) => leader)
-  await clock.drive(clock.pause(400))
+  env.rebalanceMs = 500
+  const controller = env.controller()
+  const leaders = () => env.partitions.map(({ leader }) => leader)
+  await clock.drive(clock.sleep(400))
   expect(leaders()).toEqual([2, 2, 2, 2, 2])
-  await clock.drive(clock.pause(200))
+  await clock.drive(clock.sleep(200))
   expect(leaders()).toEqual([1, 1, 1, 1, 1])
   controller.stop()
 })
 
-it('has elected what its topic allows, whichever controller asked first', async () => {
-  const world = new World()
-  const { cluster, clock } = world
+it('completes an unclean election after a controller failover', async () => {
+  const env = new TestEnvironment()
+  const { cluster, clock } = env
   const changes = [
     { name: 'unclean.leader.election.enable', operation: 'set', value: 'true' },
   ] as const
   const request = { topic: 'orders', changes, validateOnly: false }
-  cluster.accepted({ type: 'alterTopicConfig', ...request })
-  for (const { topicId, partition } of world.partitions) {
+  cluster.runOrThrow({ type: 'alterTopicConfig', ...request })
+  for (const { topicId, partition } of env.partitions) {
     const leaderless = { leader: -1, isr: [], elr: [1], leaderEpoch: 1, partitionEpoch: 1 }
-    const before = world.partitions[partition] as PartitionImage
+    const before = env.partitions[partition] as PartitionImage
     replay(cluster.image, { type: 'partition', ...before, topicId, ...leaderless })
   }
   cluster.fence(1)
-  // It leads no more when it is answered.
+  // The first controller resigns before the replicas respond.
   const { promise: never } = Promise.withResolvers<never>()
-  let questions = 0
-  world.logEnds = () => {
-    questions++
+  let queryCount = 0
+  env.logEnds = () => {
+    queryCount++
     return never
   }
-  const first = world.controller()
-  const pass = () => clock.drive(new Promise<void>((next) => clock.setTimer(2_000, next)))
-  await pass()
-  expect(questions).toBe(1)
+  const first = env.controller()
+  const advanceTime = () => clock.drive(new Promise<void>((next) => clock.setTimer(2_000, next)))
+  await advanceTime()
+  expect(queryCount).toBe(1)
   first.stop()
-  world.logEnds = async (asked) =>
-    asked.map(() => [{ ...cluster.key(2), lastEpoch: 0, logEndOffset: 1n }])
-  const next = world.controller()
-  await pass()
-  expect(world.partitions.map(({ leader }) => leader)).toEqual([2, 2, 2, 2, 2])
+  env.logEnds = async (queries) =>
+    queries.map(() => [{ ...cluster.key(2), lastEpoch: 0, logEndOffset: 1n }])
+  const next = env.controller()
+  await advanceTime()
+  expect(env.partitions.map(({ leader }) => leader)).toEqual([2, 2, 2, 2, 2])
   next.stop()
 })
 
-it('rejects a decision whose log entry or response is too large, and changes nothing', async () => {
-  const world = new World()
-  const controller = world.controller()
+it('rejects a command whose log entry or response is too large, and changes nothing', async () => {
+  const env = new TestEnvironment()
+  const controller = env.controller()
   const registration = {
     nodeId: 4,
     incarnationId: idOf(44),
     metadataDirectory: idOf(45),
-    clusterId: world.cluster.image.clusterId,
+    clusterId: env.cluster.image.clusterId,
     rack: null,
     endpoints: Array.from({ length: 300 }, (_, port) => ({
       listener: `L${port}`,
@@ -248,14 +248,14 @@ it('rejects a decision whose log entry or response is too large, and changes not
     { type: 'registerBroker', ...registration },
     {
       type: 'reassignPartitions',
-      allowsOtherFactor: true,
+      allowReplicationFactorChange: true,
       partitions: Array(150_000).fill(unknown),
     },
   ]
   for (const command of commands) {
-    const { result } = await world.clock.drive(controller.submit(command))
+    const { result } = await env.clock.drive(controller.submit(command))
     expect(result).toMatchObject({ error: { name: 'POLICY_VIOLATION' } })
   }
-  expect(world.types).toEqual([])
+  expect(env.types).toEqual([])
   controller.stop()
 })

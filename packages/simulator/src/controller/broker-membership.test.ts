@@ -1,4 +1,4 @@
-// The broker in the process of the controller, which no heartbeat of the quorum reminds of.
+// Tests a broker colocated with the active controller, where no Raft heartbeats drive its own.
 
 import { silentLogger } from '@naru/base'
 import type { RegisteredDirectory, RequestOf, SessionHeartbeat } from '@naru/metadata'
@@ -9,7 +9,7 @@ import { SimulatedClock } from '../machine/simulated-clock.ts'
 
 let clock: SimulatedClock
 let cluster: TestCluster
-let told: SessionHeartbeat[]
+let heartbeats: SessionHeartbeat[]
 let membership: BrokerMembership
 let leadsMajority: boolean
 let submitted: RequestOf<'registerBroker'>[]
@@ -19,7 +19,7 @@ beforeEach(async () => {
   clock = new SimulatedClock()
   cluster = new TestCluster(2)
   cluster.start(1)
-  told = []
+  heartbeats = []
   submitted = []
   directories = [cluster.directory(1)]
   leadsMajority = false
@@ -39,7 +39,7 @@ beforeEach(async () => {
     leadsMajority: () => leadsMajority,
     sessionTimeoutMs: 2_000,
     controllerId: () => 1,
-    tell: (heartbeat) => told.push(heartbeat),
+    sendHeartbeat: (heartbeat) => heartbeats.push(heartbeat),
     onLost() {},
   })
   await clock.drive(
@@ -48,90 +48,103 @@ beforeEach(async () => {
       async () => {},
     ),
   )
-  await pass(1_000)
-  told.length = 0
+  await advanceTime(1_000)
+  heartbeats.length = 0
 })
 
-function pass(ms: number): Promise<void> {
-  return clock.drive(clock.pause(ms))
+function advanceTime(ms: number): Promise<void> {
+  return clock.drive(clock.sleep(ms))
 }
 
-it('asks again to take part until it does, since its controller may have refused', async () => {
-  void membership.takePart()
-  await pass(1_000)
-  expect(told.length).toBeGreaterThan(3)
-  expect(told.every(({ wantFence }) => !wantFence)).toBe(true)
+it('repeats its unfence request until it is unfenced', async () => {
+  void membership.requestUnfence()
+  await advanceTime(1_000)
+  expect(heartbeats.length).toBeGreaterThan(3)
+  expect(heartbeats.every(({ wantFence }) => !wantFence)).toBe(true)
   cluster.unfence(1)
-  await pass(1_000)
-  told.length = 0
-  await pass(1_000)
-  expect(told).toEqual([])
+  await advanceTime(1_000)
+  heartbeats.length = 0
+  await advanceTime(1_000)
+  expect(heartbeats).toEqual([])
 })
 
-it('registers anew with what its disks are by then', async () => {
+it('re-registers with the current state of its directories', async () => {
   expect(submitted).toMatchObject([{ directories: [{ cleanliness: 'process-crash' }] }])
   directories = []
   const { brokerEpoch } = cluster.key(1)
-  membership.received({ brokerEpoch, isFenced: true, mayStop: false, sequence: 1n, isStale: true })
-  await pass(1)
+  membership.handleSessionState({
+    brokerEpoch,
+    isFenced: true,
+    mayStop: false,
+    sequence: 1n,
+    isStale: true,
+  })
+  await advanceTime(1)
   expect(submitted.slice(1)).toMatchObject([{ directories: [] }])
 })
 
-it('asks the controller what became of it when it was taken out of the cluster', async () => {
+it('sends a heartbeat when it is unregistered', async () => {
   const { brokerEpoch } = cluster.key(1)
-  cluster.accepted({ type: 'unregisterBroker', nodeId: 1 })
-  membership.applied(cluster.records)
-  await pass(1)
-  expect(told).toMatchObject([{ brokerEpoch }])
+  cluster.runOrThrow({ type: 'unregisterBroker', nodeId: 1 })
+  membership.onMetadataApplied(cluster.records)
+  await advanceTime(1)
+  expect(heartbeats).toMatchObject([{ brokerEpoch }])
 })
 
-it('asks again to stop until it may, since others may have to catch up first', async () => {
-  void membership.takePart()
+it('repeats its controlled shutdown request until it is granted', async () => {
+  void membership.requestUnfence()
   cluster.unfence(1)
   let hasLeft = false
   void membership.leave().then(() => {
     hasLeft = true
   })
-  await pass(700)
-  expect(told.filter(({ wantShutdown }) => wantShutdown).length).toBeGreaterThan(2)
+  await advanceTime(700)
+  expect(heartbeats.filter(({ wantShutdown }) => wantShutdown).length).toBeGreaterThan(2)
   const { brokerEpoch } = cluster.key(1)
-  membership.received({ brokerEpoch, isFenced: false, mayStop: true, sequence: 1n, isStale: false })
-  await pass(1)
+  membership.handleSessionState({
+    brokerEpoch,
+    isFenced: false,
+    mayStop: true,
+    sequence: 1n,
+    isStale: false,
+  })
+  await advanceTime(1)
   expect(hasLeft).toBe(true)
   membership.stop()
-  told.length = 0
-  await pass(1_000)
-  expect(told).toEqual([])
+  heartbeats.length = 0
+  await advanceTime(1_000)
+  expect(heartbeats).toEqual([])
 })
 
-describe('whether a broker may speak for what it leads', () => {
-  const heard = () => {
+describe('leadership lease', () => {
+  const receiveResponse = () => {
     const { brokerEpoch } = cluster.key(1)
     const state = { brokerEpoch, isFenced: false, mayStop: false, sequence: 1n, isStale: false }
-    membership.received(state)
+    membership.handleSessionState(state)
   }
 
-  it('it may as long as the controller cannot have fenced it for its silence', async () => {
-    expect(membership.isTrusted).toBe(false)
-    heard()
-    expect(membership.isTrusted).toBe(true)
-    await pass(1_400)
-    expect(membership.isTrusted).toBe(true)
-    // It stood still, or is cut off: its next request may come before any word of the controller.
-    await pass(200)
-    expect(membership.isTrusted).toBe(false)
-    heard()
-    expect(membership.isTrusted).toBe(true)
+  it('is valid while the session cannot have expired', async () => {
+    expect(membership.hasValidLease).toBe(false)
+    receiveResponse()
+    expect(membership.hasValidLease).toBe(true)
+    await advanceTime(1_400)
+    expect(membership.hasValidLease).toBe(true)
+    // After a stall or network partition, a client request may arrive before any controller
+    // message.
+    await advanceTime(200)
+    expect(membership.hasValidLease).toBe(false)
+    receiveResponse()
+    expect(membership.hasValidLease).toBe(true)
   })
 
-  it('it may while the controller runs in it and leads a majority', () => {
+  it('is valid while the colocated controller has a quorum', () => {
     leadsMajority = true
-    expect(membership.isTrusted).toBe(true)
+    expect(membership.hasValidLease).toBe(true)
   })
 
-  it('what is said of another registration does not count', () => {
+  it('is not renewed by a response for another broker epoch', () => {
     const state = { isFenced: false, mayStop: false, sequence: 1n, isStale: false }
-    membership.received({ ...state, brokerEpoch: cluster.key(1).brokerEpoch + 1n })
-    expect(membership.isTrusted).toBe(false)
+    membership.handleSessionState({ ...state, brokerEpoch: cluster.key(1).brokerEpoch + 1n })
+    expect(membership.hasValidLease).toBe(false)
   })
 })

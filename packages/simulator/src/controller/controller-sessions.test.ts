@@ -1,4 +1,4 @@
-// The sessions of brokers with a controller that cannot do what they ask for.
+// Tests broker sessions while the controller rejects commands.
 import { ConsensusError } from '@naru/consensus'
 import { defaultTiming } from '@naru/metadata'
 import { expect, it } from 'vitest'
@@ -6,27 +6,27 @@ import { ControllerSessions } from '../../../consensus/src/controller/controller
 import { TestCluster } from '../../../metadata/src/testing/cluster.ts'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 
-it('tries again in peace what is refused, while the controller hands over', async () => {
+it('retries rejected commands with backoff during a leadership transfer', async () => {
   const clock = new SimulatedClock()
-  let submits = 0
+  let submitCount = 0
   const sessions = new ControllerSessions({
     nodeId: 1,
     clock,
     image: new TestCluster(1, 2).image,
     timing: defaultTiming,
     post() {},
-    enclose() {},
-    answerHere() {},
+    piggyback() {},
+    respondLocally() {},
     probe: async () => 'lost' as const,
     submit: async () => {
-      submits++
-      throw new ConsensusError('REFUSED', 'Refused: handingOver', 'handingOver')
+      submitCount++
+      throw new ConsensusError('REFUSED', 'Leadership transfer in progress', 'handingOver')
     },
   })
   const end = clock.monotonic() + defaultTiming.sessionTimeoutMs + 1_000
   for (let step = 0; step < 1_000 && clock.monotonic() < end; step++) await clock.step()
   sessions.stop()
   expect(clock.monotonic()).toBeGreaterThanOrEqual(end)
-  expect(submits).toBeGreaterThan(5)
-  expect(submits).toBeLessThan(50)
+  expect(submitCount).toBeGreaterThan(5)
+  expect(submitCount).toBeLessThan(50)
 })

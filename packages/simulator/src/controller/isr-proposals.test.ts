@@ -1,53 +1,53 @@
 import { silentLogger } from '@naru/base'
-import { IsrProposals, type PartitionHost } from '@naru/services'
+import { IsrProposals, type LocalReplica } from '@naru/services'
 import { expect, it } from 'vitest'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 
-it('a broker that is not registered yet waits before it proposes anything', async () => {
+it('a broker defers ISR proposals until it is registered', async () => {
   const clock = new SimulatedClock()
   const membership: { brokerEpoch: bigint | undefined } = { brokerEpoch: undefined }
   const metadata = { membership } as unknown as ConstructorParameters<
     typeof IsrProposals
   >[0]['metadata']
   const proposals = new IsrProposals({ nodeId: 1, metadata, clock, logger: silentLogger })
-  let asked = 0
-  const core = { takeProposal: () => void asked++ }
-  proposals.add({ leading: { core } } as unknown as PartitionHost)
+  let attempts = 0
+  const core = { takeProposal: () => void attempts++ }
+  proposals.add({ leading: { core } } as unknown as LocalReplica)
   let steps = 0
   for (; clock.monotonic() < 1_000 && steps < 100; steps++) await clock.step()
   expect(steps).toBeLessThan(100)
-  expect(asked).toBe(0)
+  expect(attempts).toBe(0)
   membership.brokerEpoch = 5n
   for (let i = 0; i < 10; i++) await clock.step()
-  expect(asked).toBe(1)
+  expect(attempts).toBe(1)
 })
 
-it('a proposal that was refused is made again after a while, however often its leader asks', async () => {
+it('a rejected proposal is retried with backoff, however often the leader requests it', async () => {
   const clock = new SimulatedClock()
-  const asked: number[] = []
+  const attempts: number[] = []
   const metadata = {
     membership: { brokerEpoch: 5n },
     submit: async () => {
-      asked.push(clock.monotonic())
+      attempts.push(clock.monotonic())
       return { partitions: [] }
     },
   } as unknown as ConstructorParameters<typeof IsrProposals>[0]['metadata']
   const proposals = new IsrProposals({ nodeId: 1, metadata, clock, logger: silentLogger })
   const core = {
     takeProposal: () => ({ partitionEpoch: 1, members: [1], hasFlushed: true, bump: false }),
-    unanswered() {},
+    onProposalFailed() {},
     isProposalDue: true,
     leaderEpoch: 0,
     registration: { isRecovering: false },
     brokerEpochOf: () => -1n,
   }
-  const host = { leading: { core, isOver: false } } as unknown as PartitionHost
+  const replica = { leading: { core, isClosed: false } } as unknown as LocalReplica
   while (clock.monotonic() < 450) {
-    proposals.add(host)
+    proposals.add(replica)
     await clock.step()
   }
-  expect(asked.length).toBeGreaterThan(2)
-  for (const [index, atMs] of asked.slice(1).entries()) {
-    expect(atMs - (asked[index] as number)).toBeGreaterThanOrEqual(100)
+  expect(attempts.length).toBeGreaterThan(2)
+  for (const [index, atMs] of attempts.slice(1).entries()) {
+    expect(atMs - (attempts[index] as number)).toBeGreaterThanOrEqual(100)
   }
 })

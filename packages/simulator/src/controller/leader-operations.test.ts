@@ -1,4 +1,4 @@
-// What a node answers that others take for the leader.
+// Tests how a node responds to requests addressed to the quorum leader.
 import { silentLogger } from '@naru/base'
 import { decodeResult, encodeCommand } from '@naru/metadata'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
@@ -9,7 +9,7 @@ import type { QuorumMember } from '../../../consensus/src/quorum/quorum-member.t
 import { quorumCodecs } from '../../../consensus/src/quorum/quorum-operations.ts'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 
-it('a node that still starts does not lead, whatever it is asked', async () => {
+it('a node that is still starting responds to every operation with NOT_LEADER', async () => {
   const operations = new LeaderOperations({
     clock: new SimulatedClock(),
     logger: silentLogger,
@@ -17,36 +17,36 @@ it('a node that still starts does not lead, whatever it is asked', async () => {
     controller: () => undefined,
   })
   const removal = { kind: 'remove', nodeId: 1, directoryId: 'd' }
-  const change = quorumCodecs.change.encode({ ...removal, patienceMs: 0 })
-  const asked = [
+  const change = quorumCodecs.change.encode({ ...removal, maxWaitMs: 0 })
+  const requests = [
     ['quorumChange', change],
     ['quorumStatus', Buffer.alloc(0)],
     ['readIndex', Buffer.alloc(0)],
   ] as const
-  for (const [operation, payload] of asked) {
-    expect(await operations.answer(operation, payload)).toEqual({
+  for (const [operation, payload] of requests) {
+    expect(await operations.handle(operation, payload)).toEqual({
       index: 0n,
       failure: 'NOT_LEADER',
     })
   }
 })
 
-it('hands nothing over before its controller has begun, which it could not do meanwhile', async () => {
-  const begun = Promise.withResolvers<void>()
+it('defers a leadership transfer until the controller has activated', async () => {
+  const activated = Promise.withResolvers<void>()
   const changes: string[] = []
   const operations = new LeaderOperations({
     clock: new SimulatedClock(),
     logger: silentLogger,
     member: () => ({ change: async ({ kind }) => void changes.push(kind) }) as QuorumMember,
-    controller: () => ({ begun: () => begun.promise }) as ActiveController,
+    controller: () => ({ awaitActive: () => activated.promise }) as ActiveController,
   })
   const transfer = { kind: 'transfer', nodeId: 2, directoryId: 'd' }
-  const change = quorumCodecs.change.encode({ ...transfer, patienceMs: 0 })
-  const answer = operations.answer('quorumChange', change)
+  const change = quorumCodecs.change.encode({ ...transfer, maxWaitMs: 0 })
+  const response = operations.handle('quorumChange', change)
   await new Promise(setImmediate)
   expect(changes).toEqual([])
-  begun.resolve()
-  await answer
+  activated.resolve()
+  await response
   expect(changes).toEqual(['transfer'])
 })
 
@@ -58,7 +58,7 @@ it('an exception in the controller fails only that command', async () => {
     controller: () => ({ submit: () => Promise.reject(new RangeError('bug')) }) as never,
   })
   const command = encodeCommand({ type: 'deleteTopic', name: 'orders', topicId: zeroTopicId })
-  const outcome = await operations.answer('submit', command)
+  const outcome = await operations.handle('submit', command)
   expect('payload' in outcome && decodeResult('deleteTopic', outcome.payload)).toMatchObject({
     error: kafkaErrors.UNKNOWN_SERVER_ERROR,
   })

@@ -1,20 +1,20 @@
 import { silentLogger } from '@naru/base'
-import { type Refusal, refusal } from '@naru/metadata'
+import { type Rejection, rejectWith } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
-import { LostReplicas, type PartitionHost } from '@naru/services'
+import { type LocalReplica, LostReplicas } from '@naru/services'
 import { beforeEach, expect, it } from 'vitest'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 
 type Options = ConstructorParameters<typeof LostReplicas>[0]
 
-class World {
+class TestEnvironment {
   readonly clock = new SimulatedClock()
-  /** What happened, in its order. */
-  readonly done: string[] = []
-  refusals: Refusal[] = []
+  /** Observed events, in order. */
+  readonly events: string[] = []
+  rejections: Rejection[] = []
   isGivenUp = true
   readonly membership: { brokerEpoch: bigint | undefined } = { brokerEpoch: 5n }
-  readonly damaged = this.host(0, { isDamaged: true })
+  readonly corruptReplica = this.createReplica(0, { isCorrupt: true })
   readonly lost = new LostReplicas({
     nodeId: 1,
     clock: this.clock,
@@ -22,31 +22,34 @@ class World {
     metadata: {
       membership: this.membership,
       submit: async ({ isStarting, brokerEpoch, replicas }: Parameters<Submit>[0]) => {
-        const told = replicas.map(({ partition, lost }) => `${partition} ${lost}`).join()
-        this.done.push(`${isStarting ? 'start' : 'run'} ${brokerEpoch}: ${told}`)
+        const summary = replicas.map(({ partition, lost }) => `${partition} ${lost}`).join()
+        this.events.push(`${isStarting ? 'start' : 'run'} ${brokerEpoch}: ${summary}`)
         const { isGivenUp } = this
         return (
-          this.refusals.shift() ?? { replicas: replicas.map((each) => ({ ...each, isGivenUp })) }
+          this.rejections.shift() ?? {
+            replicas: replicas.map((entry) => ({ ...entry, isGivenUp })),
+          }
         )
       },
     } as unknown as Options['metadata'],
     partitions: {
-      all: () => [this.damaged, this.host(1)],
-      absent: () => [{ topicId: 't', partition: 2, lost: 'everything' }],
-      makeAbsent: async () => {
-        this.done.push('made')
+      all: () => [this.corruptReplica, this.createReplica(1)],
+      missingReplicas: () => [{ topicId: 't', partition: 2, lost: 'everything' }],
+      createMissingReplicas: async () => {
+        this.events.push('created')
         return []
       },
-      renew: async ({ partition }: PartitionHost) => void this.done.push(`renewed ${partition}`),
+      recreate: async ({ partition }: LocalReplica) =>
+        void this.events.push(`recreated ${partition}`),
     } as unknown as Options['partitions'],
   })
 
-  host(partition: number, { isDamaged = false } = {}): PartitionHost {
-    const note = (what: string) => () => void this.done.push(`${what} ${partition}`)
-    const directory = { offline: undefined, checkpoint: async () => note('checkpoint')() }
-    const log = { isDamaged, name: `orders-${partition}`, corruption: undefined }
-    const roles = { withdraw: note('withdrawn'), keep: note('kept') }
-    return { topicId: 't', partition, log, directory, ...roles } as unknown as PartitionHost
+  createReplica(partition: number, { isCorrupt = false } = {}): LocalReplica {
+    const record = (event: string) => () => void this.events.push(`${event} ${partition}`)
+    const directory = { offline: undefined, checkpoint: async () => record('checkpoint')() }
+    const log = { isCorrupt, name: `orders-${partition}`, corruption: undefined }
+    const roles = { suspend: record('withdrawn'), retain: record('kept') }
+    return { topicId: 't', partition, log, directory, ...roles } as unknown as LocalReplica
   }
 }
 
@@ -56,54 +59,54 @@ type Submit = (command: {
   readonly replicas: readonly { readonly partition: number; readonly lost: string }[]
 }) => Promise<object>
 
-let world: World
+let env: TestEnvironment
 beforeEach(() => {
-  world = new World()
+  env = new TestEnvironment()
 })
 
-it('what a start found missing is told before an empty log takes its place, and once', async () => {
-  await world.lost.report(7n)
-  expect(world.done).toEqual(['start 7: 0 end,2 everything', 'made', 'checkpoint 0'])
-  expect(world.damaged.log.isDamaged).toBe(false)
+it('losses found at startup are reported once, before empty logs are created', async () => {
+  await env.lost.report(7n)
+  expect(env.events).toEqual(['start 7: 0 end,2 everything', 'created', 'checkpoint 0'])
+  expect(env.corruptReplica.log.isCorrupt).toBe(false)
 })
 
-it('is told again until the controller answers', async () => {
-  world.refusals = [refusal(kafkaErrors.REQUEST_TIMED_OUT, 'nobody')]
-  await world.clock.drive(world.lost.report(7n))
-  expect(world.done.filter((each) => each.startsWith('start'))).toHaveLength(2)
-  expect(world.done.at(2)).toBe('made')
+it('a report is retried until the controller responds', async () => {
+  env.rejections = [rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'timed out')]
+  await env.clock.drive(env.lost.report(7n))
+  expect(env.events.filter((entry) => entry.startsWith('start'))).toHaveLength(2)
+  expect(env.events.at(2)).toBe('created')
 })
 
-it('is left to the next registration when this one is over', async () => {
-  world.refusals = [refusal(kafkaErrors.STALE_BROKER_EPOCH, 'another')]
-  await world.clock.drive(world.lost.report(7n))
-  expect(world.done).toEqual(['start 7: 0 end,2 everything'])
-  expect(world.damaged.log.isDamaged).toBe(true)
+it('a report with a stale broker epoch is left to the next registration', async () => {
+  env.rejections = [rejectWith(kafkaErrors.STALE_BROKER_EPOCH, 'stale epoch')]
+  await env.clock.drive(env.lost.report(7n))
+  expect(env.events).toEqual(['start 7: 0 end,2 everything'])
+  expect(env.corruptReplica.log.isCorrupt).toBe(true)
 })
 
-it('a replica in use follows no more before it is told, and begins anew when nobody counts on it', async () => {
-  world.lost.add(world.host(3))
-  await world.clock.settle()
-  expect(world.done).toEqual(['withdrawn 3', 'run 5: 3 everything', 'renewed 3'])
+it('a live replica is withdrawn before the report, and recreated once the controller releases it', async () => {
+  env.lost.add(env.createReplica(3))
+  await env.clock.settle()
+  expect(env.events).toEqual(['withdrawn 3', 'run 5: 3 everything', 'recreated 3'])
 })
 
-it('the last complete one is kept', async () => {
-  world.isGivenUp = false
-  world.lost.add(world.host(3))
-  await world.clock.settle()
-  expect(world.done.slice(2)).toEqual(['kept 3'])
+it('the last complete replica is retained', async () => {
+  env.isGivenUp = false
+  env.lost.add(env.createReplica(3))
+  await env.clock.settle()
+  expect(env.events.slice(2)).toEqual(['kept 3'])
 })
 
-it('is told when there is a registration, and again when it was refused', async () => {
-  world.membership.brokerEpoch = undefined
-  world.lost.add(world.host(3))
-  await world.clock.step()
-  expect(world.done).toEqual(['withdrawn 3'])
-  world.membership.brokerEpoch = 6n
-  world.refusals = [refusal(kafkaErrors.STALE_BROKER_EPOCH, 'another')]
-  for (let steps = 0; steps < 10 && world.done.at(-1) !== 'renewed 3'; steps++) {
-    await world.clock.step()
+it('a report waits for registration and is retried after a rejection', async () => {
+  env.membership.brokerEpoch = undefined
+  env.lost.add(env.createReplica(3))
+  await env.clock.step()
+  expect(env.events).toEqual(['withdrawn 3'])
+  env.membership.brokerEpoch = 6n
+  env.rejections = [rejectWith(kafkaErrors.STALE_BROKER_EPOCH, 'stale epoch')]
+  for (let steps = 0; steps < 10 && env.events.at(-1) !== 'recreated 3'; steps++) {
+    await env.clock.step()
   }
-  expect(world.done.filter((each) => each.startsWith('run 6'))).toHaveLength(2)
-  expect(world.done.at(-1)).toBe('renewed 3')
+  expect(env.events.filter((entry) => entry.startsWith('run 6'))).toHaveLength(2)
+  expect(env.events.at(-1)).toBe('recreated 3')
 })

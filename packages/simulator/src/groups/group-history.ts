@@ -1,68 +1,83 @@
-/** What members of one group were told. In a generation one member reads a partition, and only it commits how far. */
-import { mustHold } from '../raft/raft-history.ts'
+/**
+ * Records the responses received by a group's members. In each generation a partition has one
+ * owner, and only that owner commits its offsets.
+ */
+import { checkInvariant } from '../raft/raft-history.ts'
 
-export interface Claim {
+export interface MemberIdentity {
   readonly memberId: string
   readonly groupInstanceId: null
   readonly generationId: number
 }
 
 export class GroupHistory {
-  /** By partition, by generation. */
+  /** Owners by generation, then by partition. */
   readonly #owners = new Map<number, Map<number, string>>()
-  /** By partition: the furthest that a member was told to be kept, and that any has asked for. */
-  readonly #kept = new Map<number, bigint>()
-  readonly #asked = new Map<number, bigint>()
-  /** Somebody was told of its partitions in this one. */
-  newest = 0
+  /** The highest acknowledged and the highest requested commit offset, by partition. */
+  readonly #ackedOffsets = new Map<number, bigint>()
+  readonly #requestedOffsets = new Map<number, bigint>()
+  /** The latest generation in which a member received an assignment. */
+  latestGeneration = 0
   commits = 0
 
-  /** Nobody else has the partition in this generation. */
-  assigned({ memberId, generationId }: Claim, partitions: readonly number[]): void {
-    this.newest = Math.max(this.newest, generationId)
+  /** Checks that no other member owns these partitions in this generation. */
+  recordAssignment(
+    { memberId, generationId }: MemberIdentity,
+    partitions: readonly number[],
+  ): void {
+    this.latestGeneration = Math.max(this.latestGeneration, generationId)
     const owners = this.#owners.get(generationId) ?? new Map<number, string>()
     this.#owners.set(generationId, owners)
     for (const partition of partitions) {
       const owner = owners.get(partition) ?? memberId
-      mustHold(
+      checkInvariant(
         owner === memberId,
-        'a partition has one owner in a generation',
-        () => `${partition} in ${generationId}: ${owner} and ${memberId}`,
+        'one owner per partition and generation',
+        () => `partition ${partition}, generation ${generationId}: ${owner} and ${memberId}`,
       )
       owners.set(partition, memberId)
     }
   }
 
-  /** How far a partition is kept at least, whoever asks from now on. */
-  kept(partition: number): bigint {
-    return this.#kept.get(partition) ?? 0n
+  /** The lower bound for any later offset fetch of the partition. */
+  ackedOffset(partition: number): bigint {
+    return this.#ackedOffsets.get(partition) ?? 0n
   }
 
-  asks(partition: number, offset: bigint): void {
-    const furthest = this.#asked.get(partition) ?? 0n
-    if (offset > furthest) this.#asked.set(partition, offset)
+  recordCommitRequest(partition: number, offset: bigint): void {
+    const highest = this.#requestedOffsets.get(partition) ?? 0n
+    if (offset > highest) this.#requestedOffsets.set(partition, offset)
   }
 
-  /** `newest`: the newest generation that anybody was told of when the member asked. */
-  committed(claim: Claim, offsets: ReadonlyMap<number, bigint>, newest: number): void {
+  /** `latestGeneration` is sampled when the commit request is sent. */
+  recordCommit(
+    identity: MemberIdentity,
+    offsets: ReadonlyMap<number, bigint>,
+    latestGeneration: number,
+  ): void {
     this.commits++
-    mustHold(
-      claim.generationId >= newest,
-      'who commits belongs to the group',
-      () => `${claim.memberId} of ${claim.generationId} in ${newest}`,
+    checkInvariant(
+      identity.generationId >= latestGeneration,
+      'commits from stale generations are rejected',
+      () =>
+        `${identity.memberId} committed with generation ${identity.generationId}, latest is ${latestGeneration}`,
     )
     for (const [partition, offset] of offsets) {
-      if (offset > this.kept(partition)) this.#kept.set(partition, offset)
+      if (offset > this.ackedOffset(partition)) this.#ackedOffsets.set(partition, offset)
     }
   }
 
-  /** `kept`: how far it was kept at least when the member asked. */
-  fetched(partition: number, { offset, kept }: { offset: bigint; kept: bigint }): void {
-    const asked = this.#asked.get(partition) ?? 0n
-    mustHold(
-      offset >= kept && offset <= asked,
-      'a group goes on where it was',
-      () => `${partition}: ${offset}, kept ${kept}, asked for ${asked}`,
+  /** `ackedOffset` is sampled when the fetch request is sent. */
+  checkFetchedOffset(
+    partition: number,
+    { offset, ackedOffset }: { offset: bigint; ackedOffset: bigint },
+  ): void {
+    const requestedOffset = this.#requestedOffsets.get(partition) ?? 0n
+    checkInvariant(
+      offset >= ackedOffset && offset <= requestedOffset,
+      'group resumes from its committed offsets',
+      () =>
+        `partition ${partition}: fetched offset ${offset}, expected ${ackedOffset} to ${requestedOffset}`,
     )
   }
 }

@@ -1,108 +1,112 @@
 /**
- * A member of a group with the classic protocol, as clients have it: joins, gets partitions, goes on where they are committed, commits, and
- * is heard of; sometimes it stands still for longer than the group waits, and goes on as if nothing had happened.
+ * A classic-protocol group member that joins, syncs, fetches offsets, commits and heartbeats. It
+ * occasionally stalls past the session timeout and then resumes with stale state.
  */
 import type { GroupOffsets, JoinedGroup, Outcomes, SyncedGroup } from '@naru/group-coordinator'
 import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import type { ReplicationWorld } from '../replication/replication-world.ts'
-import { type Command, CoordinatorGuess } from './coordinator-guess.ts'
-import type { Claim, GroupHistory } from './group-history.ts'
+import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+import { type Command, CoordinatorClient } from './coordinator-client.ts'
+import type { GroupHistory, MemberIdentity } from './group-history.ts'
 
-/** Of the topic that the group reads. */
+/** The partition count of the subscribed topic. */
 export const partitionCount = 4
 export const topic = 'read'
 const sessionTimeoutMs = 1_000
 const rebalanceTimeoutMs = 1_500
 const heartbeatMs = 150
-const answerMs = 900
-/** Until the others have joined and shared out the partitions. */
-const joinMs = 5_000
-const pauseMs = 30
-/** To share out the partitions. */
-const slowMs = 200
+const requestTimeoutMs = 900
+/** Covers waiting for the other members to join and for the leader's assignment. */
+const joinTimeoutMs = 5_000
+const retryBackoffMs = 30
+const slowAssignmentMs = 200
 const stallMs = 2_500
 
 export class SimulatedMember {
   readonly name: string
-  readonly #world: ReplicationWorld
+  readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
   readonly #groupId: string
   readonly #history: GroupHistory
-  readonly #coordinator: CoordinatorGuess
+  readonly #coordinator: CoordinatorClient
   #memberId = ''
   #generationId = -1
-  /** Next offset to read, by partition; undefined while it has no part in the group. */
+  /** Next offset to read, by partition; undefined while the member has no assignment. */
   #positions: Map<number, bigint> | undefined
-  /** A commit of its last generation that is sent when it has got another. */
-  #late: { readonly claim: Claim; readonly positions: ReadonlyMap<number, bigint> } | undefined
-  #isOver = false
+  /** A commit from the previous generation, to be sent after rejoining. */
+  #staleCommit:
+    | { readonly identity: MemberIdentity; readonly positions: ReadonlyMap<number, bigint> }
+    | undefined
+  #isClosed = false
 
   constructor(
-    world: ReplicationWorld,
+    cluster: ReplicationCluster,
     random: SeededRandom,
     member: { readonly name: string; readonly groupId: string; readonly history: GroupHistory },
   ) {
-    this.#world = world
+    this.#cluster = cluster
     this.#random = random
     this.name = member.name
     this.#groupId = member.groupId
     this.#history = member.history
-    this.#coordinator = new CoordinatorGuess(world, random, member.groupId)
+    this.#coordinator = new CoordinatorClient(cluster, random, member.groupId)
     this.#join()
   }
 
-  /** Undefined while it has no part in the group. */
-  get share():
+  /** Undefined until the member has completed a rebalance. */
+  get assignment():
     | { readonly generationId: number; readonly partitions: readonly number[] }
     | undefined {
     if (this.#positions === undefined) return undefined
     return { generationId: this.#generationId, partitions: [...this.#positions.keys()] }
   }
 
-  /** Nobody hears of it again. */
-  die(): void {
-    this.#isOver = true
+  /** Stops without sending LeaveGroup. */
+  crash(): void {
+    this.#isClosed = true
     this.#coordinator.close()
   }
 
   leave(): void {
-    this.#isOver = true
-    this.#coordinator.ask<Outcomes>(
-      answerMs,
-      (coordinator, answer, at) => coordinator.leaveGroup(this.#groupId, [this.#claim], answer, at),
+    this.#isClosed = true
+    this.#coordinator.send<Outcomes>(
+      requestTimeoutMs,
+      (coordinator, respond, now) =>
+        coordinator.leaveGroup(this.#groupId, [this.#identity], respond, now),
       () => this.#coordinator.close(),
     )
   }
 
-  get #claim(): Claim {
+  get #identity(): MemberIdentity {
     return { memberId: this.#memberId, generationId: this.#generationId, groupInstanceId: null }
   }
 
   #join(): void {
     if (this.#positions !== undefined)
-      this.#late = { claim: this.#claim, positions: this.#positions }
+      this.#staleCommit = { identity: this.#identity, positions: this.#positions }
     this.#positions = undefined
     const newMemberId = `${this.name}-${this.#random.bytes(4).toString('hex')}`
     const request = {
       ...{ groupId: this.#groupId, memberId: this.#memberId, newMemberId, groupInstanceId: null },
       ...{ clientId: this.name, clientHost: '', sessionTimeoutMs, rebalanceTimeoutMs },
       ...{ protocolType: 'consumer', protocols: [{ name: 'even', metadata: Buffer.alloc(0) }] },
-      ...{ needsKnownMemberId: true, canSkipAssignment: true },
+      ...{ requireKnownMemberId: true, canSkipAssignment: true },
     }
-    this.#ask<JoinedGroup>(
-      joinMs,
-      (coordinator, answer, at) => coordinator.joinGroup(request, answer, at),
-      (joined) => {
-        if (joined === kafkaErrors.MEMBER_ID_REQUIRED) {
+    this.#send<JoinedGroup>(
+      joinTimeoutMs,
+      (coordinator, respond, now) => coordinator.joinGroup(request, respond, now),
+      (response) => {
+        if (response === kafkaErrors.MEMBER_ID_REQUIRED) {
           this.#memberId = newMemberId
           this.#join()
-        } else if ('code' in joined) this.#refused(joined)
+        } else if ('code' in response) this.#handleError(response)
         else {
-          this.#memberId = joined.memberId
-          this.#generationId = joined.generationId
-          const assignments = shareOut(joined.members.map(({ memberId }) => memberId))
-          this.#after(this.#random.chance(0.2) ? slowMs : 0, () => this.#sync(assignments))
+          this.#memberId = response.memberId
+          this.#generationId = response.generationId
+          const assignments = assignRoundRobin(response.members.map(({ memberId }) => memberId))
+          this.#schedule(this.#random.chance(0.2) ? slowAssignmentMs : 0, () =>
+            this.#sync(assignments),
+          )
         }
       },
     )
@@ -110,17 +114,17 @@ export class SimulatedMember {
 
   #sync(assignments: ReadonlyMap<string, Buffer>): void {
     const request = {
-      ...{ ...this.#claim, groupId: this.#groupId, assignments },
+      ...{ ...this.#identity, groupId: this.#groupId, assignments },
       ...{ protocolType: 'consumer', protocolName: 'even' },
     }
-    this.#ask<SyncedGroup>(
-      joinMs,
-      (coordinator, answer, at) => coordinator.syncGroup(request, answer, at),
-      (synced) => {
-        if ('code' in synced) this.#refused(synced)
+    this.#send<SyncedGroup>(
+      joinTimeoutMs,
+      (coordinator, respond, now) => coordinator.syncGroup(request, respond, now),
+      (response) => {
+        if ('code' in response) this.#handleError(response)
         else {
-          const partitions = [...synced.assignment]
-          this.#history.assigned(this.#claim, partitions)
+          const partitions = [...response.assignment]
+          this.#history.recordAssignment(this.#identity, partitions)
           this.#fetch(partitions)
         }
       },
@@ -128,109 +132,118 @@ export class SimulatedMember {
   }
 
   #fetch(partitions: readonly number[]): void {
-    const kept = partitions.map((partition) => this.#history.kept(partition))
-    this.#ask<GroupOffsets>(
-      answerMs,
-      (coordinator, answer) => coordinator.fetchOffsets(this.#groupId, answer),
+    const ackedOffsets = partitions.map((partition) => this.#history.ackedOffset(partition))
+    this.#send<GroupOffsets>(
+      requestTimeoutMs,
+      (coordinator, respond) => coordinator.fetchOffsets(this.#groupId, respond),
       (offsets) => {
         if ('code' in offsets) {
-          this.#after(pauseMs, () => this.#fetch(partitions))
+          this.#schedule(retryBackoffMs, () => this.#fetch(partitions))
           return
         }
         this.#positions = new Map()
-        for (const [at, partition] of partitions.entries()) {
+        for (const [index, partition] of partitions.entries()) {
           const offset = offsets.get(topic)?.get(partition)?.offset ?? 0n
-          this.#history.fetched(partition, { offset, kept: kept[at] ?? 0n })
+          this.#history.checkFetchedOffset(partition, {
+            offset,
+            ackedOffset: ackedOffsets[index] ?? 0n,
+          })
           this.#positions.set(partition, offset)
         }
-        this.#work()
+        this.#poll()
       },
     )
   }
 
-  /** Reads on, and then commits or is only heard of. */
-  #work(): void {
+  /** Advances the positions, then commits or heartbeats. */
+  #poll(): void {
     const isStalled = this.#random.chance(0.02)
-    this.#after(isStalled ? stallMs : heartbeatMs, () => {
-      const late = this.#late
-      this.#late = undefined
-      // In the same generation it would count, and the next commit would go back behind it.
-      const isOld = late !== undefined && late.claim.generationId !== this.#generationId
-      if (isOld && this.#random.chance(0.3)) {
-        this.#commit(late.positions, late.claim)
+    this.#schedule(isStalled ? stallMs : heartbeatMs, () => {
+      const staleCommit = this.#staleCommit
+      this.#staleCommit = undefined
+      // Within the same generation the commit would succeed, and the next one would rewind it.
+      const isStale =
+        staleCommit !== undefined && staleCommit.identity.generationId !== this.#generationId
+      if (isStale && this.#random.chance(0.3)) {
+        this.#commit(staleCommit.positions, staleCommit.identity)
         return
       }
       const positions = this.#positions ?? new Map<number, bigint>()
       for (const [partition, offset] of positions) {
         positions.set(partition, offset + BigInt(this.#random.below(4)))
       }
-      if (this.#random.chance(0.5)) this.#commit(new Map(positions), this.#claim)
+      if (this.#random.chance(0.5)) this.#commit(new Map(positions), this.#identity)
       else this.#heartbeat()
     })
   }
 
-  #commit(positions: ReadonlyMap<number, bigint>, claim: Claim): void {
-    const { newest } = this.#history
-    for (const [partition, offset] of positions) this.#history.asks(partition, offset)
+  #commit(positions: ReadonlyMap<number, bigint>, identity: MemberIdentity): void {
+    const { latestGeneration } = this.#history
+    for (const [partition, offset] of positions)
+      this.#history.recordCommitRequest(partition, offset)
     const offsets = [...positions].map(([partition, offset]) => ({
       ...{ topic, topicId: zeroTopicId, partition, offset, leaderEpoch: -1, metadata: '' },
     }))
-    const request = { ...claim, groupId: this.#groupId, retentionMs: -1n, offsets }
-    this.#ask<Outcomes>(
-      answerMs,
-      (coordinator, answer, at) => coordinator.commitOffsets(request, answer, at),
+    const request = { ...identity, groupId: this.#groupId, retentionMs: -1n, offsets }
+    this.#send<Outcomes>(
+      requestTimeoutMs,
+      (coordinator, respond, now) => coordinator.commitOffsets(request, respond, now),
       (outcomes) => {
-        if ('code' in outcomes) this.#refused(outcomes)
+        if ('code' in outcomes) this.#handleError(outcomes)
         else {
-          this.#history.committed(claim, positions, newest)
-          this.#work()
+          this.#history.recordCommit(identity, positions, latestGeneration)
+          this.#poll()
         }
       },
     )
   }
 
   #heartbeat(): void {
-    const request = { ...this.#claim, groupId: this.#groupId }
-    this.#ask<undefined>(
-      answerMs,
-      (coordinator, answer, at) => coordinator.heartbeat(request, answer, at),
-      (refused) => {
-        if (refused === undefined) this.#work()
-        else this.#refused(refused)
+    const request = { ...this.#identity, groupId: this.#groupId }
+    this.#send<undefined>(
+      requestTimeoutMs,
+      (coordinator, respond, now) => coordinator.heartbeat(request, respond, now),
+      (error) => {
+        if (error === undefined) this.#poll()
+        else this.#handleError(error)
       },
     )
   }
 
-  /** Who is not told that it has no part any more goes on as before. */
-  #refused(error: KafkaError): void {
-    const isOut =
+  /** Rejoins after a membership or rebalance error; otherwise keeps consuming. */
+  #handleError(error: KafkaError): void {
+    const isFenced =
       error === kafkaErrors.UNKNOWN_MEMBER_ID || error === kafkaErrors.ILLEGAL_GENERATION
     if (error === kafkaErrors.UNKNOWN_MEMBER_ID) this.#memberId = ''
-    if (isOut || error === kafkaErrors.REBALANCE_IN_PROGRESS || this.#positions === undefined) {
-      this.#after(pauseMs, () => this.#join())
-    } else this.#work()
+    if (isFenced || error === kafkaErrors.REBALANCE_IN_PROGRESS || this.#positions === undefined) {
+      this.#schedule(retryBackoffMs, () => this.#join())
+    } else this.#poll()
   }
 
-  #ask<T>(timeoutMs: number, command: Command<T>, done: (answer: T | KafkaError) => void): void {
-    this.#coordinator.ask(timeoutMs, command, (answer) => {
-      if (!this.#isOver) done(answer)
+  #send<T>(
+    timeoutMs: number,
+    command: Command<T>,
+    onResponse: (response: T | KafkaError) => void,
+  ): void {
+    this.#coordinator.send(timeoutMs, command, (response) => {
+      if (!this.#isClosed) onResponse(response)
     })
   }
 
-  #after(delayMs: number, act: () => void): void {
-    this.#world.clock.setTimer(delayMs, () => {
-      if (!this.#isOver) act()
+  #schedule(delayMs: number, action: () => void): void {
+    this.#cluster.clock.setTimer(delayMs, () => {
+      if (!this.#isClosed) action()
     })
   }
 }
 
-/** Each partition to one of them, as bytes. */
-function shareOut(members: readonly string[]): Map<string, Buffer> {
+/** Assigns partitions round-robin, encoded as one byte per partition. */
+function assignRoundRobin(members: readonly string[]): Map<string, Buffer> {
   const partitions = Array.from({ length: partitionCount }, (_, partition) => partition)
   return new Map(
-    members.map((member, at) => [
+    members.map((member, index) => [
       member,
-      Buffer.from(partitions.filter((partition) => partition % members.length === at)),
+      Buffer.from(partitions.filter((partition) => partition % members.length === index)),
     ]),
   )
 }

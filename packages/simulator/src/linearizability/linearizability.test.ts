@@ -36,7 +36,7 @@ function failed<I>(invokedAt: number, [input]: readonly [I, unknown]): Operation
 const verdictOf = (...operations: RegisterOperation[]) =>
   checkLinearizable(registerModel, operations).kind
 
-/** Tries every order of every choice of operations: right by being simple, for a handful of them. */
+/** A reference checker that tries every order of every subset. Feasible only for tiny histories. */
 function bruteForce<S, I, O>(
   model: Model<S, I, O>,
   operations: readonly Operation<I, O>[],
@@ -44,41 +44,41 @@ function bruteForce<S, I, O>(
   const rest = operations.filter(({ outcome }) => outcome.kind !== 'failed')
   const endOf = ({ outcome }: Operation<I, O>) =>
     outcome.kind === 'ok' ? outcome.returnedAt : Number.POSITIVE_INFINITY
-  const explain = (state: S, left: readonly Operation<I, O>[]): boolean => {
-    if (left.every(({ outcome }) => outcome.kind === 'unknown')) return true
-    return left.some((next) => {
-      if (left.some((other) => other !== next && endOf(other) < next.invokedAt)) return false
+  const linearize = (state: S, remaining: readonly Operation<I, O>[]): boolean => {
+    if (remaining.every(({ outcome }) => outcome.kind === 'unknown')) return true
+    return remaining.some((next) => {
+      if (remaining.some((other) => other !== next && endOf(other) < next.invokedAt)) return false
       const output = next.outcome.kind === 'ok' ? next.outcome.output : undefined
       const after = model.step(state, next.input, output)
       return (
         after !== undefined &&
-        explain(
+        linearize(
           after,
-          left.filter((other) => other !== next),
+          remaining.filter((other) => other !== next),
         )
       )
     })
   }
-  return explain(model.initial, rest)
+  return linearize(model.initial, rest)
 }
 
-describe('a register', () => {
+describe('register', () => {
   it.each<[string, RegisterOperation[]]>([
-    ['nothing happened', []],
-    ['one after the other', [ok(0, 1, write(1)), ok(2, 3, read(1)), ok(4, 5, set(1, 2, true))]],
+    ['empty history', []],
+    ['sequential operations', [ok(0, 1, write(1)), ok(2, 3, read(1)), ok(4, 5, set(1, 2, true))]],
     [
-      'a read beside a write sees it or not',
+      'reads concurrent with a write see the old, then the new value',
       [ok(0, 9, write(1)), ok(1, 2, read(0)), ok(3, 4, read(1))],
     ],
     ['a read that ends when a write begins', [ok(0, 5, read(1)), ok(5, 6, write(1))]],
     [
-      'an unknown write that happened',
+      'an indeterminate write that took effect',
       [unknown(0, write(1)), ok(5, 6, read(0)), ok(7, 8, read(1))],
     ],
-    ['an unknown write that did not', [unknown(0, write(1)), ok(5, 6, read(0))]],
+    ['an indeterminate write that had no effect', [unknown(0, write(1)), ok(5, 6, read(0))]],
     ['a write that failed', [failed(0, write(1)), ok(5, 6, read(0))]],
     [
-      'two unknown writes of the same value',
+      'two indeterminate writes of the same value',
       [
         unknown(0, write(1)),
         unknown(1, write(1)),
@@ -88,7 +88,10 @@ describe('a register', () => {
         ok(8, 9, read(1)),
       ],
     ],
-    ['one of two wins', [ok(0, 5, set(0, 1, true)), ok(1, 4, set(0, 2, false)), ok(6, 7, read(1))]],
+    [
+      'one of two concurrent CAS operations succeeds',
+      [ok(0, 5, set(0, 1, true)), ok(1, 4, set(0, 2, false)), ok(6, 7, read(1))],
+    ],
   ])('accepts: %s', (_, operations) => {
     expect(verdictOf(...operations)).toBe('linearizable')
     expect(bruteForce(registerModel, operations)).toBe(true)
@@ -96,18 +99,27 @@ describe('a register', () => {
 
   it.each<[string, RegisterOperation[]]>([
     ['a stale read', [ok(0, 1, write(1)), ok(2, 3, read(0))]],
-    ['a read from nowhere', [ok(0, 1, write(1)), ok(2, 3, read(7))]],
-    ['new, then old', [ok(0, 9, write(1)), ok(1, 2, read(1)), ok(3, 4, read(0))]],
-    ['both win', [ok(0, 5, set(0, 1, true)), ok(1, 4, set(0, 2, true))]],
-    ['both lose', [ok(0, 5, set(0, 1, false)), ok(1, 4, set(0, 2, false))]],
-    ['a failed write is read', [failed(0, write(1)), ok(5, 6, read(1))]],
-    ['an unknown write is read before it was called', [ok(0, 1, read(1)), unknown(2, write(1))]],
+    ['a read of a value that was never written', [ok(0, 1, write(1)), ok(2, 3, read(7))]],
+    ['non-monotonic reads', [ok(0, 9, write(1)), ok(1, 2, read(1)), ok(3, 4, read(0))]],
     [
-      'an unknown write happens twice',
+      'conflicting CAS operations both succeed',
+      [ok(0, 5, set(0, 1, true)), ok(1, 4, set(0, 2, true))],
+    ],
+    [
+      'conflicting CAS operations both fail',
+      [ok(0, 5, set(0, 1, false)), ok(1, 4, set(0, 2, false))],
+    ],
+    ['a failed write is read', [failed(0, write(1)), ok(5, 6, read(1))]],
+    [
+      'an indeterminate write is read before its invocation',
+      [ok(0, 1, read(1)), unknown(2, write(1))],
+    ],
+    [
+      'an indeterminate write takes effect twice',
       [unknown(0, write(1)), ok(2, 3, read(1)), ok(4, 5, write(2)), ok(6, 7, read(1))],
     ],
     [
-      'two see two writes in different orders',
+      'readers observe two writes in different orders',
       [
         ok(0, 9, write(1)),
         ok(0, 9, write(2)),
@@ -116,24 +128,24 @@ describe('a register', () => {
         ok(5, 6, read(1)),
       ],
     ],
-  ])('refuses: %s', (_, operations) => {
+  ])('rejects: %s', (_, operations) => {
     expect(verdictOf(...operations)).toBe('violation')
     expect(bruteForce(registerModel, operations)).toBe(false)
   })
 
-  it('says what it could not explain', () => {
+  it('reports the operation that cannot be linearized', () => {
     const verdict = checkLinearizable(registerModel, [ok(0, 1, write(1)), ok(2, 3, read(0))])
     expect(verdict).toMatchObject({
-      detail: expect.stringContaining('in state 1 nothing explains {"type":"read"} -> 0'),
+      detail: expect.stringContaining('in state 1 cannot linearize {"type":"read"} -> 0'),
     })
   })
 
-  it('is undecided when the steps do not suffice, never good', () => {
+  it('returns undecided when the step budget is exhausted', () => {
     const operations = Array.from({ length: 12 }, (_, value) => ok(0, 100, write(value)))
     const bad = [...operations, ok(101, 102, read(99))]
     expect(checkLinearizable(registerModel, bad, 200)).toEqual({ kind: 'undecided', steps: 201 })
     expect(checkLinearizable(registerModel, bad).kind).toBe('violation')
-    const options = { objectOf: () => 'x', stepsMax: 200 }
+    const options = { objectOf: () => 'x', maxSteps: 200 }
     expect(checkHistory(registerModel, bad, options)).toMatchObject({
       violations: [],
       undecided: ['x'],
@@ -143,20 +155,20 @@ describe('a register', () => {
 
 interface Workload<S, I, O> {
   readonly model: Model<S, I, O>
-  draw(random: SeededRandom): I
-  /** What a correct object answers, and its state then. */
-  answer(state: S, input: I, random: SeededRandom): { state: S; output: O }
+  randomInput(random: SeededRandom): I
+  /** Returns the output and next state of a correct implementation. */
+  execute(state: S, input: I, random: SeededRandom): { state: S; output: O }
 }
 
 const registers: Workload<number, RegisterInput, RegisterOutput> = {
   model: registerModel,
-  draw: (random) => {
+  randomInput: (random) => {
     const type = random.pick(['read', 'write', 'compareAndSet'] as const)
     if (type === 'read') return { type }
     if (type === 'write') return { type, value: random.below(4) }
     return { type, from: random.below(4), to: random.below(4) }
   },
-  answer: (state, input) => {
+  execute: (state, input) => {
     if (input.type === 'read') return { state, output: state }
     if (input.type === 'write') return { state: input.value, output: true }
     const isSet = state === input.from
@@ -166,7 +178,7 @@ const registers: Workload<number, RegisterInput, RegisterOutput> = {
 
 const topics: Workload<TopicState, TopicInput, TopicOutput> = {
   model: topicModel,
-  draw: (random) => {
+  randomInput: (random) => {
     const name = `t${random.below(20)}`
     const type = random.pick([
       'create',
@@ -187,116 +199,131 @@ const topics: Workload<TopicState, TopicInput, TopicOutput> = {
     if (type === 'readConfig') return { type, name, key }
     return { type, name }
   },
-  answer: answerAboutTopic,
+  execute: executeTopicOperation,
 }
 
-/** Written apart from the model: the object keeps a map, and answers what Kafka would. */
-function answerAboutTopic(state: TopicState, input: TopicInput, random: SeededRandom) {
-  const { topic, gone } = state
-  const say = (output: TopicOutput, next: TopicState = state) => ({ state: next, output })
+/** Implements Kafka's topic semantics independently of the model under test. */
+function executeTopicOperation(state: TopicState, input: TopicInput, random: SeededRandom) {
+  const { topic, deletedIds } = state
+  const respond = (output: TopicOutput, next: TopicState = state) => ({ state: next, output })
   if (topic === undefined) {
-    if (input.type !== 'create') return say({ type: 'unknownTopic' })
-    const made = { id: `id${random.uint32()}`, partitions: input.partitions }
-    return say({ type: 'created', ...made }, { topic: { ...made, configs: {} }, gone })
+    if (input.type !== 'create') return respond({ type: 'unknownTopic' })
+    const created = { id: `id${random.uint32()}`, partitions: input.partitions }
+    return respond(
+      { type: 'created', ...created },
+      { topic: { ...created, configs: {} }, deletedIds },
+    )
   }
-  if (input.type === 'create') return say({ type: 'alreadyExists' })
-  if (input.type === 'delete') return say({ type: 'done' }, { topic: undefined, gone })
+  if (input.type === 'create') return respond({ type: 'alreadyExists' })
+  if (input.type === 'delete') return respond({ type: 'done' }, { topic: undefined, deletedIds })
   if (input.type === 'describe') {
-    return say({ type: 'topic', id: topic.id as string, partitions: topic.partitions })
+    return respond({ type: 'topic', id: topic.id as string, partitions: topic.partitions })
   }
   if (input.type === 'addPartitions') {
-    if (input.count <= topic.partitions) return say({ type: 'notMore' })
-    return say({ type: 'done' }, { topic: { ...topic, partitions: input.count }, gone })
+    if (input.count <= topic.partitions) return respond({ type: 'invalidPartitions' })
+    return respond({ type: 'done' }, { topic: { ...topic, partitions: input.count }, deletedIds })
   }
-  const present = topic.configs[input.key]
-  if (input.type === 'readConfig') return say({ type: 'config', value: present })
-  const items = present === undefined || input.type === 'setConfig' ? [] : present.split(',')
+  const current = topic.configs[input.key]
+  if (input.type === 'readConfig') return respond({ type: 'config', value: current })
+  const items = current === undefined || input.type === 'setConfig' ? [] : current.split(',')
   const value = items.includes(input.value) ? items.join() : [...items, input.value].join()
   const configs = { ...topic.configs, [input.key]: value }
-  return say({ type: 'done' }, { topic: { ...topic, configs }, gone })
+  return respond({ type: 'done' }, { topic: { ...topic, configs }, deletedIds })
 }
 
-/** What `clients` see of a correct object: each operation takes effect at some moment while it runs, those that are given up maybe later, maybe never. */
+/**
+ * Generates a linearizable history. Each operation takes effect between its call and return; an
+ * indeterminate one may take effect later or never.
+ */
 function generate<S, I, O>(
-  load: Workload<S, I, O>,
+  workload: Workload<S, I, O>,
   random: SeededRandom,
   size: { operations: number; clients: number; objectOf: (input: I) => string; unknown: number },
 ): Operation<I, O>[] {
   const states = new Map<string, S>()
-  const free = Array.from({ length: size.clients }, () => 0)
+  const idleAt = Array.from({ length: size.clients }, () => 0)
   const planned = Array.from({ length: size.operations }, () => {
     const client = random.below(size.clients)
-    const invokedAt = (free[client] as number) + random.below(20) + 1
+    const invokedAt = (idleAt[client] as number) + random.below(20) + 1
     const returnedAt = invokedAt + 1 + random.below(50)
-    free[client] = returnedAt
+    idleAt[client] = returnedAt
     const isUnknown = random.chance(size.unknown)
     const span = isUnknown ? 400 : returnedAt - invokedAt
-    const happens = isUnknown && random.chance(0.5) ? Infinity : random.below(span * 16) / 16
-    return { input: load.draw(random), invokedAt, returnedAt, isUnknown, at: invokedAt + happens }
+    const effectDelay = isUnknown && random.chance(0.5) ? Infinity : random.below(span * 16) / 16
+    return {
+      input: workload.randomInput(random),
+      invokedAt,
+      returnedAt,
+      isUnknown,
+      effectAt: invokedAt + effectDelay,
+    }
   })
-  const done: Operation<I, O>[] = []
-  for (const each of planned.sort((a, b) => a.at - b.at)) {
-    const { input, invokedAt, returnedAt, isUnknown, at } = each
+  const history: Operation<I, O>[] = []
+  for (const operation of planned.sort((a, b) => a.effectAt - b.effectAt)) {
+    const { input, invokedAt, returnedAt, isUnknown, effectAt } = operation
     const name = size.objectOf(input)
-    const before = states.get(name) ?? load.model.initial
-    if (at === Infinity) {
+    const before = states.get(name) ?? workload.model.initial
+    if (effectAt === Infinity) {
       const kind = random.chance(0.5) ? 'failed' : 'unknown'
-      done.push({ invokedAt, input, outcome: { kind } })
+      history.push({ invokedAt, input, outcome: { kind } })
       continue
     }
-    const { state, output } = load.answer(before, input, random)
+    const { state, output } = workload.execute(before, input, random)
     states.set(name, state)
-    done.push({
+    history.push({
       invokedAt,
       input,
       outcome: isUnknown ? { kind: 'unknown' } : { kind: 'ok', returnedAt, output },
     })
   }
-  return done
+  return history
 }
 
-/** Spoils a good history in one of the ways in which systems fail. */
+/** Injects one typical consistency anomaly into a valid history. */
 function corrupt<I, O>(
   history: readonly Operation<I, O>[],
   random: SeededRandom,
 ): Operation<I, O>[] {
-  const at = random.below(history.length)
+  const index = random.below(history.length)
   const other = random.below(history.length)
-  const one = history[at] as Operation<I, O>
-  const two = history[other] as Operation<I, O>
-  const without = history.filter((each) => each !== one)
+  const target = history[index] as Operation<I, O>
+  const donor = history[other] as Operation<I, O>
+  const without = history.filter((operation) => operation !== target)
   switch (random.below(5)) {
     case 0: // An effect without its operation.
       return without
-    case 1: // It happened once more, much later.
-      return one.outcome.kind === 'ok'
-        ? [...history, { ...one, invokedAt: 900, outcome: { ...one.outcome, returnedAt: 901 } }]
+    case 1: // A duplicate execution, much later.
+      return target.outcome.kind === 'ok'
+        ? [
+            ...history,
+            { ...target, invokedAt: 900, outcome: { ...target.outcome, returnedAt: 901 } },
+          ]
         : [...history]
-    case 2: // Beyond real time: one is said to have been where the other was.
-      return one.outcome.kind === 'ok' && two.outcome.kind === 'ok'
+    case 2: // A real-time order violation: the operation gets another's interval.
+      return target.outcome.kind === 'ok' && donor.outcome.kind === 'ok'
         ? [
             ...without,
             {
-              ...one,
-              invokedAt: two.invokedAt,
-              outcome: { ...one.outcome, returnedAt: two.outcome.returnedAt },
+              ...target,
+              invokedAt: donor.invokedAt,
+              outcome: { ...target.outcome, returnedAt: donor.outcome.returnedAt },
             },
           ]
         : without
-    case 3: // An answer of another time.
-      return one.outcome.kind === 'ok' && two.outcome.kind === 'ok'
-        ? [...without, { ...one, outcome: { ...one.outcome, output: two.outcome.output } }]
+    case 3: // The response of another operation.
+      return target.outcome.kind === 'ok' && donor.outcome.kind === 'ok'
+        ? [...without, { ...target, outcome: { ...target.outcome, output: donor.outcome.output } }]
         : without
-    default: // It is said to have failed.
-      return [...without, { ...one, outcome: { kind: 'failed' } }]
+    default: // An applied operation reported as failed.
+      return [...without, { ...target, outcome: { kind: 'failed' } }]
   }
 }
 
 describe.each([
   ['registers', registers as unknown as Workload<unknown, unknown, unknown>],
   ['topics', topics as unknown as Workload<unknown, unknown, unknown>],
-])('random histories of %s', (_, load) => {
-  const one = () => 'one'
+])('random histories of %s', (_, workload) => {
+  const singleObject = () => 'one'
 
   it('are accepted when the object is correct', () => {
     for (let seed = 1; seed <= 300; seed++) {
@@ -304,23 +331,28 @@ describe.each([
       const size = {
         operations: 40,
         clients: 5,
-        objectOf: one,
+        objectOf: singleObject,
         unknown: random.pick([0, 0.1, 0.3]),
       }
-      const verdict = checkLinearizable(load.model, generate(load, random, size))
+      const verdict = checkLinearizable(workload.model, generate(workload, random, size))
       expect(verdict, `seed ${seed}`).toMatchObject({ kind: 'linearizable' })
     }
   })
 
-  it('are judged like brute force judges them when they are spoilt', () => {
+  it('get the same verdict as brute force when corrupted', () => {
     const counts = { linearizable: 0, violation: 0, undecided: 0 }
     for (let seed = 1; seed <= 3_000; seed++) {
       const random = new SeededRandom(seed)
-      const size = { operations: 7, clients: 3, objectOf: one, unknown: random.pick([0, 0.3]) }
-      const history = corrupt(generate(load, random, size), random)
-      const { kind } = checkLinearizable(load.model, history)
-      const isGood = bruteForce(load.model, history)
-      expect(kind, `seed ${seed}`).toBe(isGood ? 'linearizable' : 'violation')
+      const size = {
+        operations: 7,
+        clients: 3,
+        objectOf: singleObject,
+        unknown: random.pick([0, 0.3]),
+      }
+      const history = corrupt(generate(workload, random, size), random)
+      const { kind } = checkLinearizable(workload.model, history)
+      const isLinearizable = bruteForce(workload.model, history)
+      expect(kind, `seed ${seed}`).toBe(isLinearizable ? 'linearizable' : 'violation')
       counts[kind]++
     }
     expect(counts.violation).toBeGreaterThan(500)
@@ -328,8 +360,8 @@ describe.each([
   })
 })
 
-describe('a history', () => {
-  it('knows what came first, and what it was not told', () => {
+describe('OperationHistory', () => {
+  it('preserves real-time order and treats unsettled operations as unknown', () => {
     const history = new OperationHistory<RegisterInput, RegisterOutput>()
     const first = history.invoke({ type: 'write', value: 1 })
     history.invoke({ type: 'write', value: 2 })
@@ -345,7 +377,7 @@ describe('a history', () => {
     expect(checkHistory(registerModel, history.operations, options).violations).toHaveLength(1)
   })
 
-  it('of 10 clients, 1,000 operations and 20 topics is checked, topic by topic', () => {
+  it('checks 1,000 operations from 10 clients on 20 topics, per topic', () => {
     const size = {
       operations: 1_000,
       clients: 10,
@@ -356,12 +388,17 @@ describe('a history', () => {
     const verdict = checkHistory(topicModel, history, size)
     expect(verdict).toMatchObject({ objects: 20, violations: [], undecided: [] })
     expect(verdict.steps).toBeLessThan(50_000)
-    const wrong = history.map((each) =>
-      each.outcome.kind === 'ok' && each.outcome.output.type === 'topic' && each.input.name === 't3'
-        ? { ...each, outcome: { ...each.outcome, output: { type: 'unknownTopic' as const } } }
-        : each,
+    const corrupted = history.map((operation) =>
+      operation.outcome.kind === 'ok' &&
+      operation.outcome.output.type === 'topic' &&
+      operation.input.name === 't3'
+        ? {
+            ...operation,
+            outcome: { ...operation.outcome, output: { type: 'unknownTopic' as const } },
+          }
+        : operation,
     )
-    const { violations, undecided } = checkHistory(topicModel, wrong, size)
+    const { violations, undecided } = checkHistory(topicModel, corrupted, size)
     expect([violations.map(({ object }) => object), undecided]).toEqual([['t3'], []])
   })
 })

@@ -1,71 +1,77 @@
 /**
- * Whether a history of concurrent operations is one that a single object could have shown, each operation taking effect at once,
- * between its call and its return (Herlihy and Wing 1990). The search is that of Wing and Gong (1993) with the memory of Lowe (2017):
- * what was tried with the same operations done and the same state is not tried again.
+ * Checks whether a concurrent history is linearizable: each operation appears to take effect
+ * atomically between its call and its return (Herlihy and Wing 1990). Uses the search of Wing and
+ * Gong (1993) with Lowe's (2017) memoization of (linearized set, state) pairs.
  */
 
-/** One operation. Times are numbers that grow with what happens; an operation that returns when another begins is concurrent to it. */
+/**
+ * Times are logical timestamps. An operation that returns at the timestamp at which another is
+ * invoked is concurrent with it.
+ */
 export interface Operation<I, O> {
   readonly invokedAt: number
   readonly input: I
   readonly outcome:
     | { readonly kind: 'ok'; readonly returnedAt: number; readonly output: O }
-    /** It surely has no effect. */
+    /** The operation definitely had no effect. */
     | { readonly kind: 'failed' }
-    /** It may take effect at any time after its call, or never. */
+    /** The operation may take effect at any time after its call, or never. */
     | { readonly kind: 'unknown' }
 }
 
-/** The object: a state, and what an operation makes of it. */
+/** The sequential specification of an object. */
 export interface Model<S, I, O> {
   readonly initial: S
-  /** The next state, or undefined when `output` is no answer to `input` here. Without an output: whatever it was. */
+  /**
+   * Returns the next state, or undefined if `output` is illegal for `input` in this state. An
+   * undefined `output` matches any result.
+   */
   step(state: S, input: I, output: O | undefined): S | undefined
-  /** Equal for equal states only. */
+  /** Returns a key that uniquely identifies the state. */
   keyOf(state: S): string
-  /** Never changes the state: when its outcome is unknown it says nothing. */
+  /** Whether the operation is read-only, so that it can be ignored if its outcome is unknown. */
   isRead(input: I): boolean
 }
 
 export type Verdict =
   | { readonly kind: 'linearizable'; readonly steps: number }
   | { readonly kind: 'violation'; readonly steps: number; readonly detail: string }
-  /** Not found out within the steps that were given: neither good nor bad. */
+  /** The step budget ran out before the search finished. */
   | { readonly kind: 'undecided'; readonly steps: number }
 
 interface Entry<I, O> {
-  /** Place of its operation among those that count: the certain ones first. */
+  /** The operation's index. Completed operations come before indeterminate ones. */
   readonly index: number
   readonly input: I
   readonly output: O | undefined
   /** For a call: its return, if it has one. */
   readonly match: Entry<I, O> | undefined
   readonly isCall: boolean
-  /** In the order of time. */
-  place: number
-  /** An earlier operation, also unknown, that asks the same: this one is of use only after that. */
-  readonly twin: number | undefined
-  before: Entry<I, O> | undefined
-  after: Entry<I, O> | undefined
+  /** The entry's position in time order. */
+  position: number
+  /** An earlier indeterminate operation with the same input, which must be linearized first. */
+  readonly duplicateOf: number | undefined
+  previous: Entry<I, O> | undefined
+  next: Entry<I, O> | undefined
 }
 
-/** Checks one object. `stepsMax`: transitions of the model that may be tried, which bounds time and memory. */
+/** Checks one object. `maxSteps` limits the model transitions tried, bounding time and memory. */
 export function checkLinearizable<S, I, O>(
   model: Model<S, I, O>,
   operations: readonly Operation<I, O>[],
-  stepsMax = 1_000_000,
+  maxSteps = 1_000_000,
 ): Verdict {
-  return new Search(model, operations).run(stepsMax)
+  return new Search(model, operations).run(maxSteps)
 }
 
 class Search<S, I, O> {
   readonly #model: Model<S, I, O>
-  /** Calls and returns by time, after an entry that is none. */
-  readonly #certain: Entry<I, O>
-  /** Calls whose outcome is not known: tried after the certain ones, since most of what they could explain needs no explanation. */
-  readonly #uncertain: Entry<I, O>
-  readonly #done: DoneSet
-  #certainLeft: number
+  /** Sentinel head of the calls and returns of completed operations, in time order. */
+  readonly #completed: Entry<I, O>
+  /** Calls with an unknown outcome. Tried last, since a linearization rarely needs them. */
+  readonly #indeterminate: Entry<I, O>
+  readonly #linearized: LinearizedSet
+  #remaining: number
   #state: S
   readonly #path: { readonly call: Entry<I, O>; readonly stateBefore: S }[] = []
   readonly #seen = new Set<string>()
@@ -75,81 +81,81 @@ class Search<S, I, O> {
   constructor(model: Model<S, I, O>, operations: readonly Operation<I, O>[]) {
     this.#model = model
     this.#state = model.initial
-    const { certain, uncertain, count, certainCount } = entriesOf(model, operations)
-    this.#certain = certain
-    this.#uncertain = uncertain
-    this.#done = new DoneSet(count)
-    this.#certainLeft = certainCount
+    const { completed, indeterminate, count, completedCount } = entriesOf(model, operations)
+    this.#completed = completed
+    this.#indeterminate = indeterminate
+    this.#linearized = new LinearizedSet(count)
+    this.#remaining = completedCount
   }
 
-  run(stepsMax: number): Verdict {
-    let entry = this.#certain.after
-    while (this.#certainLeft > 0) {
-      if (this.#steps > stepsMax) return { kind: 'undecided', steps: this.#steps }
+  run(maxSteps: number): Verdict {
+    let entry = this.#completed.next
+    while (this.#remaining > 0) {
+      if (this.#steps > maxSteps) return { kind: 'undecided', steps: this.#steps }
       if (entry?.isCall === false) {
-        // Whoever returns here must have taken effect by now: perhaps after something that nobody was told of.
-        this.#noteDeadEnd(entry)
-        entry = this.#uncertain.after
+        // This operation must have taken effect by now, possibly after an indeterminate one.
+        this.#recordDeadEnd(entry)
+        entry = this.#indeterminate.next
       }
       if (entry !== undefined && this.#hasBegun(entry)) {
-        entry = this.#take(entry) ? this.#certain.after : entry.after
+        entry = this.#tryLinearize(entry) ? this.#completed.next : entry.next
         continue
       }
-      // Some choice before was wrong.
+      // Backtrack.
       const last = this.#path.pop()
       if (last === undefined) return this.#violation()
       this.#undo(last)
-      entry = last.call.after
+      entry = last.call.next
     }
     return { kind: 'linearizable', steps: this.#steps }
   }
 
-  /** Called before the first return of what has not taken effect. */
-  #hasBegun({ place }: Entry<I, O>): boolean {
-    let first = this.#certain.after
-    while (first?.isCall === true) first = first.after
-    return place < (first?.place ?? Number.POSITIVE_INFINITY)
+  /** Whether the call precedes the earliest return among the remaining operations. */
+  #hasBegun({ position }: Entry<I, O>): boolean {
+    let first = this.#completed.next
+    while (first?.isCall === true) first = first.next
+    return position < (first?.position ?? Number.POSITIVE_INFINITY)
   }
 
-  /** Lets an operation take effect now, if it can and that has not been tried. */
-  #take(call: Entry<I, O>): boolean {
-    const { input, output, twin, match, index } = call
-    if (twin !== undefined && !this.#done.has(twin)) return false
+  /** Linearizes the operation next, if it is legal and leads to an unvisited configuration. */
+  #tryLinearize(call: Entry<I, O>): boolean {
+    const { input, output, duplicateOf, match, index } = call
+    if (duplicateOf !== undefined && !this.#linearized.has(duplicateOf)) return false
     this.#steps++
     const next = this.#model.step(this.#state, input, output)
     if (next === undefined) return false
     const stateKey = this.#model.keyOf(next)
-    // Without an answer to explain, an operation that changes nothing need not have happened.
+    // An indeterminate operation that leaves the state unchanged can be omitted.
     if (match === undefined && stateKey === this.#model.keyOf(this.#state)) return false
-    this.#done.add(index)
-    const key = `${this.#done.key}|${stateKey}`
+    this.#linearized.add(index)
+    const key = `${this.#linearized.key}|${stateKey}`
     if (this.#seen.has(key)) {
-      this.#done.remove(index)
+      this.#linearized.remove(index)
       return false
     }
     this.#seen.add(key)
     this.#path.push({ call, stateBefore: this.#state })
     this.#state = next
-    if (match !== undefined) this.#certainLeft--
-    lift(call)
-    if (match !== undefined) lift(match)
+    if (match !== undefined) this.#remaining--
+    unlink(call)
+    if (match !== undefined) unlink(match)
     return true
   }
 
   #undo({ call, stateBefore }: { call: Entry<I, O>; stateBefore: S }): void {
     this.#state = stateBefore
-    this.#done.remove(call.index)
+    this.#linearized.remove(call.index)
     if (call.match !== undefined) {
-      this.#certainLeft++
-      putBack(call.match)
+      this.#remaining++
+      relink(call.match)
     }
-    putBack(call)
+    relink(call)
   }
 
-  #noteDeadEnd(entry: Entry<I, O>): void {
+  #recordDeadEnd(entry: Entry<I, O>): void {
     if (this.#path.length <= this.#longest.length) return
-    const taken = this.#path.slice(-6).map(({ call }) => describe(call))
-    const detail = `after ${this.#path.length} operations (… ${taken.join('; ')}) in state ${this.#model.keyOf(this.#state)} nothing explains ${describe(entry)}`
+    const recent = this.#path.slice(-6).map(({ call }) => describe(call))
+    const detail = `after ${this.#path.length} operations (… ${recent.join('; ')}) in state ${this.#model.keyOf(this.#state)} cannot linearize ${describe(entry)}`
     this.#longest = { length: this.#path.length, detail }
   }
 
@@ -162,63 +168,66 @@ function describe<I, O>({ input, output }: Entry<I, O>): string {
   return `${JSON.stringify(input)} -> ${output === undefined ? '?' : JSON.stringify(output)}`
 }
 
-function lift<I, O>(entry: Entry<I, O>): void {
-  if (entry.before !== undefined) entry.before.after = entry.after
-  if (entry.after !== undefined) entry.after.before = entry.before
+function unlink<I, O>(entry: Entry<I, O>): void {
+  if (entry.previous !== undefined) entry.previous.next = entry.next
+  if (entry.next !== undefined) entry.next.previous = entry.previous
 }
 
-/** The reverse of the last {@link lift} that is not reversed yet: the neighbours are as they were then. */
-function putBack<I, O>(entry: Entry<I, O>): void {
-  if (entry.before !== undefined) entry.before.after = entry
-  if (entry.after !== undefined) entry.after.before = entry
+/** Reverses {@link unlink}. Calls must be in LIFO order, so that the neighbors are unchanged. */
+function relink<I, O>(entry: Entry<I, O>): void {
+  if (entry.previous !== undefined) entry.previous.next = entry
+  if (entry.next !== undefined) entry.next.previous = entry
 }
 
 function entriesOf<S, I, O>(model: Model<S, I, O>, operations: readonly Operation<I, O>[]) {
-  const certain = operations.filter(({ outcome }) => outcome.kind === 'ok')
-  const uncertain = operations.filter(
+  const completed = operations.filter(({ outcome }) => outcome.kind === 'ok')
+  const indeterminate = operations.filter(
     ({ outcome, input }) => outcome.kind === 'unknown' && !model.isRead(input),
   )
   const byCall = (a: Operation<I, O>, b: Operation<I, O>) => a.invokedAt - b.invokedAt
   const entries: Entry<I, O>[] = []
-  const twins = new Map<string, number>()
-  const ordered = [...certain.sort(byCall), ...uncertain.sort(byCall)]
+  const lastIndexByInput = new Map<string, number>()
+  const ordered = [...completed.sort(byCall), ...indeterminate.sort(byCall)]
   for (const [index, { invokedAt, input, outcome }] of ordered.entries()) {
-    const isCertain = outcome.kind === 'ok'
-    const output = isCertain ? outcome.output : undefined
-    const asked = JSON.stringify(input)
-    const twin = isCertain ? undefined : twins.get(asked)
-    if (!isCertain) twins.set(asked, index)
-    const shared = { index, input, output, twin, before: undefined, after: undefined }
-    const match = isCertain
-      ? { ...shared, place: outcome.returnedAt, match: undefined, isCall: false }
+    const isCompleted = outcome.kind === 'ok'
+    const output = isCompleted ? outcome.output : undefined
+    const inputKey = JSON.stringify(input)
+    const duplicateOf = isCompleted ? undefined : lastIndexByInput.get(inputKey)
+    if (!isCompleted) lastIndexByInput.set(inputKey, index)
+    const shared = { index, input, output, duplicateOf, previous: undefined, next: undefined }
+    const match = isCompleted
+      ? { ...shared, position: outcome.returnedAt, match: undefined, isCall: false }
       : undefined
-    entries.push({ ...shared, place: invokedAt, match, isCall: true })
+    entries.push({ ...shared, position: invokedAt, match, isCall: true })
     if (match !== undefined) entries.push(match)
   }
-  // At one moment everybody calls before anybody returns.
-  entries.sort((a, b) => a.place - b.place || Number(b.isCall) - Number(a.isCall))
-  for (const [place, entry] of entries.entries()) entry.place = place
+  // At equal timestamps, calls sort before returns.
+  entries.sort((a, b) => a.position - b.position || Number(b.isCall) - Number(a.isCall))
+  for (const [position, entry] of entries.entries()) entry.position = position
   return {
-    certain: linked(entries.filter(({ index }) => index < certain.length)),
-    uncertain: linked(entries.filter(({ index }) => index >= certain.length)),
+    completed: toLinkedList(entries.filter(({ index }) => index < completed.length)),
+    indeterminate: toLinkedList(entries.filter(({ index }) => index >= completed.length)),
     count: ordered.length,
-    certainCount: certain.length,
+    completedCount: completed.length,
   }
 }
 
-function linked<I, O>(entries: readonly Entry<I, O>[]): Entry<I, O> {
+function toLinkedList<I, O>(entries: readonly Entry<I, O>[]): Entry<I, O> {
   const head = { isCall: true, index: -1 } as Entry<I, O>
   let last = head
   for (const entry of entries) {
-    last.after = entry
-    entry.before = last
+    last.next = entry
+    entry.previous = last
     last = entry
   }
   return head
 }
 
-/** Which operations have taken effect. Those that began first are done first, so only the end of the set differs. */
-class DoneSet {
+/**
+ * A bitset of linearized operations. Early operations are usually linearized first, so the key
+ * omits the leading full words.
+ */
+class LinearizedSet {
   readonly #words: Uint32Array
 
   constructor(count: number) {
@@ -244,7 +253,7 @@ class DoneSet {
     let end = words.length
     while (end > first && words[end - 1] === 0) end--
     let key = `${first}`
-    for (let at = first; at < end; at++) key += `.${(words[at] as number).toString(36)}`
+    for (let index = first; index < end; index++) key += `.${(words[index] as number).toString(36)}`
     return key
   }
 }

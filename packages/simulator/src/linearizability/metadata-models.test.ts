@@ -9,95 +9,125 @@ import {
 } from './metadata-models.ts'
 
 const name = 't'
-type Said = [TopicInput, TopicOutput]
+type Step = [TopicInput, TopicOutput]
 
-const create = (id: string, partitions = 1): Said => [
+const create = (id: string, partitions = 1): Step => [
   { type: 'create', name, partitions },
   { type: 'created', id, partitions },
 ]
-const remove: Said = [{ type: 'delete', name }, { type: 'done' }]
-const see = (id: string, partitions = 1): Said => [
+const remove: Step = [{ type: 'delete', name }, { type: 'done' }]
+const observe = (id: string, partitions = 1): Step => [
   { type: 'describe', name },
   { type: 'topic', id, partitions },
 ]
-const absent: Said = [{ type: 'describe', name }, { type: 'unknownTopic' }]
-const exists: Said = [{ type: 'create', name, partitions: 1 }, { type: 'alreadyExists' }]
-const grow = (count: number, type: 'done' | 'notMore' = 'done'): Said => [
+const absent: Step = [{ type: 'describe', name }, { type: 'unknownTopic' }]
+const exists: Step = [{ type: 'create', name, partitions: 1 }, { type: 'alreadyExists' }]
+const grow = (count: number, type: 'done' | 'invalidPartitions' = 'done'): Step => [
   { type: 'addPartitions', name, count },
   { type },
 ]
-const setTo = (value: string): Said => [
+const setTo = (value: string): Step => [
   { type: 'setConfig', name, key: 'k', value },
   { type: 'done' },
 ]
-const append = (value: string): Said => [
+const append = (value: string): Step => [
   { type: 'appendConfig', name, key: 'k', value },
   { type: 'done' },
 ]
-const config = (value: string | undefined): Said => [
+const config = (value: string | undefined): Step => [
   { type: 'readConfig', name, key: 'k' },
   { type: 'config', value },
 ]
-/** Nobody knows whether it was done. */
-const maybe = ([input]: Said): TopicInput => input
+/** An operation with an unknown outcome. */
+const indeterminate = ([input]: Step): TopicInput => input
 
-/** One after the other; what is not answered may still happen at any time. */
-function verdictOf(...said: (Said | TopicInput)[]): string {
-  const operations = said.map(
-    (each, at): Operation<TopicInput, TopicOutput> =>
-      Array.isArray(each)
+/** Checks sequential operations. One without a response may take effect at any later time. */
+function verdictOf(...steps: (Step | TopicInput)[]): string {
+  const operations = steps.map(
+    (step, index): Operation<TopicInput, TopicOutput> =>
+      Array.isArray(step)
         ? {
-            invokedAt: 2 * at,
-            input: each[0],
-            outcome: { kind: 'ok', returnedAt: 2 * at + 1, output: each[1] },
+            invokedAt: 2 * index,
+            input: step[0],
+            outcome: { kind: 'ok', returnedAt: 2 * index + 1, output: step[1] },
           }
-        : { invokedAt: 2 * at, input: each, outcome: { kind: 'unknown' } },
+        : { invokedAt: 2 * index, input: step, outcome: { kind: 'unknown' } },
   )
   return checkLinearizable(topicModel, operations).kind
 }
 
-describe('a topic', () => {
-  it.each<[string, (Said | TopicInput)[]]>([
+describe('topic', () => {
+  it.each<[string, (Step | TopicInput)[]]>([
     [
-      'comes and goes',
-      [absent, create('a'), exists, see('a'), remove, absent, create('b'), see('b')],
+      'is created, deleted and recreated',
+      [absent, create('a'), exists, observe('a'), remove, absent, create('b'), observe('b')],
     ],
-    ['grows', [create('a', 2), grow(1, 'notMore'), grow(2, 'notMore'), grow(5), see('a', 5)]],
+    [
+      'grows',
+      [
+        create('a', 2),
+        grow(1, 'invalidPartitions'),
+        grow(2, 'invalidPartitions'),
+        grow(5),
+        observe('a', 5),
+      ],
+    ],
     [
       'has configs',
       [create('a'), config(undefined), setTo('x'), append('y'), append('x'), config('x,y')],
     ],
-    ['loses its configs', [create('a'), setTo('x'), remove, create('b'), config(undefined)]],
-    ['appears, or not, when nobody was told', [maybe(create('a')), absent, see('a'), see('a')]],
-    ['goes, or not, when nobody was told', [create('a'), maybe(remove), see('a'), absent, absent]],
-    ['grows late', [create('a'), maybe(grow(3)), see('a'), see('a', 3)]],
-    ['exists by a creation without an answer', [maybe(create('a')), exists, see('z')]],
-  ])('%s', (_, said) => {
-    expect(verdictOf(...said)).toBe('linearizable')
+    [
+      'loses its configs on deletion',
+      [create('a'), setTo('x'), remove, create('b'), config(undefined)],
+    ],
+    [
+      'may appear after an indeterminate creation',
+      [indeterminate(create('a')), absent, observe('a'), observe('a')],
+    ],
+    [
+      'may disappear after an indeterminate deletion',
+      [create('a'), indeterminate(remove), observe('a'), absent, absent],
+    ],
+    [
+      'may grow after an indeterminate expansion',
+      [create('a'), indeterminate(grow(3)), observe('a'), observe('a', 3)],
+    ],
+    [
+      'may already exist after an indeterminate creation',
+      [indeterminate(create('a')), exists, observe('z')],
+    ],
+  ])('%s', (_, steps) => {
+    expect(verdictOf(...steps)).toBe('linearizable')
   })
 
-  it.each<[string, (Said | TopicInput)[]]>([
-    ['is seen after its end', [create('a'), remove, see('a')]],
-    ['is not seen after its creation', [create('a'), absent]],
-    ['is made twice', [create('a'), create('b')]],
-    ['is made again with an old id', [create('a'), remove, create('a')]],
-    ['is seen with the id of another', [create('a'), see('b')]],
-    ['changes its id', [maybe(create('a')), see('a'), see('b')]],
+  it.each<[string, (Step | TopicInput)[]]>([
+    ['is visible after deletion', [create('a'), remove, observe('a')]],
+    ['is missing after creation', [create('a'), absent]],
+    ['is created twice', [create('a'), create('b')]],
+    ['is recreated with an old id', [create('a'), remove, create('a')]],
+    ['is described with the wrong id', [create('a'), observe('b')]],
+    ['changes its id', [indeterminate(create('a')), observe('a'), observe('b')]],
     [
-      'comes back by a creation without an answer',
-      [create('a'), maybe(create('b')), remove, see('a')],
+      'regains a deleted id through an indeterminate creation',
+      [create('a'), indeterminate(create('b')), remove, observe('a')],
     ],
-    ['is there without a creation', [exists]],
-    ['goes twice', [create('a'), remove, remove]],
+    ['exists without being created', [exists]],
+    ['is deleted twice', [create('a'), remove, remove]],
     ['shrinks', [create('a', 3), grow(2)]],
-    ['may not grow', [create('a'), grow(2, 'notMore')]],
-    ['grew, then not', [create('a'), maybe(grow(3)), see('a', 3), see('a')]],
+    ['rejects a valid partition increase', [create('a'), grow(2, 'invalidPartitions')]],
+    [
+      'reverts a partition increase',
+      [create('a'), indeterminate(grow(3)), observe('a', 3), observe('a')],
+    ],
     ['loses a config', [create('a'), setTo('x'), append('y'), config('x')]],
-    ['doubles an item', [create('a'), append('y'), append('y'), config('y,y')]],
-    ['keeps the config of another', [create('a'), setTo('x'), remove, create('b'), config('x')]],
-    ['is made with other partitions', [create('a', 2), see('a', 1)]],
-  ])('is wrong when it %s', (_, said) => {
-    expect(verdictOf(...said)).toBe('violation')
+    ['duplicates a list config item', [create('a'), append('y'), append('y'), config('y,y')]],
+    [
+      'inherits the config of a deleted topic',
+      [create('a'), setTo('x'), remove, create('b'), config('x')],
+    ],
+    ['is created with the wrong partition count', [create('a', 2), observe('a', 1)]],
+  ])('is not linearizable when it %s', (_, steps) => {
+    expect(verdictOf(...steps)).toBe('violation')
   })
 })
 
@@ -112,17 +142,17 @@ describe('producer ids', () => {
 
   it.each<[string, Operation<'allocate', ProducerIdBlock>[], string]>([
     [
-      'in any order while they are asked for together',
+      'concurrent allocations may complete in any order',
       [allocate(10, 0, 9), allocate(0, 1, 8)],
       'linearizable',
     ],
     [
-      'with gaps where answers were lost',
+      'lost responses may leave gaps',
       [allocate(0, 0, 1), lost, allocate(20, 2, 3)],
       'linearizable',
     ],
-    ['never one twice', [allocate(0, 0, 9), allocate(5, 1, 8)], 'violation'],
-    ['never downwards', [allocate(10, 0, 1), allocate(0, 2, 3)], 'violation'],
+    ['blocks must not overlap', [allocate(0, 0, 9), allocate(5, 1, 8)], 'violation'],
+    ['sequential blocks must increase', [allocate(10, 0, 1), allocate(0, 2, 3)], 'violation'],
   ])('%s', (_, operations, expected) => {
     expect(checkLinearizable(producerIdModel, operations).kind).toBe(expected)
   })

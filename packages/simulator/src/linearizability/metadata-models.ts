@@ -1,7 +1,7 @@
-/** What clients may see of a cluster's metadata, as objects that {@link checkLinearizable} understands. */
+/** Sequential models of client-visible cluster metadata, for {@link checkLinearizable}. */
 import type { Model } from './linearizability.ts'
 
-/** Everything about one topic name: configs go with the topic, so they are one object. */
+/** Operations on one topic name. Configs are deleted with the topic, so they share its model. */
 export type TopicInput =
   | { readonly type: 'create'; readonly name: string; readonly partitions: number }
   | { readonly type: 'delete'; readonly name: string }
@@ -14,7 +14,7 @@ export type TopicInput =
       readonly key: string
       readonly value: string
     }
-  /** Adds an item to a list; one that is there already is not doubled. */
+  /** Appends an item to a list config, unless already present. */
   | {
       readonly type: 'appendConfig'
       readonly name: string
@@ -23,14 +23,14 @@ export type TopicInput =
     }
   | { readonly type: 'readConfig'; readonly name: string; readonly key: string }
 
-/** Refusals are answers: they say something about the state. */
+/** Errors are outputs too, since they reveal the state. */
 export type TopicOutput =
   | { readonly type: 'created' | 'topic'; readonly id: string; readonly partitions: number }
-  | { readonly type: 'done' | 'alreadyExists' | 'unknownTopic' | 'notMore' }
+  | { readonly type: 'done' | 'alreadyExists' | 'unknownTopic' | 'invalidPartitions' }
   | { readonly type: 'config'; readonly value: string | undefined }
 
 interface Topic {
-  /** Undefined: made by a creation whose answer is not known, and not seen since. */
+  /** Undefined if the creation's outcome is unknown and the topic has not been described since. */
   readonly id: string | undefined
   readonly partitions: number
   readonly configs: Readonly<Record<string, string>>
@@ -38,34 +38,34 @@ interface Topic {
 
 export interface TopicState {
   readonly topic: Topic | undefined
-  /** Ids of topics that had this name: they never come back. */
-  readonly gone: readonly string[]
+  /** Ids of deleted topics with this name, which must never be reused. */
+  readonly deletedIds: readonly string[]
 }
 
 export const topicModel: Model<TopicState, TopicInput, TopicOutput> = {
-  initial: { topic: undefined, gone: [] },
+  initial: { topic: undefined, deletedIds: [] },
   step(state, input, output) {
     const { topic } = state
     if (topic !== undefined) return stepTopic({ state, topic }, input, output)
     if (input.type === 'create') return stepCreate(state, input.partitions, output)
-    return isAnswer(output, 'unknownTopic') ? state : undefined
+    return outputMatches(output, 'unknownTopic') ? state : undefined
   },
-  keyOf: ({ topic, gone }) =>
+  keyOf: ({ topic, deletedIds }) =>
     topic === undefined
-      ? `-${gone.join()}`
-      : `${topic.id ?? '?'}/${topic.partitions}/${JSON.stringify(Object.entries(topic.configs).sort())}-${gone.join()}`,
+      ? `-${deletedIds.join()}`
+      : `${topic.id ?? '?'}/${topic.partitions}/${JSON.stringify(Object.entries(topic.configs).sort())}-${deletedIds.join()}`,
   isRead: ({ type }) => type === 'describe' || type === 'readConfig',
 }
 
 function stepCreate(
-  { gone }: TopicState,
+  { deletedIds }: TopicState,
   partitions: number,
   output: TopicOutput | undefined,
 ): TopicState | undefined {
-  if (output === undefined) return { topic: { id: undefined, partitions, configs: {} }, gone }
+  if (output === undefined) return { topic: { id: undefined, partitions, configs: {} }, deletedIds }
   if (output.type !== 'created' || output.partitions !== partitions) return undefined
-  if (gone.includes(output.id)) return undefined
-  return { topic: { id: output.id, partitions, configs: {} }, gone }
+  if (deletedIds.includes(output.id)) return undefined
+  return { topic: { id: output.id, partitions, configs: {} }, deletedIds }
 }
 
 function stepTopic(
@@ -73,36 +73,40 @@ function stepTopic(
   input: TopicInput,
   output: TopicOutput | undefined,
 ): TopicState | undefined {
-  const { gone } = state
-  const done = isAnswer(output, 'done')
+  const { deletedIds } = state
+  const done = outputMatches(output, 'done')
   switch (input.type) {
     case 'create':
-      return isAnswer(output, 'alreadyExists') ? state : undefined
+      return outputMatches(output, 'alreadyExists') ? state : undefined
     case 'describe':
       return stepDescribe(state, topic, output)
     case 'delete': {
       if (!done) return undefined
-      return { topic: undefined, gone: topic.id === undefined ? gone : [...gone, topic.id].sort() }
+      return {
+        topic: undefined,
+        deletedIds: topic.id === undefined ? deletedIds : [...deletedIds, topic.id].sort(),
+      }
     }
     case 'addPartitions': {
-      if (input.count <= topic.partitions) return isAnswer(output, 'notMore') ? state : undefined
-      return done ? { topic: { ...topic, partitions: input.count }, gone } : undefined
+      if (input.count <= topic.partitions)
+        return outputMatches(output, 'invalidPartitions') ? state : undefined
+      return done ? { topic: { ...topic, partitions: input.count }, deletedIds } : undefined
     }
     case 'setConfig':
     case 'appendConfig': {
       const before = input.type === 'appendConfig' ? topic.configs[input.key] : undefined
       const configs = { ...topic.configs, [input.key]: appended(before, input.value) }
-      return done ? { topic: { ...topic, configs }, gone } : undefined
+      return done ? { topic: { ...topic, configs }, deletedIds } : undefined
     }
     case 'readConfig': {
       if (output === undefined) return state
-      const isSeen = output.type === 'config' && output.value === topic.configs[input.key]
-      return isSeen ? state : undefined
+      const matches = output.type === 'config' && output.value === topic.configs[input.key]
+      return matches ? state : undefined
     }
   }
 }
 
-/** The id of a topic whose creator had no answer becomes known to whoever sees it first. */
+/** After an indeterminate creation, the first describe determines the topic id. */
 function stepDescribe(
   state: TopicState,
   topic: Topic,
@@ -111,7 +115,7 @@ function stepDescribe(
   if (output === undefined) return state
   if (output.type !== 'topic' || output.partitions !== topic.partitions) return undefined
   if (topic.id === output.id) return state
-  if (topic.id !== undefined || state.gone.includes(output.id)) return undefined
+  if (topic.id !== undefined || state.deletedIds.includes(output.id)) return undefined
   return { ...state, topic: { ...topic, id: output.id } }
 }
 
@@ -120,8 +124,8 @@ function appended(list: string | undefined, item: string): string {
   return list.split(',').includes(item) ? list : `${list},${item}`
 }
 
-/** An answer that is not known may have been any. */
-function isAnswer(output: TopicOutput | undefined, type: TopicOutput['type']): boolean {
+/** An unknown output matches any type. */
+function outputMatches(output: TopicOutput | undefined, type: TopicOutput['type']): boolean {
   return output === undefined || output.type === type
 }
 
@@ -130,7 +134,7 @@ export interface ProducerIdBlock {
   readonly length: number
 }
 
-/** Blocks of producer ids are handed out upwards; those whose answer was lost are gaps. */
+/** Producer id blocks are allocated in increasing order; lost responses leave gaps. */
 export const producerIdModel: Model<number, 'allocate', ProducerIdBlock> = {
   initial: 0,
   step(next, _, block) {
@@ -138,7 +142,7 @@ export const producerIdModel: Model<number, 'allocate', ProducerIdBlock> = {
     return block.length > 0 && block.first >= next ? block.first + block.length : undefined
   },
   keyOf: String,
-  // What an allocation without an answer took is a gap like any other.
+  // An indeterminate allocation can only leave a gap, which is always legal.
   isRead: () => true,
 }
 

@@ -1,7 +1,7 @@
-/** What clients asked and were answered, in order, and its check: objects that do not touch each other are checked one by one. */
+/** Records client requests and responses in order, and checks independent objects separately. */
 import { checkLinearizable, type Model, type Operation, type Verdict } from './linearizability.ts'
 
-interface Recorded<I, O> {
+interface RecordedOperation<I, O> {
   readonly invokedAt: number
   readonly input: I
   outcome: Operation<I, O>['outcome']
@@ -10,30 +10,30 @@ interface Recorded<I, O> {
 /** Settles one operation, once. */
 export interface Call<O> {
   ok(output: O): void
-  /** It surely had and will have no effect. */
+  /** Marks the operation as definitely having no effect. */
   failed(): void
 }
 
 export class OperationHistory<I, O> {
-  readonly #operations: Recorded<I, O>[] = []
-  /** A moment of its own for each call and return: what happened first is known better than by the clock. */
-  #moment = 0
+  readonly #operations: RecordedOperation<I, O>[] = []
+  /** A logical clock, which orders calls and returns that share a virtual timestamp. */
+  #logicalTime = 0
 
   get operations(): readonly Operation<I, O>[] {
     return this.#operations
   }
 
-  /** Until it is settled its outcome is unknown. */
+  /** Records a call, whose outcome is unknown until it is settled. */
   invoke(input: I): Call<O> {
-    const recorded: Recorded<I, O> = {
-      invokedAt: this.#moment++,
+    const recorded: RecordedOperation<I, O> = {
+      invokedAt: this.#logicalTime++,
       input,
       outcome: { kind: 'unknown' },
     }
     this.#operations.push(recorded)
     return {
       ok: (output) => {
-        recorded.outcome = { kind: 'ok', returnedAt: this.#moment++, output }
+        recorded.outcome = { kind: 'ok', returnedAt: this.#logicalTime++, output }
       },
       failed: () => {
         recorded.outcome = { kind: 'failed' }
@@ -47,22 +47,22 @@ export interface HistoryVerdict {
   readonly objects: number
   readonly steps: number
   readonly violations: readonly { readonly object: string; readonly detail: string }[]
-  /** Objects for which the steps did not suffice. A history is good only when there are none. */
+  /** Objects that exhausted the step budget. A history passes only if this is empty. */
   readonly undecided: readonly string[]
 }
 
-/** Checks each object that `objectOf` tells apart; `stepsMax` is for each of them. */
+/** Groups operations by `objectOf` and checks each group. `maxSteps` applies per object. */
 export function checkHistory<S, I, O>(
   model: Model<S, I, O>,
   operations: readonly Operation<I, O>[],
-  options: { readonly objectOf: (input: I) => string; readonly stepsMax?: number },
+  options: { readonly objectOf: (input: I) => string; readonly maxSteps?: number },
 ): HistoryVerdict {
   const objects = Map.groupBy(operations, ({ input }) => options.objectOf(input))
   const violations: { object: string; detail: string }[] = []
   const undecided: string[] = []
   let steps = 0
-  for (const [object, own] of objects) {
-    const verdict: Verdict = checkLinearizable(model, own, options.stepsMax)
+  for (const [object, objectOperations] of objects) {
+    const verdict: Verdict = checkLinearizable(model, objectOperations, options.maxSteps)
     steps += verdict.steps
     if (verdict.kind === 'violation') violations.push({ object, detail: verdict.detail })
     if (verdict.kind === 'undecided') undecided.push(object)

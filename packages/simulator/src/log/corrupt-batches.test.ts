@@ -9,7 +9,7 @@ async function logWithFlippedBit(position: number, bit: number) {
   const batches: Buffer[] = []
   for (let i = 0n; i < 6n; i++) batches.push(await test.append('k', 1_000n + i))
   expect(batches[0]).toHaveLength(batchBytes)
-  test.disk.file(test.log.activeSegment.path)?.flip(position, bit)
+  test.disk.file(test.log.activeSegment.path)?.flipBit(position, bit)
   return { test, batches }
 }
 

@@ -1,93 +1,109 @@
-/** Compares a log with its ledger. */
+/** Verifies a log against its reference model. */
 import { max } from '@naru/base'
 import { type Log, LogDirectoryError } from '@naru/log'
 import { batchesOf, endOffsetOf, readBatchHeader, recordsOf } from '@naru/records'
-import type { LogLedger } from './log-ledger.ts'
+import type { LogModel } from './log-model.ts'
 import type { NewestBatches } from './newest-batches.ts'
 
-export interface Findings {
-  /** Data that was never appended. Always a defect. */
-  readonly wrong: readonly string[]
-  /** Promised data that is missing. A defect, unless the disk was damaged and the log reports it. */
+export interface AuditResult {
+  /** Data that must not exist. Always a bug. */
+  readonly unexpected: readonly string[]
+  /**
+   * Durably acknowledged data that is missing. A bug, unless the disk was corrupted and the log
+   * reports it.
+   */
   readonly missing: readonly string[]
-  /** The log says itself that it is damaged. */
+  /** Whether the log reports corruption. */
   readonly isReported: boolean
 }
 
-/** `needed`: exclusive end of what must be there. */
-export async function inspectLog(log: Log, ledger: LogLedger, needed: number): Promise<Findings> {
-  const wrong: string[] = []
+/** `requiredEnd` is the exclusive end of the records that must exist. */
+export async function inspectLog(
+  log: Log,
+  model: LogModel,
+  requiredEnd: number,
+): Promise<AuditResult> {
+  const unexpected: string[] = []
   const missing: string[] = []
   const start = Number(log.logStartOffset)
   const end = Number(log.logEndOffset)
-  if (end < needed) missing.push(`ends at ${end}, promised to ${needed}`)
-  if (start < ledger.start) missing.push(`starts at ${start}, moved to ${ledger.start}`)
-  if (start > ledger.startMax) wrong.push(`starts at ${start}, moved to ${ledger.startMax} at most`)
+  if (end < requiredEnd) missing.push(`log end offset is ${end}, expected >= ${requiredEnd}`)
+  if (start < model.start) missing.push(`log start offset is ${start}, expected >= ${model.start}`)
+  if (start > model.maxStartOffset)
+    unexpected.push(`log start offset is ${start}, expected <= ${model.maxStartOffset}`)
   const stored = await readAll(log)
   for (const [offset, value] of stored.values) {
-    // A truncation that the disk lost is undone, and the log is damaged.
-    const isExplained = log.isDamaged && ledger.wasCut(offset, value)
-    if (ledger.valueAt(offset) !== value && !isExplained) wrong.push(`wrong record at ${offset}`)
+    // If the disk lost a truncation, the records reappear and the log is marked corrupt.
+    const isExplained = log.isCorrupt && model.wasTruncated(offset, value)
+    if (model.valueAt(offset) !== value && !isExplained)
+      unexpected.push(`unexpected record at offset ${offset}`)
   }
-  const isLonger = end > (log.isDamaged ? ledger.longestEnd : ledger.end)
-  if (isLonger) wrong.push(`ends at ${end}, appended to ${ledger.end}`)
+  const isLonger = end > (log.isCorrupt ? model.maxEndOffset : model.end)
+  if (isLonger) unexpected.push(`log end offset is ${end}, expected <= ${model.end}`)
   for (let offset = start; offset < end; offset++) {
-    const isThere = stored.values.has(offset) || ledger.mayLack(offset, end)
-    if (!isThere) missing.push(`lacks the record at ${offset}`)
+    const isAccountedFor = stored.values.has(offset) || model.mayBeCompacted(offset, end)
+    if (!isAccountedFor) missing.push(`missing record at offset ${offset}`)
   }
-  if (!stored.isCorrupt) wrong.push(...wronglyKept(log, ledger, stored.values))
-  // Not in one go, as readers do: each segment is looked into by its index.
+  if (!stored.isCorrupt) unexpected.push(...compactionViolations(log, model, stored.values))
+  // Sequential reads bypass the indexes, so also seek into each segment.
   for (const segment of log.segments) {
     const offset = middleOf(log, segment)
-    const isSought = offset !== undefined && stored.values.has(Number(offset))
-    const isMissed = !stored.isCorrupt && isSought && !(await holds(log, offset))
-    if (isMissed) missing.push(`is not found at ${offset}`)
+    const isExpected = offset !== undefined && stored.values.has(Number(offset))
+    const isLookupFailed = !stored.isCorrupt && isExpected && !(await containsOffset(log, offset))
+    if (isLookupFailed) missing.push(`index lookup failed for offset ${offset}`)
   }
-  return { wrong, missing, isReported: log.isDamaged || stored.isCorrupt }
+  return { unexpected, missing, isReported: log.isCorrupt || stored.isCorrupt }
 }
 
-/** Where the log says that it is compacted each key stands once; nowhere an old record outlives the one that took its place. */
-function wronglyKept(log: Log, ledger: LogLedger, values: ReadonlyMap<number, string>): string[] {
+/**
+ * Checks that keys are unique below the clean offset, and that no record outlives its successor.
+ */
+function compactionViolations(
+  log: Log,
+  model: LogModel,
+  values: ReadonlyMap<number, string>,
+): string[] {
   const end = Number(log.logEndOffset)
   const seen = new Set<string>()
-  const wrong: string[] = []
+  const unexpected: string[] = []
   for (const offset of values.keys()) {
-    const key = ledger.keyAt(offset)
+    const key = model.keyAt(offset)
     const isRepeated = BigInt(offset) < log.cleanOffset && seen.has(key)
-    if (isRepeated) wrong.push(`has the compacted key ${key} again at ${offset}`)
-    if (!values.has(ledger.newestOf(key, end)))
-      wrong.push(`has ${key} at ${offset} and nothing newer`)
+    if (isRepeated) unexpected.push(`duplicate compacted key ${key} at offset ${offset}`)
+    if (!values.has(model.latestOffsetOf(key, end)))
+      unexpected.push(`key ${key} at offset ${offset} outlived its latest record`)
     seen.add(key)
   }
-  return wrong
+  return unexpected
 }
 
-/** What is derived from the log, at its end. */
-export function inspectDerived(log: Log, ledger: LogLedger, derived: NewestBatches): string[] {
+/** Verifies the derived state at the log end offset. */
+export function inspectDerived(log: Log, model: LogModel, derived: NewestBatches): string[] {
   const end = Number(log.logEndOffset)
-  const wrong: string[] = []
+  const unexpected: string[] = []
   for (const [baseOffset, serial] of derived.serials) {
-    const isKnown = baseOffset < end && ledger.serialAt(baseOffset) === serial
-    if (!isKnown) wrong.push(`derived state knows a batch at ${baseOffset} that is not there`)
+    const isKnown = baseOffset < end && model.serialAt(baseOffset) === serial
+    if (!isKnown)
+      unexpected.push(`derived state contains a nonexistent batch at offset ${baseOffset}`)
   }
-  const last = ledger.lastBatchOffset
+  const last = model.lastBatchOffset
   const firstStored = Number(log.segments[0]?.baseOffset)
   if (last !== undefined && last >= firstStored && !derived.serials.has(last)) {
-    wrong.push(`derived state lacks the last batch at ${last}`)
+    unexpected.push(`derived state is missing the last batch at offset ${last}`)
   }
-  return wrong
+  return unexpected
 }
 
-/** An offset in the middle of what may be read of a segment; undefined when there is nothing. */
+/** Returns the midpoint of a segment's readable offsets, or undefined if it has none. */
 function middleOf(log: Log, segment: Log['segments'][number]): bigint | undefined {
   const end = log.nextSegment(segment)?.baseOffset ?? log.confirmedOffset
   const start = max(segment.baseOffset, log.logStartOffset)
   return start < end ? (start + end) / 2n : undefined
 }
 
-async function holds(log: Log, offset: bigint): Promise<boolean> {
+async function containsOffset(log: Log, offset: bigint): Promise<boolean> {
   const upTo = log.confirmedOffset
-  const bytes = await log.read({ offset, maxBytes: 1, upTo, atLeastOne: true })
+  const bytes = await log.read({ offset, maxBytes: 1, upTo, minOneBatch: true })
   return valuesIn(bytes).has(Number(offset))
 }
 
@@ -97,9 +113,10 @@ async function readAll(log: Log): Promise<{ values: Map<number, string>; isCorru
   try {
     while (offset < log.confirmedOffset) {
       const upTo = log.confirmedOffset
-      const bytes = await log.read({ offset, maxBytes: 4_000, upTo, atLeastOne: true })
+      const bytes = await log.read({ offset, maxBytes: 4_000, upTo, minOneBatch: true })
       if (bytes.length === 0) break
-      for (const [at, value] of valuesIn(bytes)) if (at >= offset) values.set(at, value)
+      for (const [recordOffset, value] of valuesIn(bytes))
+        if (recordOffset >= offset) values.set(recordOffset, value)
       const end = endOffsetOf(bytes)
       if (end === undefined || end <= offset) break
       offset = end
@@ -111,7 +128,7 @@ async function readAll(log: Log): Promise<{ values: Map<number, string>; isCorru
   return { values, isCorrupt: false }
 }
 
-/** The records of whole batches, by offset. */
+/** Returns the record values of complete batches, by offset. */
 export function valuesIn(bytes: Buffer): Map<number, string> {
   const values = new Map<number, string>()
   for (const batch of batchesOf(bytes)) {

@@ -1,20 +1,18 @@
 import { expect, it } from 'vitest'
-import { LogWorld } from './log-world.ts'
+import { LogEnvironment } from './log-environment.ts'
 
-it('a log that was closed has stored what is derived from it, also what it had begun to store before', async () => {
+it('close waits for an in-flight snapshot of derived state', async () => {
   for (let seed = 1; seed <= 20; seed++) {
-    const world = new LogWorld(seed)
-    await world.open()
-    world.create('a-0', 'ack', 0)
-    await world.settle()
-    world.append('a-0', { valueBytes: 1 })
-    await world.confirmed()
-    const log = world.log('a-0')
+    const env = new LogEnvironment(seed)
+    await env.open()
+    env.create('a-0', 'ack', 0)
+    await env.settle()
+    env.append('a-0', { valueBytes: 1 })
+    await env.waitForConfirmation()
+    const log = env.log('a-0')
     log.roll()
-    await world.close()
+    await env.close()
     const snapshot = `${String(log.logEndOffset).padStart(20, '0')}.snapshot`
-    expect(await world.clock.drive(world.disk.list('/data/a-0')), `seed ${seed}`).toContain(
-      snapshot,
-    )
+    expect(await env.clock.drive(env.disk.list('/data/a-0')), `seed ${seed}`).toContain(snapshot)
   }
 })

@@ -1,40 +1,40 @@
-// Disks that are full, fail, or return other bytes than they were given.
-import { batchAt, batchForTimestamp, segmentFacts } from '@naru/log'
+// Tests full disks, I/O errors and silent corruption.
+import { batchAt, batchForTimestamp, describeSegments } from '@naru/log'
 import { batchHeaderBytes, lastOffsetAt } from '@naru/records'
 import { describe, expect, it } from 'vitest'
 import type { SimulatedFile } from '../machine/simulated-file.ts'
-import { batchPositions } from './log-faults-walk.ts'
-import { LogWorld } from './log-world.ts'
+import { LogEnvironment } from './log-environment.ts'
+import { batchPositions } from './log-faults-simulation.ts'
 import { NewestBatches } from './newest-batches.ts'
 
 const firstSegment = '/data/a-0/00000000000000000000.log'
 const sizes = {
-  journal: { fileCount: 3, fileBytes: 16 << 10, fileBytesMax: 16 << 10, fileCountMax: 3 },
-  dirtyBytesMax: { ack: 1 << 20, async: 1 << 20, never: 1 << 20 },
+  journal: { fileCount: 3, fileBytes: 16 << 10, maxFileBytes: 16 << 10, maxFileCount: 3 },
+  maxDirtyBytes: { ack: 1 << 20, async: 1 << 20, never: 1 << 20 },
 }
 
-/** Reads a damaged log at random and whole: a refusal to read is right, anything wrong is not. */
-async function unexplained(world: LogWorld): Promise<string[]> {
-  if (world.isLive('a-0')) for (let i = 0; i < 8; i++) world.read('a-0')
-  await world.settle()
-  const problems = await world.audit((name) => (name === 'a-0' ? 'reported loss' : 'nothing'))
-  return problems.filter((problem) => !problem.includes('LogDirectoryError: Cannot read'))
+/** Reads a corrupt log randomly and in full. Read errors are acceptable; wrong data is not. */
+async function auditCorruptLog(env: LogEnvironment): Promise<string[]> {
+  if (env.isLive('a-0')) for (let i = 0; i < 8; i++) env.read('a-0')
+  await env.settle()
+  const violations = await env.audit((name) => (name === 'a-0' ? 'reported loss' : 'nothing'))
+  return violations.filter((violation) => !violation.includes('LogDirectoryError: Cannot read'))
 }
 
-async function worldWith(appends: number, { settle = 60 } = {}): Promise<LogWorld> {
-  const world = new LogWorld(11, sizes)
-  await world.open()
-  for (const name of ['a-0', 'b-0']) world.create(name, 'ack', 0)
-  await world.settle()
+async function setup(appends: number, { settle = 60 } = {}): Promise<LogEnvironment> {
+  const env = new LogEnvironment(11, sizes)
+  await env.open()
+  for (const name of ['a-0', 'b-0']) env.create(name, 'ack', 0)
+  await env.settle()
   for (let i = 0; i < appends; i++) {
-    world.append(i % 2 === 0 ? 'a-0' : 'b-0')
-    await world.run(6)
+    env.append(i % 2 === 0 ? 'a-0' : 'b-0')
+    await env.run(6)
   }
-  await world.run(settle)
-  return world
+  await env.run(settle)
+  return env
 }
 
-describe('an error of the disk', () => {
+describe('an I/O error', () => {
   it.each([
     ['EIO', 'write', '.journal/'],
     ['EIO', 'sync', 'a-0/'],
@@ -42,94 +42,97 @@ describe('an error of the disk', () => {
     ['ENOSPC', 'write', 'naru-checkpoint'],
     ['EIO', 'sync', 'naru-checkpoint'],
   ])(
-    '%s on %s of %s takes the directory offline, and nothing more is acknowledged',
+    '%s on %s of %s takes the directory offline and stops acknowledgements',
     async (code, operation, part) => {
-      const world = await worldWith(20)
-      world.mayFail = true
+      const env = await setup(20)
+      env.mayFail = true
       const failing: string[] = []
-      world.disk.fault = (what, path) => {
-        if (failing.length > 0 || what !== operation || !path.includes(part)) return undefined
+      env.disk.fault = (diskOperation, path) => {
+        if (failing.length > 0 || diskOperation !== operation || !path.includes(part))
+          return undefined
         failing.push(path)
         return code
       }
-      for (let i = 0; i < 60 && world.offline === undefined; i++) {
-        world.append('a-0')
-        await world.run(40)
-        if (part === 'naru-checkpoint' || operation === 'sync') await world.quiet()
+      for (let i = 0; i < 60 && env.offline === undefined; i++) {
+        env.append('a-0')
+        await env.run(40)
+        if (part === 'naru-checkpoint' || operation === 'sync') await env.idle()
       }
-      expect(world.offline?.message).toContain('is offline')
-      const before = world.ledgers.get('a-0')?.acknowledged
-      world.append('a-0')
-      await world.run(200)
-      expect(world.ledgers.get('a-0')?.acknowledged).toBe(before)
-      await expect(world.clock.drive(world.directory.checkpoint())).rejects.toThrow('is offline')
-      // The disk works again, and the process is started again: what was acknowledged is there.
-      world.crash()
-      await world.open()
-      expect(await world.audit()).toEqual([])
+      expect(env.offline?.message).toContain('is offline')
+      const before = env.models.get('a-0')?.acknowledged
+      env.append('a-0')
+      await env.run(200)
+      expect(env.models.get('a-0')?.acknowledged).toBe(before)
+      await expect(env.clock.drive(env.directory.checkpoint())).rejects.toThrow('is offline')
+      // After a restart on a healthy disk, all acknowledged records must exist.
+      env.crash()
+      await env.open()
+      expect(await env.audit()).toEqual([])
     },
   )
 
-  it('leaves out all that would be stored after it: a snapshot vouches for the indexes before it', async () => {
-    const world = await worldWith(2)
-    world.mayFail = true
+  it('cancels queued snapshots, because a snapshot implies valid indexes', async () => {
+    const env = await setup(2)
+    env.mayFail = true
     let hits = 0
-    world.disk.fault = (operation, path) =>
+    env.disk.fault = (operation, path) =>
       operation === 'write' && path.endsWith('.index.tmp') && hits++ === 0 ? 'EIO' : undefined
-    while (world.log('a-0').segments.length < 4) world.append('a-0')
-    await world.until(() => world.offline !== undefined)
-    await world.run(200)
-    expect(world.disk.paths().filter((path) => path.endsWith('.snapshot'))).toEqual([])
+    while (env.log('a-0').segments.length < 4) env.append('a-0')
+    await env.until(() => env.offline !== undefined)
+    await env.run(200)
+    expect(env.disk.paths().filter((path) => path.endsWith('.snapshot'))).toEqual([])
   })
 })
 
 describe('a log whose files cannot be read', () => {
-  /** A stopped directory. Its log has no snapshot, so that loading it reads all segments. */
-  async function stoppedWorld(): Promise<LogWorld> {
-    const world = await worldWith(0)
-    while (world.log('a-0').segments.length < 3) world.append('a-0')
-    await world.confirmed()
-    await world.close()
-    for (const path of world.disk.paths()) {
-      if (path.endsWith('.snapshot')) world.disk.lose(path)
+  /** Returns a closed directory whose log has no snapshot, so that loading scans all segments. */
+  async function setupClosed(): Promise<LogEnvironment> {
+    const env = await setup(0)
+    while (env.log('a-0').segments.length < 3) env.append('a-0')
+    await env.waitForConfirmation()
+    await env.close()
+    for (const path of env.disk.paths()) {
+      if (path.endsWith('.snapshot')) env.disk.lose(path)
     }
-    return world
+    return env
   }
 
   it('takes the directory offline when it is loaded', async () => {
-    const world = await stoppedWorld()
-    world.mayFail = true
-    world.disk.fault = (operation, path) =>
+    const env = await setupClosed()
+    env.mayFail = true
+    env.disk.fault = (operation, path) =>
       operation === 'open' && path === firstSegment ? 'EIO' : undefined
-    await expect(world.open()).rejects.toMatchObject({ code: 'LOG_DIRECTORY_OFFLINE' })
-    expect(world.offline?.message).toContain('EIO')
+    await expect(env.open()).rejects.toMatchObject({ code: 'LOG_DIRECTORY_OFFLINE' })
+    expect(env.offline?.message).toContain('EIO')
   })
 
-  it('takes the directory offline when it is cut', async () => {
-    const world = await worldWith(9)
-    await world.quiet()
-    world.mayFail = true
-    world.disk.fault = (operation, path) =>
+  it('takes the directory offline when it is truncated', async () => {
+    const env = await setup(9)
+    await env.idle()
+    env.mayFail = true
+    env.disk.fault = (operation, path) =>
       operation === 'read' && path === firstSegment ? 'EIO' : undefined
-    const log = world.log('a-0')
-    const cut = world.directory.truncate(log, log.logEndOffset - 1n)
-    await expect(world.clock.drive(cut)).rejects.toMatchObject({ code: 'LOG_DIRECTORY_OFFLINE' })
+    const log = env.log('a-0')
+    const truncation = env.directory.truncate(log, log.logEndOffset - 1n)
+    await expect(env.clock.drive(truncation)).rejects.toMatchObject({
+      code: 'LOG_DIRECTORY_OFFLINE',
+    })
   })
 
-  it('fails its readers, and nobody else', async () => {
-    const world = await stoppedWorld()
-    await world.open()
-    await world.close()
-    await world.open()
-    world.disk.fault = (operation, path) =>
+  it('fails reads but keeps the directory online', async () => {
+    const env = await setupClosed()
+    await env.open()
+    await env.close()
+    await env.open()
+    env.disk.fault = (operation, path) =>
       operation === 'read' && path.startsWith('/data/a-0/') ? 'EIO' : undefined
-    const log = world.log('a-0')
-    const read = { offset: 0n, maxBytes: 1, upTo: 9n, atLeastOne: true }
-    for (const look of [() => log.read(read), () => segmentFacts(log)]) {
-      const looked = world.clock.drive<unknown>(look())
-      await expect(looked).rejects.toMatchObject({ code: 'LOG_UNREADABLE' })
+    const log = env.log('a-0')
+    const read = { offset: 0n, maxBytes: 1, upTo: 9n, minOneBatch: true }
+    for (const attempt of [() => log.read(read), () => describeSegments(log)]) {
+      const result = env.clock.drive<unknown>(attempt())
+      await expect(result).rejects.toMatchObject({ code: 'LOG_UNREADABLE' })
     }
-    expect(world.directory.offline).toBeUndefined()
+    expect(env.directory.offline).toBeUndefined()
   })
 
   it.each([
@@ -138,76 +141,79 @@ describe('a log whose files cannot be read', () => {
     ['ENOMEM', 'read', 0],
     ['ENOMEM', 'read', 2],
   ] as const)(
-    'for want of descriptors or memory is loaded another time: %s on %s of segment %i',
-    async (code, what, segment) => {
-      const world = await stoppedWorld()
-      const { segments, sizeBytes } = world.log('a-0')
+    'can be loaded again after resource exhaustion: %s on %s of segment %i',
+    async (code, diskOperation, segment) => {
+      const env = await setupClosed()
+      const { segments, sizeBytes } = env.log('a-0')
       const { path = '' } = segments[segment] ?? {}
-      world.disk.fault = (operation, at) => (operation === what && at === path ? code : undefined)
-      await expect(world.open()).rejects.toMatchObject({ code: 'LOG_UNREADABLE' })
-      world.disk.fault = () => undefined
-      const log = world.log('a-0')
-      await world.clock.drive(world.directory.load(log, new NewestBatches()))
+      env.disk.fault = (operation, filePath) =>
+        operation === diskOperation && filePath === path ? code : undefined
+      await expect(env.open()).rejects.toMatchObject({ code: 'LOG_UNREADABLE' })
+      env.disk.fault = () => undefined
+      const log = env.log('a-0')
+      await env.clock.drive(env.directory.load(log, new NewestBatches()))
       expect([log.isLoaded, log.sizeBytes]).toEqual([true, sizeBytes])
-      const last = await world.clock.drive(batchAt(log, log.logEndOffset - 1n))
+      const last = await env.clock.drive(batchAt(log, log.logEndOffset - 1n))
       expect(last?.length).toBeGreaterThan(0)
-      expect(world.directory.offline).toBeUndefined()
+      expect(env.directory.offline).toBeUndefined()
     },
   )
 })
 
 it.each([1, 2, 3, 4, 5, 6, 7, 8])(
-  'a failed flush of a cut brings nothing back after a loss of power, seed %i',
+  'truncated records do not reappear after a failed fsync and a power loss, seed %i',
   async (seed) => {
-    const world = new LogWorld(seed, sizes)
-    await world.open()
-    world.create('a-0', 'async', 0)
-    await world.settle()
-    for (let i = 0; i < 4; i++) world.append('a-0')
-    await world.confirmed()
-    await world.quiet()
-    world.mayFail = true
-    const segment = world.disk.file(firstSegment) as SimulatedFile
-    const uncut = segment.cached.length
-    world.disk.fault = (what, path) =>
-      what === 'sync' && path === firstSegment && segment.cached.length < uncut ? 'EIO' : undefined
-    world.truncate('a-0', Number(world.log('a-0').logEndOffset) - 1)
-    await world.until(() => world.offline !== undefined)
-    world.disk.fault = () => undefined
-    world.crash()
-    world.mayFail = false
-    await world.open()
-    expect(await world.audit()).toEqual([])
-    world.losePower()
-    await world.open()
-    expect(await world.audit()).toEqual([])
+    const env = new LogEnvironment(seed, sizes)
+    await env.open()
+    env.create('a-0', 'async', 0)
+    await env.settle()
+    for (let i = 0; i < 4; i++) env.append('a-0')
+    await env.waitForConfirmation()
+    await env.idle()
+    env.mayFail = true
+    const segment = env.disk.file(firstSegment) as SimulatedFile
+    const originalBytes = segment.cached.length
+    env.disk.fault = (diskOperation, path) =>
+      diskOperation === 'sync' && path === firstSegment && segment.cached.length < originalBytes
+        ? 'EIO'
+        : undefined
+    env.truncate('a-0', Number(env.log('a-0').logEndOffset) - 1)
+    await env.until(() => env.offline !== undefined)
+    env.disk.fault = () => undefined
+    env.crash()
+    env.mayFail = false
+    await env.open()
+    expect(await env.audit()).toEqual([])
+    env.losePower()
+    await env.open()
+    expect(await env.audit()).toEqual([])
   },
 )
 
-describe('damage on the disk', () => {
+describe('disk corruption', () => {
   it('in a segment below the recovered end is reported, and never served', async () => {
-    const world = await worldWith(30)
-    await world.clock.drive(world.directory.close())
-    world.disk.file(firstSegment)?.flip(100)
-    await world.open()
-    const reading = world.clock.drive(
-      world.log('a-0').read({ offset: 0n, maxBytes: 1_000, upTo: 1_000n, atLeastOne: true }),
+    const env = await setup(30)
+    await env.clock.drive(env.directory.close())
+    env.disk.file(firstSegment)?.flipBit(100)
+    await env.open()
+    const reading = env.clock.drive(
+      env.log('a-0').read({ offset: 0n, maxBytes: 1_000, upTo: 1_000n, minOneBatch: true }),
     )
     await expect(reading).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
   })
 
-  it('of what this process has written is found by every read, and reported once', async () => {
-    const world = await worldWith(30)
-    await world.quiet()
-    const log = world.log('a-0')
-    const file = world.disk.file(firstSegment) as SimulatedFile
+  it('of data written since startup fails every read and is reported once', async () => {
+    const env = await setup(30)
+    await env.idle()
+    const log = env.log('a-0')
+    const file = env.disk.file(firstSegment) as SimulatedFile
     const [, second] = batchPositions(file.cached)
-    file.flip((second as number) + batchHeaderBytes + 4)
-    let told = 0
-    log.onCorrupt = () => told++
+    file.flipBit((second as number) + batchHeaderBytes + 4)
+    let reportCount = 0
+    log.onCorrupt = () => reportCount++
     const read = (offset: bigint) =>
-      world.clock.drive(log.read({ offset, maxBytes: 100_000, upTo: 1_000n, atLeastOne: true }))
-    // What comes before it is served.
+      env.clock.drive(log.read({ offset, maxBytes: 100_000, upTo: 1_000n, minOneBatch: true }))
+    // The batches before the corrupt one are served.
     const before = await read(0n)
     expect(before.length).toBe(second)
     const next = lastOffsetAt(before, 0) + 1n
@@ -216,7 +222,7 @@ describe('damage on the disk', () => {
       await expect(read(next)).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
     }
     expect(log.corruption).toMatchObject({ code: 'LOG_CORRUPT' })
-    expect(told).toBe(1)
+    expect(reportCount).toBe(1)
   })
 
   it.each([
@@ -226,196 +232,203 @@ describe('damage on the disk', () => {
     ['first', 'crash'],
     ['middle', 'crash'],
     ['last', 'crash'],
-  ])('of any byte of the header of the %s batch after a %s is never served', async (which, how) => {
-    for (let byte = 0; byte < batchHeaderBytes; byte++) {
-      const world = await worldWith(9)
-      await world.quiet()
-      if (how === 'stop') await world.close()
-      else world.crash()
-      const file = world.disk.file(firstSegment) as SimulatedFile
-      const positions = batchPositions(file.cached)
-      const index = { first: 0, middle: 2, last: positions.length - 1 }[which] as number
-      file.flip((positions[index] as number) + byte)
-      await world.open()
-      expect(await unexplained(world), `byte ${byte}`).toEqual([])
-    }
-  })
+  ])(
+    'of any byte of the header of the %s batch after a %s is never served',
+    async (targetBatch, exitMode) => {
+      for (let byte = 0; byte < batchHeaderBytes; byte++) {
+        const env = await setup(9)
+        await env.idle()
+        if (exitMode === 'stop') await env.close()
+        else env.crash()
+        const file = env.disk.file(firstSegment) as SimulatedFile
+        const positions = batchPositions(file.cached)
+        const index = { first: 0, middle: 2, last: positions.length - 1 }[targetBatch] as number
+        file.flipBit((positions[index] as number) + byte)
+        await env.open()
+        expect(await auditCorruptLog(env), `byte ${byte}`).toEqual([])
+      }
+    },
+  )
 
-  it('of a record is not served by a look-up either', async () => {
-    const world = await worldWith(9)
-    await world.close()
-    world.crash()
-    const file = world.disk.file(firstSegment) as SimulatedFile
-    for (const position of batchPositions(file.cached)) file.flip(position + batchHeaderBytes + 4)
-    await world.open()
-    const log = world.log('a-0')
+  it('of a record also fails offset and timestamp lookups', async () => {
+    const env = await setup(9)
+    await env.close()
+    env.crash()
+    const file = env.disk.file(firstSegment) as SimulatedFile
+    for (const position of batchPositions(file.cached))
+      file.flipBit(position + batchHeaderBytes + 4)
+    await env.open()
+    const log = env.log('a-0')
     const { confirmedOffset: upTo } = log
     const first = batchForTimestamp(log, { timestamp: 0n, from: 0n, upTo })
-    await expect(world.clock.drive(first)).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
-    const last = world.clock.drive(batchAt(log, upTo - 1n))
+    await expect(env.clock.drive(first)).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
+    const last = env.clock.drive(batchAt(log, upTo - 1n))
     await expect(last).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
   })
 
-  it('of the lowest bit of a base offset, which still covers its neighbour, is not served', async () => {
+  it('that shifts a base offset by one is not served', async () => {
     for (let batch = 0; batch < 5; batch++) {
-      const world = await worldWith(9)
-      await world.close()
-      world.crash()
-      const file = world.disk.file(firstSegment) as SimulatedFile
-      file.flip((batchPositions(file.cached)[batch] as number) + 7, 0)
-      await world.open()
-      // Nobody reads a log that is found to be damaged when it is loaded.
-      const end = world.isLive('a-0') ? Number(world.log('a-0').logEndOffset) : 0
+      const env = await setup(9)
+      await env.close()
+      env.crash()
+      const file = env.disk.file(firstSegment) as SimulatedFile
+      file.flipBit((batchPositions(file.cached)[batch] as number) + 7, 0)
+      await env.open()
+      // Skip the reads if the log failed to load.
+      const end = env.isLive('a-0') ? Number(env.log('a-0').logEndOffset) : 0
       for (let offset = 0; offset < end; offset++) {
-        world.read('a-0', offset)
-        await world.settle()
+        env.read('a-0', offset)
+        await env.settle()
       }
-      expect(await unexplained(world), `batch ${batch}`).toEqual([])
+      expect(await auditCorruptLog(env), `batch ${batch}`).toEqual([])
     }
   })
 
-  it('of a base offset is not served when the index is gone either', async () => {
-    const world = await worldWith(0)
-    while (world.log('a-0').segments.length < 3) world.append('a-0')
-    await world.confirmed()
-    await world.close()
-    await world.clock.drive(world.disk.remove(firstSegment.replace('.log', '.index')))
-    const file = world.disk.file(firstSegment) as SimulatedFile
-    file.flip((batchPositions(file.cached)[2] as number) + 1)
-    await world.open()
-    expect(await unexplained(world)).toEqual([])
+  it('of a base offset is not served even without an index', async () => {
+    const env = await setup(0)
+    while (env.log('a-0').segments.length < 3) env.append('a-0')
+    await env.waitForConfirmation()
+    await env.close()
+    await env.clock.drive(env.disk.remove(firstSegment.replace('.log', '.index')))
+    const file = env.disk.file(firstSegment) as SimulatedFile
+    file.flipBit((batchPositions(file.cached)[2] as number) + 1)
+    await env.open()
+    expect(await auditCorruptLog(env)).toEqual([])
   })
 
   it.each([
     ['a sealed segment', 3],
-    ['the segment that a start reads on in', 1],
-  ])('of any byte of the index of %s costs no record', async (_, segments) => {
+    ['the active segment', 1],
+  ])('of any byte of the index of %s loses no records', async (_, segments) => {
     const path = firstSegment.replace('.log', '.index')
     for (let byte = 0; ; byte++) {
-      const world = await worldWith(0)
-      const { activeSegment } = world.log('a-0')
-      while (activeSegment.sizeBytes < 4_000) world.append('a-0')
-      while (world.log('a-0').segments.length < segments) world.append('a-0')
-      await world.confirmed()
-      await world.close()
-      const file = world.disk.file(path) as SimulatedFile
+      const env = await setup(0)
+      const { activeSegment } = env.log('a-0')
+      while (activeSegment.sizeBytes < 4_000) env.append('a-0')
+      while (env.log('a-0').segments.length < segments) env.append('a-0')
+      await env.waitForConfirmation()
+      await env.close()
+      const file = env.disk.file(path) as SimulatedFile
       expect(file.cached.length).toBeGreaterThan(16)
       if (byte === file.cached.length) break
-      file.flip(byte)
-      await world.open()
-      expect(await world.audit()).toEqual([])
+      file.flipBit(byte)
+      await env.open()
+      expect(await env.audit()).toEqual([])
     }
   })
 
-  it.each([2, 5, 7])('of byte %i of an unjournaled tail moves no offset', async (position) => {
-    const world = new LogWorld(3, sizes)
-    await world.open()
-    world.create('a-0', 'never', 0)
-    await world.settle()
-    for (let i = 0; i < 4; i++) world.append('a-0')
-    await world.confirmed()
-    world.crash()
-    world.disk.file(firstSegment)?.flip(position)
-    await world.open()
-    expect(await world.audit(() => 'any loss')).toEqual([])
+  it.each([2, 5, 7])(
+    'of byte %i of an unjournaled tail does not shift offsets',
+    async (position) => {
+      const env = new LogEnvironment(3, sizes)
+      await env.open()
+      env.create('a-0', 'never', 0)
+      await env.settle()
+      for (let i = 0; i < 4; i++) env.append('a-0')
+      await env.waitForConfirmation()
+      env.crash()
+      env.disk.file(firstSegment)?.flipBit(position)
+      await env.open()
+      expect(await env.audit(() => 'any loss')).toEqual([])
+    },
+  )
+
+  it('that truncates a segment is reported even if the journal has later appends', async () => {
+    const env = await setup(6)
+    await env.idle()
+    env.append('a-0')
+    await env.waitForConfirmation()
+    env.crash()
+    env.disk.file(firstSegment)?.truncateDurably(100)
+    await env.open()
+    expect(env.log('a-0').isCorrupt).toBe(true)
+    expect(await env.audit((name) => (name === 'a-0' ? 'reported loss' : 'nothing'))).toEqual([])
   })
 
-  it('that takes the end of a segment is reported, also when the journal goes on behind it', async () => {
-    const world = await worldWith(6)
-    await world.quiet()
-    world.append('a-0')
-    await world.confirmed()
-    world.crash()
-    world.disk.file(firstSegment)?.cut(100)
-    await world.open()
-    expect(world.log('a-0').isDamaged).toBe(true)
-    expect(await world.audit((name) => (name === 'a-0' ? 'reported loss' : 'nothing'))).toEqual([])
-  })
-
-  it('of an identity file leaves the directory as it is, and in the way of an empty log of that name', async () => {
-    const world = await worldWith(30)
-    world.crash()
-    world.disk.file('/data/a-0/partition.metadata')?.flip(50)
-    await world.open()
-    expect(world.directory.logs.has('a-0')).toBe(false)
-    world.create('a-0', 'ack', 0)
-    await world.settle()
-    expect(await world.audit(() => 'any loss')).toEqual([
+  it('of an identity file leaves the directory untouched and blocks recreating the log', async () => {
+    const env = await setup(30)
+    env.crash()
+    env.disk.file('/data/a-0/partition.metadata')?.flipBit(50)
+    await env.open()
+    expect(env.directory.logs.has('a-0')).toBe(false)
+    env.create('a-0', 'ack', 0)
+    await env.settle()
+    expect(await env.audit(() => 'any loss')).toEqual([
       expect.stringContaining('exists, but has no valid partition.metadata'),
     ])
-    expect(world.directory.offline).toBeUndefined()
-    expect(world.disk.file(firstSegment)?.cached.length).toBeGreaterThan(0)
+    expect(env.directory.offline).toBeUndefined()
+    expect(env.disk.file(firstSegment)?.cached.length).toBeGreaterThan(0)
   })
 
-  it('in a round of the journal that had been durable is reported for every log that may have been in it', async () => {
-    const world = await worldWith(6, { settle: 0 })
-    const journal = world.disk.file('/data/.journal/journal-1')
-    world.crash()
-    // The second round: the later ones witness that it had been durable.
+  it('in a durable journal round is reported for all journaled logs', async () => {
+    const env = await setup(6, { settle: 0 })
+    const journal = env.disk.file('/data/.journal/journal-1')
+    env.crash()
+    // Corrupt the second round. Later rounds prove that it was durable.
     const second = journal?.cached.readUInt32LE(40) ?? 0
-    journal?.flip(second + 30)
-    await world.open()
-    expect(world.log('a-0').isDamaged).toBe(true)
-    expect(world.log('b-0').isDamaged).toBe(true)
+    journal?.flipBit(second + 30)
+    await env.open()
+    expect(env.log('a-0').isCorrupt).toBe(true)
+    expect(env.log('b-0').isCorrupt).toBe(true)
   })
 
-  it('in the last round that a full journal holds is no torn tail either', async () => {
-    const world = new LogWorld(1, sizes)
-    await world.open()
-    world.create('a-0', 'ack', 0)
-    await world.settle()
-    // Twelve rounds of a page each fill the journal: there is no room for a witness until it is freed.
+  it('in the last round of a full journal is not mistaken for a torn write', async () => {
+    const env = new LogEnvironment(1, sizes)
+    await env.open()
+    env.create('a-0', 'ack', 0)
+    await env.settle()
+    // Twelve one-page rounds fill the journal, so the witness must wait for a file to be released.
     for (let i = 0; i < 12; i++) {
-      world.append('a-0')
-      await world.confirmed()
+      env.append('a-0')
+      await env.waitForConfirmation()
     }
-    await world.clock.drive(world.clock.pause(500))
-    world.crash()
-    world.disk.file('/data/.journal/journal-3')?.flip(12_288 + 100)
-    await world.open()
-    expect(await world.audit(() => 'reported loss')).toEqual([])
+    await env.clock.drive(env.clock.sleep(500))
+    env.crash()
+    env.disk.file('/data/.journal/journal-3')?.flipBit(12_288 + 100)
+    await env.open()
+    expect(await env.audit(() => 'reported loss')).toEqual([])
   })
 
-  it('in the last round is no torn tail while appends of another log are held back', async () => {
-    const world = await worldWith(0)
+  it('in the last round is not mistaken for a torn write while another log is paused', async () => {
+    const env = await setup(0)
     let writes = 0
-    world.disk.delay = (operation, path) =>
+    env.disk.delay = (operation, path) =>
       operation === 'write' && path.includes('.journal/') && writes++ === 0 ? 20 : 0
-    // Two rounds that complete together, and behind them a log that is held.
+    // Two rounds complete together, with a paused log queued after them.
     for (let i = 0; i < 2; i++) {
-      world.append('a-0')
-      await world.clock.step()
+      env.append('a-0')
+      await env.clock.step()
     }
-    world.append('b-0')
-    world.delete('b-0')
-    await world.clock.drive(world.clock.pause(500))
-    world.crash()
-    world.disk.file('/data/.journal/journal-1')?.flip(4096 + 200)
-    await world.open()
-    expect(world.log('a-0').isDamaged).toBe(true)
+    env.append('b-0')
+    env.delete('b-0')
+    await env.clock.drive(env.clock.sleep(500))
+    env.crash()
+    env.disk.file('/data/.journal/journal-1')?.flipBit(4096 + 200)
+    await env.open()
+    expect(env.log('a-0').isCorrupt).toBe(true)
   })
 
-  it('in the last round, which nothing witnesses, is the torn tail of a write that nobody was told of', async () => {
-    const world = new LogWorld(5, sizes)
-    await world.open()
-    world.create('a-0', 'ack', 0)
-    await world.settle()
-    world.append('a-0')
-    await world.clock.step()
-    world.crash()
-    world.disk.file('/data/.journal/journal-1')?.flip(30)
-    await world.open()
-    expect(world.log('a-0').isDamaged).toBe(false)
-    expect(world.log('a-0').logEndOffset).toBe(0n)
+  it('in a last round without a witness is treated as an unacknowledged torn write', async () => {
+    const env = new LogEnvironment(5, sizes)
+    await env.open()
+    env.create('a-0', 'ack', 0)
+    await env.settle()
+    env.append('a-0')
+    await env.clock.step()
+    env.crash()
+    env.disk.file('/data/.journal/journal-1')?.flipBit(30)
+    await env.open()
+    expect(env.log('a-0').isCorrupt).toBe(false)
+    expect(env.log('a-0').logEndOffset).toBe(0n)
   })
 
-  it('of the checkpoint leaves every log to be read whole and reported', async () => {
-    const world = await worldWith(30)
-    await world.clock.drive(world.directory.close())
-    world.disk.file('/data/naru-checkpoint')?.flip(40)
-    await world.open()
-    expect(world.directory.start.kind).toBe('unknown')
-    expect(world.log('a-0').isDamaged).toBe(true)
-    expect(world.log('a-0').logEndOffset).toBe(BigInt(world.ledgers.get('a-0')?.end ?? 0))
+  it('of the checkpoint triggers a full scan and marks every log corrupt', async () => {
+    const env = await setup(30)
+    await env.clock.drive(env.directory.close())
+    env.disk.file('/data/naru-checkpoint')?.flipBit(40)
+    await env.open()
+    expect(env.directory.start.kind).toBe('unknown')
+    expect(env.log('a-0').isCorrupt).toBe(true)
+    expect(env.log('a-0').logEndOffset).toBe(BigInt(env.models.get('a-0')?.end ?? 0))
   })
 })

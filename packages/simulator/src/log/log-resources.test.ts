@@ -33,7 +33,7 @@ async function setUp() {
     maxTransientFiles: 2,
     reserves: [reserve],
   })
-  const poll = () => clock.drive(clock.pause(3_000))
+  const poll = () => clock.drive(clock.sleep(3_000))
   const ballastBytes = async () => (await clock.drive(disk.stat('/data/naru-ballast')))?.sizeBytes
   await clock.drive(disk.makeDirectory('/data'))
   await clock.drive(reserve.start())

@@ -1,65 +1,65 @@
-// What a start leaves for later, and what it may not leave.
+// Tests when recovery may defer flushing.
 import { expect, it } from 'vitest'
-import { LogWorld } from './log-world.ts'
+import { LogEnvironment } from './log-environment.ts'
 
 const large = 1 << 20
 const sizes = {
-  journal: { fileCount: 12, fileBytes: large, fileBytesMax: large, fileCountMax: 12 },
-  dirtyBytesMax: { ack: large, async: large, never: large },
-  inPlaceBytesMin: large,
+  journal: { fileCount: 12, fileBytes: large, maxFileBytes: large, maxFileCount: 12 },
+  maxDirtyBytes: { ack: large, async: large, never: large },
+  minInPlaceBytes: large,
 }
 const names = ['a-0', 'b-0', 'c-0']
 
-async function appendToAll(world: LogWorld): Promise<void> {
-  for (const name of names) world.append(name)
-  await world.confirmed()
+async function appendToAll(env: LogEnvironment): Promise<void> {
+  for (const name of names) env.append(name)
+  await env.waitForConfirmation()
 }
 
-/** Counts how often segments are flushed from now on. */
-function countFlushes(world: LogWorld): () => number {
+/** Starts counting segment fsyncs. */
+function countFlushes(env: LogEnvironment): () => number {
   let count = 0
-  world.disk.watch = (operation, path) => {
+  env.disk.onOperation = (operation, path) => {
     if (operation === 'sync' && path.endsWith('.log')) count++
   }
   return () => count
 }
 
-async function startWorld(): Promise<LogWorld> {
-  const world = new LogWorld(1, sizes)
-  await world.open()
-  for (const name of names) world.create(name, 'ack', 0)
-  await world.settle()
-  await world.clock.drive(world.directory.checkpoint())
-  return world
+async function setup(): Promise<LogEnvironment> {
+  const env = new LogEnvironment(1, sizes)
+  await env.open()
+  for (const name of names) env.create(name, 'ack', 0)
+  await env.settle()
+  await env.clock.drive(env.directory.checkpoint())
+  return env
 }
 
-it('a start after a crash does not wait until what it finds in the journal is flushed', async () => {
-  const world = await startWorld()
-  await appendToAll(world)
-  world.crash()
-  const flushes = countFlushes(world)
-  await world.open()
+it('crash recovery defers flushing the replayed records', async () => {
+  const env = await setup()
+  await appendToAll(env)
+  env.crash()
+  const flushes = countFlushes(env)
+  await env.open()
   expect(flushes()).toBe(0)
-  await world.quiet()
+  await env.idle()
   expect(flushes()).toBe(names.length)
-  world.losePower()
-  await world.open()
-  expect(await world.audit()).toEqual([])
+  env.losePower()
+  await env.open()
+  expect(await env.audit()).toEqual([])
 })
 
-it('many starts, each too soon for a flush, lose nothing', async () => {
-  const world = await startWorld()
-  const flushes = countFlushes(world)
+it('repeated restarts without a flush lose no records', async () => {
+  const env = await setup()
+  const flushes = countFlushes(env)
   const flushed: number[] = []
-  for (let life = 0; life < 12; life++) {
-    await appendToAll(world)
-    if (life % 2 === 0) world.crash()
-    else world.losePower()
-    await world.open()
+  for (let incarnation = 0; incarnation < 12; incarnation++) {
+    await appendToAll(env)
+    if (incarnation % 2 === 0) env.crash()
+    else env.losePower()
+    await env.open()
     flushed.push(flushes())
   }
-  // The checkpoint names the rounds of eight processes at most.
+  // The checkpoint lists at most eight previous runs.
   expect(flushed.slice(0, 8)).toEqual(Array(8).fill(0))
   expect(flushed.at(-1)).toBeGreaterThanOrEqual(names.length)
-  expect(await world.audit()).toEqual([])
+  expect(await env.audit()).toEqual([])
 })

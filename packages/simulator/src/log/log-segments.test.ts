@@ -1,70 +1,70 @@
-// When a log begins another segment, and what it keeps of the earlier ones.
+// Tests segment rolling and the state retained for closed segments.
 import { batchForTimestamp, offsetOfMaxTimestamp } from '@naru/log'
 import { expect, it } from 'vitest'
-import { LogWorld } from './log-world.ts'
+import { LogEnvironment } from './log-environment.ts'
 
-const journal = { fileCount: 3, fileBytes: 16 << 10, fileBytesMax: 16 << 10, fileCountMax: 3 }
+const journal = { fileCount: 3, fileBytes: 16 << 10, maxFileBytes: 16 << 10, maxFileCount: 3 }
 const weekMs = 604_800_000
 
-/** Of a log with batches of these times. */
-async function segmentsOf(timestamps: readonly number[]): Promise<number> {
-  const world = new LogWorld(1, { journal, dirtyBytesMax: { ack: 1, async: 1, never: 1 } })
-  await world.open()
-  world.create('a-0', 'ack', 0)
-  await world.settle()
+/** Returns the segment count after appending one batch per timestamp. */
+async function segmentCountFor(timestamps: readonly number[]): Promise<number> {
+  const env = new LogEnvironment(1, { journal, maxDirtyBytes: { ack: 1, async: 1, never: 1 } })
+  await env.open()
+  env.create('a-0', 'ack', 0)
+  await env.settle()
   for (const timestampMs of timestamps) {
-    world.append('a-0', { valueBytes: 1, timestampMs })
-    await world.confirmed()
+    env.append('a-0', { valueBytes: 1, timestampMs })
+    await env.waitForConfirmation()
   }
-  const { length } = world.log('a-0').segments
-  await world.quiet()
+  const { length } = env.log('a-0').segments
+  await env.idle()
   return length
 }
 
-it('old records share a segment, however long ago they were', async () => {
-  expect(await segmentsOf([0, 1, 2, weekMs])).toBe(1)
+it('records with old timestamps share a segment', async () => {
+  expect(await segmentCountFor([0, 1, 2, weekMs])).toBe(1)
 })
 
-it('segment.ms counts from the first batch of a segment in the time of the records', async () => {
-  expect(await segmentsOf([0, weekMs, weekMs + 1, 2 * weekMs + 1, 2 * weekMs + 2])).toBe(3)
+it('segment.ms is measured in record timestamps from the first batch', async () => {
+  expect(await segmentCountFor([0, weekMs, weekMs + 1, 2 * weekMs + 1, 2 * weekMs + 2])).toBe(3)
 })
 
-it('records without a time begin no segment, and count for none', async () => {
-  expect(await segmentsOf([-1, weekMs + 5, -1])).toBe(1)
-  expect(await segmentsOf([5, -1])).toBe(1)
+it('missing timestamps do not trigger a timestamp-based roll', async () => {
+  expect(await segmentCountFor([-1, weekMs + 5, -1])).toBe(1)
+  expect(await segmentCountFor([5, -1])).toBe(1)
 })
 
-it('a log of which all is old keeps no segment of it', async () => {
-  const world = new LogWorld(1, { journal })
-  await world.open()
-  world.create('a-0', 'ack', 0)
-  await world.settle()
-  world.append('a-0', { valueBytes: 1 })
-  await world.confirmed()
-  // By then it is flushed.
-  await world.quiet()
-  world.expireAll('a-0')
-  await world.settle()
-  expect(world.log('a-0').segments.map(({ sizeBytes }) => sizeBytes)).toEqual([0])
-  await world.quiet()
+it('a fully expired log retains only an empty active segment', async () => {
+  const env = new LogEnvironment(1, { journal })
+  await env.open()
+  env.create('a-0', 'ack', 0)
+  await env.settle()
+  env.append('a-0', { valueBytes: 1 })
+  await env.waitForConfirmation()
+  // Wait for the idle flush.
+  await env.idle()
+  env.expireAll('a-0')
+  await env.settle()
+  expect(env.log('a-0').segments.map(({ sizeBytes }) => sizeBytes)).toEqual([0])
+  await env.idle()
 })
 
-it('keeps the indexes of a sealed segment in memory only for who looks something up in it', async () => {
-  const world = new LogWorld(1, { journal })
-  await world.open()
-  world.create('a-0', 'ack', 0)
-  await world.settle()
+it('indexes of sealed segments are loaded only on lookup', async () => {
+  const env = new LogEnvironment(1, { journal })
+  await env.open()
+  env.create('a-0', 'ack', 0)
+  await env.settle()
   for (const weeks of [0, 2, 4, 6]) {
-    world.append('a-0', { valueBytes: 1, timestampMs: weeks * weekMs })
+    env.append('a-0', { valueBytes: 1, timestampMs: weeks * weekMs })
   }
-  await world.quiet()
-  const log = world.log('a-0')
+  await env.idle()
+  const log = env.log('a-0')
   const loaded = () => log.segments.map(({ indexes }) => indexes !== undefined)
   expect(loaded()).toEqual([false, false, false, true])
 
-  const wanted = { timestamp: BigInt(weekMs), from: 0n, upTo: log.confirmedOffset }
-  const batch = await world.clock.drive(batchForTimestamp(log, wanted))
+  const request = { timestamp: BigInt(weekMs), from: 0n, upTo: log.confirmedOffset }
+  const batch = await env.clock.drive(batchForTimestamp(log, request))
   expect(batch?.readBigInt64BE()).toBe(log.segments[1]?.baseOffset)
-  expect(await world.clock.drive(offsetOfMaxTimestamp(log))).toBe(log.logEndOffset - 1n)
+  expect(await env.clock.drive(offsetOfMaxTimestamp(log))).toBe(log.logEndOffset - 1n)
   expect(loaded()).toEqual([false, true, false, true])
 })

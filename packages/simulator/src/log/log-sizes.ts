@@ -1,23 +1,23 @@
-import type { DirtyBytesMax, JournalSize } from '@naru/log'
+import type { JournalSize, MaxDirtyBytes } from '@naru/log'
 import type { SeededRandom } from '../machine/seeded-random.ts'
 
 export interface Sizes {
   readonly journal: JournalSize
-  readonly dirtyBytesMax: DirtyBytesMax
-  readonly inPlaceBytesMin: number
+  readonly maxDirtyBytes: MaxDirtyBytes
+  readonly minInPlaceBytes: number
 }
 
-/** Small, so that journal files are used again and again, and logs are flushed between two rounds. */
+/** Picks small sizes, so that journal files are reused often and flushes interleave with rounds. */
 export function randomSizes(random: SeededRandom): Sizes {
-  const fileCountMax = random.pick([3, 3, 5])
-  const fileBytesMax = fileCountMax === 3 ? 16 << 10 : 32 << 10
+  const maxFileCount = random.pick([3, 3, 5])
+  const maxFileBytes = maxFileCount === 3 ? 16 << 10 : 32 << 10
   const dirty = random.pick([1_000, 5_000, 1 << 20])
   return {
     journal: {
-      ...{ fileCount: 3, fileBytes: 16 << 10, fileBytesMax, fileCountMax },
+      ...{ fileCount: 3, fileBytes: 16 << 10, maxFileBytes, maxFileCount },
       checkpointBytes: random.pick([4 << 10, 16 << 10, 1 << 20]),
     },
-    dirtyBytesMax: { ack: dirty, async: dirty, never: 4 * dirty },
-    inPlaceBytesMin: random.pick([1, 1_000, 3_000, 1 << 20]),
+    maxDirtyBytes: { ack: dirty, async: dirty, never: 4 * dirty },
+    minInPlaceBytes: random.pick([1, 1_000, 3_000, 1 << 20]),
   }
 }

@@ -1,450 +1,473 @@
-// A follower's log is cut, or begun anew, case by case. At random: the walks of log-walk.ts.
+// Tests log truncation and reset. For randomized coverage, see log-simulation.ts.
 import type { FlushMode } from '@naru/log'
 import { describe, expect, it } from 'vitest'
-import { LogWorld } from './log-world.ts'
+import { LogEnvironment } from './log-environment.ts'
 
 const sizes = {
-  journal: { fileCount: 3, fileBytes: 128 << 10, fileBytesMax: 128 << 10, fileCountMax: 3 },
-  dirtyBytesMax: { ack: 1 << 20, async: 1 << 20, never: 1 << 20 },
-  inPlaceBytesMin: 1 << 20,
+  journal: { fileCount: 3, fileBytes: 128 << 10, maxFileBytes: 128 << 10, maxFileCount: 3 },
+  maxDirtyBytes: { ack: 1 << 20, async: 1 << 20, never: 1 << 20 },
+  minInPlaceBytes: 1 << 20,
 }
 const modes: readonly FlushMode[] = ['ack', 'async', 'never']
-const ends = ['crash', 'power'] as const
+const failureModes = ['crash', 'power'] as const
 
-async function worldWith(mode: FlushMode, { segments = 3, seed = 1 } = {}): Promise<LogWorld> {
-  const world = new LogWorld(seed, sizes)
-  await world.open()
-  world.create('a-0', mode, 0)
-  await world.settle()
-  while (world.log('a-0').segments.length < segments) {
-    world.append('a-0')
-    await world.confirmed()
+async function setup(mode: FlushMode, { segments = 3, seed = 1 } = {}): Promise<LogEnvironment> {
+  const env = new LogEnvironment(seed, sizes)
+  await env.open()
+  env.create('a-0', mode, 0)
+  await env.settle()
+  while (env.log('a-0').segments.length < segments) {
+    env.append('a-0')
+    await env.waitForConfirmation()
   }
-  return world
+  return env
 }
 
-/** The boundary of a batch in the middle of a segment. */
-function middleOf(world: LogWorld, segment: number): number {
-  const log = world.log('a-0')
+/** Returns a batch boundary near the middle of a segment. */
+function middleOf(env: LogEnvironment, segment: number): number {
+  const log = env.log('a-0')
   const base = Number(log.segments[segment]?.baseOffset)
   const end = Number(log.segments[segment + 1]?.baseOffset ?? log.logEndOffset)
-  return world.ledgers.get('a-0')?.boundaryAt(Math.floor((base + end) / 2)) as number
+  return env.models.get('a-0')?.boundaryAt(Math.floor((base + end) / 2)) as number
 }
 
-function interrupt(world: LogWorld, how: (typeof ends)[number]): void {
-  if (how === 'power') world.losePower()
-  else world.crash()
+function interrupt(env: LogEnvironment, failureMode: (typeof failureModes)[number]): void {
+  if (failureMode === 'power') env.losePower()
+  else env.crash()
 }
 
-async function restarted(world: LogWorld): Promise<string[]> {
-  world.disk.delay = () => 0
-  world.disk.watch = () => {}
-  await world.open()
-  return world.audit()
+async function restartAndAudit(env: LogEnvironment): Promise<string[]> {
+  env.disk.delay = () => 0
+  env.disk.onOperation = () => {}
+  await env.open()
+  return env.audit()
 }
 
-/** Lets things happen until that operation was done. */
-async function untilDone(world: LogWorld, operation: string, path: RegExp): Promise<void> {
+/** Runs until `operation` completes on a matching path. */
+async function runUntilOperation(
+  env: LogEnvironment,
+  operation: string,
+  path: RegExp,
+): Promise<void> {
   let isDone = false
-  world.disk.watch = (what, at) => {
-    isDone ||= what === operation && path.test(at)
+  env.disk.onOperation = (diskOperation, filePath) => {
+    isDone ||= diskOperation === operation && path.test(filePath)
   }
-  await world.until(() => isDone)
+  await env.until(() => isDone)
 }
 
-describe.each(modes)('a truncation of a log of mode %s', (mode) => {
-  it.each(ends)(
-    'ends at a boundary, is durable when it resolves, and the log goes on (%s)',
-    async (how) => {
-      const world = await worldWith(mode)
-      const boundary = middleOf(world, 0)
-      world.truncate('a-0', boundary)
-      await world.settle()
-      expect(Number(world.log('a-0').logEndOffset)).toBe(boundary)
-      expect(world.log('a-0').segments).toHaveLength(1)
-      for (let i = 0; i < 12; i++) world.append('a-0')
-      await world.confirmed()
-      interrupt(world, how)
-      expect(await restarted(world)).toEqual([])
+describe.each(modes)('truncation in flush mode %s', (mode) => {
+  it.each(failureModes)(
+    'durably ends the log at a batch boundary and allows further appends (%s)',
+    async (failureMode) => {
+      const env = await setup(mode)
+      const boundary = middleOf(env, 0)
+      env.truncate('a-0', boundary)
+      await env.settle()
+      expect(Number(env.log('a-0').logEndOffset)).toBe(boundary)
+      expect(env.log('a-0').segments).toHaveLength(1)
+      for (let i = 0; i < 12; i++) env.append('a-0')
+      await env.waitForConfirmation()
+      interrupt(env, failureMode)
+      expect(await restartAndAudit(env)).toEqual([])
     },
   )
 
-  it('is followed by nothing that was cut, though what is new ends where a later segment began', async () => {
+  it('does not resurrect a segment when new appends reach its base offset', async () => {
     for (let seed = 1; seed <= 10; seed++) {
-      const world = await worldWith(mode, { seed })
-      const log = world.log('a-0')
+      const env = await setup(mode, { seed })
+      const log = env.log('a-0')
       const later = log.segments[1]?.baseOffset as bigint
-      world.truncate('a-0', middleOf(world, 0))
-      await world.settle()
+      env.truncate('a-0', middleOf(env, 0))
+      await env.settle()
       while (log.logEndOffset < later) {
-        world.append('a-0', { records: [{ key: 'k', value: 'v' }] })
-        await world.confirmed()
+        env.append('a-0', { records: [{ key: 'k', value: 'v' }] })
+        await env.waitForConfirmation()
       }
-      world.losePower()
-      expect(await restarted(world)).toEqual([])
+      env.losePower()
+      expect(await restartAndAudit(env)).toEqual([])
     }
   })
 
-  it('within a batch ends where that begins', async () => {
-    const world = await worldWith(mode, { segments: 2 })
-    const ledger = world.ledgers.get('a-0')
-    const log = world.log('a-0')
+  it('inside a batch rounds down to the start of the batch', async () => {
+    const env = await setup(mode, { segments: 2 })
+    const model = env.models.get('a-0')
+    const log = env.log('a-0')
     const inside = [...Array(Number(log.logEndOffset)).keys()].find(
-      (offset) => ledger?.boundaryAt(offset) !== offset,
+      (offset) => model?.boundaryAt(offset) !== offset,
     ) as number
-    const end = await world.clock.drive(world.directory.truncate(log, BigInt(inside)))
-    expect(Number(end)).toBe(ledger?.boundaryAt(inside))
+    const end = await env.clock.drive(env.directory.truncate(log, BigInt(inside)))
+    expect(Number(end)).toBe(model?.boundaryAt(inside))
   })
 
-  it.each(ends)('at the start of a segment keeps that one, empty (%s)', async (how) => {
-    const world = await worldWith(mode)
-    const base = Number(world.log('a-0').segments[1]?.baseOffset)
-    world.truncate('a-0', base)
-    await world.settle()
-    expect(world.log('a-0').writtenEnd).toEqual({
-      endOffset: BigInt(base),
-      segmentBaseOffset: BigInt(base),
-      position: 0,
-    })
-    world.append('a-0')
-    await world.confirmed()
-    await world.quiet()
-    interrupt(world, how)
-    expect(await restarted(world)).toEqual([])
-  })
-
-  it('acknowledges nothing of what it cuts, and no append is accepted before it is done', async () => {
-    const world = await worldWith(mode, { segments: 1 })
-    for (let i = 0; i < 4; i++) world.append('a-0')
-    await world.confirmed()
-    const log = world.log('a-0')
-    for (let i = 0; i < 4; i++) world.append('a-0')
-    const ledger = world.ledgers.get('a-0')
-    const boundary = ledger?.boundaryAt(Number(log.logEndOffset) - 1) as number
-    expect(boundary).toBeGreaterThan(Number(log.confirmedOffset))
-    world.truncate('a-0', boundary)
-    expect(() => log.append(Buffer.alloc(0), {} as never)).toThrow('is being truncated')
-    let most = 0n
-    await world.until(() => {
-      if (log.confirmedOffset > most) most = log.confirmedOffset
-      return !log.isTruncating
-    })
-    expect(Number(most)).toBe(boundary)
-    world.append('a-0')
-    await world.confirmed()
-    world.crash()
-    expect(await restarted(world)).toEqual([])
-  })
-
-  it.each(Array.from({ length: 40 }, (_, index) => index))(
-    'and the start after it may be interrupted anywhere (step %i)',
-    async (steps) => {
-      const world = await worldWith(mode, { seed: 1 + steps })
-      world.truncate('a-0', middleOf(world, 0))
-      await world.run(steps)
-      interrupt(world, ends[steps % 2] as 'crash')
-      world.beginStart()
-      await world.run(steps * 2)
-      interrupt(world, ends[(steps >> 1) % 2] as 'crash')
-      expect(await restarted(world)).toEqual([])
+  it.each(failureModes)(
+    "at a segment's base offset leaves that segment empty (%s)",
+    async (failureMode) => {
+      const env = await setup(mode)
+      const base = Number(env.log('a-0').segments[1]?.baseOffset)
+      env.truncate('a-0', base)
+      await env.settle()
+      expect(env.log('a-0').writtenEnd).toEqual({
+        endOffset: BigInt(base),
+        segmentBaseOffset: BigInt(base),
+        position: 0,
+      })
+      env.append('a-0')
+      await env.waitForConfirmation()
+      await env.idle()
+      interrupt(env, failureMode)
+      expect(await restartAndAudit(env)).toEqual([])
     },
   )
 
-  it('leaves a reader that was under way with nothing', async () => {
-    const world = await worldWith(mode, { segments: 2 })
-    const log = world.log('a-0')
-    const path = log.segments[0]?.path
-    world.disk.delay = (operation, at) => (operation === 'read' && at === path ? 500 : 0)
-    const upTo = log.confirmedOffset
-    const reading = log.read({ offset: 0n, maxBytes: 100_000, upTo, atLeastOne: true })
-    world.truncate('a-0', middleOf(world, 0))
-    await world.settle()
-    world.append('a-0')
-    expect(await world.clock.drive(reading)).toHaveLength(0)
+  it('never confirms truncated batches and rejects appends until it completes', async () => {
+    const env = await setup(mode, { segments: 1 })
+    for (let i = 0; i < 4; i++) env.append('a-0')
+    await env.waitForConfirmation()
+    const log = env.log('a-0')
+    for (let i = 0; i < 4; i++) env.append('a-0')
+    const model = env.models.get('a-0')
+    const boundary = model?.boundaryAt(Number(log.logEndOffset) - 1) as number
+    expect(boundary).toBeGreaterThan(Number(log.confirmedOffset))
+    env.truncate('a-0', boundary)
+    expect(() => log.append(Buffer.alloc(0), {} as never)).toThrow('is being truncated')
+    let maxConfirmed = 0n
+    await env.until(() => {
+      if (log.confirmedOffset > maxConfirmed) maxConfirmed = log.confirmedOffset
+      return !log.isTruncating
+    })
+    expect(Number(maxConfirmed)).toBe(boundary)
+    env.append('a-0')
+    await env.waitForConfirmation()
+    env.crash()
+    expect(await restartAndAudit(env)).toEqual([])
   })
 
-  it('before a move of the start that lay above the end leaves nothing to move', async () => {
-    const world = await worldWith(mode)
-    const log = world.log('a-0')
-    const boundary = middleOf(world, 0)
-    world.truncate('a-0', boundary)
-    await world.clock.drive(world.directory.moveStart(log, log.confirmedOffset))
+  it.each(Array.from({ length: 40 }, (_, index) => index))(
+    'and the following recovery may be interrupted at any point (step %i)',
+    async (steps) => {
+      const env = await setup(mode, { seed: 1 + steps })
+      env.truncate('a-0', middleOf(env, 0))
+      await env.run(steps)
+      interrupt(env, failureModes[steps % 2] as 'crash')
+      env.beginStartup()
+      await env.run(steps * 2)
+      interrupt(env, failureModes[(steps >> 1) % 2] as 'crash')
+      expect(await restartAndAudit(env)).toEqual([])
+    },
+  )
+
+  it('makes an in-flight read return empty', async () => {
+    const env = await setup(mode, { segments: 2 })
+    const log = env.log('a-0')
+    const path = log.segments[0]?.path
+    env.disk.delay = (operation, filePath) => (operation === 'read' && filePath === path ? 500 : 0)
+    const upTo = log.confirmedOffset
+    const reading = log.read({ offset: 0n, maxBytes: 100_000, upTo, minOneBatch: true })
+    env.truncate('a-0', middleOf(env, 0))
+    await env.settle()
+    env.append('a-0')
+    expect(await env.clock.drive(reading)).toHaveLength(0)
+  })
+
+  it('cancels a queued start offset advance beyond the new end', async () => {
+    const env = await setup(mode)
+    const log = env.log('a-0')
+    const boundary = middleOf(env, 0)
+    env.truncate('a-0', boundary)
+    await env.clock.drive(env.directory.advanceStartOffset(log, log.confirmedOffset))
     expect(log.logStartOffset).toBe(0n)
     expect(Number(log.logEndOffset)).toBe(boundary)
   })
 
-  it('below the start of the log begins it anew there', async () => {
-    const world = await worldWith(mode)
-    const log = world.log('a-0')
-    world.moveStart('a-0', Number(log.segments[1]?.baseOffset) + 2)
-    await world.settle()
-    expect(await world.clock.drive(world.directory.truncate(log, 1n))).toBe(1n)
+  it('below the log start offset resets the log at that offset', async () => {
+    const env = await setup(mode)
+    const log = env.log('a-0')
+    env.advanceStartOffset('a-0', Number(log.segments[1]?.baseOffset) + 2)
+    await env.settle()
+    expect(await env.clock.drive(env.directory.truncate(log, 1n))).toBe(1n)
     expect([log.logStartOffset, log.logEndOffset]).toEqual([1n, 1n])
   })
 })
 
-describe('a truncation', () => {
-  it('waits for writes in flight, and is durable in the journal before the file is cut', async () => {
-    const world = await worldWith('ack', { segments: 2 })
-    const done: string[] = []
-    world.append('a-0')
-    world.truncate('a-0', middleOf(world, 0))
-    world.disk.watch = (operation, path) => {
-      if (/journal-\d+$/.test(path) || path.endsWith('.log')) done.push(operation)
+describe('truncation of a journaled log', () => {
+  it('waits for in-flight writes and is journaled before the file is truncated', async () => {
+    const env = await setup('ack', { segments: 2 })
+    const operations: string[] = []
+    env.append('a-0')
+    env.truncate('a-0', middleOf(env, 0))
+    env.disk.onOperation = (operation, path) => {
+      if (/journal-\d+$/.test(path) || path.endsWith('.log')) operations.push(operation)
     }
-    await world.settle()
-    const cut = done.indexOf('truncate')
-    // What waits above the end goes into no round: the only one is that of the truncation.
-    expect(done.slice(0, cut).filter((operation) => operation === 'write')).toHaveLength(1)
-    expect(done.indexOf('remove')).toBeGreaterThan(done.indexOf('write'))
+    await env.settle()
+    const truncateIndex = operations.indexOf('truncate')
+    // Pending appends beyond the new end are dropped, so the truncation is the only round.
+    expect(
+      operations.slice(0, truncateIndex).filter((operation) => operation === 'write'),
+    ).toHaveLength(1)
+    expect(operations.indexOf('remove')).toBeGreaterThan(operations.indexOf('write'))
   })
 
-  it.each(ends)('is replayed where the file was not cut yet (%s)', async (how) => {
-    const world = await worldWith('ack')
-    const boundary = middleOf(world, 0)
-    world.truncate('a-0', boundary)
-    await world.until(() => world.log('a-0').cuts > 0)
-    interrupt(world, how)
-    expect(await restarted(world)).toEqual([])
-    expect(Number(world.log('a-0').logEndOffset)).toBe(boundary)
-  })
-
-  it.each(ends)(
-    'explains a file that is shorter than its checkpoint says (%s, 3.3)',
-    async (how) => {
-      const world = await worldWith('ack')
-      await world.quiet()
-      world.truncate('a-0', middleOf(world, 0))
-      await world.settle()
-      interrupt(world, how)
-      expect(await restarted(world)).toEqual([])
-      expect(world.log('a-0').isDamaged).toBe(false)
+  it.each(failureModes)(
+    'is replayed if the file was not truncated yet (%s)',
+    async (failureMode) => {
+      const env = await setup('ack')
+      const boundary = middleOf(env, 0)
+      env.truncate('a-0', boundary)
+      await env.until(() => env.log('a-0').truncationCount > 0)
+      interrupt(env, failureMode)
+      expect(await restartAndAudit(env)).toEqual([])
+      expect(Number(env.log('a-0').logEndOffset)).toBe(boundary)
     },
   )
 
-  it('does not explain a file that is shorter still (3.3)', async () => {
-    const world = await worldWith('ack', { segments: 1 })
-    for (let i = 0; i < 5; i++) world.append('a-0')
-    await world.confirmed()
-    await world.quiet()
-    world.truncate('a-0', middleOf(world, 0))
-    await world.settle()
-    world.append('a-0')
-    await world.confirmed()
-    const path = world.log('a-0').activeSegment.path
-    world.crash()
-    world.disk.file(path)?.cut(100)
-    await world.open()
-    expect(world.log('a-0').isDamaged).toBe(true)
-    expect(await world.audit(() => 'flagged loss')).toEqual([])
+  it.each(failureModes)(
+    'accounts for a file that ends before its recovery point (%s, 3.3)',
+    async (failureMode) => {
+      const env = await setup('ack')
+      await env.idle()
+      env.truncate('a-0', middleOf(env, 0))
+      await env.settle()
+      interrupt(env, failureMode)
+      expect(await restartAndAudit(env)).toEqual([])
+      expect(env.log('a-0').isCorrupt).toBe(false)
+    },
+  )
+
+  it('does not mask a file that ends before the truncation point (3.3)', async () => {
+    const env = await setup('ack', { segments: 1 })
+    for (let i = 0; i < 5; i++) env.append('a-0')
+    await env.waitForConfirmation()
+    await env.idle()
+    env.truncate('a-0', middleOf(env, 0))
+    await env.settle()
+    env.append('a-0')
+    await env.waitForConfirmation()
+    const path = env.log('a-0').activeSegment.path
+    env.crash()
+    env.disk.file(path)?.truncateDurably(100)
+    await env.open()
+    expect(env.log('a-0').isCorrupt).toBe(true)
+    expect(await env.audit(() => 'flagged loss')).toEqual([])
   })
 
-  it('takes away the segments that a start makes again before it (3.3)', async () => {
-    const world = await worldWith('ack', { segments: 1 })
-    while (world.log('a-0').segments.length < 3) world.append('a-0')
-    await world.confirmed()
-    world.truncate('a-0', middleOf(world, 0))
-    await world.settle()
-    while (world.log('a-0').segments.length < 2) world.append('a-0', { valueBytes: 10 })
-    await world.confirmed()
-    world.crash()
-    expect(await restarted(world)).toEqual([])
+  it('deletes the segments that replay recreated before it (3.3)', async () => {
+    const env = await setup('ack', { segments: 1 })
+    while (env.log('a-0').segments.length < 3) env.append('a-0')
+    await env.waitForConfirmation()
+    env.truncate('a-0', middleOf(env, 0))
+    await env.settle()
+    while (env.log('a-0').segments.length < 2) env.append('a-0', { valueBytes: 10 })
+    await env.waitForConfirmation()
+    env.crash()
+    expect(await restartAndAudit(env)).toEqual([])
   })
 
-  it('takes away segments above it that nothing names, also when the log has outgrown them (3.4)', async () => {
-    const world = await worldWith('ack')
-    const stale = world.log('a-0').segments[1]?.path as string
-    const old = await world.clock.drive(world.disk.readFile(stale))
-    await world.quiet()
-    world.truncate('a-0', middleOf(world, 0))
-    await world.settle()
-    while (world.log('a-0').segments.length < 2) world.append('a-0', { valueBytes: 10 })
-    await world.confirmed()
-    const file = await world.clock.drive(world.disk.open(stale, 'write'))
-    await world.clock.drive(file.write([old], 0))
-    world.crash()
-    expect(await restarted(world)).toEqual([])
+  it('deletes stale segments on recovery, even if the log has grown past them (3.4)', async () => {
+    const env = await setup('ack')
+    const stale = env.log('a-0').segments[1]?.path as string
+    const staleContent = await env.clock.drive(env.disk.readFile(stale))
+    await env.idle()
+    env.truncate('a-0', middleOf(env, 0))
+    await env.settle()
+    while (env.log('a-0').segments.length < 2) env.append('a-0', { valueBytes: 10 })
+    await env.waitForConfirmation()
+    const file = await env.clock.drive(env.disk.open(stale, 'write'))
+    await env.clock.drive(file.write([staleContent], 0))
+    env.crash()
+    expect(await restartAndAudit(env)).toEqual([])
   })
 
-  it('goes with no snapshot of what it cuts, also when one was just due', async () => {
-    const world = await worldWith('ack')
-    const log = world.log('a-0')
+  it('suppresses a concurrent snapshot of truncated batches', async () => {
+    const env = await setup('ack')
+    const log = env.log('a-0')
     const stale = Number(log.logEndOffset)
-    world.disk.delay = (operation, path) =>
+    env.disk.delay = (operation, path) =>
       operation === 'rename' && path.endsWith('.snapshot.tmp') ? 300 : 0
-    world.truncate('a-0', middleOf(world, 0))
-    await world.until(() => !log.pending.isEmpty)
+    env.truncate('a-0', middleOf(env, 0))
+    await env.until(() => !log.pending.isEmpty)
     const captured = log.derived?.capture()
     if (captured !== undefined) log.storage.persistDerived(log, log.activeSegment, captured)
-    await world.settle()
-    while (Number(log.logEndOffset) <= stale + 1) world.append('a-0', { valueBytes: 10 })
-    await world.confirmed()
-    // A checkpoint that covers the truncation: a start has no other reason to look for snapshots.
-    await world.quiet()
-    world.crash()
-    expect(await restarted(world)).toEqual([])
+    await env.settle()
+    while (Number(log.logEndOffset) <= stale + 1) env.append('a-0', { valueBytes: 10 })
+    await env.waitForConfirmation()
+    // Once a checkpoint covers the truncation, recovery no longer removes stale snapshots.
+    await env.idle()
+    env.crash()
+    expect(await restartAndAudit(env)).toEqual([])
   })
 
-  it('takes snapshots that lie above it away from a start, also when the log has outgrown them (3.4)', async () => {
-    const world = await worldWith('ack')
-    const stale = Number(world.log('a-0').segments[2]?.baseOffset)
+  it('deletes stale snapshots on recovery, even if the log has grown past them (3.4)', async () => {
+    const env = await setup('ack')
+    const stale = Number(env.log('a-0').segments[2]?.baseOffset)
     const name = `/data/a-0/${String(stale).padStart(20, '0')}.snapshot`
-    await world.until(() => world.disk.paths().includes(name))
-    const old = await world.clock.drive(world.disk.readFile(name))
-    world.truncate('a-0', middleOf(world, 0))
-    await world.settle()
-    while (Number(world.log('a-0').logEndOffset) <= stale + 1) {
-      world.append('a-0', { valueBytes: 10 })
-      await world.confirmed()
+    await env.until(() => env.disk.paths().includes(name))
+    const staleContent = await env.clock.drive(env.disk.readFile(name))
+    env.truncate('a-0', middleOf(env, 0))
+    await env.settle()
+    while (Number(env.log('a-0').logEndOffset) <= stale + 1) {
+      env.append('a-0', { valueBytes: 10 })
+      await env.waitForConfirmation()
     }
-    const file = await world.clock.drive(world.disk.open(name, 'write'))
-    await world.clock.drive(file.write([old], 0))
-    world.crash()
-    expect(await restarted(world)).toEqual([])
+    const file = await env.clock.drive(env.disk.open(name, 'write'))
+    await env.clock.drive(file.write([staleContent], 0))
+    env.crash()
+    expect(await restartAndAudit(env)).toEqual([])
   })
 })
 
-describe('a truncation of a log that is not in the journal', () => {
-  it('fails when the flush fails that it has waited for', async () => {
-    const world = await worldWith('async', { segments: 2 })
-    world.mayFail = true
+describe('truncation of an unjournaled log', () => {
+  it('fails if the flush that it waited for fails', async () => {
+    const env = await setup('async', { segments: 2 })
+    env.mayFail = true
     let flushes = 0
-    world.disk.delay = (operation, path) => {
+    env.disk.delay = (operation, path) => {
       if (operation === 'sync' && path.endsWith('.log')) flushes++
       return 0
     }
-    world.disk.fault = (operation, path) =>
+    env.disk.fault = (operation, path) =>
       operation === 'sync' && path.endsWith('.log') && flushes === 1 ? 'EIO' : undefined
-    world.append('a-0')
-    await world.until(() => flushes === 1)
-    const cut = world.directory.truncate(world.log('a-0'), BigInt(middleOf(world, 1)))
-    await expect(world.clock.drive(cut)).rejects.toThrow('is offline')
+    env.append('a-0')
+    await env.until(() => flushes === 1)
+    const truncation = env.directory.truncate(env.log('a-0'), BigInt(middleOf(env, 1)))
+    await expect(env.clock.drive(truncation)).rejects.toThrow('is offline')
   })
 
-  it.each(ends)('lowers the checkpoint before the file is cut (%s)', async (how) => {
-    const world = await worldWith('async')
-    await world.quiet()
-    world.truncate('a-0', middleOf(world, 0))
-    await untilDone(world, 'sync', /a-0\/.*\.log$/)
-    interrupt(world, how)
-    expect(await restarted(world)).toEqual([])
-    expect(world.log('a-0').isDamaged).toBe(false)
-  })
-
-  it('leaves a flush that was under way nothing to claim', async () => {
-    const world = await worldWith('async', { segments: 2 })
-    let syncs = 0
-    world.disk.delay = (operation, path) =>
-      operation === 'sync' && path.endsWith('.log') && syncs++ < 2 ? 400 : 0
-    await world.until(() => syncs > 0)
-    world.truncate('a-0', middleOf(world, 0))
-    await world.settle()
-    await world.clock.drive(world.clock.pause(900))
-    await world.clock.drive(world.directory.checkpoint())
-    world.crash()
-    expect(await restarted(world)).toEqual([])
-  })
-})
-
-describe.each(modes)('a log of mode %s that begins anew', (mode) => {
-  it.each(ends)('is empty there, and goes on (%s)', async (how) => {
-    const world = await worldWith(mode)
-    world.restart('a-0', 500)
-    await world.settle()
-    const log = world.log('a-0')
-    expect([log.logStartOffset, log.logEndOffset, log.confirmedOffset]).toEqual([500n, 500n, 500n])
-    for (let i = 0; i < 12; i++) world.append('a-0')
-    await world.confirmed()
-    await world.quiet()
-    interrupt(world, how)
-    expect(await restarted(world)).toEqual([])
-    expect(world.log('a-0').logStartOffset).toBe(500n)
-  })
-
-  it.each(Array.from({ length: 50 }, (_, index) => index))(
-    'is the old log, a part of it or the new one after a crash at step %i',
-    async (steps) => {
-      const world = await worldWith(mode, { seed: 1 + steps })
-      world.restart('a-0', steps % 3 === 0 ? 2 : 500)
-      await world.run(steps)
-      interrupt(world, ends[steps % 2] as 'crash')
-      world.beginStart()
-      await world.run(steps)
-      interrupt(world, ends[(steps >> 1) % 2] as 'crash')
-      expect(await restarted(world)).toEqual([])
-      expect(world.log('a-0').isDamaged).toBe(false)
+  it.each(failureModes)(
+    'lowers the recovery point before truncating the file (%s)',
+    async (failureMode) => {
+      const env = await setup('async')
+      await env.idle()
+      env.truncate('a-0', middleOf(env, 0))
+      await runUntilOperation(env, 'sync', /a-0\/.*\.log$/)
+      interrupt(env, failureMode)
+      expect(await restartAndAudit(env)).toEqual([])
+      expect(env.log('a-0').isCorrupt).toBe(false)
     },
   )
 
-  it('is damaged where a crash leaves less than where it began', async () => {
-    const world = await worldWith(mode)
-    const log = world.log('a-0')
-    await world.quiet()
-    const start = middleOf(world, 0)
-    world.moveStart('a-0', start)
-    await world.settle()
-    expect(Number(log.segments[0]?.baseOffset)).toBeLessThan(start)
-    world.restart('a-0', 500)
-    await world.until(() => Number(log.logEndOffset) < start)
-    await untilDone(world, 'sync', /a-0$/)
-    world.crash()
-    await world.open()
-    const { isDamaged, logEndOffset } = world.log('a-0')
-    expect([isDamaged, Number(logEndOffset) < start]).toEqual([true, true])
-    world.crash()
-    await world.open()
-    expect(world.log('a-0').isDamaged).toBe(true)
-  })
-
-  it('keeps no segment of the old one', async () => {
-    const world = await worldWith(mode)
-    world.restart('a-0', 500)
-    await world.settle()
-    const segments = world.disk.paths().filter((path) => /a-0\/\d+\.log$/.test(path))
-    expect(segments.filter((path) => Number(path.slice(-24, -4)) < 500)).toEqual([])
-  })
-
-  it('is damaged where a crash leaves a part of what was compacted', async () => {
-    const world = await worldWith(mode)
-    const log = world.log('a-0')
-    await world.quiet()
-    world.compact('a-0')
-    await world.until(() => log.compactedOffset > 0n)
-    await world.settle()
-    world.restart('a-0', 500)
-    await world.until(() => log.logEndOffset === 0n)
-    world.crash()
-    await world.open()
-    expect(world.log('a-0').isDamaged).toBe(true)
-  })
-
-  it('keeps its flush mode and what is said of its damage, also when a crash comes first', async () => {
-    const world = await worldWith('ack', { segments: 1 })
-    const log = world.log('a-0')
-    await world.clock.drive(world.directory.setFlushMode(log, mode))
-    log.isDamaged = true
-    world.restart('a-0', 500)
-    await untilDone(world, 'rename', /partition\.metadata/)
-    world.crash()
-    await world.open()
-    expect(world.log('a-0')).toMatchObject({ flushMode: mode, isDamaged: true, logEndOffset: 500n })
+  it('prevents an in-flight flush from raising the recovery point', async () => {
+    const env = await setup('async', { segments: 2 })
+    let syncs = 0
+    env.disk.delay = (operation, path) =>
+      operation === 'sync' && path.endsWith('.log') && syncs++ < 2 ? 400 : 0
+    await env.until(() => syncs > 0)
+    env.truncate('a-0', middleOf(env, 0))
+    await env.settle()
+    await env.clock.drive(env.clock.sleep(900))
+    await env.clock.drive(env.directory.checkpoint())
+    env.crash()
+    expect(await restartAndAudit(env)).toEqual([])
   })
 })
 
-it('a log that was found corrupt while loading can begin anew', async () => {
-  const world = await worldWith('ack')
-  await world.close()
-  const path = world.log('a-0').segments[0]?.path as string
-  world.crash()
-  world.disk.file(path)?.flip(16)
-  for (const at of world.disk.paths()) {
-    if (/\.(snapshot|index|timeindex)$/.test(at)) await world.clock.drive(world.disk.remove(at))
+describe.each(modes)('a log reset in flush mode %s', (mode) => {
+  it.each(failureModes)(
+    'leaves an empty, writable log at the new offset (%s)',
+    async (failureMode) => {
+      const env = await setup(mode)
+      env.reset('a-0', 500)
+      await env.settle()
+      const log = env.log('a-0')
+      expect([log.logStartOffset, log.logEndOffset, log.confirmedOffset]).toEqual([
+        500n,
+        500n,
+        500n,
+      ])
+      for (let i = 0; i < 12; i++) env.append('a-0')
+      await env.waitForConfirmation()
+      await env.idle()
+      interrupt(env, failureMode)
+      expect(await restartAndAudit(env)).toEqual([])
+      expect(env.log('a-0').logStartOffset).toBe(500n)
+    },
+  )
+
+  it.each(Array.from({ length: 50 }, (_, index) => index))(
+    'recovers to the old log, a prefix of it, or the new log after a crash at step %i',
+    async (steps) => {
+      const env = await setup(mode, { seed: 1 + steps })
+      env.reset('a-0', steps % 3 === 0 ? 2 : 500)
+      await env.run(steps)
+      interrupt(env, failureModes[steps % 2] as 'crash')
+      env.beginStartup()
+      await env.run(steps)
+      interrupt(env, failureModes[(steps >> 1) % 2] as 'crash')
+      expect(await restartAndAudit(env)).toEqual([])
+      expect(env.log('a-0').isCorrupt).toBe(false)
+    },
+  )
+
+  it('marks the log corrupt if a crash leaves its end below the old start offset', async () => {
+    const env = await setup(mode)
+    const log = env.log('a-0')
+    await env.idle()
+    const start = middleOf(env, 0)
+    env.advanceStartOffset('a-0', start)
+    await env.settle()
+    expect(Number(log.segments[0]?.baseOffset)).toBeLessThan(start)
+    env.reset('a-0', 500)
+    await env.until(() => Number(log.logEndOffset) < start)
+    await runUntilOperation(env, 'sync', /a-0$/)
+    env.crash()
+    await env.open()
+    const { isCorrupt, logEndOffset } = env.log('a-0')
+    expect([isCorrupt, Number(logEndOffset) < start]).toEqual([true, true])
+    env.crash()
+    await env.open()
+    expect(env.log('a-0').isCorrupt).toBe(true)
+  })
+
+  it('deletes all old segments', async () => {
+    const env = await setup(mode)
+    env.reset('a-0', 500)
+    await env.settle()
+    const segments = env.disk.paths().filter((path) => /a-0\/\d+\.log$/.test(path))
+    expect(segments.filter((path) => Number(path.slice(-24, -4)) < 500)).toEqual([])
+  })
+
+  it('marks a compacted log corrupt if interrupted by a crash', async () => {
+    const env = await setup(mode)
+    const log = env.log('a-0')
+    await env.idle()
+    env.compact('a-0')
+    await env.until(() => log.compactedOffset > 0n)
+    await env.settle()
+    env.reset('a-0', 500)
+    await env.until(() => log.logEndOffset === 0n)
+    env.crash()
+    await env.open()
+    expect(env.log('a-0').isCorrupt).toBe(true)
+  })
+
+  it('preserves the flush mode and corruption flag across a crash', async () => {
+    const env = await setup('ack', { segments: 1 })
+    const log = env.log('a-0')
+    await env.clock.drive(env.directory.setFlushMode(log, mode))
+    log.isCorrupt = true
+    env.reset('a-0', 500)
+    await runUntilOperation(env, 'rename', /partition\.metadata/)
+    env.crash()
+    await env.open()
+    expect(env.log('a-0')).toMatchObject({ flushMode: mode, isCorrupt: true, logEndOffset: 500n })
+  })
+})
+
+it('a log that was found corrupt while loading can be reset', async () => {
+  const env = await setup('ack')
+  await env.close()
+  const path = env.log('a-0').segments[0]?.path as string
+  env.crash()
+  env.disk.file(path)?.flipBit(16)
+  for (const filePath of env.disk.paths()) {
+    if (/\.(snapshot|index|timeindex)$/.test(filePath))
+      await env.clock.drive(env.disk.remove(filePath))
   }
-  await world.open()
-  expect(world.log('a-0').corruption).toMatchObject({ code: 'LOG_CORRUPT' })
-  world.restart('a-0', 500)
-  await world.settle()
-  world.losePower()
-  expect(await restarted(world)).toEqual([])
-  expect(world.isLive('a-0')).toBe(true)
+  await env.open()
+  expect(env.log('a-0').corruption).toMatchObject({ code: 'LOG_CORRUPT' })
+  env.reset('a-0', 500)
+  await env.settle()
+  env.losePower()
+  expect(await restartAndAudit(env)).toEqual([])
+  expect(env.isLive('a-0')).toBe(true)
 })

@@ -1,9 +1,12 @@
 import type { DerivedState } from '@naru/log'
 import type { BatchHeader } from '@naru/records'
 
-const rememberedBatches = 8
+const maxTrackedBatches = 8
 
-/** A small derived state: the newest batches by base offset, with the serial number that each carries as its base sequence. */
+/**
+ * A minimal derived state: maps the base offsets of recent batches to the serial numbers stored in
+ * their base sequences.
+ */
 export class NewestBatches implements DerivedState {
   #serials = new Map<number, number>()
 
@@ -28,17 +31,17 @@ export class NewestBatches implements DerivedState {
 
   epochOf(): undefined {}
 
-  /** Where the newest batch begins. */
+  /** The base offset of the latest batch. */
   get newest(): number | undefined {
     return [...this.#serials.keys()].at(-1)
   }
 
   replay(header: BatchHeader): void {
-    // Compaction leaves such in the place of others.
+    // Skip the filler batches written by compaction.
     if (header.baseSequence < 0) return
     this.#serials.set(Number(header.baseOffset), header.baseSequence)
     for (const oldest of this.#serials.keys()) {
-      if (this.#serials.size > rememberedBatches) this.#serials.delete(oldest)
+      if (this.#serials.size > maxTrackedBatches) this.#serials.delete(oldest)
     }
   }
 

@@ -15,7 +15,7 @@ it.each([
   test.log.roll()
   await test.clean()
   const read = async (offset: bigint, upTo: bigint, maxBytes = 4_000) => {
-    const reading = readRecords(test.log, { offset, upTo, maxBytes, atLeastOne: true })
+    const reading = readRecords(test.log, { offset, upTo, maxBytes, minOneBatch: true })
     const headers = [...batchesOf(await test.clock.drive(reading))].map((batch) =>
       readBatchHeader(batch),
     )

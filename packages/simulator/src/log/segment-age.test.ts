@@ -1,4 +1,4 @@
-import { segmentFacts } from '@naru/log'
+import { describeSegments } from '@naru/log'
 import { noTimestamp } from '@naru/records'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { TestLog } from './test-log.ts'
@@ -33,8 +33,8 @@ describe.each(['while running', 'after a restart'])('records without timestamps,
     await test.clean()
     expect(test.log.cleanOffset).toBe(2n)
     await age(10_000)
-    const [first] = await test.clock.drive(segmentFacts(test.log))
-    expect(first?.newestMs).toBeCloseTo(writtenMs, -3)
+    const [first] = await test.clock.drive(describeSegments(test.log))
+    expect(first?.largestTimestampMs).toBeCloseTo(writtenMs, -3)
   })
 
   it.each([

@@ -2,13 +2,13 @@ import { silentLogger } from '@naru/base'
 import { type Log, LogCompactor, LogDirectory, OpenFiles } from '@naru/log'
 import type { CompactionConfig } from '@naru/model'
 import { type BatchOptions, encodeBatch, readBatchHeader } from '@naru/records'
-import { CompactionTask, type PartitionHost, PartitionState } from '@naru/services'
+import { CompactionTask, type LocalReplica, PartitionState } from '@naru/services'
 import { SeededRandom } from '../machine/seeded-random.ts'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 import { SimulatedDisk } from '../machine/simulated-disk.ts'
 
 const name = 'orders-0'
-const journal = { fileCount: 3, fileBytes: 16 << 10, fileBytesMax: 16 << 10, fileCountMax: 3 }
+const journal = { fileCount: 3, fileBytes: 16 << 10, maxFileBytes: 16 << 10, maxFileCount: 3 }
 const config = {
   segmentBytes: 4_000,
   segmentMs: 60_000,
@@ -59,7 +59,7 @@ export class TestLog {
   clean(policy: Partial<CompactionConfig> = {}): Promise<void> {
     const { clock, random, disk, log, directory } = this
     const defaults = { minLagMs: 0, maxLagMs: Infinity, minDirtyRatio: 0, deleteRetentionMs: 0 }
-    const host = {
+    const replica = {
       log,
       directory,
       isOnline: true,
@@ -67,14 +67,14 @@ export class TestLog {
       open: async () => {},
       readable: () => ({ isLeader: true, lastStableOffset: log.confirmedOffset }),
       producers: async () => this.state.producers,
-    } as unknown as PartitionHost
+    } as unknown as LocalReplica
     const error = (event: string, cause: unknown) => {
       throw new Error(event, { cause })
     }
     const task = new CompactionTask({
       partitions: {
         *all() {
-          yield host
+          yield replica
         },
       },
       clock,
@@ -84,10 +84,10 @@ export class TestLog {
         intervalMs: 0,
         threads: 1,
         limits: {
-          keyBytesMax: 1 << 20,
+          maxKeyBytes: 1 << 20,
           loadFactor: 0.9,
           bufferBytes: 4_000,
-          bytesPerSecondMax: 1e9,
+          maxBytesPerSecond: 1e9,
         },
       }),
       openCompactor: () => new LogCompactor(disk, clock),
@@ -96,7 +96,7 @@ export class TestLog {
   }
 
   advance(ms: number): Promise<void> {
-    return this.clock.drive(this.clock.pause(ms))
+    return this.clock.drive(this.clock.sleep(ms))
   }
 
   async #open(): Promise<void> {

@@ -1,9 +1,9 @@
-/** Future events by time, then by order of arrival: a binary heap. */
+/** A binary heap of scheduled events, ordered by time, then by insertion order. */
 import type { Timer } from '@naru/base'
 
 interface Event {
   readonly atMs: number
-  readonly order: number
+  readonly sequence: number
   readonly run: () => void
   /** A cancelled event stays in the heap, and does nothing. */
   isCancelled: boolean
@@ -11,7 +11,7 @@ interface Event {
 
 export class EventQueue {
   readonly #heap: Event[] = []
-  #order = 0
+  #nextSequence = 0
   #nowMs = 0
   #cancelled = 0
 
@@ -19,26 +19,26 @@ export class EventQueue {
     return this.#nowMs
   }
 
-  /** Events that are to happen. */
+  /** The number of pending events. */
   get size(): number {
     return this.#heap.length - this.#cancelled
   }
 
-  after(delayMs: number, run: () => void): Timer {
+  schedule(delayMs: number, run: () => void): Timer {
     const atMs = this.#nowMs + Math.max(0, delayMs)
-    const event = { atMs, order: this.#order++, run, isCancelled: false }
+    const event = { atMs, sequence: this.#nextSequence++, run, isCancelled: false }
     this.#add(event)
     return { cancel: () => this.#cancel(event) }
   }
 
   /** Runs the next event; false when there is none. */
   step(): boolean {
-    for (let event = this.#take(); event !== undefined; event = this.#take()) {
+    for (let event = this.#pop(); event !== undefined; event = this.#pop()) {
       if (event.isCancelled) {
         this.#cancelled--
         continue
       }
-      // Too late to be cancelled.
+      // Makes a later cancel() a no-op.
       event.isCancelled = true
       this.#nowMs = event.atMs
       event.run()
@@ -58,46 +58,46 @@ export class EventQueue {
     event.isCancelled = true
     this.#cancelled++
     if (this.#cancelled < 1_000 || this.#cancelled < this.#heap.length / 2) return
-    const left = this.#heap.splice(0).filter(({ isCancelled }) => !isCancelled)
+    const remaining = this.#heap.splice(0).filter(({ isCancelled }) => !isCancelled)
     this.#cancelled = 0
-    for (const each of left) this.#add(each)
+    for (const pending of remaining) this.#add(pending)
   }
 
   #add(event: Event): void {
-    let at = this.#heap.push(event) - 1
-    while (at > 0) {
-      const parent = (at - 1) >> 1
+    let index = this.#heap.push(event) - 1
+    while (index > 0) {
+      const parent = (index - 1) >> 1
       if (!isBefore(event, this.#heap[parent] as Event)) break
-      this.#heap[at] = this.#heap[parent] as Event
-      at = parent
+      this.#heap[index] = this.#heap[parent] as Event
+      index = parent
     }
-    this.#heap[at] = event
+    this.#heap[index] = event
   }
 
-  #take(): Event | undefined {
+  #pop(): Event | undefined {
     const first = this.#heap[0]
     if (first === undefined) return undefined
     const last = this.#heap.pop() as Event
-    if (this.#heap.length > 0) this.#sink(last)
+    if (this.#heap.length > 0) this.#siftDown(last)
     return first
   }
 
-  #sink(event: Event): void {
+  #siftDown(event: Event): void {
     const heap = this.#heap
-    let at = 0
+    let index = 0
     for (;;) {
-      let child = 2 * at + 1
+      let child = 2 * index + 1
       if (child >= heap.length) break
       if (child + 1 < heap.length && isBefore(heap[child + 1] as Event, heap[child] as Event))
         child++
       if (!isBefore(heap[child] as Event, event)) break
-      heap[at] = heap[child] as Event
-      at = child
+      heap[index] = heap[child] as Event
+      index = child
     }
-    heap[at] = event
+    heap[index] = event
   }
 }
 
 function isBefore(a: Event, b: Event): boolean {
-  return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order)
+  return a.atMs < b.atMs || (a.atMs === b.atMs && a.sequence < b.sequence)
 }

@@ -1,7 +1,7 @@
-/** The bytes of a file that grows: with room behind its end, so that little has to be copied. */
+/** A growable file buffer. Capacity doubles to amortize copying. */
 
 export class FileContent {
-  /** Zeros from the end of the file on. */
+  /** Zero-filled beyond the end of the file. */
   #bytes: Buffer
   #sizeBytes: number
 
@@ -14,12 +14,12 @@ export class FileContent {
     return this.#sizeBytes
   }
 
-  /** A view. */
+  /** A view of the content, not a copy. */
   get bytes(): Buffer {
     return this.#bytes.subarray(0, this.#sizeBytes)
   }
 
-  /** The number of bytes that are there. */
+  /** Returns the number of bytes read. */
   read(target: Uint8Array, position: number): number {
     if (position >= this.#sizeBytes) return 0
     return this.#bytes.copy(target, 0, position, this.#sizeBytes)
@@ -32,15 +32,15 @@ export class FileContent {
     if (end > this.#sizeBytes) this.#sizeBytes = end
   }
 
-  /** Cuts, or adds zeros. */
+  /** Shrinks the file, or extends it with zeros. */
   truncate(sizeBytes: number): void {
     if (sizeBytes > this.#bytes.length) this.#grow(sizeBytes)
     else if (sizeBytes < this.#sizeBytes) this.#bytes.fill(0, sizeBytes, this.#sizeBytes)
     this.#sizeBytes = sizeBytes
   }
 
-  #grow(leastBytes: number): void {
-    const grown = Buffer.alloc(Math.max(leastBytes, 2 * this.#bytes.length))
+  #grow(minBytes: number): void {
+    const grown = Buffer.alloc(Math.max(minBytes, 2 * this.#bytes.length))
     this.#bytes.copy(grown)
     this.#bytes = grown
   }

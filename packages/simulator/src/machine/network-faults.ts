@@ -1,4 +1,4 @@
-/** How a simulated network misbehaves. Chances are drawn for each message, or for each attempt to open a stream. */
+/** Fault rates of a simulated network. Probabilities apply per message or connection attempt. */
 import type { SeededRandom } from './seeded-random.ts'
 
 export interface NetworkFaults {
@@ -7,34 +7,36 @@ export interface NetworkFaults {
   /** Chance of a further delay of up to `tailMs`. */
   readonly tailChance: number
   readonly tailMs: number
-  /** Chance that a message breaks its stream, and both ends notice. */
+  /** Chance that a message resets its stream at both ends. */
   readonly resetChance: number
-  /** A stream breaks, and one end only learns it. */
+  /** Chance that a stream is reset at only one end. */
   readonly halfOpenChance: number
-  /** Nothing more passes in the direction of a message for up to `clogMs`. */
-  readonly clogChance: number
-  readonly clogMs: number
-  /** An attempt that is never answered. */
+  /** Chance that the link stalls in the message's direction for up to `maxStallMs`. */
+  readonly stallChance: number
+  readonly maxStallMs: number
+  /** Chance that a connection attempt gets no response. */
   readonly hangChance: number
-  /** A stream that was silent in a partition breaks when the partition heals. */
-  readonly brokenByHealChance: number
+  /** Chance that a stream blocked by a network partition is reset when the partition heals. */
+  readonly resetOnHealChance: number
 }
 
-/** A local network on a good day. */
-export const calm: NetworkFaults = {
+/** A fault-free local network. */
+export const healthyNetwork: NetworkFaults = {
   delayMs: 0.1,
   tailChance: 0,
   tailMs: 0,
   resetChance: 0,
   halfOpenChance: 0,
-  clogChance: 0,
-  clogMs: 0,
+  stallChance: 0,
+  maxStallMs: 0,
   hangChance: 0,
-  brokenByHealChance: 0,
+  resetOnHealChance: 0,
 }
 
-/** Draws some of the faults, each with its own rate. Different combinations find different bugs. */
-export function drawNetworkFaults(random: SeededRandom): NetworkFaults {
+/**
+ * Enables a random subset of faults at random rates. Different combinations find different bugs.
+ */
+export function randomNetworkFaults(random: SeededRandom): NetworkFaults {
   const rate = (...choices: readonly number[]) => (random.chance(0.5) ? 0 : random.pick(choices))
   return {
     delayMs: random.pick([0.1, 0.5, 2, 10, 40]),
@@ -42,9 +44,9 @@ export function drawNetworkFaults(random: SeededRandom): NetworkFaults {
     tailMs: random.pick([20, 200, 1_000]),
     resetChance: rate(0.001, 0.01, 0.05),
     halfOpenChance: rate(0.001, 0.005),
-    clogChance: rate(0.001, 0.005),
-    clogMs: random.pick([100, 1_000, 5_000]),
+    stallChance: rate(0.001, 0.005),
+    maxStallMs: random.pick([100, 1_000, 5_000]),
     hangChance: rate(0.02, 0.2),
-    brokenByHealChance: random.pick([0, 0.3, 1]),
+    resetOnHealChance: random.pick([0, 0.3, 1]),
   }
 }

@@ -1,20 +1,20 @@
 /**
- * What a message may be made of, and its deep copy: brokers in one process must share no memory. Whatever else somebody puts into a
- * message is a bug that the real network would show later, or not at all.
+ * Validates and deep-copies messages, so that brokers in one process share no memory. A value that
+ * is not serializable is a bug that the real network would expose late or never.
  */
 import { crc32c } from '@naru/base'
 
-export interface Copied {
+export interface CopiedMessage {
   readonly copy: object
-  /** About what it takes on a wire. */
+  /** The approximate size on the wire. */
   readonly bytes: number
-  /** Of the content; equal content, equal digest. */
+  /** A hash of the content. */
   readonly digest: number
 }
 
 /** 64-bit integers are bigints in some services, strings in the others (`MessageNetwork`). */
-export function copyMessage(message: object, holdsBigints: boolean): Copied {
-  const copier = new Copier(holdsBigints)
+export function copyMessage(message: object, allowsBigints: boolean): CopiedMessage {
+  const copier = new Copier(allowsBigints)
   const copy = copier.value(message, 'message') as object
   return { copy, bytes: copier.bytes, digest: copier.digest >>> 0 }
 }
@@ -22,45 +22,46 @@ export function copyMessage(message: object, holdsBigints: boolean): Copied {
 class Copier {
   bytes = 0
   digest = 0
-  readonly #holdsBigints: boolean
+  readonly #allowsBigints: boolean
 
-  constructor(holdsBigints: boolean) {
-    this.#holdsBigints = holdsBigints
+  constructor(allowsBigints: boolean) {
+    this.#allowsBigints = allowsBigints
   }
 
   value(value: unknown, path: string): unknown {
     if (typeof value === 'string') return this.#text(value)
     if (typeof value === 'number') return this.#count(8, value, value)
-    if (typeof value === 'bigint' && this.#holdsBigints) return this.#int64(value, path)
+    if (typeof value === 'bigint' && this.#allowsBigints) return this.#int64(value, path)
     if (typeof value === 'boolean') return this.#count(1, value ? 1 : 2, value)
     if (Buffer.isBuffer(value)) return this.#count(value.length, crc32c(value), Buffer.from(value))
     if (Array.isArray(value)) {
       this.#count(2, value.length, value)
-      return value.map((each, index) => this.value(each, `${path}[${index}]`))
+      return value.map((item, index) => this.value(item, `${path}[${index}]`))
     }
     if (isPlainObject(value)) return this.#object(value, path)
-    throw new TypeError(`${path} is ${kindOf(value)}, which no message holds`)
+    throw new TypeError(`${path} is ${kindOf(value)}, expected serializable plain data`)
   }
 
   #object(value: object, path: string): object {
     const copy: Record<string, unknown> = {}
-    for (const [name, each] of Object.entries(value)) {
-      // A field that is not there.
-      if (each === undefined) continue
+    for (const [name, item] of Object.entries(value)) {
+      // Undefined fields are omitted.
+      if (item === undefined) continue
       this.#text(name)
-      copy[name] = this.value(each, `${path}.${name}`)
+      copy[name] = this.value(item, `${path}.${name}`)
     }
     return copy
   }
 
   #int64(value: bigint, path: string): bigint {
-    if (BigInt.asIntN(64, value) !== value) throw new TypeError(`${path} is beyond 64 bits`)
+    if (BigInt.asIntN(64, value) !== value)
+      throw new TypeError(`${path} must fit in an int64, got ${value}`)
     this.#mix(Number(BigInt.asIntN(32, value)))
     return this.#count(8, Number(BigInt.asIntN(32, value >> 32n)), value)
   }
 
   #text(text: string): string {
-    for (let at = 0; at < text.length; at++) this.#mix(text.charCodeAt(at))
+    for (let index = 0; index < text.length; index++) this.#mix(text.charCodeAt(index))
     return this.#count(text.length, text.length, text)
   }
 

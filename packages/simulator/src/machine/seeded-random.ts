@@ -1,6 +1,9 @@
 import type { Random } from '@naru/base'
 
-/** Reproducible randomness (sfc32). `split` gives a stream of its own, so that drawing from one does not shift another. */
+/**
+ * A seeded PRNG (sfc32). `split` derives an independent generator, so that using one does not
+ * affect the sequence of another.
+ */
 export class SeededRandom implements Random {
   #a: number
   #b: number
@@ -30,7 +33,7 @@ export class SeededRandom implements Random {
     return bytes
   }
 
-  /** A whole number in [0, limit). */
+  /** Returns an integer in [0, limit). */
   below(limit: number): number {
     return this.uint32() % limit
   }

@@ -1,16 +1,16 @@
 /**
- * Virtual time. One queue of events by (time, order of arrival); after each event all promises that it settled run before the
- * next one, so a run depends on the seed alone.
+ * Virtual time. Events run in (time, insertion) order and microtasks are drained after each one, so
+ * a run depends only on the seed.
  */
 import type { Clock, Timer } from '@naru/base'
 import { EventQueue } from './event-queue.ts'
 
 const epochMs = 1_700_000_000_000
-const settledPerTurn = 1_000
+const settlesPerYield = 1_000
 
 export class SimulatedClock implements Clock {
   readonly #events = new EventQueue()
-  #settled = 0
+  #settleCount = 0
 
   now(): number {
     return epochMs + Math.floor(this.#events.nowMs)
@@ -21,58 +21,57 @@ export class SimulatedClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    return this.#events.after(delayMs, callback)
+    return this.#events.schedule(delayMs, callback)
   }
 
-  afterTurn(callback: () => void): void {
+  setImmediate(callback: () => void): void {
     this.setTimer(0, callback)
   }
 
   /** Resolves in virtual time. */
-  pause(delayMs: number): Promise<void> {
+  sleep(delayMs: number): Promise<void> {
     return new Promise((resolve) => this.setTimer(delayMs, resolve))
   }
 
-  /** Drops all events, as the process is dead. */
+  /** Drops all pending events, as in a process crash. */
   clear(): void {
     this.#events.clear()
   }
 
-  /** Runs the next event and all promises that it settles. False without events. */
+  /** Runs the next event and drains microtasks. Returns false if there are no events. */
   async step(): Promise<boolean> {
     const hasRun = this.run()
     await this.settle()
     return hasRun || this.#events.size > 0
   }
 
-  /** Runs the next event alone: {@link settle} before the one after it. */
+  /** Runs only the next event. Call {@link settle} before running another. */
   run(): boolean {
     return this.#events.step()
   }
 
   /**
-   * Lets every promise that is ready run: what follows at once from what has happened. Node comes to its ticks when no promise is
-   * ready any more; a turn of its event loop would do as well, but takes longer. Now and then it takes one: whoever runs the walk may
-   * have timers.
+   * Drains the microtask queue. `nextTick` fires once that queue is empty and is cheaper than a
+   * full event-loop iteration. An occasional `setImmediate` lets the caller's real timers fire.
    */
   settle(): Promise<void> {
-    const isTurn = ++this.#settled % settledPerTurn === 0
+    const shouldYield = ++this.#settleCount % settlesPerYield === 0
     return new Promise((resolve) => {
-      if (isTurn) setImmediate(resolve)
+      if (shouldYield) setImmediate(resolve)
       else process.nextTick(resolve)
     })
   }
 
   /** Steps until `promise` is settled, and returns its result. */
-  async drive<T>(promise: Promise<T>, stepsMax = 100_000): Promise<T> {
+  async drive<T>(promise: Promise<T>, maxSteps = 100_000): Promise<T> {
     let isDone = false
     const watched = promise.finally(() => {
       isDone = true
     })
     watched.catch(() => {})
     await this.settle()
-    for (let i = 0; i < stepsMax && !isDone; i++) await this.step()
-    if (!isDone) throw new Error(`Nothing came of it in ${stepsMax} steps`)
+    for (let i = 0; i < maxSteps && !isDone; i++) await this.step()
+    if (!isDone) throw new Error(`Promise did not settle within ${maxSteps} steps`)
     return watched
   }
 }

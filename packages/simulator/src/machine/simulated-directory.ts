@@ -3,7 +3,7 @@ import type { SimulatedFile } from './simulated-file.ts'
 
 export type SimulatedNode = SimulatedFile | SimulatedDirectory
 
-/** The names in a directory, as processes see them and as the disk has them. Changes since the last sync may be lost. */
+/** The cached and durable entries of a directory. Changes since the last sync may be lost. */
 export class SimulatedDirectory {
   readonly kind = 'directory'
   names = new Map<string, SimulatedNode>()
@@ -20,7 +20,7 @@ export class SimulatedDirectory {
     this.#changes = []
   }
 
-  /** Any part of the unsynced changes survives. */
+  /** A random subset of the unsynced changes survives. */
   losePower(random: SeededRandom): void {
     const survival = random.pick([0, 0.5, 0.5, 1])
     for (const apply of this.#changes) if (random.chance(survival)) apply(this.#durable)

@@ -1,6 +1,7 @@
 /**
- * The disk port on memory, with what a real disk may do: unsynced data and names vanish at a power loss, whole or by sector;
- * operations take time and end in any order; a fault can be put into any of them.
+ * An in-memory file system with realistic failure modes: a power loss drops unsynced data (whole
+ * writes or single sectors) and directory entries, operations complete out of order, and a fault
+ * can be injected into any operation.
  */
 import { type DirectFile, type File, type FileSystem, FileSystemError } from '@naru/base'
 import type { SeededRandom } from './seeded-random.ts'
@@ -16,55 +17,55 @@ export type Delay = (operation: string, path: string) => number
 /** The clock of the process that uses the disk. Cleared when the process dies. */
 export type DiskClock = Pick<SimulatedClock, 'now' | 'setTimer' | 'clear'>
 
-const rememberedWrites = 4
+const maxRecentWrites = 4
 
 export class SimulatedDisk implements FileSystem {
   readonly #clock: DiskClock
   readonly #random: SeededRandom
   readonly #root = new SimulatedDirectory()
-  /** Operations of an earlier process never end. */
-  #process = 0
+  /** Incremented at each crash, so that the crashed process's operations never complete. */
+  #generation = 0
   readonly #directWrites = new Set<{ file: SimulatedFile; position: number; bytes: Buffer }>()
   fault: Fault = () => undefined
-  /** The operations of this process that a fault has hit. */
+  /** The operations that failed from injected faults since the last crash. */
   failures: string[] = []
   delay: Delay = () => 0
-  /** Told of each operation that was done. */
-  watch: (operation: string, path: string) => void = () => {}
-  /** The newest direct writes, the last one last. */
-  readonly newestWrites: { path: string; position: number; lengthBytes: number }[] = []
+  /** Called after each successful operation. */
+  onOperation: (operation: string, path: string) => void = () => {}
+  /** The most recent direct writes, oldest first. */
+  readonly recentWrites: { path: string; position: number; lengthBytes: number }[] = []
 
   constructor(clock: DiskClock, random: SeededRandom) {
     this.#clock = clock
     this.#random = random
   }
 
-  /** The process dies; what it wrote stays in the page cache. */
+  /** Simulates a process crash. Buffered writes survive in the page cache. */
   crash(): void {
-    // The kernel completes some of the direct writes, perhaps only as far as the cache of the disk. Others had not reached it.
+    // An in-flight direct write may be lost, reach only the drive cache, or become durable.
     for (const { file, position, bytes } of this.#directWrites) {
-      const fate = this.#random.pick(['lost', 'lost', 'cached', 'durable'])
-      if (fate === 'cached') file.write(position, bytes)
-      if (fate === 'durable') file.writeDurably(position, bytes)
+      const outcome = this.#random.pick(['lost', 'lost', 'cached', 'durable'])
+      if (outcome === 'cached') file.write(position, bytes)
+      if (outcome === 'durable') file.writeDurably(position, bytes)
     }
-    this.#end()
+    this.#endProcess()
   }
 
   losePower(): void {
     for (const { file, position, bytes } of this.#directWrites) {
       file.tear(position, bytes, this.#random)
     }
-    this.#end()
+    this.#endProcess()
     this.#root.losePower(this.#random)
   }
 
-  /** The file at a path, to inspect or damage it. */
+  /** Returns the file at a path, for inspection or corruption. */
   file(path: string): SimulatedFile | undefined {
     const node = this.#find(path)
     return node?.kind === 'file' ? node : undefined
   }
 
-  /** Damages the disk: the file or directory at a path is gone. */
+  /** Simulates data loss by durably removing a file or directory. */
   lose(path: string): void {
     const parent = this.#parent(path)
     parent.change((names) => names.delete(nameOf(path)))
@@ -73,35 +74,36 @@ export class SimulatedDisk implements FileSystem {
 
   /** The paths of all files. */
   paths(): string[] {
-    const found: string[] = []
+    const paths: string[] = []
     const visit = (path: string, directory: SimulatedDirectory) => {
       for (const [name, node] of directory.names) {
-        if (node.kind === 'file') found.push(`${path}/${name}`)
+        if (node.kind === 'file') paths.push(`${path}/${name}`)
         else visit(`${path}/${name}`, node)
       }
     }
     visit('', this.#root)
-    return found
+    return paths
   }
 
   async open(path: string, mode: 'read' | 'update' | 'write' | 'create'): Promise<File> {
-    const handle = await this.#operate('open', path, () => {
-      const present = this.#find(path)
-      const isNeeded = mode === 'read' || mode === 'update'
-      if (present === undefined && isNeeded) throw failure('ENOENT', 'open', path)
-      if (present !== undefined && mode === 'create') throw failure('EEXIST', 'open', path)
-      if (present?.kind === 'directory') throw failure('EISDIR', 'open', path)
-      const file = present ?? new SimulatedFile()
-      if (present === undefined) this.#parent(path).change((names) => names.set(nameOf(path), file))
-      return this.#handle(path, file)
+    const handle = await this.#execute('open', path, () => {
+      const existing = this.#find(path)
+      const mustExist = mode === 'read' || mode === 'update'
+      if (existing === undefined && mustExist) throw failure('ENOENT', 'open', path)
+      if (existing !== undefined && mode === 'create') throw failure('EEXIST', 'open', path)
+      if (existing?.kind === 'directory') throw failure('EISDIR', 'open', path)
+      const file = existing ?? new SimulatedFile()
+      if (existing === undefined)
+        this.#parent(path).change((names) => names.set(nameOf(path), file))
+      return this.#createHandle(path, file)
     })
     // The file may be renamed or removed before the process continues.
-    await this.#operate('opened', path, () => {})
+    await this.#execute('opened', path, () => {})
     return handle
   }
 
   openDirect(path: string): Promise<DirectFile> {
-    return this.#operate('open', path, () => {
+    return this.#execute('open', path, () => {
       const file = this.#existing(path)
       return {
         write: (buffer, position) => this.#writeDirect(path, file, { buffer, position }),
@@ -111,25 +113,25 @@ export class SimulatedDisk implements FileSystem {
   }
 
   list(directory: string): Promise<string[]> {
-    return this.#operate('list', directory, () => [...this.#directory(directory).names.keys()])
+    return this.#execute('list', directory, () => [...this.#directory(directory).names.keys()])
   }
 
   makeDirectory(path: string): Promise<void> {
-    return this.#operate('make directory', path, () => {
+    return this.#execute('make directory', path, () => {
       let directory = this.#root
       for (const name of path.split('/').filter((part) => part !== '')) {
-        const made = new SimulatedDirectory()
-        if (!directory.names.has(name)) directory.change((names) => names.set(name, made))
+        const created = new SimulatedDirectory()
+        if (!directory.names.has(name)) directory.change((names) => names.set(name, created))
         directory = directory.names.get(name) as SimulatedDirectory
       }
     })
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#operate('rename', from, () => {
+    return this.#execute('rename', from, () => {
       const node = this.#find(from)
       if (node === undefined) throw failure('ENOENT', 'rename', from)
-      // Both names change together.
+      // The rename is atomic.
       this.#parent(from).change((names) => {
         names.delete(nameOf(from))
         names.set(nameOf(to), node)
@@ -138,14 +140,14 @@ export class SimulatedDisk implements FileSystem {
   }
 
   remove(path: string): Promise<void> {
-    return this.#operate('remove', path, () => {
+    return this.#execute('remove', path, () => {
       if (this.#find(path) === undefined) return
       this.#parent(path).change((names) => names.delete(nameOf(path)))
     })
   }
 
   removeDirectoryIfEmpty(path: string): Promise<void> {
-    return this.#operate('remove', path, () => {
+    return this.#execute('remove', path, () => {
       const node = this.#find(path)
       if (node?.kind !== 'directory' || node.names.size > 0) return
       this.#parent(path).change((names) => names.delete(nameOf(path)))
@@ -153,11 +155,11 @@ export class SimulatedDisk implements FileSystem {
   }
 
   syncDirectory(path: string): Promise<void> {
-    return this.#operate('sync', path, () => this.#directory(path).sync())
+    return this.#execute('sync', path, () => this.#directory(path).sync())
   }
 
   stat(path: string): ReturnType<FileSystem['stat']> {
-    return this.#operate('stat', path, () => {
+    return this.#execute('stat', path, () => {
       const node = this.#find(path)
       if (node === undefined) return undefined
       const isDirectory = node.kind === 'directory'
@@ -167,7 +169,7 @@ export class SimulatedDisk implements FileSystem {
   }
 
   setModifiedTime(path: string, modifiedMs: number): Promise<void> {
-    return this.#operate('write', path, () => {
+    return this.#execute('write', path, () => {
       this.#existing(path).modifiedMs = modifiedMs
     })
   }
@@ -191,23 +193,23 @@ export class SimulatedDisk implements FileSystem {
   }
 
   readFile(path: string): Promise<Buffer> {
-    return this.#operate('read', path, () => Buffer.from(this.#existing(path).cached))
+    return this.#execute('read', path, () => Buffer.from(this.#existing(path).cached))
   }
 
   diskSpace(): Promise<{ totalBytes: number; usableBytes: number }> {
     return Promise.resolve({ totalBytes: 2 ** 40, usableBytes: 2 ** 39 })
   }
 
-  #end(): void {
-    this.#process++
+  #endProcess(): void {
+    this.#generation++
     this.#directWrites.clear()
     this.#clock.clear()
     this.failures = []
   }
 
-  #handle(path: string, file: SimulatedFile): File {
+  #createHandle(path: string, file: SimulatedFile): File {
     const readSync = (target: Uint8Array, position: number) => {
-      this.#check('read', path)
+      this.#maybeInjectFault('read', path)
       return file.read(target, position)
     }
     const write = (buffers: readonly Uint8Array[], position: number) => {
@@ -215,25 +217,25 @@ export class SimulatedDisk implements FileSystem {
       file.modifiedMs = this.#clock.now()
     }
     const writeSync = (buffers: readonly Uint8Array[], position: number) => {
-      this.#check('write', path)
+      this.#maybeInjectFault('write', path)
       write(buffers, position)
     }
     return {
       readSync,
       writeSync,
-      read: (target, position) => this.#operate('read', path, () => file.read(target, position)),
+      read: (target, position) => this.#execute('read', path, () => file.read(target, position)),
       write: (buffers, position) => {
-        return this.#operate('write', path, () => write(buffers, position))
+        return this.#execute('write', path, () => write(buffers, position))
       },
-      truncate: (size) => this.#operate('truncate', path, () => file.truncate(size)),
+      truncate: (size) => this.#execute('truncate', path, () => file.truncate(size)),
       datasync: () =>
-        this.#operate(
+        this.#execute(
           'sync',
           path,
           () => file.sync(),
           () => file.failSync(this.#random),
         ),
-      sizeBytes: () => this.#operate('stat', path, () => file.sizeBytes),
+      sizeBytes: () => this.#execute('stat', path, () => file.sizeBytes),
       close: async () => {},
     }
   }
@@ -245,35 +247,35 @@ export class SimulatedDisk implements FileSystem {
   ): Promise<void> {
     const write = { file, position, bytes: Buffer.from(buffer) }
     this.#directWrites.add(write)
-    this.newestWrites.push({ path, position, lengthBytes: buffer.length })
-    if (this.newestWrites.length > rememberedWrites) this.newestWrites.shift()
-    await this.#operate('write', path, () => {
+    this.recentWrites.push({ path, position, lengthBytes: buffer.length })
+    if (this.recentWrites.length > maxRecentWrites) this.recentWrites.shift()
+    await this.#execute('write', path, () => {
       this.#directWrites.delete(write)
       file.writeDurably(position, write.bytes)
     })
   }
 
-  /** Runs `effect` after a delay, or `failed` if there is a fault. Neither if the process dies before. */
-  #operate<T>(
+  /** After a delay, runs `effect`, or `onFault` if a fault is injected. A crash cancels both. */
+  #execute<T>(
     operation: string,
     path: string,
     effect: () => T,
-    failed: () => void = () => {},
+    onFault: () => void = () => {},
   ): Promise<T> {
-    const process = this.#process
+    const generation = this.#generation
     return new Promise((resolve, reject) => {
       this.#clock.setTimer(this.#latencyMs() + this.delay(operation, path), () => {
-        if (process !== this.#process) return
+        if (generation !== this.#generation) return
         try {
-          this.#check(operation, path)
+          this.#maybeInjectFault(operation, path)
         } catch (error) {
-          failed()
+          onFault()
           reject(error)
           return
         }
         try {
           resolve(effect())
-          this.watch(operation, path)
+          this.onOperation(operation, path)
         } catch (error) {
           reject(error)
         }
@@ -284,11 +286,11 @@ export class SimulatedDisk implements FileSystem {
   /** Most operations are fast, a few very slow. */
   #latencyMs(): number {
     const isSlow = this.#random.chance(0.03)
-    const mostMs = isSlow ? this.#random.pick([20, 20, 20, 200]) : 1
-    return (this.#random.below(100) / 100) * mostMs
+    const maxMs = isSlow ? this.#random.pick([20, 20, 20, 200]) : 1
+    return (this.#random.below(100) / 100) * maxMs
   }
 
-  #check(operation: string, path: string): void {
+  #maybeInjectFault(operation: string, path: string): void {
     const code = this.fault(operation, path)
     if (code === undefined) return
     this.failures.push(`${code} on ${operation} of ${path}`)

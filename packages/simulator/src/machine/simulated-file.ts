@@ -13,10 +13,10 @@ export class SimulatedFile {
   modifiedMs = 0
   #cached = new FileContent()
   readonly #durable = new FileContent()
-  /** Since the last sync, in order. */
+  /** Changes since the last sync, in order. */
   #changes: Change[] = []
 
-  /** What reads see. */
+  /** The content visible to reads. */
   get cached(): Buffer {
     return this.#cached.bytes
   }
@@ -25,7 +25,7 @@ export class SimulatedFile {
     return this.#cached.sizeBytes
   }
 
-  /** The number of bytes that are there. */
+  /** Returns the number of bytes read. */
   read(target: Uint8Array, position: number): number {
     return this.#cached.read(target, position)
   }
@@ -40,17 +40,18 @@ export class SimulatedFile {
     this.#changes.push({ kind: 'truncate', sizeBytes })
   }
 
-  /** A direct write: past the page cache, durable at once, and so is what was written before. */
+  /** A direct write, which bypasses the page cache and also makes earlier writes durable. */
   writeDurably(position: number, bytes: Buffer): void {
     this.sync()
     this.#cached.write(position, bytes)
     this.#durable.write(position, bytes)
   }
 
-  /** A direct write that the power loss cuts short: any subset of its sectors. */
+  /** A direct write torn by a power loss: a random subset of its sectors is persisted. */
   tear(position: number, bytes: Buffer, random: SeededRandom): void {
-    for (let at = 0; at < bytes.length; at += sectorBytes) {
-      if (random.chance(0.5)) this.writeDurably(position + at, bytes.subarray(at, at + sectorBytes))
+    for (let offset = 0; offset < bytes.length; offset += sectorBytes) {
+      if (random.chance(0.5))
+        this.writeDurably(position + offset, bytes.subarray(offset, offset + sectorBytes))
     }
   }
 
@@ -59,34 +60,38 @@ export class SimulatedFile {
     this.#changes = []
   }
 
-  /** A failed sync. The kernel treats the data as written: it can be read, but no later sync writes it. */
+  /**
+   * A failed sync. The kernel treats the data as written: it can be read, but no later sync writes
+   * it.
+   */
   failSync(random: SeededRandom): void {
     for (const change of this.#changes) if (random.chance(0.5)) apply(this.#durable, change)
     this.#changes = []
   }
 
-  /** Of the changes since the last sync any part survives, also single sectors of a write. */
+  /** Keeps a random subset of the unsynced changes; individual writes may be torn. */
   losePower(random: SeededRandom): void {
     const survival = random.pick(['nothing', 'everything', 'parts', 'parts'])
     for (const change of this.#changes) {
-      const fate = survival === 'parts' ? random.pick(['nothing', 'everything', 'torn']) : survival
-      if (fate === 'nothing') continue
-      if (fate === 'torn' && change.kind === 'write') tearWrite(this.#durable, change, random)
+      const outcome =
+        survival === 'parts' ? random.pick(['nothing', 'everything', 'torn']) : survival
+      if (outcome === 'nothing') continue
+      if (outcome === 'torn' && change.kind === 'write') tearWrite(this.#durable, change, random)
       else apply(this.#durable, change)
     }
     this.#cached = new FileContent(this.#durable.bytes)
     this.#changes = []
   }
 
-  /** Damages the disk: flips one bit. */
-  flip(position: number, bit = 4): void {
+  /** Corrupts the file by flipping one bit. */
+  flipBit(position: number, bit = 4): void {
     for (const { bytes } of [this.#cached, this.#durable]) {
       if (position < bytes.length) bytes[position] = (bytes[position] as number) ^ (1 << bit)
     }
   }
 
-  /** Damages the disk: cuts the end of the file. */
-  cut(sizeBytes: number): void {
+  /** Corrupts the file by dropping everything after `sizeBytes`. */
+  truncateDurably(sizeBytes: number): void {
     for (const content of [this.#cached, this.#durable]) {
       content.truncate(Math.min(sizeBytes, content.sizeBytes))
     }
@@ -104,9 +109,10 @@ function tearWrite(
   random: SeededRandom,
 ): void {
   const end = position + bytes.length
-  for (let at = position; at < end; ) {
-    const next = Math.min(end, (Math.floor(at / sectorBytes) + 1) * sectorBytes)
-    if (random.chance(0.6)) content.write(at, bytes.subarray(at - position, next - position))
-    at = next
+  for (let offset = position; offset < end; ) {
+    const next = Math.min(end, (Math.floor(offset / sectorBytes) + 1) * sectorBytes)
+    if (random.chance(0.6))
+      content.write(offset, bytes.subarray(offset - position, next - position))
+    offset = next
   }
 }

@@ -1,4 +1,4 @@
-// The simulated network is one: what it does without faults is what gRPC does.
+// Without faults, the simulated network must satisfy the same contract as the gRPC transport.
 import type { MessageNetwork } from '@naru/base'
 import { messageNetworkContract } from '../../../base/src/message-network.contract.ts'
 import { streamCodecs } from '../../../rpc/src/stream-codecs.ts'
@@ -11,13 +11,13 @@ const codecs = streamCodecs()
 messageNetworkContract(() => {
   const clock = new SimulatedClock()
   // The suite sends a few hundred messages at once without waiting.
-  const hosts = new SimulatedNetwork(clock, new SeededRandom(1), { codecs, overrunMax: 1_000 })
+  const hosts = new SimulatedNetwork(clock, new SeededRandom(1), { codecs, maxOverrun: 1_000 })
   const { network: port } = hosts.start('a')
   const network: MessageNetwork = {
     open: (address, service) => port.open(address, service),
     async listen(address, accept) {
       const server = await port.listen(address, accept)
-      // It takes virtual time, which passes only when somebody makes it.
+      // Closing takes virtual time, so the clock must be advanced.
       return { address: server.address, close: () => clock.drive(server.close()) }
     },
   }
@@ -25,10 +25,10 @@ messageNetworkContract(() => {
   return {
     network,
     address: () => ({ host: 'a', port: next++ }),
-    nobody: () => ({ host: 'a', port: 9 }),
+    unusedAddress: () => ({ host: 'a', port: 9 }),
     until: async (condition) => {
       for (let step = 0; !condition(); step++) {
-        if (step > 20_000) throw new Error('It did not come to that')
+        if (step > 20_000) throw new Error('Condition was not met within 20,000 steps')
         await clock.step()
       }
     },

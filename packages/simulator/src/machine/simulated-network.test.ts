@@ -1,12 +1,12 @@
 import type { MessageNetwork, MessageStream, StreamClose } from '@naru/base'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { calm, drawNetworkFaults } from './network-faults.ts'
+import { healthyNetwork, randomNetworkFaults } from './network-faults.ts'
 import { SeededRandom } from './seeded-random.ts'
 import { SimulatedClock } from './simulated-clock.ts'
 import { SimulatedNetwork } from './simulated-network.ts'
 
-/** What happened at one end of a stream. */
-class End {
+/** Records the events at one end of a stream. */
+class RecordingEndpoint {
   readonly stream: MessageStream
   readonly messages: object[] = []
   readonly closes: StreamClose[] = []
@@ -28,7 +28,7 @@ class End {
     return this.messages.map((message) => (message as { n: number }).n)
   }
 
-  say(...numbers: number[]): void {
+  send(...numbers: number[]): void {
     for (const n of numbers) this.stream.send({ n })
   }
 }
@@ -36,8 +36,8 @@ class End {
 let clock: SimulatedClock
 let network: SimulatedNetwork
 const ports = new Map<string, MessageNetwork>()
-/** Ends that b's listener was given. */
-let accepted: End[]
+/** The streams accepted by host b. */
+let accepted: RecordingEndpoint[]
 const address = { host: 'b', port: 9_291 }
 
 async function start(name: string): Promise<void> {
@@ -45,21 +45,21 @@ async function start(name: string): Promise<void> {
 }
 
 async function listen(): Promise<void> {
-  await ports.get('b')?.listen(address, (stream) => accepted.push(new End(stream)))
+  await ports.get('b')?.listen(address, (stream) => accepted.push(new RecordingEndpoint(stream)))
 }
 
-function open(from = 'a'): End {
-  return new End((ports.get(from) as MessageNetwork).open(address, 'peer'))
+function open(from = 'a'): RecordingEndpoint {
+  return new RecordingEndpoint((ports.get(from) as MessageNetwork).open(address, 'peer'))
 }
 
 async function run(ms: number): Promise<void> {
-  await clock.drive(clock.pause(ms))
+  await clock.drive(clock.sleep(ms))
 }
 
-async function pair(): Promise<[End, End]> {
+async function pair(): Promise<[RecordingEndpoint, RecordingEndpoint]> {
   const opener = open()
   await run(10)
-  return [opener, accepted.at(-1) as End]
+  return [opener, accepted.at(-1) as RecordingEndpoint]
 }
 
 beforeEach(async () => {
@@ -71,35 +71,35 @@ beforeEach(async () => {
   await listen()
 })
 
-describe('a stream', () => {
-  it('brings messages both ways, in order and once', async () => {
-    network.faults = { ...calm, delayMs: 10, tailChance: 0.3, tailMs: 200 }
+describe('stream', () => {
+  it('delivers messages in both directions, in order and exactly once', async () => {
+    network.faults = { ...healthyNetwork, delayMs: 10, tailChance: 0.3, tailMs: 200 }
     const opener = open()
-    opener.say(1, 2, 3)
+    opener.send(1, 2, 3)
     await run(1_000)
-    accepted[0]?.say(7, 8)
-    opener.say(4, 5)
+    accepted[0]?.send(7, 8)
+    opener.send(4, 5)
     await run(2_000)
     expect(accepted[0]?.numbers).toEqual([1, 2, 3, 4, 5])
     expect(opener.numbers).toEqual([7, 8])
     expect([opener.closes, accepted[0]?.closes]).toEqual([[], []])
   })
 
-  it('does not wait for another', async () => {
-    network.faults = { ...calm, delayMs: 20 }
+  it('is not ordered relative to other streams', async () => {
+    network.faults = { ...healthyNetwork, delayMs: 20 }
     const ends = Array.from({ length: 8 }, () => open())
-    for (const [at, end] of ends.entries()) end.say(at)
+    for (const [index, end] of ends.entries()) end.send(index)
     await run(1_000)
     const arrived = accepted.map(({ numbers }) => numbers[0])
     expect([...arrived].sort()).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
     expect(arrived).not.toEqual([0, 1, 2, 3, 4, 5, 6, 7])
   })
 
-  it('ends after what was sent before, and closes once at both ends', async () => {
+  it('delivers pending messages before ending, and closes once at each end', async () => {
     const [a, b] = await pair()
-    a.say(1, 2)
+    a.send(1, 2)
     a.stream.end()
-    a.say(3)
+    a.send(3)
     await run(50)
     expect(b.numbers).toEqual([1, 2])
     expect(b.closes).toEqual(['ended'])
@@ -111,23 +111,23 @@ describe('a stream', () => {
     expect(network.usage).toMatchObject({ streams: 0, messages: 0, bytes: 0, timers: 0 })
   })
 
-  it('drops what is queued when it is reset', async () => {
+  it('drops queued messages on reset', async () => {
     const [a, b] = await pair()
-    a.say(1)
+    a.send(1)
     a.stream.reset()
     expect(a.closes).toEqual([])
     await run(50)
     expect([a.closes, b.closes]).toEqual([['lost'], ['lost']])
     expect(b.numbers).toEqual([])
-    b.say(1)
+    b.send(1)
     await run(50)
     expect(network.usage.streams).toBe(0)
   })
 
-  it('says when it is full, and when it has room again', async () => {
+  it('signals backpressure when full, then emits drain', async () => {
     const [a, b] = await pair()
-    const answers = Array.from({ length: 70 }, (_, n) => a.stream.send({ n }))
-    expect(answers.indexOf(false)).toBe(63)
+    const results = Array.from({ length: 70 }, (_, n) => a.stream.send({ n }))
+    expect(results.indexOf(false)).toBe(63)
     while (b.numbers.length < 30) await clock.step()
     expect(a.drains).toBe(0)
     await run(100)
@@ -139,7 +139,7 @@ describe('a stream', () => {
     expect(a.drains).toBe(2)
   })
 
-  it('does not bear a sender that never waits', async () => {
+  it('throws if the sender ignores backpressure', async () => {
     const [a] = await pair()
     const flood = () => {
       for (let n = 0; n < 200; n++) a.stream.send({ n })
@@ -148,7 +148,7 @@ describe('a stream', () => {
     expect(() => network.check()).toThrow('without waiting for the drain')
   })
 
-  it('carries copies, and plain data only', async () => {
+  it('copies messages and accepts only plain data', async () => {
     const [a, b] = await pair()
     const message = { text: 'x', list: [1, true], part: { data: Buffer.from('abc') } }
     a.stream.send({ ...message, absent: undefined })
@@ -165,12 +165,14 @@ describe('a stream', () => {
   })
 })
 
-describe('nobody there', () => {
-  it('refuses where nobody listens, and where the process is dead', async () => {
-    const strange = new End((ports.get('a') as MessageNetwork).open({ host: 'b', port: 1 }, 'peer'))
-    strange.say(1)
+describe('connection failures', () => {
+  it('connection is refused if the port has no listener or the process is dead', async () => {
+    const toUnboundPort = new RecordingEndpoint(
+      (ports.get('a') as MessageNetwork).open({ host: 'b', port: 1 }, 'peer'),
+    )
+    toUnboundPort.send(1)
     await run(20)
-    expect(strange.closes).toEqual(['refused'])
+    expect(toUnboundPort.closes).toEqual(['refused'])
     network.kill('b', 40)
     const during = open()
     await run(20)
@@ -179,7 +181,7 @@ describe('nobody there', () => {
     expect(during.closes).toEqual(['refused'])
   })
 
-  it('is silent where the power is off, until the attempt is given up', async () => {
+  it('connection to a powered-off host times out', async () => {
     network.powerLoss('b')
     const end = open()
     await run(19_000)
@@ -189,8 +191,8 @@ describe('nobody there', () => {
     expect(network.usage.streams).toBe(0)
   })
 
-  it('leaves attempts unanswered when told to', async () => {
-    network.faults = { ...calm, hangChance: 1 }
+  it('connection attempt hangs when the fault is injected', async () => {
+    network.faults = { ...healthyNetwork, hangChance: 1 }
     const end = open()
     await run(5_000)
     expect([end.closes, accepted]).toEqual([[], []])
@@ -200,15 +202,19 @@ describe('nobody there', () => {
     expect(network.usage).toMatchObject({ streams: 0, timers: 0 })
   })
 
-  it('refuses once a server has closed, and resets what it had', async () => {
+  it('closed server refuses new connections and resets existing ones', async () => {
     const { network: port } = network.start('c')
-    const ends: End[] = []
-    const accept = (stream: MessageStream) => ends.push(new End(stream))
+    const ends: RecordingEndpoint[] = []
+    const accept = (stream: MessageStream) => ends.push(new RecordingEndpoint(stream))
     const server = await port.listen({ host: 'c', port: 0 }, accept)
-    const before = new End((ports.get('a') as MessageNetwork).open(server.address, 'peer'))
+    const before = new RecordingEndpoint(
+      (ports.get('a') as MessageNetwork).open(server.address, 'peer'),
+    )
     await run(20)
     await clock.drive(server.close())
-    const after = new End((ports.get('a') as MessageNetwork).open(server.address, 'peer'))
+    const after = new RecordingEndpoint(
+      (ports.get('a') as MessageNetwork).open(server.address, 'peer'),
+    )
     await run(20)
     expect([before.closes, after.closes, ends[0]?.closes]).toEqual([
       ['lost'],
@@ -217,20 +223,20 @@ describe('nobody there', () => {
     ])
   })
 
-  it('lets only one listen at a place, and only at its own', async () => {
+  it('listen rejects an address that is in use or not local', async () => {
     const port = ports.get('b') as MessageNetwork
     await expect(port.listen(address, () => {})).rejects.toMatchObject({ code: 'EADDRINUSE' })
-    const elsewhere = port.listen({ host: 'a', port: 0 }, () => {})
-    await expect(elsewhere).rejects.toMatchObject({ code: 'EADDRNOTAVAIL' })
+    const nonLocal = port.listen({ host: 'a', port: 0 }, () => {})
+    await expect(nonLocal).rejects.toMatchObject({ code: 'EADDRNOTAVAIL' })
   })
 })
 
 describe('processes', () => {
-  it('a killed one is refused to its peers, who may have part of what it said', async () => {
+  it('peers of a killed process receive a prefix of its messages, then a refused close', async () => {
     const counts = new Set<number>()
     for (let round = 0; round < 12; round++) {
       const [a, b] = await pair()
-      b.say(1, 2, 3)
+      b.send(1, 2, 3)
       network.kill('b')
       await run(200)
       expect(a.closes).toEqual(['refused'])
@@ -244,10 +250,10 @@ describe('processes', () => {
     expect(network.usage.streams).toBe(0)
   })
 
-  it('one that lost its power says nothing, and its kernel knows nothing afterwards', async () => {
+  it('streams to a host that lost power stay open until it reboots', async () => {
     const [a] = await pair()
     network.powerLoss('b')
-    a.say(1)
+    a.send(1)
     await run(10_000)
     expect(a.closes).toEqual([])
     network.powerOn('b')
@@ -256,28 +262,28 @@ describe('processes', () => {
     expect(network.usage.streams).toBe(0)
   })
 
-  it('one that is stopped takes streams and messages when it goes on, and its timers too', async () => {
+  it('stopped process receives its streams, messages and timers on resume', async () => {
     const [a, b] = await pair()
     const fired: number[] = []
-    const [, , , unwanted] = [30, 10, 20, 15].map((ms) =>
+    const [, , , timerToCancel] = [30, 10, 20, 15].map((ms) =>
       network.processOn('b')?.setTimer(ms, () => fired.push(ms)),
     )
     network.stop('b')
-    a.say(1, 2)
+    a.send(1, 2)
     const other = open()
-    other.say(3)
+    other.send(3)
     await run(15_000)
     expect([a.closes, other.closes, b.numbers, accepted.length, fired]).toEqual([[], [], [], 1, []])
-    unwanted?.cancel()
-    network.goOn('b')
+    timerToCancel?.cancel()
+    network.resume('b')
     await run(10)
     expect([b.numbers, accepted[1]?.numbers, fired]).toEqual([[1, 2], [3], [10, 20, 30]])
   })
 
-  it('one that is stopped and then killed is refused to all', async () => {
+  it('killing a stopped process closes established and pending streams', async () => {
     const [a] = await pair()
     network.stop('b')
-    a.say(1)
+    a.send(1)
     const other = open()
     await run(1_000)
     network.kill('b')
@@ -286,27 +292,27 @@ describe('processes', () => {
     expect(network.usage.streams).toBe(0)
   })
 
-  it('a dead one hears no timer', async () => {
-    let isHeard = false
+  it('timers of a dead process never fire', async () => {
+    let hasFired = false
     network.processOn('b')?.setTimer(5, () => {
-      isHeard = true
+      hasFired = true
     })
     network.kill('b')
     await run(50)
-    expect(isHeard).toBe(false)
+    expect(hasFired).toBe(false)
   })
 })
 
-describe('partitions', () => {
-  it('hold up one direction, or both, and nothing is lost when they heal', async () => {
+describe('network partitions', () => {
+  it('block one or both directions and deliver queued messages on heal', async () => {
     const [a, b] = await pair()
-    network.cut('a', 'b')
-    a.say(1, 2)
-    b.say(3)
+    network.block('a', 'b')
+    a.send(1, 2)
+    b.send(3)
     await run(1_000)
     expect([a.numbers, b.numbers]).toEqual([[3], []])
-    network.part('a', 'b')
-    b.say(4)
+    network.partition('a', 'b')
+    b.send(4)
     await run(1_000)
     expect(a.numbers).toEqual([3])
     network.heal('a', 'b')
@@ -318,11 +324,11 @@ describe('partitions', () => {
     expect([a.closes, b.closes]).toEqual([[], []])
   })
 
-  it('may end streams when they heal', async () => {
-    network.faults = { ...calm, brokenByHealChance: 1 }
+  it('may reset streams on heal', async () => {
+    network.faults = { ...healthyNetwork, resetOnHealChance: 1 }
     const [a, b] = await pair()
-    network.part('a', 'b')
-    a.say(1)
+    network.partition('a', 'b')
+    a.send(1)
     await run(100)
     network.healAll()
     await run(20)
@@ -332,8 +338,8 @@ describe('partitions', () => {
   it.each([
     ['a', 'b'],
     ['b', 'a'],
-  ])('keep attempts waiting: %s to %s', async (from, to) => {
-    network.cut(from, to)
+  ])('block connection attempts: %s to %s', async (from, to) => {
+    network.block(from, to)
     const end = open()
     await run(5_000)
     expect([end.closes, accepted]).toEqual([[], []])
@@ -342,15 +348,15 @@ describe('partitions', () => {
     expect(accepted).toHaveLength(1)
   })
 
-  it('let what others say pass, and a clogged way opens by itself', async () => {
+  it('do not affect other hosts, and a stalled link recovers by itself', async () => {
     await start('c')
-    network.part('a', 'b')
+    network.partition('a', 'b')
     const third = open('c')
-    third.say(1)
+    third.send(1)
     await run(20)
     expect(accepted[0]?.numbers).toEqual([1])
-    network.clog('c', 'b', 500)
-    third.say(2)
+    network.stall('c', 'b', 500)
+    third.send(2)
     await run(400)
     expect(accepted[0]?.numbers).toEqual([1])
     await run(150)
@@ -358,90 +364,90 @@ describe('partitions', () => {
   })
 })
 
-describe('breaks', () => {
-  it('a stream that breaks is lost at both ends', async () => {
-    network.faults = { ...calm, resetChance: 1 }
+describe('stream resets', () => {
+  it('reset closes both ends as lost', async () => {
+    network.faults = { ...healthyNetwork, resetChance: 1 }
     const [a, b] = await pair()
-    a.say(1)
+    a.send(1)
     await run(20)
     expect([a.closes, b.closes, b.numbers]).toEqual([['lost'], ['lost'], []])
   })
 
-  it('one that breaks in half is silent at the other end, or tells it when it speaks', async () => {
-    const fates = new Set<string>()
+  it('surviving end of a half-open stream hangs, or closes when it sends', async () => {
+    const outcomes = new Set<string>()
     for (let round = 0; round < 12; round++) {
       const [a, b] = await pair()
-      network.streams.at(-1)?.breakHalf(0)
-      a.say(1)
-      b.say(2)
+      network.streams.at(-1)?.makeHalfOpen(0)
+      a.send(1)
+      b.send(2)
       await run(5_000)
       expect([b.closes, b.numbers, a.numbers]).toEqual([['lost'], [], []])
-      fates.add(a.closes.join())
-      a.say(3)
+      outcomes.add(a.closes.join())
+      a.send(3)
       await run(100)
       a.stream.reset()
       await run(10)
       expect(a.closes).toHaveLength(1)
     }
-    expect([...fates].sort()).toEqual(['', 'refused'])
+    expect([...outcomes].sort()).toEqual(['', 'refused'])
     expect(network.usage.streams).toBe(0)
   })
 })
 
-/** Three processes that open, talk, end and reset under all faults, die and come back. */
-async function babble(seed: number) {
+/** Runs three processes through random stream operations, network faults, crashes and restarts. */
+async function runRandomTraffic(seed: number) {
   const time = new SimulatedClock()
   const random = new SeededRandom(seed)
   const net = new SimulatedNetwork(time, random.split())
-  net.faults = drawNetworkFaults(random)
+  net.faults = randomNetworkFaults(random)
   const names = ['a', 'b', 'c']
-  const ends: End[] = []
-  const life = async (name: string) => {
+  const ends: RecordingEndpoint[] = []
+  const startProcess = async (name: string) => {
     const { network: port } = net.start(name)
-    const place = { host: name, port: 1 }
-    await port.listen(place, (stream) => ends.push(new End(stream)))
+    const listenAddress = { host: name, port: 1 }
+    await port.listen(listenAddress, (stream) => ends.push(new RecordingEndpoint(stream)))
     return port
   }
-  const living = new Map<string, MessageNetwork>()
-  for (const name of names) living.set(name, await life(name))
+  const running = new Map<string, MessageNetwork>()
+  for (const name of names) running.set(name, await startProcess(name))
   let n = 0
   for (let step = 0; step < 400; step++) {
-    await time.drive(time.pause(random.below(20)))
+    await time.drive(time.sleep(random.below(20)))
     const name = random.pick(names)
     const end = random.pick([undefined, ...ends.filter(({ closes }) => closes.length === 0)])
-    const act = random.below(20)
-    if (act < 3 && net.processOn(name)?.state === 'running') {
+    const action = random.below(20)
+    if (action < 3 && net.processOn(name)?.state === 'running') {
       ends.push(
-        new End(
-          (living.get(name) as MessageNetwork).open({ host: random.pick(names), port: 1 }, 'peer'),
+        new RecordingEndpoint(
+          (running.get(name) as MessageNetwork).open({ host: random.pick(names), port: 1 }, 'peer'),
         ),
       )
-    } else if (act < 14) end?.stream.send({ n: n++ })
-    else if (act === 14) end?.stream.reset()
-    else if (act === 15) end?.stream.end()
-    else if (act === 16) net.cut(name, random.pick(names))
-    else if (act === 17) net.healAll()
-    else if (act === 18) (random.chance(0.5) ? net.stop : net.goOn).call(net, name)
+    } else if (action < 14) end?.stream.send({ n: n++ })
+    else if (action === 14) end?.stream.reset()
+    else if (action === 15) end?.stream.end()
+    else if (action === 16) net.block(name, random.pick(names))
+    else if (action === 17) net.healAll()
+    else if (action === 18) (random.chance(0.5) ? net.stop : net.resume).call(net, name)
     else if (random.chance(0.3)) {
       if (random.chance(0.5)) net.kill(name)
       else net.powerLoss(name)
-      living.set(name, await life(name))
+      running.set(name, await startProcess(name))
     }
   }
-  net.faults = calm
+  net.faults = healthyNetwork
   net.healAll()
-  for (const name of names) net.goOn(name)
+  for (const name of names) net.resume(name)
   for (const { stream } of ends) stream.reset()
-  await time.drive(time.pause(30_000))
+  await time.drive(time.sleep(30_000))
   net.check()
   return { ends, net }
 }
 
-describe('at random', () => {
-  it('keeps order, closes once, and leaves nothing behind', async () => {
+describe('random traffic', () => {
+  it('preserves order, closes streams once, and leaks no resources', async () => {
     let messages = 0
     for (let seed = 1; seed <= 60; seed++) {
-      const { ends, net } = await babble(seed)
+      const { ends, net } = await runRandomTraffic(seed)
       for (const { numbers, closes } of ends) {
         expect(numbers).toEqual([...new Set(numbers)].sort((x, y) => x - y))
         expect(closes.length).toBeLessThan(2)
@@ -458,10 +464,10 @@ describe('at random', () => {
     expect(messages).toBeGreaterThan(2_000)
   })
 
-  it('depends on the seed alone', async () => {
+  it('is deterministic for a given seed', async () => {
     const traces: string[] = []
     for (const seed of [5, 5, 6, 6]) {
-      const { net } = await babble(seed)
+      const { net } = await runRandomTraffic(seed)
       traces.push(`${net.trace.value} of ${net.trace.count}`)
     }
     expect(traces[0]).toBe(traces[1])

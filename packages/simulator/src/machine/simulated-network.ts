@@ -1,6 +1,6 @@
 /**
- * Hosts with processes, and streams of messages between them, on virtual time. Messages of a stream arrive in order and once, or the stream
- * closes. Faults are drawn from the seed (`faults`), or commanded.
+ * Hosts, processes and message streams in virtual time. A stream delivers messages in order and
+ * exactly once, or closes. Faults are random (`faults`) or injected explicitly.
  */
 import {
   type AcceptStream,
@@ -12,23 +12,22 @@ import {
   TransportError,
 } from '@naru/base'
 import { replicationCodecs } from '@naru/rpc/replication'
-import { calm, type NetworkFaults } from './network-faults.ts'
+import { healthyNetwork, type NetworkFaults } from './network-faults.ts'
 import type { SeededRandom } from './seeded-random.ts'
 import type { SimulatedClock } from './simulated-clock.ts'
 import { SimulatedProcess } from './simulated-process.ts'
-import { SimulatedStream, type StreamLimits, type StreamWorld } from './simulated-stream.ts'
-import type { Item, Obstacle } from './stream-queue.ts'
+import { SimulatedStream, type StreamEnvironment, type StreamLimits } from './simulated-stream.ts'
+import type { BlockReason, Item } from './stream-queue.ts'
 import { TraceHash } from './trace-hash.ts'
 
-/** The least that a message needs. */
-const leastMs = 0.05
+const minLatencyMs = 0.05
 const firstFreePort = 40_000
 
 interface Host {
   readonly name: string
   process: SimulatedProcess | undefined
   isOff: boolean
-  /** Until when the kernel cleans up after a killed process. */
+  /** The time at which the kernel finishes tearing down a killed process. */
   busyUntilMs: number
   nextPort: number
 }
@@ -39,7 +38,7 @@ interface Listener {
   readonly ends: Set<MessageStream>
 }
 
-/** The user of the network has broken a rule of the port, which is a bug. */
+/** A caller violated the MessageNetwork contract, which is a bug. */
 class NetworkMisuse extends Error {
   override readonly name = 'NetworkMisuse'
 }
@@ -52,58 +51,58 @@ export interface NetworkUsage {
   readonly timers: number
 }
 
-const defaultLimits: StreamLimits & { readonly streamsMax: number } = {
+const defaultLimits: StreamLimits & { readonly maxStreams: number } = {
   windowMessages: 64,
   windowBytes: 1 << 20,
-  overrunMax: 16,
-  attemptMs: 20_000,
+  maxOverrun: 16,
+  connectTimeoutMs: 20_000,
   /** Limit for the whole network, to detect unbounded growth. */
-  streamsMax: 2_000,
+  maxStreams: 2_000,
 }
 
 export class SimulatedNetwork {
-  faults: NetworkFaults = calm
+  faults: NetworkFaults = healthyNetwork
   readonly trace = new TraceHash()
   readonly #clock: SimulatedClock
   readonly #random: SeededRandom
   readonly #limits: typeof defaultLimits
-  readonly #codecs: StreamWorld['codecs']
+  readonly #codecs: StreamEnvironment['codecs']
   readonly #hosts = new Map<string, Host>()
   readonly #listeners = new Map<string, Listener>()
   readonly #streams = new Map<number, SimulatedStream>()
-  /** `from>to` of the ways that are cut. */
-  readonly #cuts = new Set<string>()
-  /** Until when nothing passes, by `from>to`. */
-  readonly #clogs = new Map<string, number>()
-  readonly #world: StreamWorld
+  /** Blocked links, as `from>to`. */
+  readonly #blockedLinks = new Set<string>()
+  /** The end time of each link stall, by `from>to`. */
+  readonly #stalledLinks = new Map<string, number>()
+  readonly #env: StreamEnvironment
   #nextStream = 1
   #misuse: NetworkMisuse | undefined
 
   constructor(
     clock: SimulatedClock,
     random: SeededRandom,
-    options: Partial<typeof defaultLimits> & { readonly codecs?: StreamWorld['codecs'] } = {},
+    options: Partial<typeof defaultLimits> & { readonly codecs?: StreamEnvironment['codecs'] } = {},
   ) {
     const { codecs, ...limits } = options
     this.#clock = clock
     this.#random = random
-    // Received messages of this service have another shape than sent ones.
+    // Decoded replication messages differ in shape from the messages sent.
     this.#codecs = { replication: replicationCodecs, ...codecs }
     this.#limits = { ...defaultLimits, ...limits }
-    this.#world = this.#makeWorld()
+    this.#env = this.#createEnvironment()
   }
 
-  /** Starts a process on a host, which is switched on for it. A host has one process at a time. */
+  /** Starts a process, powering on the host if needed. A host runs one process at a time. */
   start(name: string, skewMs = 0): { process: SimulatedProcess; network: MessageNetwork } {
-    const host = this.#hostNamed(name)
-    if (host.process !== undefined) throw new Error(`A process runs on ${name} already`)
+    const host = this.#getOrCreateHost(name)
+    if (host.process !== undefined) throw new Error(`Host ${name} is already running a process`)
     if (host.isOff) this.powerOn(name)
     // The kernel has cleaned up after the previous process.
     host.busyUntilMs = 0
     const process = new SimulatedProcess(this.#clock, skewMs)
     host.process = process
     this.trace.event(this.#clock.monotonic(), 'start', name)
-    return { process, network: this.#portOf(host, process) }
+    return { process, network: this.#networkFor(host, process) }
   }
 
   processOn(name: string): SimulatedProcess | undefined {
@@ -111,83 +110,89 @@ export class SimulatedNetwork {
   }
 
   /** SIGKILL. The kernel closes the streams within `teardownMs`, by default a random time. */
-  kill(name: string, teardownMs = this.#draw(this.#random.chance(0.2) ? 100 : 8)): void {
-    const host = this.#hostNamed(name)
+  kill(
+    name: string,
+    teardownMs = this.#randomDurationMs(this.#random.chance(0.2) ? 100 : 8),
+  ): void {
+    const host = this.#getOrCreateHost(name)
     if (host.process === undefined) return
     host.busyUntilMs = this.#clock.monotonic() + teardownMs
-    this.#end(host, teardownMs)
+    this.#terminate(host, teardownMs)
   }
 
-  /** The host disappears, and streams stay open at the other ends. */
+  /** Powers off the host, leaving its streams half-open at the peers. */
   powerLoss(name: string): void {
-    const host = this.#hostNamed(name)
+    const host = this.#getOrCreateHost(name)
     host.isOff = true
-    this.#end(host, undefined)
+    this.#terminate(host, undefined)
   }
 
-  /** The kernel is back, without any process. */
+  /** Boots the host without starting a process. */
   powerOn(name: string): void {
-    this.#hostNamed(name).isOff = false
+    this.#getOrCreateHost(name).isOff = false
     this.trace.event(this.#clock.monotonic(), 'power on', name)
     this.#retry((from, to) => from === name || to === name, false)
   }
 
-  /** SIGSTOP: messages and timers of the process wait. */
+  /** SIGSTOP: defers the process's messages and timers. */
   stop(name: string): void {
     this.#hosts.get(name)?.process?.stop()
     this.trace.event(this.#clock.monotonic(), 'stop', name)
   }
 
-  /** SIGCONT: waiting timers and messages come in random order. */
-  goOn(name: string): void {
-    this.trace.event(this.#clock.monotonic(), 'go on', name)
-    this.#hosts.get(name)?.process?.goOn(this.#random.pick([0, 0.2, 5]))
+  /** SIGCONT: delivers the deferred timers and messages, randomly interleaved. */
+  resume(name: string): void {
+    this.trace.event(this.#clock.monotonic(), 'resume', name)
+    this.#hosts.get(name)?.process?.resume(this.#random.pick([0, 0.2, 5]))
     this.#retry((_, to) => to === name, false)
   }
 
-  /** Nothing arrives from `from` at `to`. Streams stay open, and attempts to connect have no answer. */
-  cut(from: string, to: string): void {
-    this.#cuts.add(`${from}>${to}`)
-    this.trace.event(this.#clock.monotonic(), 'cut', from, to)
+  /** Blocks traffic in one direction. Streams stay open and connection attempts hang. */
+  block(from: string, to: string): void {
+    this.#blockedLinks.add(`${from}>${to}`)
+    this.trace.event(this.#clock.monotonic(), 'blocked', from, to)
   }
 
-  part(a: string, b: string): void {
-    this.cut(a, b)
-    this.cut(b, a)
+  partition(a: string, b: string): void {
+    this.block(a, b)
+    this.block(b, a)
   }
 
-  /** Ends cuts in both directions. Waiting messages arrive, or their streams break. */
+  /** Unblocks both directions. Queued messages are delivered, or their streams are reset. */
   heal(a: string, b: string): void {
-    const wasCut = [this.#cuts.delete(`${a}>${b}`), this.#cuts.delete(`${b}>${a}`)].includes(true)
-    if (!wasCut) return
+    const wasBlocked = [
+      this.#blockedLinks.delete(`${a}>${b}`),
+      this.#blockedLinks.delete(`${b}>${a}`),
+    ].includes(true)
+    if (!wasBlocked) return
     this.trace.event(this.#clock.monotonic(), 'heal', a, b)
     this.#retry((from, to) => (from === a && to === b) || (from === b && to === a), true)
   }
 
   healAll(): void {
-    this.#clogs.clear()
-    for (const way of [...this.#cuts]) {
-      const [from, to] = way.split('>') as [string, string]
+    this.#stalledLinks.clear()
+    for (const link of [...this.#blockedLinks]) {
+      const [from, to] = link.split('>') as [string, string]
       this.heal(from, to)
     }
   }
 
-  isCut(from: string, to: string): boolean {
-    return this.#cuts.has(`${from}>${to}`)
+  isBlocked(from: string, to: string): boolean {
+    return this.#blockedLinks.has(`${from}>${to}`)
   }
 
-  /** For a while nothing arrives from `from` at `to`. */
-  clog(from: string, to: string, durationMs: number): void {
-    this.#clogs.set(`${from}>${to}`, this.#clock.monotonic() + durationMs)
-    this.trace.event(this.#clock.monotonic(), 'clog', from, to, durationMs)
+  /** Delays all traffic in one direction for `durationMs`. */
+  stall(from: string, to: string, durationMs: number): void {
+    this.#stalledLinks.set(`${from}>${to}`, this.#clock.monotonic() + durationMs)
+    this.trace.event(this.#clock.monotonic(), 'stall', from, to, durationMs)
   }
 
-  /** Streams that somebody holds, oldest first. */
+  /** Streams with at least one open end, oldest first. */
   get streams(): SimulatedStream[] {
     return [...this.#streams.values()]
   }
 
-  /** Open streams and queued messages, which must not grow at rest. */
+  /** Resource counts, which must not grow while the cluster is idle. */
   get usage(): NetworkUsage {
     const queued = this.streams.map((stream) => stream.queued)
     return {
@@ -202,14 +207,14 @@ export class SimulatedNetwork {
     }
   }
 
-  /** Throws earlier misuse again, in case the user has caught the error. */
+  /** Rethrows an earlier contract violation, in case the caller swallowed the error. */
   check(): void {
     if (this.#misuse !== undefined) throw this.#misuse
   }
 
-  #hostNamed(name: string): Host {
-    const known = this.#hosts.get(name)
-    if (known !== undefined) return known
+  #getOrCreateHost(name: string): Host {
+    const existing = this.#hosts.get(name)
+    if (existing !== undefined) return existing
     const host: Host = {
       name,
       process: undefined,
@@ -221,14 +226,14 @@ export class SimulatedNetwork {
     return host
   }
 
-  #end(host: Host, teardownMs: number | undefined): void {
+  #terminate(host: Host, teardownMs: number | undefined): void {
     const { name, process } = host
     this.trace.event(this.#clock.monotonic(), 'end', name, teardownMs ?? -1)
     if (process === undefined) return
     host.process = undefined
     process.kill()
-    for (const [place, listener] of this.#listeners) {
-      if (listener.process === process) this.#listeners.delete(place)
+    for (const [key, listener] of this.#listeners) {
+      if (listener.process === process) this.#listeners.delete(key)
     }
     for (const stream of this.streams) {
       for (const side of [0, 1] as const) {
@@ -238,15 +243,15 @@ export class SimulatedNetwork {
     this.#retry((_, to) => to === name, false)
   }
 
-  #retry(concerns: (from: string, to: string) => boolean, mayBreak: boolean): void {
+  #retry(isAffected: (from: string, to: string) => boolean, mayBreak: boolean): void {
     for (const stream of this.streams) {
       const [a, b] = stream.hosts
-      if (!concerns(a, b) && !concerns(b, a)) continue
-      stream.retry(mayBreak && this.#random.chance(this.faults.brokenByHealChance))
+      if (!isAffected(a, b) && !isAffected(b, a)) continue
+      stream.retry(mayBreak && this.#random.chance(this.faults.resetOnHealChance))
     }
   }
 
-  #portOf(host: Host, process: SimulatedProcess): MessageNetwork {
+  #networkFor(host: Host, process: SimulatedProcess): MessageNetwork {
     return {
       listen: (address, accept) => this.#listen(host, process, address, accept),
       open: (address, service) => this.#open(host, process, address, service),
@@ -260,20 +265,24 @@ export class SimulatedNetwork {
     accept: AcceptStream,
   ): Promise<MessageServer> {
     if (address.host !== host.name) {
-      throw new TransportError('EADDRNOTAVAIL', `${host.name} is not ${address.host}`)
+      throw new TransportError(
+        'EADDRNOTAVAIL',
+        `Host ${host.name} cannot listen on non-local address ${address.host}`,
+      )
     }
     const port = address.port === 0 ? host.nextPort++ : address.port
-    const place = placeOf({ host: host.name, port })
-    if (this.#listeners.has(place)) throw new TransportError('EADDRINUSE', `${place} is in use`)
+    const key = addressKey({ host: host.name, port })
+    if (this.#listeners.has(key))
+      throw new TransportError('EADDRINUSE', `Address ${key} is already in use`)
     const listener = { process, accept, ends: new Set<MessageStream>() }
-    this.#listeners.set(place, listener)
+    this.#listeners.set(key, listener)
     return {
       address: { host: host.name, port },
       close: async () => {
-        if (this.#listeners.get(place) === listener) this.#listeners.delete(place)
+        if (this.#listeners.get(key) === listener) this.#listeners.delete(key)
         for (const end of listener.ends) end.reset()
         listener.ends.clear()
-        await process.pause(0)
+        await process.sleep(0)
       },
     }
   }
@@ -284,57 +293,58 @@ export class SimulatedNetwork {
     { host: to, port }: Address,
     service: StreamService,
   ): MessageStream {
-    if (this.#streams.size >= this.#limits.streamsMax) {
-      this.#violated(`${this.#streams.size} streams are open`)
+    if (this.#streams.size >= this.#limits.maxStreams) {
+      this.#reportMisuse(`Open streams reached the limit of ${this.#limits.maxStreams}`)
     }
     const id = this.#nextStream++
     const isHanging = this.#random.chance(this.faults.hangChance)
     const hosts = [host.name, to] as const
     this.trace.event(this.#clock.monotonic(), 'open', id, host.name, to, port, service)
-    const parts = { id, service, hosts, port, opener, isHanging }
-    const stream = new SimulatedStream(this.#world, parts)
+    const options = { id, service, hosts, port, opener, isHanging }
+    const stream = new SimulatedStream(this.#env, options)
     this.#streams.set(id, stream)
     return stream.opener
   }
 
-  #makeWorld(): StreamWorld {
+  #createEnvironment(): StreamEnvironment {
     return {
       clock: this.#clock,
       limits: this.#limits,
       codecs: this.#codecs,
       delayMs: () => this.#delayMs(),
-      obstacle: (stream, way, item) => this.#obstacle(stream, way, item),
+      blockReason: (stream, link, item) => this.#blockReason(stream, link, item),
       accept: (stream) => this.#accept(stream),
-      fate: (from, to) => this.#fate(from, to),
+      deliveryOutcome: (from, to) => this.#deliveryOutcome(from, to),
       below: (limit) => this.#random.below(limit),
-      note: ({ id }, kind, ...fields) =>
+      trace: ({ id }, kind, ...fields) =>
         this.trace.event(this.#clock.monotonic(), kind, id, ...fields),
-      violated: (problem) => this.#violated(problem),
-      over: (stream) => this.#over(stream),
+      reportMisuse: (problem) => this.#reportMisuse(problem),
+      onFinished: (stream) => this.#removeStream(stream),
     }
   }
 
-  #obstacle(
+  #blockReason(
     stream: SimulatedStream,
     [from, to]: readonly [string, string],
     item: Item,
-  ): Obstacle | undefined {
+  ): BlockReason | undefined {
     const host = this.#hosts.get(to)
     if (host === undefined || host.isOff) return 'off'
-    if (this.isCut(from, to)) return 'cut'
-    const clearMs = (this.#clogs.get(`${from}>${to}`) ?? 0) - this.#clock.monotonic()
-    if (clearMs > 0) return clearMs
+    if (this.isBlocked(from, to)) return 'blocked'
+    const remainingStallMs =
+      (this.#stalledLinks.get(`${from}>${to}`) ?? 0) - this.#clock.monotonic()
+    if (remainingStallMs > 0) return remainingStallMs
     if (item.kind !== 'open') return undefined
-    // Opening a stream also needs the way back.
-    if (this.isCut(to, from)) return 'cut'
+    // The handshake also needs the reverse direction.
+    if (this.isBlocked(to, from)) return 'blocked'
     const busyMs = host.busyUntilMs - this.#clock.monotonic()
     if (busyMs > 0) return busyMs
-    const listener = this.#listeners.get(placeOf({ host: to, port: stream.port }))
+    const listener = this.#listeners.get(addressKey({ host: to, port: stream.port }))
     return listener?.process.state === 'stopped' ? 'stopped' : undefined
   }
 
   #accept(stream: SimulatedStream): SimulatedProcess | undefined {
-    const listener = this.#listeners.get(placeOf({ host: stream.hosts[1], port: stream.port }))
+    const listener = this.#listeners.get(addressKey({ host: stream.hosts[1], port: stream.port }))
     if (listener === undefined) return undefined
     const end = stream.acceptAs(listener.process)
     listener.ends.add(end)
@@ -342,38 +352,38 @@ export class SimulatedNetwork {
     return listener.process
   }
 
-  #over(stream: SimulatedStream): void {
+  #removeStream(stream: SimulatedStream): void {
     this.#streams.delete(stream.id)
-    const listener = this.#listeners.get(placeOf({ host: stream.hosts[1], port: stream.port }))
+    const listener = this.#listeners.get(addressKey({ host: stream.hosts[1], port: stream.port }))
     const end = stream.acceptor
     if (end !== undefined) listener?.ends.delete(end)
   }
 
-  #fate(from: string, to: string): 'arrives' | 'resets' | 'half-open' {
-    const { resetChance, halfOpenChance, clogChance, clogMs } = this.faults
-    if (this.#random.chance(clogChance)) this.clog(from, to, this.#draw(clogMs))
+  #deliveryOutcome(from: string, to: string): 'arrives' | 'resets' | 'half-open' {
+    const { resetChance, halfOpenChance, stallChance, maxStallMs } = this.faults
+    if (this.#random.chance(stallChance)) this.stall(from, to, this.#randomDurationMs(maxStallMs))
     if (this.#random.chance(resetChance)) return 'resets'
     return this.#random.chance(halfOpenChance) ? 'half-open' : 'arrives'
   }
 
   #delayMs(): number {
     const { delayMs, tailChance, tailMs } = this.faults
-    const tail = this.#random.chance(tailChance) ? this.#draw(tailMs) : 0
+    const tail = this.#random.chance(tailChance) ? this.#randomDurationMs(tailMs) : 0
     const uniform = (this.#random.uint32() + 1) / 2 ** 32
-    return leastMs - delayMs * Math.log(uniform) + tail
+    return minLatencyMs - delayMs * Math.log(uniform) + tail
   }
 
-  /** Between 0 and `limitMs`, to the microsecond. */
-  #draw(limitMs: number): number {
+  /** Returns a duration in [0, limitMs) with microsecond resolution. */
+  #randomDurationMs(limitMs: number): number {
     return this.#random.below(Math.max(1, Math.round(limitMs * 1_000))) / 1_000
   }
 
-  #violated(problem: string): never {
+  #reportMisuse(problem: string): never {
     this.#misuse ??= new NetworkMisuse(problem)
     throw this.#misuse
   }
 }
 
-function placeOf({ host, port }: Address): string {
+function addressKey({ host, port }: Address): string {
   return `${host}:${port}`
 }

@@ -1,11 +1,11 @@
 /**
- * One process on a simulated machine: its clock, and whether it runs. What was to happen to a dead process never does; what comes
- * due while it is stopped (SIGSTOP) comes when it goes on. Everything that happens to a process must come through its timers or the
- * network, then it can be killed between any two events by not letting them come.
+ * The clock and run state of a simulated process. Its events are dropped once it is dead and
+ * deferred while it is stopped (SIGSTOP). All events must arrive through its timers or the network,
+ * so that it can be killed between any two of them.
  */
 import type { Clock, Timer } from '@naru/base'
 
-interface Pending {
+interface PendingTimer {
   readonly run: () => void
   timer: Timer | undefined
 }
@@ -13,13 +13,13 @@ interface Pending {
 export class SimulatedProcess implements Clock {
   readonly #clock: Clock
   readonly #skewMs: number
-  readonly #pending = new Set<Pending>()
-  /** Came due while it was stopped. */
-  #due: Pending[] = []
+  readonly #pending = new Set<PendingTimer>()
+  /** Timers that expired while the process was stopped. */
+  #due: PendingTimer[] = []
   #state: 'running' | 'stopped' | 'dead' = 'running'
-  #turns = 0
+  #eventCount = 0
 
-  /** `skewMs`: how wrong its wall clock is. */
+  /** `skewMs` is the offset of the process's wall clock. */
   constructor(clock: Clock, skewMs = 0) {
     this.#clock = clock
     this.#skewMs = skewMs
@@ -29,14 +29,14 @@ export class SimulatedProcess implements Clock {
     return this.#state
   }
 
-  /** Number of events of the process. Its state changes only with these. */
-  get turns(): number {
-    return this.#turns
+  /** The number of events processed. The process's state changes only during an event. */
+  get eventCount(): number {
+    return this.#eventCount
   }
 
-  /** Counts a message or another event that is no timer. */
-  turn(): void {
-    this.#turns++
+  /** Counts a non-timer event, such as a message. */
+  countEvent(): void {
+    this.#eventCount++
   }
 
   get timerCount(): number {
@@ -52,7 +52,7 @@ export class SimulatedProcess implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    const pending: Pending = { run: callback, timer: undefined }
+    const pending: PendingTimer = { run: callback, timer: undefined }
     if (this.#state === 'dead') return { cancel() {} }
     this.#pending.add(pending)
     pending.timer = this.#clock.setTimer(delayMs, () => this.#expire(pending))
@@ -64,12 +64,12 @@ export class SimulatedProcess implements Clock {
     }
   }
 
-  afterTurn(callback: () => void): void {
+  setImmediate(callback: () => void): void {
     this.setTimer(0, callback)
   }
 
   /** Resolves after a delay: later if the process is stopped, never if it is dead. */
-  pause(delayMs: number): Promise<void> {
+  sleep(delayMs: number): Promise<void> {
     return new Promise((resolve) => this.setTimer(delayMs, resolve))
   }
 
@@ -77,8 +77,8 @@ export class SimulatedProcess implements Clock {
     if (this.#state === 'running') this.#state = 'stopped'
   }
 
-  /** Continues the process. Due timers fire after `afterMs`, in order. */
-  goOn(afterMs: number): void {
+  /** Resumes the process. Expired timers fire after `afterMs`, in order. */
+  resume(afterMs: number): void {
     if (this.#state !== 'stopped') return
     this.#state = 'running'
     for (const pending of this.#due.splice(0)) {
@@ -93,14 +93,14 @@ export class SimulatedProcess implements Clock {
     this.#due = []
   }
 
-  #expire(pending: Pending): void {
+  #expire(pending: PendingTimer): void {
     if (!this.#pending.has(pending)) return
     if (this.#state === 'stopped') {
       this.#due.push(pending)
       return
     }
     this.#pending.delete(pending)
-    this.turn()
+    this.countEvent()
     pending.run()
   }
 }

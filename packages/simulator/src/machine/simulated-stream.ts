@@ -1,44 +1,46 @@
-/** One stream between two processes. Side 0 has opened it. The opening, messages and the close travel through a queue to the other side. */
+/**
+ * A stream between two processes, opened by side 0. The open, the messages and the close reach the
+ * other side through a queue.
+ */
 import type { Clock, MessageStream, StreamClose, StreamService } from '@naru/base'
 import { copyMessage } from './plain-data.ts'
 import type { SimulatedProcess } from './simulated-process.ts'
-import { type Item, type Obstacle, StreamQueue } from './stream-queue.ts'
+import { type BlockReason, type Item, StreamQueue } from './stream-queue.ts'
 
 export type Side = 0 | 1
 type Events = Parameters<MessageStream['handle']>[0]
 
-/** What a stream needs of the network. */
-export interface StreamWorld {
+/** The network services that a stream depends on. */
+export interface StreamEnvironment {
   readonly clock: Clock
   readonly limits: StreamLimits
   readonly codecs: StreamCodecs
   delayMs(): number
-  /** Why `item` cannot arrive at `to` now. */
-  obstacle(
+  /** Returns the reason, if any, that `item` cannot currently cross the link. */
+  blockReason(
     stream: SimulatedStream,
-    way: readonly [string, string],
+    link: readonly [string, string],
     item: Item,
-  ): Obstacle | undefined
-  /** The process that accepts the stream. Undefined: none listens. */
+  ): BlockReason | undefined
+  /** Returns the accepting process, or undefined if there is no listener. */
   accept(stream: SimulatedStream): SimulatedProcess | undefined
-  /** Whether a message arrives or breaks the stream. */
-  fate(from: string, to: string): 'arrives' | 'resets' | 'half-open'
-  /** For draws: a whole number below `limit`. */
+  /** Decides whether a message is delivered or resets the stream. */
+  deliveryOutcome(from: string, to: string): 'arrives' | 'resets' | 'half-open'
+  /** Returns a random integer in [0, limit). */
   below(limit: number): number
-  note(stream: SimulatedStream, kind: string, ...fields: readonly (string | number)[]): void
-  /** A rule of the port is broken by who uses it. */
-  violated(problem: string): never
-  over(stream: SimulatedStream): void
+  trace(stream: SimulatedStream, kind: string, ...fields: readonly (string | number)[]): void
+  /** Reports a violation of the MessageStream contract. */
+  reportMisuse(problem: string): never
+  onFinished(stream: SimulatedStream): void
 }
 
 export interface StreamLimits {
-  /** Undelivered messages and bytes in one direction from which `send` says false. */
+  /** `send` returns false once this many messages or bytes are in flight in one direction. */
   readonly windowMessages: number
   readonly windowBytes: number
-  /** Messages that may be sent without waiting for `drain`. More is a bug of the sender. */
-  readonly overrunMax: number
-  /** Timeout of an attempt to connect. */
-  readonly attemptMs: number
+  /** Messages that may be sent without waiting for `drain`. Exceeding this is a sender bug. */
+  readonly maxOverrun: number
+  readonly connectTimeoutMs: number
 }
 
 /** Codecs for each direction of a service. Without them messages arrive as they were sent. */
@@ -48,43 +50,43 @@ export type StreamCodecs = Readonly<
   >
 >
 
-/** To and from the bytes in which a message would travel. */
+/** Converts a message to and from its wire format. */
 export interface MessageCodec {
   encode(message: object): Buffer
   decode(bytes: Buffer): object | undefined
 }
 
 /** For a stream that was reset before it had handlers. */
-const nobody: Events = { message() {}, drain() {}, close() {} }
+const noopHandlers: Events = { message() {}, drain() {}, close() {} }
 
-/** One side: what its process holds. */
+/** One process's end of a stream. */
 class StreamEnd implements MessageStream {
   readonly process: SimulatedProcess
   events: Events | undefined
-  /** Gets no more events, except `close`. */
+  /** A closed end receives no further events except `close`. */
   isClosed = false
   isEnding = false
   #overrun = 0
-  readonly #world: StreamWorld
+  readonly #env: StreamEnvironment
   readonly #queue: StreamQueue
   readonly #service: StreamService
   readonly #codec: MessageCodec | undefined
   readonly #onReset: () => void
 
-  constructor(parts: {
+  constructor(options: {
     process: SimulatedProcess
-    world: StreamWorld
+    env: StreamEnvironment
     queue: StreamQueue
     service: StreamService
     codec: MessageCodec | undefined
     onReset: () => void
   }) {
-    this.process = parts.process
-    this.#world = parts.world
-    this.#queue = parts.queue
-    this.#service = parts.service
-    this.#codec = parts.codec
-    this.#onReset = parts.onReset
+    this.process = options.process
+    this.#env = options.env
+    this.#queue = options.queue
+    this.#service = options.service
+    this.#codec = options.codec
+    this.#onReset = options.onReset
   }
 
   get isWaitingForDrain(): boolean {
@@ -92,20 +94,23 @@ class StreamEnd implements MessageStream {
   }
 
   handle(events: Events): void {
-    if (this.events !== undefined) this.#world.violated('handle is called twice on a stream')
+    if (this.events !== undefined)
+      this.#env.reportMisuse('handle() must be called only once per stream')
     this.events = events
   }
 
   send(message: object): boolean {
     if (this.isClosed || this.isEnding) return true
-    const { limits } = this.#world
-    if (this.#overrun > limits.overrunMax) {
-      this.#world.violated(`${this.#overrun} messages are sent without waiting for the drain`)
+    const { limits } = this.#env
+    if (this.#overrun > limits.maxOverrun) {
+      this.#env.reportMisuse(
+        `${this.#overrun} messages were sent without waiting for the drain event, limit is ${limits.maxOverrun}`,
+      )
     }
-    this.#queue.push(this.#copied(message))
-    const hasRoom =
+    this.#queue.push(this.#copyToItem(message))
+    const hasCapacity =
       this.#queue.length < limits.windowMessages && this.#queue.bytes < limits.windowBytes
-    if (hasRoom && this.#overrun === 0) return true
+    if (hasCapacity && this.#overrun === 0) return true
     this.#overrun++
     return false
   }
@@ -118,28 +123,29 @@ class StreamEnd implements MessageStream {
 
   reset(): void {
     if (this.isClosed) return
-    this.events ??= nobody
+    this.events ??= noopHandlers
     this.#onReset()
   }
 
-  /** Half of the window is free again. */
-  considerDrain(): void {
-    const { windowMessages, windowBytes } = this.#world.limits
-    const isRoomy = this.#queue.length <= windowMessages / 2 && this.#queue.bytes <= windowBytes / 2
-    if (this.isClosed || this.#overrun === 0 || !isRoomy) return
+  /** Emits `drain` once half of the window is free. */
+  maybeDrain(): void {
+    const { windowMessages, windowBytes } = this.#env.limits
+    const isHalfEmpty =
+      this.#queue.length <= windowMessages / 2 && this.#queue.bytes <= windowBytes / 2
+    if (this.isClosed || this.#overrun === 0 || !isHalfEmpty) return
     this.#overrun = 0
     this.process.setTimer(0, () => {
       if (!this.isClosed && !this.isEnding && this.#overrun === 0) this.events?.drain()
     })
   }
 
-  #copied(message: object): Item {
+  #copyToItem(message: object): Item {
     try {
       const { copy, bytes, digest } = copyMessage(message, this.#service === 'replication')
-      const carried = this.#codec?.decode(this.#codec.encode(copy)) ?? copy
-      return { kind: 'message', message: carried, bytes, digest }
+      const decoded = this.#codec?.decode(this.#codec.encode(copy)) ?? copy
+      return { kind: 'message', message: decoded, bytes, digest }
     } catch (error) {
-      if (error instanceof TypeError) this.#world.violated(error.message)
+      if (error instanceof TypeError) this.#env.reportMisuse(error.message)
       throw error
     }
   }
@@ -148,41 +154,41 @@ class StreamEnd implements MessageStream {
 export class SimulatedStream {
   readonly id: number
   readonly service: StreamService
-  /** Names of the hosts of both sides. */
+  /** Host names, indexed by side. */
   readonly hosts: readonly [string, string]
   readonly port: number
-  readonly #world: StreamWorld
+  readonly #env: StreamEnvironment
   readonly #queues: readonly [StreamQueue, StreamQueue]
   readonly #opener: StreamEnd
   #acceptor: StreamEnd | undefined
-  /** Nothing passes any more, although an end may still be open. */
-  #isVoid = false
-  #isOver = false
+  /** No traffic is delivered, although one end may still be open. */
+  #isBlackholed = false
+  #isFinished = false
   readonly #isHanging: boolean
-  #giveUp: () => void = () => {}
+  #cancelConnectTimer: () => void = () => {}
 
   constructor(
-    world: StreamWorld,
-    parts: {
+    env: StreamEnvironment,
+    options: {
       id: number
       service: StreamService
       hosts: readonly [string, string]
       port: number
       opener: SimulatedProcess
-      /** The attempt is never answered. */
+      /** Whether the connection attempt gets no response. */
       isHanging: boolean
     },
   ) {
-    this.#world = world
-    this.id = parts.id
-    this.service = parts.service
-    this.#isHanging = parts.isHanging
-    this.hosts = parts.hosts
-    this.port = parts.port
+    this.#env = env
+    this.id = options.id
+    this.service = options.service
+    this.#isHanging = options.isHanging
+    this.hosts = options.hosts
+    this.port = options.port
     this.#queues = [this.#queueFrom(0), this.#queueFrom(1)]
-    this.#opener = this.#makeEnd(0, parts.opener)
+    this.#opener = this.#makeEnd(0, options.opener)
     this.#queues[0].push({ kind: 'open' })
-    this.#expectAnswer()
+    this.#startConnectTimer()
   }
 
   get opener(): MessageStream {
@@ -208,70 +214,72 @@ export class SimulatedStream {
     return end !== undefined && !end.isClosed
   }
 
-  /** The stream has reached the other side. Returns its end, for `accept`. */
+  /** Creates the accepting end once the open has reached the listener. */
   acceptAs(process: SimulatedProcess): MessageStream {
-    process.turn()
+    process.countEvent()
     this.#acceptor = this.#makeEnd(1, process)
     return this.#acceptor
   }
 
-  /** Closes the end of a dead process. `teardownMs`: when its kernel tells the other side. Undefined: never. */
+  /**
+   * Closes a dead process's end. The peer is notified after `teardownMs`, or never if undefined.
+   */
   abandon(side: Side, teardownMs: number | undefined): void {
     const end = this.#endOf(side)
     if (end === undefined || end.isClosed) return
     end.isClosed = true
     const queue = this.#queues[side]
-    const isUnknown = side === 0 && queue.hasOpen
-    queue.keep(isUnknown ? 0 : this.#world.below(queue.length + 1))
-    if (isUnknown) this.#finish()
+    const isConnecting = side === 0 && queue.hasOpen
+    queue.truncate(isConnecting ? 0 : this.#env.below(queue.length + 1))
+    if (isConnecting) this.#finish()
     else if (teardownMs !== undefined) queue.push({ kind: 'close', reason: 'refused' }, teardownMs)
-    this.#considerOver()
+    this.#maybeFinish()
   }
 
-  /** Breaks the stream. Messages under way are lost, and both ends close. */
+  /** Breaks the stream. In-flight messages are lost, and both ends close. */
   break(): void {
-    for (const side of [0, 1] as const) this.#loseTo(side)
+    for (const side of [0, 1] as const) this.#dropAndClose(side)
   }
 
-  /** Breaks the stream without closing the end at `survivor`, which may notice when it sends. */
-  breakHalf(survivor: Side): void {
+  /** Leaves the stream half-open at `survivor`, which may detect this when it sends. */
+  makeHalfOpen(survivor: Side): void {
     const other = otherSide(survivor)
-    this.#loseTo(other)
+    this.#dropAndClose(other)
     this.#queues[other].mute()
-    this.#isVoid = this.#world.below(2) === 0
+    this.#isBlackholed = this.#env.below(2) === 0
   }
 
-  /** Continues after an obstacle. A stream that was cut may break instead. */
+  /** Resumes stalled delivery. A stream blocked by a network partition may break instead. */
   retry(isBroken: boolean): void {
     const stalled = this.#queues.map(({ stalledBy }) => stalledBy)
-    if (isBroken && stalled.includes('cut')) {
+    if (isBroken && stalled.includes('blocked')) {
       this.break()
       return
     }
-    for (const [side, obstacle] of stalled.entries()) {
-      if (obstacle === undefined || obstacle === 'hanging') continue
-      const delayMs = obstacle === 'stopped' ? 0.1 : this.#world.delayMs()
+    for (const [side, reason] of stalled.entries()) {
+      if (reason === undefined || reason === 'hanging') continue
+      const delayMs = reason === 'stopped' ? 0.1 : this.#env.delayMs()
       this.#queues[side as Side].retry(delayMs)
     }
   }
 
   #queueFrom(side: Side): StreamQueue {
-    const world = this.#world
+    const env = this.#env
     const to = otherSide(side)
     return new StreamQueue({
-      clock: world.clock,
-      delayMs: () => world.delayMs(),
-      obstacle: (item) =>
-        this.#ownObstacle(to, item) ??
-        world.obstacle(this, [this.hosts[side], this.hosts[to]], item),
-      arrive: (item) => this.#arrive(to, item),
+      clock: env.clock,
+      delayMs: () => env.delayMs(),
+      blockReason: (item) =>
+        this.#localBlockReason(to, item) ??
+        env.blockReason(this, [this.hosts[side], this.hosts[to]], item),
+      deliver: (item) => this.#deliver(to, item),
     })
   }
 
-  #ownObstacle(to: Side, item: Item): Obstacle | undefined {
+  #localBlockReason(to: Side, item: Item): BlockReason | undefined {
     if (item.kind === 'open') return this.#isHanging ? 'hanging' : undefined
     const end = this.#endOf(to)
-    if (end?.isClosed === true) return this.#isVoid ? 'void' : undefined
+    if (end?.isClosed === true) return this.#isBlackholed ? 'blackholed' : undefined
     return end?.process.state === 'stopped' ? 'stopped' : undefined
   }
 
@@ -279,121 +287,124 @@ export class SimulatedStream {
     const queue = this.#queues[side]
     const onReset = () => this.#reset(side)
     const { service } = this
-    const codec = this.#world.codecs[service]?.[side === 0 ? 'request' : 'response']
-    return new StreamEnd({ process, world: this.#world, queue, service, codec, onReset })
+    const codec = this.#env.codecs[service]?.[side === 0 ? 'request' : 'response']
+    return new StreamEnd({ process, env: this.#env, queue, service, codec, onReset })
   }
 
   #endOf(side: Side): StreamEnd | undefined {
     return side === 0 ? this.#opener : this.#acceptor
   }
 
-  #expectAnswer(): void {
-    const timer = this.#opener.process.setTimer(this.#world.limits.attemptMs, () => {
+  #startConnectTimer(): void {
+    const timer = this.#opener.process.setTimer(this.#env.limits.connectTimeoutMs, () => {
       if (this.isAccepted || this.#opener.isClosed) return
-      this.#world.note(this, 'given up')
-      this.#closeSoon(0, 'lost')
+      this.#env.trace(this, 'connect timeout')
+      this.#scheduleClose(0, 'lost')
       this.#finish()
     })
-    this.#giveUp = () => timer.cancel()
+    this.#cancelConnectTimer = () => timer.cancel()
   }
 
-  #arrive(at: Side, item: Item): void {
+  #deliver(side: Side, item: Item): void {
     if (item.kind === 'open') {
-      this.#arriveOpen()
+      this.#deliverOpen()
       return
     }
-    const end = this.#endOf(at)
+    const end = this.#endOf(side)
     if (end === undefined) return
-    if (item.kind === 'close') this.#arriveClose(at, end, item.reason)
+    if (item.kind === 'close') this.#deliverClose(side, end, item.reason)
     else {
-      this.#endOf(otherSide(at))?.considerDrain()
-      if (end.isClosed) this.#bounce(at)
-      else this.#arriveMessage(at, end, item)
+      this.#endOf(otherSide(side))?.maybeDrain()
+      if (end.isClosed) this.#sendReset(side)
+      else this.#deliverMessage(side, end, item)
     }
   }
 
-  #arriveMessage(at: Side, end: StreamEnd, item: Item & { readonly kind: 'message' }): void {
-    const fate = this.#world.fate(this.hosts[otherSide(at)], this.hosts[at])
-    if (fate === 'resets') this.break()
-    else if (fate === 'half-open') this.breakHalf(this.#world.below(2) as Side)
+  #deliverMessage(side: Side, end: StreamEnd, item: Item & { readonly kind: 'message' }): void {
+    const outcome = this.#env.deliveryOutcome(this.hosts[otherSide(side)], this.hosts[side])
+    if (outcome === 'resets') this.break()
+    else if (outcome === 'half-open') this.makeHalfOpen(this.#env.below(2) as Side)
     else {
-      this.#world.note(this, 'message', at, item.bytes, item.digest)
+      this.#env.trace(this, 'message', side, item.bytes, item.digest)
       this.#eventsOf(end).message(item.message)
     }
   }
 
-  #arriveOpen(): void {
-    this.#giveUp()
-    const process = this.#world.accept(this)
-    this.#world.note(this, process === undefined ? 'refused' : 'accepted')
+  #deliverOpen(): void {
+    this.#cancelConnectTimer()
+    const process = this.#env.accept(this)
+    this.#env.trace(this, process === undefined ? 'refused' : 'accepted')
     if (process === undefined) this.#queues[1].push({ kind: 'close', reason: 'refused' })
   }
 
-  #arriveClose(at: Side, end: StreamEnd, reason: StreamClose): void {
+  #deliverClose(side: Side, end: StreamEnd, reason: StreamClose): void {
     if (end.isClosed) return
-    // Answers the end of the other side.
-    if (reason === 'ended') this.#queues[at].push({ kind: 'close', reason: 'lost' })
-    // Who has ended it learns nothing more of the other side.
-    this.#close(at, end, end.isEnding ? 'lost' : reason)
+    // Acknowledge the peer's graceful close.
+    if (reason === 'ended') this.#queues[side].push({ kind: 'close', reason: 'lost' })
+    // The side that called end() always sees the reason 'lost'.
+    this.#close(side, end, end.isEnding ? 'lost' : reason)
   }
 
   /** A message for a closed end: the kernel resets the stream. */
-  #bounce(at: Side): void {
-    const queue = this.#queues[at]
+  #sendReset(side: Side): void {
+    const queue = this.#queues[side]
     queue.unmute()
     if (queue.length === 0) queue.push({ kind: 'close', reason: 'refused' })
   }
 
   #reset(side: Side): void {
     const queue = this.#queues[side]
-    const isUnknown = side === 0 && !this.isAccepted
-    queue.keep(0)
-    if (!isUnknown) queue.push({ kind: 'close', reason: 'lost' })
-    this.#closeSoon(side, 'lost')
-    if (isUnknown) this.#finish()
+    const isConnecting = side === 0 && !this.isAccepted
+    queue.truncate(0)
+    if (!isConnecting) queue.push({ kind: 'close', reason: 'lost' })
+    this.#scheduleClose(side, 'lost')
+    if (isConnecting) this.#finish()
   }
 
-  /** Drops messages under way to an end, and closes it. */
-  #loseTo(side: Side): void {
+  /** Drops the messages in flight to an end, and closes it. */
+  #dropAndClose(side: Side): void {
     const queue = this.#queues[otherSide(side)]
-    queue.keep(0)
+    queue.truncate(0)
     queue.push({ kind: 'close', reason: 'lost' })
   }
 
-  #closeSoon(side: Side, reason: StreamClose): void {
+  #scheduleClose(side: Side, reason: StreamClose): void {
     const end = this.#endOf(side) as StreamEnd
     end.isClosed = true
     end.process.setTimer(0, () => {
-      this.#world.note(this, 'close', side, reason)
-      // No handlers if it was reset at once.
+      this.#env.trace(this, 'close', side, reason)
+      // A stream that was reset immediately has no handlers.
       end.events?.close(reason)
     })
-    this.#considerOver()
+    this.#maybeFinish()
   }
 
   #close(side: Side, end: StreamEnd, reason: StreamClose): void {
     end.isClosed = true
-    this.#world.note(this, 'close', side, reason)
+    this.#env.trace(this, 'close', side, reason)
     this.#eventsOf(end).close(reason)
-    this.#considerOver()
+    this.#maybeFinish()
   }
 
   #eventsOf(end: StreamEnd): Events {
-    end.process.turn()
-    return end.events ?? this.#world.violated('a stream is not handled in the turn it came')
+    end.process.countEvent()
+    return (
+      end.events ??
+      this.#env.reportMisuse('handle() must be called in the tick in which the stream is created')
+    )
   }
 
-  /** Over when nobody is left who could notice. */
-  #considerOver(): void {
+  /** Releases the stream once neither end is open. */
+  #maybeFinish(): void {
     if (!this.isOpenAt(0) && !this.isOpenAt(1)) this.#finish()
   }
 
   #finish(): void {
-    if (this.#isOver) return
-    this.#isOver = true
-    this.#giveUp()
+    if (this.#isFinished) return
+    this.#isFinished = true
+    this.#cancelConnectTimer()
     for (const queue of this.#queues) queue.mute()
-    this.#world.over(this)
+    this.#env.onFinished(this)
   }
 }
 

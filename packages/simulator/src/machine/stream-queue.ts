@@ -1,8 +1,8 @@
-/** The items under way in one direction of a stream. They arrive in order, when nothing is in the way. */
+/** The in-flight items in one direction of a stream, delivered in order unless blocked. */
 import type { Clock, StreamClose, Timer } from '@naru/base'
 
 export type Item =
-  /** The stream itself, before everything that is sent on it. */
+  /** The connection request, which precedes all messages. */
   | { readonly kind: 'open' }
   | {
       readonly kind: 'message'
@@ -12,25 +12,27 @@ export type Item =
     }
   | { readonly kind: 'close'; readonly reason: StreamClose }
 
-/** Why the first item does not arrive: until a time, or until `retry`. */
-export type Obstacle = number | 'cut' | 'off' | 'stopped' | 'void' | 'hanging'
+/**
+ * Why the head item is blocked: a delay in milliseconds, or a condition that lasts until `retry`.
+ */
+export type BlockReason = number | 'blocked' | 'off' | 'stopped' | 'blackholed' | 'hanging'
 
-/** Less could vanish when it is added to a large time, which would cause an endless loop. */
-const leastWaitMs = 0.001
+/** A shorter delay could be rounded away when added to a large timestamp, causing a busy loop. */
+const minWaitMs = 0.001
 
 export interface StreamQueuePorts {
   readonly clock: Clock
   delayMs(): number
-  obstacle(item: Item): Obstacle | undefined
-  arrive(item: Item): void
+  blockReason(item: Item): BlockReason | undefined
+  deliver(item: Item): void
 }
 
 export class StreamQueue {
   readonly #ports: StreamQueuePorts
-  /** With the earliest time of arrival. */
+  /** `atMs` is the earliest delivery time. */
   readonly #items: { readonly item: Item; readonly atMs: number }[] = []
   #timer: Timer | undefined
-  #stalledBy: Obstacle | undefined
+  #stalledBy: BlockReason | undefined
   #bytes = 0
   #isMuted = false
 
@@ -46,8 +48,8 @@ export class StreamQueue {
     return this.#bytes
   }
 
-  /** What holds up the first item until {@link retry}. */
-  get stalledBy(): Obstacle | undefined {
+  /** The condition that blocks the head item until {@link retry}. */
+  get stalledBy(): BlockReason | undefined {
     return this.#stalledBy
   }
 
@@ -66,7 +68,7 @@ export class StreamQueue {
 
   /** Drops all further items silently. */
   mute(): void {
-    this.keep(0)
+    this.truncate(0)
     this.#isMuted = true
   }
 
@@ -74,7 +76,7 @@ export class StreamQueue {
     this.#isMuted = false
   }
 
-  /** The obstacle may be gone. */
+  /** Retries delivery after the blocking condition may have cleared. */
   retry(delayMs: number): void {
     if (this.#stalledBy === undefined) return
     this.#stalledBy = undefined
@@ -82,7 +84,7 @@ export class StreamQueue {
   }
 
   /** Drops all items after the first `count`. */
-  keep(count: number): void {
+  truncate(count: number): void {
     this.#items.length = Math.min(this.#items.length, count)
     this.#bytes = 0
     for (const { item } of this.#items) if (item.kind === 'message') this.#bytes += item.bytes
@@ -94,25 +96,25 @@ export class StreamQueue {
 
   #arm(atMs: number): void {
     const { clock } = this.#ports
-    this.#timer = clock.setTimer(atMs - clock.monotonic(), () => this.#due())
+    this.#timer = clock.setTimer(atMs - clock.monotonic(), () => this.#deliverNext())
   }
 
-  #due(): void {
+  #deliverNext(): void {
     this.#timer = undefined
     const first = this.#items[0]
     if (first === undefined) return
-    const { clock, obstacle, arrive } = this.#ports
-    const found = obstacle(first.item)
-    if (typeof found === 'number') {
-      this.#arm(clock.monotonic() + Math.max(found, leastWaitMs))
+    const { clock, blockReason, deliver } = this.#ports
+    const reason = blockReason(first.item)
+    if (typeof reason === 'number') {
+      this.#arm(clock.monotonic() + Math.max(reason, minWaitMs))
       return
     }
-    this.#stalledBy = found
-    if (found !== undefined) return
+    this.#stalledBy = reason
+    if (reason !== undefined) return
     this.#items.shift()
     if (first.item.kind === 'message') this.#bytes -= first.item.bytes
     const next = this.#items[0]
     if (next !== undefined) this.#arm(Math.max(next.atMs, clock.monotonic()))
-    arrive(first.item)
+    deliver(first.item)
   }
 }

@@ -1,4 +1,4 @@
-/** A running hash of all events. Two runs with the same hash were identical. 64 bits in two halves. */
+/** A running 64-bit hash of all events, used to verify that two runs were identical. */
 export class TraceHash {
   #high = 0x9e3779b9
   #low = 0x243f6a88
@@ -8,13 +8,13 @@ export class TraceHash {
     return this.#count
   }
 
-  /** As 16 hexadecimal digits. */
+  /** The hash as 16 hexadecimal digits. */
   get value(): string {
     const half = (bits: number) => (bits >>> 0).toString(16).padStart(8, '0')
     return half(this.#high) + half(this.#low)
   }
 
-  /** Times count to the microsecond. */
+  /** Timestamps are rounded to microseconds. */
   event(atMs: number, kind: string, ...fields: readonly (string | number)[]): void {
     this.#count++
     this.#number(Math.round(atMs * 1_000))
@@ -27,7 +27,7 @@ export class TraceHash {
 
   #text(text: string): void {
     this.#mix(text.length)
-    for (let at = 0; at < text.length; at++) this.#mix(text.charCodeAt(at))
+    for (let index = 0; index < text.length; index++) this.#mix(text.charCodeAt(index))
   }
 
   #number(value: number): void {

@@ -1,4 +1,7 @@
-/** For `node --import`: applies the mutation that NARU_MUTATION names when its file is loaded. The files on the disk do not change. */
+/**
+ * A `node --import` hook that applies the mutation named by NARU_MUTATION at module load time.
+ * Files on disk are not modified.
+ */
 import { registerHooks } from 'node:module'
 import { mutate } from './mutate.ts'
 import { mutationNamed } from './mutations.ts'

@@ -1,14 +1,14 @@
-/** The rules of the controller, each taken away in turn. */
+/** Mutations of the controller's state machine. */
 import type { Mutation } from './mutation.ts'
 
-const shownBy = 'packages/metadata'
+const detectedBy = 'packages/metadata'
 
 function rule(name: string, file: string, edit: { from: string; to: string }): Mutation {
-  return { rule: name, file: `packages/metadata/src/${file}.ts`, ...edit, shownBy }
+  return { rule: name, file: `packages/metadata/src/${file}.ts`, ...edit, detectedBy }
 }
 
 export const controllerMutations: readonly Mutation[] = [
-  rule('an ISR of minIsr leaves nobody else eligible (KIP-966)', 'partitions/partition-change', {
+  rule('the ELR is cleared when the ISR reaches minIsr (KIP-966)', 'partitions/partition-change', {
     from: '  if (targetIsr.length >= minIsr) return { elr: [], lastKnownElr: [] }\n',
     to: '',
   }),
@@ -16,120 +16,136 @@ export const controllerMutations: readonly Mutation[] = [
     from: ' && id !== unclean?.nodeId)',
     to: ')',
   }),
-  rule('the eligible lead only when the ISR is empty (KIP-966)', 'partitions/partition-change', {
-    from: 'isr.length === 0 ? replicas.find',
-    to: 'isr.length >= 0 ? replicas.find',
-  }),
-  rule('a change of minIsr raises the partition epoch', 'partitions/partition-change', {
+  rule(
+    'an ELR member is elected only when the ISR is empty (KIP-966)',
+    'partitions/partition-change',
+    {
+      from: 'isr.length === 0 ? replicas.find',
+      to: 'isr.length >= 0 ? replicas.find',
+    },
+  ),
+  rule('a minIsr change bumps the partition epoch', 'partitions/partition-change', {
     from: '    after.minIsr !== before.minIsr ||\n',
     to: '',
   }),
-  rule('a bump raises the partition epoch', 'partitions/partition-change', {
+  rule('an explicit bump increments the partition epoch', 'partitions/partition-change', {
     from: 'if (!isChanged && !bump) return before',
     to: 'if (!isChanged) return before',
   }),
-  rule('a reassignment waits for all newcomers (KIP-455)', 'partitions/partition-change', {
+  rule('a reassignment waits for all adding replicas (KIP-455)', 'partitions/partition-change', {
     from: '  if (!addingReplicas.every((id) => targetIsr.includes(id))) return undefined\n',
     to: '',
   }),
-  rule('a reassignment leaves minIsr in sync (KIP-455)', 'partitions/partition-change', {
-    from: '  if (inSync.length < Math.min(context.minIsrSetting, staying.length)) return undefined\n',
+  rule('a reassignment preserves minIsr (KIP-455)', 'partitions/partition-change', {
+    from: '  if (inSync.length < Math.min(context.minIsrSetting, remaining.length)) return undefined\n',
     to: '',
   }),
-  rule('a removed replica is remembered until it confirms', 'partitions/partition-change', {
-    from: '[...held, ...left]',
-    to: 'held',
+  rule('a removed replica is tracked until it confirms deletion', 'partitions/partition-change', {
+    from: '[...pendingDeletion, ...removed]',
+    to: 'pendingDeletion',
   }),
   rule(
-    'a disk counts only under the registration that it was in use with (KIP-966)',
+    'the shutdown state is trusted only with the previous broker epoch (KIP-966)',
     'brokers/registration',
     {
       from: "  if (brokerEpoch !== stored.brokerEpoch) return 'unknown'\n",
       to: '',
     },
   ),
-  rule('a crash of the machine loses what was not flushed', 'brokers/registration', {
+  rule('an OS crash is assumed to lose unflushed data', 'brokers/registration', {
     from: "cleanliness === 'os-crash' && !partition.isFlushed",
     to: "cleanliness === 'os-crash' && partition.isFlushed",
   }),
-  rule('a cloned disk does not replace a process that is heard', 'brokers/registration', {
+  rule('a broker with a cloned disk does not replace a live broker', 'brokers/registration', {
     from: 'if (isSameDisk && request.isPreviousSilent) return undefined',
     to: 'if (isSameDisk) return undefined',
   }),
-  rule('a proposal is for the current partition epoch', 'partitions/alter-partition', {
+  rule('an ISR proposal must have the current partition epoch', 'partitions/alter-partition', {
     from: '  if (partitionEpoch < before.partitionEpoch) return kafkaErrors.INVALID_UPDATE_VERSION\n',
     to: '',
   }),
-  rule('a proposed member takes part (KIP-841)', 'partitions/alter-partition', {
+  rule('a proposed ISR member must be active (KIP-841)', 'partitions/alter-partition', {
     from: '  if (!isActive(broker) && nodeId !== sender.nodeId) return false\n',
     to: '  if (!isActive(broker) && nodeId === -1) return false\n',
   }),
   rule(
-    'a member that joins is the process that the leader has met (KIP-903)',
+    'a new ISR member must have the current broker epoch (KIP-903)',
     'partitions/alter-partition',
     {
       from: '  return brokerEpoch === broker.brokerEpoch\n',
       to: '  return brokerEpoch <= broker.brokerEpoch\n',
     },
   ),
-  rule('flushed again means that nobody eligible is away', 'partitions/alter-partition', {
+  rule('a partition is marked flushed only when the ELR is empty', 'partitions/alter-partition', {
     from: '    after.elr.length === 0 &&\n',
     to: '',
   }),
-  rule('an unclean election is allowed or commanded', 'partitions/elections', {
-    from: 'if (!isCommanded && !allowsUnclean',
+  rule('an unclean election must be enabled or explicitly requested', 'partitions/elections', {
+    from: 'if (!isManual && !allowsUnclean',
     to: "if (topic === '' && !allowsUnclean",
   }),
-  rule('nobody is asked where no unclean election is allowed', 'partitions/unclean-elections', {
-    from: '      if (!isAllowed) break\n',
-    to: '',
-  }),
-  rule('who is away is no candidate', 'partitions/unclean-elections', {
-    from: "activityOf(each, id) === 'active'",
-    to: "activityOf(each, id) !== 'stopping'",
-  }),
-  rule('a setting of the controller goes before that of all brokers', 'settings/broker-settings', {
-    from: "settingOf(String(nodeId)) ?? settingOf('')",
-    to: "settingOf('') ?? settingOf(String(nodeId))",
+  rule(
+    'log end offsets are not queried if unclean election is disabled',
+    'partitions/unclean-elections',
+    {
+      from: '      if (!isAllowed) break\n',
+      to: '',
+    },
+  ),
+  rule('an inactive broker is not a candidate', 'partitions/unclean-elections', {
+    from: "activityOf(state, id) === 'active'",
+    to: "activityOf(state, id) !== 'stopping'",
   }),
   rule(
-    'others join though one may have to be cut back that is away',
+    'the per-broker config of the controller overrides the cluster default',
+    'settings/broker-settings',
+    {
+      from: "settingOf(String(nodeId)) ?? settingOf('')",
+      to: "settingOf('') ?? settingOf(String(nodeId))",
+    },
+  ),
+  rule(
+    'the ISR can expand while an offline replica still needs truncation',
     'partitions/alter-partition',
     {
       from: 'if (proposed.isRecovering && !before.isRecovering)',
       to: 'if (proposed.isRecovering && (!before.isRecovering || members.length > 1))',
     },
   ),
-  rule('a candidate is the process that was asked', 'partitions/elections', {
+  rule('a candidate must have the current broker epoch', 'partitions/elections', {
     from: '      image.brokers.get(nodeId)?.brokerEpoch === brokerEpoch &&\n',
     to: '      brokerEpoch >= 0n &&\n',
   }),
   rule(
-    'a partition is not left without a complete replica by who takes back a move',
+    'cancelling a reassignment keeps a replica with all committed data',
     'partitions/reassignment',
     {
-      from: '  if (lost !== undefined) return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: lost }\n',
+      from: '  if (lossError !== undefined)\n    return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: lossError }\n',
       to: '',
     },
   ),
-  rule('who unfences has read up to its registration', 'brokers/broker-liveness', {
+  rule('a broker must catch up to its registration before unfencing', 'brokers/broker-liveness', {
     from: 'if (wantFence || wantShutdown || !hasCaughtUp) return',
     to: 'if (wantFence || wantShutdown) return',
   }),
-  rule('an early fence needs a closed stream', 'brokers/broker-liveness', {
+  rule('early fencing requires a closed stream', 'brokers/broker-liveness', {
     from: 'if (suspicion.isClosed) this.#fenceEarly',
     to: 'if (suspicion.sinceMs >= 0) this.#fenceEarly',
   }),
-  rule('false alarms are limited', 'brokers/broker-liveness', {
+  rule('false-positive fencing is rate-limited', 'brokers/broker-liveness', {
     from: '    if (!this.#falseFences.mayFence(broker.nodeId, nowMs)) return\n',
     to: '',
   }),
-  rule('real deaths are not limited', 'brokers/broker-liveness', {
+  rule('fencing of dead brokers is not rate-limited', 'brokers/broker-liveness', {
     from: 'session.wasFencedEarly = true',
-    to: 'this.#falseFences.note(broker.nodeId, nowMs)',
+    to: 'this.#falseFences.record(broker.nodeId, nowMs)',
   }),
-  rule('a broker stops when all others know who leads', 'brokers/broker-liveness', {
-    from: '      if (other.metadataOffset < shutdown.index) return false\n',
-    to: '',
-  }),
+  rule(
+    'controlled shutdown waits until all brokers know the new leaders',
+    'brokers/broker-liveness',
+    {
+      from: '      if (other.metadataOffset < shutdown.index) return false\n',
+      to: '',
+    },
+  ),
 ]

@@ -1,48 +1,48 @@
-/** The rules by which a group outlives its coordinator, each taken away in turn. */
+/** Mutations of group membership and coordinator failover. */
 import type { Mutation } from './mutation.ts'
 
 const core = (name: string) => `packages/group-coordinator/src/${name}.ts`
-const runtime = 'packages/coordinator-runtime/src/coordination.ts'
+const runtime = 'packages/coordinator-runtime/src/coordinator-runtime.ts'
 
 export const groupMutations: readonly Mutation[] = [
   {
-    rule: 'answers wait until what they rest on is committed',
+    rule: 'responses wait until the records they depend on are committed',
     file: runtime,
     from: '    log.whenCommitted(this.#endOffset, (error) => {\n',
     to: '    log.whenCommitted(0n, (error) => {\n',
   },
   {
-    rule: 'a coordinator begins with what is in the log',
+    rule: 'a coordinator replays its log on load',
     file: runtime,
     from: '            if (record !== undefined) core.replay(record)\n',
     to: '            if (count < 0 && record !== undefined) core.replay(record)\n',
   },
   {
-    rule: 'a broker that has lost its session coordinates nothing',
+    rule: 'a broker that lost its session stops coordinating',
     file: 'packages/services/src/partitions/partitions.ts',
-    from: '    if (!this.#options.around.isTrusted()) return kafkaErrors.NOT_LEADER_OR_FOLLOWER\n',
+    from: '    if (!this.#options.deps.isTrusted()) return kafkaErrors.NOT_LEADER_OR_FOLLOWER\n',
     to: '',
   },
   {
-    rule: 'who commits belongs to the generation',
+    rule: 'an offset commit requires the current generation',
     file: core('classic/membership'),
     from: '  if (generationId !== group.generationId) return kafkaErrors.ILLEGAL_GENERATION\n',
     to: '',
   },
   {
-    rule: 'a member that is not heard is taken out',
+    rule: 'a member is removed when its session expires',
     file: core('classic/membership'),
-    from: '    if (expiryOf(member) <= nowMs) removeMember(group, member, context)\n',
+    from: '    if (memberDeadline(member) <= nowMs) removeMember(group, member, context)\n',
     to: '',
   },
   {
-    rule: 'a generation that is shared out is kept',
+    rule: 'the assignment of a generation is persisted',
     file: core('classic/sync-group'),
-    from: '    member.awaitingSync = undefined\n  }\n  outbox.write(recordOf(group))\n',
+    from: '    member.awaitingSync = undefined\n  }\n  outbox.write(toGroupRecord(group))\n',
     to: '    member.awaitingSync = undefined\n  }\n',
   },
   {
-    rule: 'nobody gets partitions while others still join',
+    rule: 'SyncGroup is rejected during PreparingRebalance',
     file: core('classic/sync-group'),
     from: "  return group.state === 'PreparingRebalance' ? kafkaErrors.REBALANCE_IN_PROGRESS : member\n",
     to: '  return member\n',

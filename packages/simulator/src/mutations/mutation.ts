@@ -1,16 +1,16 @@
-/** A change of the source that removes a rule, to check that tests notice. */
+/** A source edit that removes a correctness rule, to verify that the tests detect it. */
 export interface Mutation extends Edit {
   readonly rule: string
-  /** From the root of the repository. */
+  /** Path relative to the repository root. */
   readonly file: string
-  /** A second place that has to change with it. */
+  /** A second edit to apply to the same file. */
   readonly and?: Edit
-  /** Path of the tests that notice where no walk does. */
-  readonly shownBy?: string
+  /** Path of the tests that detect the mutation, if no simulation does. */
+  readonly detectedBy?: string
 }
 
 export interface Edit {
-  /** Occurs just once in the file. */
+  /** Must occur exactly once in the file. */
   readonly from: string
   readonly to: string
 }

@@ -5,17 +5,17 @@ import { mutations } from './mutations.ts'
 
 const root = new URL('../../../../', import.meta.url)
 
-describe.each([...mutations])('a mutation of %s', (_, list) => {
+describe.each([...mutations])('mutations of %s', (_, list) => {
   it.each(list.map((mutation) => [mutation.rule, mutation] as const))(
-    '%s finds its place',
+    '%s: matches the source',
     (_rule, mutation) => {
       const text = readFileSync(new URL(mutation.file, root), 'utf8')
       expect(mutate(text, mutation)).not.toBe(text)
-      expect(existsSync(new URL(mutation.shownBy ?? '', root))).toBe(true)
+      expect(existsSync(new URL(mutation.detectedBy ?? '', root))).toBe(true)
     },
   )
 
-  it('has a name of its own', () => {
+  it('have unique rule names', () => {
     const rules = list.map(({ rule }) => rule)
     expect(new Set(rules).size).toBe(rules.length)
   })

@@ -8,7 +8,7 @@ import { partitionMutations } from './partition.ts'
 import { raftMutations } from './raft.ts'
 import { replicationMutations } from './replication.ts'
 
-/** By the component whose walks are to notice. */
+/** Mutations by the component whose simulation should detect them. */
 export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['cluster', clusterMutations],
   ['groups', groupMutations],
@@ -20,7 +20,7 @@ export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
 ])
 
 export function mutationNamed(rule: string): Mutation {
-  const found = [...mutations.values()].flat().find((mutation) => mutation.rule === rule)
-  if (found === undefined) throw new Error(`No mutation "${rule}"`)
-  return found
+  const match = [...mutations.values()].flat().find((mutation) => mutation.rule === rule)
+  if (match === undefined) throw new Error(`Unknown mutation "${rule}"`)
+  return match
 }

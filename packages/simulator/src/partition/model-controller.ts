@@ -1,4 +1,4 @@
-/** The controller of the walk: real decisions on a real image, each committed at once. */
+/** Runs the production controller logic on a real image, committing each change immediately. */
 import {
   type BrokerImage,
   type Command,
@@ -8,26 +8,26 @@ import {
   decide,
   emptyImage,
   type PartitionImage,
-  type Refusal,
+  type Rejection,
   type RequestOf,
   type ResponseOf,
   replay,
   supportedFeatures,
 } from '@naru/metadata'
 import { type NodeId, resourceTypes, topicConfigKey } from '@naru/model'
-import { PartitionPromises } from '../cluster/partition-promises.ts'
+import { PartitionInvariants } from '../cluster/partition-invariants.ts'
 
 const topicName = 'orders'
 
-/** What a broker sees that has read so far. */
+/** The metadata that a broker sees at one point in the metadata log. */
 export interface MetadataView {
   readonly partition: PartitionImage
   readonly brokers: ReadonlyMap<NodeId, BrokerImage>
-  /** The topic's `naru.flush` is `ack`. */
-  readonly wantsFlushed: boolean
+  /** Whether the topic's `naru.flush` is `ack`. */
+  readonly isFlushEnabled: boolean
 }
 
-/** A UUID for a number. */
+/** Derives a UUID from a number. */
 export function idOf(number: number): string {
   const bytes = Buffer.alloc(16)
   bytes.writeUInt32BE(number, 12)
@@ -46,9 +46,9 @@ const settings = {
 
 export class ModelController {
   readonly image = emptyImage()
-  /** One for each change. */
+  /** One view per committed change. */
   readonly views: MetadataView[] = []
-  readonly #promises = new PartitionPromises()
+  readonly #invariants = new PartitionInvariants()
   #index = 0n
 
   get partition(): PartitionImage {
@@ -59,15 +59,15 @@ export class ModelController {
     return this.image.brokers
   }
 
-  get wantsFlushed(): boolean {
-    return this.#setting('naru.flush') === 'ack'
+  get isFlushEnabled(): boolean {
+    return this.#topicConfig('naru.flush') === 'ack'
   }
 
-  get newestView(): number {
+  get latestViewIndex(): number {
     return this.views.length - 1
   }
 
-  run<T extends CommandType>(command: Command & { readonly type: T }): ResponseOf<T> | Refusal {
+  run<T extends CommandType>(command: Command & { readonly type: T }): ResponseOf<T> | Rejection {
     const { image } = this
     this.#index++
     const { records, response } = decide<T>(image, command, {
@@ -79,15 +79,15 @@ export class ModelController {
     if (records.length === 0) return response
     const before = cloneImage(image)
     for (const record of records) replay(image, record)
-    this.#promises.check({ index: this.#index, before, after: image, records })
-    const { partition, wantsFlushed } = this
+    this.#invariants.check({ index: this.#index, before, after: image, records })
+    const { partition, isFlushEnabled } = this
     if (partition !== undefined) {
-      this.views.push({ partition, brokers: new Map(image.brokers), wantsFlushed })
+      this.views.push({ partition, brokers: new Map(image.brokers), isFlushEnabled })
     }
     return response
   }
 
-  create(replicas: readonly NodeId[], configs: Record<string, string>): void {
+  createTopic(replicas: readonly NodeId[], configs: Record<string, string>): void {
     this.run({
       type: 'createTopic',
       topic: {
@@ -102,7 +102,7 @@ export class ModelController {
     })
   }
 
-  set(name: string, value: string): void {
+  setTopicConfig(name: string, value: string): void {
     const changes = [{ name, operation: 'set', value }] as const
     this.run({ type: 'alterTopicConfig', topic: topicName, changes, validateOnly: false })
   }
@@ -120,20 +120,20 @@ export class ModelController {
     candidates: RequestOf<'electLeaders'>['partitions'][number]['candidates'],
   ): void {
     const partitions = [{ ...this.#key, candidates }]
-    this.run({ type: 'electLeaders', kind, isCommanded: true, partitions })
+    this.run({ type: 'electLeaders', kind, isManual: true, partitions })
   }
 
   reassign(replicas: readonly NodeId[] | null): void {
     this.run({
       type: 'reassignPartitions',
-      allowsOtherFactor: true,
+      allowReplicationFactorChange: true,
       partitions: [{ ...this.#key, replicas }],
     })
   }
 
-  #setting(name: string): string {
-    const own = this.image.configs.get(configKey(resourceTypes.topic, topicName))?.get(name)
-    return own ?? settings.configDefault(name)
+  #topicConfig(name: string): string {
+    const override = this.image.configs.get(configKey(resourceTypes.topic, topicName))?.get(name)
+    return override ?? settings.configDefault(name)
   }
 
   #keyOf(nodeId: NodeId) {

@@ -1,16 +1,16 @@
 /**
- * A log without bytes. Replicas share batch objects, and each batch refers to the one before it. So two logs with the same batch agree in
- * everything before it.
+ * A log without payloads. Replicas share batch objects and each batch links to its predecessor, so
+ * two logs that contain the same batch have the same prefix.
  */
 import { max } from '@naru/base'
 import { LeaderEpochs } from '@naru/partition'
-import { mustHold } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
 
 export interface Batch {
   readonly baseOffset: bigint
   readonly nextOffset: bigint
   readonly epoch: number
-  /** How many batches come before it. */
+  /** The number of preceding batches. */
   readonly index: number
   readonly previous: Batch | undefined
 }
@@ -18,7 +18,7 @@ export interface Batch {
 export class ModelLog {
   readonly epochs = new LeaderEpochs()
   #batches: Batch[] = []
-  /** The last one below the start. */
+  /** The last batch below the log start offset. */
   #base: Batch | undefined
   #flushedOffset = 0n
 
@@ -38,7 +38,7 @@ export class ModelLog {
     return this.#batches.at(-1) ?? this.#base
   }
 
-  /** Epoch of the last batch that is still there, not of an epoch without batches (KAFKA-15510). */
+  /** The epoch of the last retained batch, ignoring empty epochs (KAFKA-15510). */
   get lastEpoch(): number {
     return this.#batches.at(-1)?.epoch ?? -1
   }
@@ -47,37 +47,41 @@ export class ModelLog {
     return this.#batches[index - this.#firstIndex]
   }
 
-  /** Whether it has the batch, or had it before its start moved on. */
-  holds(batch: Batch | undefined): boolean {
+  /** Whether the log contains the batch, or the batch is below the log start offset. */
+  contains(batch: Batch | undefined): boolean {
     if (batch === undefined || batch === this.#base) return true
     return this.at(batch.index) === batch || batch.nextOffset < this.startOffset
   }
 
-  /** The batch that ends there; undefined when none does. */
+  /** The batch whose next offset is `offset`, if any. */
   endingAt(offset: bigint): Batch | undefined {
     if (offset === this.startOffset) return this.#base
     return this.#batches.findLast(({ nextOffset }) => nextOffset === offset)
   }
 
-  /** At most `count` batches from `offset` on. */
-  from(offset: bigint, count: number): Batch[] {
+  /** Returns at most `count` batches, starting at `offset`. */
+  read(offset: bigint, count: number): Batch[] {
     const first = this.#batches.findIndex(({ baseOffset }) => baseOffset >= offset)
     return first < 0 ? [] : this.#batches.slice(first, first + count)
   }
 
   append(batch: Batch): void {
     const { last } = this
-    mustHold(
+    checkInvariant(
       batch.previous === last && batch.baseOffset === this.endOffset,
-      'logs agree up to every batch',
+      'appended batch extends the log',
       () => `${batch.baseOffset}/${batch.epoch} after ${last?.baseOffset}/${last?.epoch}`,
     )
-    mustHold(batch.epoch >= (last?.epoch ?? 0), 'epochs rise in a log', () => `${batch.epoch}`)
+    checkInvariant(
+      batch.epoch >= (last?.epoch ?? 0),
+      'leader epochs are monotonic within a log',
+      () => `${batch.epoch}`,
+    )
     this.#batches.push(batch)
     this.epochs.assign(batch.epoch, batch.baseOffset)
-    mustHold(
+    checkInvariant(
       this.epochs.epochOf(batch.baseOffset) === batch.epoch,
-      'epochs are those of the log',
+      'leader epoch cache matches the log',
       () => `${batch.epoch} at ${batch.baseOffset}`,
     )
   }
@@ -86,16 +90,20 @@ export class ModelLog {
     this.#flushedOffset = this.endOffset
   }
 
-  /** Cuts the log, durably. */
+  /** Truncates the log durably. */
   truncate(endOffset: bigint): void {
-    mustHold(endOffset >= this.startOffset, 'no cut below the start', () => `${endOffset}`)
+    checkInvariant(
+      endOffset >= this.startOffset,
+      'no truncation below the log start offset',
+      () => `${endOffset}`,
+    )
     while ((this.#batches.at(-1)?.nextOffset ?? 0n) > endOffset) this.#batches.pop()
     if (this.#flushedOffset > this.endOffset) this.#flushedOffset = this.endOffset
     this.epochs.truncateEnd(this.endOffset)
   }
 
-  /** The batches that end at or below the offset go. */
-  moveStart(offset: bigint): void {
+  /** Deletes the batches that end at or below `offset`. */
+  advanceStartOffset(offset: bigint): void {
     while (this.#batches[0] !== undefined && this.#batches[0].nextOffset <= offset) {
       this.#base = this.#batches.shift()
     }
@@ -104,7 +112,7 @@ export class ModelLog {
   }
 
   /** Empties the log, which continues after `base`. */
-  restart(base: Batch | undefined): void {
+  reset(base: Batch | undefined): void {
     this.#batches = []
     this.#base = base
     this.#flushedOffset = this.startOffset
@@ -112,7 +120,7 @@ export class ModelLog {
   }
 
   /** Loses unflushed batches after `keptOffset`. */
-  lose(keptOffset: bigint): boolean {
+  loseUnflushed(keptOffset: bigint): boolean {
     const before = this.endOffset
     this.truncate(max(keptOffset, this.#flushedOffset))
     return this.endOffset < before

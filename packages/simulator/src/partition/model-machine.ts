@@ -1,5 +1,8 @@
-/** A machine with a disk and a process. The disk knows how the last process has ended, which the controller needs. */
-import type { Cleanliness, RegisteredDirectory } from '@naru/metadata'
+/**
+ * A machine with a disk and a process. The disk records how the last process exited, which is
+ * reported to the controller at registration.
+ */
+import type { RegisteredDirectory, ShutdownKind } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
 import { directoryOfBroker } from './model-controller.ts'
 import { ModelLog } from './model-log.ts'
@@ -7,19 +10,19 @@ import type { PartitionReplica } from './partition-replica.ts'
 
 export interface Process {
   readonly incarnation: number
-  /** Number of metadata changes that it has seen. 0 before its registration. */
+  /** The index of the last metadata view applied; -1 before registration. */
   position: number
-  /** Since its registration. */
+  /** Set once the process has registered. */
   replica: PartitionReplica | undefined
   /** Streams to other brokers. They serve all partitions, so they outlive a leadership. */
   readonly streams: Map<Process, Stream>
 }
 
-/** A stream that a follower has opened. Its messages are lost when it breaks. */
+/** A stream opened by a follower. In-flight messages are lost when it breaks. */
 export interface Stream {
   readonly follower: Process
   readonly leader: Process
-  /** The subscriptions that came on it. */
+  /** The ids of the subscriptions accepted on this stream. */
   readonly subscriptions: number[]
   isOpen: boolean
 }
@@ -28,13 +31,13 @@ export class ModelMachine {
   readonly nodeId: NodeId
   readonly log = new ModelLog()
   process: Process | undefined
-  /** Since the last registration that the controller knows of. */
-  hasLost = false
-  /** As it was last written: a hint. */
+  /** Whether data was lost since the last committed registration. */
+  hasLostData = false
+  /** The checkpointed high watermark, which may be stale. */
   highWatermark = 0n
   #boot = 0
   #session: { brokerEpoch: bigint; boot: number; isClean: boolean } | undefined
-  /** The disk as it was after some stop in order. */
+  /** The disk state at the last clean shutdown. */
   #backup: { brokerEpoch: bigint; endOffset: bigint } | undefined
 
   constructor(nodeId: NodeId) {
@@ -46,19 +49,19 @@ export class ModelMachine {
     this.process = { incarnation, position: -1, replica: undefined, streams: new Map() }
   }
 
-  /** Called after the registration, as the end of the previous process must be known until then. */
-  registered(brokerEpoch: bigint): void {
+  /** Overwrites the previous shutdown state, which must be kept until registration succeeds. */
+  onRegistered(brokerEpoch: bigint): void {
     this.#session = { brokerEpoch, boot: this.#boot, isClean: false }
   }
 
-  /** What the disk says of its last use. */
+  /** The shutdown state to report at registration. */
   get directory(): RegisteredDirectory {
     const directoryId = directoryOfBroker(this.nodeId)
     const brokerEpoch = this.#session?.brokerEpoch ?? -1n
     return { directoryId, cleanliness: this.#cleanliness, brokerEpoch }
   }
 
-  get #cleanliness(): Cleanliness {
+  get #cleanliness(): ShutdownKind {
     if (this.#session === undefined) return 'unknown'
     if (this.#session.isClean) return 'clean'
     return this.#session.boot === this.#boot ? 'process-crash' : 'os-crash'
@@ -77,15 +80,15 @@ export class ModelMachine {
     this.kill()
   }
 
-  /** Loses the page cache. `keptOffset`: how much was written to the disk all the same. */
+  /** Drops the page cache. Data up to `keptOffset` reached the disk even without a flush. */
   losePower(keptOffset: bigint): void {
     this.kill()
     this.#boot++
-    if (this.log.lose(keptOffset)) this.hasLost = true
+    if (this.log.loseUnflushed(keptOffset)) this.hasLostData = true
     if (this.highWatermark > this.log.endOffset) this.highWatermark = this.log.endOffset
   }
 
-  /** Restores an earlier state of the disk. False without one. */
+  /** Restores the disk from its backup. Returns false if there is no usable backup. */
   restoreBackup(): boolean {
     const [backup, session] = [this.#backup, this.#session]
     if (backup === undefined || session === undefined) return false
@@ -94,7 +97,7 @@ export class ModelMachine {
     this.losePower(this.log.endOffset)
     if (endOffset < this.log.endOffset) {
       this.log.truncate(endOffset)
-      this.hasLost = true
+      this.hasLostData = true
     }
     if (this.highWatermark > this.log.endOffset) this.highWatermark = this.log.endOffset
     this.#session = { brokerEpoch, boot: this.#boot, isClean: true }
@@ -103,8 +106,8 @@ export class ModelMachine {
 
   loseDisk(): void {
     this.losePower(0n)
-    if (this.log.last !== undefined) this.hasLost = true
-    this.log.restart(undefined)
+    if (this.log.last !== undefined) this.hasLostData = true
+    this.log.reset(undefined)
     this.highWatermark = 0n
     this.#session = undefined
   }

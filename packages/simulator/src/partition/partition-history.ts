@@ -1,12 +1,12 @@
-/** What was acknowledged and read in a partition, in total, which no single broker knows. */
-import { mustHold } from '../raft/raft-history.ts'
+/** The global history of a partition's committed batches, which no single broker has. */
+import { checkInvariant } from '../raft/raft-history.ts'
 import type { Batch, ModelLog } from './model-log.ts'
 
 export class PartitionHistory {
-  /** Batches below a high watermark: acknowledged and read. */
+  /** Batches that were below any high watermark, and thus visible to clients. */
   readonly #committed: Batch[] = []
-  /** Epoch of the last unclean election. Earlier leaders do not count. */
-  #forgivenEpoch = -1
+  /** The epoch of the last unclean election. Reports from earlier epochs are ignored. */
+  #uncleanElectionEpoch = -1
 
   get last(): Batch | undefined {
     return this.#committed.at(-1)
@@ -16,61 +16,63 @@ export class PartitionHistory {
     return this.last?.nextOffset ?? 0n
   }
 
-  /** A leader's high watermark has moved: everything below it counts as acknowledged. */
-  committed(leaderEpoch: number, log: ModelLog, highWatermark: bigint): void {
-    if (leaderEpoch < this.#forgivenEpoch) return
+  /** Records a leader's new high watermark. All batches below it count as acknowledged. */
+  recordCommit(leaderEpoch: number, log: ModelLog, highWatermark: bigint): void {
+    if (leaderEpoch < this.#uncleanElectionEpoch) return
     const tip = tipOf(log, highWatermark)
     if (tip === undefined) return
-    const known = this.last
+    const existing = this.last
     const added: Batch[] = []
     let batch: Batch | undefined = tip
     while (batch !== undefined && batch.index >= this.#committed.length) {
       added.push(batch)
       batch = batch.previous
     }
-    mustHold(
-      added.length === 0 || batch === known,
-      'what is acknowledged never changes',
-      () => `${batch?.baseOffset}/${batch?.epoch} for ${known?.baseOffset}/${known?.epoch}`,
+    checkInvariant(
+      added.length === 0 || batch === existing,
+      'acknowledged batches never change',
+      () =>
+        `got batch ${batch?.baseOffset}/${batch?.epoch}, expected ${existing?.baseOffset}/${existing?.epoch}`,
     )
     this.#committed.push(...added.reverse())
-    this.#mustBeKnown(tip)
+    this.#checkCommitted(tip)
   }
 
-  /** A follower's high watermark has moved: its readers see everything below it. */
-  seen(leaderEpoch: number, log: ModelLog, highWatermark: bigint): void {
-    if (leaderEpoch < this.#forgivenEpoch) return
-    // A leader that knew more than the unclean one may have come back.
-    if (this.#forgivenEpoch >= 0) this.committed(leaderEpoch, log, highWatermark)
+  /** Checks a follower's new high watermark. Consumers can read all batches below it. */
+  checkFollower(leaderEpoch: number, log: ModelLog, highWatermark: bigint): void {
+    if (leaderEpoch < this.#uncleanElectionEpoch) return
+    // A former leader may have returned with a higher watermark than the unclean leader.
+    if (this.#uncleanElectionEpoch >= 0) this.recordCommit(leaderEpoch, log, highWatermark)
     const tip = tipOf(log, highWatermark)
-    if (tip !== undefined) this.#mustBeKnown(tip)
+    if (tip !== undefined) this.#checkCommitted(tip)
   }
 
-  holdsAll(log: ModelLog): boolean {
-    return log.holds(this.last)
+  isContainedIn(log: ModelLog): boolean {
+    return log.contains(this.last)
   }
 
-  /** After an unclean election the new leader may lack acknowledged batches. */
-  forgive(leaderEpoch: number, log: ModelLog): void {
-    this.#forgivenEpoch = leaderEpoch
-    const isKept = (batch: Batch | undefined) =>
-      log.holds(batch) && (batch?.nextOffset ?? 0n) <= log.flushedOffset
-    while (this.#committed.length > 0 && !isKept(this.last)) this.#committed.pop()
+  /** Drops the acknowledged batches that an uncleanly elected leader is missing. */
+  recordUncleanElection(leaderEpoch: number, log: ModelLog): void {
+    this.#uncleanElectionEpoch = leaderEpoch
+    const isRetained = (batch: Batch | undefined) =>
+      log.contains(batch) && (batch?.nextOffset ?? 0n) <= log.flushedOffset
+    while (this.#committed.length > 0 && !isRetained(this.last)) this.#committed.pop()
   }
 
-  #mustBeKnown(tip: Batch): void {
-    const known = this.#committed[tip.index]
-    mustHold(
-      known === tip,
-      'what is read never changes',
-      () => `${tip.baseOffset}/${tip.epoch}, acknowledged was ${known?.baseOffset}/${known?.epoch}`,
+  #checkCommitted(tip: Batch): void {
+    const existing = this.#committed[tip.index]
+    checkInvariant(
+      existing === tip,
+      'readable batches never change',
+      () =>
+        `got batch ${tip.baseOffset}/${tip.epoch}, acknowledged ${existing?.baseOffset}/${existing?.epoch}`,
     )
   }
 }
 
 function tipOf(log: ModelLog, offset: bigint): Batch | undefined {
   const tip = log.endingAt(offset)
-  mustHold(offset === 0n || tip !== undefined, 'high watermarks lie between batches', () =>
+  checkInvariant(offset === 0n || tip !== undefined, 'high watermark is at a batch boundary', () =>
     String(offset),
   )
   return tip

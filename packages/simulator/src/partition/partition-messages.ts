@@ -1,13 +1,13 @@
 import type { ReplicaOffsets, SubscriptionRequest } from '@naru/partition'
 import type { Batch } from './model-log.ts'
 
-/** Between a follower and its leader. `id`: of the subscription. */
+/** A message between a follower and its leader. `id` identifies the subscription. */
 export type ReplicationMessage =
   | {
       readonly kind: 'subscribe'
       readonly id: number
       readonly request: SubscriptionRequest
-      /** For the check, not for the leader: the follower's last batch. */
+      /** The follower's last batch, used only by invariant checks. */
       readonly tip: Batch | undefined
     }
   | { readonly kind: 'accepted'; readonly id: number }
@@ -16,10 +16,10 @@ export type ReplicationMessage =
       readonly id: number
       readonly epoch: number
       readonly endOffset: bigint
-      /** For a log that begins later, and has to begin anew there. */
+      /** The reset point for a follower whose log starts after `endOffset`. */
       readonly base: Batch | undefined
     }
-  /** The leader has nothing so old any more; the follower begins after `base`. */
+  /** The offset is below the leader's log start; the follower resets to just after `base`. */
   | { readonly kind: 'outOfRange'; readonly id: number; readonly base: Batch | undefined }
   | {
       readonly kind: 'data'

@@ -1,4 +1,7 @@
-/** The replica of one process: the real cores with a simple shell. The only part of the walk that knows their API. */
+/**
+ * One process's replica: the production leader and follower state machines in a minimal driver. No
+ * other part of the simulation depends on their API.
+ */
 import { min } from '@naru/base'
 import { type AlteredPartition, isActive, type ProposedIsr } from '@naru/metadata'
 import { kafkaErrors, type NodeId } from '@naru/model'
@@ -10,24 +13,24 @@ import {
   type PartitionRegistration,
   type ReplicaOffsets,
 } from '@naru/partition'
-import { mustHold } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
 import type { MetadataView } from './model-controller.ts'
 import type { ModelLog } from './model-log.ts'
 import type { ReplicationMessage } from './partition-messages.ts'
 
-export interface ReplicaSurroundings {
+export interface ReplicaDependencies {
   readonly nowMs: number
-  readonly lagMsMax: number
+  readonly maxLagMs: number
   readonly hadUncleanElection: boolean
   nextSubscription(): number
-  /** A leader's high watermark moved. */
-  committed(replica: PartitionReplica): void
-  /** A follower's high watermark moved. */
-  seen(replica: PartitionReplica): void
-  /** Something was taken from the log. */
-  cut(replica: PartitionReplica): void
-  /** The log would have to be cut below what is committed. */
-  broken(replica: PartitionReplica): void
+  /** Called when a leader's high watermark advances. */
+  onLeaderCommit(replica: PartitionReplica): void
+  /** Called when a follower's high watermark advances. */
+  onFollowerCommit(replica: PartitionReplica): void
+  /** Called after the log is truncated or reset. */
+  onTruncated(replica: PartitionReplica): void
+  /** Called when a follower would have to truncate below its high watermark. */
+  onFatalDivergence(replica: PartitionReplica): void
 }
 
 export interface Subscriber {
@@ -36,8 +39,8 @@ export interface Subscriber {
   sentTo: bigint
 }
 
-/** A proposal with all that is needed when it is answered. */
-export interface Asked {
+/** An in-flight ISR proposal, with the context needed to handle its response. */
+export interface PendingProposal {
   readonly leader: PartitionLeader
   readonly proposal: IsrProposal
   readonly request: ProposedIsr
@@ -49,17 +52,17 @@ export class PartitionReplica {
   readonly log: ModelLog
   leader: PartitionLeader | undefined
   follower: PartitionFollower | undefined
-  /** Of the last leadership that was heard of. */
+  /** The latest leader epoch seen in the metadata. */
   leaderEpoch = -1
-  /** Its data is deleted, and the controller does not know yet. */
+  /** Whether the log was deleted, which must be confirmed to the controller. */
   hasDeleted = false
-  readonly #surroundings: ReplicaSurroundings
-  /** Subscribers of all epochs, to check that old ones do not count. */
+  readonly #deps: ReplicaDependencies
+  /** Includes subscribers of earlier epochs, to verify that the leader ignores them. */
   readonly #subscribers = new Map<number, Subscriber>()
   #view: MetadataView
   #highWatermark: bigint
   #subscriptionId = -1
-  #asked: Asked | undefined
+  #pending: PendingProposal | undefined
 
   constructor(options: {
     nodeId: NodeId
@@ -67,14 +70,14 @@ export class PartitionReplica {
     log: ModelLog
     highWatermark: bigint
     view: MetadataView
-    surroundings: ReplicaSurroundings
+    deps: ReplicaDependencies
   }) {
     this.nodeId = options.nodeId
     this.brokerEpoch = options.brokerEpoch
     this.log = options.log
     this.#highWatermark = options.highWatermark
     this.#view = options.view
-    this.#surroundings = options.surroundings
+    this.#deps = options.deps
     this.apply(options.view)
   }
 
@@ -83,7 +86,7 @@ export class PartitionReplica {
   }
 
   get #nowMs(): number {
-    return this.#surroundings.nowMs
+    return this.#deps.nowMs
   }
 
   get #offsets(): ReplicaOffsets {
@@ -91,28 +94,28 @@ export class PartitionReplica {
   }
 
   apply(view: MetadataView): void {
-    const wanted = this.#view.wantsFlushed
+    const wasFlushEnabled = this.#view.isFlushEnabled
     this.#view = view
     const { partition } = view
-    const isKnown = this.leader !== undefined || this.follower !== undefined
-    if (!partition.replicas.includes(this.nodeId)) this.#leave()
-    else if (partition.leaderEpoch > this.leaderEpoch || !isKnown) this.#begin()
-    else this.#follow(wanted)
+    const hasRole = this.leader !== undefined || this.follower !== undefined
+    if (!partition.replicas.includes(this.nodeId)) this.#stopReplica()
+    else if (partition.leaderEpoch > this.leaderEpoch || !hasRole) this.#becomeLeaderOrFollower()
+    else this.#updateLeader(wasFlushEnabled)
   }
 
-  #follow(wanted: boolean): void {
+  #updateLeader(wasFlushEnabled: boolean): void {
     const { leader } = this
     const view = this.#view
     if (leader === undefined) return
-    leader.adopt(registrationOf(view), this.#nowMs)
+    leader.updateRegistration(registrationOf(view), this.#nowMs)
     leader.brokersChanged(this.#nowMs)
-    if (view.wantsFlushed && !wanted) leader.wantFlushed()
-    this.#moved()
+    if (view.isFlushEnabled && !wasFlushEnabled) leader.enableFlushOnAck()
+    this.#checkHighWatermark()
   }
 
-  #begin(): void {
+  #becomeLeaderOrFollower(): void {
     const { partition } = this.#view
-    this.#forgetRole()
+    this.#clearRole()
     this.hasDeleted = false
     this.leaderEpoch = partition.leaderEpoch
     if (partition.leader === -1) return
@@ -143,30 +146,30 @@ export class PartitionReplica {
           return broker !== undefined && isActive(broker)
         },
       },
-      lagMsMax: this.#surroundings.lagMsMax,
+      maxLagMs: this.#deps.maxLagMs,
       nowMs: this.#nowMs,
     })
-    if (this.#view.wantsFlushed) this.leader.wantFlushed()
-    this.logMoved()
+    if (this.#view.isFlushEnabled) this.leader.enableFlushOnAck()
+    this.onLogAdvanced()
   }
 
-  #forgetRole(): void {
+  #clearRole(): void {
     this.#highWatermark = this.highWatermark
     this.leader = undefined
     this.follower = undefined
   }
 
-  /** Deletes data only if a record says so. */
-  #leave(): void {
-    this.#forgetRole()
+  /** Deletes the log only if the metadata lists this replica as removed. */
+  #stopReplica(): void {
+    this.#clearRole()
     this.leaderEpoch = this.#view.partition.leaderEpoch
     if (!this.#view.partition.removedReplicas.includes(this.nodeId)) return
-    this.log.restart(undefined)
+    this.log.reset(undefined)
     this.#highWatermark = 0n
     this.hasDeleted = true
   }
 
-  // What a leader does.
+  // Leader operations.
 
   produce(records: number): void {
     const { leader, log } = this
@@ -179,77 +182,80 @@ export class PartitionReplica {
       index: last === undefined ? 0 : last.index + 1,
       previous: last,
     })
-    leader.appended(log.endOffset)
-    this.logMoved()
+    leader.onAppend(log.endOffset)
+    this.onLogAdvanced()
   }
 
-  /** The log was written or flushed. */
-  logMoved(): void {
-    this.leader?.confirmed(this.#offsets)
-    this.#moved()
+  /** Called after the log is written or flushed. */
+  onLogAdvanced(): void {
+    this.leader?.updateLocalOffsets(this.#offsets)
+    this.#checkHighWatermark()
   }
 
   tick(): void {
     this.leader?.tick(this.#nowMs)
-    this.#moved()
+    this.#checkHighWatermark()
   }
 
-  missing(nodeId: NodeId): void {
-    this.leader?.missing(nodeId)
+  onFollowerDisconnected(nodeId: NodeId): void {
+    this.leader?.markDisconnected(nodeId)
   }
 
-  dropRecords(offset: bigint): void {
+  deleteRecords(offset: bigint): void {
     const { leader, log } = this
     if (leader === undefined || typeof leader.deletionTarget(offset) !== 'bigint') return
-    log.moveStart(offset)
-    leader.startMoved(log.startOffset)
+    log.advanceStartOffset(offset)
+    leader.advanceLogStartOffset(log.startOffset)
   }
 
-  subscribed(message: ReplicationMessage & { kind: 'subscribe' }): ReplicationMessage | undefined {
+  handleSubscribe(
+    message: ReplicationMessage & { kind: 'subscribe' },
+  ): ReplicationMessage | undefined {
     const { leader, log } = this
     if (leader === undefined) return undefined
     const { id, request, tip } = message
-    const answer = leader.subscribe(request, log.epochs, this.#nowMs)
-    if (answer.kind === 'diverging') {
-      const { epoch, endOffset } = answer
+    const response = leader.subscribe(request, log.epochs, this.#nowMs)
+    if (response.kind === 'diverging') {
+      const { epoch, endOffset } = response
       return { kind: 'diverging', id, epoch, endOffset, base: log.endingAt(endOffset) }
     }
-    if (answer.kind === 'refused') {
-      const isOutOfRange = answer.error.name === 'OFFSET_OUT_OF_RANGE'
+    if (response.kind === 'rejected') {
+      const isOutOfRange = response.error.name === 'OFFSET_OUT_OF_RANGE'
       if (!isOutOfRange) return undefined
       return { kind: 'outOfRange', id, base: log.endingAt(log.startOffset) }
     }
-    if (answer.kind === 'early') return undefined
-    // After an unclean election an empty log may begin where the leader's has no batch that begins.
-    if (request.lastEpoch === -1 && !log.holds(tip) && this.#surroundings.hadUncleanElection) {
+    if (response.kind === 'early') return undefined
+    // After an unclean election, an empty log may start inside one of the leader's batches.
+    if (request.lastEpoch === -1 && !log.contains(tip) && this.#deps.hadUncleanElection) {
       return { kind: 'outOfRange', id, base: log.endingAt(log.startOffset) }
     }
-    mustHold(
-      log.holds(tip),
-      'who follows has a prefix of the leader’s log',
+    checkInvariant(
+      log.contains(tip),
+      'follower log is a prefix of the leader log',
       () => `${request.nodeId} has ${tip?.baseOffset}/${tip?.epoch}`,
     )
-    this.#subscribers.set(id, { id, progress: answer.progress, sentTo: request.logEndOffset })
-    this.#moved()
+    this.#subscribers.set(id, { id, progress: response.progress, sentTo: request.logEndOffset })
+    this.#checkHighWatermark()
     return { kind: 'accepted', id }
   }
 
-  acknowledged({ id, offsets }: ReplicationMessage & { kind: 'ack' }): void {
+  handleAck({ id, offsets }: ReplicationMessage & { kind: 'ack' }): void {
     const { leader } = this
     const subscriber = this.#subscribers.get(id)
     if (leader === undefined || subscriber === undefined) return
     const { progress } = subscriber
-    mustHold(
+    checkInvariant(
       leader.followers.get(progress.nodeId) !== progress ||
         offsets.logEndOffset <= leader.logEndOffset,
-      'nobody acknowledges more than there is',
-      () => `${progress.nodeId} has ${offsets.logEndOffset} of ${leader.logEndOffset}`,
+      'followers never acknowledge beyond the log end offset',
+      () =>
+        `broker ${progress.nodeId} acknowledged ${offsets.logEndOffset}, leader ends at ${leader.logEndOffset}`,
     )
-    leader.acknowledged(progress, offsets, this.#nowMs)
-    this.#moved()
+    leader.updateFollowerOffsets(progress, offsets, this.#nowMs)
+    this.#checkHighWatermark()
   }
 
-  /** The subscriptions that count, with the process that made them. */
+  /** The current subscription of each follower. */
   get subscribers(): readonly Subscriber[] {
     const { leader } = this
     if (leader === undefined) return []
@@ -258,18 +264,18 @@ export class PartitionReplica {
     )
   }
 
-  /** The next batches for a follower, or only what is committed. */
-  data(
+  /** Builds the next data message, which may carry only the high watermark. */
+  nextDataMessage(
     subscriber: Subscriber,
     { from, count }: { from: bigint; count: number },
   ): ReplicationMessage {
-    const batches = this.log.from(from, count)
+    const batches = this.log.read(from, count)
     subscriber.sentTo = batches.at(-1)?.nextOffset ?? from
     const { highWatermark, logStartOffset } = this.leader as PartitionLeader
     return { kind: 'data', id: subscriber.id, batches, highWatermark, logStartOffset }
   }
 
-  propose(): Asked | undefined {
+  propose(): PendingProposal | undefined {
     const { leader } = this
     const proposal = leader?.takeProposal(this.#nowMs)
     if (leader === undefined || proposal === undefined) return undefined
@@ -285,68 +291,71 @@ export class PartitionReplica {
       hasFlushed,
       bump,
     }
-    this.#asked = { leader, proposal, request }
-    return this.#asked
+    this.#pending = { leader, proposal, request }
+    return this.#pending
   }
 
-  /** Nobody answers. */
-  giveUp(): void {
-    if (this.#asked !== undefined) this.leader?.unanswered(this.#asked.proposal)
+  /** Times out the in-flight proposal. */
+  timeOutProposal(): void {
+    if (this.#pending !== undefined) this.leader?.onProposalFailed(this.#pending.proposal)
   }
 
-  /** Undefined: refused, or without an answer. */
-  answered({ leader, proposal }: Asked, answer: AlteredPartition | undefined): void {
+  /** `response` is undefined if the request was rejected or timed out. */
+  handleProposalResponse(
+    { leader, proposal }: PendingProposal,
+    response: AlteredPartition | undefined,
+  ): void {
     if (this.leader !== leader) return
-    const isNews =
-      answer?.errorCode === kafkaErrors.NONE.code &&
-      answer.leaderEpoch === leader.leaderEpoch &&
-      answer.partitionEpoch > leader.inSync.partitionEpoch
-    if (!isNews) {
-      leader.unanswered(proposal)
+    const isNewer =
+      response?.errorCode === kafkaErrors.NONE.code &&
+      response.leaderEpoch === leader.leaderEpoch &&
+      response.partitionEpoch > leader.isr.partitionEpoch
+    if (!isNewer) {
+      leader.onProposalFailed(proposal)
       return
     }
-    const { isr, partitionEpoch, minIsr, isFlushed, isRecovering } = answer
-    const news = { isr, partitionEpoch, minIsr, isFlushed, isRecovering }
-    leader.adopt({ ...leader.registration, ...news }, this.#nowMs)
-    this.#moved()
+    const { isr, partitionEpoch, minIsr, isFlushed, isRecovering } = response
+    const update = { isr, partitionEpoch, minIsr, isFlushed, isRecovering }
+    leader.updateRegistration({ ...leader.registration, ...update }, this.#nowMs)
+    this.#checkHighWatermark()
   }
 
-  #moved(): void {
+  #checkHighWatermark(): void {
     const { leader } = this
     if (leader === undefined || leader.highWatermark === this.#highWatermark) return
-    mustHold(
+    checkInvariant(
       leader.highWatermark > this.#highWatermark,
-      'high watermarks rise in an epoch',
+      'high watermark is monotonic within an epoch',
       () => `${this.#highWatermark} to ${leader.highWatermark}`,
     )
     this.#highWatermark = leader.highWatermark
-    this.#surroundings.committed(this)
+    this.#deps.onLeaderCommit(this)
   }
 
-  // What a follower does.
+  // Follower operations.
 
-  get wantsSubscription(): boolean {
+  get needsSubscription(): boolean {
     return this.follower !== undefined && !this.follower.isAccepted
   }
 
   subscription(): ReplicationMessage {
     const { log, nodeId, brokerEpoch, leaderEpoch } = this
-    const id = this.#surroundings.nextSubscription()
+    const id = this.#deps.nextSubscription()
     this.#subscriptionId = id
-    this.follower?.subscribed(id)
+    this.follower?.onSubscribed(id)
     const { lastEpoch, last } = log
     const request = { nodeId, brokerEpoch, leaderEpoch, lastEpoch, ...this.#offsets }
     return { kind: 'subscribe', id, request, tip: last }
   }
 
-  unsubscribed(): void {
-    this.follower?.unsubscribed()
+  onUnsubscribed(): void {
+    this.follower?.onUnsubscribed()
   }
 
-  streamEnded(subscriptions: readonly number[]): void {
+  onStreamClosed(subscriptions: readonly number[]): void {
     for (const id of subscriptions) {
       const subscriber = this.#subscribers.get(id)
-      if (subscriber !== undefined) this.leader?.unsubscribed(subscriber.progress)
+      if (subscriber !== undefined) this.leader?.onUnsubscribed(subscriber.progress)
     }
   }
 
@@ -354,12 +363,12 @@ export class PartitionReplica {
     return this.#subscriptionId
   }
 
-  received(message: ReplicationMessage, isFlushed: boolean): void {
+  handleMessage(message: ReplicationMessage, isFlushed: boolean): void {
     const { follower } = this
     if (follower === undefined) return
-    if (message.kind === 'accepted') follower.accepted(message.id)
-    else if (message.kind === 'diverging') this.#diverging(follower, message)
-    else if (message.kind === 'outOfRange') this.#restart(follower, message)
+    if (message.kind === 'accepted') follower.onAccepted(message.id)
+    else if (message.kind === 'diverging') this.#handleDivergence(follower, message)
+    else if (message.kind === 'outOfRange') this.#resetLog(follower, message)
     else if (message.kind === 'data') this.#append(follower, message, isFlushed)
   }
 
@@ -367,38 +376,38 @@ export class PartitionReplica {
     return { kind: 'ack', id: this.#subscriptionId, offsets: this.#offsets }
   }
 
-  #diverging(
+  #handleDivergence(
     follower: PartitionFollower,
     { id, epoch, endOffset: leaderEnd, base }: ReplicationMessage & { kind: 'diverging' },
   ): void {
     const { log } = this
     const { epochs, endOffset } = log
     const end = { epoch, endOffset: leaderEnd }
-    const cut = follower.diverging(id, end, { epochs, logEndOffset: endOffset })
-    if (cut.kind === 'stale') return
-    if (cut.kind === 'fatal') {
-      this.#surroundings.broken(this)
+    const truncation = follower.handleDivergence(id, end, { epochs, logEndOffset: endOffset })
+    if (truncation.kind === 'stale') return
+    if (truncation.kind === 'fatal') {
+      this.#deps.onFatalDivergence(this)
       return
     }
-    if (cut.endOffset < log.startOffset) log.restart(base)
-    else log.truncate(cut.endOffset)
+    if (truncation.endOffset < log.startOffset) log.reset(base)
+    else log.truncate(truncation.endOffset)
     this.#highWatermark = follower.highWatermark
-    this.#surroundings.cut(this)
+    this.#deps.onTruncated(this)
   }
 
-  #restart(
+  #resetLog(
     follower: PartitionFollower,
     { id, base }: ReplicationMessage & { kind: 'outOfRange' },
   ): void {
-    const restart = follower.outOfRange(id, base?.nextOffset ?? 0n)
-    if (restart.kind === 'stale') return
+    const reset = follower.handleOutOfRange(id, base?.nextOffset ?? 0n)
+    if (reset.kind === 'stale') return
     this.#subscriptionId = -1
-    if (restart.kind === 'fatal') {
-      this.#surroundings.broken(this)
+    if (reset.kind === 'fatal') {
+      this.#deps.onFatalDivergence(this)
       return
     }
-    this.log.restart(base)
-    this.#surroundings.cut(this)
+    this.log.reset(base)
+    this.#deps.onTruncated(this)
   }
 
   #append(
@@ -409,22 +418,22 @@ export class PartitionReplica {
     const { log } = this
     const { id } = message
     for (const batch of message.batches) {
-      const verdict = follower.judge(id, batch, {
+      const verdict = follower.validateBatch(id, batch, {
         logStartOffset: log.startOffset,
         logEndOffset: log.endOffset,
       })
       if (verdict === 'append') log.append(batch)
-      else if (verdict === 'gap') follower.unsubscribed()
+      else if (verdict === 'gap') follower.onUnsubscribed()
       if (verdict === 'gap' || verdict === 'stale') break
     }
     if (isFlushed) log.flush()
-    if (follower.committed(id, message.highWatermark, log.endOffset)) {
+    if (follower.updateHighWatermark(id, message.highWatermark, log.endOffset)) {
       this.#highWatermark = follower.highWatermark
-      this.#surroundings.seen(this)
+      this.#deps.onFollowerCommit(this)
     }
     const isCurrent = id === this.#subscriptionId && follower.isAccepted
     const { logStartOffset: start } = message
-    if (isCurrent) log.moveStart(min(start, this.#highWatermark))
+    if (isCurrent) log.advanceStartOffset(min(start, this.#highWatermark))
   }
 }
 

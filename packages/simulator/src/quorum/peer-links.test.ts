@@ -1,4 +1,4 @@
-// Links between brokers, where one side may not know that they are over.
+// Tests half-open connections between brokers.
 import { silentLogger } from '@naru/base'
 import { expect, it } from 'vitest'
 import type { Frame, Hello } from '../../../consensus/src/peers/frame.ts'
@@ -12,7 +12,7 @@ const address = (nodeId: number) => ({ host: `n${nodeId}`, port: 1 })
 async function startPeers(
   hosts: SimulatedNetwork,
   nodeId: number,
-  heard: Frame[],
+  received: Frame[],
   down: (peer: Hello) => void = () => {},
 ) {
   const { process, network } = hosts.start(`n${nodeId}`)
@@ -31,84 +31,87 @@ async function startPeers(
     self: () => self,
     addressOf: address,
   })
-  peers.handle({ hello() {}, undelivered() {}, frame: (_, frame) => heard.push(frame), down })
+  peers.handle({ hello() {}, undelivered() {}, frame: (_, frame) => received.push(frame), down })
   await peers.listen(address(nodeId))
   return peers
 }
 
-it('answers over the link that it hears, not over a newer one that leads nowhere', async () => {
+it('responds on the link that it receives from, not on a newer half-open link', async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const clock = new SimulatedClock()
     const hosts = new SimulatedNetwork(clock, new SeededRandom(seed))
-    const heardByOne: Frame[] = []
-    const heardByTwo: Frame[] = []
-    const one = await startPeers(hosts, 1, heardByOne)
-    const two = await startPeers(hosts, 2, heardByTwo)
-    await clock.drive(two.greet(address(1)))
-    await clock.drive(one.greet(address(2)))
-    await clock.drive(clock.pause(10))
+    const receivedBy1: Frame[] = []
+    const receivedBy2: Frame[] = []
+    const broker1 = await startPeers(hosts, 1, receivedBy1)
+    const broker2 = await startPeers(hosts, 2, receivedBy2)
+    await clock.drive(broker2.handshake(address(1)))
+    await clock.drive(broker1.handshake(address(2)))
+    await clock.drive(clock.sleep(10))
     const [, newer] = hosts.streams
-    // The second broker learns it; the first goes on as if nothing had happened.
-    newer?.breakHalf(0)
-    await clock.drive(clock.pause(100))
-    heardByOne.length = 0
-    heardByTwo.length = 0
-    two.post(1, { isGoodbye: false, calls: [{ id: 1, operation: 'a', payload: Buffer.alloc(0) }] })
-    await clock.drive(clock.pause(100))
-    expect(heardByOne).toHaveLength(1)
-    one.post(2, { results: [{ id: 1, index: 0n, payload: Buffer.alloc(0) }] })
-    await clock.drive(clock.pause(100))
-    expect(heardByTwo).toHaveLength(1)
+    // Only broker 2 observes the failure.
+    newer?.makeHalfOpen(0)
+    await clock.drive(clock.sleep(100))
+    receivedBy1.length = 0
+    receivedBy2.length = 0
+    broker2.post(1, {
+      isGoodbye: false,
+      calls: [{ id: 1, operation: 'a', payload: Buffer.alloc(0) }],
+    })
+    await clock.drive(clock.sleep(100))
+    expect(receivedBy1).toHaveLength(1)
+    broker1.post(2, { results: [{ id: 1, index: 0n, payload: Buffer.alloc(0) }] })
+    await clock.drive(clock.sleep(100))
+    expect(receivedBy2).toHaveLength(1)
   }
 })
 
-it('opens another link when nothing comes back over the one that there is', async () => {
+it('reconnects when the existing link is unresponsive', async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const clock = new SimulatedClock()
     const hosts = new SimulatedNetwork(clock, new SeededRandom(seed))
-    const heard: Frame[] = []
-    const one = await startPeers(hosts, 1, [])
-    await startPeers(hosts, 2, heard)
-    await clock.drive(one.greet(address(2)))
-    await clock.drive(clock.pause(10))
-    hosts.streams[0]?.breakHalf(0)
-    await clock.drive(clock.pause(100))
-    heard.length = 0
+    const received: Frame[] = []
+    const broker1 = await startPeers(hosts, 1, [])
+    await startPeers(hosts, 2, received)
+    await clock.drive(broker1.handshake(address(2)))
+    await clock.drive(clock.sleep(10))
+    hosts.streams[0]?.makeHalfOpen(0)
+    await clock.drive(clock.sleep(100))
+    received.length = 0
     for (let second = 0; second < 8; second++) {
-      one.post(2, { calls: [{ id: 1, operation: 'a', payload: Buffer.alloc(0) }] })
-      await clock.drive(clock.pause(1_000))
+      broker1.post(2, { calls: [{ id: 1, operation: 'a', payload: Buffer.alloc(0) }] })
+      await clock.drive(clock.sleep(1_000))
     }
-    expect(heard.length).toBeGreaterThan(0)
+    expect(received.length).toBeGreaterThan(0)
   }
 })
 
-it('does not look after itself when it finds itself among the addresses where it looks for others', async () => {
+it('does not monitor itself when its own address is a bootstrap server', async () => {
   const clock = new SimulatedClock()
   const hosts = new SimulatedNetwork(clock, new SeededRandom(1))
-  const downs: Hello[] = []
-  const one = await startPeers(hosts, 1, [], (peer) => downs.push(peer))
-  await clock.drive(one.greet(address(1)))
-  await clock.drive(clock.pause(1_000))
-  // A watch on the process would ask it again who it is, and so on for ever.
-  expect(downs).toEqual([])
+  const downPeers: Hello[] = []
+  const broker1 = await startPeers(hosts, 1, [], (peer) => downPeers.push(peer))
+  await clock.drive(broker1.handshake(address(1)))
+  await clock.drive(clock.sleep(1_000))
+  // Monitoring itself would cause an endless handshake loop.
+  expect(downPeers).toEqual([])
   expect(hosts.streams).toEqual([])
 })
 
-it('trusts a new link, however long there was no answer over the old one', async () => {
+it('uses a new link regardless of how long the old one was unresponsive', async () => {
   const clock = new SimulatedClock()
   const hosts = new SimulatedNetwork(clock, new SeededRandom(1))
-  const heard: Frame[] = []
-  const one = await startPeers(hosts, 1, [])
-  const two = await startPeers(hosts, 2, heard)
-  const asked = { calls: [{ id: 1, operation: 'a', payload: Buffer.alloc(0) }] }
-  await clock.drive(one.greet(address(2)))
-  await clock.drive(clock.pause(10))
-  hosts.streams[0]?.breakHalf(0)
-  one.post(2, asked)
-  await clock.drive(clock.pause(10_000))
-  await clock.drive(two.greet(address(1)))
-  heard.length = 0
-  one.post(2, asked)
-  await clock.drive(clock.pause(100))
-  expect(heard).toHaveLength(1)
+  const received: Frame[] = []
+  const broker1 = await startPeers(hosts, 1, [])
+  const broker2 = await startPeers(hosts, 2, received)
+  const request = { calls: [{ id: 1, operation: 'a', payload: Buffer.alloc(0) }] }
+  await clock.drive(broker1.handshake(address(2)))
+  await clock.drive(clock.sleep(10))
+  hosts.streams[0]?.makeHalfOpen(0)
+  broker1.post(2, request)
+  await clock.drive(clock.sleep(10_000))
+  await clock.drive(broker2.handshake(address(1)))
+  received.length = 0
+  broker1.post(2, request)
+  await clock.drive(clock.sleep(100))
+  expect(received).toHaveLength(1)
 })

@@ -1,8 +1,8 @@
-// What may be concluded from the end of a stream: a process that is thought dead wrongly costs an election.
+// Tests failure detection after a stream closes. A false positive causes an unnecessary election.
 import { beforeEach, expect, it } from 'vitest'
 import type { Hello } from '../../../consensus/src/peers/frame.ts'
-import type { LinkEnd } from '../../../consensus/src/peers/peer-link.ts'
-import { ProcessWatch } from '../../../consensus/src/peers/process-watch.ts'
+import { PeerExitDetector } from '../../../consensus/src/peers/peer-exit-detector.ts'
+import type { LinkCloseReason } from '../../../consensus/src/peers/peer-link.ts'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 
 const peer: Hello = {
@@ -16,48 +16,51 @@ const peer: Hello = {
 }
 
 let clock: SimulatedClock
-let gone: number
-let watch: ProcessWatch
-let answers: (Hello | LinkEnd)[]
+let deathCount: number
+let watch: PeerExitDetector
+let responses: (Hello | LinkCloseReason)[]
 
 beforeEach(() => {
   clock = new SimulatedClock()
-  gone = 0
-  answers = []
-  watch = new ProcessWatch({
+  deathCount = 0
+  responses = []
+  watch = new PeerExitDetector({
     clock,
-    greet: async () => answers.shift() ?? 'lost',
-    onGone: () => {
-      gone++
+    handshake: async () => responses.shift() ?? 'lost',
+    onExit: () => {
+      deathCount++
     },
   })
 })
 
-async function afterEnd(end: LinkEnd, ...found: (Hello | LinkEnd)[]): Promise<number> {
-  answers.push(...found)
-  watch.down(peer, end)
-  await clock.drive(clock.pause(1_000))
-  return gone
+async function deathsAfterClose(
+  end: LinkCloseReason,
+  ...probeResults: (Hello | LinkCloseReason)[]
+): Promise<number> {
+  responses.push(...probeResults)
+  watch.onPeerDisconnected(peer, end)
+  await clock.drive(clock.sleep(1_000))
+  return deathCount
 }
 
-it('believes a farewell', async () => {
-  expect(await afterEnd('goodbye')).toBe(1)
+it('reports a peer dead after its shutdown notice', async () => {
+  expect(await deathsAfterClose('goodbye')).toBe(1)
 })
 
-it('says nothing of a process whose stream broke, nor of one that does not answer', async () => {
-  expect(await afterEnd('lost')).toBe(0)
-  expect(await afterEnd('refused', 'lost')).toBe(0)
-  expect(await afterEnd('ended', 'refused', 'lost')).toBe(0)
+it('does not report a peer whose stream broke or whose probe timed out', async () => {
+  expect(await deathsAfterClose('lost')).toBe(0)
+  expect(await deathsAfterClose('refused', 'lost')).toBe(0)
+  expect(await deathsAfterClose('ended', 'refused', 'lost')).toBe(0)
 })
 
-it('says nothing of a process that answers', async () => {
-  expect(await afterEnd('refused', peer)).toBe(0)
+it('does not report a peer that responds to a probe', async () => {
+  expect(await deathsAfterClose('refused', peer)).toBe(0)
 })
 
-it('knows that it is gone when nobody listens there, asked twice', async () => {
-  expect(await afterEnd('refused', 'refused', 'refused')).toBe(1)
+it('reports a peer dead after two refused connections', async () => {
+  expect(await deathsAfterClose('refused', 'refused', 'refused')).toBe(1)
 })
 
-it('knows that it is gone when another process answers there', async () => {
-  expect(await afterEnd('refused', { ...peer, incarnationId: 'j' })).toBe(1)
+it('reports a peer dead when a different incarnation responds', async () => {
+  expect(await deathsAfterClose('refused', { ...peer, incarnationId: 'j' })).toBe(1)
 })

@@ -1,11 +1,11 @@
-// Snapshots beside a log that goes on while they are written.
+// Tests snapshots that are written while the log advances.
 import { MemoryDisk, MemoryRaftStorage } from '@naru/consensus'
 import type { Raft } from '@naru/raft'
 import { beforeEach, expect, it } from 'vitest'
 import { SnapshotExchange } from '../../../consensus/src/quorum/snapshot-exchange.ts'
 
-/** What the exchange asks of the core. */
-class Core {
+/** The subset of the Raft core that snapshot transfer uses. */
+class FakeRaft {
   commitIndex = 9n
   readonly installed: bigint[] = []
   readonly log = {
@@ -29,7 +29,7 @@ class Core {
   }
 }
 
-let core: Core
+let core: FakeRaft
 let disk: MemoryDisk
 let state: string
 let restored: string[]
@@ -37,7 +37,7 @@ let storage: MemoryRaftStorage
 let exchange: SnapshotExchange
 
 beforeEach(() => {
-  core = new Core()
+  core = new FakeRaft()
   disk = new MemoryDisk()
   state = 'nine'
   restored = []
@@ -60,31 +60,31 @@ beforeEach(() => {
   })
 })
 
-it('a snapshot is the state at its index, whatever is applied until it is written', async () => {
-  // Something is under way before it.
+it('a snapshot captures the state at its index despite later applies', async () => {
+  // Queue another operation ahead of the snapshot.
   exchange.send({ to: '2/b', snapshot: { index: 3n, term: 1n, voters: [] }, offset: 0 })
   exchange.take(9n)
   state = 'ten'
-  await turns()
+  await flushMicrotasks()
   expect(String(disk.snapshots.get(9n)?.data)).toBe('nine')
 })
 
-it('a received snapshot takes the place of what lies behind it', async () => {
+it('a received snapshot replaces older state', async () => {
   receive(20n)
-  await turns()
+  await flushMicrotasks()
   expect(restored).toEqual(['twenty'])
   expect(core.installed).toEqual([20n])
 })
 
-it('a received snapshot that the log has passed meanwhile does not set the state back', async () => {
+it('a received snapshot below the commit index does not roll back the state', async () => {
   const { finishReceived } = storage
-  // Appends come while the last piece is checked and put in place.
+  // The commit index advances while the last chunk is verified and installed.
   storage.finishReceived = (snapshot) => {
     core.commitIndex = 25n
     return finishReceived.call(storage, snapshot)
   }
   receive(20n)
-  await turns()
+  await flushMicrotasks()
   expect(restored).toEqual([])
   expect(core.installed).toEqual([20n])
 })
@@ -94,7 +94,6 @@ function receive(index: bigint): void {
   exchange.store({ snapshot, offset: 0, data: Buffer.from('twenty'), isLast: true })
 }
 
-/** Everything that waits for nothing but its turn. */
-async function turns(): Promise<void> {
-  for (let turn = 0; turn < 50; turn++) await Promise.resolve()
+async function flushMicrotasks(): Promise<void> {
+  for (let tick = 0; tick < 50; tick++) await Promise.resolve()
 }

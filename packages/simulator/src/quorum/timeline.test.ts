@@ -1,204 +1,211 @@
-// The timeline on a disk that tears, forgets and fails: what happened is told once and in order, or its absence is.
+// Tests the timeline under torn writes, lost writes and I/O errors. Each event is either delivered
+// once, in order, or covered by a reported gap.
 import { type Logger, silentLogger } from '@naru/base'
 import { describe, expect, it } from 'vitest'
 import {
   numbers,
-  TimelineTrial,
-  type TimelineWorld,
+  type TimelineEnvironment,
+  TimelineHarness,
   timelineContract,
 } from '../../../consensus/src/timeline/timeline.contract.ts'
 import { SeededRandom } from '../machine/seeded-random.ts'
 import { SimulatedClock } from '../machine/simulated-clock.ts'
 import { SimulatedDisk } from '../machine/simulated-disk.ts'
 
-function simulatedWorld(random = new SeededRandom(7)) {
+function simulatedEnvironment(random = new SeededRandom(7)) {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk(clock, random)
-  const world: TimelineWorld = {
+  const env: TimelineEnvironment = {
     fileSystem: disk,
     directory: '/timeline',
     clock,
     drive: (promise) => clock.drive(promise),
   }
-  return { clock, disk, world }
+  return { clock, disk, world: env }
 }
 
 describe('on a simulated disk', () => {
-  timelineContract(() => simulatedWorld().world)
+  timelineContract(() => simulatedEnvironment().world)
 })
 
-it('writes sooner what somebody waits for', async () => {
-  const { clock, world } = simulatedWorld()
-  const trial = new TimelineTrial(world)
-  await trial.start({ isEmpty: true })
-  const changed = trial.timeline.changed(trial.timeline.version, new AbortController().signal)
+it('flushes early when a reader is waiting', async () => {
+  const { clock, world: env } = simulatedEnvironment()
+  const harness = new TimelineHarness(env)
+  await harness.start({ isEmpty: true })
+  const changed = harness.timeline.changed(harness.timeline.version, new AbortController().signal)
   const beforeMs = clock.monotonic()
-  trial.apply(1)
+  harness.apply(1)
   await clock.drive(changed)
   expect(clock.monotonic() - beforeMs).toBeLessThan(50)
 })
 
-describe('an error of the disk', () => {
-  async function trialOf(logged: unknown[] = [], bytesMax = 64 << 20) {
-    const { disk, world } = simulatedWorld()
-    const note = (event: string) => void logged.push(event)
-    const logger: Logger = { ...silentLogger, warn: note, info: note }
-    const trial = new TimelineTrial(world, { segmentBytes: 500, bytesMax }, logger)
-    await trial.start({ isEmpty: true })
-    return { disk, trial }
+describe('a disk fault', () => {
+  async function setup(logged: unknown[] = [], maxBytes = 64 << 20) {
+    const { disk, world: env } = simulatedEnvironment()
+    const record = (event: string) => void logged.push(event)
+    const logger: Logger = { ...silentLogger, warn: record, info: record }
+    const harness = new TimelineHarness(env, { segmentBytes: 500, maxBytes }, logger)
+    await harness.start({ isEmpty: true })
+    return { disk, trial: harness }
   }
 
   it.each(['write', 'open', 'remove', 'make directory'])(
-    'on %s is logged once, is a gap, and is over when the disk works again',
+    'on %s is logged once and reported as a gap until the disk recovers',
     async (operation) => {
       const logged: unknown[] = []
-      const { disk, trial } = await trialOf(logged, operation === 'remove' ? 2_000 : undefined)
-      if (operation !== 'make directory') await trial.write(1, 3)
-      disk.fault = (each) => (each === operation ? 'ENOSPC' : undefined)
+      const { disk, trial: harness } = await setup(
+        logged,
+        operation === 'remove' ? 2_000 : undefined,
+      )
+      if (operation !== 'make directory') await harness.write(1, 3)
+      disk.fault = (diskOperation) => (diskOperation === operation ? 'ENOSPC' : undefined)
       for (let index = 4; index <= 40; index++) {
-        trial.apply(index)
-        await trial.write()
-        trial.nowMs += 7_000
+        harness.apply(index)
+        await harness.write()
+        harness.nowMs += 7_000
       }
-      const failing = await trial.told().catch(() => [])
+      const failing = await harness.summary().catch(() => [])
       disk.fault = () => undefined
-      trial.nowMs += 60_000
-      await trial.write(41, 42)
-      const told = await trial.told()
+      harness.nowMs += 60_000
+      await harness.write(41, 42)
+      const delivered = await harness.summary()
       expect(logged).toEqual(['timeline-incomplete', 'timeline-resumed'])
-      expect(told.at(-3)).toMatch(/-40 disk$/)
-      expect(failing.at(-1)).toBe(operation === 'open' ? undefined : told.at(-3))
-      expect(told.slice(-2)).toEqual(['41', '42'])
-      await trial.close(42)
-      await trial.start()
-      expect(await trial.told()).toEqual(told)
+      expect(delivered.at(-3)).toMatch(/-40 disk$/)
+      expect(failing.at(-1)).toBe(operation === 'open' ? undefined : delivered.at(-3))
+      expect(delivered.slice(-2)).toEqual(['41', '42'])
+      await harness.close(42)
+      await harness.start()
+      expect(await harness.summary()).toEqual(delivered)
     },
   )
 
-  it('at the start is a gap up to where it is over, less what the file turns out to have', async () => {
-    const { disk, trial } = await trialOf()
-    await trial.write(1, 5)
+  it('at startup causes a gap that excludes events already on disk', async () => {
+    const { disk, trial: harness } = await setup()
+    await harness.write(1, 5)
     disk.fault = (operation) => (operation === 'list' ? 'EIO' : undefined)
-    await trial.start()
-    trial.apply(1, 7)
-    expect(await trial.told()).toEqual(['1-7 disk'])
+    await harness.start()
+    harness.apply(1, 7)
+    expect(await harness.summary()).toEqual(['1-7 disk'])
     disk.fault = () => undefined
-    trial.nowMs += 60_000
-    trial.apply(8)
-    await trial.close(8)
-    expect(await trial.told()).toEqual([...numbers(1, 5), '6-7 disk', '8'])
+    harness.nowMs += 60_000
+    harness.apply(8)
+    await harness.close(8)
+    expect(await harness.summary()).toEqual([...numbers(1, 5), '6-7 disk', '8'])
   })
 
-  it('at the start is nothing where the file turns out to have it all', async () => {
-    const { disk, trial } = await trialOf()
-    await trial.write(1, 3)
-    const { sizeBytes: three } = await trial.newest()
-    await trial.write(4, 5)
+  it('at startup causes no gap if all events are already on disk', async () => {
+    const { disk, trial: harness } = await setup()
+    await harness.write(1, 3)
+    const { sizeBytes: threeEventBytes } = await harness.newest()
+    await harness.write(4, 5)
     disk.fault = (operation) => (operation === 'list' ? 'EIO' : undefined)
-    await trial.start()
-    trial.apply(1, 3)
+    await harness.start()
+    harness.apply(1, 3)
     disk.fault = () => undefined
-    trial.nowMs += 60_000
-    trial.apply(4, 6)
-    await trial.close(6)
-    expect(await trial.told()).toEqual(numbers(1, 6))
-    const files = await trial.files()
-    expect(files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)).toBe(2 * three)
+    harness.nowMs += 60_000
+    harness.apply(4, 6)
+    await harness.close(6)
+    expect(await harness.summary()).toEqual(numbers(1, 6))
+    const files = await harness.files()
+    expect(files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)).toBe(2 * threeEventBytes)
   })
 
-  it('that is slow keeps a bounded number of events', async () => {
-    const { disk, trial } = await trialOf()
+  it('that delays writes buffers a bounded number of events', async () => {
+    const { disk, trial: harness } = await setup()
     disk.delay = (operation) => (operation === 'write' ? 5_000 : 0)
-    trial.apply(1, 80, 1_000)
+    harness.apply(1, 80, 1_000)
     disk.delay = () => 0
-    await trial.write()
-    trial.apply(81)
-    await trial.close(81)
-    const told = [...new Set(await trial.told())]
-    expect(told).toEqual([...numbers(1, 66), '67-80 overload', '81'])
+    await harness.write()
+    harness.apply(81)
+    await harness.close(81)
+    const delivered = [...new Set(await harness.summary())]
+    expect(delivered).toEqual([...numbers(1, 66), '67-80 overload', '81'])
   })
 })
 
-/** Lives of one voter: the log is whole, the file may be anything; and its last words, read to the end. */
-async function walk(seed: number): Promise<void> {
+/**
+ * Simulates restarts of one voter with an intact metadata log and an unreliable timeline file, and
+ * verifies the full timeline after each.
+ */
+async function simulate(seed: number): Promise<void> {
   const random = new SeededRandom(seed)
-  const { clock, disk, world } = simulatedWorld(random.split())
+  const { clock, disk, world: env } = simulatedEnvironment(random.split())
   const limits = {
     segmentBytes: random.pick([300, 2_000]),
-    bytesMax: random.pick([1_500, 100_000]),
+    maxBytes: random.pick([1_500, 100_000]),
   }
-  const trial = new TimelineTrial(world, limits)
-  /** By index, how many events an entry has. */
+  const harness = new TimelineHarness(env, limits)
+  /** The event count of each log entry, by index. */
   const log: number[] = [0]
   let snapshot = 0
-  const apply = (index: number) => trial.apply(index, index, log[index] ?? 0)
-  await trial.start({ isEmpty: true })
-  const lives = 1 + random.below(5)
-  for (let life = 0; life < lives; life++) {
+  const apply = (index: number) => harness.apply(index, index, log[index] ?? 0)
+  await harness.start({ isEmpty: true })
+  const incarnations = 1 + random.below(5)
+  for (let incarnation = 0; incarnation < incarnations; incarnation++) {
     for (let steps = random.below(60); steps > 0; steps--) {
-      trial.isVoter = random.chance(0.02) ? !trial.isVoter : trial.isVoter
+      harness.isVoter = random.chance(0.02) ? !harness.isVoter : harness.isVoter
       disk.fault = random.chance(0.05) ? () => 'EIO' : () => undefined
       log.push(random.pick([0, 1, 1, 2, 300]))
       apply(log.length - 1)
       if (random.chance(0.1)) {
         snapshot = log.length - 1
-        trial.timeline.passed(BigInt(snapshot))
+        harness.timeline.checkpoint(BigInt(snapshot))
       }
-      if (random.chance(0.5)) await clock.drive(clock.pause(random.below(300)))
-      trial.nowMs += random.pick([1, 1_000, 70_000])
+      if (random.chance(0.5)) await clock.drive(clock.sleep(random.below(300)))
+      harness.nowMs += random.pick([1, 1_000, 70_000])
     }
     disk.fault = () => undefined
     const end = random.pick(['close', 'crash', 'power'])
-    if (end === 'close') await trial.close(log.length - 1)
+    if (end === 'close') await harness.close(log.length - 1)
     else if (end === 'crash') disk.crash()
     else disk.losePower()
-    await trial.start()
-    trial.isVoter = true
-    trial.timeline.restored(BigInt(snapshot))
+    await harness.start()
+    harness.isVoter = true
+    harness.timeline.restored(BigInt(snapshot))
     for (let index = snapshot + 1; index < log.length; index++) apply(index)
-    const isForgetful = random.chance(0.3)
-    await trial.write()
-    const items = await trial.read(1, { limit: random.pick([1, 50]), isForgetful: false })
-    expect(problemsOf(items, log), `seed ${seed}, life ${life}`).toEqual([])
-    if (isForgetful) await trial.read(random.below(log.length), { limit: 400, isForgetful: true })
+    const isIndexOnly = random.chance(0.3)
+    await harness.write()
+    const items = await harness.read(1, { limit: random.pick([1, 50]), isIndexOnly: false })
+    expect(findViolations(items, log), `seed ${seed}, incarnation ${incarnation}`).toEqual([])
+    if (isIndexOnly) await harness.read(random.below(log.length), { limit: 400, isIndexOnly: true })
   }
-  await trial.close(log.length - 1)
+  await harness.close(log.length - 1)
 }
 
-function problemsOf(
-  items: Awaited<ReturnType<TimelineTrial['read']>>,
+function findViolations(
+  items: Awaited<ReturnType<TimelineHarness['read']>>,
   log: readonly number[],
 ): string[] {
-  const problems: string[] = []
+  const violations: string[] = []
   let index = 0
   let count = 0
-  /** Everything up to `next` must have been told by now. */
-  const pass = (next: number) => {
+  /** Checks that all events below index `next` were delivered. */
+  const advanceTo = (next: number) => {
     for (; index < next; index++, count = 0) {
-      if (count !== (log[index] ?? 0)) problems.push(`${index}: ${count} of ${log[index]}`)
+      if (count !== (log[index] ?? 0)) violations.push(`${index}: ${count} of ${log[index]}`)
     }
   }
   for (const item of items) {
     if (item.kind === 'events') {
-      const at = Number(item.index)
-      if (at < index) problems.push(`${at} after ${index}`)
-      pass(at)
+      const itemIndex = Number(item.index)
+      if (itemIndex < index) violations.push(`${itemIndex} after ${index}`)
+      advanceTo(itemIndex)
       for (const event of item.events) {
         const topic = 'topic' in event ? event.topic : ''
-        if (topic !== `topic-${at}-${count++}`) problems.push(`${at}: ${topic}`)
+        if (topic !== `topic-${itemIndex}-${count++}`) violations.push(`${itemIndex}: ${topic}`)
       }
     } else {
       const [from, to] = [Number(item.fromIndex), Number(item.index)]
-      if (from < index) problems.push(`gap ${from} after ${index}`)
-      pass(from)
+      if (from < index) violations.push(`gap ${from} after ${index}`)
+      advanceTo(from)
       index = to + 1
       count = 0
     }
   }
-  pass(log.length)
-  return problems
+  advanceTo(log.length)
+  return violations
 }
 
-it('tells everything once, or that it cannot, whatever becomes of processes and disk', async () => {
-  for (let seed = 1; seed <= 60; seed++) await walk(seed)
+it('delivers each event once or reports a gap, across crashes and disk faults', async () => {
+  for (let seed = 1; seed <= 60; seed++) await simulate(seed)
 }, 60_000)

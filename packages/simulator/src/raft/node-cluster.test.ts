@@ -1,4 +1,4 @@
-// The real shell of Raft on simulated time, network and disks: what the walks do with the core alone, the loop around it does too.
+// Tests RaftNode, the I/O loop around the Raft core, with a simulated clock, network and disks.
 import {
   type LogLimits,
   MemoryDisk,
@@ -13,10 +13,10 @@ import { SimulatedClock } from '../machine/simulated-clock.ts'
 
 const keys = ['1/a', '2/a', '3/a']
 
-/** Remembers every payload that was applied. */
+/** Records every applied payload. */
 class Register implements StateMachine {
   values: string[] = []
-  /** How many values each snapshot had. */
+  /** The number of values in each snapshot. */
   readonly snapshots: number[] = []
 
   apply(payload: Buffer): void {
@@ -76,22 +76,23 @@ class NodeCluster {
     const node = this.nodes.get(key)
     this.nodes.delete(key)
     await node?.[Symbol.asyncDispose]()
-    for (const other of this.nodes.values()) other.forget(key)
+    for (const other of this.nodes.values()) other.onPeerExit(key)
   }
 
   get leader(): RaftNode | undefined {
     return [...this.nodes.values()].find((node) => node.isLeader)
   }
 
-  async until(condition: () => boolean, limitMs = 10_000): Promise<void> {
-    const end = this.clock.monotonic() + limitMs
+  async until(condition: () => boolean, timeoutMs = 10_000): Promise<void> {
+    const deadlineMs = this.clock.monotonic() + timeoutMs
     while (!condition()) {
-      if (this.clock.monotonic() > end) throw new Error('It did not come to that')
+      if (this.clock.monotonic() > deadlineMs)
+        throw new Error(`Condition was not met within ${timeoutMs} ms`)
       await this.clock.step()
     }
   }
 
-  /** Proposes at whoever leads, again and again until it is acknowledged. */
+  /** Proposes to the current leader, retrying until the entry is applied. */
   async put(value: string): Promise<void> {
     for (;;) {
       await this.until(() => this.leader !== undefined)
@@ -123,14 +124,14 @@ afterEach(async () => {
   expect(cluster.fatal).toEqual([])
 })
 
-it('acknowledges what all apply in one order', async () => {
+it('all nodes apply acknowledged entries in the same order', async () => {
   for (let i = 0; i < 10; i++) await cluster.put(`v${i}`)
   const expected = Array.from({ length: 10 }, (_, i) => `v${i}`)
   await cluster.until(() => keys.every((key) => cluster.registers.get(key)?.values.length === 10))
   for (const key of keys) expect(cluster.registers.get(key)?.values).toEqual(expected)
 })
 
-it('loses nothing when its leader dies again and again', async () => {
+it('loses no acknowledged entries across repeated leader failures', async () => {
   const acknowledged: string[] = []
   for (let round = 0; round < 6; round++) {
     for (let i = 0; i < 4; i++) {
@@ -149,23 +150,23 @@ it('loses nothing when its leader dies again and again', async () => {
   for (const key of keys) expect(cluster.registers.get(key)?.values).toEqual(acknowledged)
 })
 
-it('takes a snapshot when what follows the last one is twice its size', async () => {
+it('takes a snapshot when the log reaches twice the size of the last snapshot', async () => {
   const limits = { snapshotBytes: 5_000 }
   for (const key of keys) await cluster.kill(key)
   for (const key of keys) await cluster.start(key, limits)
   for (let i = 0; i < 60; i++) await cluster.put('v'.repeat(1_000))
-  const taken = () => cluster.registers.get('1/a')?.snapshots ?? []
-  await cluster.until(() => taken().length === 3)
-  expect(taken()).toEqual([5, 15, 45])
-  // A start knows the size of what it restores.
+  const snapshotSizes = () => cluster.registers.get('1/a')?.snapshots ?? []
+  await cluster.until(() => snapshotSizes().length === 3)
+  expect(snapshotSizes()).toEqual([5, 15, 45])
+  // The restored snapshot's size sets the threshold after a restart.
   await cluster.kill('1/a')
   await cluster.start('1/a', limits)
   for (let i = 0; i < 60; i++) await cluster.put('v'.repeat(1_000))
   await cluster.until(() => cluster.registers.get('1/a')?.values.length === 120)
-  expect(taken()).toEqual([])
+  expect(snapshotSizes()).toEqual([])
 })
 
-it('brings back a node that was away for longer than the log reaches, by a snapshot', async () => {
+it('a node behind the compacted log catches up from a snapshot', async () => {
   await cluster.put('first')
   await cluster.kill('3/a')
   for (let i = 0; i < 60; i++) await cluster.put(`v${i}`)
@@ -173,7 +174,7 @@ it('brings back a node that was away for longer than the log reaches, by a snaps
   await cluster.start('3/a')
   await cluster.until(() => cluster.registers.get('3/a')?.values.length === 61)
   expect(cluster.disks.get('3/a')?.state.snapshot?.index).toBeGreaterThan(20n)
-  // And it starts from there.
+  // The node restarts from the installed snapshot.
   await cluster.kill('3/a')
   await cluster.start('3/a')
   await cluster.put('last')
@@ -181,7 +182,7 @@ it('brings back a node that was away for longer than the log reaches, by a snaps
   expect(cluster.registers.get('3/a')?.values).toHaveLength(62)
 })
 
-it('reads see what was acknowledged before, and fail where nobody leads', async () => {
+it('read barrier succeeds on the leader and fails on a follower', async () => {
   await cluster.put('seen')
   const leader = cluster.leader as RaftNode
   await cluster.clock.drive(leader.readBarrier())
@@ -189,7 +190,7 @@ it('reads see what was acknowledged before, and fail where nobody leads', async 
   await expect(follower.readBarrier()).rejects.toMatchObject({ code: 'NOT_LEADER' })
 })
 
-it('hands its leadership over, and changes its voters', async () => {
+it('transfers leadership and changes voters', async () => {
   await cluster.put('one')
   const target = [...cluster.nodes].find(([, node]) => !node.isLeader)?.[0] as ReplicaKey
   expect(cluster.leader?.transferLeadership(target)).toBeUndefined()

@@ -1,6 +1,6 @@
 /**
- * The leaders, committed and acknowledged entries of the whole cluster, which no single replica knows. Throws when an invariant is
- * violated.
+ * The global history of leaders and committed entries, which no single replica has. Throws when an
+ * invariant is violated.
  */
 import type { Entry, Message, ReplicaKey } from '@naru/raft'
 import { majority } from '@naru/raft'
@@ -10,7 +10,7 @@ export class Violation extends Error {
   override readonly name = 'Violation'
 }
 
-export function mustHold(condition: boolean, invariant: string, detail: () => string): void {
+export function checkInvariant(condition: boolean, invariant: string, detail: () => string): void {
   if (!condition) throw new Violation(`${invariant}: ${detail()}`)
 }
 
@@ -42,43 +42,49 @@ export class RaftHistory {
     return this.#lastCommitted
   }
 
-  /** At most one leader in a term (Raft §5.2); it holds every committed entry (§5.4). */
-  becameLeader(
+  /** A term has at most one leader (Raft §5.2), which has every committed entry (§5.4). */
+  recordLeader(
     replica: ReplicaKey,
     term: bigint,
     termAt: (index: bigint) => bigint | undefined,
     baseIndex: bigint,
   ): void {
     const other = this.#leaders.get(term) ?? replica
-    mustHold(other === replica, 'election safety', () => `${other} and ${replica} in term ${term}`)
+    checkInvariant(
+      other === replica,
+      'election safety',
+      () => `${other} and ${replica} in term ${term}`,
+    )
     this.#leaders.set(term, replica)
     for (let index = baseIndex + 1n; index <= this.#lastCommitted; index++) {
       const committed = this.#committed.get(index)
-      mustHold(
+      checkInvariant(
         committed === undefined || termAt(index) === committed.term,
         'leader completeness',
-        () => `${replica} of term ${term} lacks ${index}/${committed?.term}, has ${termAt(index)}`,
+        () =>
+          `leader ${replica} of term ${term} is missing entry ${index}/${committed?.term}, has term ${termAt(index)}`,
       )
     }
   }
 
-  /** Same index and term: same log up to there (§5.3). */
-  wrote(replica: ReplicaKey, entry: Entry, hash: number): void {
-    const place = `${entry.index}/${entry.term}`
-    const known = this.#prefixes.get(place) ?? hash
-    mustHold(known === hash, 'log matching', () => `${replica} at ${place}`)
-    this.#prefixes.set(place, known)
+  /** Checks log matching: the same index and term imply the same prefix (§5.3). */
+  recordWrite(replica: ReplicaKey, entry: Entry, hash: number): void {
+    const key = `${entry.index}/${entry.term}`
+    const existing = this.#prefixes.get(key) ?? hash
+    checkInvariant(existing === hash, 'log matching', () => `${replica} at ${key}`)
+    this.#prefixes.set(key, existing)
   }
 
-  /** Committed entries never change, and all replicas apply the same (§5.4.3). */
-  applied(replica: ReplicaKey, entry: Entry, hash: number): void {
-    const known = this.#committed.get(entry.index)
-    mustHold(
-      known === undefined || known.hash === hash,
+  /** All replicas apply the same entry at each index (§5.4.3). */
+  recordApplied(replica: ReplicaKey, entry: Entry, hash: number): void {
+    const existing = this.#committed.get(entry.index)
+    checkInvariant(
+      existing === undefined || existing.hash === hash,
       'state machine safety',
-      () => `${replica} applies ${entry.index}/${entry.term}, committed is term ${known?.term}`,
+      () =>
+        `${replica} applied ${entry.index}/${entry.term}, but the committed term is ${existing?.term}`,
     )
-    if (known !== undefined) return
+    if (existing !== undefined) return
     const payload = entry.kind === 'data' ? entry.payload.toString() : undefined
     this.#committed.set(entry.index, { term: entry.term, hash, payload })
     if (entry.index > this.#lastCommitted) this.#lastCommitted = entry.index
@@ -88,7 +94,7 @@ export class RaftHistory {
     return index === 0n ? 0 : this.#committed.get(index)?.hash
   }
 
-  /** An acknowledged proposal is in the log, at its place. */
+  /** The payload committed at `index`, if that is a data entry. */
   payloadAt(index: bigint): string | undefined {
     return this.#committed.get(index)?.payload
   }
@@ -97,46 +103,52 @@ export class RaftHistory {
     return [...this.#committed.values()].flatMap(({ payload }) => payload ?? [])
   }
 
-  /** A leader commits only what a majority of its voters has on the disk (R4, R5). */
-  leaderCommitted(
+  /** A committed entry must be durable on a majority of voters (R4, R5). */
+  checkLeaderCommit(
     index: bigint,
-    /** The voters at the entry, and the present ones. */
+    /** The voter set at the entry, and the current one. */
     voterSets: readonly (readonly ReplicaKey[])[],
     diskOf: (replica: ReplicaKey) => SimulatedDisk | undefined,
     term: bigint,
   ): void {
-    const isHeldBy = (voters: readonly ReplicaKey[]) => {
-      const holders = voters.filter((voter) => diskOf(voter)?.holds(index, term) === true)
+    const isOnMajority = (voters: readonly ReplicaKey[]) => {
+      const holders = voters.filter((voter) => diskOf(voter)?.contains(index, term) === true)
       return holders.length >= majority(voters.length)
     }
-    mustHold(
-      voterSets.some(isHeldBy),
-      'commit needs a majority of disks',
-      () => `${index}/${term} of ${voterSets.join(' or ')}`,
+    checkInvariant(
+      voterSets.some(isOnMajority),
+      'committed entries are durable on a majority',
+      () => `entry ${index}/${term}, voters ${voterSets.join(' or ')}`,
     )
   }
 
-  /** Votes and acknowledgements are sent only after the disk has their state. */
-  sent(message: Message, disk: SimulatedDisk): void {
+  /** Votes and acknowledgements may be sent only after the state they report is durable. */
+  checkSent(message: Message, disk: SimulatedDisk): void {
     const { term, vote } = disk.hardState
-    const isDurable = (wanted: ReplicaKey | undefined) =>
-      term > message.term || (term === message.term && (wanted === undefined || vote === wanted))
+    const isDurable = (expectedVote: ReplicaKey | undefined) =>
+      term > message.term ||
+      (term === message.term && (expectedVote === undefined || vote === expectedVote))
     if (message.type === 'voteReply' && message.granted) {
-      mustHold(
+      checkInvariant(
         isDurable(message.to),
-        'vote before the disk',
+        'vote is durable before it is granted',
         () => `${message.from} to ${message.to}`,
       )
     } else if (message.type === 'vote') {
-      mustHold(isDurable(message.from), 'campaign before the disk', () => message.from)
+      checkInvariant(
+        isDurable(message.from),
+        'self-vote is durable before campaigning',
+        () => message.from,
+      )
     } else if (message.type === 'appendReply' || message.type === 'heartbeatReply') {
-      mustHold(isDurable(undefined), 'term before the disk', () => message.from)
+      checkInvariant(isDurable(undefined), 'term is durable before responding', () => message.from)
     }
     if (message.type !== 'appendReply' || message.rejected !== undefined) return
-    mustHold(
+    checkInvariant(
       disk.lastIndex >= message.matchIndex,
-      'acknowledgement before the disk',
-      () => `${message.from} has ${disk.lastIndex}, says ${message.matchIndex}`,
+      'entries are durable before they are acknowledged',
+      () =>
+        `${message.from} acknowledged ${message.matchIndex}, but its durable index is ${disk.lastIndex}`,
     )
   }
 }

@@ -1,4 +1,4 @@
-/** One replica: the core, a disk and a shell with delays. A crash loses everything except the disk. */
+/** A Raft core with a simulated disk and I/O delays. Only the disk survives a crash. */
 import {
   defaultLimits,
   type Entry,
@@ -11,23 +11,23 @@ import {
 } from '@naru/raft'
 import type { EventQueue } from '../machine/event-queue.ts'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import { chainHash, mustHold, type RaftHistory } from './raft-history.ts'
+import { chainHash, checkInvariant, type RaftHistory } from './raft-history.ts'
 import { SimulatedDisk } from './simulated-raft-disk.ts'
 
 export const electionBaseMs = 600
 export const heartbeatMs = 150
 const chunkBytes = 6
 
-export interface ReplicaWorld {
+export interface ReplicaEnvironment {
   readonly queue: EventQueue
   readonly history: RaftHistory
   readonly random: SeededRandom
   readonly contacts: readonly ReplicaKey[]
-  /** How long a write takes. */
-  diskMs(replica: ReplicaKey): number
+  /** The latency of the next write. */
+  diskLatencyMs(replica: ReplicaKey): number
   send(message: Message): void
   diskOf(replica: ReplicaKey): SimulatedDisk | undefined
-  /** An entry was applied by somebody. */
+  /** Called when any replica applies an entry. */
   onApplied(replica: ReplicaKey, entry: Entry): void
   onRead(id: number, index: bigint): void
 }
@@ -36,13 +36,13 @@ export class SimulatedReplica {
   readonly key: ReplicaKey
   readonly disk: SimulatedDisk
   raft: Raft | undefined
-  /** When a majority of voters was last heard, for the check of R3. */
-  readonly heardMs = new Map<ReplicaKey, number>()
-  /** Since when it has its role and its voters. */
-  steadySinceMs = 0
-  readonly #world: ReplicaWorld
-  /** Callbacks of an earlier process do nothing. */
-  #process = 0
+  /** The time of the last message from each peer, for checking R3. */
+  readonly lastContactMs = new Map<ReplicaKey, number>()
+  /** The time of the last role or voter change. */
+  stableSinceMs = 0
+  readonly #env: ReplicaEnvironment
+  /** Incremented at each crash and startup, to invalidate pending callbacks. */
+  #generation = 0
   #hash = 0
   #appliedIndex = 0n
   #commitIndex = 0n
@@ -52,10 +52,10 @@ export class SimulatedReplica {
   #isPumpDue = false
   #armedMs = Number.POSITIVE_INFINITY
 
-  constructor(key: ReplicaKey, world: ReplicaWorld) {
+  constructor(key: ReplicaKey, env: ReplicaEnvironment) {
     this.key = key
-    this.#world = world
-    this.disk = new SimulatedDisk(key, world.history)
+    this.#env = env
+    this.disk = new SimulatedDisk(key, env.history)
   }
 
   get appliedIndex(): bigint {
@@ -63,9 +63,9 @@ export class SimulatedReplica {
   }
 
   start(): void {
-    const { queue, contacts, random } = this.#world
-    const stored = this.disk.stored()
-    this.#process++
+    const { queue, contacts, random } = this.#env
+    const stored = this.disk.load()
+    this.#generation++
     this.#hash = stored.snapshot?.hash ?? 0
     this.#appliedIndex = stored.snapshot?.index ?? 0n
     this.#commitIndex = this.#appliedIndex
@@ -88,22 +88,22 @@ export class SimulatedReplica {
   }
 
   crash(): void {
-    this.#process++
+    this.#generation++
     this.raft = undefined
   }
 
   receive(message: Message): void {
     if (this.raft === undefined) return
-    this.heardMs.set(message.from, this.#world.queue.nowMs)
-    this.raft.step(message, this.#world.queue.nowMs)
+    this.lastContactMs.set(message.from, this.#env.queue.nowMs)
+    this.raft.step(message, this.#env.queue.nowMs)
     this.pump()
   }
 
-  /** Handles all inputs together, a moment later. */
+  /** Schedules processing of the core's output, batching inputs that arrive in the meantime. */
   pump(): void {
     if (this.#isPumpDue) return
     this.#isPumpDue = true
-    this.#later(this.#world.random.below(3) / 2, () => {
+    this.#schedule(this.#env.random.below(3) / 2, () => {
       this.#isPumpDue = false
       for (let isBusy = true; isBusy; ) isBusy = this.#handle((this.raft as Raft).takeReady())
       this.#check()
@@ -112,22 +112,22 @@ export class SimulatedReplica {
   }
 
   /** Runs `action` unless the process has died by then. */
-  #later(delayMs: number, action: () => void): void {
-    const process = this.#process
-    this.#world.queue.after(delayMs, () => {
-      if (process === this.#process && this.raft !== undefined) action()
+  #schedule(delayMs: number, action: () => void): void {
+    const generation = this.#generation
+    this.#env.queue.schedule(delayMs, () => {
+      if (generation === this.#generation && this.raft !== undefined) action()
     })
   }
 
-  /** Returns whether there may be more to do at once. */
+  /** Returns whether more output may be ready immediately. */
   #handle(ready: Ready): boolean {
     const raft = this.raft as Raft
     for (const event of ready.events) {
-      if (event.type !== 'recovered') this.steadySinceMs = this.#world.queue.nowMs
-      if (event.type === 'recovered') this.disk.recovered()
+      if (event.type !== 'recovered') this.stableSinceMs = this.#env.queue.nowMs
+      if (event.type === 'recovered') this.disk.markRecovered()
       if (event.type !== 'role' || event.role !== 'leader') continue
       const { baseIndex } = raft.log
-      this.#world.history.becameLeader(
+      this.#env.history.recordLeader(
         this.key,
         event.term,
         (index) => raft.log.termAt(index),
@@ -136,37 +136,37 @@ export class SimulatedReplica {
     }
     if (ready.persist !== undefined) this.#write(ready.persist)
     for (const message of ready.messages) {
-      this.#world.history.sent(message, this.disk)
-      this.#world.send(message)
+      this.#env.history.checkSent(message, this.disk)
+      this.#env.send(message)
     }
     for (const entry of ready.committed) this.#apply(entry)
-    for (const { id, index } of ready.reads) this.#world.onRead(id, index)
+    for (const { id, index } of ready.reads) this.#env.onRead(id, index)
     for (const request of ready.chunks) this.#sendChunk(request)
     for (const chunk of ready.received) this.#store(chunk)
     return ready.committed.length + ready.received.length + ready.chunks.length > 0
   }
 
   #write(persist: Persist): void {
-    this.#later(this.#world.diskMs(this.key), () => {
+    this.#schedule(this.#env.diskLatencyMs(this.key), () => {
       this.disk.write(persist)
-      ;(this.raft as Raft).persisted(this.#world.queue.nowMs)
+      ;(this.raft as Raft).persisted(this.#env.queue.nowMs)
       this.pump()
     })
   }
 
   #apply(entry: Entry): void {
-    mustHold(
+    checkInvariant(
       entry.index === this.#appliedIndex + 1n,
       'entries are applied in order',
       () => this.key,
     )
     this.#hash = chainHash(this.#hash, entry)
     this.#appliedIndex = entry.index
-    this.#world.history.applied(this.key, entry, this.#hash)
-    this.#world.onApplied(this.key, entry)
+    this.#env.history.recordApplied(this.key, entry, this.#hash)
+    this.#env.onApplied(this.key, entry)
   }
 
-  /** Takes a snapshot of what it has applied. */
+  /** Takes a snapshot at the applied index. */
   takeSnapshot(): void {
     const raft = this.raft
     const index = this.#appliedIndex
@@ -189,11 +189,11 @@ export class SimulatedReplica {
     raft.sendChunk(to, { snapshot, offset, data, isLast: offset + data.length >= bytes.length })
   }
 
-  /** One after the other: a piece of a new snapshot must not be overtaken by one of the old. */
+  /** Stores chunks sequentially, so that those of different snapshots are not reordered. */
   #store(chunk: Ready['received'][number]): void {
-    const { nowMs } = this.#world.queue
-    this.#storedMs = Math.max(this.#storedMs, nowMs + this.#world.diskMs(this.key))
-    this.#later(this.#storedMs - nowMs, () => {
+    const { nowMs } = this.#env.queue
+    this.#storedMs = Math.max(this.#storedMs, nowMs + this.#env.diskLatencyMs(this.key))
+    this.#schedule(this.#storedMs - nowMs, () => {
       const raft = this.raft as Raft
       if (chunk.offset === 0) this.#received = []
       this.#received.push(chunk.data)
@@ -205,7 +205,7 @@ export class SimulatedReplica {
 
   #install(snapshot: Snapshot): void {
     const raft = this.raft as Raft
-    // Appends may have come past it meanwhile.
+    // Appends may have advanced past the snapshot during the transfer.
     if (snapshot.index <= raft.log.commitIndex) {
       raft.snapshotInstalled(snapshot)
       return
@@ -215,24 +215,28 @@ export class SimulatedReplica {
     this.#hash = hash
     this.#appliedIndex = snapshot.index
     raft.snapshotInstalled(snapshot)
-    // Just before the log that the snapshot replaces is dropped.
-    if (this.#world.random.chance(0.2)) this.crash()
+    // Crash after the snapshot is stored but before the old log is discarded.
+    if (this.#env.random.chance(0.2)) this.crash()
   }
 
   #check(): void {
     const raft = this.raft as Raft
     const { log, role, term, voters } = raft
-    const { history } = this.#world
-    mustHold(log.commitIndex >= this.#commitIndex, 'commit index is monotonic', () => this.key)
-    mustHold(log.commitIndex <= log.lastIndex, 'commit index is in the log', () => this.key)
+    const { history } = this.#env
+    checkInvariant(
+      log.commitIndex >= this.#commitIndex,
+      'commit index is monotonic',
+      () => this.key,
+    )
+    checkInvariant(log.commitIndex <= log.lastIndex, 'commit index is in the log', () => this.key)
     if (role === 'leader') {
-      const { term: ledTerm, lastIndex } = this.#leaderLog
-      const isKept = ledTerm !== term || log.lastIndex >= lastIndex
-      mustHold(isKept, 'a leader never truncates', () => this.key)
+      const { term: leaderTerm, lastIndex } = this.#leaderLog
+      const isAppendOnly = leaderTerm !== term || log.lastIndex >= lastIndex
+      checkInvariant(isAppendOnly, 'a leader never truncates', () => this.key)
       this.#leaderLog = { term, lastIndex: log.lastIndex }
       if (log.commitIndex > this.#commitIndex) {
         const voterSets = [raft.votersAt(log.commitIndex), voters]
-        history.leaderCommitted(log.commitIndex, voterSets, (key) => this.#world.diskOf(key), term)
+        history.checkLeaderCommit(log.commitIndex, voterSets, (key) => this.#env.diskOf(key), term)
       }
     }
     this.#commitIndex = log.commitIndex
@@ -240,12 +244,12 @@ export class SimulatedReplica {
 
   #arm(): void {
     const { deadlineMs } = this.raft as Raft
-    const { nowMs } = this.#world.queue
+    const { nowMs } = this.#env.queue
     if (deadlineMs === Number.POSITIVE_INFINITY || deadlineMs === this.#armedMs) return
     this.#armedMs = deadlineMs
-    this.#later(deadlineMs - nowMs, () => {
+    this.#schedule(deadlineMs - nowMs, () => {
       if (this.#armedMs === deadlineMs) this.#armedMs = Number.POSITIVE_INFINITY
-      ;(this.raft as Raft).elapsed(this.#world.queue.nowMs)
+      ;(this.raft as Raft).tick(this.#env.queue.nowMs)
       this.pump()
     })
   }

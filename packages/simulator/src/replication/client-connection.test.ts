@@ -5,29 +5,29 @@ import { SimulatedProcess } from '../machine/simulated-process.ts'
 import { ClientConnection } from './client-connection.ts'
 import { SimulatedBroker } from './simulated-broker.ts'
 
-it('has its requests read in order by a process that stood still', async () => {
+it('a resumed process reads requests in order', async () => {
   const clock = new SimulatedClock()
   const random = new SeededRandom(1)
   const process = new SimulatedProcess(clock)
   const node = { random } as never as ClientConnection['node']
-  const life = { node, process } as never as SimulatedBroker['life']
-  const broker = new SimulatedBroker(life, { world: {} as never, disks: [], bootId: '' })
+  const incarnation = { node, process } as never as SimulatedBroker['incarnation']
+  const broker = new SimulatedBroker(incarnation, { cluster: {} as never, disks: [], bootId: '' })
   broker.partitions = {} as never
-  Object.assign(node, { life: Object.assign(life, { work: broker }) })
-  const world = { clock, dataOptions: { lossChance: 0, clientMs: 0 } } as never
-  const connection = new ClientConnection(world, node, random)
-  const read: number[] = []
-  const ask = (id: number) =>
-    connection.ask(
+  Object.assign(node, { incarnation: Object.assign(incarnation, { services: broker }) })
+  const cluster = { clock, dataOptions: { lossChance: 0, maxClientLatencyMs: 0 } } as never
+  const connection = new ClientConnection(cluster, node, random)
+  const received: number[] = []
+  const send = (id: number) =>
+    connection.send(
       100,
-      () => read.push(id),
+      () => received.push(id),
       () => {},
     )
   process.stop()
-  ask(1)
-  await clock.drive(clock.pause(10))
-  process.goOn(5)
-  ask(2)
-  await clock.drive(clock.pause(10))
-  expect(read).toEqual([1, 2])
+  send(1)
+  await clock.drive(clock.sleep(10))
+  process.resume(5)
+  send(2)
+  await clock.drive(clock.sleep(10))
+  expect(received).toEqual([1, 2])
 })

@@ -1,36 +1,36 @@
 /**
- * A client's connection to one process of a broker. Requests and answers arrive in order. When one is lost, the client closes the
- * connection.
+ * A client's connection to one broker process. Requests and responses are delivered in order. If
+ * one is lost, the client times out and closes the connection.
  */
 import type { Timer } from '@naru/base'
-import type { ClusterNode, NodeLife } from '../cluster/cluster-node.ts'
+import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import type { ReplicationWorld } from './replication-world.ts'
+import type { ReplicationCluster } from './replication-cluster.ts'
 import { SimulatedBroker } from './simulated-broker.ts'
 
-/** Answers through its callback, once. */
-export type Work<Answer> = (
+/** Runs on the broker and must call `done` exactly once. */
+export type RequestHandler<Response> = (
   broker: SimulatedBroker,
-  life: NodeLife,
-  done: (answer: Answer) => void,
+  incarnation: Incarnation,
+  done: (response: Response) => void,
 ) => void
 
 export class ClientConnection {
   readonly node: ClusterNode
-  readonly #world: ReplicationWorld
+  readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
   #requestAtMs = 0
-  #answerAtMs = 0
+  #responseAtMs = 0
   #isClosed = false
-  /** Nothing passes any more, and nobody has noticed. */
+  /** Whether the connection is silently dropping all traffic. */
   #isBroken = false
-  readonly #asking = new Set<() => void>()
-  #life: NodeLife | undefined
-  /** Requests that have arrived and were not read yet, oldest first. */
-  readonly #arrived: (() => void)[] = []
+  readonly #inFlight = new Set<() => void>()
+  #incarnation: Incarnation | undefined
+  /** Requests that the process has not read yet, oldest first. */
+  readonly #unread: (() => void)[] = []
 
-  constructor(world: ReplicationWorld, node: ClusterNode, random: SeededRandom) {
-    this.#world = world
+  constructor(cluster: ReplicationCluster, node: ClusterNode, random: SeededRandom) {
+    this.#cluster = cluster
     this.node = node
     this.#random = random
   }
@@ -39,68 +39,70 @@ export class ClientConnection {
     return this.#isClosed
   }
 
-  /** What was not delivered never will be. */
+  /** Fails all in-flight requests. */
   close(): void {
     this.#isClosed = true
-    for (const giveUp of [...this.#asking]) giveUp()
+    for (const abort of [...this.#inFlight]) abort()
   }
 
-  /** Calls `done` with the answer, or undefined after a timeout, which closes the connection. */
-  ask<Answer>(
+  /** Calls `done` with the response, or with undefined on failure, which closes the connection. */
+  send<Response>(
     timeoutMs: number,
-    work: Work<Answer>,
-    done: (answer: Answer | undefined) => void,
+    handler: RequestHandler<Response>,
+    done: (response: Response | undefined) => void,
   ): void {
-    const { clock } = this.#world
-    const giveUp = () => finish(undefined)
-    const finish = (answer: Answer | undefined) => {
-      if (!this.#asking.delete(giveUp)) return
+    const { clock } = this.#cluster
+    const abort = () => finish(undefined)
+    const finish = (response: Response | undefined) => {
+      if (!this.#inFlight.delete(abort)) return
       timer.cancel()
-      if (answer === undefined) this.close()
-      done(answer)
+      if (response === undefined) this.close()
+      done(response)
     }
-    this.#asking.add(giveUp)
-    const timer: Timer = clock.setTimer(timeoutMs, giveUp)
-    if (this.#breaks()) return
-    this.#requestAtMs = this.#later(this.#requestAtMs)
+    this.#inFlight.add(abort)
+    const timer: Timer = clock.setTimer(timeoutMs, abort)
+    if (this.#maybeBreak()) return
+    this.#requestAtMs = this.#nextArrivalMs(this.#requestAtMs)
     clock.setTimer(this.#requestAtMs - clock.monotonic(), () => {
       if (this.#isClosed || this.#isBroken) return
-      const { life } = this.node
-      const broker = life?.work
-      if (life === undefined || !(broker instanceof SimulatedBroker)) return this.#refused(finish)
-      this.#life ??= life
-      // The next process does not know this connection.
-      if (this.#life !== life) return this.#refused(finish)
-      this.#arrived.push(() => {
-        if (broker.partitions === undefined) return this.#refused(finish)
-        work(broker, life, (answer) => this.#answer(() => finish(answer)))
+      const { incarnation } = this.node
+      const broker = incarnation?.services
+      if (incarnation === undefined || !(broker instanceof SimulatedBroker))
+        return this.#failRequest(finish)
+      this.#incarnation ??= incarnation
+      // Connections do not survive a broker restart.
+      if (this.#incarnation !== incarnation) return this.#failRequest(finish)
+      this.#unread.push(() => {
+        if (broker.partitions === undefined) return this.#failRequest(finish)
+        handler(broker, incarnation, (response) => this.#respond(() => finish(response)))
       })
-      life.process.setTimer(0, () => this.#arrived.shift()?.())
+      incarnation.process.setTimer(0, () => this.#unread.shift()?.())
     })
   }
 
-  #answer(arrive: () => void): void {
-    const { clock } = this.#world
-    if (this.#breaks()) return
-    this.#answerAtMs = this.#later(this.#answerAtMs)
-    clock.setTimer(this.#answerAtMs - clock.monotonic(), () => {
-      if (!this.#isClosed) arrive()
+  #respond(deliver: () => void): void {
+    const { clock } = this.#cluster
+    if (this.#maybeBreak()) return
+    this.#responseAtMs = this.#nextArrivalMs(this.#responseAtMs)
+    clock.setTimer(this.#responseAtMs - clock.monotonic(), () => {
+      if (!this.#isClosed) deliver()
     })
   }
 
-  #breaks(): boolean {
-    this.#isBroken ||= this.#random.chance(this.#world.lossChance)
+  #maybeBreak(): boolean {
+    this.#isBroken ||= this.#random.chance(this.#cluster.lossChance)
     return this.#isBroken
   }
 
-  /** Nobody listens. */
-  #refused(finish: (answer: undefined) => void): void {
-    this.#world.clock.setTimer(this.#random.below(5), () => finish(undefined))
+  /** Simulates a refused or reset connection. */
+  #failRequest(finish: (response: undefined) => void): void {
+    this.#cluster.clock.setTimer(this.#random.below(5), () => finish(undefined))
   }
 
-  #later(lastMs: number): number {
-    const { clock, dataOptions } = this.#world
-    const ownMs = clock.monotonic() + 0.05 + (dataOptions.clientMs * this.#random.below(100)) / 100
-    return Math.max(lastMs, ownMs)
+  #nextArrivalMs(lastMs: number): number {
+    const { clock, dataOptions } = this.#cluster
+    const arrivalMs =
+      clock.monotonic() + 0.05 + (dataOptions.maxClientLatencyMs * this.#random.below(100)) / 100
+    return Math.max(lastMs, arrivalMs)
   }
 }

@@ -1,17 +1,17 @@
 /**
- * The committed log of a partition: everything that any leader has committed. It only grows, and all replicas and clients are checked
- * against it.
+ * All batches that any leader of a partition has committed. This append-only log is the reference
+ * that replicas and clients are checked against.
  */
 import { min } from '@naru/base'
 import { readBatchHeader } from '@naru/records'
-import { mustHold } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
 import type { LogShadow, ShadowBatch } from './log-shadow.ts'
 
 export class CommittedLog {
   readonly name: string
   readonly #batches: ShadowBatch[] = []
-  /** Clients have requested deletion only below this. */
-  deletedTo = 0n
+  /** The highest offset requested in DeleteRecords. */
+  deletedBefore = 0n
 
   constructor(name: string) {
     this.name = name
@@ -25,89 +25,93 @@ export class CommittedLog {
     return this.#batches
   }
 
-  /** A leader has committed everything below `highWatermark`. */
-  committed(who: string, shadow: LogShadow, highWatermark: bigint): void {
-    const known = min(highWatermark, this.endOffset)
-    this.#checkPrefix(who, shadow, known)
+  /** Records that a leader has committed all batches below `highWatermark`. */
+  recordCommit(source: string, shadow: LogShadow, highWatermark: bigint): void {
+    const commonEnd = min(highWatermark, this.endOffset)
+    this.#checkPrefix(source, shadow, commonEnd)
     if (highWatermark <= this.endOffset) return
     this.#batches.push(...shadow.between(this.endOffset, highWatermark))
-    mustHold(
+    checkInvariant(
       this.endOffset === highWatermark,
-      'what is committed is there',
-      () => `${who} of ${this.name}: ${this.endOffset} of ${highWatermark}`,
+      'leader has all records below its high watermark',
+      () =>
+        `${source} of ${this.name}: batches end at ${this.endOffset}, high watermark ${highWatermark}`,
     )
   }
 
-  /** A follower knows only of committed records, and has the same ones. */
-  known(who: string, shadow: LogShadow, highWatermark: bigint): void {
-    mustHold(
+  /** Checks that a follower's log matches the committed log below its high watermark. */
+  checkFollower(source: string, shadow: LogShadow, highWatermark: bigint): void {
+    checkInvariant(
       highWatermark <= this.endOffset,
-      'followers know of nothing else',
-      () => `${who} of ${this.name}: ${highWatermark} beyond ${this.endOffset}`,
+      'follower high watermark covers only committed records',
+      () => `${source} of ${this.name}: ${highWatermark} beyond ${this.endOffset}`,
     )
-    const whole = this.#wholeBelow(highWatermark)
-    mustHold(
-      whole === highWatermark || highWatermark <= this.deletedTo,
-      'followers know of whole batches, but where a leader begins within one',
-      () => `${who} of ${this.name}: ${highWatermark} is within the batch at ${whole}`,
+    const boundary = this.#floorToBatch(highWatermark)
+    checkInvariant(
+      boundary === highWatermark || highWatermark <= this.deletedBefore,
+      'follower high watermark is at a batch boundary or a deleted offset',
+      () => `${source} of ${this.name}: ${highWatermark} is within the batch at ${boundary}`,
     )
-    if (whole > shadow.startOffset) this.#checkPrefix(who, shadow, whole)
+    if (boundary > shadow.startOffset) this.#checkPrefix(source, shadow, boundary)
   }
 
-  /** Whether a log has all of this as it is. */
-  isIn(shadow: LogShadow): boolean {
-    return shadow.endOffset >= this.endOffset && shadow.chainAt(this.endOffset) === this.#chain
+  /** Whether the committed log is a prefix of `shadow`. */
+  isPrefixOf(shadow: LogShadow): boolean {
+    return (
+      shadow.endOffset >= this.endOffset && shadow.prefixHashAt(this.endOffset) === this.#prefixHash
+    )
   }
 
-  /** A consumer has got the committed records. */
-  read(who: string, bytes: Buffer, baseOffset: bigint): void {
-    const batch = this.#batches.find((each) => each.baseOffset === baseOffset)
-    mustHold(
+  /** Checks that a consumed batch equals the committed batch at its offset. */
+  checkConsumed(source: string, bytes: Buffer, baseOffset: bigint): void {
+    const batch = this.#batches.find((candidate) => candidate.baseOffset === baseOffset)
+    checkInvariant(
       batch?.bytes.equals(bytes) === true,
-      'what is read is what is committed',
-      () => `${who} of ${this.name} at ${baseOffset}, committed to ${this.endOffset}`,
+      'consumed batches match the committed log',
+      () => `${source} of ${this.name} at ${baseOffset}, committed to ${this.endOffset}`,
     )
   }
 
-  /** Of everything below an offset where a batch ends; undefined within one. */
-  chainAt(offset: bigint): number | undefined {
+  /** The hash of all batches below `offset`; undefined unless it is a batch boundary. */
+  prefixHashAt(offset: bigint): number | undefined {
     if (offset === 0n) return 1
-    return this.#batches.findLast(({ nextOffset }) => nextOffset === offset)?.chain
+    return this.#batches.findLast(({ nextOffset }) => nextOffset === offset)?.prefixHash
   }
 
-  /** Whether the batch of a producer was there, and clients wanted it to be deleted. */
+  /** Whether a producer's batch was committed and then covered by a DeleteRecords request. */
   isDeleted(producerId: bigint, baseSequence: number): boolean {
-    const found = this.#batches.findLast(({ bytes }) => {
+    const batch = this.#batches.findLast(({ bytes }) => {
       const header = readBatchHeader(bytes)
       return header.producerId === producerId && header.baseSequence === baseSequence
     })
-    return found !== undefined && found.nextOffset <= this.deletedTo
+    return batch !== undefined && batch.nextOffset <= this.deletedBefore
   }
 
-  /** A log begins behind what clients wanted to be deleted, and nothing else. */
-  begins(who: string, logStartOffset: bigint): void {
-    mustHold(
-      logStartOffset <= this.deletedTo,
-      'nothing is deleted that nobody wanted to be',
-      () => `${who} of ${this.name} begins at ${logStartOffset}, deleted to ${this.deletedTo}`,
+  /** Checks that a log start offset does not exceed the requested deletion offset. */
+  checkStartOffset(source: string, logStartOffset: bigint): void {
+    checkInvariant(
+      logStartOffset <= this.deletedBefore,
+      'records are deleted only on request',
+      () =>
+        `${source} of ${this.name}: log start offset ${logStartOffset}, expected <= ${this.deletedBefore}`,
     )
   }
 
-  #checkPrefix(who: string, shadow: LogShadow, endOffset: bigint): void {
-    const mine = this.chainAt(endOffset)
-    mustHold(
-      mine !== undefined && shadow.chainAt(endOffset) === mine,
-      'what is committed never changes',
-      () => `${who} of ${this.name} below ${endOffset}, its log ends at ${shadow.endOffset}`,
+  #checkPrefix(source: string, shadow: LogShadow, endOffset: bigint): void {
+    const expected = this.prefixHashAt(endOffset)
+    checkInvariant(
+      expected !== undefined && shadow.prefixHashAt(endOffset) === expected,
+      'committed records never change',
+      () => `${source} of ${this.name} below ${endOffset}, its log ends at ${shadow.endOffset}`,
     )
   }
 
-  /** Where the batch begins within which an offset lies; the offset itself where one ends. */
-  #wholeBelow(offset: bigint): bigint {
+  /** Rounds `offset` down to a batch boundary. */
+  #floorToBatch(offset: bigint): bigint {
     return this.#batches.findLast(({ nextOffset }) => nextOffset <= offset)?.nextOffset ?? 0n
   }
 
-  get #chain(): number {
-    return this.#batches.at(-1)?.chain ?? 1
+  get #prefixHash(): number {
+    return this.#batches.at(-1)?.prefixHash ?? 1
   }
 }

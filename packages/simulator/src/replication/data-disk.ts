@@ -8,9 +8,9 @@ export const dataPath = '/data'
 export class DataDisk {
   readonly id: string
   disk: SimulatedDisk
-  /** Every write and every sync fails. */
+  /** When set, writes, syncs and renames fail with EIO. */
   isFailing = false
-  /** Files cannot grow, but can be overwritten. */
+  /** When set, writes fail with ENOSPC, except to preallocated files. */
   isFull = false
   readonly #clock: DiskClock
   readonly #random: SeededRandom
@@ -24,7 +24,7 @@ export class DataDisk {
     this.disk = this.#newDisk()
   }
 
-  /** Everything on it is gone. */
+  /** Erases the disk. */
   wipe(): void {
     this.disk.crash()
     this.disk = this.#newDisk()
@@ -34,10 +34,10 @@ export class DataDisk {
     const disk = new SimulatedDisk(this.#clock, this.#random.split())
     disk.delay = () => this.#delay()
     disk.fault = (operation, path) => {
-      // The files of the journal are filled before they are used.
+      // Journal files are preallocated.
       const isJournal = path.startsWith(`${dataPath}/.journal/`)
-      const isPlaced = isJournal && (disk.file(path)?.sizeBytes ?? 0) > 0
-      if (this.isFull && operation === 'write' && !isPlaced) return 'ENOSPC'
+      const isPreallocated = isJournal && (disk.file(path)?.sizeBytes ?? 0) > 0
+      if (this.isFull && operation === 'write' && !isPreallocated) return 'ENOSPC'
       const isWrite = operation === 'write' || operation === 'sync' || operation === 'rename'
       return this.isFailing && isWrite ? 'EIO' : undefined
     }

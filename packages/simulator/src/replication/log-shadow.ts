@@ -1,15 +1,15 @@
-/** A copy of the content of one replica's log, from its own appends and truncations. */
+/** An in-memory mirror of one replica's log, built by observing its appends and truncations. */
 import { crc32c } from '@naru/base'
 import type { Log } from '@naru/log'
 import { type BatchHeader, batchesOf, readBatchHeader } from '@naru/records'
-import { mustHold } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
 
 export interface ShadowBatch {
   readonly baseOffset: bigint
   readonly nextOffset: bigint
   readonly leaderEpoch: number
-  /** Of this batch and all before it. */
-  readonly chain: number
+  /** The hash of this batch and all preceding ones. */
+  readonly prefixHash: number
   readonly bytes: Buffer
 }
 
@@ -18,13 +18,13 @@ export class LogShadow {
   /** Contiguous, oldest first. */
   #batches: ShadowBatch[] = []
   #startOffset: bigint
-  /** Of what was below the start; undefined of one within a batch. */
-  readonly #startChain: number | undefined
+  /** The prefix hash at the start offset; undefined if that offset is inside a batch. */
+  readonly #startHash: number | undefined
 
-  constructor(name: string, startOffset: bigint, startChain: number | undefined) {
+  constructor(name: string, startOffset: bigint, startHash: number | undefined) {
     this.name = name
     this.#startOffset = startOffset
-    this.#startChain = startChain
+    this.#startHash = startHash
   }
 
   get startOffset(): bigint {
@@ -39,54 +39,54 @@ export class LogShadow {
     return this.#batches
   }
 
-  /** Offsets are contiguous, and epochs never fall. */
+  /** Checks that offsets are contiguous and leader epochs never decrease. */
   append(header: BatchHeader, bytes: Buffer): void {
     const { baseOffset, leaderEpoch } = header
     const last = this.#batches.at(-1)
-    mustHold(
+    checkInvariant(
       baseOffset === this.endOffset,
       'offsets are contiguous',
-      () => `${this.name}: ${baseOffset} behind ${this.endOffset}`,
+      () => `${this.name}: base offset ${baseOffset}, expected ${this.endOffset}`,
     )
-    mustHold(
+    checkInvariant(
       leaderEpoch >= (last?.leaderEpoch ?? 0),
-      'epochs never fall',
-      () => `${this.name}: ${leaderEpoch} behind ${last?.leaderEpoch}`,
+      'leader epochs are monotonic within a log',
+      () => `${this.name}: epoch ${leaderEpoch} after ${last?.leaderEpoch}`,
     )
-    const before = last?.chain ?? this.#startChain
-    mustHold(before !== undefined, 'logs begin where a batch begins', () => this.name)
-    const chain = crc32c(bytes) ^ Math.imul((before as number) + 1, 0x9e3779b1)
+    const previousHash = last?.prefixHash ?? this.#startHash
+    checkInvariant(previousHash !== undefined, 'log starts at a batch boundary', () => this.name)
+    const prefixHash = crc32c(bytes) ^ Math.imul((previousHash as number) + 1, 0x9e3779b1)
     const copy = Buffer.from(bytes)
     const nextOffset = header.lastOffset + 1n
-    this.#batches.push({ baseOffset, nextOffset, leaderEpoch, chain, bytes: copy })
+    this.#batches.push({ baseOffset, nextOffset, leaderEpoch, prefixHash, bytes: copy })
   }
 
   /** Keeps whole batches below `endOffset`. */
   truncate(endOffset: bigint): void {
-    const kept = this.#batches.findIndex(({ nextOffset }) => nextOffset > endOffset)
-    if (kept >= 0) this.#batches.length = kept
+    const retainedCount = this.#batches.findIndex(({ nextOffset }) => nextOffset > endOffset)
+    if (retainedCount >= 0) this.#batches.length = retainedCount
   }
 
-  /** Of everything below `endOffset`, where a batch ends; undefined where none does. */
-  chainAt(endOffset: bigint): number | undefined {
-    if (endOffset === this.#startOffset) return this.#startChain
-    return this.#ending(endOffset)?.chain
+  /** The hash of all batches below `endOffset`; undefined unless it is a batch boundary. */
+  prefixHashAt(endOffset: bigint): number | undefined {
+    if (endOffset === this.#startOffset) return this.#startHash
+    return this.#batchEndingAt(endOffset)?.prefixHash
   }
 
-  /** Batches from one that begins at `from` up to one that ends at `to`. */
+  /** Returns the batches within the offset range [from, to). */
   between(from: bigint, to: bigint): readonly ShadowBatch[] {
     const first = this.#batches.findIndex(({ baseOffset }) => baseOffset >= from)
     if (first < 0) return []
-    const found: ShadowBatch[] = []
-    for (let at = first; at < this.#batches.length; at++) {
-      const batch = this.#batches[at] as ShadowBatch
+    const batches: ShadowBatch[] = []
+    for (let index = first; index < this.#batches.length; index++) {
+      const batch = this.#batches[index] as ShadowBatch
       if (batch.nextOffset > to) break
-      found.push(batch)
+      batches.push(batch)
     }
-    return found
+    return batches
   }
 
-  #ending(endOffset: bigint): ShadowBatch | undefined {
+  #batchEndingAt(endOffset: bigint): ShadowBatch | undefined {
     let low = 0
     let high = this.#batches.length - 1
     while (low <= high) {
@@ -100,26 +100,29 @@ export class LogShadow {
   }
 }
 
-/** Of a log that was found on a disk: what its segments hold, which nothing but the disk can tell. `chainAt`: of what is deleted below. */
+/**
+ * Builds the shadow of a recovered log from its segment files. `prefixHashAt` supplies the hash of
+ * the deleted prefix.
+ */
 export function shadowOf(
   log: Log,
-  chainAt: (offset: bigint) => number | undefined,
+  prefixHashAt: (offset: bigint) => number | undefined,
   read: (path: string) => Buffer | undefined,
 ): LogShadow {
   const batches = [...batchesIn(log, read)]
   const baseOffset = batches[0]?.header.baseOffset ?? log.logStartOffset
-  const shadow = new LogShadow(log.path, baseOffset, chainAt(baseOffset))
+  const shadow = new LogShadow(log.path, baseOffset, prefixHashAt(baseOffset))
   for (const { header, batch } of batches) shadow.append(header, batch)
   const { endOffset } = shadow
-  mustHold(
+  checkInvariant(
     endOffset === log.logEndOffset,
-    'a log is what its segments hold',
+    'log end offset matches the segment files',
     () => `${log.path} ends at ${log.logEndOffset}, its segments at ${endOffset}`,
   )
   return shadow
 }
 
-/** Without those that are deleted and not gone yet. */
+/** Skips batches below the log start offset. */
 function* batchesIn(log: Log, read: (path: string) => Buffer | undefined) {
   for (const segment of log.segments) {
     const bytes = read(segment.path)?.subarray(0, log.readableBytes(segment))

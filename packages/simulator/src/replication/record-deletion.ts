@@ -1,48 +1,47 @@
-/** Clients that delete what lies at the beginning of a partition (KIP-107), and hold the cluster to what they were told. */
+/** A client that sends DeleteRecords (KIP-107) and checks the returned log start offset. */
 import { type KafkaError, kafkaErrors } from '@naru/model'
-import { PartitionHost, storageError } from '@naru/services'
+import { LocalReplica, storageError } from '@naru/services'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import { mustHold } from '../raft/raft-history.ts'
-import { LeaderGuess, type PartitionName } from './leader-guess.ts'
-import type { ReplicationWorld } from './replication-world.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
+import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
+import type { ReplicationCluster } from './replication-cluster.ts'
 
-const answerMs = 2_000
-/** Up to the high watermark, wherever that is. */
-const all = -1n
+const requestTimeoutMs = 2_000
+const highWatermarkSentinel = -1n
 
-/** Of a partition, up to somewhere in what is committed, where a batch ends or not. */
+/** Deletes up to a random committed offset, which may be inside a batch. */
 export function deleteRecords(
-  world: ReplicationWorld,
+  cluster: ReplicationCluster,
   random: SeededRandom,
-  name: PartitionName,
+  name: TopicIdPartition,
 ): void {
   const { topic, topicId, partition } = name
-  const committed = world.promises.committedOf(topicId, partition)
-  const below = random.below(Number(committed.endOffset) + 1)
-  const offset = random.chance(0.2) ? all : BigInt(below)
-  new LeaderGuess(world, random, name).connection?.ask<bigint | KafkaError>(
-    answerMs,
+  const committed = cluster.invariants.committedOf(topicId, partition)
+  const randomOffset = random.below(Number(committed.endOffset) + 1)
+  const offset = random.chance(0.2) ? highWatermarkSentinel : BigInt(randomOffset)
+  new LeaderCache(cluster, random, name).connection?.send<bigint | KafkaError>(
+    requestTimeoutMs,
     ({ partitions }, _, done) => {
-      const host = partitions?.leading(topic, partition)
-      if (!(host instanceof PartitionHost) || host.topicId !== topicId) {
+      const replica = partitions?.getLeader(topic, partition)
+      if (!(replica instanceof LocalReplica) || replica.topicId !== topicId) {
         return done(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
       }
-      const wanted = offset === all ? committed.endOffset : offset
-      if (wanted > committed.deletedTo) committed.deletedTo = wanted
-      const answered = (start: bigint | KafkaError) => {
-        if (typeof start === 'bigint') world.promises.deleted(host.log, start)
+      const targetOffset = offset === highWatermarkSentinel ? committed.endOffset : offset
+      if (targetOffset > committed.deletedBefore) committed.deletedBefore = targetOffset
+      const respond = (start: bigint | KafkaError) => {
+        if (typeof start === 'bigint') cluster.invariants.onRecordsDeleted(replica.log, start)
         done(start)
       }
-      host.deleteRecords(offset).then(answered, (error: unknown) => done(storageError(error)))
+      replica.deleteRecords(offset).then(respond, (error: unknown) => done(storageError(error)))
     },
     (start) => {
       if (typeof start !== 'bigint') return
-      mustHold(
+      checkInvariant(
         start >= offset,
-        'what is answered to be deleted is',
-        () => `${committed.name}: ${start} where ${offset} was wanted`,
+        'DeleteRecords reaches the requested offset',
+        () => `${committed.name}: log start offset ${start}, expected >= ${offset}`,
       )
-      committed.begins('what a client was told', start)
+      committed.checkStartOffset('DeleteRecords response', start)
     },
   )
 }

@@ -1,82 +1,85 @@
 /** The acknowledged records of producers, checked against the committed log. */
 import { readBatchHeader, recordsOf } from '@naru/records'
-import { mustHold } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
 import type { CommittedLog } from './committed-log.ts'
 
-interface Acknowledged {
+interface Acknowledgement {
   readonly producer: number
-  /** Number of the first of them. */
+  /** The sequence number of the first record. */
   readonly first: number
   readonly count: number
   readonly baseOffset: bigint
 }
 
-interface Stored {
+interface RecordId {
   readonly producer: number
-  readonly number: number
+  readonly sequence: number
 }
 
 export class RecordHistory {
   readonly #committedOf: (topicId: string, partition: number) => CommittedLog
-  /** Of producers that repeat what was not acknowledged: those of others may be there twice. */
+  /** The ids of the idempotent producers, which retry until acknowledged. */
   readonly idempotent = new Set<number>()
-  readonly #unanswered = new Set<string>()
+  readonly #timedOut = new Set<string>()
   acknowledgedCount = 0
 
   constructor(committedOf: (topicId: string, partition: number) => CommittedLog) {
     this.#committedOf = committedOf
   }
 
-  /** What is acknowledged is committed, where the producer was told. */
-  acknowledged(topicId: string, partition: number, told: Acknowledged): void {
-    const { producer, first, count, baseOffset } = told
+  /** Checks that an acknowledged batch is committed at the offset returned to the producer. */
+  recordAck(topicId: string, partition: number, ack: Acknowledgement): void {
+    const { producer, first, count, baseOffset } = ack
     this.acknowledgedCount += count
     const committed = this.#committedOf(topicId, partition)
-    const batch = committed.batches.findLast((each) => each.baseOffset === baseOffset)
-    const where = () =>
+    const batch = committed.batches.findLast((entry) => entry.baseOffset === baseOffset)
+    const detail = () =>
       `${producer}: ${first} to ${first + count} of ${topicId}-${partition} at ${baseOffset}, committed ${committed.endOffset}`
-    mustHold(batch !== undefined, 'what is acknowledged is committed', where)
-    const stored = batch === undefined ? [] : [...numbersIn(batch.bytes)]
+    checkInvariant(batch !== undefined, 'acknowledged records are committed', detail)
+    const stored = batch === undefined ? [] : [...recordIdsIn(batch.bytes)]
     const isSame =
       stored.length === count &&
-      stored.every((each, at) => each.producer === producer && each.number === first + at)
-    mustHold(isSame, 'what is acknowledged is what was sent', where)
+      stored.every(
+        (entry, index) => entry.producer === producer && entry.sequence === first + index,
+      )
+    checkInvariant(isSame, 'acknowledged records match the records sent', detail)
   }
 
-  /** Records without idempotence and without an answer. They may still arrive, even after later ones. */
-  unanswered(producer: number, { first, count }: { first: number; count: number }): void {
-    for (let at = 0; at < count; at++) this.#unanswered.add(`${producer}:${first + at}`)
+  /** Tracks timed-out non-idempotent records, which may still be appended, even out of order. */
+  recordTimeout(producer: number, { first, count }: { first: number; count: number }): void {
+    for (let index = 0; index < count; index++) this.#timedOut.add(`${producer}:${first + index}`)
   }
 
   /**
-   * Each record is there once, and in the order of its producer. Exception: a replica that began anew does not know deleted records, and
-   * may take them again.
+   * Checks that each record appears once, in producer order. As an exception, a replica that reset
+   * its log has no producer state for deleted records and may accept them again.
    */
   check(committed: CommittedLog): void {
     const next = new Map<number, number>()
     const deleted = new Set<string>()
     for (const { bytes, baseOffset } of committed.batches) {
-      for (const { producer, number } of numbersIn(bytes)) {
+      for (const { producer, sequence } of recordIdsIn(bytes)) {
         const expected = next.get(producer) ?? 0
-        const mayRepeat = number < expected && deleted.has(`${producer}:${number}`)
-        if (baseOffset < committed.deletedTo) deleted.add(`${producer}:${number}`)
-        const isRight = this.idempotent.has(producer)
-          ? number === expected || mayRepeat
-          : number >= expected || this.#unanswered.has(`${producer}:${number}`)
-        mustHold(
-          isRight,
-          'each record once and in order',
-          () => `${producer} in ${committed.name}: ${number} where ${expected} follows`,
+        const mayRepeat = sequence < expected && deleted.has(`${producer}:${sequence}`)
+        if (baseOffset < committed.deletedBefore) deleted.add(`${producer}:${sequence}`)
+        const isValid = this.idempotent.has(producer)
+          ? sequence === expected || mayRepeat
+          : sequence >= expected || this.#timedOut.has(`${producer}:${sequence}`)
+        checkInvariant(
+          isValid,
+          'records are neither duplicated nor reordered',
+          () =>
+            `producer ${producer} in ${committed.name}: got sequence ${sequence}, expected ${expected}`,
         )
-        next.set(producer, number + 1)
+        next.set(producer, sequence + 1)
       }
     }
   }
 }
 
-function* numbersIn(bytes: Buffer): Generator<Stored> {
+function* recordIdsIn(bytes: Buffer): Generator<RecordId> {
   for (const { value } of recordsOf(bytes, readBatchHeader(bytes))) {
-    const [producer, number] = String(value).split(':')
-    yield { producer: Number(producer), number: Number(number) }
+    const [producer, sequence] = String(value).split(':')
+    yield { producer: Number(producer), sequence: Number(sequence) }
   }
 }

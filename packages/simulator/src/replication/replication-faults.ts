@@ -1,167 +1,185 @@
-/** Faults that concern partitions. */
+/** Faults aimed at partition leaders, followers and log directories. */
 import type { PartitionImage } from '@naru/metadata'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import type { ReplicationWorld } from './replication-world.ts'
+import type { ReplicationCluster } from './replication-cluster.ts'
 
-export type ReplicationFault = (world: ReplicationWorld, random: SeededRandom) => void
+export type ReplicationFault = (cluster: ReplicationCluster, random: SeededRandom) => void
 
-function killLeader(world: ReplicationWorld, random: SeededRandom): void {
-  const leader = someLeader(world, random)
-  if (leader !== undefined) world.kill(leader, { isPowerLost: false })
+function killLeader(cluster: ReplicationCluster, random: SeededRandom): void {
+  const leader = randomLeader(cluster, random)
+  if (leader !== undefined) cluster.kill(leader, { isPowerLost: false })
 }
 
-/** The leader of a partition, and that of the quorum with it. */
-function killLeaderAndController(world: ReplicationWorld, random: SeededRandom): void {
-  const controller = world.leader?.node
-  killLeader(world, random)
-  if (controller !== undefined) world.kill(controller, { isPowerLost: false })
+function killLeaderAndController(cluster: ReplicationCluster, random: SeededRandom): void {
+  const controller = cluster.leader?.node
+  killLeader(cluster, random)
+  if (controller !== undefined) cluster.kill(controller, { isPowerLost: false })
 }
 
-/** One after the other, with little time between them. */
-function killLeadersInTurn(world: ReplicationWorld, random: SeededRandom): void {
-  for (let at = 0; at < 3; at++) {
-    world.clock.setTimer(at * random.pick([20, 150, 600]), () => {
-      const leader = someLeader(world, random)
+/** Kills three leaders in quick succession. */
+function killLeadersInSequence(cluster: ReplicationCluster, random: SeededRandom): void {
+  for (let index = 0; index < 3; index++) {
+    cluster.clock.setTimer(index * random.pick([20, 150, 600]), () => {
+      const leader = randomLeader(cluster, random)
       if (leader === undefined) return
-      world.kill(leader, { isPowerLost: false })
-      world.clock.setTimer(random.pick([1, 50, 300]), () => world.start(leader))
+      cluster.kill(leader, { isPowerLost: false })
+      cluster.clock.setTimer(random.pick([1, 50, 300]), () => cluster.start(leader))
     })
   }
 }
 
-function killAll(world: ReplicationWorld, random: SeededRandom): void {
+function killAll(cluster: ReplicationCluster, random: SeededRandom): void {
   if (random.chance(0.6)) return
-  for (const node of world.nodes) world.kill(node, { isPowerLost: false })
+  for (const node of cluster.nodes) cluster.kill(node, { isPowerLost: false })
 }
 
-function bounceOne(world: ReplicationWorld, random: SeededRandom): void {
-  const node = random.pick(world.nodes)
-  world.kill(node, { isPowerLost: false })
-  world.start(node)
+function bounceOne(cluster: ReplicationCluster, random: SeededRandom): void {
+  const node = random.pick(cluster.nodes)
+  cluster.kill(node, { isPowerLost: false })
+  cluster.start(node)
 }
 
-function stopLeader(world: ReplicationWorld, random: SeededRandom): void {
-  someLeader(world, random)?.stop()
+function stopLeader(cluster: ReplicationCluster, random: SeededRandom): void {
+  randomLeader(cluster, random)?.stop()
 }
 
-function freezeLeader(world: ReplicationWorld, random: SeededRandom): void {
-  const leader = someLeader(world, random)
+function freezeLeader(cluster: ReplicationCluster, random: SeededRandom): void {
+  const leader = randomLeader(cluster, random)
   if (leader === undefined) return
-  world.network.stop(leader.host)
+  cluster.network.stop(leader.host)
   const { host } = leader
-  world.clock.setTimer(random.pick([100, 800, 2_500]), () => world.network.goOn(host))
+  cluster.clock.setTimer(random.pick([100, 800, 2_500]), () => cluster.network.resume(host))
 }
 
-/** A leader and one of its followers do not hear each other, or one does not hear the other. */
-function cutFollower(world: ReplicationWorld, random: SeededRandom): void {
-  const state = somePartition(world, random)
-  const leader = nodeOf(world, state?.leader)
-  const other = nodeOf(world, random.pick(state?.replicas ?? [-1]))
+/** Blocks one or both directions between a leader and one of its followers. */
+function disconnectFollower(cluster: ReplicationCluster, random: SeededRandom): void {
+  const state = randomPartition(cluster, random)
+  const leader = nodeOf(cluster, state?.leader)
+  const other = nodeOf(cluster, random.pick(state?.replicas ?? [-1]))
   if (leader === undefined || other === undefined || leader === other) return
-  if (random.chance(0.6)) world.network.cut(other.host, leader.host)
-  if (random.chance(0.6)) world.network.cut(leader.host, other.host)
-  world.clock.setTimer(random.pick([300, 1_500]), () => world.network.heal(leader.host, other.host))
+  if (random.chance(0.6)) cluster.network.block(other.host, leader.host)
+  if (random.chance(0.6)) cluster.network.block(leader.host, other.host)
+  cluster.clock.setTimer(random.pick([300, 1_500]), () =>
+    cluster.network.heal(leader.host, other.host),
+  )
 }
 
-/** Nobody hears the leader of a partition, which hears everybody, or the other way round. */
-function cutPartitionLeader(world: ReplicationWorld, random: SeededRandom): void {
-  const leader = someLeader(world, random)
+/** Blocks all outbound or all inbound traffic of a partition leader. */
+function isolatePartitionLeader(cluster: ReplicationCluster, random: SeededRandom): void {
+  const leader = randomLeader(cluster, random)
   if (leader === undefined) return
-  const isMute = random.chance(0.5)
-  for (const { host } of world.nodes) {
+  const isOutboundBlocked = random.chance(0.5)
+  for (const { host } of cluster.nodes) {
     if (host === leader.host) continue
-    if (isMute || random.chance(0.3)) world.network.cut(leader.host, host)
-    if (!isMute || random.chance(0.3)) world.network.cut(host, leader.host)
+    if (isOutboundBlocked || random.chance(0.3)) cluster.network.block(leader.host, host)
+    if (!isOutboundBlocked || random.chance(0.3)) cluster.network.block(host, leader.host)
   }
 }
 
-/** Nothing that is written reaches the disk any more: its directory goes offline, and comes back with the next process. */
-function failDisk(world: ReplicationWorld, random: SeededRandom): void {
-  if (!isWhole(world)) return
-  const node = random.chance(0.6) ? someLeader(world, random) : random.pick(world.nodes)
-  if (node?.life === undefined) return
-  const data = random.pick(world.disksOf(node))
-  data.isFailing = true
-  world.diskFailures++
-  world.clock.setTimer(random.pick([200, 1_000]), () => {
-    world.kill(node, { isPowerLost: false })
-    data.isFailing = false
+/** Fails all writes to a disk, which takes its log directory offline until the next restart. */
+function failDisk(cluster: ReplicationCluster, random: SeededRandom): void {
+  if (!canTolerateDataLoss(cluster)) return
+  const node = random.chance(0.6) ? randomLeader(cluster, random) : random.pick(cluster.nodes)
+  if (node?.incarnation === undefined) return
+  const dataDisk = random.pick(cluster.disksOf(node))
+  dataDisk.isFailing = true
+  cluster.diskFailures++
+  cluster.clock.setTimer(random.pick([200, 1_000]), () => {
+    cluster.kill(node, { isPowerLost: false })
+    dataDisk.isFailing = false
   })
-}
-
-/** A log directory is full for a while: that takes it offline, too, but its journal, and what is removed or flushed, go on. */
-function fillDisk(world: ReplicationWorld, random: SeededRandom): void {
-  if (!isWhole(world)) return
-  const node = random.chance(0.6) ? someLeader(world, random) : random.pick(world.nodes)
-  if (node?.life === undefined) return
-  const data = random.pick(world.disksOf(node))
-  data.isFull = true
-  world.diskFailures++
-  world.clock.setTimer(random.pick([50, 400, 1_500]), () => {
-    data.isFull = false
-    if (random.chance(0.5)) world.kill(node, { isPowerLost: false })
-  })
-}
-
-/** A log directory is empty. */
-function wipeDisk(world: ReplicationWorld, random: SeededRandom): void {
-  const node = random.pick(world.nodes)
-  if (node.life === undefined || !isWhole(world)) return
-  world.wipe(node, random.pick(world.disksOf(node)))
-  if (random.chance(0.7)) world.start(node)
-}
-
-/** The directory of a partition is gone, be it of its leader. */
-function loseLog(world: ReplicationWorld, random: SeededRandom): void {
-  const node = random.chance(0.6) ? someLeader(world, random) : random.pick(world.nodes)
-  const broker = world.brokerOf(node?.id ?? -1)
-  if (node?.life === undefined || broker === undefined || !isWhole(world)) return
-  const data = random.pick(world.disksOf(node))
-  const logs = broker.logDirectories.get(data.id)?.logs.keys() ?? []
-  const names = [...logs].filter((name) => isHeldTwice(world, name))
-  if (names.length === 0) return
-  world.loseLog(node, data, random.pick(names))
-  const isAlone = random.chance(0.5)
-  for (const each of isAlone ? [] : world.nodes) {
-    if (each !== node) world.kill(each, { isPowerLost: false })
-  }
-  for (const each of world.nodes) if (each.life === undefined) world.start(each)
 }
 
 /**
- * What is acknowledged has more than one replica. Where one is enough that may be the one which has lost its log: with the others gone
- * for a moment it is the last that counts, and is kept when it says that perhaps it had nothing.
+ * Fills a disk temporarily. This also takes the log directory offline, but journal writes,
+ * deletions and syncs still succeed.
  */
-function isHeldTwice({ truth, lowering }: ReplicationWorld, name: string): boolean {
-  const at = name.lastIndexOf('-')
-  const topic = name.slice(0, at)
-  const state = truth.image.topics.get(topic)?.partitions[Number(name.slice(at + 1))]
-  return (state?.minIsr ?? 2) > 1 && !lowering.includes(topic)
+function fillDisk(cluster: ReplicationCluster, random: SeededRandom): void {
+  if (!canTolerateDataLoss(cluster)) return
+  const node = random.chance(0.6) ? randomLeader(cluster, random) : random.pick(cluster.nodes)
+  if (node?.incarnation === undefined) return
+  const dataDisk = random.pick(cluster.disksOf(node))
+  dataDisk.isFull = true
+  cluster.diskFailures++
+  cluster.clock.setTimer(random.pick([50, 400, 1_500]), () => {
+    dataDisk.isFull = false
+    if (random.chance(0.5)) cluster.kill(node, { isPowerLost: false })
+  })
 }
 
-/** Every partition has all of its replicas in sync, as far as the controller has heard of losses: one more can be mended. */
-function isWhole({ truth, lives, nodes, promises }: ReplicationWorld): boolean {
-  if (lives.length < nodes.length || promises.isAnythingLost) return false
-  const states = [...truth.image.topics.values()].flatMap(({ partitions }) => partitions)
+/** Erases a log directory. */
+function wipeDisk(cluster: ReplicationCluster, random: SeededRandom): void {
+  const node = random.pick(cluster.nodes)
+  if (node.incarnation === undefined || !canTolerateDataLoss(cluster)) return
+  cluster.wipe(node, random.pick(cluster.disksOf(node)))
+  if (random.chance(0.7)) cluster.start(node)
+}
+
+/** Deletes one partition directory, often on a leader. */
+function loseLog(cluster: ReplicationCluster, random: SeededRandom): void {
+  const node = random.chance(0.6) ? randomLeader(cluster, random) : random.pick(cluster.nodes)
+  const broker = cluster.brokerOf(node?.id ?? -1)
+  if (node?.incarnation === undefined || broker === undefined || !canTolerateDataLoss(cluster))
+    return
+  const dataDisk = random.pick(cluster.disksOf(node))
+  const logs = broker.logDirectories.get(dataDisk.id)?.logs.keys() ?? []
+  const names = [...logs].filter((name) => hasRedundancy(cluster, name))
+  if (names.length === 0) return
+  cluster.loseLog(node, dataDisk, random.pick(names))
+  const isSingleRestart = random.chance(0.5)
+  for (const other of isSingleRestart ? [] : cluster.nodes) {
+    if (other !== node) cluster.kill(other, { isPowerLost: false })
+  }
+  for (const other of cluster.nodes) if (other.incarnation === undefined) cluster.start(other)
+}
+
+/**
+ * Whether acknowledged records are guaranteed to be on several replicas. With minIsr 1, the replica
+ * that lost its log may become the last ISR member while the others restart, and it stays electable
+ * if it reports that the log may have been empty.
+ */
+function hasRedundancy(
+  { committedMetadata, pendingMinIsrDecreases }: ReplicationCluster,
+  name: string,
+): boolean {
+  const index = name.lastIndexOf('-')
+  const topic = name.slice(0, index)
+  const state = committedMetadata.image.topics.get(topic)?.partitions[Number(name.slice(index + 1))]
+  return (state?.minIsr ?? 2) > 1 && !pendingMinIsrDecreases.includes(topic)
+}
+
+/** Whether every partition has a full ISR and no data loss is unreported. */
+function canTolerateDataLoss({
+  committedMetadata,
+  incarnations,
+  nodes,
+  invariants,
+}: ReplicationCluster): boolean {
+  if (incarnations.length < nodes.length || invariants.hasUnreportedLoss) return false
+  const states = [...committedMetadata.image.topics.values()].flatMap(
+    ({ partitions }) => partitions,
+  )
   return states.every(({ isr, replicas, addingReplicas }) => {
     return isr.length > 1 && isr.length === replicas.length && addingReplicas.length === 0
   })
 }
 
-export function somePartition(
-  { truth }: ReplicationWorld,
+export function randomPartition(
+  { committedMetadata }: ReplicationCluster,
   random: SeededRandom,
 ): PartitionImage | undefined {
-  const states = [...truth.image.topics.values()].flatMap(({ partitions }) => partitions)
+  const states = [...committedMetadata.image.topics.values()].flatMap(
+    ({ partitions }) => partitions,
+  )
   return states[random.below(Math.max(1, states.length))]
 }
 
-function someLeader(world: ReplicationWorld, random: SeededRandom): ClusterNode | undefined {
-  return nodeOf(world, somePartition(world, random)?.leader)
+function randomLeader(cluster: ReplicationCluster, random: SeededRandom): ClusterNode | undefined {
+  return nodeOf(cluster, randomPartition(cluster, random)?.leader)
 }
 
-function nodeOf({ nodes }: ReplicationWorld, nodeId = -1): ClusterNode | undefined {
+function nodeOf({ nodes }: ReplicationCluster, nodeId = -1): ClusterNode | undefined {
   return nodes.find(({ id }) => id === nodeId)
 }
 
@@ -169,13 +187,13 @@ export const replicationFaults: readonly ReplicationFault[] = [
   killLeader,
   killLeader,
   killLeaderAndController,
-  killLeadersInTurn,
+  killLeadersInSequence,
   killAll,
   bounceOne,
   stopLeader,
   freezeLeader,
-  cutFollower,
-  cutPartitionLeader,
+  disconnectFollower,
+  isolatePartitionLeader,
   failDisk,
   fillDisk,
 ]

@@ -1,64 +1,69 @@
-/** Whether a cluster is as it should be when nothing fails. */
+/** Whether the cluster has reached the healthy state expected once faults stop. */
 import type { PartitionImage } from '@naru/metadata'
-import type { ReplicationWorld } from './replication-world.ts'
-import type { WalkLoad } from './walk-load.ts'
+import type { ReplicationCluster } from './replication-cluster.ts'
+import type { Workload } from './workload.ts'
 
-export function isTogether(world: ReplicationWorld, load: WalkLoad): boolean {
-  return problemsOf(world, load).next().done === true
+export function hasConverged(cluster: ReplicationCluster, workload: Workload): boolean {
+  return problemsOf(cluster, workload).next().done === true
 }
 
-export function describeCluster(world: ReplicationWorld, load: WalkLoad): string {
-  return [...problemsOf(world, load)].join('; ')
+export function describeCluster(cluster: ReplicationCluster, workload: Workload): string {
+  return [...problemsOf(cluster, workload)].join('; ')
 }
 
-function* problemsOf(world: ReplicationWorld, load: WalkLoad): Generator<string> {
-  yield* problemsOfNodes(world)
-  const { image } = world.truth
+function* problemsOf(cluster: ReplicationCluster, workload: Workload): Generator<string> {
+  yield* problemsOfNodes(cluster)
+  const { image } = cluster.committedMetadata
   for (const { partitions } of image.topics.values()) {
-    for (const state of partitions) yield* problemsOfPartition(world, state)
+    for (const state of partitions) yield* problemsOfPartition(cluster, state)
   }
-  yield* load.problems()
+  yield* workload.problems()
 }
 
-function* problemsOfNodes({ leader, nodes, truth }: ReplicationWorld): Generator<string> {
+function* problemsOfNodes({
+  leader,
+  nodes,
+  committedMetadata,
+}: ReplicationCluster): Generator<string> {
   if (leader === undefined) yield 'no controller'
-  for (const { id, life, brokerEpoch } of nodes) {
-    const broker = truth.image.brokers.get(id)
-    if (life?.runtime === undefined) yield `node ${id} does not run`
-    else if (life.isStopping) yield `node ${id} stops`
+  for (const { id, incarnation, brokerEpoch } of nodes) {
+    const broker = committedMetadata.image.brokers.get(id)
+    if (incarnation?.runtime === undefined) yield `node ${id} is not running`
+    else if (incarnation.isStopping) yield `node ${id} is stopping`
     else if (broker?.isFenced !== false) yield `broker ${id} is fenced`
-    else if (broker.isShuttingDown) yield `broker ${id} is about to stop`
-    else if (broker.brokerEpoch !== brokerEpoch) yield `broker ${id} has another epoch`
-    else if (life.runtime.lastIndex !== truth.lastIndex) {
-      yield `node ${id} is at ${life.runtime.lastIndex} of ${truth.lastIndex}`
+    else if (broker.isShuttingDown) yield `broker ${id} is in controlled shutdown`
+    else if (broker.brokerEpoch !== brokerEpoch)
+      yield `broker ${id} has epoch ${brokerEpoch}, registered ${broker.brokerEpoch}`
+    else if (incarnation.runtime.lastIndex !== committedMetadata.lastIndex) {
+      yield `node ${id} is at ${incarnation.runtime.lastIndex} of ${committedMetadata.lastIndex}`
     }
   }
 }
 
 function* problemsOfPartition(
-  world: ReplicationWorld,
+  cluster: ReplicationCluster,
   { topicId, partition, ...state }: PartitionImage,
 ): Generator<string> {
   const { leader, isr, replicas, addingReplicas } = state
   const name = `${topicId}-${partition}`
-  const where = `${name} ${JSON.stringify(state)}`
-  if (world.isOffline(state)) return
-  if (leader < 0) yield `no leader: ${where}`
-  if (isr.length !== replicas.length) yield `not all in sync: ${where}`
-  if (addingReplicas.length > 0) yield `is being moved: ${where}`
-  const core = world.brokerOf(leader)?.partitions?.leadingReplica(topicId, partition)?.core
-  if (core === undefined) yield `does not lead: ${where}`
+  const detail = `${name} ${JSON.stringify(state)}`
+  if (cluster.isOffline(state)) return
+  if (leader < 0) yield `no leader: ${detail}`
+  if (isr.length !== replicas.length) yield `under-replicated: ${detail}`
+  if (addingReplicas.length > 0) yield `reassignment in progress: ${detail}`
+  const core = cluster.brokerOf(leader)?.partitions?.leadingReplica(topicId, partition)?.core
+  if (core === undefined) yield `elected leader is not active: ${detail}`
   else if (core.highWatermark !== core.logEndOffset) {
-    yield `${core.highWatermark} of ${core.logEndOffset} are committed: ${where}`
+    yield `high watermark ${core.highWatermark}, log end offset ${core.logEndOffset}: ${detail}`
   }
-  for (const [nodeId, { shadow, log }] of world.promises.replicasOf(topicId, partition)) {
+  for (const [nodeId, { shadow, log }] of cluster.invariants.replicasOf(topicId, partition)) {
     if (core === undefined || !replicas.includes(nodeId)) continue
     if (shadow.endOffset !== core.logEndOffset) {
-      yield `${nodeId} is at ${shadow.endOffset} of ${core.logEndOffset}: ${where}`
+      yield `replica ${nodeId} ends at ${shadow.endOffset}, expected ${core.logEndOffset}: ${detail}`
     }
-    // One that has led may have deleted more.
+    // A former leader may have a higher log start offset.
     if (log !== undefined && log.logStartOffset < core.logStartOffset) {
-      yield `${nodeId} begins at ${log.logStartOffset}, not ${core.logStartOffset}: ${where}`
+      yield `replica ${nodeId} starts at ${log.logStartOffset}, expected >= ${core.logStartOffset}: ${detail}`
     }
   }
 }

@@ -1,24 +1,27 @@
-/** Operators who throttle replicas that catch up (KIP-73), and change their mind. */
+/** Random operator changes to replication throttles (KIP-73). */
 import type { Command, MetadataImage } from '@naru/metadata'
 import { configKey } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import { somePartition } from './replication-faults.ts'
-import type { ReplicationWorld } from './replication-world.ts'
+import type { ReplicationCluster } from './replication-cluster.ts'
+import { randomPartition } from './replication-faults.ts'
 
 const sides = ['leader', 'follower'] as const
 
-/** Names replicas of a topic, or none; or gives a rate to one broker or to all, perhaps one at which nothing passes. */
-export function throttling(world: ReplicationWorld, random: SeededRandom): Command | undefined {
+/** Sets a topic's throttled replicas, or a per-broker or default rate, which may be zero. */
+export function randomThrottleCommand(
+  cluster: ReplicationCluster,
+  random: SeededRandom,
+): Command | undefined {
   const side = random.pick(sides)
   if (random.chance(0.5)) {
-    const broker = random.chance(0.5) ? '' : String(random.pick(world.nodes).id)
+    const broker = random.chance(0.5) ? '' : String(random.pick(cluster.nodes).id)
     const value = random.pick(['0', '300', '3000', '30000'])
     const changes = [set(`${side}.replication.throttled.rate`, value)]
     return { type: 'alterBrokerConfig', broker, changes, validateOnly: false }
   }
-  const state = somePartition(world, random)
-  const topic = world.truth.image.topicsById.get(state?.topicId ?? '')
+  const state = randomPartition(cluster, random)
+  const topic = cluster.committedMetadata.image.topicsById.get(state?.topicId ?? '')
   if (state === undefined || topic === undefined) return undefined
   const pair = `${state.partition}:${random.pick(state.replicas)}`
   const value = random.pick(['*', '*', pair, ''])
@@ -26,8 +29,8 @@ export function throttling(world: ReplicationWorld, random: SeededRandom): Comma
   return { type: 'alterTopicConfig', topic: topic.name, changes, validateOnly: false }
 }
 
-/** What takes back a rate that is still there, if any: topics may go on to name replicas. */
-export function releasing({ configs }: MetadataImage, nodeIds: readonly number[]) {
+/** Returns a command that removes a remaining rate, if any. Throttled replica lists are kept. */
+export function removeThrottleCommand({ configs }: MetadataImage, nodeIds: readonly number[]) {
   for (const broker of ['', ...nodeIds.map(String)]) {
     const settings = configs.get(configKey(resourceTypes.broker, broker))
     const changes = sides

@@ -1,58 +1,71 @@
-/** One process of a broker as `createBroker` composes it, with simulated disks for its logs and without listeners for clients. */
+/** A broker process wired like `createBroker`, with simulated log disks and no client listeners. */
 import { type Logger, MemoryPool, type MessageNetwork, type MessageStream } from '@naru/base'
-import { applyWith, createReplication, type Replication, writeSession } from '@naru/broker'
+import {
+  createReplication,
+  type Replication,
+  recordRegistrationAttempt,
+  writeSession,
+} from '@naru/broker'
 import type { MetadataRuntime } from '@naru/consensus'
 import { defaultGroupSettings, groupRecordCodec } from '@naru/group-coordinator'
 import { type Log, LogDirectory, OpenFiles, topicPartitionOfDirectory } from '@naru/log'
 import type { RegisteredDirectory } from '@naru/metadata'
-import type { FollowingReplica } from '@naru/replication'
+import type { FollowerReplica } from '@naru/replication'
 import {
   DeletionConfirmations,
   GroupCoordinators,
   OffsetsTopic,
   Partitions,
-  type ReplicaSurroundings,
+  type ReplicaDependencies,
   TopicConfigs,
 } from '@naru/services'
-import { loggerOf, type NodeLife, type NodeWork, noteFailure } from '../cluster/cluster-node.ts'
+import {
+  createEventLogger,
+  type Incarnation,
+  type NodeServices,
+  recordFailure,
+} from '../cluster/cluster-node.ts'
 import type { SeededRandom } from '../machine/seeded-random.ts'
 import { type DataDisk, dataPath } from './data-disk.ts'
 import type { ReplicationOptions } from './replication-options.ts'
 
-export interface BrokerWorld {
+export interface BrokerEnvironment {
   readonly dataOptions: ReplicationOptions
-  onEvent(life: NodeLife, event: string, fields: Readonly<Record<string, unknown>>): void
-  /** A process is about to look at its disks. */
-  onProcess(broker: SimulatedBroker, incarnationId: string): void
-  /** A process has found the session of the one before on a disk. */
-  onReturn(broker: SimulatedBroker, brokerEpoch: bigint): void
-  /** A process has found or made a log. */
-  onLog(broker: SimulatedBroker, log: Log, found: FoundLog): void
+  onEvent(incarnation: Incarnation, event: string, fields: Readonly<Record<string, unknown>>): void
+  /** Called before a new process opens its log directories. */
+  onProcessStarted(broker: SimulatedBroker, incarnationId: string): void
+  /** Called with the broker epoch that the previous process left on a disk. */
+  onPreviousEpoch(broker: SimulatedBroker, brokerEpoch: bigint): void
+  /** Called when a log is loaded or created. */
+  onLogOpened(broker: SimulatedBroker, log: Log, opened: OpenedLog): void
   onTruncating(broker: SimulatedBroker, log: Log, endOffset: bigint): void
   onDeleting(log: Log): void
-  onRestarting(broker: SimulatedBroker, log: Log, startOffset: bigint): void
-  onRestarted(log: Log): void
-  onStartMoved(log: Log): void
+  onResetting(broker: SimulatedBroker, log: Log, startOffset: bigint): void
+  onReset(log: Log): void
+  onStartOffsetAdvanced(log: Log): void
   onTruncated(log: Log, endOffset: bigint): void
 }
 
-export interface FoundLog {
+export interface OpenedLog {
   readonly directory: LogDirectory
   readonly data: DataDisk
-  readonly isMade: boolean
+  readonly isCreated: boolean
 }
 
-/** Longer than a creation may be repeated: until then the controller has to know the ids of what was deleted. */
+/**
+ * Exceeds the retry window of a topic creation, during which the controller must remember deleted
+ * topic ids.
+ */
 const confirmAfterMs = 31_000
 
-export class SimulatedBroker implements NodeWork {
-  readonly life: NodeLife
-  readonly followers = new Set<FollowingReplica>()
+export class SimulatedBroker implements NodeServices {
+  readonly incarnation: Incarnation
+  readonly followers = new Set<FollowerReplica>()
   partitions: Partitions | undefined
   groups: GroupCoordinators | undefined
   brokerEpoch = -1n
   readonly logDirectories = new Map<string, LogDirectory>()
-  readonly #world: BrokerWorld
+  readonly #cluster: BrokerEnvironment
   readonly #disks: readonly DataDisk[]
   readonly #bootId: string
   readonly #random: SeededRandom
@@ -61,26 +74,26 @@ export class SimulatedBroker implements NodeWork {
   #replication: Replication | undefined
 
   constructor(
-    life: NodeLife,
+    incarnation: Incarnation,
     machine: {
-      readonly world: BrokerWorld
+      readonly cluster: BrokerEnvironment
       readonly disks: readonly DataDisk[]
       readonly bootId: string
     },
   ) {
-    this.life = life
-    this.#world = machine.world
+    this.incarnation = incarnation
+    this.#cluster = machine.cluster
     this.#disks = machine.disks
     this.#bootId = machine.bootId
-    this.#random = life.node.random.split()
+    this.#random = incarnation.node.random.split()
   }
 
-  /** As whom a client would meet it. */
+  /** Whether the broker accepts client requests. */
   get isServing(): boolean {
-    return this.partitions !== undefined && this.life.process.state !== 'dead'
+    return this.partitions !== undefined && this.incarnation.process.state !== 'dead'
   }
 
-  /** One of its log directories, or all. */
+  /** Whether any log directory is offline. */
   get hasFailed(): boolean {
     return [...this.logDirectories.values()].some(({ offline }) => offline !== undefined)
   }
@@ -91,13 +104,15 @@ export class SimulatedBroker implements NodeWork {
   }
 
   async open(runtime: MetadataRuntime, network: MessageNetwork): Promise<void> {
-    const { life } = this
-    const { node, process } = life
+    const { incarnation } = this
+    const { node, process } = incarnation
     this.#incarnationId = runtime.incarnationId
     this.#runtime = runtime
-    this.#world.onProcess(this, runtime.incarnationId)
-    const logger = loggerOf((event, fields) => this.#world.onEvent(life, event, fields))
-    const { lagMsMax, segmentBytes } = this.#world.dataOptions
+    this.#cluster.onProcessStarted(this, runtime.incarnationId)
+    const logger = createEventLogger((event, fields) =>
+      this.#cluster.onEvent(incarnation, event, fields),
+    )
+    const { maxLagMs, segmentBytes } = this.#cluster.dataOptions
     const defaults = new Map([
       ['segment.bytes', String(segmentBytes)],
       ['index.interval.bytes', '500'],
@@ -107,14 +122,14 @@ export class SimulatedBroker implements NodeWork {
       nodeId: node.id,
       topicDefaults: defaults,
     })
-    for (const data of this.#disks) await this.#openDirectory(data, runtime, topicConfigs)
+    for (const dataDisk of this.#disks) await this.#openDirectory(dataDisk, runtime, topicConfigs)
     const replication = createReplication(
       {
         nodeId: node.id,
         network,
         clock: process,
         logger,
-        lagMsMax,
+        maxLagMs,
         peerAddresses: new Map(),
         memory: new MemoryPool(64 << 20, process),
       },
@@ -128,7 +143,7 @@ export class SimulatedBroker implements NodeWork {
       image: runtime.image,
       directories: this.logDirectories,
       logger,
-      around: this.#tapped(replication.around),
+      deps: this.#instrumentDependencies(replication.deps),
       configOf: (topic) => topicConfigs.of(topic),
       isRegistered: () => runtime.isRegistered,
       onDeleted: (deletions) => {
@@ -136,32 +151,36 @@ export class SimulatedBroker implements NodeWork {
       },
     })
     this.partitions = partitions
-    this.groups = this.#coordinate(runtime, partitions, logger)
+    this.groups = this.#createCoordinators(runtime, partitions, logger)
     this.#replication = replication
     replication.serve(partitions)
     await runtime.follow(partitions)
   }
 
   async directories(): Promise<RegisteredDirectory[]> {
-    const found: RegisteredDirectory[] = []
+    const directories: RegisteredDirectory[] = []
     for (const { id, disk } of this.#disks) {
-      const registered = this.#runtime?.image.brokers.get(this.life.node.id)
-      const applicant = { bootId: this.#bootId, incarnationId: this.#incarnationId, registered }
-      const session = await applyWith(disk, dataPath, applicant)
-      found.push({ directoryId: id, ...session })
-      this.#world.onReturn(this, session.brokerEpoch)
+      const registered = this.#runtime?.image.brokers.get(this.incarnation.node.id)
+      const pendingRegistration = {
+        bootId: this.#bootId,
+        incarnationId: this.#incarnationId,
+        registered,
+      }
+      const session = await recordRegistrationAttempt(disk, dataPath, pendingRegistration)
+      directories.push({ directoryId: id, ...session })
+      this.#cluster.onPreviousEpoch(this, session.brokerEpoch)
     }
-    return found
+    return directories
   }
 
-  async registered(brokerEpoch: bigint): Promise<void> {
+  async onRegistered(brokerEpoch: bigint): Promise<void> {
     await this.#writeSessions({ brokerEpoch, isClean: false })
     this.brokerEpoch = brokerEpoch
-    await this.#replication?.registered(brokerEpoch)
+    await this.#replication?.onRegistered(brokerEpoch)
   }
 
   async ready(): Promise<void> {
-    await this.groups?.begin()
+    await this.groups?.start()
   }
 
   async close(runtime: MetadataRuntime): Promise<void> {
@@ -172,119 +191,121 @@ export class SimulatedBroker implements NodeWork {
     if (brokerEpoch !== undefined) await this.#writeSessions({ brokerEpoch, isClean: true })
   }
 
-  #coordinate(metadata: MetadataRuntime, partitions: Partitions, logger: Logger) {
+  #createCoordinators(metadata: MetadataRuntime, partitions: Partitions, logger: Logger) {
     const random = this.#random
     const configs = [{ name: 'min.insync.replicas', value: '2' }]
     return new GroupCoordinators({
-      ...{ metadata, partitions, random, logger, clock: this.life.process },
+      ...{ metadata, partitions, random, logger, clock: this.incarnation.process },
       topic: new OffsetsTopic({ metadata, random, partitions: 2, replicationFactor: 3, configs }),
       codec: groupRecordCodec,
       settings: {
         ...defaultGroupSettings,
         initialRebalanceDelayMs: 100,
-        sessionTimeoutMsMin: 0,
+        minSessionTimeoutMs: 0,
       },
-      commitMsMax: 800,
+      commitTimeoutMs: 800,
     })
   }
 
-  async #writeSessions(ended: { brokerEpoch: bigint; isClean: boolean }): Promise<void> {
-    const session = { ...ended, bootId: this.#bootId, incarnationId: this.#incarnationId }
+  async #writeSessions(state: { brokerEpoch: bigint; isClean: boolean }): Promise<void> {
+    const session = { ...state, bootId: this.#bootId, incarnationId: this.#incarnationId }
     for (const { id, disk } of this.#disks) {
       const isOffline = this.logDirectories.get(id)?.offline !== undefined
-      if (!isOffline || !ended.isClean) await writeSession(disk, dataPath, session)
+      if (!isOffline || !state.isClean) await writeSession(disk, dataPath, session)
     }
   }
 
   async #openDirectory(
-    data: DataDisk,
+    dataDisk: DataDisk,
     runtime: MetadataRuntime,
     topicConfigs: TopicConfigs,
   ): Promise<void> {
-    const { life } = this
-    const { journalBytes } = this.#world.dataOptions
-    await data.disk.makeDirectory(dataPath)
-    await data.disk.syncDirectory('/')
+    const { incarnation } = this
+    const { journalBytes } = this.#cluster.dataOptions
+    await dataDisk.disk.makeDirectory(dataPath)
+    await dataDisk.disk.syncDirectory('/')
     const directory = await LogDirectory.open({
       path: dataPath,
-      fileSystem: data.disk,
-      clock: life.process,
+      fileSystem: dataDisk.disk,
+      clock: incarnation.process,
       random: this.#random,
-      logger: loggerOf((event, fields) => this.#world.onEvent(life, event, fields)),
-      openFiles: new OpenFiles(data.disk, 50),
+      logger: createEventLogger((event, fields) =>
+        this.#cluster.onEvent(incarnation, event, fields),
+      ),
+      openFiles: new OpenFiles(dataDisk.disk, 50),
       journal: {
         fileCount: 3,
         fileBytes: journalBytes,
-        fileBytesMax: 4 * journalBytes,
-        fileCountMax: 6,
+        maxFileBytes: 4 * journalBytes,
+        maxFileCount: 6,
       },
       configOf: (name) => topicConfigs.of(topicPartitionOfDirectory(name)?.topic ?? ''),
-      onOffline: (error) => this.#failed(runtime, error),
+      onOffline: (error) => this.#handleDirectoryFailure(runtime, error),
     })
-    this.#tapDirectory(directory, data)
-    this.logDirectories.set(data.id, directory)
+    this.#instrumentDirectory(directory, dataDisk)
+    this.logDirectories.set(dataDisk.id, directory)
   }
 
-  #failed(runtime: MetadataRuntime, error: Error): void {
-    const { life, logDirectories } = this
+  #handleDirectoryFailure(runtime: MetadataRuntime, error: Error): void {
+    const { incarnation, logDirectories } = this
     const offline = [...logDirectories].filter(([, { offline }]) => offline !== undefined)
-    for (const [, directory] of offline) this.partitions?.directoryFailed(directory)
+    for (const [, directory] of offline) this.partitions?.onDirectoryFailure(directory)
     const { cause } = error
-    if (offline.length === logDirectories.size) noteFailure(life, cause)
+    if (offline.length === logDirectories.size) recordFailure(incarnation, cause)
     else runtime.membership.directoriesFailed(offline.map(([id]) => id))
   }
 
-  #tapped(around: ReplicaSurroundings): ReplicaSurroundings {
+  #instrumentDependencies(deps: ReplicaDependencies): ReplicaDependencies {
     return {
-      ...around,
+      ...deps,
       follow: (replica) => {
         this.followers.add(replica)
-        around.follow(replica)
+        deps.follow(replica)
       },
       unfollow: (replica) => {
         this.followers.delete(replica)
-        around.unfollow(replica)
+        deps.unfollow(replica)
       },
-      onLeading: (host) => {
-        around.onLeading(host)
-        this.groups?.lead(host)
+      onLeadership: (replica) => {
+        deps.onLeadership(replica)
+        this.groups?.onElection(replica)
       },
     }
   }
 
-  #tapDirectory(directory: LogDirectory, data: DataDisk): void {
-    const world = this.#world
+  #instrumentDirectory(directory: LogDirectory, dataDisk: DataDisk): void {
+    const cluster = this.#cluster
     for (const log of directory.logs.values()) {
-      world.onLog(this, log, { directory, data, isMade: false })
+      cluster.onLogOpened(this, log, { directory, data: dataDisk, isCreated: false })
     }
     const create = directory.createLog.bind(directory)
     directory.createLog = async (request) => {
       const log = await create(request)
-      world.onLog(this, log, { directory, data, isMade: true })
+      cluster.onLogOpened(this, log, { directory, data: dataDisk, isCreated: true })
       return log
     }
     const deleteLog = directory.deleteLog.bind(directory)
     directory.deleteLog = (log, options) => {
-      world.onDeleting(log)
+      cluster.onDeleting(log)
       return deleteLog(log, options)
     }
-    const restartAt = directory.restartAt.bind(directory)
-    directory.restartAt = async (log, startOffset) => {
-      world.onRestarting(this, log, startOffset)
+    const restartAt = directory.truncateFullyAndStartAt.bind(directory)
+    directory.truncateFullyAndStartAt = async (log, startOffset) => {
+      cluster.onResetting(this, log, startOffset)
       await restartAt(log, startOffset)
-      world.onRestarted(log)
+      cluster.onReset(log)
     }
-    const moveStart = directory.moveStart.bind(directory)
-    directory.moveStart = async (log, offset) => {
+    const moveStart = directory.advanceStartOffset.bind(directory)
+    directory.advanceStartOffset = async (log, offset) => {
       await moveStart(log, offset)
-      world.onStartMoved(log)
+      cluster.onStartOffsetAdvanced(log)
     }
     const truncate = directory.truncate.bind(directory)
     directory.truncate = async (log, endOffset) => {
-      world.onTruncating(this, log, endOffset)
-      const reached = await truncate(log, endOffset)
-      world.onTruncated(log, reached)
-      return reached
+      cluster.onTruncating(this, log, endOffset)
+      const newEndOffset = await truncate(log, endOffset)
+      cluster.onTruncated(log, newEndOffset)
+      return newEndOffset
     }
   }
 }

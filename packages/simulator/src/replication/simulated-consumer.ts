@@ -1,45 +1,48 @@
-/** A consumer of one partition, which reads from the leader or any replica (KIP-392). Checks that it gets the committed records. */
+/**
+ * A consumer of one partition that fetches from the leader or any replica (KIP-392), and checks the
+ * records against the committed log.
+ */
 
-import { MemoryPool, SpareBuffers } from '@naru/base'
+import { BufferPool, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { kafkaErrors } from '@naru/model'
 import { batchesOf, readBatchHeader } from '@naru/records'
 import { type FetchedPartition, FetchMemory, fetch } from '@naru/services'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import { mustHold } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
 import { ClientConnection } from './client-connection.ts'
-import { LeaderGuess, type PartitionName } from './leader-guess.ts'
-import type { ReplicationWorld } from './replication-world.ts'
+import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
+import type { ReplicationCluster } from './replication-cluster.ts'
 
 const waitMs = 200
-const answerMs = 900
-const pauseMs = 20
-/** Of its requests. */
-const toAnyReplica = 0.4
+const requestTimeoutMs = 900
+const retryBackoffMs = 20
+/** The fraction of fetches sent to a random broker. */
+const randomBrokerChance = 0.4
 
 export class SimulatedConsumer {
   readonly id: number
-  readonly name: PartitionName
-  readonly #world: ReplicationWorld
+  readonly name: TopicIdPartition
+  readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
-  readonly #guess: LeaderGuess
-  /** To a broker of which nobody said that it leads. */
-  #other: ClientConnection | undefined
+  readonly #leaderCache: LeaderCache
+  /** The connection to a random broker, which need not be the leader. */
+  #randomConnection: ClientConnection | undefined
   #position = 0n
-  /** The log began there, perhaps within a batch. */
-  #startedAt = 0n
+  /** The offset of the last position reset, which may be inside a batch. */
+  #resetOffset = 0n
   #isStopped = false
 
   constructor(
-    world: ReplicationWorld,
+    cluster: ReplicationCluster,
     random: SeededRandom,
-    target: { readonly id: number; readonly name: PartitionName },
+    target: { readonly id: number; readonly name: TopicIdPartition },
   ) {
-    this.#world = world
+    this.#cluster = cluster
     this.#random = random
     this.id = target.id
     this.name = target.name
-    this.#guess = new LeaderGuess(world, random, target.name)
+    this.#leaderCache = new LeaderCache(cluster, random, target.name)
     this.#poll()
   }
 
@@ -53,129 +56,132 @@ export class SimulatedConsumer {
 
   #poll(): void {
     if (this.#isStopped) return
-    const isToAny = this.#random.chance(toAnyReplica)
-    const connection = isToAny ? this.#toAny() : this.#guess.connection
+    const useRandomBroker = this.#random.chance(randomBrokerChance)
+    const connection = useRandomBroker
+      ? this.#connectToRandomBroker()
+      : this.#leaderCache.connection
     if (connection === undefined) {
-      this.#pause()
+      this.#backOff()
       return
     }
     const { topic, topicId, partition } = this.name
-    const currentLeaderEpoch = this.#random.chance(0.5) ? this.#guess.leaderEpoch : -1
-    connection.ask<FetchedPartition>(
-      answerMs,
+    const currentLeaderEpoch = this.#random.chance(0.5) ? this.#leaderCache.leaderEpoch : -1
+    connection.send<FetchedPartition>(
+      requestTimeoutMs,
       ({ partitions }, { process: clock, runtime }, done) => {
-        const found = partitions?.replica(topic, partition)
-        const host = found !== undefined && 'log' in found ? found : undefined
-        const isThis = host?.topicId === topicId
-        const asked = {
-          host: isThis ? host : undefined,
+        const lookup = partitions?.getReplica(topic, partition)
+        const replica = lookup !== undefined && 'log' in lookup ? lookup : undefined
+        const isSameTopic = replica?.topicId === topicId
+        const fetchPartition = {
+          replica: isSameTopic ? replica : undefined,
           fetchOffset: this.#position,
           maxBytes: 2_000,
           currentLeaderEpoch,
           lastFetchedEpoch: -1,
         }
         const request = {
-          partitions: [asked],
+          partitions: [fetchPartition],
           maxWaitMs: waitMs,
           minBytes: 1,
           maxBytes: 4_000,
           isReadCommitted: false,
           followers: { nearest: () => undefined },
           onClose: () => {},
-          memory: new FetchMemory(new MemoryPool(256 << 20, clock), new SpareBuffers(0)),
+          memory: new FetchMemory(new MemoryPool(256 << 20, clock), new BufferPool(0)),
         }
         void fetch({ clock, metadata: runtime as MetadataRuntime }, request).then(([result]) =>
           done(result as FetchedPartition),
         )
       },
-      (result) => this.#fetched(result),
+      (result) => this.#handleFetchResponse(result),
     )
   }
 
-  #toAny(): ClientConnection {
-    if (this.#other?.isClosed === false && this.#random.chance(0.8)) return this.#other
-    this.#other?.close()
-    const node = this.#random.pick(this.#world.nodes)
-    this.#other = new ClientConnection(this.#world, node, this.#random)
-    return this.#other
+  #connectToRandomBroker(): ClientConnection {
+    if (this.#randomConnection?.isClosed === false && this.#random.chance(0.8))
+      return this.#randomConnection
+    this.#randomConnection?.close()
+    const node = this.#random.pick(this.#cluster.nodes)
+    this.#randomConnection = new ClientConnection(this.#cluster, node, this.#random)
+    return this.#randomConnection
   }
 
-  #fetched(result: FetchedPartition | undefined): void {
+  #handleFetchResponse(result: FetchedPartition | undefined): void {
     if (result?.error === kafkaErrors.OFFSET_OUT_OF_RANGE) {
-      // There are clients that begin anew then, whoever said it.
-      mustHold(
+      // Some clients reset their position on this error, even if a follower returned it.
+      checkInvariant(
         this.#isDeleted,
-        'nothing that was committed is called out of range',
-        () => `${this.id} at ${this.#position}`,
+        'retained committed offsets are never out of range',
+        () => `consumer ${this.id} at offset ${this.#position}`,
       )
       this.#seekToStart()
       return
     }
     if (result === undefined || result.error !== kafkaErrors.NONE) {
-      this.#guess.forget()
-      this.#pause()
+      this.#leaderCache.invalidate()
+      this.#backOff()
       return
     }
     const { topicId, partition } = this.name
-    const committed = this.#world.promises.committedOf(topicId, partition)
-    mustHold(
+    const committed = this.#cluster.invariants.committedOf(topicId, partition)
+    checkInvariant(
       result.highWatermark <= committed.endOffset,
-      'nobody is told of what is not committed',
+      'fetched high watermark covers only committed records',
       () => `${this.id}: ${result.highWatermark} beyond ${committed.endOffset}`,
     )
     for (const batch of batchesOf(result.records)) {
       const { baseOffset, lastOffset } = readBatchHeader(batch)
-      mustHold(
+      checkInvariant(
         baseOffset === this.#position ||
-          (this.#startedAt === this.#position && baseOffset < this.#position),
-        'polls go on where they were',
-        () => `${this.id} at ${this.#position} got ${baseOffset}`,
+          (this.#resetOffset === this.#position && baseOffset < this.#position),
+        'fetched batches are contiguous',
+        () => `consumer ${this.id} at offset ${this.#position} got base offset ${baseOffset}`,
       )
-      committed.read(`consumer ${this.id}`, batch, baseOffset)
+      committed.checkConsumed(`consumer ${this.id}`, batch, baseOffset)
       this.#position = lastOffset + 1n
     }
-    if (result.records.length === 0) this.#pause()
+    if (result.records.length === 0) this.#backOff()
     else this.#poll()
   }
 
-  /** Whether somebody wanted to have deleted what it is to read. */
+  /** Whether a DeleteRecords request covers the current position. */
   get #isDeleted(): boolean {
     const { topicId, partition } = this.name
-    return this.#position < this.#world.promises.committedOf(topicId, partition).deletedTo
+    return this.#position < this.#cluster.invariants.committedOf(topicId, partition).deletedBefore
   }
 
-  /** As `auto.offset.reset=earliest`: ListOffsets, of the leader. */
+  /** Implements `auto.offset.reset=earliest` with a ListOffsets request to the leader. */
   #seekToStart(): void {
     const { topic, topicId, partition } = this.name
-    const { connection } = this.#guess
+    const { connection } = this.#leaderCache
     if (connection === undefined) {
-      this.#pause()
+      this.#backOff()
       return
     }
-    connection.ask<bigint | undefined>(
-      answerMs,
+    connection.send<bigint | undefined>(
+      requestTimeoutMs,
       ({ partitions }, _, done) => {
-        const host = partitions?.leading(topic, partition)
-        const isThis = host !== undefined && 'log' in host && host.topicId === topicId
-        done(isThis ? host.leader?.logStartOffset : undefined)
+        const replica = partitions?.getLeader(topic, partition)
+        const isSameTopic = replica !== undefined && 'log' in replica && replica.topicId === topicId
+        done(isSameTopic ? replica.leader?.logStartOffset : undefined)
       },
-      (logStartOffset) => this.#began(logStartOffset),
+      (logStartOffset) => this.#handleStartOffset(logStartOffset),
     )
   }
 
-  #began(logStartOffset: bigint | undefined): void {
-    if (logStartOffset === undefined) this.#guess.forget()
+  #handleStartOffset(logStartOffset: bigint | undefined): void {
+    if (logStartOffset === undefined) this.#leaderCache.invalidate()
     else if (logStartOffset > this.#position) {
       const { topicId, partition } = this.name
-      const committed = this.#world.promises.committedOf(topicId, partition)
-      committed.begins(`what consumer ${this.id} was told`, logStartOffset)
+      const committed = this.#cluster.invariants.committedOf(topicId, partition)
+      committed.checkStartOffset(`ListOffsets response to consumer ${this.id}`, logStartOffset)
       this.#position = logStartOffset
-      this.#startedAt = logStartOffset
+      this.#resetOffset = logStartOffset
     }
-    this.#pause()
+    this.#backOff()
   }
 
-  #pause(): void {
-    this.#world.clock.setTimer(pauseMs, () => this.#poll())
+  #backOff(): void {
+    this.#cluster.clock.setTimer(retryBackoffMs, () => this.#poll())
   }
 }

@@ -1,14 +1,14 @@
 /**
- * A producer of one partition that numbers its records. Works like Kafka's (idempotent, five batches in flight, one during a retry), and
- * checks the answers.
+ * A producer of numbered records for one partition. It behaves like Kafka's (idempotent, up to five
+ * batches in flight, one during retries) and checks the responses.
  */
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { type Acks, type ProduceResult, produce } from '@naru/services'
 import type { SeededRandom } from '../machine/seeded-random.ts'
-import { mustHold } from '../raft/raft-history.ts'
-import { LeaderGuess, type PartitionName } from './leader-guess.ts'
-import type { ReplicationWorld } from './replication-world.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
+import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
+import type { ReplicationCluster } from './replication-cluster.ts'
 
 interface Batch {
   readonly first: number
@@ -21,7 +21,7 @@ export interface ProducerOptions {
   readonly id: number
   readonly acks: Acks
   readonly isIdempotent: boolean
-  readonly inFlightMax: number
+  readonly maxInFlight: number
 }
 
 const retriable: ReadonlySet<KafkaError> = new Set([
@@ -32,33 +32,33 @@ const retriable: ReadonlySet<KafkaError> = new Set([
   kafkaErrors.KAFKA_STORAGE_ERROR,
   kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
 ])
-const requestMs = 500
-const answerMs = 800
-const pauseMs = 20
+const produceTimeoutMs = 500
+const requestTimeoutMs = 800
+const retryBackoffMs = 20
 
 export class SimulatedProducer {
   readonly options: ProducerOptions
-  readonly name: PartitionName
-  readonly #world: ReplicationWorld
+  readonly name: TopicIdPartition
+  readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
-  readonly #guess: LeaderGuess
+  readonly #leaderCache: LeaderCache
   /** Oldest first. */
   #pending: Batch[] = []
-  #next = 0
-  #isPausing = false
+  #nextSequence = 0
+  #isBackingOff = false
   #isRetrying = false
   acknowledged = 0
 
   constructor(
-    world: ReplicationWorld,
+    cluster: ReplicationCluster,
     random: SeededRandom,
-    target: { readonly name: PartitionName; readonly options: ProducerOptions },
+    target: { readonly name: TopicIdPartition; readonly options: ProducerOptions },
   ) {
-    this.#world = world
+    this.#cluster = cluster
     this.#random = random
     this.name = target.name
     this.options = target.options
-    this.#guess = new LeaderGuess(world, random, target.name)
+    this.#leaderCache = new LeaderCache(cluster, random, target.name)
   }
 
   get isIdle(): boolean {
@@ -66,49 +66,49 @@ export class SimulatedProducer {
   }
 
   get sent(): number {
-    return this.#next
+    return this.#nextSequence
   }
 
-  /** Makes records, and sends what may be sent. */
+  /** Enqueues a new batch if the in-flight limit allows, and sends it when possible. */
   produce(): void {
     const count = 1 + this.#random.below(3)
-    if (this.#pending.length >= this.options.inFlightMax) return
-    this.#pending.push({ first: this.#next, count, isSent: false, wasRetried: false })
-    this.#next += count
+    if (this.#pending.length >= this.options.maxInFlight) return
+    this.#pending.push({ first: this.#nextSequence, count, isSent: false, wasRetried: false })
+    this.#nextSequence += count
     this.#send()
   }
 
-  /** The partition is gone: nobody will answer. */
+  /** Drops all pending batches, for example after the topic is deleted. */
   abandon(): void {
     this.#pending = []
-    this.#guess.forget()
+    this.#leaderCache.invalidate()
   }
 
   #send(): void {
-    if (this.#isPausing) return
+    if (this.#isBackingOff) return
     for (const batch of this.#pending) {
       const isFirst = batch === this.#pending[0]
-      // Until a leader knows of the producer it takes any of its batches for the first.
+      // A leader without state for this producer accepts any sequence number as the first.
       if ((this.#isRetrying || this.acknowledged === 0) && !isFirst) return
       if (batch.isSent) continue
-      const { connection } = this.#guess
+      const { connection } = this.#leaderCache
       if (connection === undefined) {
-        this.#pause()
+        this.#backOff()
         return
       }
       batch.isSent = true
       const { acks } = this.options
-      connection.ask<ProduceResult>(
-        answerMs,
+      connection.send<ProduceResult>(
+        requestTimeoutMs,
         ({ partitions }, _, done) => {
           const { topic, topicId, partition } = this.name
-          const host = partitions?.leading(topic, partition)
-          if (host === undefined || !('log' in host)) return done(failure(host))
-          if (host.topicId !== topicId) return done(failure(undefined))
-          const request = { produceVersion: 9, acks, timeoutMs: requestMs }
-          produce(host, { ...request, bytes: this.#encode(batch) }, done)
+          const replica = partitions?.getLeader(topic, partition)
+          if (replica === undefined || !('log' in replica)) return done(failure(replica))
+          if (replica.topicId !== topicId) return done(failure(undefined))
+          const request = { produceVersion: 9, acks, timeoutMs: produceTimeoutMs }
+          produce(replica, { ...request, bytes: this.#encode(batch) }, done)
         },
-        (result) => this.#answered(batch, result),
+        (result) => this.#handleResponse(batch, result),
       )
     }
   }
@@ -116,9 +116,9 @@ export class SimulatedProducer {
   #encode({ first, count }: Batch): Buffer {
     const { id, isIdempotent } = this.options
     const timestamp = 1_700_000_000_000n
-    const records = Array.from({ length: count }, (_, at) => {
-      const padding = 'x'.repeat(((first + at) * 37) % 300)
-      const value = Buffer.from(`${id}:${first + at}:${padding}`)
+    const records = Array.from({ length: count }, (_, index) => {
+      const padding = 'x'.repeat(((first + index) * 37) % 300)
+      const value = Buffer.from(`${id}:${first + index}:${padding}`)
       return { key: null, value, headers: [], timestamp }
     })
     return encodeBatch(
@@ -127,37 +127,37 @@ export class SimulatedProducer {
     )
   }
 
-  #answered(batch: Batch, result: ProduceResult | undefined): void {
+  #handleResponse(batch: Batch, result: ProduceResult | undefined): void {
     if (!this.#pending.includes(batch)) return
     batch.isSent = false
     if (result?.error === kafkaErrors.NONE) {
-      this.#acknowledged(batch, result.baseOffset)
+      this.#handleAck(batch, result.baseOffset)
       return
     }
     if (result === undefined || result.error !== kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER) {
-      this.#guess.forget()
+      this.#leaderCache.invalidate()
     }
-    const isForgotten = result !== undefined && this.#isForgotten(batch, result.error)
-    if (result !== undefined && !isForgotten) this.#check(batch, result.error)
-    if (!this.options.isIdempotent || isForgotten) {
-      // What became of it nobody knows; sent again it would be twice there.
-      if (result === undefined) this.#world.history.unanswered(this.options.id, batch)
-      this.#pending = this.#pending.filter((each) => each !== batch)
-      this.#pause()
+    const isStateLost = result !== undefined && this.#isStateLost(batch, result.error)
+    if (result !== undefined && !isStateLost) this.#checkRetriable(batch, result.error)
+    if (!this.options.isIdempotent || isStateLost) {
+      // The outcome is unknown, so a retry could create duplicates.
+      if (result === undefined) this.#cluster.history.recordTimeout(this.options.id, batch)
+      this.#pending = this.#pending.filter((other) => other !== batch)
+      this.#backOff()
       return
     }
     batch.wasRetried = true
     this.#isRetrying = true
-    this.#pause()
+    this.#backOff()
   }
 
-  #acknowledged(batch: Batch, baseOffset: bigint): void {
+  #handleAck(batch: Batch, baseOffset: bigint): void {
     const { topicId, partition } = this.name
     const { id, acks } = this.options
-    this.#pending = this.#pending.filter((each) => each !== batch)
+    this.#pending = this.#pending.filter((other) => other !== batch)
     this.acknowledged += batch.count
     if (acks === -1) {
-      this.#world.history.acknowledged(topicId, partition, {
+      this.#cluster.history.recordAck(topicId, partition, {
         baseOffset,
         producer: id,
         first: batch.first,
@@ -169,39 +169,40 @@ export class SimulatedProducer {
   }
 
   /**
-   * It was written, not answered, and deleted; a replica that began behind it knows of what follows alone. Sent again it is refused, and a
-   * client can only give it up, or begin anew (KIP-360).
+   * Whether the batch was appended, never acknowledged, and then deleted. A replica that started
+   * after it knows only later sequences and rejects the retry, so the client must drop the batch or
+   * bump its epoch (KIP-360).
    */
-  #isForgotten({ first }: Batch, error: KafkaError): boolean {
+  #isStateLost({ first }: Batch, error: KafkaError): boolean {
     const { topicId, partition } = this.name
     const { isIdempotent, id } = this.options
     if (!isIdempotent || error !== kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER) return false
-    return this.#world.promises.committedOf(topicId, partition).isDeleted(BigInt(id), first)
+    return this.#cluster.invariants.committedOf(topicId, partition).isDeleted(BigInt(id), first)
   }
 
-  /** Nothing that a producer does right is refused for good. */
-  #check(batch: Batch, error: KafkaError): void {
+  #checkRetriable(batch: Batch, error: KafkaError): void {
     const { isIdempotent, id } = this.options
     const isOldest = batch === this.#pending[0]
-    const isBehind = error === kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER && !isOldest
-    mustHold(
-      isBehind || retriable.has(error),
-      'a producer is refused nothing for good',
-      () => `${id}, idempotent ${isIdempotent}, oldest ${isOldest}: ${batch.first} ${error.name}`,
+    const followsPendingBatch = error === kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER && !isOldest
+    checkInvariant(
+      followsPendingBatch || retriable.has(error),
+      'valid produce requests never fail with a fatal error',
+      () =>
+        `producer ${id} (idempotent ${isIdempotent}) got ${error.name} for sequence ${batch.first} (oldest ${isOldest})`,
     )
   }
 
-  #pause(): void {
-    if (this.#isPausing) return
-    this.#isPausing = true
-    this.#world.clock.setTimer(pauseMs * (0.5 + this.#random.below(100) / 100), () => {
-      this.#isPausing = false
+  #backOff(): void {
+    if (this.#isBackingOff) return
+    this.#isBackingOff = true
+    this.#cluster.clock.setTimer(retryBackoffMs * (0.5 + this.#random.below(100) / 100), () => {
+      this.#isBackingOff = false
       this.#send()
     })
   }
 }
 
-function failure(found: object | undefined): ProduceResult {
-  const error = (found as KafkaError | undefined) ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
+function failure(lookup: object | undefined): ProduceResult {
+  const error = (lookup as KafkaError | undefined) ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
   return { error, message: '', baseOffset: -1n, logAppendTimeMs: -1n, logStartOffset: -1n }
 }

@@ -9,29 +9,31 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 /**
- * Reads all partitions of a topic, assigned by hand, from their beginning on, and prints what it is given as lines of a history
- * (../../checker/history.ts), until its input ends: java AssignedReader.java BOOTSTRAP TOPIC CLIENT
+ * Consumes all partitions of a topic from the beginning with manual assignment, and prints history
+ * lines (../../checker/history.ts) until stdin closes.
+ *
+ * Usage: java AssignedReader.java BOOTSTRAP TOPIC CLIENT
  */
 class AssignedReader {
     public static void main(String[] args) throws Exception {
-        var reading = new Thread(() -> read(args[0], args[1], args[2]));
-        reading.setDaemon(true);
-        reading.start();
+        var pollThread = new Thread(() -> read(args[0], args[1], args[2]));
+        pollThread.setDaemon(true);
+        pollThread.start();
         System.in.readAllBytes();
     }
 
     private static void read(String bootstrap, String topic, String client) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "client.id", client);
-        var text = new StringDeserializer();
-        try (var consumer = new KafkaConsumer<>(settings, text, text)) {
+        Map<String, Object> configs = Map.of("bootstrap.servers", bootstrap, "client.id", client);
+        var deserializer = new StringDeserializer();
+        try (var consumer = new KafkaConsumer<>(configs, deserializer, deserializer)) {
             List<TopicPartition> partitions = consumer.partitionsFor(topic).stream()
-                .map(each -> new TopicPartition(topic, each.partition()))
+                .map(item -> new TopicPartition(topic, item.partition()))
                 .toList();
             consumer.assign(partitions);
             consumer.seekToBeginning(partitions);
-            String numbers = partitions.stream().map(each -> "" + each.partition()).collect(Collectors.joining(","));
+            String partitionIds = partitions.stream().map(item -> "" + item.partition()).collect(Collectors.joining(","));
             System.out.printf("{\"kind\":\"assign\",\"client\":\"%s\",\"partitions\":[%s],\"atMs\":%d}%n",
-                client, numbers, System.currentTimeMillis());
+                client, partitionIds, System.currentTimeMillis());
             while (true) {
                 var records = consumer.poll(Duration.ofMillis(100));
                 for (TopicPartition partition : records.partitions()) {
@@ -41,7 +43,7 @@ class AssignedReader {
         }
     }
 
-    /** As the newest answer of the leader has it, and absent while there is none. */
+    /** The JSON field for the high watermark of the latest fetch response, or empty if unknown. */
     private static String highWatermark(KafkaConsumer<?, ?> consumer, TopicPartition partition) {
         OptionalLong lag = consumer.currentLag(partition);
         if (lag.isEmpty()) return "";
@@ -50,10 +52,10 @@ class AssignedReader {
 
     private static void print(
         String client, TopicPartition partition, List<ConsumerRecord<String, String>> records, String highWatermark) {
-        String given = records.stream()
-            .map(each -> "[" + each.offset() + ",\"" + each.value() + "\"]")
+        String entries = records.stream()
+            .map(item -> "[" + item.offset() + ",\"" + item.value() + "\"]")
             .collect(Collectors.joining(","));
         System.out.printf("{\"kind\":\"poll\",\"client\":\"%s\",\"partition\":%d,\"endMs\":%d,%s\"records\":[%s]}%n",
-            client, partition.partition(), System.currentTimeMillis(), highWatermark, given);
+            client, partition.partition(), System.currentTimeMillis(), highWatermark, entries);
     }
 }

@@ -15,49 +15,51 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 /**
- * Reads a topic as the member of a group, commits what it has read, and prints that as lines of a history (../../checker/history.ts), until its input
- * ends: then it leaves. java GroupMember.java BOOTSTRAP TOPIC CLIENT GROUP SESSION-MS classic|consumer
+ * A group member that consumes, commits and prints history lines (../../checker/history.ts). It
+ * leaves the group when stdin closes.
+ *
+ * Usage: java GroupMember.java BOOTSTRAP TOPIC CLIENT GROUP SESSION-MS classic|consumer
  */
 class GroupMember {
-    private static final Duration COMMIT_TIME = Duration.ofSeconds(5);
-    private static volatile boolean isOver;
+    private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(5);
+    private static volatile boolean isStopping;
 
     private final String topic;
-    private final String who;
+    private final String identityFields;
     private final KafkaConsumer<String, String> consumer;
 
     public static void main(String[] args) throws Exception {
         var member = new GroupMember(args);
-        var reading = new Thread(member::read);
-        reading.start();
+        var pollThread = new Thread(member::read);
+        pollThread.start();
         System.in.readAllBytes();
-        isOver = true;
-        reading.join();
+        isStopping = true;
+        pollThread.join();
     }
 
     private GroupMember(String[] args) {
         topic = args[1];
-        who = "\"client\":\"" + args[2] + "\",\"group\":\"" + args[3] + "\"";
-        Map<String, Object> settings = new HashMap<>(Map.of(
+        identityFields = "\"client\":\"" + args[2] + "\",\"group\":\"" + args[3] + "\"";
+        Map<String, Object> configs = new HashMap<>(Map.of(
             "bootstrap.servers", args[0], "client.id", args[2], "group.id", args[3], "group.protocol", args[5],
             "enable.auto.commit", false, "auto.offset.reset", "earliest"));
         if (args[5].equals("classic")) {
-            // kafkajs has its members give up all partitions in each rebalance: these keep what they can.
-            settings.put("partition.assignment.strategy", "org.apache.kafka.clients.consumer.CooperativeStickyAssignor");
-            settings.put("session.timeout.ms", args[4]);
-            settings.put("heartbeat.interval.ms", 500);
+            // kafkajs covers eager rebalancing, so this client covers cooperative rebalancing.
+            configs.put("partition.assignment.strategy", "org.apache.kafka.clients.consumer.CooperativeStickyAssignor");
+            configs.put("session.timeout.ms", args[4]);
+            configs.put("heartbeat.interval.ms", 500);
         }
-        var text = new StringDeserializer();
-        consumer = new KafkaConsumer<>(settings, text, text);
+        var deserializer = new StringDeserializer();
+        consumer = new KafkaConsumer<>(configs, deserializer, deserializer);
     }
 
     private void read() {
         try (consumer) {
             consumer.subscribe(List.of(topic), new Listener());
-            while (!isOver) {
+            while (!isStopping) {
                 var records = consumer.poll(Duration.ofMillis(100));
                 for (TopicPartition partition : records.partitions()) {
-                    polled(partition, records.records(partition));
+                    emitPoll(partition, records.records(partition));
                     commit(partition, records.nextOffsets().get(partition));
                 }
             }
@@ -67,49 +69,49 @@ class GroupMember {
         }
     }
 
-    private void polled(TopicPartition partition, List<ConsumerRecord<String, String>> records) {
-        String given = records.stream()
-            .map(each -> "[" + each.offset() + ",\"" + each.value() + "\"]")
+    private void emitPoll(TopicPartition partition, List<ConsumerRecord<String, String>> records) {
+        String entries = records.stream()
+            .map(item -> "[" + item.offset() + ",\"" + item.value() + "\"]")
             .collect(Collectors.joining(","));
-        tell("poll", "\"partition\":%d,\"endMs\":%d,\"records\":[%s]", partition.partition(), System.currentTimeMillis(), given);
+        emit("poll", "\"partition\":%d,\"endMs\":%d,\"records\":[%s]", partition.partition(), System.currentTimeMillis(), entries);
     }
 
-    /** What fails is committed with what is read next, or read again by who gets the partition. */
+    /** After a failure, a later commit covers the records or the next owner rereads them. */
     private void commit(TopicPartition partition, OffsetAndMetadata next) {
         long beginMs = System.currentTimeMillis();
         int number = partition.partition();
-        tell("commit", "\"partition\":%d,\"offset\":%d,\"atMs\":%d", number, next.offset(), beginMs);
+        emit("commit", "\"partition\":%d,\"offset\":%d,\"atMs\":%d", number, next.offset(), beginMs);
         try {
-            consumer.commitSync(Map.of(partition, next), COMMIT_TIME);
-            tell("committed", "\"partition\":%d,\"offset\":%d,\"beginMs\":%d,\"endMs\":%d",
+            consumer.commitSync(Map.of(partition, next), COMMIT_TIMEOUT);
+            emit("committed", "\"partition\":%d,\"offset\":%d,\"beginMs\":%d,\"endMs\":%d",
                 number, next.offset(), beginMs, System.currentTimeMillis());
         } catch (KafkaException error) {
             System.err.println(error);
         }
     }
 
-    private void tell(String kind, String format, Object... values) {
-        System.out.println("{\"kind\":\"" + kind + "\"," + who + "," + String.format(format, values) + "}");
+    private void emit(String kind, String format, Object... values) {
+        System.out.println("{\"kind\":\"" + kind + "\"," + identityFields + "," + String.format(format, values) + "}");
         System.out.flush();
     }
 
-    /** Tells after each change which partitions are left. */
+    /** Reports the assignment after every change. */
     private class Listener implements ConsumerRebalanceListener {
         @Override
         public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
-            assignedWithout(Set.of());
+            emitAssignment(Set.of());
         }
 
         @Override
         public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
-            assignedWithout(partitions);
+            emitAssignment(partitions);
         }
 
-        private void assignedWithout(Collection<TopicPartition> revoked) {
-            var left = new HashSet<>(consumer.assignment());
-            left.removeAll(revoked);
-            String numbers = left.stream().map(each -> "" + each.partition()).collect(Collectors.joining(","));
-            tell("assign", "\"partitions\":[%s],\"atMs\":%d", numbers, System.currentTimeMillis());
+        private void emitAssignment(Collection<TopicPartition> revoked) {
+            var remaining = new HashSet<>(consumer.assignment());
+            remaining.removeAll(revoked);
+            String partitionIds = remaining.stream().map(item -> "" + item.partition()).collect(Collectors.joining(","));
+            emit("assign", "\"partitions\":[%s],\"atMs\":%d", partitionIds, System.currentTimeMillis());
         }
     }
 }

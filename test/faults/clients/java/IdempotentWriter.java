@@ -6,53 +6,55 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * Writes numbered records to each partition of a topic, several requests in flight as the client does by default, and prints what became of each as a line
- * of a history (../../checker/history.ts), until its input ends: java IdempotentWriter.java BOOTSTRAP TOPIC CLIENT RECORDS-PER-SECOND
+ * Produces numbered records to every partition with several requests in flight, and prints every
+ * result as a history line (../../checker/history.ts) until stdin closes.
+ *
+ * Usage: java IdempotentWriter.java BOOTSTRAP TOPIC CLIENT RECORDS-PER-SECOND
  */
 class IdempotentWriter {
-    private static final int UNANSWERED_MAX = 2_000;
-    private static volatile boolean isOver;
+    private static final int MAX_IN_FLIGHT_RECORDS = 2_000;
+    private static volatile boolean isStopping;
 
     public static void main(String[] args) throws Exception {
-        var input = new Thread(IdempotentWriter::untilInputEnds);
+        var input = new Thread(IdempotentWriter::awaitEndOfInput);
         input.setDaemon(true);
         input.start();
         String client = args[2];
-        // A leader that stands still is asked again elsewhere after some seconds, not after half a minute.
-        Map<String, Object> settings = Map.of(
+        // Fail over from a stalled leader after 3 s instead of the default 30 s.
+        Map<String, Object> configs = Map.of(
             "bootstrap.servers", args[0], "client.id", client, "request.timeout.ms", 3_000, "max.block.ms", 300_000,
             "delivery.timeout.ms", 300_000);
-        var text = new StringSerializer();
-        var room = new Semaphore(UNANSWERED_MAX);
-        try (var producer = new KafkaProducer<>(settings, text, text)) {
+        var serializer = new StringSerializer();
+        var permits = new Semaphore(MAX_IN_FLIGHT_RECORDS);
+        try (var producer = new KafkaProducer<>(configs, serializer, serializer)) {
             int partitions = producer.partitionsFor(args[1]).size();
-            long everyNs = 1_000_000_000L * partitions / Integer.parseInt(args[3]);
+            long intervalNs = 1_000_000_000L * partitions / Integer.parseInt(args[3]);
             long nextNs = System.nanoTime();
-            for (int number = 0; !isOver; number++) {
+            for (int number = 0; !isStopping; number++) {
                 for (int partition = 0; partition < partitions; partition++) {
-                    room.acquire();
-                    send(producer, new ProducerRecord<>(args[1], partition, null, client + ":" + number), number, room);
+                    permits.acquire();
+                    send(producer, new ProducerRecord<>(args[1], partition, null, client + ":" + number), number, permits);
                 }
-                nextNs = Math.max(nextNs + everyNs, System.nanoTime() - everyNs);
+                nextNs = Math.max(nextNs + intervalNs, System.nanoTime() - intervalNs);
                 Thread.sleep(Math.max(0, (nextNs - System.nanoTime()) / 1_000_000));
             }
         }
     }
 
-    private static void untilInputEnds() {
+    private static void awaitEndOfInput() {
         try {
             System.in.readAllBytes();
         } catch (IOException error) {
             System.err.println(error);
         }
-        isOver = true;
+        isStopping = true;
     }
 
     private static void send(
-        KafkaProducer<String, String> producer, ProducerRecord<String, String> record, int number, Semaphore room) {
+        KafkaProducer<String, String> producer, ProducerRecord<String, String> record, int number, Semaphore permits) {
         long beginMs = System.currentTimeMillis();
         producer.send(record, (metadata, error) -> {
-            room.release();
+            permits.release();
             String result = error == null ? "acknowledged\",\"offset\":" + metadata.offset() : "unknown\"";
             System.out.printf("{\"kind\":\"send\",\"client\":\"%s\",\"isIdempotent\":true,\"partition\":%d,\"first\":%d,\"count\":1,"
                 + "\"beginMs\":%d,\"endMs\":%d,\"result\":\"%s}%n",

@@ -22,18 +22,18 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Asks for a new topic.
+// Request message for CreateTopic.
 type CreateTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// How many partitions it has; as many as the cluster gives by itself when 0.
+	// Partition count; 0 for the cluster default.
 	Partitions int32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// How many brokers hold each partition; as many as the cluster has by itself when 0.
+	// Replication factor; 0 for the cluster default.
 	ReplicationFactor int32 `protobuf:"varint,3,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
-	// Settings by Kafka's names, such as `retention.ms`.
+	// Topic configs, such as `retention.ms`.
 	Configs map[string]string `protobuf:"bytes,4,rep,name=configs,proto3" json:"configs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Says whether it could be created, and creates nothing.
+	// Validates the request without applying it.
 	ValidateOnly  bool `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -104,12 +104,12 @@ func (x *CreateTopicRequest) GetValidateOnly() bool {
 	return false
 }
 
-// The topic is there.
+// Response message for CreateTopic.
 type CreateTopicResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How many partitions it has.
+	// The effective partition count.
 	Partitions int32 `protobuf:"varint,1,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// How many brokers hold each partition.
+	// The effective replication factor.
 	ReplicationFactor int32 `protobuf:"varint,2,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -159,19 +159,20 @@ func (x *CreateTopicResponse) GetReplicationFactor() int32 {
 	return 0
 }
 
-// Asks for a change.
+// Request message for UpdateTopic.
 type UpdateTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// How many partitions it is to have: more than now. Records with a key may go to other ones from then on.
+	// The new partition count, which must exceed the current one. Changes how keys map to partitions.
 	Partitions int32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// Settings by Kafka's names.
+	// Topic configs.
 	Configs map[string]string `protobuf:"bytes,3,rep,name=configs,proto3" json:"configs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// What changes: `partitions`; `configs` for exactly these settings and the cluster's own in the place of all others; `configs.NAME` for a
-	// single one, which goes back to the cluster's own where `configs` does not have it. When absent, what the request has.
+	// The fields to update: `partitions`; `configs` to replace all overrides; or `configs.NAME` for
+	// one config, which is reset to its default if missing from `configs`. If unset, updates the
+	// populated fields.
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,4,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
-	// Says whether it could be changed, and changes nothing.
+	// Validates the request without applying it.
 	ValidateOnly  bool `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -242,7 +243,7 @@ func (x *UpdateTopicRequest) GetValidateOnly() bool {
 	return false
 }
 
-// The topic is changed.
+// Response message for UpdateTopic.
 type UpdateTopicResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -279,12 +280,12 @@ func (*UpdateTopicResponse) Descriptor() ([]byte, []int) {
 	return file_naru_admin_v1_topic_proto_rawDescGZIP(), []int{3}
 }
 
-// Asks to delete a topic.
+// Request message for DeleteTopic.
 type DeleteTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Says whether there is such a topic, and deletes nothing.
+	// Checks that the topic exists without deleting it.
 	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -334,7 +335,7 @@ func (x *DeleteTopicRequest) GetValidateOnly() bool {
 	return false
 }
 
-// The topic is no more.
+// Response message for DeleteTopic.
 type DeleteTopicResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -371,14 +372,14 @@ func (*DeleteTopicResponse) Descriptor() ([]byte, []int) {
 	return file_naru_admin_v1_topic_proto_rawDescGZIP(), []int{5}
 }
 
-// Asks to delete records.
+// Request message for TrimTopic.
 type TrimTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the topic.
+	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// In each partition the offset of the first record that stays; -1 for none.
+	// The partitions to delete records from.
 	Partitions []*TrimPartition `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// Says where the partitions would begin, and deletes nothing.
+	// Returns the resulting log start offsets without deleting records.
 	ValidateOnly  bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -435,12 +436,12 @@ func (x *TrimTopicRequest) GetValidateOnly() bool {
 	return false
 }
 
-// Where a partition is to begin.
+// The requested log start offset of a partition.
 type TrimPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the partition.
+	// Partition index.
 	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Of the first record that stays; -1 for none.
+	// Records before this offset are deleted; -1 for the high watermark.
 	BeforeOffset  int64 `protobuf:"varint,2,opt,name=before_offset,json=beforeOffset,proto3" json:"before_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -490,10 +491,10 @@ func (x *TrimPartition) GetBeforeOffset() int64 {
 	return 0
 }
 
-// The records are gone.
+// Response message for TrimTopic.
 type TrimTopicResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where each partition begins now.
+	// The result for each partition.
 	Partitions    []*TrimmedPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -536,12 +537,12 @@ func (x *TrimTopicResponse) GetPartitions() []*TrimmedPartition {
 	return nil
 }
 
-// Where a partition begins.
+// The result of deleting records from a partition.
 type TrimmedPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the partition.
+	// Partition index.
 	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Its oldest offset.
+	// The new log start offset.
 	LogStartOffset int64 `protobuf:"varint,2,opt,name=log_start_offset,json=logStartOffset,proto3" json:"log_start_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

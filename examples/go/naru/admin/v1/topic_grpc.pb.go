@@ -29,15 +29,16 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Topics. Each call answers when the cluster has done it. Calls fail as those of ClusterService do.
+// Topic administration. Calls return once the change is applied. See ClusterService for the error
+// model.
 type TopicServiceClient interface {
 	// Creates a topic.
 	CreateTopic(ctx context.Context, in *CreateTopicRequest, opts ...grpc.CallOption) (*CreateTopicResponse, error)
-	// Changes settings of a topic, or gives it more partitions.
+	// Alters topic configs or increases the partition count.
 	UpdateTopic(ctx context.Context, in *UpdateTopicRequest, opts ...grpc.CallOption) (*UpdateTopicResponse, error)
 	// Deletes a topic with all its records.
 	DeleteTopic(ctx context.Context, in *DeleteTopicRequest, opts ...grpc.CallOption) (*DeleteTopicResponse, error)
-	// Deletes the oldest records of a topic.
+	// Deletes the records before given offsets, like Kafka's DeleteRecords.
 	TrimTopic(ctx context.Context, in *TrimTopicRequest, opts ...grpc.CallOption) (*TrimTopicResponse, error)
 }
 
@@ -93,15 +94,16 @@ func (c *topicServiceClient) TrimTopic(ctx context.Context, in *TrimTopicRequest
 // All implementations must embed UnimplementedTopicServiceServer
 // for forward compatibility.
 //
-// Topics. Each call answers when the cluster has done it. Calls fail as those of ClusterService do.
+// Topic administration. Calls return once the change is applied. See ClusterService for the error
+// model.
 type TopicServiceServer interface {
 	// Creates a topic.
 	CreateTopic(context.Context, *CreateTopicRequest) (*CreateTopicResponse, error)
-	// Changes settings of a topic, or gives it more partitions.
+	// Alters topic configs or increases the partition count.
 	UpdateTopic(context.Context, *UpdateTopicRequest) (*UpdateTopicResponse, error)
 	// Deletes a topic with all its records.
 	DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error)
-	// Deletes the oldest records of a topic.
+	// Deletes the records before given offsets, like Kafka's DeleteRecords.
 	TrimTopic(context.Context, *TrimTopicRequest) (*TrimTopicResponse, error)
 	mustEmbedUnimplementedTopicServiceServer()
 }

@@ -1,0 +1,28 @@
+/** Validates the heartbeat interval and session timeout of the consumer protocol. */
+import { groupConfigKeys } from '@naru/model'
+import { invalidSetting, type SourcedSetting } from './addresses.ts'
+
+/** Like Kafka, requires each default to lie within the bounds for per-group overrides. */
+export function validateGroupTimeouts(getSetting: (name: string) => SourcedSetting): void {
+  for (const { brokerKeys } of groupConfigKeys) {
+    const value = getSetting(brokerKeys.default)
+    requireAtLeast(value, getSetting(brokerKeys.min))
+    requireAtLeast(getSetting(brokerKeys.max), value)
+  }
+  const interval = getSetting('group.consumer.heartbeat.interval.ms')
+  const session = getSetting('group.consumer.session.timeout.ms')
+  if (Number(interval.text) < Number(session.text)) return
+  const offending = interval.where === 'default' ? session : interval
+  const message = `${session.name} must be greater than ${interval.name} (${interval.text}), got ${session.text}`
+  throw invalidSetting(offending, message, 'The session timeout should span several heartbeats')
+}
+
+function requireAtLeast(value: SourcedSetting, min: SourcedSetting): void {
+  if (Number(value.text) >= Number(min.text)) return
+  const [offending, other] = value.where === 'default' ? [min, value] : [value, min]
+  throw invalidSetting(
+    offending,
+    `${value.name} must be >= ${min.name} (${min.text}), got ${value.text}`,
+    `Adjust ${other.name} as well`,
+  )
+}

@@ -1,0 +1,49 @@
+/** Interleaves benchmark runs so that background load affects all clusters equally. */
+import type { Client } from '@naru/client'
+import { collectForThroughput } from '@naru/platform'
+import { withClient } from '../connection.ts'
+import { printRows, table } from '../output/output.ts'
+import { printHint } from '../output/style.ts'
+import { interruptSignal } from '../terminal/interruption.ts'
+import { type BenchOptions, type BenchTarget, benchTargets, roundsOf } from './bench-options.ts'
+import { benchView, formatComparison, withRatios } from './bench-report.ts'
+import { type BenchStats, medianOf } from './bench-stats.ts'
+
+/** One measurement of one cluster. */
+export interface Trial {
+  readonly client: Client
+  readonly target: BenchTarget
+  readonly partitions: number
+  readonly signal: AbortSignal
+}
+
+/** Measures every cluster and partition count in each round, then prints the medians. */
+export async function runInterleaved(
+  options: BenchOptions,
+  measure: (trial: Trial) => Promise<BenchStats>,
+  counts: readonly number[] = [options.partitions],
+): Promise<void> {
+  collectForThroughput()
+  const signal = interruptSignal()
+  const cases = benchTargets(options).flatMap((target) =>
+    counts.map((partitions) => ({ target, partitions, rounds: [] as BenchStats[] })),
+  )
+  const rounds = roundsOf(options)
+  for (let round = 1; round <= rounds; round++) {
+    for (const benchCase of round % 2 === 0 ? cases.toReversed() : cases) {
+      const { target, partitions } = benchCase
+      await withClient(target.connection, 'benchmark the cluster', async (client) => {
+        printHint(`round ${round} of ${rounds}: ${target.name}, ${partitions} partitions`)
+        benchCase.rounds.push(await measure({ client, target, partitions, signal }))
+      })
+    }
+  }
+  const rows = withRatios(
+    cases.map(({ target, partitions, rounds: measured }) => {
+      return { cluster: target.name, partitions, stats: medianOf(measured) }
+    }),
+  )
+  const { format } = options
+  const text = () => `${table(benchView, rows, format)}${formatComparison(rows)}`
+  await printRows(benchView, rows, { format, text })
+}

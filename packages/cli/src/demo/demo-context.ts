@@ -1,0 +1,91 @@
+/** State shared by all demos: a topic, a producer, a consumer and the cluster event feed. */
+import { type Client, connect } from '@naru/client'
+import { Failure } from '../failure.ts'
+import type { DemoCluster } from './demo-cluster.ts'
+import { EventFeed } from './event-feed.ts'
+import { NumberedLoad } from './numbered-load.ts'
+import { auditRecords, mergeAudits, type RecordAudit } from './record-audit.ts'
+import { RecordReader, storedNumbers } from './record-reader.ts'
+
+/** Replication factor of the single-partition demo topic. */
+export const replicas = 3
+export const perSecond = 100
+const readTimeoutMs = 10_000
+
+/** Final outcome of the produced records. */
+export interface RecordsReport extends RecordAudit {
+  readonly acknowledged: number
+  /** Produce and consume errors that retries did not resolve. */
+  readonly errors: readonly unknown[]
+}
+
+export class DemoContext implements AsyncDisposable {
+  readonly cluster: DemoCluster
+  readonly client: Client
+  readonly topic: string
+  readonly load: NumberedLoad
+  readonly events: EventFeed
+  readonly #reader: RecordReader
+
+  private constructor(cluster: DemoCluster, client: Client, topic: string) {
+    this.cluster = cluster
+    this.client = client
+    this.topic = topic
+    this.events = new EventFeed(client)
+    this.load = new NumberedLoad(client.producer(), { topic, perSecond })
+    this.#reader = new RecordReader(cluster.bootstrap, topic)
+  }
+
+  static async create(cluster: DemoCluster): Promise<DemoContext> {
+    await using resources = new AsyncDisposableStack()
+    const clientId = 'naru-demo'
+    const client = resources.use(
+      await connect(cluster.bootstrap, { clientId, retryTimeoutMs: 60_000 }),
+    )
+    const { brokers } = await client.admin.cluster.describe()
+    const alive = brokers.filter(({ isFenced }) => !isFenced).length
+    if (alive < replicas) {
+      const message = `The demo requires at least ${replicas} live brokers, found ${alive}`
+      throw new Failure('NO_RECOVERY', message)
+    }
+    const topic = `naru-demo-${Date.now().toString(36)}`
+    await client.admin.createTopic(topic, { partitions: 1, replicas })
+    const context = resources.use(new DemoContext(cluster, client, topic))
+    await context.load.waitForAcks(perSecond / 10)
+    resources.move()
+    return context
+  }
+
+  /**
+   * Stops producing and checks both the consumed and the stored records against the
+   * acknowledgements.
+   */
+  async audit(): Promise<RecordsReport> {
+    this.load.end()
+    await this.load.flush()
+    const { acknowledged, failures } = this.load
+    const numbers = acknowledged.map(({ number }) => number)
+    await this.#reader.waitFor(numbers.at(-1) ?? -1, readTimeoutMs)
+    await this.#reader.stop()
+    const { failure } = this.#reader
+    return {
+      ...mergeAudits(
+        auditRecords(numbers, this.#reader.numbers),
+        auditRecords(numbers, await storedNumbers(this.client, this.topic)),
+      ),
+      acknowledged: numbers.length,
+      errors: failure === undefined ? failures : [...failures, failure],
+    }
+  }
+
+  /** Called only after a successful run. After a failure the topic is kept for inspection. */
+  async deleteTopic(): Promise<void> {
+    await this.client.admin.deleteTopic(this.topic)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.load.end()
+    await Promise.all([this.events.stop(), this.#reader.stop()])
+    await this.client[Symbol.asyncDispose]()
+  }
+}

@@ -1,0 +1,74 @@
+/** Runs a demo against a temporary cluster, a running local cluster or containers. */
+import { clientFailure } from '../client-failure.ts'
+import { exitCodes } from '../exit-codes.ts'
+import { Failure } from '../failure.ts'
+import { keepAlive } from '../keep-alive.ts'
+import type { Format } from '../output/output.ts'
+import { interruptSignal } from '../terminal/interruption.ts'
+import { findComposeCluster } from './compose-cluster.ts'
+import type { DemoCluster } from './demo-cluster.ts'
+import { DemoContext, perSecond } from './demo-context.ts'
+import { findRunningCluster } from './running-cluster.ts'
+import { startTemporaryCluster } from './temporary-cluster.ts'
+
+export interface DemoOptions {
+  /** A cluster running on this machine. If undefined, a temporary cluster is started. */
+  readonly bootstrap?: string
+  /** Use the containers of a Docker Compose project. */
+  readonly compose?: boolean
+  readonly format: Format
+}
+
+/** The address published by the repository's docker-compose.yml. */
+const composeBootstrap = 'localhost:9092'
+
+/** `printProgress` is a no-op for machine-readable formats. */
+export async function runDemo(
+  options: DemoOptions,
+  scenario: (context: DemoContext, printProgress: (text: string) => void) => Promise<void>,
+): Promise<void> {
+  const printProgress = (text: string) => {
+    if (options.format === 'table') process.stdout.write(text)
+  }
+  const signal = interruptSignal()
+  // Skip Node's teardown, which can hang in 24.21 after a child process exits during startup.
+  process.on('exit', () => process.exit())
+  using _ = keepAlive()
+  try {
+    await using cluster = await openCluster(options)
+    await using context = await DemoContext.create(cluster)
+    printProgress(`${cluster.description} · ${perSecond} numbered records/s, acks=all\n\n`)
+    await Promise.race([scenario(context, printProgress), rejectOnAbort(signal)])
+    await context.deleteTopic()
+  } catch (error) {
+    // Ctrl-C also terminates brokers that are still starting, which is not a failure.
+    if (signal.aborted) throw interrupted()
+    const text =
+      options.bootstrap ?? (options.compose === true ? composeBootstrap : 'temporary cluster')
+    const source = options.bootstrap === undefined ? 'the default' : 'from the command line'
+    throw clientFailure(error, {
+      operation: 'run the demo',
+      bootstrap: { text, source },
+    })
+  }
+}
+
+function openCluster({ bootstrap, compose }: DemoOptions): Promise<DemoCluster> {
+  if (compose === true) return findComposeCluster(bootstrap ?? composeBootstrap)
+  return bootstrap === undefined ? startTemporaryCluster() : findRunningCluster(bootstrap)
+}
+
+function rejectOnAbort(signal: AbortSignal): Promise<never> {
+  return new Promise((_, reject) => {
+    const stop = () => reject(interrupted())
+    if (signal.aborted) stop()
+    signal.addEventListener('abort', stop)
+  })
+}
+
+function interrupted(): Failure {
+  return new Failure('INTERRUPTED', 'The demo was interrupted', {
+    exitCode: exitCodes.interrupted,
+    hint: 'Any of your brokers that the demo stopped have been restarted',
+  })
+}

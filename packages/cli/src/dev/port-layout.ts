@@ -1,0 +1,26 @@
+/** Port layout of `naru dev`: one range per listener type, with one port per broker in each. */
+
+export const defaultPort = 9092
+export const maxBrokers = 100
+export const maxPort = 65_535 - 4 * maxBrokers + 1
+
+export interface Ports {
+  readonly kafka: number
+  readonly grpc: number
+  /** Inter-broker listener. */
+  readonly internal: number
+  /** Health probe listener. */
+  readonly http: number
+}
+
+/** `basePort` is the Kafka port of broker 1. */
+export function portsOf(nodeId: number, basePort: number): Ports {
+  const kafka = basePort + nodeId - 1
+  const nth = (range: number) => kafka + range * maxBrokers
+  return { kafka, grpc: nth(1), internal: nth(2), http: nth(3) }
+}
+
+/** Whether all of the broker's ports are within the valid range. */
+export function hasPorts(nodeId: number, basePort: number): boolean {
+  return portsOf(nodeId, basePort).http <= 65_535
+}

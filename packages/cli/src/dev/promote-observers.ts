@@ -1,0 +1,33 @@
+import { connect, NaruError } from '@naru/client'
+import { warn } from '../output/style.ts'
+import { maxVoters } from './broker-specs.ts'
+import { bootstrapOf } from './dev-report.ts'
+import type { ReadyBroker } from './local-broker.ts'
+
+/**
+ * Promotes brokers added to a smaller cluster to voters, so that the quorum tolerates one failure.
+ * If a promotion fails, the broker remains an observer and a warning is printed.
+ */
+export async function promoteObservers(
+  brokers: readonly ReadyBroker[],
+): Promise<readonly ReadyBroker[]> {
+  const ids = brokers.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
+  await using client = await connect(bootstrapOf(brokers[0]))
+  const { cluster } = client.admin
+  const before = await cluster.quorum()
+  for (const id of ids.slice(0, maxVoters)) {
+    const observer = before.observers.find(({ nodeId }) => nodeId === id)
+    if (observer?.directoryId === undefined) continue
+    try {
+      await cluster.addVoter({ nodeId: id, directoryId: observer.directoryId })
+    } catch (error) {
+      if (!(error instanceof NaruError)) throw error
+      warn(
+        `cannot add broker ${id} as a voter: ${error.message}; retry with \`naru quorum add ${id}\``,
+      )
+    }
+  }
+  const { leader: leaderId, leaderEpoch, voters } = await cluster.quorum()
+  const quorum = { leaderId, leaderEpoch, voters: voters.map(({ nodeId }) => nodeId) }
+  return brokers.map((broker) => ({ ...broker, quorum }))
+}

@@ -1,0 +1,98 @@
+/** Renders `naru top` for the screen and as JSON. */
+import { healthChecks, healthSummary, isHealthy } from '../cluster/health-checks.ts'
+import { jsonItem, table, type View } from '../output/output.ts'
+import { styled } from '../output/style.ts'
+import type { BrokerStats, ClusterSample, ClusterSnapshot, TopicStats } from './cluster-snapshot.ts'
+
+const brokerView: View<BrokerStats> = {
+  kind: 'BrokerStats',
+  name: ({ nodeId }) => String(nodeId),
+  fields: [
+    { name: 'broker', type: 'int32', value: ({ nodeId }) => nodeId },
+    { name: 'state', type: 'string', value: ({ state }) => state },
+    { name: 'quorum', type: 'string', value: ({ quorum }) => quorum },
+    { name: 'leads', type: 'int32', value: ({ leads }) => leads },
+    { name: 'inSync', type: 'int32', value: ({ inSync }) => inSync },
+    { name: 'replicas', type: 'int32', value: ({ replicas }) => replicas },
+    { name: 'recordsPerS', type: 'int32', value: ({ rate }) => Math.round(rate.records) },
+    { name: 'bytesPerS', type: 'int32', value: ({ rate }) => Math.round(rate.bytes) },
+    { name: 'lag', type: 'int32', value: ({ lag }) => lag },
+  ],
+}
+
+const topicView: View<TopicStats> = {
+  kind: 'TopicStats',
+  name: ({ topic }) => topic,
+  fields: [
+    { name: 'topic', type: 'string', value: ({ topic }) => topic },
+    { name: 'partitions', type: 'int32', value: ({ partitions }) => partitions },
+    { name: 'recordsPerS', type: 'int32', value: ({ rate }) => Math.round(rate.records) },
+    { name: 'bytesPerS', type: 'int32', value: ({ rate }) => Math.round(rate.bytes) },
+    { name: 'lag', type: 'int32', value: ({ lag }) => lag },
+    { name: 'state', type: 'string', value: ({ state }) => state },
+  ],
+}
+
+export const snapshotView: View<ClusterSnapshot> = {
+  kind: 'ClusterSnapshot',
+  name: () => 'cluster',
+  fields: [
+    {
+      name: 'brokers',
+      type: 'object[]: broker, state, quorum, leads, inSync, replicas, recordsPerS, bytesPerS, lag',
+      in: 'json',
+      value: ({ brokers }) => brokers.map((broker) => jsonItem(brokerView, broker)),
+    },
+    {
+      name: 'topics',
+      type: 'object[]: topic, partitions, recordsPerS, bytesPerS, lag, state',
+      in: 'json',
+      value: ({ topics }) => topics.map((topic) => jsonItem(topicView, topic)),
+    },
+  ],
+}
+
+/** `rows` includes the footer row. `events` are ordered oldest first. */
+export interface Viewport {
+  readonly rows: number
+  readonly columns: number
+  readonly events: readonly string[]
+}
+
+const minEventRows = 5
+
+export function renderSnapshot(
+  sample: ClusterSample,
+  { brokers, topics }: ClusterSnapshot,
+  { rows, columns, events }: Viewport,
+): string[] {
+  const checks = healthChecks(sample)
+  const color = isHealthy(checks) ? 'green' : 'yellow'
+  const health = wrap(healthSummary(checks), columns).map((line) => styled(color, line))
+  const head = [...health, '', ...linesOf(table(brokerView, brokers, 'table')), '']
+  const remainingRows = Math.max(0, rows - head.length - 1)
+  const eventRows = Math.min(
+    events.length,
+    remainingRows,
+    Math.max(minEventRows, remainingRows - topics.length - 2),
+  )
+  const topicRows = Math.max(0, remainingRows - eventRows - 2)
+  const shown = topics.slice(0, topicRows)
+  const topicLines = shown.length === 0 ? [] : [...linesOf(table(topicView, shown, 'table')), '']
+  return [...head, ...topicLines, ...events.slice(events.length - eventRows)].slice(0, rows - 1)
+}
+
+/** Wraps the summary to the screen width, breaking only after semicolons. */
+function wrap(summary: string, columns: number): string[] {
+  const lines: string[] = []
+  for (const part of summary.split(/(?<=;) /)) {
+    const joined = `${lines.at(-1)} ${part}`
+    if (lines.length > 0 && joined.length <= columns) lines[lines.length - 1] = joined
+    else lines.push(part)
+  }
+  return lines
+}
+
+function linesOf(text: string): string[] {
+  return text.trimEnd().split('\n')
+}

@@ -1,0 +1,37 @@
+import type { Address } from '@naru/base'
+import { Connection, type ConnectionOptions } from './connection.ts'
+import { formatAddress } from './diagnosis.ts'
+
+/** One connection per broker. Responses are ordered, so long polls need a dedicated pool. */
+export class ConnectionPool {
+  readonly #options: ConnectionOptions
+  readonly #connections = new Map<string, Promise<Connection>>()
+  readonly #closing = new AbortController()
+  readonly #onClose: () => void
+
+  constructor(options: ConnectionOptions, onClose: () => void = () => {}) {
+    this.#options = options
+    this.#onClose = onClose
+  }
+
+  async get(address: Address): Promise<Connection> {
+    const key = formatAddress(address)
+    const existing = this.#connections.get(key)
+    if (existing !== undefined) {
+      const connection = await existing
+      if (connection.isOpen) return connection
+    }
+    const opening = Connection.open(address, this.#options, this.#closing.signal)
+    this.#connections.set(key, opening)
+    opening.catch(() => this.#connections.delete(key))
+    return opening
+  }
+
+  async close(): Promise<void> {
+    this.#onClose()
+    this.#closing.abort()
+    const all = await Promise.allSettled(this.#connections.values())
+    for (const result of all) if (result.status === 'fulfilled') result.value.close()
+    this.#connections.clear()
+  }
+}

@@ -1,0 +1,79 @@
+import { kafkaErrors } from '@naru/model'
+import type { Api } from '@naru/protocol'
+import type { Cluster } from '../cluster.ts'
+import type { Connection } from '../connection/connection.ts'
+import type { ConnectionPool } from '../connection/connection-pool.ts'
+import { NaruError } from '../errors.ts'
+
+/** Transient errors that clear once the member receives its next generation or epoch. */
+const rebalanceErrors = [kafkaErrors.REBALANCE_IN_PROGRESS, kafkaErrors.STALE_MEMBER_EPOCH]
+
+/** A member's connection to the coordinator of its group, which may move to another broker. */
+export class CoordinatorClient {
+  readonly #cluster: Cluster
+  readonly #groupId: string
+  readonly #connections: ConnectionPool
+  /** Node id; undefined until discovered. */
+  #coordinatorId: number | undefined
+  /** Start of the current run of failures. */
+  #failingSinceMs: number | undefined
+  #failures = 0
+
+  constructor(cluster: Cluster, groupId: string) {
+    this.#cluster = cluster
+    this.#groupId = groupId
+    this.#connections = cluster.dedicatedConnections()
+  }
+
+  async connection(connections = this.#connections): Promise<Connection> {
+    this.#coordinatorId ??= await this.#cluster.coordinatorOf(this.#groupId)
+    return this.#cluster.broker(this.#coordinatorId, connections)
+  }
+
+  /**
+   * Sends JoinGroup or SyncGroup on a dedicated connection, so that it does not block heartbeats.
+   */
+  async requestBlocking<Q, R>(api: Api<Q, R>, request: Q, maxWaitMs: number): Promise<R> {
+    const connections = this.#cluster.dedicatedConnections()
+    try {
+      const connection = await this.connection(connections)
+      return await connection.request(api, request, { maxWaitMs })
+    } finally {
+      await connections.close()
+    }
+  }
+
+  /** Retries `attempt` until it succeeds or `backOff` throws. */
+  async withRetries<T>(attempt: (connection: Connection) => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        const response = await attempt(await this.connection())
+        this.resetBackoff()
+        return response
+      } catch (error) {
+        await this.backOff(error)
+      }
+    }
+  }
+
+  resetBackoff(): void {
+    this.#failingSinceMs = undefined
+    this.#failures = 0
+  }
+
+  /** Waits after a retriable error. Rethrows fatal errors, and any error after `retryTimeoutMs`. */
+  async backOff(error: unknown): Promise<void> {
+    const nowMs = this.#cluster.clock.monotonic()
+    this.#failingSinceMs ??= nowMs
+    const isExpired = nowMs - this.#failingSinceMs >= this.#cluster.retryTimeoutMs
+    if (!NaruError.is(error) || isExpired) throw error
+    const isRebalancing = rebalanceErrors.some((entry) => entry === error.kafka)
+    if (!error.isRetriable && !isRebalancing) throw error
+    if (!isRebalancing) this.#coordinatorId = undefined
+    await this.#cluster.backOff(this.#failures++)
+  }
+
+  close(): Promise<void> {
+    return this.#connections.close()
+  }
+}

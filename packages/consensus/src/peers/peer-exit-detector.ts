@@ -1,0 +1,50 @@
+/**
+ * Detects that a broker process has definitely exited: either it closed its links gracefully, or
+ * its kernel closed them and its address now refuses connections or belongs to another incarnation.
+ * A network failure or timeout proves nothing.
+ */
+import type { Clock } from '@naru/base'
+import type { Hello } from './frame.ts'
+import type { LinkCloseReason } from './peer-link.ts'
+
+/**
+ * Probe delays after the stream closed. An exiting process may still accept the first connection.
+ */
+const probeDelaysMs = [5, 15] as const
+
+export interface PeerExitDetectorOptions {
+  readonly clock: Clock
+  /** Identifies the process now listening at the peer's address. */
+  readonly handshake: (peer: Hello) => Promise<Hello | LinkCloseReason>
+  readonly onExit: (peer: Hello) => void
+}
+
+export class PeerExitDetector {
+  readonly #options: PeerExitDetectorOptions
+
+  constructor(options: PeerExitDetectorOptions) {
+    this.#options = options
+  }
+
+  /** Called when the last stream to the peer process closes. */
+  onPeerDisconnected(peer: Hello, reason: LinkCloseReason): void {
+    if (reason === 'goodbye') this.#options.onExit(peer)
+    else if (reason !== 'lost') this.#probe(peer, 0)
+  }
+
+  #probe(peer: Hello, attempt: number): void {
+    const { clock, handshake, onExit } = this.#options
+    const delayMs = probeDelaysMs[attempt]
+    if (delayMs === undefined) {
+      onExit(peer)
+      return
+    }
+    clock.setTimer(delayMs, () => {
+      void handshake(peer).then((outcome) => {
+        const isConnected = typeof outcome === 'object'
+        if (isConnected && outcome.incarnationId !== peer.incarnationId) onExit(peer)
+        else if (outcome === 'refused') this.#probe(peer, attempt + 1)
+      })
+    })
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * Quorum bootstrap. The configured voters contact each other. Only if all report an empty log does
+ * the one with the lowest ID write the first entry, which lists their node and directory IDs as the
+ * voter set. The others start empty and replicate the log from that node or from an existing
+ * quorum.
+ */
+import { type Clock, type Logger, max, sleep } from '@naru/base'
+import type { ReplicaKey } from '@naru/raft'
+import type { Hello } from '../peers/frame.ts'
+import type { LinkCloseReason } from '../peers/peer-link.ts'
+import type { RaftStorage } from '../storage/raft-storage.ts'
+import type { QuorumSettings } from './quorum-settings.ts'
+import { replicaKey } from './replica-key.ts'
+
+export interface BootstrapOptions {
+  readonly nodeId: number
+  readonly self: ReplicaKey
+  readonly quorum: QuorumSettings
+  readonly openStorage: () => Promise<RaftStorage>
+  /** Called before this node bootstraps a new cluster. Throws to prevent that. */
+  readonly beforeNewCluster?: () => void
+  readonly handshake: (nodeId: number) => Promise<Hello | LinkCloseReason>
+  /** Called before the first entry is written. */
+  readonly onBootstrap: () => void
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+const retryBackoffMs = 100
+const logIntervalMs = 5_000
+
+/** Writes the initial voter set if this node bootstraps the cluster. Returns the storage to use. */
+export async function maybeBootstrap(
+  storage: RaftStorage,
+  options: BootstrapOptions,
+): Promise<RaftStorage> {
+  const { self, openStorage, onBootstrap, logger } = options
+  if (hasVoters(storage)) return storage
+  // A non-empty log without voters was written by an older, single-broker version.
+  const voters = isEmptyLog(storage) ? await initialVoters(options) : [self]
+  if (voters === undefined) return storage
+  if (isEmptyLog(storage)) options.beforeNewCluster?.()
+  logger.info('quorum-bootstrapped', { voters })
+  onBootstrap()
+  await writeInitialVoters(storage, self, voters)
+  await storage[Symbol.asyncDispose]()
+  return openStorage()
+}
+
+export function isEmptyLog({ stored }: RaftStorage): boolean {
+  return stored.snapshot === undefined && stored.entries.length === 0
+}
+
+function hasVoters({ stored }: RaftStorage): boolean {
+  return stored.snapshot !== undefined || stored.entries.some(({ kind }) => kind === 'voters')
+}
+
+/** Undefined if this node must not bootstrap the cluster. */
+async function initialVoters(
+  options: BootstrapOptions,
+): Promise<readonly ReplicaKey[] | undefined> {
+  const { nodeId, self, quorum, clock, logger } = options
+  const { voters, bootstrapServers } = quorum
+  if (voters.size === 0 && bootstrapServers.length === 0) return [self]
+  if (!voters.has(nodeId) || Math.min(...voters.keys()) !== nodeId) return undefined
+  const others = [...voters.keys()].filter((id) => id !== nodeId)
+  for (let lastLoggedMs = Number.NEGATIVE_INFINITY; ; ) {
+    const responses = await Promise.all(others.map((id) => probeVoter(options, id)))
+    const reachable = responses.filter((hello) => hello !== undefined)
+    if (reachable.some(({ isEmpty }) => !isEmpty)) return undefined
+    if (reachable.length === others.length) return [self, ...reachable.map(replicaKey)].sort()
+    if (clock.monotonic() - lastLoggedMs >= logIntervalMs) {
+      lastLoggedMs = clock.monotonic()
+      const missing = others.filter((id) => !reachable.some((hello) => hello.nodeId === id))
+      logger.info('quorum-waits-for-nodes', { missing })
+    }
+    await sleep(clock, retryBackoffMs)
+  }
+}
+
+async function writeInitialVoters(
+  storage: RaftStorage,
+  self: ReplicaKey,
+  voters: readonly ReplicaKey[],
+): Promise<void> {
+  const { entries, hardState } = storage.stored
+  const last = entries.at(-1)
+  const term = max(last?.term ?? 1n, 1n)
+  await storage.persist({
+    hardState: { term: max(hardState.term, term), vote: self },
+    reset: undefined,
+    entries: [{ index: (last?.index ?? 0n) + 1n, term, kind: 'voters', voters }],
+  })
+}
+
+/** The node's Hello, or undefined if it is unreachable or reports a different ID. */
+async function probeVoter(
+  { handshake, logger }: BootstrapOptions,
+  nodeId: number,
+): Promise<Hello | undefined> {
+  const response = await handshake(nodeId)
+  if (typeof response !== 'object') return undefined
+  if (response.nodeId === nodeId) return response
+  logger.error('quorum-node-has-another-id', { expected: nodeId, actual: response.nodeId })
+  return undefined
+}

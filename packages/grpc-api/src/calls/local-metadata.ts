@@ -1,0 +1,74 @@
+/**
+ * The broker's local view of the cluster. Requests for unknown resources are rejected against this
+ * view, because the Kafka client would keep waiting for their metadata to appear.
+ */
+
+import type { BrokerImage, MetadataImage, TopicImage } from '@naru/metadata'
+import { kafkaErrors, type NodeId } from '@naru/model'
+import type { ClusterAdmin, MetadataWatcher } from '@naru/services'
+import { invalidField, Rejection } from './rejection.ts'
+
+export interface LocalMetadata {
+  /** The local broker. */
+  readonly nodeId: NodeId
+  readonly image: MetadataImage
+  readonly admin: Pick<ClusterAdmin, 'controllerId'>
+  readonly watches: MetadataWatcher
+}
+
+/** `field` is the request field that holds the topic name. */
+export function lookupTopic(
+  { topics }: MetadataImage,
+  name: string,
+  field: string,
+): TopicImage | Rejection {
+  if (name === '') return invalidField(field, `A topic name is required in field "${field}"`)
+  const error = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
+  const message = `Topic ${name} does not exist`
+  return topics.get(name) ?? new Rejection({ error, message, metadata: { topic: name } })
+}
+
+/** Returns all topics, or the rejection for the first unknown one. */
+export function lookupTopics(
+  image: MetadataImage,
+  names: readonly string[],
+  field: string,
+): readonly TopicImage[] | Rejection {
+  const topics: TopicImage[] = []
+  for (const name of names) {
+    const topic = lookupTopic(image, name, field)
+    if (topic instanceof Rejection) return topic
+    topics.push(topic)
+  }
+  return topics
+}
+
+/** Rejects unknown and duplicate partitions. */
+export function validatePartitions(
+  { name, partitions }: TopicImage,
+  requested: readonly number[],
+): Rejection | undefined {
+  const unknown = requested.find((partition) => partitions[partition] === undefined)
+  if (unknown !== undefined) {
+    const message = `Topic ${name} has no partition ${unknown} (partition count: ${partitions.length})`
+    const metadata = { topic: name, partition: String(unknown) }
+    return new Rejection({ error: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message, metadata })
+  }
+  if (new Set(requested).size === requested.length) return undefined
+  return invalidField(
+    'partitions',
+    `partitions must not contain duplicates, got ${requested.join(', ')}`,
+  )
+}
+
+/** `field` is the request field that holds the node id. */
+export function lookupBroker(
+  { brokers }: MetadataImage,
+  nodeId: NodeId,
+  field: string,
+): BrokerImage | Rejection {
+  if (nodeId < 0) return invalidField(field, `${field} must be >= 0, got ${nodeId}`)
+  const error = kafkaErrors.BROKER_ID_NOT_REGISTERED
+  const message = `Broker ${nodeId} is not registered`
+  return brokers.get(nodeId) ?? new Rejection({ error, message })
+}

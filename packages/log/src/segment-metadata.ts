@@ -1,0 +1,56 @@
+import type { Log } from './log.ts'
+import { readConsistently } from './log-reader.ts'
+import type { RetainedSegment } from './retention.ts'
+import type { Segment } from './segment.ts'
+
+/** Returns the segment metadata that retention and compaction use. Empty during a truncation. */
+export async function describeSegments(log: Log): Promise<readonly RetainedSegment[]> {
+  const metadata = await readConsistently(log, async () => {
+    const writeTimes = new Map<Segment, WriteTime | undefined>()
+    for (const segment of [...log.segments]) {
+      await loadMaxTimestamp(log, segment)
+      if (segment.maxTimestamp < 0n) writeTimes.set(segment, await lastWrite(log, segment))
+    }
+    const nowMs = log.storage.clock.now()
+    return log.segments.map((segment) => ({
+      baseOffset: segment.baseOffset,
+      sizeBytes: segment.sizeBytes,
+      largestTimestampMs: largestTimestampMs(segment, writeTimes.get(segment), nowMs),
+    }))
+  })
+  return metadata ?? []
+}
+
+/** Loads the largest timestamp of a closed segment from its time index, once. */
+async function loadMaxTimestamp(log: Log, segment: Segment): Promise<void> {
+  try {
+    await log.storage.maxTimestampOf(log, segment)
+  } catch (error) {
+    // Ignore the error if retention deleted the segment concurrently.
+    if (log.segments.includes(segment)) throw error
+  }
+}
+
+/** The modification time of a segment at size `sizeBytes`. */
+interface WriteTime {
+  readonly sizeBytes: number
+  readonly modifiedMs: number
+}
+
+async function lastWrite(log: Log, segment: Segment): Promise<WriteTime | undefined> {
+  const sizeBytes = log.readableBytes(segment)
+  const stat = sizeBytes === 0 ? undefined : await log.storage.fileSystem.stat(segment.path)
+  return stat && { sizeBytes, modifiedMs: stat.modifiedMs }
+}
+
+/** Like Kafka's `LogSegment.largestTimestamp`. */
+function largestTimestampMs(
+  segment: Segment,
+  written: WriteTime | undefined,
+  nowMs: number,
+): number | undefined {
+  if (segment.maxTimestamp >= 0n) return Number(segment.maxTimestamp)
+  if (segment.sizeBytes === 0) return undefined
+  // The file's time does not cover appends that are still in flight.
+  return written?.sizeBytes === segment.sizeBytes ? written.modifiedMs : nowMs
+}

@@ -1,0 +1,81 @@
+/** Dynamic broker configs (KIP-226): stored in the metadata, per broker or cluster-wide. */
+import { acceptedKeys } from './broker-keys/accepted-keys.ts'
+import { brokerConfigKeys } from './broker-keys/config-keys.ts'
+import type { ConfigKey } from './config-key.ts'
+import { topicConfigKeys } from './topic-config.ts'
+
+const unlimited = '9223372036854775807'
+
+const dynamicOnlyKeys: readonly ConfigKey[] = [
+  {
+    name: 'follower.replication.throttled.rate',
+    type: 'long',
+    default: unlimited,
+    min: 0,
+    effect: 'works',
+    documentation:
+      'Maximum bytes per second received by out-of-sync followers on this broker that are listed in `follower.replication.throttled.replicas`.',
+  },
+  {
+    name: 'leader.replication.throttled.rate',
+    type: 'long',
+    default: unlimited,
+    min: 0,
+    effect: 'works',
+    documentation:
+      'Maximum bytes per second sent to out-of-sync followers by leaders on this broker that are listed in `leader.replication.throttled.replicas`.',
+  },
+]
+
+/** A stored limit of 0 would lock out the client that could raise it again. */
+const connectionLimitKeys = brokerConfigKeys
+  .filter(({ name }) =>
+    ['max.connections', 'max.connections.per.ip', 'max.connection.creation.rate'].includes(name),
+  )
+  .map((key) => ({ ...key, min: 1 }))
+
+const dynamicNames = new Set([
+  // The controller and all replicas must agree on `naru.flush`, so only topics alter it.
+  ...topicConfigKeys.map(({ synonym }) => synonym).filter((name) => name !== 'naru.flush'),
+  'log.cleaner.backoff.ms',
+  'log.cleaner.dedupe.buffer.size',
+  'log.cleaner.io.buffer.load.factor',
+  'log.cleaner.io.buffer.size',
+  'log.cleaner.io.max.bytes.per.second',
+  'log.cleaner.threads',
+  'max.connections.per.ip.overrides',
+  'producer.id.expiration.ms',
+  // No effect, but dynamic in Kafka and commonly set by provisioning tools.
+  'background.threads',
+  'metric.reporters',
+  'num.io.threads',
+  'num.network.threads',
+  'num.recovery.threads.per.data.dir',
+  'num.replica.fetchers',
+  'transaction.partition.verification.enable',
+])
+
+export const dynamicBrokerConfigKeys: readonly ConfigKey[] = [
+  ...dynamicOnlyKeys,
+  ...connectionLimitKeys,
+  ...[...brokerConfigKeys, ...acceptedKeys].filter(({ name }) => dynamicNames.has(name)),
+]
+
+/** Keys that apply, in order, if the one in milliseconds is not set; each with its unit in ms. */
+export const brokerKeyFallbacks: Readonly<Record<string, Readonly<Record<string, bigint>>>> = {
+  'log.flush.interval.ms': { 'log.flush.scheduler.interval.ms': 1n },
+  'log.retention.ms': { 'log.retention.minutes': 60_000n, 'log.retention.hours': 3_600_000n },
+  'log.roll.jitter.ms': { 'log.roll.jitter.hours': 3_600_000n },
+  'log.roll.ms': { 'log.roll.hours': 3_600_000n },
+}
+
+const byName = new Map(dynamicBrokerConfigKeys.map((key) => [key.name, key]))
+
+export function dynamicBrokerConfigKey(name: string): ConfigKey | undefined {
+  return byName.get(name)
+}
+
+/** Parses a rate in bytes per second; Infinity if unlimited. */
+export function parseThrottleRate(value: string): number {
+  return value === unlimited ? Number.POSITIVE_INFINITY : Number(value)
+}

@@ -1,0 +1,26 @@
+/** Numeric enums and limits of the Kafka protocol. */
+
+/** Kafka's ConfigResource.Type ids. */
+export const resourceTypes = {
+  topic: 2,
+  broker: 4,
+  brokerLogger: 8,
+  clientMetrics: 16,
+  group: 32,
+} as const
+
+/** Kafka's ConfigSource ids. */
+export const configSources = {
+  dynamicTopic: 1,
+  dynamicBroker: 2,
+  dynamicAllBrokers: 3,
+  staticBroker: 4,
+  default: 5,
+  dynamicGroup: 8,
+} as const
+
+/** UpdateFeatures upgrade types. Only an unsafe downgrade may lose metadata. */
+export const upgradeTypes = { upgrade: 1, 'safe-downgrade': 2, 'unsafe-downgrade': 3 } as const
+
+/** The longest string of the Kafka protocol, whose older versions give the length as an int16. */
+export const maxStringBytes = 0x7fff

@@ -1,0 +1,359 @@
+/** A follower for one leader epoch. Appends the leader's batches and truncates divergent ones. */
+import type { Clock } from '@naru/base'
+import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
+import { kafkaErrors, type TopicId } from '@naru/model'
+import type { LeaderEpochs, PartitionFollower } from '@naru/partition'
+import {
+  type BatchHeader,
+  batchesOf,
+  batchHeaderBytes,
+  isCrcValid,
+  magicAt,
+  readBatchHeader,
+} from '@naru/records'
+import type {
+  Accepted,
+  Acknowledgement,
+  Batches,
+  Divergence,
+  Rejection,
+  Subscription,
+} from '@naru/rpc/replication'
+import { offsetsOf } from './leader-replica.ts'
+
+/** How often a follower with a full disk resubscribes, to learn what the leader has deleted. */
+const fullDiskBackoffMs = 3_000
+
+/** The connection to the leader. */
+export interface LeaderLink {
+  /** Schedules an acknowledgement of the replica's new offsets. */
+  acknowledge(replica: FollowerReplica): void
+  /** Subscribes from the current log end offset. */
+  subscribe(replica: FollowerReplica): void
+  /** Subscribes after a backoff, following an error on the leader or the local disk. */
+  subscribeLater(replica: FollowerReplica): void
+  /** Called when the replica's throttled state changes. */
+  throttleChanged(replica: FollowerReplica): void
+}
+
+export interface FollowerReplicaOptions {
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly core: PartitionFollower
+  readonly log: Log
+  readonly directory: LogDirectory
+  readonly derived: { readonly epochs: LeaderEpochs; replay(header: BatchHeader): void }
+  readonly clock: Clock
+  /** Called when the readable end offset changes. */
+  readonly onMoved: () => void
+  /** Following would destroy committed records, so the replica stops. */
+  readonly onFatal: (endOffset: bigint) => void
+}
+
+/** The leader sent a corrupt batch. */
+export class CorruptBatchError extends Error {
+  override readonly name = 'CorruptBatchError'
+}
+
+export class FollowerReplica {
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly core: PartitionFollower
+  readonly #options: FollowerReplicaOptions
+  readonly #log: Log
+  #link: LeaderLink | undefined
+  #id: number | undefined
+  /** An in-flight truncation or reset of the log. */
+  #pendingChange: Promise<void> | undefined
+  #isMovingStart = false
+  /** The last log start offset received from the leader. */
+  #leaderStartOffset = 0n
+  #isClosed = false
+  #isThrottled = false
+  #backoffEndMs = 0
+  /** The readable end offset last reported to readers. */
+  #notifiedEnd: bigint | undefined
+
+  constructor(options: FollowerReplicaOptions) {
+    this.topicId = options.topicId
+    this.partition = options.partition
+    this.core = options.core
+    this.#options = options
+    this.#log = options.log
+    // Drops epochs without records, which the leader may never have seen.
+    options.derived.epochs.truncateEnd(options.log.logEndOffset)
+    this.#notifiedEnd = this.readableEnd
+  }
+
+  /** The current subscription id, if any. */
+  get id(): number | undefined {
+    return this.#id
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** Whether this broker's follower quota applies. */
+  get isThrottled(): boolean {
+    return this.#isThrottled
+  }
+
+  setThrottled(isThrottled: boolean): void {
+    if (this.#isThrottled === isThrottled) return
+    this.#isThrottled = isThrottled
+    if (this.#id !== undefined) this.#link?.throttleChanged(this)
+  }
+
+  /** Exclusive upper bound for reads, or undefined if the replica cannot serve reads. */
+  get readableEnd(): bigint | undefined {
+    if (this.#pendingChange !== undefined || this.#isClosed) return undefined
+    return this.core.readableEnd(this.#log.confirmedOffset)
+  }
+
+  /**
+   * Whether the log is known to be a prefix of the leader's. Only then can the replica report an
+   * offset as out of range.
+   */
+  get isReconciled(): boolean {
+    return this.core.isAccepted && this.#pendingChange === undefined && !this.#isClosed
+  }
+
+  get logStartOffset(): bigint {
+    return this.#log.logStartOffset
+  }
+
+  get logEndOffset(): bigint {
+    return this.#log.logEndOffset
+  }
+
+  attach(link: LeaderLink): void {
+    this.#link = link
+  }
+
+  /** Starts a subscription. Returns undefined during a truncation or while the disk is full. */
+  subscribe(id: number): Subscription | undefined {
+    if (this.#pendingChange !== undefined || this.#isClosed) return undefined
+    const { directory, clock } = this.#options
+    if (directory.reserve?.isFull && clock.monotonic() < this.#backoffEndMs) {
+      this.#link?.subscribeLater(this)
+      return undefined
+    }
+    this.#id = id
+    this.core.onSubscribed(id)
+    const { topicId, partition, core } = this
+    return {
+      id,
+      topicId,
+      partition,
+      leaderEpoch: core.leaderEpoch,
+      logEndOffset: this.#log.logEndOffset,
+      flushedOffset: offsetsOf(this.#log).flushedOffset,
+      lastEpoch: this.#options.derived.epochs.latest ?? -1,
+      logStartOffset: this.#log.logStartOffset,
+    }
+  }
+
+  /** Ends the subscription, for example because the stream to the leader closed. */
+  onDisconnect(): void {
+    this.#id = undefined
+    this.core.onUnsubscribed()
+  }
+
+  acknowledgement(): Acknowledgement | undefined {
+    if (this.#id === undefined || !this.core.isAccepted) return undefined
+    return { id: this.#id, ...offsetsOf(this.#log) }
+  }
+
+  onLogConfirmed(): void {
+    if (this.core.isAccepted) this.#link?.acknowledge(this)
+    this.#notifyReaders()
+  }
+
+  handleAccepted(response: Accepted): void {
+    if (!this.core.onAccepted(response.id)) return
+    this.#updateLeaderOffsets(response)
+    this.#link?.acknowledge(this)
+  }
+
+  handleDiverging(response: Divergence): void {
+    const { epochs } = this.#options.derived
+    const { logEndOffset } = this.#log
+    const truncation = this.core.handleDivergence(response.id, response, { epochs, logEndOffset })
+    if (truncation.kind === 'stale') return
+    this.#id = undefined
+    const { endOffset } = truncation
+    if (truncation.kind === 'fatal') this.#options.onFatal(endOffset)
+    else this.#mutateLog(() => this.#options.directory.truncate(this.#log, endOffset))
+  }
+
+  handleRejected(response: Rejection): void {
+    if (response.id !== this.#id) return
+    if (response.errorCode === kafkaErrors.OFFSET_OUT_OF_RANGE.code)
+      this.#handleOutOfRange(response)
+    else {
+      this.onDisconnect()
+      this.#link?.subscribeLater(this)
+    }
+  }
+
+  #handleOutOfRange({ id, logStartOffset }: Rejection): void {
+    const restart = this.core.handleOutOfRange(id, logStartOffset)
+    this.#id = undefined
+    if (restart.kind === 'stale') return
+    const { endOffset: startOffset } = restart
+    if (restart.kind === 'fatal') this.#options.onFatal(startOffset)
+    else this.#mutateLog(() => this.#resetTo(startOffset))
+  }
+
+  /**
+   * Resets the log to the leader's log start offset. A log that reaches that offset may be the last
+   * copy of committed records, so only its start offset is advanced: a full reset could lose the
+   * log end in a crash. The steps run as one change, so readers see no intermediate state.
+   */
+  async #resetTo(startOffset: bigint): Promise<void> {
+    const { directory, derived } = this.#options
+    let { logEndOffset } = this.#log
+    if (logEndOffset > startOffset) logEndOffset = await directory.truncate(this.#log, startOffset)
+    if (logEndOffset < startOffset) await directory.truncateFullyAndStartAt(this.#log, startOffset)
+    else {
+      await directory.advanceStartOffset(this.#log, startOffset)
+      derived.epochs.truncateStart(startOffset)
+      derived.epochs.truncateEnd(startOffset)
+    }
+  }
+
+  /** Claims disk space for batches. If there is none, the caller must end the subscription. */
+  admit({ id, records }: Batches): boolean {
+    const { directory, clock } = this.#options
+    if (id !== this.#id || records.length === 0 || directory.admit(this.#log, records.length))
+      return true
+    this.#backoffEndMs = clock.monotonic() + fullDiskBackoffMs
+    return false
+  }
+
+  /** Appends complete batches. Throws CorruptBatchError instead of appending a corrupt one. */
+  handleBatches(batches: Batches): void {
+    const { id, records } = batches
+    // Ignore a stale message even if it has no batches: the log may have been truncated since.
+    if (id !== this.#id) return
+    for (const batch of batchesOf(records)) {
+      const header = readValidatedHeader(batch)
+      const range = { baseOffset: header.baseOffset, nextOffset: header.lastOffset + 1n }
+      const verdict = this.core.validateBatch(id, range, this.#log)
+      if (verdict === 'stale') return
+      if (verdict === 'duplicate') continue
+      if (verdict === 'within') {
+        this.#resetToBatch(batch, header)
+        return
+      }
+      if (verdict === 'gap') {
+        this.#link?.subscribe(this)
+        return
+      }
+      this.#log.append(batch, header)
+      this.#options.derived.replay(header)
+    }
+    this.#updateLeaderOffsets(batches)
+  }
+
+  /** The in-flight truncation or reset of the log, if any. */
+  get pendingChange(): Promise<void> | undefined {
+    return this.#pendingChange
+  }
+
+  /** Stops following. */
+  end(): void {
+    this.#isClosed = true
+    this.onDisconnect()
+  }
+
+  #notifyReaders(): void {
+    const { readableEnd } = this
+    if (readableEnd === this.#notifiedEnd) return
+    this.#notifiedEnd = readableEnd
+    this.#options.onMoved()
+  }
+
+  #updateLeaderOffsets({ id, highWatermark, logStartOffset }: Accepted): void {
+    this.core.updateHighWatermark(id, highWatermark, this.#log.logEndOffset)
+    this.#notifyReaders()
+    this.#leaderStartOffset = logStartOffset
+    void this.#advanceStartOffset()
+  }
+
+  /**
+   * Resets the log to a batch that straddles the leader's log start offset. The local start offset
+   * advances when the leader next reports its own.
+   */
+  #resetToBatch(batch: Buffer, header: BatchHeader): void {
+    this.onDisconnect()
+    this.#mutateLog(async () => {
+      await this.#options.directory.truncateFullyAndStartAt(this.#log, header.baseOffset)
+      if (this.#isClosed) return
+      this.#log.append(batch, header)
+      this.#options.derived.replay(header)
+    })
+  }
+
+  /** Rule D4: a truncation or reset must be durable before the follower resubscribes. */
+  #mutateLog(work: () => Promise<unknown>): void {
+    const done = (succeeded: boolean) => {
+      this.#pendingChange = undefined
+      if (this.#isClosed) return
+      this.#notifyReaders()
+      if (succeeded) this.#link?.subscribe(this)
+      else this.#link?.subscribeLater(this)
+    }
+    this.#pendingChange = work().then(
+      () => done(true),
+      (error: unknown) => {
+        if (!(error instanceof LogDirectoryError)) throw error
+        done(false)
+      },
+    )
+  }
+
+  /** The leader's log start offset, if it is ahead of ours and at most the high watermark. */
+  get #pendingStartOffset(): bigint | undefined {
+    const isDue =
+      this.#leaderStartOffset > this.#log.logStartOffset && this.#pendingChange === undefined
+    return isDue && this.#leaderStartOffset <= this.core.highWatermark
+      ? this.#leaderStartOffset
+      : undefined
+  }
+
+  /** Advances the log start offset to the leader's. A failure means the directory is offline. */
+  async #advanceStartOffset(): Promise<void> {
+    if (this.#isMovingStart) return
+    this.#isMovingStart = true
+    try {
+      // The leader's start offset may advance again in the meantime.
+      for (
+        let offset = this.#pendingStartOffset;
+        offset !== undefined;
+        offset = this.#pendingStartOffset
+      ) {
+        await this.#options.directory.advanceStartOffset(this.#log, offset)
+        this.#options.derived.epochs.truncateStart(offset)
+        if (this.#log.logStartOffset < offset || this.#isClosed) return
+      }
+    } catch (error) {
+      if (!(error instanceof LogDirectoryError)) throw error
+    } finally {
+      this.#isMovingStart = false
+    }
+  }
+}
+
+function readValidatedHeader(batch: Buffer): BatchHeader {
+  const isValid =
+    batch.length >= batchHeaderBytes &&
+    magicAt(batch, 0) === 2 &&
+    isCrcValid(batch, 0, batch.length)
+  if (!isValid)
+    throw new CorruptBatchError(
+      `Replicated batch of ${batch.length} bytes has an invalid size, magic or CRC`,
+    )
+  return readBatchHeader(batch)
+}

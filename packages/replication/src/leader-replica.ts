@@ -1,0 +1,222 @@
+/**
+ * A partition leader for one leader epoch. Feeds local and follower progress into the state
+ * machine, and completes delayed requests.
+ */
+import type { Clock } from '@naru/base'
+import type { Log } from '@naru/log'
+import { kafkaErrors } from '@naru/model'
+import type {
+  FollowerProgress,
+  LeaderEpochs,
+  PartitionLeader,
+  PartitionRegistration,
+  ReplicaOffsets,
+  SubscriptionRequest,
+  SubscriptionResult,
+} from '@naru/partition'
+import type { BatchHeader } from '@naru/records'
+import { AppendWindow } from './append-window.ts'
+import { OffsetWaiters, type WaitCallback } from './offset-waiters.ts'
+import { type BatchCacheBudget, RecentBatches } from './recent-batches.ts'
+
+/** A follower that receives the appended batches. */
+export interface Feed {
+  /** The next offset to send. */
+  readonly nextOffset: bigint
+  /** Called when unsent batches may be available. */
+  onAppend(): void
+  /** Called when the high watermark or log start offset changes. */
+  onOffsetsChanged(): void
+  onLeadershipEnd(): void
+}
+
+export interface LeaderReplicaOptions {
+  readonly core: PartitionLeader
+  readonly log: Log
+  readonly epochs: LeaderEpochs
+  readonly clock: Clock
+  /** The batch cache budget, shared by all leaders on this broker. */
+  readonly recentBytes: BatchCacheBudget
+  /** Called when the high watermark advances. */
+  readonly onMoved: () => void
+  /** `core.takeProposal` has a proposal for the controller. */
+  readonly onProposalDue: () => void
+}
+
+export class LeaderReplica {
+  readonly core: PartitionLeader
+  readonly log: Log
+  readonly recent: RecentBatches
+  readonly window: AppendWindow
+  /**
+   * Whether followers that catch up are throttled here (`leader.replication.throttled.replicas`).
+   */
+  isThrottled = false
+  readonly #options: LeaderReplicaOptions
+  readonly #feeds = new Set<Feed>()
+  readonly #commitWaiters: OffsetWaiters
+  readonly #writeWaiters: OffsetWaiters
+  #isClosed = false
+
+  constructor(options: LeaderReplicaOptions) {
+    this.core = options.core
+    this.log = options.log
+    this.#options = options
+    this.recent = new RecentBatches(options.recentBytes)
+    this.window = new AppendWindow(options.clock, options.core.maxLagMs)
+    this.#commitWaiters = new OffsetWaiters(options.clock)
+    this.#writeWaiters = new OffsetWaiters(options.clock)
+    // Rule D1: the epoch begins at the end of the log, even if nothing is written in it.
+    options.epochs.assign(this.core.leaderEpoch, this.core.logEndOffset)
+    this.onLogConfirmed()
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** Whether an acks=all append has to wait in `window` (rule D18). */
+  get isBacklogged(): boolean {
+    return this.window.isFull && this.core.hasMinIsr
+  }
+
+  /** Called after a batch is appended to the log. */
+  onAppend(bytes: Buffer, header: BatchHeader): void {
+    const nextOffset = header.lastOffset + 1n
+    this.core.onAppend(nextOffset)
+    if (this.core.isReplicated) this.window.onAppend(nextOffset, bytes.length)
+    if (this.#feeds.size > 0) {
+      this.recent.append({ baseOffset: header.baseOffset, nextOffset, bytes })
+      for (const feed of this.#feeds) feed.onAppend()
+    }
+    this.#maybePropose()
+  }
+
+  onLogConfirmed(): void {
+    const { confirmedOffset } = this.log
+    this.evictSentBatches()
+    this.#writeWaiters.completeUpTo(confirmedOffset)
+    this.#afterUpdate(this.core.updateLocalOffsets(offsetsOf(this.log)))
+    for (const feed of this.#feeds) feed.onAppend()
+  }
+
+  /** Calls `done` when the high watermark reaches `endOffset`, or with an error. */
+  whenCommitted(endOffset: bigint, timeoutMs: number, done: WaitCallback): void {
+    if (this.core.highWatermark >= endOffset) done(undefined)
+    else if (this.#isClosed) done(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    else this.#commitWaiters.wait(endOffset, timeoutMs, done)
+  }
+
+  /** Like `whenCommitted`, but waits only for the leader's log (acks=1). */
+  whenWritten(endOffset: bigint, timeoutMs: number, done: WaitCallback): void {
+    if (this.log.confirmedOffset >= endOffset) done(undefined)
+    else this.#writeWaiters.wait(endOffset, timeoutMs, done)
+  }
+
+  subscribe(request: SubscriptionRequest): SubscriptionResult {
+    const { highWatermark } = this.core
+    const response = this.core.subscribe(request, this.#options.epochs, this.#nowMs())
+    this.#afterUpdate(this.core.highWatermark > highWatermark)
+    return response
+  }
+
+  addFeed(feed: Feed): void {
+    this.#feeds.add(feed)
+  }
+
+  removeFeed(feed: Feed, progress: FollowerProgress): void {
+    this.#feeds.delete(feed)
+    this.core.onUnsubscribed(progress)
+    // Batches are not cached without followers, so keeping the old ones would leave a gap.
+    if (this.#feeds.size === 0) this.recent.clear()
+    else this.evictSentBatches()
+  }
+
+  /** Evicts cached batches that no follower needs. */
+  evictSentBatches(): void {
+    const { startOffset } = this.recent
+    if (startOffset === undefined) return
+    let minNeededOffset = this.log.logEndOffset
+    for (const { nextOffset } of this.#feeds) {
+      // A follower that is further behind reads from the log.
+      const isCached = nextOffset >= startOffset
+      if (isCached && nextOffset < minNeededOffset) minNeededOffset = nextOffset
+    }
+    this.recent.evict(this.log.confirmedOffset, minNeededOffset)
+  }
+
+  onAcknowledgement(progress: FollowerProgress, offsets: ReplicaOffsets): void {
+    this.#afterUpdate(this.core.updateFollowerOffsets(progress, offsets, this.#nowMs()))
+  }
+
+  onFollowerDisconnected(progress: FollowerProgress): void {
+    if (this.core.followers.get(progress.nodeId) !== progress) return
+    this.core.markDisconnected(progress.nodeId)
+    this.#maybePropose()
+  }
+
+  updateRegistration(registration: PartitionRegistration): void {
+    const hasAdvanced = this.core.updateRegistration(registration, this.#nowMs())
+    if (!this.core.hasMinIsr) {
+      this.#commitWaiters.fail(kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+      // Nothing will be committed. Waiting acks=all appends get NOT_ENOUGH_REPLICAS.
+      this.window.wake()
+    }
+    this.#afterUpdate(hasAdvanced)
+  }
+
+  tick(): void {
+    this.#afterUpdate(this.core.tick(this.#nowMs()))
+  }
+
+  onBrokersChanged(): void {
+    this.#afterUpdate(this.core.brokersChanged(this.#nowMs()))
+  }
+
+  wantFlushed(isWanted: boolean): void {
+    if (isWanted) this.core.enableFlushOnAck()
+    else this.core.disableFlushOnAck()
+    this.#maybePropose()
+  }
+
+  onStartOffsetChanged(offset: bigint): void {
+    this.core.advanceLogStartOffset(offset)
+    for (const feed of this.#feeds) feed.onOffsetsChanged()
+  }
+
+  /** Fails all delayed requests after the loss of leadership or of the log. */
+  end(error: Parameters<OffsetWaiters['fail']>[0]): void {
+    this.#isClosed = true
+    this.#commitWaiters.fail(error)
+    this.#writeWaiters.fail(error)
+    this.window.wake()
+    for (const feed of [...this.#feeds]) feed.onLeadershipEnd()
+    this.#feeds.clear()
+    this.recent.clear()
+  }
+
+  #afterUpdate(hasAdvanced: boolean): void {
+    if (hasAdvanced) {
+      this.#commitWaiters.completeUpTo(this.core.highWatermark)
+      this.window.onCommit(this.core.highWatermark)
+      for (const feed of this.#feeds) feed.onOffsetsChanged()
+      this.#options.onMoved()
+    }
+    this.#maybePropose()
+  }
+
+  #maybePropose(): void {
+    if (this.core.isProposalDue && !this.#isClosed) this.#options.onProposalDue()
+  }
+
+  #nowMs(): number {
+    return this.#options.clock.monotonic()
+  }
+}
+
+/** The offsets to report for a log. The flushed offset is 0 unless the flush mode is `ack`. */
+export function offsetsOf(log: Log): ReplicaOffsets {
+  const { confirmedOffset } = log
+  const flushedOffset = log.flushMode === 'ack' ? confirmedOffset : 0n
+  return { logEndOffset: confirmedOffset, flushedOffset }
+}

@@ -1,0 +1,403 @@
+/**
+ * The replica of one partition on this broker, and its transitions between leader, follower and
+ * neither, as the metadata dictates. Writes are in `leader-append.ts`.
+ */
+import { type Clock, clamp, type Logger } from '@naru/base'
+import type { Log, LogDirectory } from '@naru/log'
+import {
+  isInternalTopic,
+  type KafkaError,
+  kafkaErrors,
+  type NodeId,
+  type TopicConfig,
+  type TopicId,
+} from '@naru/model'
+import {
+  type BrokersView,
+  PartitionFollower,
+  PartitionLeader,
+  type PartitionRegistration,
+} from '@naru/partition'
+import {
+  type BatchCacheBudget,
+  FollowerReplica,
+  LeaderReplica,
+  type WaitCallback,
+} from '@naru/replication'
+import { storageError } from '../storage-error.ts'
+import type { BatchStreamer } from './batch-streamer.ts'
+import { PartitionState } from './partition-state.ts'
+import { type ReadableReplica, readableFollower, readableLeader } from './readable-replica.ts'
+
+/** The partition's state in the metadata. */
+export interface PartitionAssignment extends PartitionRegistration {
+  readonly leader: NodeId
+}
+
+/** Dependencies shared by all replicas on this broker. */
+export interface ReplicaDependencies {
+  readonly nodeId: NodeId
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly brokers: BrokersView
+  /** `replica.lag.time.max.ms` */
+  readonly maxLagMs: number
+  readonly recentBytes: BatchCacheBudget
+  readonly streamer: BatchStreamer
+  /** False while this broker may have been fenced and replaced without knowing it. */
+  isTrusted(): boolean
+  follow(replica: FollowerReplica): void
+  unfollow(replica: FollowerReplica): void
+  /** Called when the replica becomes leader, or its assignment changes while it is leader. */
+  onLeadership(replica: LocalReplica): void
+  /** Called when the leader has an ISR change for the controller. */
+  onProposalDue(replica: LocalReplica): void
+  /** Called when corruption is detected in the log. */
+  onCorruption(replica: LocalReplica): void
+  /** Called when dynamic broker configs change. */
+  onBrokerSettings(): void
+}
+
+export class LocalReplica {
+  readonly topic: string
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly log: Log
+  readonly directory: LogDirectory
+  config: TopicConfig
+  readonly deps: ReplicaDependencies
+  readonly state = new PartitionState()
+  #assignment: PartitionAssignment | undefined
+  #leading: LeaderReplica | undefined
+  #following: FollowerReplica | undefined
+  /** Carried over across role transitions. */
+  #highWatermark: bigint
+  #isLoaded = false
+  /**
+   * Set after corruption is detected. Blocks role transitions until the controller has responded.
+   */
+  #isSuspended = false
+  /** The log is corrupt but stays in service, because there is no better replica. */
+  #isRetained = false
+  #isRemoved = false
+  #opening: Promise<void> | undefined
+  readonly #watchers = new Set<() => void>()
+
+  constructor(options: {
+    topic: string
+    topicId: TopicId
+    partition: number
+    log: Log
+    directory: LogDirectory
+    config: TopicConfig
+    deps: ReplicaDependencies
+  }) {
+    this.topic = options.topic
+    this.topicId = options.topicId
+    this.partition = options.partition
+    this.log = options.log
+    this.directory = options.directory
+    this.config = options.config
+    this.deps = options.deps
+    this.#highWatermark = options.log.logStartOffset
+    options.log.onCorrupt = () => this.deps.onCorruption(this)
+    options.log.onConfirmed = () => (this.#leading ?? this.#following)?.onLogConfirmed()
+  }
+
+  /**
+   * Undefined until the log is loaded, which happens on first use: idle partitions cost no memory.
+   */
+  get leader(): PartitionLeader | undefined {
+    return this.#leading?.core
+  }
+
+  get leading(): LeaderReplica | undefined {
+    return this.#leading
+  }
+
+  get isOnline(): boolean {
+    return this.directory.offline === undefined
+  }
+
+  /** According to the metadata. The log may not be loaded yet. */
+  get isLeading(): boolean {
+    return this.#assignment?.leader === this.deps.nodeId
+  }
+
+  /**
+   * Returns the consumer-visible view of the replica, or an error. `allowFollower` permits follower
+   * fetching (KIP-392).
+   */
+  readable({ allowFollower }: { allowFollower: boolean }): ReadableReplica | KafkaError {
+    if (!this.isOnline) return kafkaErrors.KAFKA_STORAGE_ERROR
+    const endOfEpoch = (epoch: number) => this.endOfEpoch(epoch)
+    if (this.isLeading) {
+      const core = this.#leading?.core
+      if (core === undefined) return kafkaErrors.KAFKA_STORAGE_ERROR
+      return readableLeader(core, endOfEpoch)
+    }
+    const following = this.#following
+    const isFollowing = following !== undefined && !following.isClosed
+    if (!allowFollower || !isFollowing) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    return readableFollower(following, endOfEpoch)
+  }
+
+  /** Stops following and blocks role transitions after corruption is detected. */
+  suspend(): void {
+    this.#isSuspended = true
+    this.#stopFollowing()
+  }
+
+  /** Returns a corrupt replica to service because there is no better one. */
+  retain(): void {
+    this.#isSuspended = false
+    this.#isRetained = true
+    this.#transition()
+  }
+
+  /** Maps a read failure to a client error. */
+  toClientError(error: unknown): KafkaError {
+    return storageError(error, { isPermanent: this.#isRetained })
+  }
+
+  /** Applies an assignment from the metadata. Fails requests that can no longer be acknowledged. */
+  applyAssignment(assignment: PartitionAssignment): void {
+    this.#assignment = assignment
+    this.#maybeReportCorruption(assignment)
+    const { leader, leaderEpoch } = assignment
+    const leading = this.#leading
+    if (leading !== undefined && this.isLeading && leading.core.leaderEpoch === leaderEpoch) {
+      leading.updateRegistration(assignment)
+      this.deps.onLeadership(this)
+      return
+    }
+    this.#stopLeading(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    const followed = this.#following?.core
+    if (followed?.leader !== leader || followed.leaderEpoch !== leaderEpoch) this.#stopFollowing()
+    this.#transition()
+    this.#throttle()
+  }
+
+  /** Loads the log on first use. A corrupt log is not retried until restart. */
+  async open(): Promise<PartitionLeader | undefined> {
+    this.#opening ??= this.#load()
+    await this.#opening
+    // Wait for any truncation that was started as a follower.
+    await this.#following?.pendingChange
+    return this.#leading?.core
+  }
+
+  /**
+   * Calls `done` when everything below `endOffset` is acknowledged, or with the error that prevents
+   * it.
+   */
+  whenAcknowledged(
+    endOffset: bigint,
+    { acks, timeoutMs }: { acks: 1 | -1; timeoutMs: number },
+    done: WaitCallback,
+  ): void {
+    const leading = this.#leading
+    if (!this.isOnline) done(kafkaErrors.KAFKA_STORAGE_ERROR)
+    else if (leading === undefined) done(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    else if (acks === 1) leading.whenWritten(endOffset, timeoutMs, done)
+    else leading.whenCommitted(endOffset, timeoutMs, done)
+  }
+
+  /** Calls back whenever the high watermark moves, until the returned function is called. */
+  watch(callback: () => void): () => void {
+    this.#watchers.add(callback)
+    return () => this.#watchers.delete(callback)
+  }
+
+  /** The leader epoch of `offset`, or -1 if unknown. */
+  epochOf(offset: bigint): number {
+    return this.state.epochs.epochOf(offset) ?? -1
+  }
+
+  /** The end of the log, in any role. */
+  async logEnd(): Promise<{ lastEpoch: number; logEndOffset: bigint }> {
+    await this.open()
+    const { logEndOffset } = this.log
+    return { lastEpoch: this.epochOf(logEndOffset - 1n), logEndOffset }
+  }
+
+  /** Where the largest epoch at or below `leaderEpoch` ends (KIP-320). */
+  endOfEpoch(leaderEpoch: number): { epoch: number; endOffset: bigint } {
+    const end = this.state.epochs.endOffsetOf(leaderEpoch, this.log.logEndOffset)
+    return end ?? { epoch: -1, endOffset: -1n }
+  }
+
+  /** Deletes records below `offset` (KIP-107). Resolves with the new log start offset. */
+  async deleteRecords(offset: bigint): Promise<bigint | KafkaError> {
+    if (isInternalTopic(this.topic)) return kafkaErrors.INVALID_TOPIC_EXCEPTION
+    if (!this.config.isDeletable) return kafkaErrors.POLICY_VIOLATION
+    const leader = await this.open()
+    if (leader === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    const target = leader.deletionTarget(offset)
+    if (typeof target !== 'bigint') return target
+    await this.advanceStartOffset(target)
+    return leader.logStartOffset
+  }
+
+  /** Leader only: followers adopt the leader's log start offset. */
+  async advanceStartOffset(offset: bigint): Promise<void> {
+    const leading = this.#leading
+    if (leading === undefined) return
+    // Needed even if the log already starts there: an earlier call may not be durable yet.
+    await this.directory.advanceStartOffset(this.log, offset)
+    leading.onStartOffsetChanged(offset)
+    this.state.epochs.truncateStart(offset)
+  }
+
+  async producers(): Promise<PartitionState['producers']> {
+    await this.open()
+    return this.state.producers
+  }
+
+  expireProducers(expirationMs: number): void {
+    this.state.producers.expire(BigInt(this.deps.clock.now()), BigInt(expirationMs))
+  }
+
+  /** Called when the topic config changes. */
+  onConfigChanged(): void {
+    this.#throttle()
+    // The new flush mode changes what counts as confirmed.
+    ;(this.#leading ?? this.#following)?.onLogConfirmed()
+    this.#leading?.wantFlushed(this.config.isFlushGuaranteed)
+  }
+
+  /** Permanently stops the replica, even if its log is still loading or being truncated. */
+  remove(error: KafkaError): void {
+    this.#isRemoved = true
+    this.fail(error)
+  }
+
+  /** Fails all pending requests after a log directory failure or replica removal. */
+  fail(error: KafkaError): void {
+    this.#stopLeading(error)
+    this.#stopFollowing()
+    this.#wakeWatchers()
+  }
+
+  async #load(): Promise<void> {
+    try {
+      await this.directory.load(this.log, this.state)
+    } catch (error) {
+      // Allow another attempt; the log directory decides whether the failure is permanent.
+      this.#opening = undefined
+      throw error
+    }
+    this.#isLoaded = true
+    this.#transition()
+  }
+
+  #stopLeading(error: KafkaError): void {
+    const leading = this.#leading
+    if (leading === undefined) return
+    this.#highWatermark = leading.core.highWatermark
+    this.#leading = undefined
+    leading.end(error)
+    this.#wakeWatchers()
+  }
+
+  /** A truncation may still be in progress; `#transition` waits for it. */
+  #stopFollowing(): void {
+    const following = this.#following
+    if (following === undefined || following.isClosed) return
+    this.deps.unfollow(following)
+    following.end()
+    this.#wakeWatchers()
+  }
+
+  /** Reports a retained corrupt replica again once another replica is in the ISR. */
+  #maybeReportCorruption({ isr }: PartitionAssignment): void {
+    if (!this.#isRetained || isr.every((id) => id === this.deps.nodeId)) return
+    this.#isRetained = false
+    this.deps.onCorruption(this)
+  }
+
+  /**
+   * Assumes the role given by the metadata, once the log is loaded and no truncation is in
+   * progress.
+   */
+  #transition(): void {
+    const assignment = this.#assignment
+    if (!this.#isLoaded || assignment === undefined || !this.isOnline || this.#isRemoved) return
+    if (this.#isSuspended) return
+    const previous = this.#following
+    if (previous !== undefined) {
+      if (!previous.isClosed) return
+      if (previous.pendingChange !== undefined) {
+        void previous.pendingChange.then(() => this.#transition())
+        return
+      }
+      this.#highWatermark = previous.core.highWatermark
+      this.#following = undefined
+    }
+    if (this.isLeading) this.#makeLeader(assignment)
+    else if (assignment.leader >= 0) this.#makeFollower(assignment)
+  }
+
+  #makeLeader(assignment: PartitionAssignment): void {
+    if (this.#leading !== undefined) return
+    const { nodeId, brokers, maxLagMs, clock, recentBytes, onProposalDue, onLeadership } = this.deps
+    const { logStartOffset, logEndOffset } = this.log
+    const highWatermark = clamp(this.#highWatermark, logStartOffset, logEndOffset)
+    const core = new PartitionLeader({
+      nodeId,
+      registration: assignment,
+      offsets: { logStartOffset, highWatermark, logEndOffset },
+      brokers,
+      maxLagMs,
+      nowMs: clock.monotonic(),
+    })
+    this.#leading = new LeaderReplica({
+      core,
+      log: this.log,
+      epochs: this.state.epochs,
+      clock,
+      recentBytes,
+      onMoved: () => this.#wakeWatchers(),
+      onProposalDue: () => onProposalDue(this),
+    })
+    this.onConfigChanged()
+    onLeadership(this)
+  }
+
+  #makeFollower(assignment: PartitionAssignment): void {
+    const { clock, logger, follow } = this.deps
+    const { leader, leaderEpoch, isRecovering } = assignment
+    const { topicId, partition, log, directory } = this
+    const { logStartOffset, logEndOffset } = log
+    const highWatermark = clamp(this.#highWatermark, logStartOffset, logEndOffset)
+    this.#following = new FollowerReplica({
+      topicId,
+      partition,
+      core: new PartitionFollower({ leader, leaderEpoch, highWatermark, isRecovering }),
+      log,
+      directory,
+      derived: this.state,
+      clock,
+      onMoved: () => this.#wakeWatchers(),
+      onFatal: (endOffset) =>
+        logger.error('replica-diverged', { log: log.name, leader, endOffset, highWatermark }),
+    })
+    this.#throttle()
+    follow(this.#following)
+  }
+
+  /** Throttles the replicas listed in the topic config (KIP-73). In-sync followers are exempt. */
+  #throttle(): void {
+    const { partition, config } = this
+    const { nodeId } = this.deps
+    if (this.#leading !== undefined) {
+      this.#leading.isThrottled = config.throttledLeaders.has(partition, nodeId)
+    }
+    const isInSync = this.#assignment?.isr.includes(nodeId) ?? false
+    this.#following?.setThrottled(!isInSync && config.throttledFollowers.has(partition, nodeId))
+  }
+
+  #wakeWatchers(): void {
+    for (const watcher of [...this.#watchers]) watcher()
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * A workload of consumer groups whose members join, leave, crash and stall during coordinator
+ * failovers.
+ */
+import type { GroupOffsets } from '@naru/group-coordinator'
+import { offsetsTopic } from '@naru/model'
+import type { SeededRandom } from '../machine/seeded-random.ts'
+import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+import type { Workload } from '../replication/workload.ts'
+import { CoordinatorClient } from './coordinator-client.ts'
+import { GroupHistory } from './group-history.ts'
+import { partitionCount, SimulatedMember, topic } from './simulated-member.ts'
+
+const maxMembers = 5
+const requestTimeoutMs = 900
+
+interface Group {
+  readonly groupId: string
+  readonly history: GroupHistory
+  readonly members: Set<SimulatedMember>
+}
+
+export class GroupWorkload implements Workload {
+  readonly #cluster: ReplicationCluster
+  readonly #random: SeededRandom
+  readonly #groups: readonly Group[]
+  #lastId = 0
+  #isDone = false
+
+  constructor(cluster: ReplicationCluster) {
+    this.#cluster = cluster
+    this.#random = cluster.random.split()
+    this.#groups = Array.from({ length: this.#random.pick([1, 2]) }, (_, index) => ({
+      ...{ groupId: `g${index}`, history: new GroupHistory(), members: new Set<SimulatedMember>() },
+    }))
+  }
+
+  step(): void {
+    for (const group of this.#groups) {
+      const { groupId, history, members } = group
+      if (this.#random.chance(0.3)) this.#checkOffsets(group)
+      const shouldAddMember = members.size === 0 || (!this.#isDone && this.#random.chance(0.02))
+      if (shouldAddMember && members.size < maxMembers) {
+        const member = { name: `m${++this.#lastId}`, groupId, history }
+        members.add(new SimulatedMember(this.#cluster, this.#random.split(), member))
+      } else if (!this.#isDone && members.size > 1 && this.#random.chance(0.01)) {
+        const member = this.#random.pick([...members])
+        members.delete(member)
+        if (this.#random.chance(0.5)) member.crash()
+        else member.leave()
+      }
+    }
+  }
+
+  /** Fetches the group's offsets as a non-member, like an admin client. */
+  #checkOffsets({ groupId, history }: Group): void {
+    const client = new CoordinatorClient(this.#cluster, this.#random, groupId)
+    const partitions = Array.from({ length: partitionCount }, (_, partition) => partition)
+    const ackedOffsets = partitions.map((partition) => history.ackedOffset(partition))
+    client.send<GroupOffsets>(
+      requestTimeoutMs,
+      (coordinator, respond) => coordinator.fetchOffsets(groupId, respond),
+      (offsets) => {
+        client.close()
+        if ('code' in offsets) return
+        for (const partition of partitions) {
+          const offset = offsets.get(topic)?.get(partition)?.offset ?? 0n
+          history.checkFetchedOffset(partition, {
+            offset,
+            ackedOffset: ackedOffsets[partition] ?? 0n,
+          })
+        }
+      },
+    )
+  }
+
+  finish(): void {
+    this.#isDone = true
+    // Lost heartbeats evict members, which would keep the group from stabilizing.
+    this.#cluster.lossChance = 0
+  }
+
+  close(): void {
+    for (const { members } of this.#groups) for (const member of members) member.crash()
+  }
+
+  /** Yields each unstable group. A stable group has all partitions assigned in one generation. */
+  *problems(): Generator<string> {
+    const topic = this.#cluster.committedMetadata.image.topics.get(offsetsTopic)
+    if (topic?.partitions.some((state) => this.#cluster.isOffline(state))) return
+    for (const { groupId, members } of this.#groups) {
+      const assignments = [...members].map(({ assignment }) => assignment)
+      const generations = new Set(assignments.map((assignment) => assignment?.generationId))
+      const assignedPartitions = new Set(
+        assignments.flatMap((assignment) => assignment?.partitions ?? []),
+      )
+      if (generations.size === 1 && assignedPartitions.size === partitionCount) continue
+      yield `${groupId}: ${JSON.stringify(assignments)}`
+    }
+  }
+
+  /** Responses are checked as they arrive. */
+  check(): void {}
+}

@@ -1,0 +1,237 @@
+/** A simulated cluster with replicated partitions, data disks and replica invariant checks. */
+import type { Log } from '@naru/log'
+import type { PartitionImage } from '@naru/metadata'
+import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
+import { SimulatedCluster } from '../cluster/simulated-cluster.ts'
+import type { SeededRandom } from '../machine/seeded-random.ts'
+import { checkInvariant, Violation } from '../raft/raft-history.ts'
+import { DataDisk, dataPath } from './data-disk.ts'
+import { LogShadow, shadowOf } from './log-shadow.ts'
+import { RecordHistory } from './record-history.ts'
+import { ReplicaInvariants } from './replica-invariants.ts'
+import {
+  type ReplicationOptions,
+  randomFailoverOptions,
+  randomReplicationOptions,
+} from './replication-options.ts'
+import { type BrokerEnvironment, type OpenedLog, SimulatedBroker } from './simulated-broker.ts'
+
+/** Log events that must never occur without disk corruption or an unclean election. */
+const forbiddenEvents = new Set([
+  'replica-diverged',
+  'replication-violation',
+  'replication-corrupt-batch',
+  'replication-wrong-broker',
+])
+
+interface Machine {
+  readonly disks: readonly DataDisk[]
+  bootId: string
+}
+
+export class ReplicationCluster extends SimulatedCluster implements BrokerEnvironment {
+  readonly dataOptions: ReplicationOptions
+  readonly invariants: ReplicaInvariants
+  readonly history: RecordHistory
+  readonly #machines = new Map<ClusterNode, Machine>()
+  readonly #dataRandom: SeededRandom
+  isDiskSlow = true
+  /** Probability that a client request or response is lost. */
+  lossChance: number
+  /** The number of times that a log directory lost data or could not prove otherwise. */
+  suspectedLosses = 0
+  powerLosses = 0
+  diskFailures = 0
+  /** Topics with an unresolved request to lower minIsr to 1, which may take effect at any time. */
+  readonly pendingMinIsrDecreases: string[] = []
+
+  constructor(
+    seed: number,
+    createOptions = { cluster: randomFailoverOptions, data: randomReplicationOptions },
+  ) {
+    super(seed, createOptions.cluster)
+    this.#dataRandom = this.random.split()
+    this.dataOptions = createOptions.data(this.random.split())
+    this.lossChance = this.dataOptions.lossChance
+    this.invariants = new ReplicaInvariants(this)
+    this.history = new RecordHistory((id, partition) => this.invariants.committedOf(id, partition))
+    for (const node of this.nodes) this.#machines.set(node, this.#makeMachine(node))
+  }
+
+  /** The brokers whose processes are alive. */
+  get brokers(): SimulatedBroker[] {
+    const brokers: SimulatedBroker[] = []
+    for (const { incarnation } of this.nodes) {
+      if (incarnation?.services instanceof SimulatedBroker) brokers.push(incarnation.services)
+    }
+    return brokers
+  }
+
+  brokerOf(nodeId: number): SimulatedBroker | undefined {
+    const services = this.nodes.find(({ id }) => id === nodeId)?.incarnation?.services
+    return services instanceof SimulatedBroker ? services : undefined
+  }
+
+  disksOf(node: ClusterNode): readonly DataDisk[] {
+    return this.#machineOf(node).disks
+  }
+
+  override createServices(incarnation: Incarnation): SimulatedBroker {
+    const { disks, bootId } = this.#machineOf(incarnation.node)
+    return new SimulatedBroker(incarnation, { cluster: this, disks, bootId })
+  }
+
+  override kill(node: ClusterNode, { isPowerLost }: { isPowerLost: boolean }): void {
+    const wasRunning = node.incarnation !== undefined
+    super.kill(node, { isPowerLost })
+    const machine = this.#machineOf(node)
+    this.invariants.onProcessExited(node.id, { isPowerLost })
+    if (isPowerLost) {
+      machine.bootId = this.#newId()
+      this.powerLosses++
+      this.invariants.onPowerLoss(node.id)
+    }
+    for (const { disk } of machine.disks) {
+      if (isPowerLost) disk.losePower()
+      else if (wasRunning) disk.crash()
+    }
+  }
+
+  /** Kills a node and erases one of its log directories. */
+  wipe(node: ClusterNode, dataDisk: DataDisk): void {
+    this.kill(node, { isPowerLost: false })
+    dataDisk.wipe()
+    this.suspectedLosses++
+    this.invariants.onDiskLost(node.id, dataDisk)
+  }
+
+  /** Kills a node and deletes one partition directory. */
+  loseLog(node: ClusterNode, dataDisk: DataDisk, name: string): void {
+    this.kill(node, { isPowerLost: false })
+    dataDisk.disk.lose(`${dataPath}/${name}`)
+    this.suspectedLosses++
+    this.invariants.onLogLost(node.id, { data: dataDisk, name })
+  }
+
+  /** Whether possible data loss has emptied the ISR and ELR, so that an operator must intervene. */
+  isOffline({ isr, elr, isFlushed }: Pick<PartitionImage, 'isr' | 'elr' | 'isFlushed'>): boolean {
+    // A replica assigned between a power loss and the broker's restart is suspected of data loss
+    // like the existing ones. So is an unflushed replica after a write failure.
+    const isLossSuspected =
+      this.suspectedLosses > 0 || (this.powerLosses + this.diskFailures > 0 && !isFlushed)
+    return isLossSuspected && isr.length === 0 && elr.length === 0
+  }
+
+  override check(): void {
+    super.check()
+    this.invariants.check()
+  }
+
+  override onEvent(
+    incarnation: Incarnation,
+    event: string,
+    fields: Readonly<Record<string, unknown>>,
+  ): void {
+    super.onEvent(incarnation, event, fields)
+    const isForbidden = forbiddenEvents.has(event)
+    if (isForbidden)
+      incarnation.unexpectedError ??= new Violation(`${event}: ${String(Object.values(fields))}`)
+  }
+
+  onProcessStarted({ incarnation }: SimulatedBroker, incarnationId: string): void {
+    this.invariants.onProcessStarted(incarnation.node.id, incarnationId)
+  }
+
+  onPreviousEpoch({ incarnation }: SimulatedBroker, brokerEpoch: bigint): void {
+    const registeredEpoch =
+      this.committedMetadata.image.brokers.get(incarnation.node.id)?.brokerEpoch ?? brokerEpoch
+    if (registeredEpoch !== brokerEpoch) this.suspectedLosses++
+  }
+
+  onLogOpened(
+    broker: SimulatedBroker,
+    log: Log,
+    { directory, data: dataDisk, isCreated }: OpenedLog,
+  ): void {
+    const { id: nodeId } = broker.incarnation.node
+    const topicId = directory.topicIdOf(log)
+    // Stray logs are never used, so they are not tracked.
+    const location = { nodeId, topicId, name: log.name, data: dataDisk }
+    if (!isCreated && this.invariants.isStray(location)) return
+    const partition = Number(log.name.slice(log.name.lastIndexOf('-') + 1))
+    const committed = this.invariants.committedOf(topicId, partition)
+    const prefixHashAt = (offset: bigint) => committed.prefixHashAt(offset)
+    const shadow = isCreated
+      ? new LogShadow(log.path, log.logStartOffset, prefixHashAt(log.logStartOffset))
+      : shadowOf(log, prefixHashAt, (path) => dataDisk.disk.file(path)?.cached)
+    const tracker = this.invariants.trackerOf(location, shadow)
+    tracker.onOpened(log, shadow, { isCreated })
+    this.invariants.onLogOpened(log, tracker)
+    const append = log.append.bind(log)
+    log.append = (batch, header) => {
+      append(batch, header)
+      tracker.shadow.append(header, batch)
+    }
+  }
+
+  onTruncating(broker: SimulatedBroker, log: Log, endOffset: bigint): void {
+    try {
+      this.invariants.onTruncating(broker, log, endOffset)
+    } catch (error) {
+      // If rethrown, the caller would treat the violation as a storage error.
+      broker.incarnation.unexpectedError ??= error
+    }
+  }
+
+  onResetting(broker: SimulatedBroker, log: Log, startOffset: bigint): void {
+    try {
+      this.invariants.onResetting(broker, log, startOffset)
+    } catch (error) {
+      broker.incarnation.unexpectedError ??= error
+    }
+  }
+
+  onReset(log: Log): void {
+    this.invariants.onReset(log)
+  }
+
+  onStartOffsetAdvanced(log: Log): void {
+    if (log.logStartOffset === log.logEndOffset) this.invariants.onReset(log)
+  }
+
+  onDeleting(log: Log): void {
+    this.invariants.onDeleting(log)
+  }
+
+  onTruncated(log: Log, endOffset: bigint): void {
+    this.invariants.onTruncated(log, endOffset)
+  }
+
+  #machineOf(node: ClusterNode): Machine {
+    const machine = this.#machines.get(node)
+    checkInvariant(machine !== undefined, 'every node has a machine', () => String(node.id))
+    return machine as Machine
+  }
+
+  #makeMachine(node: ClusterNode): Machine {
+    const clock = {
+      now: () => this.clock.now(),
+      setTimer: (delayMs: number, callback: () => void) =>
+        node.incarnation?.process.setTimer(delayMs, callback) ?? { cancel() {} },
+      clear() {},
+    }
+    const { directories, slowDiskChance, slowDiskMs } = this.dataOptions
+    const latencyRandom = this.#dataRandom.split()
+    const delay = () =>
+      this.isDiskSlow && latencyRandom.chance(slowDiskChance) ? latencyRandom.below(slowDiskMs) : 0
+    const disks = Array.from(
+      { length: directories },
+      () => new DataDisk(clock, this.#dataRandom.split(), delay),
+    )
+    return { disks, bootId: this.#newId() }
+  }
+
+  #newId(): string {
+    return this.#dataRandom.bytes(8).toString('hex')
+  }
+}

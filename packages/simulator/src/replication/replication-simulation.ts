@@ -1,0 +1,212 @@
+/**
+ * Simulates a cluster with replicated partitions: a phase of random machine, disk and network
+ * faults, then a fault-free phase in which all replicas must rejoin the ISR.
+ */
+import { type Fault, powerLosses, transientFaults } from '../cluster/cluster-faults.ts'
+import type { ClusterNode } from '../cluster/cluster-node.ts'
+import { healthyDisk } from '../cluster/cluster-options.ts'
+import { healthyNetwork } from '../machine/network-faults.ts'
+import type { SeededRandom } from '../machine/seeded-random.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
+import { ReplicationCluster } from './replication-cluster.ts'
+import { dataLosses, type ReplicationFault, replicationFaults } from './replication-faults.ts'
+import { describeCluster, hasConverged } from './replication-health.ts'
+import { ReplicationWorkload } from './replication-workload.ts'
+import type { Workload } from './workload.ts'
+
+export interface ReplicationSummary {
+  /** Runs with the same trace hash were identical. */
+  readonly trace: string
+  readonly virtualMs: number
+  readonly events: number
+  readonly acknowledged: number
+}
+
+const recoveryTimeoutMs = 45_000
+const stepIntervalMs = 25
+const idleMs = 3_000
+/** Per node per second: heartbeats and their associated events. */
+const maxIdleEventRate = 200
+
+type WorkloadFactory = (cluster: ReplicationCluster) => Workload
+
+class ReplicationSimulation {
+  readonly cluster: ReplicationCluster
+  readonly workload: Workload
+  readonly #random: SeededRandom
+  readonly #faults: readonly (Fault | ReplicationFault)[]
+  readonly #faultChance: number
+
+  constructor(seed: number, createWorkload: WorkloadFactory) {
+    this.cluster = new ReplicationCluster(seed)
+    this.workload = createWorkload(this.cluster)
+    this.#random = this.cluster.random.split()
+    const { losesData } = this.cluster.dataOptions
+    const losses = losesData ? [...powerLosses, ...dataLosses] : []
+    const all = [...transientFaults, ...replicationFaults, ...losses]
+    this.#faults = all.filter(() => this.#random.chance(0.5))
+    this.#faultChance = this.#random.pick([0.02, 0.06, 0.15])
+  }
+
+  async run(): Promise<void> {
+    const { cluster, workload } = this
+    for (const node of cluster.nodes) cluster.start(node)
+    // Let the brokers register first, since faults on an empty cluster reveal little.
+    const endMs = cluster.options.faultPhaseMs
+    await cluster.runUntil(
+      endMs,
+      () => cluster.committedMetadata.image.brokers.size === cluster.nodes.length,
+    )
+    const startMs = cluster.clock.monotonic()
+    while (cluster.clock.monotonic() < startMs + endMs) {
+      workload.step()
+      if (cluster.clock.monotonic() > startMs + 500) this.#maybeInjectFault()
+      await this.#advance(stepIntervalMs)
+    }
+    this.#heal()
+    workload.finish()
+    await this.#awaitConvergence()
+    this.#checkAll()
+    if (this.#random.chance(0.2)) await this.#checkIdle()
+    workload.close()
+  }
+
+  #maybeInjectFault(): void {
+    if (this.#faults.length > 0 && this.#random.chance(this.#faultChance)) {
+      this.#random.pick(this.#faults)(this.cluster, this.#random)
+    }
+    if (this.#random.chance(0.15)) this.#restart(0.4)
+  }
+
+  async #advance(meanMs: number): Promise<void> {
+    const { cluster } = this
+    // Deferred messages may have been delivered immediately.
+    await cluster.clock.settle()
+    cluster.invariants.check()
+    await cluster.runUntil(
+      cluster.clock.monotonic() + meanMs * (0.5 + this.#random.below(100) / 100),
+    )
+  }
+
+  #restart(chance: number): void {
+    for (const node of this.cluster.nodes) {
+      if (node.incarnation === undefined && this.#random.chance(chance)) this.cluster.start(node)
+    }
+  }
+
+  #heal(): void {
+    const { cluster } = this
+    cluster.network.faults = healthyNetwork
+    cluster.disk = healthyDisk
+    cluster.isDiskSlow = false
+    cluster.network.healAll()
+    for (const node of cluster.nodes) {
+      cluster.network.resume(node.host)
+      for (const dataDisk of cluster.disksOf(node)) {
+        dataDisk.isFailing = false
+        dataDisk.isFull = false
+      }
+      if (this.#hasOfflineDisk(node)) cluster.kill(node, { isPowerLost: false })
+    }
+  }
+
+  #hasOfflineDisk({ id }: ClusterNode): boolean {
+    return this.cluster.brokerOf(id)?.hasFailed === true
+  }
+
+  async #awaitConvergence(): Promise<void> {
+    const { cluster, workload } = this
+    const endMs = cluster.clock.monotonic() + recoveryTimeoutMs
+    while (!hasConverged(cluster, workload) && cluster.clock.monotonic() < endMs) {
+      this.#restart(1)
+      for (const node of cluster.nodes) {
+        if (this.#hasOfflineDisk(node)) cluster.kill(node, { isPowerLost: false })
+      }
+      workload.step()
+      await this.#advance(100)
+    }
+    checkInvariant(hasConverged(cluster, workload), 'progress', () =>
+      describeCluster(cluster, workload),
+    )
+  }
+
+  /** Checks that every replica equals the committed log, with each record once and in order. */
+  #checkAll(): void {
+    const { committedMetadata, invariants } = this.cluster
+    for (const { topicId, partitions } of committedMetadata.image.topics.values()) {
+      for (const { partition, replicas, ...state } of partitions) {
+        if (this.cluster.isOffline(state)) continue
+        const committed = invariants.committedOf(topicId, partition)
+        this.workload.check(topicId, partition)
+        for (const [nodeId, { name, shadow }] of invariants.replicasOf(topicId, partition)) {
+          if (!replicas.includes(nodeId)) continue
+          checkInvariant(
+            committed.isPrefixOf(shadow) && shadow.endOffset === committed.endOffset,
+            'replicas converge to the committed log',
+            () => `${name} ends at ${shadow.endOffset}, committed ${committed.endOffset}`,
+          )
+        }
+      }
+    }
+  }
+
+  /** Checks that an idle cluster has a low event rate and leaks no resources. */
+  async #checkIdle(): Promise<void> {
+    const { cluster, workload } = this
+    workload.close()
+    await cluster.runUntil(cluster.clock.monotonic() + 3_000)
+    const before = cluster.network.usage
+    const eventsBefore = cluster.events
+    await cluster.runUntil(cluster.clock.monotonic() + idleMs)
+    const after = cluster.network.usage
+    const { length: nodes } = cluster.nodes
+    const events = ((cluster.events - eventsBefore) * 1_000) / idleMs
+    const detail = () => JSON.stringify({ before, after, events, nodes })
+    checkInvariant(events <= maxIdleEventRate * nodes, 'bounded event rate when idle', detail)
+    checkInvariant(after.streams <= before.streams, 'no stream leak when idle', detail)
+    checkInvariant(after.timers <= before.timers + 2 * nodes, 'no timer leak when idle', detail)
+    checkInvariant(
+      after.messages <= before.messages + 2 * nodes,
+      'no queue growth when idle',
+      detail,
+    )
+  }
+}
+
+/** Runs one simulation; rejects at the first violation. */
+async function runOnce(seed: number, createWorkload: WorkloadFactory): Promise<ReplicationSummary> {
+  const simulation = new ReplicationSimulation(seed, createWorkload)
+  const { cluster, workload } = simulation
+  try {
+    await simulation.run()
+  } finally {
+    workload.close()
+    for (const node of cluster.nodes) cluster.kill(node, { isPowerLost: true })
+  }
+  return {
+    trace: cluster.network.trace.value,
+    virtualMs: cluster.clock.monotonic(),
+    events: cluster.events,
+    acknowledged: cluster.history.acknowledgedCount,
+  }
+}
+
+/** Runs one simulation, and repeats every fiftieth seed to verify determinism. */
+export async function simulateWorkload(
+  createWorkload: WorkloadFactory,
+  seed: number,
+): Promise<ReplicationSummary> {
+  const summary = await runOnce(seed, createWorkload)
+  if (seed % 50 !== 0) return summary
+  const { trace } = await runOnce(seed, createWorkload)
+  checkInvariant(
+    trace === summary.trace,
+    'simulation is deterministic',
+    () => `${trace}, ${summary.trace}`,
+  )
+  return summary
+}
+
+export function simulateReplication(seed: number): Promise<ReplicationSummary> {
+  return simulateWorkload((cluster) => new ReplicationWorkload(cluster), seed)
+}

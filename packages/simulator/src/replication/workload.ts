@@ -1,0 +1,12 @@
+/** The client workload of a simulation, and its checks. */
+export interface Workload {
+  step(): void
+  /** Stops generating new work; pending work continues. */
+  finish(): void
+  /** Stops all clients. */
+  close(): void
+  /** Describes each client that has not reached its expected final state. */
+  problems(): Iterable<string>
+  /** Checks a partition's committed log against the responses that clients received. */
+  check(topicId: string, partition: number): void
+}

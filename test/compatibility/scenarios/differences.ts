@@ -1,0 +1,177 @@
+/**
+ * Intentional differences from Apache Kafka's responses, with reasons. Everything else must match.
+ */
+
+export interface KnownDifference {
+  /** A scenario name or name prefix. */
+  readonly scenario: string
+  /** Matches the case label followed by the path within the response. */
+  readonly path: RegExp
+  readonly kafka?: unknown
+  readonly naru?: unknown
+  readonly reason: string
+}
+
+export const knownDifferences: readonly KnownDifference[] = [
+  {
+    scenario: 'ApiVersions: supported APIs, in every version',
+    path: /apiKeys\/19\/maxVersion$/,
+    kafka: 5,
+    naru: 4,
+    reason: 'DescribeLogDirs v5 was added in Kafka 4.3; Naru advertises the versions of 4.2.',
+  },
+  {
+    scenario: 'ApiVersions: supported APIs, in every version',
+    path: /Features/,
+    reason: 'Naru does not advertise the group, transaction and share group features.',
+  },
+  {
+    scenario: 'Metadata: known, unknown, invalid and duplicate topics',
+    path: /^\/by neither\//,
+    reason: 'Kafka fails with an unexpected error; Naru treats the zero topic id as unknown.',
+  },
+  {
+    scenario: 'Metadata: auto-creation',
+    path: /^\/a name that collides\/.*errorCode$/,
+    kafka: 3,
+    naru: 17,
+    reason: 'Kafka does not report the failed auto-creation, so clients retry until they time out.',
+  },
+  {
+    scenario: 'CreateTopics: partitions and replicas',
+    path: /^\/(defaults|assigned)\/.*topicId$/,
+    naru: 'none',
+    reason: 'A validate-only request assigns no topic id.',
+  },
+  {
+    scenario: 'CreateTopics: validate-only creates nothing',
+    path: /topicId$/,
+    reason: 'A validate-only request assigns no topic id.',
+  },
+  {
+    scenario: 'CreatePartitions: counts and assignments',
+    path: /^\/far too many\/.*errorCode$/,
+    kafka: -1,
+    naru: 44,
+    reason:
+      'Naru returns POLICY_VIOLATION, as for CreateTopics; Kafka returns UNKNOWN_SERVER_ERROR.',
+  },
+  {
+    scenario: 'AlterPartitionReassignments: targets',
+    path: /^\/nothing\/errorMessage$/,
+    kafka: '',
+    naru: null,
+    reason: 'The error message is null on success, even for an empty request.',
+  },
+  {
+    scenario: 'Produce: malformed batches',
+    path: /^\/(a record with a wrong offset|an unused attribute bit|a delete horizon|stored)\//,
+    reason: 'Kafka stores a record with a wrong offset delta, which would break consumers.',
+  },
+  {
+    scenario: 'Produce: compression',
+    path: /^\/.*(truncated|but garbage)\/.*errorCode$/,
+    kafka: -1,
+    naru: 87,
+    reason: 'Naru returns INVALID_RECORD; Kafka returns UNKNOWN_SERVER_ERROR.',
+  },
+  {
+    scenario: 'Produce: compression',
+    path: /^\/codec 5\/.*errorCode$/,
+    kafka: -1,
+    naru: 76,
+    reason: 'Naru returns UNSUPPORTED_COMPRESSION_TYPE; Kafka returns UNKNOWN_SERVER_ERROR.',
+  },
+  {
+    scenario: 'CreateTopics: ',
+    path: /min\.insync\.replicas\/(configSource|synonyms)/,
+    reason: 'Kafka stores this config cluster-wide for leader election; its default is 1, ours 2.',
+  },
+  {
+    scenario: 'DescribeConfigs: every',
+    path: /min\.insync\.replicas\/(configSource|synonyms)/,
+    reason: 'Kafka stores this config cluster-wide for leader election; its default is 1, ours 2.',
+  },
+  {
+    scenario: 'DescribeConfigs: key and resource selection',
+    path: /min\.insync\.replicas\/(configSource|synonyms)/,
+    reason: 'Kafka stores this config cluster-wide for leader election; its default is 1, ours 2.',
+  },
+  {
+    scenario: 'DescribeConfigs: key and resource selection',
+    path: /^\/all brokers\/.*configs$/,
+    naru: [],
+    reason: 'Kafka stores min.insync.replicas cluster-wide; Naru reads the static broker config.',
+  },
+  {
+    scenario: 'DescribeConfigs: key and resource selection',
+    path: /^\/loggers of this broker\/.*isEmpty$/,
+    naru: true,
+    reason: 'Naru has a single log level, naru.log.level.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
+    path: /^\/(ssl|sasl|security|remote\.log\.storage|authorizer|super\.users|principal|delegation\.token\.secret)\./,
+    naru: undefined,
+    reason:
+      'These keys are rejected because they imply security features that are not implemented.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
+    path: /^\/(.*\.policy\.class\.name|client\.quota\.callback\.class|config\.providers|cordoned\.log\.dirs)$/,
+    naru: undefined,
+    reason: 'These keys are rejected because their features are not implemented.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
+    path: /^\/(node\.id|listeners|listener\.security\.protocol\.map|log\.dir|min\.insync\.replicas|default\.replication\.factor)$/,
+    reason: 'Naru has its own defaults, so that a broker starts without a config file.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
+    path: /^\/(broker\.(session\.timeout|heartbeat\.interval)|controller\.quorum\.election\.timeout|replica\.lag\.time\.max)\.ms$/,
+    reason:
+      'Shorter timeouts detect failed brokers, failed quorum leaders and lagging followers sooner.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
+    path: /^\/confluent\.support\.metrics\.enable$/,
+    kafka: undefined,
+    reason: 'Set by the Confluent container images.',
+  },
+  {
+    scenario: 'DescribeConfigs: every',
+    path: /\/(flush|retention|segment)\.ms\/synonyms/,
+    reason: 'Kafka lists the default of a lower-priority synonym and ignores the hour-based keys.',
+  },
+  {
+    scenario: 'DescribeConfigs: key and resource selection',
+    path: /\/retention\.ms\/configSource$/,
+    kafka: 5,
+    naru: 4,
+    reason: 'Kafka reports a value derived from log.retention.hours as a default.',
+  },
+  {
+    scenario: 'Produce: a partition twice in one request',
+    path: /^\/(a partition twice|stored)\//,
+    reason: 'Kafka appends only the last batch and silently drops the other; Naru appends both.',
+  },
+  {
+    scenario: 'Fetch: unknown partitions, topics and ids',
+    path: /^\/a partition twice\//,
+    reason: 'Kafka responds only for the last entry; Naru responds for each.',
+  },
+  {
+    scenario: 'ConsumerGroupHeartbeat: reconciliation',
+    path: /^\/b (joins|waits)\/heartbeatIntervalMs$/,
+    kafka: 5000,
+    naru: 500,
+    reason: 'A member that waits for unreleased partitions gets a shorter heartbeat interval.',
+  },
+  {
+    scenario: 'ConsumerGroupHeartbeat: with classic protocol members',
+    path: /^\/another (type|protocol)\/memberId$/,
+    kafka: '',
+    reason: 'A rejected JoinGroup echoes the member id, as it does in classic groups.',
+  },
+]

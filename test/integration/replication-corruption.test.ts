@@ -1,0 +1,192 @@
+// A corrupt replica is never served, elected or replicated from. It is rebuilt from the leader
+// while other partitions stay available.
+import { connect } from '@naru/client'
+import { kafkaErrors } from '@naru/model'
+import { apis } from '@naru/protocol'
+import { Kafka, logLevel } from 'kafkajs'
+import { expect, it } from 'vitest'
+import type { ClusterBroker } from '../support/cluster-broker.ts'
+import {
+  flipBit,
+  quarantinedLogs,
+  removeLog,
+  segmentsOf,
+  truncateTail,
+} from '../support/corruption.ts'
+import { eventually } from '../support/eventually.ts'
+import {
+  createReplicated,
+  divergentReplicas,
+  leaderOf,
+  partitionsOf,
+  waitForFullIsr,
+} from '../support/replicated-topic.ts'
+import { startCluster } from '../support/reported-cluster.ts'
+import { fetch } from '../support/requests.ts'
+import type { TestCluster } from '../support/test-cluster.ts'
+
+const settings = { 'log.segment.bytes': String(1 << 20) }
+const fetchVersion = 12
+const topic = 'stored'
+const name = `${topic}-0`
+
+/** Produces several segments of records with a third-party client. */
+async function write(cluster: TestCluster, topicName: string, count = 200): Promise<void> {
+  const kafka = new Kafka({ brokers: cluster.bootstrap.split(','), logLevel: logLevel.NOTHING })
+  const producer = kafka.producer()
+  await producer.connect()
+  for (let first = 0; first < count; first += 5) {
+    const messages = Array.from({ length: 5 }, (_, index) => ({ value: textOf(first + index) }))
+    await producer.send({ topic: topicName, messages })
+  }
+  await producer.disconnect()
+}
+
+function textOf(number: number): string {
+  return `${number} `.repeat(20_000).slice(0, 20_000)
+}
+
+/** Returns the offsets whose records differ from those produced, and any count mismatch. */
+async function findMismatches(
+  cluster: TestCluster,
+  topicName: string,
+  count = 200,
+): Promise<string[]> {
+  await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 30_000 })
+  const mismatches: string[] = []
+  let next = 0
+  for await (const { offset, value } of client.consume(topicName, {
+    from: 'earliest',
+    untilEnd: true,
+  })) {
+    if (offset !== BigInt(next) || String(value) !== textOf(next)) mismatches.push(`${offset}`)
+    next++
+  }
+  return next === count ? mismatches : [...mismatches, `${next} of ${count}`]
+}
+
+async function elect(cluster: TestCluster, broker: ClusterBroker): Promise<void> {
+  await eventually(`broker ${broker.id} leads`, async () => {
+    await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 20_000 })
+    await client.admin.partitions.elect('preferred', [{ topic, partition: 0 }])
+    return (await leaderOf(cluster, topic)) === broker || undefined
+  })
+}
+
+/** Restarts the broker to empty its journal, so that replay cannot repair the corruption. */
+async function drainJournal(cluster: TestCluster, broker: ClusterBroker): Promise<void> {
+  await broker.stop()
+  await broker.start()
+  await waitForFullIsr(cluster, topic)
+}
+
+it.each(['stop', 'kill'] as const)(
+  'a leader corrupted after a %s transfers leadership and is rebuilt',
+  async (stopMethod) => {
+    await using cluster = await startCluster({ settings })
+    await createReplicated(cluster, topic, 1)
+    await write(cluster, topic)
+    const corrupted = await leaderOf(cluster, topic)
+    await drainJournal(cluster, corrupted)
+    await corrupted[stopMethod]()
+    flipBit(segmentsOf(corrupted, name)[0] as string)
+    await corrupted.start()
+    await waitForFullIsr(cluster, topic)
+    await elect(cluster, corrupted)
+
+    expect(await findMismatches(cluster, topic)).toEqual([])
+    await eventually(
+      'the corrupt log is quarantined',
+      () => quarantinedLogs(corrupted).length === 1 || undefined,
+    )
+    await waitForFullIsr(cluster, topic)
+    expect(await divergentReplicas(cluster, topic)).toEqual([])
+    expect(corrupted.report).toContain('replica-corrupt')
+    // The next startup finds no corruption.
+    await corrupted.kill()
+    await corrupted.start()
+    await waitForFullIsr(cluster, topic)
+    await elect(cluster, corrupted)
+    expect(await findMismatches(cluster, topic)).toEqual([])
+    expect(quarantinedLogs(corrupted)).toHaveLength(1)
+  },
+  120_000,
+)
+
+it('a leader that detects corruption while serving a lagging follower transfers leadership', async () => {
+  await using cluster = await startCluster({ settings })
+  await createReplicated(cluster, topic, 1)
+  const leader = await leaderOf(cluster, topic)
+  const [lagging] = cluster.others(leader) as [ClusterBroker]
+  await createReplicated(cluster, 'other', 6)
+  await lagging.kill()
+  await write(cluster, topic)
+  await write(cluster, 'other')
+  flipBit(segmentsOf(leader, name)[1] as string)
+
+  await lagging.start()
+  await waitForFullIsr(cluster, 'other')
+  await eventually(
+    'the corrupt log is quarantined',
+    () => quarantinedLogs(leader).length === 1 || undefined,
+  )
+  expect(await leaderOf(cluster, topic)).not.toBe(leader)
+  await waitForFullIsr(cluster, topic)
+  expect(await divergentReplicas(cluster, topic)).toEqual([])
+  expect(await divergentReplicas(cluster, 'other')).toEqual([])
+  expect(await findMismatches(cluster, topic)).toEqual([])
+}, 120_000)
+
+it.each([
+  ['its log tail', truncateTail],
+  ['its log', removeLog],
+])(
+  'a replica that lost %s is not elected and truncates no other replica',
+  async (_, corrupt) => {
+    await using cluster = await startCluster({ settings })
+    await createReplicated(cluster, topic, 1)
+    const leader = await leaderOf(cluster, topic)
+    const [lagging, corrupted] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
+    await lagging.kill()
+    await write(cluster, topic)
+    await corrupted.stop()
+    await leader.kill()
+    corrupt(corrupted, name)
+
+    // The last ISR member is down. The eligible leader replica restarts, but has lost records.
+    await Promise.all([corrupted.start(), lagging.start()])
+    await eventually('the partition is leaderless', async () => {
+      const [partition] = (await partitionsOf(cluster, topic)) ?? []
+      return partition?.leaderId === -1 || undefined
+    })
+    await leader.start()
+    await waitForFullIsr(cluster, topic)
+    expect(await findMismatches(cluster, topic)).toEqual([])
+    expect(await divergentReplicas(cluster, topic)).toEqual([])
+  },
+  120_000,
+)
+
+it('a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for the rest', async () => {
+  await using cluster = await startCluster({ size: 1, settings })
+  const [broker] = cluster.brokers as [ClusterBroker]
+  await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 20_000 })
+  await client.admin.createTopic(topic, { partitions: 1, replicas: 1 })
+  await write(cluster, topic)
+  await broker.stop()
+  const corruptOffset = flipBit(segmentsOf(broker, name)[0] as string)
+  await broker.start()
+  const read = async (fetchOffset: bigint) => {
+    const response = await broker.request(apis.fetch, fetchVersion, fetch([{ topic, fetchOffset }]))
+    return response?.responses[0]?.partitions[0]
+  }
+  await eventually('the fetch fails with CORRUPT_MESSAGE', async () => {
+    const response = await read(corruptOffset)
+    return response?.errorCode === kafkaErrors.CORRUPT_MESSAGE.code || undefined
+  })
+  const before = await read(0n)
+  expect(before?.errorCode).toBe(kafkaErrors.NONE.code)
+  expect(before?.records?.length).toBeGreaterThan(100_000)
+  expect((await read(corruptOffset + 5n))?.errorCode).toBe(kafkaErrors.NONE.code)
+  expect(quarantinedLogs(broker)).toEqual([])
+}, 60_000)
