@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
-import { mutate } from './packages/simulator/src/mutations/mutate.ts'
-import { mutationNamed } from './packages/simulator/src/mutations/mutations.ts'
+import { mutate } from './packages/tools/simulator/src/mutations/mutate.ts'
+import { mutationNamed } from './packages/tools/simulator/src/mutations/mutations.ts'
 
 const mutationName = process.env['NARU_MUTATION']
 
@@ -19,7 +19,7 @@ function mutationPlugin(name: string) {
 const globalSetup = 'test/support/java-tools-ready.ts'
 
 /** Checks that every mutation still matches the source text. */
-const mutationTests = 'packages/simulator/src/mutations/*.test.ts'
+const mutationTests = 'packages/tools/simulator/src/mutations/*.test.ts'
 
 const plugins = mutationName === undefined ? [] : [mutationPlugin(mutationName)]
 
@@ -32,7 +32,11 @@ export default defineConfig({
     projects: [
       {
         plugins,
-        test: { name: 'unit', include: ['packages/*/src/**/*.test.ts'], exclude: [mutationTests] },
+        test: {
+          name: 'unit',
+          include: ['packages/*/*/src/**/*.test.ts'],
+          exclude: [mutationTests],
+        },
       },
       // Run by `npm run check`.
       { test: { name: 'tidy', include: ['test/*.test.ts', mutationTests] } },

@@ -20,7 +20,7 @@ RUN mkdir -p /system/tmp node_modules/.cache \
       | awk '/\/.*\(0x/ { print $(NF - 1) }' | sort -u \
       | xargs cp --parents --dereference --target-directory=/system \
           /etc/nsswitch.conf /usr/bin/env /usr/local/bin/node \
- && ln -s /opt/naru/packages/cli/bin/naru.js /usr/local/bin/naru \
+ && ln -s /opt/naru/packages/apps/cli/bin/naru.js /usr/local/bin/naru \
  && cp --parents --no-dereference /usr/local/bin/naru /system \
  && chmod 1777 /system/tmp && chown 10001:0 node_modules/.cache \
  && cd /system && install -d -o 10001 -g 0 -m 770 data var/lib/kafka/data bitnami/kafka/data
@@ -29,7 +29,7 @@ USER 10001:0
 RUN naru start -c deploy/server.properties --set log.dirs=/tmp/data \
       --set controller.quorum.voters=1@localhost:9292 & \
     naru cluster health --until healthy --timeout 2m && kill $! && wait $! \
- && node packages/cli/src/broker/compaction-entry.js \
+ && node packages/apps/cli/src/broker/compaction-entry.js \
  && chmod -R a-w node_modules/.cache
 
 FROM scratch
@@ -41,5 +41,5 @@ VOLUME /data
 EXPOSE 9092 9192 9292 9392
 HEALTHCHECK --interval=5s --timeout=5s --start-period=5m \
   CMD ["node", "/opt/naru/deploy/probe.js"]
-ENTRYPOINT ["node", "/opt/naru/packages/cli/bin/naru.js"]
+ENTRYPOINT ["node", "/opt/naru/packages/apps/cli/bin/naru.js"]
 CMD ["start", "-c", "/opt/naru/deploy/server.properties"]

@@ -4,36 +4,48 @@ import { dirname, join, normalize } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { descriptors } from '../dev/descriptors.ts'
 import { generatedPages } from '../dev/generated-pages.ts'
-import { importsOf, packageNames, root, sourceFiles } from './support/sources.ts'
+import { importsOf, root, sourceFiles, type Workspace, workspaces } from './support/sources.ts'
 
-/** A package may import only from lower layers. */
-const layers: readonly (readonly string[])[] = [
-  ['base'],
-  ['model'],
-  ['records', 'protocol'],
-  ['raft', 'partition', 'metadata', 'group-coordinator'],
-  ['platform', 'log', 'network', 'rpc'],
-  ['consensus', 'replication', 'coordinator-runtime', 'client'],
+/** The groups that each group may import from. */
+const groupImports: Readonly<Record<string, readonly string[]>> = {
+  common: ['common'],
+  core: ['common'],
+  server: ['common', 'core', 'server'],
+  sdk: ['common', 'sdk'],
+  apps: ['common', 'sdk'],
+  connectors: ['common', 'sdk'],
+  tools: ['common', 'core', 'server', 'sdk', 'tools'],
+}
+/** Packages that cross the group rules. */
+const extraImports: Readonly<Record<string, readonly string[]>> = {
+  cli: ['broker', 'consensus', 'log', 'metadata', 'rpc', 'services'],
+  broker: ['client'],
+  'grpc-api': ['client'],
+}
+/** Within `server`, a package imports only from earlier layers. */
+const serverLayers: readonly (readonly string[])[] = [
+  ['log', 'network', 'rpc'],
+  ['consensus', 'replication', 'coordinator-runtime'],
   ['services'],
   ['kafka-api', 'grpc-api', 'http-api'],
   ['broker'],
 ]
-/**
- * Packages with explicit import lists: the executables, and the client, which is installed without
- * the broker.
- */
-const exceptions: Readonly<Record<string, readonly string[]>> = {
-  client: ['base', 'model', 'records', 'protocol', 'platform'],
-  cli: layers.flat(),
-  simulator: layers.flat(),
-}
 
+const packages = workspaces()
 const files = sourceFiles()
 const production = files.filter((file) => !file.isTest && file.packageName !== undefined)
 
-function allowedImports(name: string): readonly string[] {
-  const level = layers.findIndex((layer) => layer.includes(name))
-  return exceptions[name] ?? layers.slice(0, level).flat()
+const layerOf = ({ name }: Workspace) => serverLayers.findIndex((layer) => layer.includes(name))
+
+function isPure({ group, name }: Workspace): boolean {
+  return group === 'core' || (group === 'common' && name !== 'platform')
+}
+
+function mayImport(source: Workspace, target: Workspace): boolean {
+  if (extraImports[source.name]?.includes(target.name)) return true
+  if (isPure(source) && !isPure(target)) return false
+  if (source.group === 'server' && layerOf(target) >= layerOf(source)) return false
+  return groupImports[source.group]?.includes(target.group) ?? false
 }
 
 /** Strips comments and string literals from a line. */
@@ -44,9 +56,10 @@ function codeOf(line: string): string {
 }
 
 /** Lines of production code that match, as `path:line: text`. */
-function offenders(pattern: RegExp, isExempt: (packageName: string) => boolean): string[] {
+function offenders(pattern: RegExp, isExempt: (workspace: Workspace) => boolean): string[] {
+  const exempt = packages.filter(isExempt).map(({ name }) => name)
   return production
-    .filter((file) => !isExempt(file.packageName as string))
+    .filter((file) => !exempt.includes(file.packageName as string))
     .flatMap((file) =>
       file.text
         .split('\n')
@@ -57,10 +70,9 @@ function offenders(pattern: RegExp, isExempt: (packageName: string) => boolean):
 }
 
 describe('layers', () => {
-  it.each(packageNames())('%s imports only declared packages of lower layers', (name) => {
-    const allowed = allowedImports(name)
-    const manifest = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
-    const declared = Object.keys(manifest.dependencies ?? {})
+  it.each(packages)('$name imports only declared packages that its group allows', (source) => {
+    const { name, dependencies: declared } = source
+    const allowed = packages.filter((target) => mayImport(source, target)).map(({ name }) => name)
     for (const file of production.filter((entry) => entry.packageName === name)) {
       for (const target of importsOf(file.text).filter((entry) => entry.startsWith('@naru/'))) {
         const imported = target.split('/')[1]
@@ -70,23 +82,20 @@ describe('layers', () => {
     }
   })
 
-  it('has every package in a layer', () => {
-    const known = [...layers.flat(), ...Object.keys(exceptions)]
-    expect(packageNames().filter((name) => !known.includes(name))).toEqual([])
+  it('has every package in a group, and every server package in a layer', () => {
+    expect(packages.filter(({ group }) => !(group in groupImports))).toEqual([])
+    expect(packages.filter((entry) => entry.group === 'server' && layerOf(entry) < 0)).toEqual([])
   })
 
   it('declares no unused dependencies', () => {
-    const unused = packageNames().flatMap((name) => {
-      const manifest = JSON.parse(
-        readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'),
-      )
+    const unused = packages.flatMap(({ name, dependencies }) => {
       const used = new Set(
         files
           .filter((file) => file.packageName === name)
           .flatMap((file) => importsOf(file.text))
           .map((target) => target.replace(/^(@[^/]+\/[^/]+)\/.*/, '$1')),
       )
-      return Object.keys(manifest.dependencies ?? {})
+      return dependencies
         .filter((dependency) => !used.has(dependency))
         .map((dependency) => `${name}: ${dependency}`)
     })
@@ -95,7 +104,8 @@ describe('layers', () => {
 })
 
 describe('purity', () => {
-  const isImpure = (name: string) => ['platform', 'cli', 'simulator'].includes(name)
+  const isImpure = ({ group, name }: Workspace) =>
+    name === 'platform' || group === 'apps' || group === 'tools'
 
   it('injects time, randomness and timers', () => {
     const calls =
@@ -103,13 +113,12 @@ describe('purity', () => {
     expect(offenders(calls, isImpure)).toEqual([])
   })
 
-  it('uses process only in platform, cli and simulator', () => {
+  it('uses process only in platform, apps and tools', () => {
     expect(offenders(/\bprocess\./, isImpure)).toEqual([])
   })
 
   it('keeps the core packages synchronous', () => {
-    const cores = [...layers.slice(0, 4).flat()]
-    const inCores = offenders(/\basync\b|\bawait\b/, (name) => !cores.includes(name))
+    const inCores = offenders(/\basync\b|\bawait\b/, (workspace) => !isPure(workspace))
     expect(inCores).toEqual([])
   })
 })
@@ -131,7 +140,7 @@ describe('hygiene', () => {
 
   it('has no unimported files', () => {
     const entryPoints =
-      /\/(index|main|mutation-runner|mutations\/apply)\.ts$|\.(test|contract)\.ts$|^(dev\/generate-docs|packages\/cli\/src\/broker\/compaction-worker|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
+      /\/(index|main|mutation-runner|mutations\/apply)\.ts$|\.(test|contract)\.ts$|^(dev\/generate-docs|packages\/apps\/cli\/src\/broker\/compaction-worker|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
     const imported = new Set(
       files.flatMap((file) =>
         importsOf(file.text)
@@ -155,8 +164,8 @@ describe('size', () => {
 })
 
 describe('documents', () => {
-  it.each(packageNames())('%s has an index and a short README', (name) => {
-    const directory = join(root, 'packages', name)
+  it.each(packages)('$name has an entry point and a short README', ({ name, path }) => {
+    const directory = join(root, path)
     const entryPoint = name === 'cli' ? 'src/main.ts' : 'src/index.ts'
     expect(existsSync(join(directory, entryPoint))).toBe(true)
     const lines = readFileSync(join(directory, 'README.md'), 'utf8').trimEnd().split('\n').length
@@ -178,7 +187,7 @@ describe('documents', () => {
     const pages = [
       'README.md',
       ...documents.map((name) => `docs/${name}`),
-      ...packageNames().map((name) => `packages/${name}/README.md`),
+      ...packages.map(({ path }) => `${path}/README.md`),
     ]
     const missing = pages.flatMap((page) => {
       const text = readFileSync(join(root, page), 'utf8')

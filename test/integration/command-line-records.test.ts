@@ -73,7 +73,7 @@ describe('produce', () => {
     const file = join(broker.directory, 'lines')
     writeFileSync(file, input)
     await ok(['produce', 'bytes', file])
-    const script = `"${process.execPath}" packages/cli/bin/naru.js consume bytes -e -f '%v\\r\\n'`
+    const script = `"${process.execPath}" packages/apps/cli/bin/naru.js consume bytes -e -f '%v\\r\\n'`
     const printed = execFileSync('sh', ['-c', script], {
       cwd: root,
       env: { ...process.env, ...env },
@@ -372,7 +372,7 @@ describe('consume', () => {
       'long',
       Array.from({ length: 2_000 }, (_, n) => `${n}-${'x'.repeat(1_000)}`),
     )
-    const consume = `"${process.execPath}" packages/cli/bin/naru.js consume long -o start`
+    const consume = `"${process.execPath}" packages/apps/cli/bin/naru.js consume long -o start`
     const script = `{ ${consume} -f '%o\\n%v\\n' 2>&1; echo "exit $?" >&2; } 2>&3 | head -n 1`
     const options = { cwd: root, env: { ...process.env, ...env }, timeout: 20_000 } as const
     const printed = execFileSync('bash', ['-c', `(${script}) 3>&1`], options)

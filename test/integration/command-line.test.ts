@@ -434,7 +434,7 @@ describe('without a terminal', () => {
     const node = ['--import', `data:text/javascript,${encodeURIComponent(hook)}`]
     const { stdout, stderr } = await naru(['topic', 'list'], { env, node })
     expect(stdout).toContain('sales')
-    expect(stderr).toContain('/packages/client/')
+    expect(stderr).toContain('/packages/sdk/client/')
     expect(stderr).not.toMatch(/\/packages\/(broker|services|log|network|kafka-api|consensus)\//)
     expect(stderr).not.toMatch(/\/node_modules\/(pino|level|classic-level)\//)
   })

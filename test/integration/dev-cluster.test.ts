@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
-import { findFreeBasePort, isListening } from '../../packages/cli/src/dev/free-port.ts'
+import { findFreeBasePort, isListening } from '../../packages/apps/cli/src/dev/free-port.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 
@@ -166,7 +166,7 @@ const startScript: string = JSON.parse(readFileSync('package.json', 'utf8')).scr
 )
 
 it.each([
-  ['the launcher', process.execPath, ['packages/cli/bin/naru.js', 'dev']],
+  ['the launcher', process.execPath, ['packages/apps/cli/bin/naru.js', 'dev']],
   ['the parent of the start script', 'sh', ['-c', 'sh -c "$0 $*"; exit', startScript]],
 ])('SIGKILL of %s stops the broker and keeps its log', async (_, program, args) => {
   const flags = ['-n', '1', '--directory', directory, '--port', String(port)]

@@ -2,7 +2,7 @@
 import * as grpc from '@grpc/grpc-js'
 import { type Client, connect, type Producer } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { memory } from '../../packages/cli/src/process-usage.ts'
+import { memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { GrpcMember } from '../support/grpc-member.ts'

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { findFreeBasePort } from '../../packages/cli/src/dev/free-port.ts'
+import { findFreeBasePort } from '../../packages/apps/cli/src/dev/free-port.ts'
 import { eventually } from '../support/eventually.ts'
 import { isInstalled } from '../support/installed.ts'
 import { startNaru } from '../support/naru.ts'
@@ -72,7 +72,7 @@ async function runTranscript(after: string): Promise<void> {
 
 /** Retries `describe` commands, because a leader election may still be in progress. */
 async function expectOutput(command: string, expected: string): Promise<void> {
-  const line = command.replace('npx naru', `"${process.execPath}" packages/cli/bin/naru.js`)
+  const line = command.replace('npx naru', `"${process.execPath}" packages/apps/cli/bin/naru.js`)
   const env = { ...process.env, NARU_BOOTSTRAP: bootstrap() }
   const printed = () => execFileSync('bash', ['-c', line], { cwd: root, env, encoding: 'utf8' })
   if (!command.includes('describe')) expect(normalize(printed())).toBe(normalize(expected))

@@ -6,7 +6,7 @@
 import { writeFileSync } from 'node:fs'
 import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
-import { cpuSeconds, memory } from '../../packages/cli/src/process-usage.ts'
+import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { BrokerDriver } from '../support/broker-driver.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'

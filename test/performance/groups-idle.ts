@@ -4,7 +4,7 @@
  * Usage: node test/performance/groups-idle.ts [groups] [members per group] [seconds]
  */
 import { apis } from '@naru/protocol'
-import { cpuSeconds, memory } from '../../packages/cli/src/process-usage.ts'
+import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { eventually } from '../support/eventually.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { WireClient } from '../support/wire-client.ts'

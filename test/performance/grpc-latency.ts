@@ -6,7 +6,7 @@
  */
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
-import { cpuSeconds } from '../../packages/cli/src/process-usage.ts'
+import { cpuSeconds } from '../../packages/apps/cli/src/process-usage.ts'
 import { prepareExamples, startExample } from '../support/example-programs.ts'
 import { createReplicated } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'

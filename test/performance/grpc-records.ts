@@ -18,7 +18,7 @@ import {
 } from '@grpc/grpc-js'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import { connect } from '@naru/client'
-import { cpuSeconds } from '../../packages/cli/src/process-usage.ts'
+import { cpuSeconds } from '../../packages/apps/cli/src/process-usage.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 
 type Stream = ClientDuplexStream<Buffer, Buffer>

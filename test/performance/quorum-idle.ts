@@ -2,7 +2,7 @@
  * Measures the CPU and memory usage of three idle brokers.
  * Usage: node test/performance/quorum-idle.ts [seconds]
  */
-import { cpuSeconds, memory } from '../../packages/cli/src/process-usage.ts'
+import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const seconds = Number(process.argv[2] ?? 30)

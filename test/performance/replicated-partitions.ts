@@ -4,7 +4,7 @@
  * Usage: node test/performance/replicated-partitions.ts [partitions] [kills]
  */
 import { apis } from '@naru/protocol'
-import { cpuSeconds, memory } from '../../packages/cli/src/process-usage.ts'
+import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { batch, create, metadata, newTopic, produce } from '../support/requests.ts'

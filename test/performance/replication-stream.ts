@@ -8,9 +8,12 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import type { MessageStream } from '@naru/base'
 import { systemClock } from '@naru/platform'
-import { cpuSeconds, memory } from '../../packages/cli/src/process-usage.ts'
-import { createGrpcNetwork } from '../../packages/rpc/src/index.ts'
-import type { LeaderFrame, OutgoingLeaderFrame } from '../../packages/rpc/src/replication/index.ts'
+import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
+import { createGrpcNetwork } from '../../packages/server/rpc/src/index.ts'
+import type {
+  LeaderFrame,
+  OutgoingLeaderFrame,
+} from '../../packages/server/rpc/src/replication/index.ts'
 
 const recordBytes = [16 << 10, 256 << 10, 1 << 20]
 const localhost = { host: '127.0.0.1', port: 0 }

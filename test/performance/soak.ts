@@ -4,12 +4,12 @@
  * Usage: node test/performance/soak.ts [minutes] [fraction]
  */
 import { connect } from '@naru/client'
-import { type BenchContext, withNewTopic } from '../../packages/cli/src/bench/bench-context.ts'
-import { benchTarget, type WriteOptions } from '../../packages/cli/src/bench/bench-options.ts'
-import type { BenchStats } from '../../packages/cli/src/bench/bench-stats.ts'
-import { Load } from '../../packages/cli/src/bench/load.ts'
-import { addProducers } from '../../packages/cli/src/bench/produce-load.ts'
-import { memory } from '../../packages/cli/src/process-usage.ts'
+import { type BenchContext, withNewTopic } from '../../packages/apps/cli/src/bench/bench-context.ts'
+import { benchTarget, type WriteOptions } from '../../packages/apps/cli/src/bench/bench-options.ts'
+import type { BenchStats } from '../../packages/apps/cli/src/bench/bench-stats.ts'
+import { Load } from '../../packages/apps/cli/src/bench/load.ts'
+import { addProducers } from '../../packages/apps/cli/src/bench/produce-load.ts'
+import { memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const minutes = Number(process.argv[2] ?? 10)

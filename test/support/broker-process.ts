@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { root } from './sources.ts'
 
-const entryPoint = join(root, 'packages/cli/bin/naru.js')
+const entryPoint = join(root, 'packages/apps/cli/bin/naru.js')
 const startupTimeoutMs = 30_000
 
 export class BrokerProcess implements AsyncDisposable {

@@ -1,11 +1,11 @@
 /**
- * `naru start` with a mutation from packages/simulator/src/mutations applied, to verify that a test
+ * `naru start` with a mutation from packages/tools/simulator/src/mutations applied, to verify that a test
  * detects it.
  *
  * Usage: node mutated-broker.ts RULE -c FILE
  */
 import { join } from 'node:path'
-import { mutationNamed } from '../../packages/simulator/src/mutations/mutations.ts'
+import { mutationNamed } from '../../packages/tools/simulator/src/mutations/mutations.ts'
 import { root } from './sources.ts'
 
 /** The entry point and arguments of the mutated broker. Throws if the rule is unknown. */
@@ -16,8 +16,8 @@ export function mutatedBroker(rule: string): readonly string[] {
 
 async function main(rule: string, config: string): Promise<void> {
   process.env['NARU_MUTATION'] = rule
-  await import('../../packages/simulator/src/mutations/apply.ts')
-  const { start } = await import('../../packages/cli/src/commands/start.ts')
+  await import('../../packages/tools/simulator/src/mutations/apply.ts')
+  const { start } = await import('../../packages/apps/cli/src/commands/start.ts')
   await start({ config, set: [] })
 }
 

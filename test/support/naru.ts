@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { root } from './sources.ts'
 
-const entryPoint = join(root, 'packages/cli/bin/naru.js')
+const entryPoint = join(root, 'packages/apps/cli/bin/naru.js')
 const defaultTimeoutMs = 30_000
 
 export interface CommandResult {

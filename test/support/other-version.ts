@@ -4,8 +4,8 @@
  * Usage: node other-version.ts metadata.version=7-29,naru.version=1-1 -c FILE
  */
 import { join } from 'node:path'
-import { start } from '../../packages/cli/src/commands/start.ts'
-import { Failure, failureText } from '../../packages/cli/src/failure.ts'
+import { start } from '../../packages/apps/cli/src/commands/start.ts'
+import { Failure, failureText } from '../../packages/apps/cli/src/failure.ts'
 import { root } from './sources.ts'
 
 /** The supported level range of each feature. */

@@ -6,7 +6,7 @@ import { eventually } from './eventually.ts'
 import { root } from './sources.ts'
 
 /** `naru start` */
-const defaultEntryPoint = [join(root, 'packages/cli/bin/naru.js'), 'start']
+const defaultEntryPoint = [join(root, 'packages/apps/cli/bin/naru.js'), 'start']
 const maxLines = 50_000
 const tailLines = 60
 

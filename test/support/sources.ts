@@ -1,5 +1,5 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { globSync, readdirSync, readFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '')
@@ -18,8 +18,22 @@ export function sourceFiles(): SourceFile[] {
   return ['packages', 'test', 'dev'].flatMap((directory) => filesIn(join(root, directory)))
 }
 
-export function packageNames(): string[] {
-  return readdirSync(join(root, 'packages'))
+export interface Workspace {
+  /** The directory under packages/, which determines the import and lint rules. */
+  readonly group: string
+  /** Without the `@naru/` scope. */
+  readonly name: string
+  /** Relative to the repository root. */
+  readonly path: string
+  readonly dependencies: readonly string[]
+}
+
+export function workspaces(): Workspace[] {
+  return globSync('packages/*/*/package.json', { cwd: root }).map((manifest) => {
+    const [, group = '', name = ''] = manifest.split('/')
+    const { dependencies = {} } = JSON.parse(readFileSync(join(root, manifest), 'utf8'))
+    return { group, name, path: dirname(manifest), dependencies: Object.keys(dependencies) }
+  })
 }
 
 function filesIn(directory: string): SourceFile[] {
@@ -28,7 +42,7 @@ function filesIn(directory: string): SourceFile[] {
     if (entry.isDirectory()) return entry.name === 'node_modules' ? [] : filesIn(absolute)
     if (!entry.name.endsWith('.ts')) return []
     const path = relative(root, absolute)
-    const packageName = /^packages\/([^/]+)\//.exec(path)?.[1]
+    const packageName = /^packages\/[^/]+\/([^/]+)\//.exec(path)?.[1]
     const isTest = /\.(test|contract)\.ts$/.test(path) || path.startsWith('test/')
     return [{ path, packageName, text: readFileSync(absolute, 'utf8'), isTest }]
   })

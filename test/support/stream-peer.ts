@@ -4,8 +4,8 @@
  */
 import { writeSync } from 'node:fs'
 import net from 'node:net'
-import { systemClock } from '../../packages/platform/src/index.ts'
-import { createGrpcNetwork } from '../../packages/rpc/src/index.ts'
+import { systemClock } from '../../packages/common/platform/src/index.ts'
+import { createGrpcNetwork } from '../../packages/server/rpc/src/index.ts'
 
 const network = createGrpcNetwork(systemClock)
 const localhost = { host: '127.0.0.1', port: 0 }

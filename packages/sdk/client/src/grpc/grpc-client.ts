@@ -1,0 +1,147 @@
+/**
+ * Calls `naru.admin.v1` for operations outside the Kafka protocol. Imported lazily: it loads gRPC.
+ */
+import { fileURLToPath } from 'node:url'
+import { type ChannelOptions, Client, credentials, type ServiceError, status } from '@grpc/grpc-js'
+import { loadSync, type MethodDefinition } from '@grpc/proto-loader'
+import type { Address, Clock } from '@naru/base'
+import { type KafkaError, kafkaErrors } from '@naru/model'
+import { formatAddress } from '../connection/diagnosis.ts'
+import { brokerError, NaruError } from '../errors.ts'
+import { errorReason } from './error-reason.ts'
+
+export const protoDirectory = fileURLToPath(new URL('../../../../../proto', import.meta.url))
+/** The services, and the files that define them. */
+const files = { ClusterService: 'cluster', PartitionService: 'partition' } as const
+
+export interface GrpcCall {
+  readonly service: keyof typeof files
+  readonly method: string
+  readonly request: object
+  /** Names the operation in error messages: "Cannot <operation>". */
+  readonly operation: string
+  readonly clock: Clock
+  readonly timeoutMs: number
+}
+
+export interface GrpcWatch extends GrpcCall {
+  readonly signal: AbortSignal
+  /** Called when the broker accepts the call. */
+  readonly onOpen: () => void
+}
+
+type Method = MethodDefinition<object, object>
+
+/** Makes a unary call on a new connection. Maps gRPC errors to `NaruError`. */
+export async function callService(address: Address, call: GrpcCall): Promise<object> {
+  const { path, requestSerialize, responseDeserialize } = methodOf(call)
+  const client = createGrpcClient(address)
+  const options = { deadline: call.clock.now() + call.timeoutMs }
+  try {
+    return await new Promise((resolve, reject) => {
+      const callback = (error: ServiceError | null, response: object | undefined) =>
+        error === null ? resolve(response ?? {}) : reject(toNaruError(error, address, call))
+      client.makeUnaryRequest(
+        ...([path, requestSerialize, responseDeserialize, call.request] as const),
+        ...([options, callback] as const),
+      )
+    })
+  } finally {
+    client.close()
+  }
+}
+
+/**
+ * Makes a server-streaming call that ends when the signal aborts. Fails if the response headers or
+ * a keepalive ping time out.
+ */
+export async function* watchService(address: Address, call: GrpcWatch): AsyncGenerator<object> {
+  const { clock, timeoutMs, signal, onOpen } = call
+  const { path, requestSerialize, responseDeserialize } = methodOf(call)
+  const client = createGrpcClient(address, {
+    'grpc.keepalive_time_ms': timeoutMs,
+    'grpc.keepalive_timeout_ms': timeoutMs,
+  })
+  const stream = client.makeServerStreamRequest(
+    ...([path, requestSerialize, responseDeserialize, call.request] as const),
+  )
+  const cancel = () => stream.cancel()
+  let isTimedOut = false
+  const timer = clock.setTimer(timeoutMs, () => {
+    isTimedOut = true
+    cancel()
+  })
+  stream.once('metadata', () => {
+    timer.cancel()
+    onOpen()
+  })
+  signal.addEventListener('abort', cancel)
+  if (signal.aborted) cancel()
+  try {
+    for await (const message of stream) yield message
+  } catch (error) {
+    if (isTimedOut) throw timeoutError(address, timeoutMs, error)
+    if (!signal.aborted) throw toNaruError(error as ServiceError, address, call)
+  } finally {
+    timer.cancel()
+    signal.removeEventListener('abort', cancel)
+    cancel()
+    client.close()
+  }
+}
+
+function createGrpcClient(address: Address, options: ChannelOptions = {}): Client {
+  return new Client(formatAddress(address), credentials.createInsecure(), {
+    'grpc.use_local_subchannel_pool': 1,
+    'grpc.enable_retries': 0,
+    ...options,
+  })
+}
+
+function methodOf({ service: name, method }: GrpcCall): Method {
+  const loaded = loadSync(`naru/admin/v1/${files[name]}.proto`, {
+    includeDirs: [protoDirectory],
+    longs: String,
+    enums: String,
+    defaults: true,
+    oneofs: true,
+  })
+  const service = loaded[`naru.admin.v1.${name}`] as Readonly<Record<string, Method>>
+  return service[method] as Method
+}
+
+function toNaruError(
+  error: ServiceError,
+  address: Address,
+  { operation, timeoutMs }: GrpcCall,
+): NaruError {
+  const [bytes] = error.metadata.get('grpc-status-details-bin')
+  const reason = Buffer.isBuffer(bytes) ? errorReason(bytes) : undefined
+  const kafka = (kafkaErrors as Readonly<Record<string, KafkaError>>)[reason ?? '']
+  const endpoint = `gRPC at ${formatAddress(address)}`
+  if (kafka !== undefined) return brokerError(kafka, operation, { message: error.details, address })
+  if (error.code === status.DEADLINE_EXCEEDED) return timeoutError(address, timeoutMs, error)
+  if (error.code === status.UNIMPLEMENTED) {
+    const text = `${endpoint} does not implement the method: ${error.details}`
+    return new NaruError('NARU_UNSUPPORTED', text, {
+      reason: 'UNSUPPORTED_API',
+      address,
+      cause: error,
+    })
+  }
+  const isUnsent = error.code === status.UNAVAILABLE && neverConnected.test(error.details)
+  const text = `${endpoint} ${isUnsent ? 'cannot be reached' : 'closed the connection'}: ${error.details}`
+  const details = isUnsent
+    ? ({ reason: 'NO_ROUTE', outcome: 'not-applied' } as const)
+    : ({ reason: 'CONNECTION_LOST', outcome: 'unknown' } as const)
+  return new NaruError('NARU_UNREACHABLE', text, { ...details, address, cause: error })
+}
+
+function timeoutError(address: Address, timeoutMs: number, cause: unknown): NaruError {
+  const text = `gRPC at ${formatAddress(address)} did not respond in ${timeoutMs} ms`
+  const options = { reason: 'REQUEST_TIMEOUT', address, outcome: 'unknown', cause } as const
+  return new NaruError('NARU_TIMEOUT', text, options)
+}
+
+/** Matches the grpc-js errors for a connection that was never established. */
+const neverConnected = /^(No connection established|Name resolution failed)/

@@ -1,0 +1,81 @@
+import {
+  acceptedKeyGroups,
+  brokerConfigKeys,
+  type ConfigKey,
+  dynamicBrokerConfigKeys,
+  groupConfigKeys,
+  topicConfigKeys,
+} from '@naru/model'
+import { ignoredKeys, unsupportedKeys } from './foreign-keys.ts'
+
+/** Generates the configuration reference. */
+export function configPage(): string {
+  return [
+    '# Configuration',
+    '',
+    'Generated from `packages/common/model/src/broker-keys`, `packages/server/broker/src/config/foreign-keys.ts`, `packages/common/model/src/dynamic-broker-config.ts`, `packages/common/model/src/topic-config.ts` and `packages/common/model/src/group-config.ts` by `npm run docs`.',
+    '',
+    'In increasing precedence: built-in default, file (`naru start -c FILE`, in `server.properties` format), `KAFKA_*` environment variables,',
+    '`KAFKA_CFG_*` (Bitnami) and `NARU_*` environment variables, `--set key=value`. In variable names, `.` becomes `_`, `_` becomes `__` and `-` becomes `___`.',
+    'Durations accept the suffixes `ms`, `s`, `m`, `h` and `d`; sizes accept `KiB`, `MiB`, `GiB` and `TiB`. An unknown key fails startup if it',
+    'begins with `naru.` or is within two edits of a known key. Other unknown keys and variables are logged (`keys-without-effect`,',
+    '`variables-without-effect`). Kubernetes service-link variables are ignored.',
+    '',
+    '## Broker',
+    '',
+    ...table(brokerConfigKeys),
+    '',
+    '## Dynamic broker configs',
+    '',
+    'Precedence: topic, per-broker, cluster-wide (`--entity-default`), static, built-in. Changes apply to existing topics and survive restarts.',
+    '`min.insync.replicas` cannot be set per broker. Altering a key that is not listed fails with INVALID_REQUEST.',
+    "Alter them with Kafka's tools (`kafka-configs --entity-type brokers`, `kafka-reassign-partitions --throttle`).",
+    '',
+    ...table(dynamicBrokerConfigKeys),
+    '',
+    '## Topic',
+    '',
+    ...table(topicConfigKeys),
+    '',
+    '## Group',
+    '',
+    'Per-group overrides for the consumer protocol (KIP-848), within the bounds set by the brokers (`kafka-configs --entity-type groups`).',
+    '',
+    ...table(groupConfigKeys),
+    '',
+    '## Accepted without effect',
+    '',
+    'Kafka configs that do not apply to Naru or are not implemented. The broker logs any that are set at startup.',
+    '',
+    '| Reason | Accepted values | Keys |',
+    '| --- | --- | --- |',
+    ...acceptedKeyGroups.map(
+      ({ reason, supported, keys }) =>
+        `| ${reason} | ${supported?.values ?? 'any'} | ${codeList(Object.keys(keys))} |`,
+    ),
+    ...ignoredKeys.map(({ reason, names }) => `| ${reason} | any | ${codeList(names)} |`),
+    '',
+    '## Rejected',
+    '',
+    'These fail startup unless they are empty or have the value shown. So does a listener with TLS or SASL.',
+    '',
+    ...unsupportedKeys.map(
+      ({ names, off, reason }) =>
+        `- ${codeList(names)}${off === undefined ? '' : ` (except \`${off}\`)`}: ${reason}`,
+    ),
+    '',
+  ].join('\n')
+}
+
+function codeList(names: readonly string[]): string {
+  return names.map((name) => `\`${name}\``).join(', ')
+}
+
+function table(keys: readonly ConfigKey[]): string[] {
+  const rows = keys.map((key) => {
+    const effect = key.effect === 'works' ? '' : ' (accepted without effect)'
+    const choice = key.oneOf === undefined ? '' : ` One of ${key.oneOf.join(', ')}.`
+    return `| \`${key.name}\` | ${key.type} | ${key.default || '(none)'} | ${key.documentation}${choice}${effect} |`
+  })
+  return ['| Key | Type | Default | Description |', '| --- | --- | --- | --- |', ...rows]
+}

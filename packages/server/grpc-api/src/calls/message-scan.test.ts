@@ -1,0 +1,63 @@
+import { fileURLToPath } from 'node:url'
+import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
+import { kafkaErrors } from '@naru/model'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { consumerCodecs, producerCodecs } from '../data/record-codecs.ts'
+import { countElements, shapeOf } from './message-scan.ts'
+import { Rejection } from './rejection.ts'
+import { withValidatingDecoder } from './request-decoder.ts'
+
+const directory = fileURLToPath(new URL('../../../../../proto', import.meta.url))
+const files = ['naru/v1/consumer.proto', 'naru/v1/producer.proto']
+const definitions = loadSync(files, { includeDirs: [directory] })
+const consumer = definitions['naru.v1.ConsumerService'] as ServiceDefinition
+const producer = definitions['naru.v1.ProducerService'] as ServiceDefinition
+const { Tail, Consume } = consumer
+const elementsIn = (method: MethodDefinition<object, object> | undefined, message: object) =>
+  countElements(
+    method!.requestSerialize(message),
+    shapeOf(definitions, `naru.v1.${method!.requestType.type['name' as never]}`),
+  )
+
+it('counts strings, nested messages and packed numbers', () => {
+  expect(elementsIn(Tail, { topic: 't', limit: 5, partitions: [1, 2, 300] })).toBe(1 + 4)
+  const offsets = [{ topic: 't', partition: 1 }, { topic: 'u' }, {}]
+  expect(elementsIn(Consume, { processed: { offsets } })).toBe(1 + 3 + 2)
+  expect(elementsIn(Consume, { start: { processingTimeout: { seconds: 1 }, group: 'g' } })).toBe(3)
+})
+
+it('terminates on arbitrary bytes', () => {
+  const shape = shapeOf(definitions, 'naru.v1.ConsumeRequest')
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
+      expect(countElements(Buffer.from(bytes), shape)).toBeGreaterThanOrEqual(0)
+    }),
+  )
+})
+
+it('rejects a message with too many elements, and a malformed message', () => {
+  const read = (withValidatingDecoder(Consume!, definitions) as typeof Consume)!.requestDeserialize
+  const rejection = { reason: { error: kafkaErrors.INVALID_REQUEST } }
+  const oversized = { processed: { offsets: new Array(100_001).fill({}) } }
+  expect(read(Consume!.requestSerialize(oversized))).toMatchObject(rejection)
+  expect(read(Buffer.from([0x0a, 100]))).toMatchObject(rejection)
+  expect(read(Consume!.requestSerialize({ commit: {} }))).toMatchObject({ commit: {} })
+})
+
+it.each<[string, object, string]>([
+  ['Tail', { topic: 'text' }, 'topic'],
+  ['Consume', { start: { group: 'g', topics: ['a', 'text'] } }, 'start.topics'],
+  ['Consume', { processed: { offsets: [{ topic: 'text' }] } }, 'processed.offsets.topic'],
+  ['Produce', { idempotencyKey: 'text' }, 'idempotency_key'],
+  ['Produce', { topic: 't', records: [{ headers: [{ name: 'text' }] }] }, 'records.headers.name'],
+  ['ProduceStream', { batch: { topic: 'text' } }, 'batch.topic'],
+])('rejects invalid UTF-8 in a %s request and names the field: %j', (name, request, field) => {
+  const customCodec = { ...consumerCodecs, ...producerCodecs }[name]?.request
+  const method = { ...consumer, ...producer }[name] as MethodDefinition<object, object>
+  const { requestDeserialize: read } = withValidatingDecoder(method, definitions, customCodec)
+  const bytes = method.requestSerialize(request)
+  expect(read(bytes)).not.toBeInstanceOf(Rejection)
+  bytes.write('\xc3(', bytes.indexOf('text'), 'latin1')
+  expect(read(bytes)).toMatchObject({ reason: { error: kafkaErrors.INVALID_REQUEST, field } })
+})

@@ -1,0 +1,60 @@
+import { fileURLToPath } from 'node:url'
+import { Client, credentials, Server, ServerCredentials } from '@grpc/grpc-js'
+import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
+import { afterAll, expect, it } from 'vitest'
+import { consumerCodecs } from './record-codecs.ts'
+
+const directory = fileURLToPath(new URL('../../../../../proto', import.meta.url))
+const definitions = loadSync('naru/v1/consumer.proto', { includeDirs: [directory], longs: String })
+const service = definitions['naru.v1.ConsumerService'] as ServiceDefinition
+const consume = service['Consume'] as MethodDefinition<object, object>
+const { request, response } = consumerCodecs['Consume']!
+const cleanups = new DisposableStack()
+
+afterAll(() => cleanups.dispose())
+
+it('decodes processed frames and leaves other frames to the default codec', () => {
+  const large = 2n ** 63n - 1n
+  const offsets = [
+    { topic: 't', partition: 1, offset: 5n },
+    { topic: 'u', partition: 0, offset: large },
+  ]
+  const stringOffsets = offsets.map((entry) => ({ ...entry, offset: String(entry.offset) }))
+  const read = (frame: object) => request!(consume.requestSerialize(frame))
+  expect(read({ processed: { offsets: stringOffsets } })).toEqual({ processed: { offsets } })
+  expect(read({ start: { group: 'g', topics: ['t'] } })).toBeUndefined()
+  expect(read({ commit: {} })).toBeUndefined()
+})
+
+it('delivers messages intact although they are encoded into a reused buffer', async () => {
+  const batches = ['a', 'b', 'c'].map((letter, partition) => {
+    const value = Buffer.alloc(100_000, letter)
+    const record = { offset: 7n, timestamp: 1n, key: null, value, headers: [] }
+    return { batch: { topic: 't', partition, records: [record], creditBytes: 1n } }
+  })
+  const expected = batches.map(({ batch }) => String(batch.records[0]?.value))
+  const server = new Server()
+  cleanups.defer(() => server.forceShutdown())
+  const send = (call: { write(message: object): unknown; end(): void }) => {
+    for (const entry of batches) call.write(entry)
+    call.end()
+  }
+  const encode = (message: object) => response!(message) as Buffer
+  server.register('/test/Read', send, encode, (bytes: Buffer) => bytes, 'serverStream')
+  const port = await new Promise<number>((resolve, reject) => {
+    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
+      error === null ? resolve(bound) : reject(error),
+    )
+  })
+  const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure())
+  cleanups.defer(() => client.close())
+  const call = client.makeServerStreamRequest(
+    '/test/Read',
+    (bytes: Buffer) => bytes,
+    consume.responseDeserialize,
+    Buffer.alloc(0),
+  )
+  const values: string[] = []
+  for await (const { batch } of call) values.push(String(batch.records[0].value))
+  expect(values).toEqual(expected)
+})

@@ -1,0 +1,199 @@
+// Tests version-specific translation in the group handlers. Group semantics are tested in
+// group-coordinator.
+import {
+  defaultGroupSettings,
+  GroupCoordinator,
+  GroupTopics,
+  type Responder,
+} from '@naru/group-coordinator'
+import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
+import type { Handler, RequestContext } from '@naru/network'
+import type { apis, RequestOf } from '@naru/protocol'
+import { beforeEach, describe, expect, it } from 'vitest'
+import { idOf, TestCluster } from '../../../../core/metadata/src/testing/cluster.ts'
+import { BatchExecutor } from '../batch-executor.ts'
+import type { Ports } from '../ports.ts'
+import { consumerGroupHeartbeat } from './consumer-group-heartbeat.ts'
+import { describeGroups } from './describe-groups.ts'
+import { findCoordinator } from './find-coordinator.ts'
+import { joinGroup } from './join-group.ts'
+import { leaveGroup } from './leave-group.ts'
+import { offsetCommit } from './offset-commit.ts'
+import { offsetFetch } from './offset-fetch.ts'
+import { syncGroup } from './sync-group.ts'
+
+type Apis = typeof apis
+type Groups = Ports['groups']
+
+/** A single coordinator whose records commit immediately. */
+class LocalGroups implements Groups {
+  readonly commit = this.execute
+  readonly #coordinator: GroupCoordinator
+  #ids = 0
+
+  constructor(cluster: TestCluster) {
+    const settings = { ...defaultGroupSettings, initialRebalanceDelayMs: 0 }
+    this.#coordinator = new GroupCoordinator(settings, new GroupTopics(() => cluster.image.topics))
+    this.#coordinator.onLoaded({ nowMs: 0, timestampMs: 0 })
+  }
+
+  newMemberId(client: string): string {
+    return `${client}-${++this.#ids}`
+  }
+
+  async find(groupId: string): Promise<number | KafkaError> {
+    return groupId === 'nowhere' ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : 1
+  }
+
+  execute<T>(_: string, command: Parameters<Groups['execute']>[1]): Promise<T | KafkaError> {
+    return new Promise((resolve) => {
+      command(this.#coordinator, resolve as Responder<unknown>, { nowMs: 0, timestampMs: 0 })
+      for (const respond of this.#coordinator.drain().responses) respond()
+    })
+  }
+
+  executeAll(): Promise<never> {
+    return Promise.reject(new Error('Unexpected call to list groups'))
+  }
+}
+
+const executor = new BatchExecutor({ monotonic: () => 0, setImmediate() {} })
+let ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>
+beforeEach(() => {
+  const cluster = new TestCluster(1)
+  cluster.topic([1])
+  ports = {
+    executor,
+    groups: new LocalGroups(cluster),
+    metadata: { image: cluster.image } as never,
+  }
+})
+
+async function send<Q, R>(handler: Handler<Q, R>, apiVersion: number, request: Q): Promise<R> {
+  const context = { apiVersion, listener: 'PLAINTEXT', clientId: 'c', clientHost: '127.0.0.1' }
+  return (await handler.handle(request, context as RequestContext)) as R
+}
+
+function join(version: number, fields: Partial<RequestOf<Apis['joinGroup']>> = {}) {
+  return send(joinGroup(ports), version, {
+    ...{ groupId: 'g', memberId: '', groupInstanceId: null, reason: null },
+    ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, protocolType: 'any' },
+    protocols: [{ name: 'p', metadata: Buffer.from([0, 255]) }],
+    ...fields,
+  })
+}
+
+function heartbeat(version: number, fields: Partial<RequestOf<Apis['consumerGroupHeartbeat']>>) {
+  return send(consumerGroupHeartbeat(ports), version, {
+    ...{ groupId: 'g', memberId: '', memberEpoch: 0, instanceId: null, rackId: null },
+    ...{ rebalanceTimeoutMs: 1_000, subscribedTopicNames: ['orders'], subscribedTopicRegex: null },
+    ...{ serverAssignor: null, topicPartitions: [] },
+    ...fields,
+  })
+}
+
+async function commit(version: number, memberId: string, generationIdOrMemberEpoch: number) {
+  const offset = { partitionIndex: 0, committedOffset: 7n, committedLeaderEpoch: -1 }
+  const partitions = [{ ...offset, committedMetadata: null }]
+  const { topics } = await send(offsetCommit(ports), version, {
+    ...{ groupId: 'g', memberId, generationIdOrMemberEpoch, groupInstanceId: null },
+    ...{ retentionTimeMs: -1n, topics: [{ name: 'orders', topicId: idOf(1), partitions }] },
+  })
+  return topics[0]?.partitions[0]?.errorCode
+}
+
+describe('FindCoordinator', () => {
+  it('looks up one group before v4, and a batch with per-key errors from v4 (KIP-699)', async () => {
+    const request = { key: 'nowhere', keyType: 0, coordinatorKeys: ['g', 'nowhere'] }
+    const unavailable = { errorCode: kafkaErrors.COORDINATOR_NOT_AVAILABLE.code, nodeId: -1 }
+    expect(await send(findCoordinator(ports), 3, request)).toMatchObject(unavailable)
+    expect(await send(findCoordinator(ports), 4, request)).toMatchObject({
+      errorCode: 0,
+      coordinators: [
+        { key: 'g', errorCode: 0, nodeId: 1 },
+        { key: 'nowhere', ...unavailable },
+      ],
+    })
+  })
+})
+
+describe('JoinGroup', () => {
+  it('requires a member id from v4, except for static members (KIP-394, KIP-345)', async () => {
+    const required = kafkaErrors.MEMBER_ID_REQUIRED.code
+    expect(await join(3)).toMatchObject({ errorCode: 0, memberId: 'c-1' })
+    expect(await join(4, { groupId: 'h' })).toMatchObject({ errorCode: required, memberId: 'c-2' })
+    const rejoined = await join(4, { groupId: 'h', memberId: 'c-2' })
+    expect(rejoined).toMatchObject({ errorCode: 0, memberId: 'c-2' })
+    const staticJoin = await join(5, { groupId: 'i', groupInstanceId: 'one' })
+    expect(staticJoin).toMatchObject({ errorCode: 0, memberId: 'one-4' })
+  })
+
+  it('returns the protocol type and name, and treats metadata and assignments as opaque', async () => {
+    const { memberId, generationId, ...joined } = await join(7, { groupInstanceId: 'one' })
+    expect(joined).toMatchObject({ protocolType: 'any', protocolName: 'p' })
+    expect(joined.members[0]?.metadata).toEqual(Buffer.from([0, 255]))
+    const identity = { groupId: 'g', memberId, generationId, groupInstanceId: 'one' }
+    const assignments = [{ memberId, assignment: Buffer.from([255, 0]) }]
+    const protocol = { protocolType: 'any', protocolName: 'p' }
+    const synced = await send(syncGroup(ports), 5, { ...identity, ...protocol, assignments })
+    expect(synced).toMatchObject({ ...protocol, assignment: Buffer.from([255, 0]) })
+  })
+
+  it('returns an empty protocol name on error before v7, and null from v7', async () => {
+    const invalid = { sessionTimeoutMs: 1 }
+    expect(await join(6, invalid)).toMatchObject({ protocolName: '' })
+    expect(await join(7, invalid)).toMatchObject({ protocolName: null })
+  })
+})
+
+it('LeaveGroup takes one member before v3, and a batch with per-member errors from v3 (KIP-345)', async () => {
+  const { memberId } = await join(3)
+  const unknown = kafkaErrors.UNKNOWN_MEMBER_ID.code
+  const members = [memberId, 'x'].map((id) => {
+    return { memberId: id, groupInstanceId: null, reason: null }
+  })
+  const leave = (version: number, id: string) =>
+    send(leaveGroup(ports), version, { groupId: 'g', memberId: id, members })
+  expect(await leave(2, 'x')).toMatchObject({ errorCode: unknown })
+  expect(await leave(3, '')).toMatchObject({
+    errorCode: 0,
+    members: [{ errorCode: 0 }, { errorCode: unknown }],
+  })
+})
+
+it('DescribeGroups reports an unknown group as Dead, with an error from v6 (KIP-1043)', async () => {
+  const request = { groups: ['x'], includeAuthorizedOperations: false }
+  const described = (errorCode: number) => ({ groups: [{ groupState: 'Dead', errorCode }] })
+  expect(await send(describeGroups(ports), 5, request)).toMatchObject(described(0))
+  const missing = kafkaErrors.GROUP_ID_NOT_FOUND.code
+  expect(await send(describeGroups(ports), 6, request)).toMatchObject(described(missing))
+})
+
+describe('consumer-protocol members (KIP-848)', () => {
+  it('generate their own ids from v1 (KIP-1082)', async () => {
+    expect(await heartbeat(0, {})).toMatchObject({ errorCode: 0, memberId: 'c-1' })
+    expect(await heartbeat(1, {})).toMatchObject({ errorCode: kafkaErrors.INVALID_REQUEST.code })
+  })
+
+  it('must commit and fetch offsets at their current epoch', async () => {
+    const { memberEpoch } = await heartbeat(1, { memberId: 'm' })
+    const stale = kafkaErrors.STALE_MEMBER_EPOCH.code
+    expect(await commit(9, 'm', memberEpoch)).toBe(0)
+    expect(await commit(9, 'm', memberEpoch - 1)).toBe(stale)
+    expect(await commit(8, 'm', memberEpoch - 1)).toBe(kafkaErrors.UNSUPPORTED_VERSION.code)
+    const fetched = async (epoch: number) => {
+      const group = { groupId: 'g', memberId: 'm', memberEpoch: epoch, topics: null }
+      const request = { groupId: '', topics: null, requireStable: false, groups: [group] }
+      return (await send(offsetFetch(ports), 9, request)).groups[0]?.errorCode
+    }
+    expect([await fetched(memberEpoch), await fetched(memberEpoch - 1)]).toEqual([0, stale])
+  })
+})
+
+it('OffsetFetch with requireStable returns committed offsets (KIP-447)', async () => {
+  await commit(8, '', -1)
+  const topics = [{ name: 'orders', topicId: zeroTopicId, partitionIndexes: [0] }]
+  const request = { groupId: 'g', topics, requireStable: true, groups: [] }
+  const response = await send(offsetFetch(ports), 7, request)
+  expect(response.topics[0]?.partitions[0]).toMatchObject({ errorCode: 0, committedOffset: 7n })
+})

@@ -1,0 +1,43 @@
+import { beforeEach, expect, it } from 'vitest'
+import { directoryOfBroker, TestCluster } from '../../../core/metadata/src/testing/cluster.ts'
+import type { Ports } from './ports.ts'
+import { replicaView } from './replica-view.ts'
+
+let cluster: TestCluster
+beforeEach(() => {
+  cluster = new TestCluster(1, 2, 3)
+  cluster.topic([1, 2, 3])
+})
+
+/** The partition as seen by broker 1. */
+function view({ isLocalOnline = true } = {}) {
+  const partitions = { get: () => ({ isOnline: isLocalOnline }) } as unknown as Ports['partitions']
+  const metadata = { image: cluster.image } as Ports['metadata']
+  return replicaView('orders', cluster.partition, { nodeId: 1, metadata, partitions })
+}
+
+it('reports no offline replicas in a healthy cluster', () => {
+  expect(view()).toEqual({ errorCode: 0, leaderId: 1, offlineReplicas: [] })
+})
+
+it('reports replicas on fenced or unregistered brokers as offline', () => {
+  cluster.fence(2, 3)
+  cluster.runOrThrow({ type: 'unregisterBroker', nodeId: 3 })
+  expect(view()).toEqual({ errorCode: 0, leaderId: 1, offlineReplicas: [2, 3] })
+})
+
+it('reports replicas in failed local and remote log directories as offline', () => {
+  const directories = [directoryOfBroker(2)]
+  cluster.runOrThrow({ type: 'reportOfflineDirectories', ...cluster.key(2), directories })
+  expect(view().offlineReplicas).toEqual([2])
+  // The local failure has not reached the metadata yet.
+  expect(view({ isLocalOnline: false })).toEqual({
+    ...{ errorCode: 5, leaderId: -1 },
+    offlineReplicas: [1, 2],
+  })
+})
+
+it('reports LEADER_NOT_AVAILABLE for a leaderless partition', () => {
+  cluster.fence(1, 2, 3)
+  expect(view({ isLocalOnline: false })).toMatchObject({ errorCode: 5, leaderId: -1 })
+})

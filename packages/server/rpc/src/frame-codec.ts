@@ -1,0 +1,78 @@
+import { fileURLToPath } from 'node:url'
+import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
+
+/**
+ * Encodes and decodes a frame in its protobuf envelope. An undefined frame marks the end of the
+ * stream.
+ */
+export interface Codec {
+  /** Encodes into a buffer from `allocate`, if the codec supports external allocation. */
+  encode(frame: object | undefined, allocate?: (size: number) => Buffer): Buffer
+  /** Throws on malformed input. */
+  decode(bytes: Buffer): object | undefined
+}
+
+export interface FrameCodecs {
+  readonly path: string
+  /** Client to server. */
+  readonly request: Codec
+  /** Server to client. */
+  readonly response: Codec
+}
+
+const protoDirectory = fileURLToPath(new URL('../../../../proto', import.meta.url))
+const serviceName = 'naru.internal.v1.PeerService'
+
+/**
+ * Absent scalars decode to their defaults, absent lists to empty arrays, and absent messages to
+ * undefined. Oneof fields are present only when set.
+ */
+export function loadFrameCodecs(): FrameCodecs {
+  const loaded = loadSync('naru/internal/v1/peer.proto', {
+    includeDirs: [protoDirectory],
+    longs: String,
+    enums: String,
+    defaults: true,
+  })
+  const connect = (loaded[serviceName] as ServiceDefinition)['Connect'] as MethodDefinition<
+    object,
+    object
+  >
+  return {
+    path: connect.path,
+    request: codecOf(connect.requestSerialize, connect.requestDeserialize),
+    response: codecOf(connect.responseSerialize, connect.responseDeserialize),
+  }
+}
+
+function codecOf(
+  serialize: (wrapper: object) => Buffer,
+  deserialize: (bytes: Buffer) => object,
+): Codec {
+  return {
+    encode: (frame) => serialize({ frame }),
+    decode: (bytes) => {
+      const { frame } = deserialize(bytes) as { frame: object | null }
+      if (frame === null) return undefined
+      replaceNulls(frame)
+      return frame
+    },
+  }
+}
+
+/**
+ * protobufjs decodes an absent message as null. Assigning undefined is much cheaper than `delete`.
+ */
+function replaceNulls(message: object): void {
+  const fields = message as Record<string, unknown>
+  for (const name in fields) {
+    const value = fields[name]
+    if (value === null) fields[name] = undefined
+    else if (Array.isArray(value)) value.forEach(replaceNullsIn)
+    else replaceNullsIn(value)
+  }
+}
+
+function replaceNullsIn(value: unknown): void {
+  if (typeof value === 'object' && value !== null && !Buffer.isBuffer(value)) replaceNulls(value)
+}

@@ -1,0 +1,32 @@
+// Tests broker sessions while the controller rejects commands.
+import { ConsensusError } from '@naru/consensus'
+import { defaultTiming } from '@naru/metadata'
+import { expect, it } from 'vitest'
+import { TestCluster } from '../../../../core/metadata/src/testing/cluster.ts'
+import { ControllerSessions } from '../../../../server/consensus/src/controller/controller-sessions.ts'
+import { SimulatedClock } from '../machine/simulated-clock.ts'
+
+it('retries rejected commands with backoff during a leadership transfer', async () => {
+  const clock = new SimulatedClock()
+  let submitCount = 0
+  const sessions = new ControllerSessions({
+    nodeId: 1,
+    clock,
+    image: new TestCluster(1, 2).image,
+    timing: defaultTiming,
+    post() {},
+    piggyback() {},
+    respondLocally() {},
+    probe: async () => 'lost' as const,
+    submit: async () => {
+      submitCount++
+      throw new ConsensusError('REFUSED', 'Leadership transfer in progress', 'handingOver')
+    },
+  })
+  const end = clock.monotonic() + defaultTiming.sessionTimeoutMs + 1_000
+  for (let step = 0; step < 1_000 && clock.monotonic() < end; step++) await clock.step()
+  sessions.stop()
+  expect(clock.monotonic()).toBeGreaterThanOrEqual(end)
+  expect(submitCount).toBeGreaterThan(5)
+  expect(submitCount).toBeLessThan(50)
+})

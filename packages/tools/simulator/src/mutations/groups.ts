@@ -1,0 +1,50 @@
+/** Mutations of group membership and coordinator failover. */
+import type { Mutation } from './mutation.ts'
+
+const core = (name: string) => `packages/core/group-coordinator/src/${name}.ts`
+const runtime = 'packages/server/coordinator-runtime/src/coordinator-runtime.ts'
+
+export const groupMutations: readonly Mutation[] = [
+  {
+    rule: 'responses wait until the records they depend on are committed',
+    file: runtime,
+    from: '    log.whenCommitted(this.#endOffset, (error) => {\n',
+    to: '    log.whenCommitted(0n, (error) => {\n',
+  },
+  {
+    rule: 'a coordinator replays its log on load',
+    file: runtime,
+    from: '            if (record !== undefined) core.replay(record)\n',
+    to: '            if (count < 0 && record !== undefined) core.replay(record)\n',
+  },
+  {
+    rule: 'a broker that lost its session stops coordinating',
+    file: 'packages/server/services/src/partitions/partitions.ts',
+    from: '    if (!this.#options.deps.isTrusted()) return kafkaErrors.NOT_LEADER_OR_FOLLOWER\n',
+    to: '',
+  },
+  {
+    rule: 'an offset commit requires the current generation',
+    file: core('classic/membership'),
+    from: '  if (generationId !== group.generationId) return kafkaErrors.ILLEGAL_GENERATION\n',
+    to: '',
+  },
+  {
+    rule: 'a member is removed when its session expires',
+    file: core('classic/membership'),
+    from: '    if (memberDeadline(member) <= nowMs) removeMember(group, member, context)\n',
+    to: '',
+  },
+  {
+    rule: 'the assignment of a generation is persisted',
+    file: core('classic/sync-group'),
+    from: '    member.awaitingSync = undefined\n  }\n  outbox.write(toGroupRecord(group))\n',
+    to: '    member.awaitingSync = undefined\n  }\n',
+  },
+  {
+    rule: 'SyncGroup is rejected during PreparingRebalance',
+    file: core('classic/sync-group'),
+    from: "  return group.state === 'PreparingRebalance' ? kafkaErrors.REBALANCE_IN_PROGRESS : member\n",
+    to: '  return member\n',
+  },
+]
