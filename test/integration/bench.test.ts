@@ -44,8 +44,14 @@ const aNumber = expect.any(Number)
 
 function row(partitions: number) {
   return {
-    ...{ cluster: broker.bootstrap, partitions, mbPerS: aNumber, recordsPerS: aNumber },
-    ...{ brokers: [1], cpuPerGb: [aNumber], residentMb: [aNumber], clientCpuPerGb: aNumber },
+    cluster: broker.bootstrap,
+    partitions,
+    mbPerS: aNumber,
+    recordsPerS: aNumber,
+    brokers: [1],
+    cpuPerGb: [aNumber],
+    residentMb: [aNumber],
+    clientCpuPerGb: aNumber,
   }
 }
 

@@ -187,7 +187,10 @@ describe('retries are deduplicated', () => {
     const identity = await stubFor(1, 'ProducerService').call('InitProducer', {})
     const batches = [0, 1, 2, 3].map((id) => ({
       batch: {
-        ...{ id, topic: 'numbered', partition: id % 2, baseSequence: id < 2 ? 0 : 3 },
+        id,
+        topic: 'numbered',
+        partition: id % 2,
+        baseSequence: id < 2 ? 0 : 3,
         records: [1, 2, 3].map((n) => ({ value: Buffer.from(`${id}.${n}`) })),
       },
     }))

@@ -84,9 +84,19 @@ describe('with all brokers', () => {
     )
     expect(await itemsOf('list', '--topic', 'orders', '--leader', '2')).toEqual([
       {
-        ...{ topic: 'orders', partition: 1, leader: 2, leaderEpoch: 0, minIsr: 2 },
-        ...{ replicas: [2, 3, 1], isr: [2, 3, 1], elr: [], lastKnownElr: [], offline: [] },
-        ...{ state: [], adding: [], removing: [] },
+        topic: 'orders',
+        partition: 1,
+        leader: 2,
+        leaderEpoch: 0,
+        minIsr: 2,
+        replicas: [2, 3, 1],
+        isr: [2, 3, 1],
+        elr: [],
+        lastKnownElr: [],
+        offline: [],
+        state: [],
+        adding: [],
+        removing: [],
       },
     ])
     expect(await listNames('--under-replicated')).toEqual([])
@@ -176,7 +186,9 @@ describe('with one broker down', () => {
     expect(await listNames('--under-replicated', '--leader', '2')).toEqual(['orders:1'])
     const rows = JSON.parse(await ok('topic', 'describe', 'alone', '--format', 'json')).items[0]
     expect(rows.partitions[0]).toMatchObject({
-      ...{ leader: null, isr: [], elr: [3] },
+      leader: null,
+      isr: [],
+      elr: [3],
       state: ['offline', 'under-min-isr', 'under-replicated'],
     })
   })

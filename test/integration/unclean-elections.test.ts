@@ -38,7 +38,8 @@ async function createTopic(
   brokerIds: number[] = [1, 2],
 ) {
   const topic = newTopic(name, {
-    ...{ numPartitions: -1, replicationFactor: -1 },
+    numPartitions: -1,
+    replicationFactor: -1,
     assignments: [{ partitionIndex: 0, brokerIds }],
     configs: { 'min.insync.replicas': '1', ...configs },
   })

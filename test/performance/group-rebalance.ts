@@ -76,9 +76,16 @@ class Member {
 
   async #send(fields: Partial<Heartbeat>) {
     const response = await this.#client.request(apis.consumerGroupHeartbeat, version, {
-      ...{ groupId, memberId: this.#memberId, memberEpoch: this.epoch, instanceId: null },
-      ...{ rackId: null, rebalanceTimeoutMs: -1, subscribedTopicNames: null },
-      ...{ subscribedTopicRegex: null, serverAssignor: null, topicPartitions: null },
+      groupId,
+      memberId: this.#memberId,
+      memberEpoch: this.epoch,
+      instanceId: null,
+      rackId: null,
+      rebalanceTimeoutMs: -1,
+      subscribedTopicNames: null,
+      subscribedTopicRegex: null,
+      serverAssignor: null,
+      topicPartitions: null,
       ...fields,
     })
     if (typeof response === 'string') throw new Error(`No heartbeat response: ${response}`)

@@ -74,8 +74,13 @@ async function formGroup(index: number): Promise<Member[]> {
 function join(client: WireClient, groupId: string) {
   return eventually(`a member of ${groupId}`, async () => {
     const response = await client.request(apis.joinGroup, 3, {
-      ...{ groupId, sessionTimeoutMs: 45_000, rebalanceTimeoutMs: 60_000, memberId: '' },
-      ...{ groupInstanceId: null, protocolType: 'consumer', reason: null },
+      groupId,
+      sessionTimeoutMs: 45_000,
+      rebalanceTimeoutMs: 60_000,
+      memberId: '',
+      groupInstanceId: null,
+      protocolType: 'consumer',
+      reason: null,
       protocols: [{ name: 'range', metadata: Buffer.alloc(0) }],
     })
     return typeof response !== 'string' && response.errorCode === 0 ? response : undefined

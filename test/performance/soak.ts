@@ -24,9 +24,17 @@ await using cluster = await TestCluster.start({
 const { bootstrap } = cluster
 const pids = cluster.brokers.map(({ process: { pid } }) => pid)
 const options: WriteOptions = {
-  ...{ bootstrap, format: 'table', timeout: 10_000, partitions: 6, replicas: 3 },
-  ...{ batch: 16, size: recordBytes, acks: 'all' },
-  ...{ warmUp: 0, duration: 60_000, megabytes: Number.POSITIVE_INFINITY },
+  bootstrap,
+  format: 'table',
+  timeout: 10_000,
+  partitions: 6,
+  replicas: 3,
+  batch: 16,
+  size: recordBytes,
+  acks: 'all',
+  warmUp: 0,
+  duration: 60_000,
+  megabytes: Number.POSITIVE_INFINITY,
 }
 await using client = await connect(bootstrap)
 await withNewTopic(client, benchTarget(options, config, pids), options, async (stage) => {

@@ -62,9 +62,16 @@ class Group {
 
   #sendHeartbeat(fields: Partial<Heartbeat>): Promise<HeartbeatResponse> {
     return this.#target.requestRaw(apis.consumerGroupHeartbeat, 1, {
-      ...{ groupId: this.#name, memberId: '', memberEpoch: 0, instanceId: null, rackId: null },
-      ...{ rebalanceTimeoutMs: -1, subscribedTopicNames: null, subscribedTopicRegex: null },
-      ...{ serverAssignor: null, topicPartitions: null },
+      groupId: this.#name,
+      memberId: '',
+      memberEpoch: 0,
+      instanceId: null,
+      rackId: null,
+      rebalanceTimeoutMs: -1,
+      subscribedTopicNames: null,
+      subscribedTopicRegex: null,
+      serverAssignor: null,
+      topicPartitions: null,
       ...fields,
     })
   }
@@ -171,11 +178,20 @@ export const consumerGroupScenarios: Scenarios = {
     const join = (owned: number[], fields: Partial<RequestOf<typeof apis.joinGroup>> = {}) => {
       const ownedPartitions = [{ topic: 'mixed', partitions: owned }]
       const metadata = consumerSubscription.encode(1, {
-        ...{ topics: ['mixed'], userData: null, generationId: -1, rackId: null, ownedPartitions },
+        topics: ['mixed'],
+        userData: null,
+        generationId: -1,
+        rackId: null,
+        ownedPartitions,
       })
       return target.request(apis.joinGroup, 9, {
-        ...{ ...memberFields, sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 60_000, reason: null },
-        ...{ protocolType: 'consumer', protocols: [{ name: 'range', metadata }], ...fields },
+        ...memberFields,
+        sessionTimeoutMs: 10_000,
+        rebalanceTimeoutMs: 60_000,
+        reason: null,
+        protocolType: 'consumer',
+        protocols: [{ name: 'range', metadata }],
+        ...fields,
       })
     }
     const sync = async (generationId: number) => {
@@ -221,11 +237,17 @@ async function commits(target: BrokerDriver, memberId: string): Promise<unknown>
     const partitions = [{ ...offset, committedMetadata: '' }]
     responses.push(
       await target.request(apis.offsetCommit, 9, {
-        ...{ groupId: 'mixed', generationIdOrMemberEpoch: epoch, memberId, groupInstanceId: null },
-        ...{ retentionTimeMs: -1n, topics: [{ name: 'mixed', topicId: zeroTopicId, partitions }] },
+        groupId: 'mixed',
+        generationIdOrMemberEpoch: epoch,
+        memberId,
+        groupInstanceId: null,
+        retentionTimeMs: -1n,
+        topics: [{ name: 'mixed', topicId: zeroTopicId, partitions }],
       }),
       await target.request(apis.offsetFetch, 9, {
-        ...{ groupId: '', topics: null, requireStable: false },
+        groupId: '',
+        topics: null,
+        requireStable: false,
         groups: [{ groupId: 'mixed', memberId, memberEpoch: epoch, topics: null }],
       }),
     )

@@ -81,9 +81,16 @@ function waitForInterval(target: BrokerDriver, groupId: string, intervalMs: numb
     const request = { key: '', keyType: 0, coordinatorKeys: [groupId] }
     await target.requestRaw(apis.findCoordinator, 4, request)
     const response = await target.requestRaw(apis.consumerGroupHeartbeat, 1, {
-      ...{ groupId, memberId: 'm', memberEpoch: 0, instanceId: null, rackId: null },
-      ...{ rebalanceTimeoutMs: 60_000, subscribedTopicNames: ['c.none'], topicPartitions: [] },
-      ...{ subscribedTopicRegex: null, serverAssignor: null },
+      groupId,
+      memberId: 'm',
+      memberEpoch: 0,
+      instanceId: null,
+      rackId: null,
+      rebalanceTimeoutMs: 60_000,
+      subscribedTopicNames: ['c.none'],
+      topicPartitions: [],
+      subscribedTopicRegex: null,
+      serverAssignor: null,
     })
     return response.heartbeatIntervalMs === intervalMs ? intervalMs : undefined
   })

@@ -7,8 +7,16 @@ const group = 'g'
 /** Number of records produced before any member joins. */
 const count = 10
 const sent: HistoryLine = {
-  ...{ kind: 'send', client: 'w', isIdempotent: true, partition: 0, first: 0, count },
-  ...{ beginMs: 0, endMs: 0, result: 'acknowledged', offset: 0 },
+  kind: 'send',
+  client: 'w',
+  isIdempotent: true,
+  partition: 0,
+  first: 0,
+  count,
+  beginMs: 0,
+  endMs: 0,
+  result: 'acknowledged',
+  offset: 0,
 }
 const records = Array.from({ length: count }, (_, offset) => [offset, `w:${offset}`] as const)
 /** A standalone consumer has read every record. */

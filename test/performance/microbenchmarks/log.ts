@@ -35,8 +35,10 @@ export async function logBenchmarks(path: string): Promise<LogBenchmarks> {
     logger: silentLogger,
     openFiles: new OpenFiles(nodeFileSystem, 100),
     journal: {
-      ...{ fileCount: 3, fileBytes: journalBytes },
-      ...{ maxFileBytes: journalBytes, maxFileCount: 3 },
+      fileCount: 3,
+      fileBytes: journalBytes,
+      maxFileBytes: journalBytes,
+      maxFileCount: 3,
     },
     configOf: () => config,
     onOffline: (error) => {

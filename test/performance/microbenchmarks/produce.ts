@@ -48,7 +48,9 @@ function requestWith(records: Buffer): Buffer {
   const writer = new ByteWriter()
   writeRequestHeader(writer, apis.produce, { apiVersion, correlationId: 7, clientId: 'measured' })
   apis.produce.encodeRequest(writer, apiVersion, {
-    ...{ transactionalId: null, acks: -1, timeoutMs: 30_000 },
+    transactionalId: null,
+    acks: -1,
+    timeoutMs: 30_000,
     topicData: [{ name: 'orders', topicId: zeroTopicId, partitionData: [{ index: 3, records }] }],
   })
   return Buffer.concat(writer.finishChunks())

@@ -40,7 +40,11 @@ it.each(compressionTypes)(
     const { sizeBytes, ...header } = readBatchHeader(kept)
     expect(sizeBytes).toBeLessThan(batch.length)
     expect({ ...readBatchHeader(batch), ...header }).toMatchObject({
-      ...{ ...position, ...producer, lastOffset: 102n, recordCount: 1, maxTimestamp: 600n },
+      ...position,
+      ...producer,
+      lastOffset: 102n,
+      recordCount: 1,
+      maxTimestamp: 600n,
     })
     expect(retain(batch, '')).toBeUndefined()
   },

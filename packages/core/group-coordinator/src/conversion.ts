@@ -94,8 +94,14 @@ function createUpgradedGroup(
     const { memberId, groupInstanceId, clientId, clientHost } = member
     const { rebalanceTimeoutMs, sessionTimeoutMs, protocols } = member
     const subscription = {
-      ...{ instanceId: groupInstanceId, rackId: null, clientId, clientHost, rebalanceTimeoutMs },
-      ...{ topicNames: [...new Set(memberState.topics)].sort(), topicPattern: '', assignor: null },
+      instanceId: groupInstanceId,
+      rackId: null,
+      clientId,
+      clientHost,
+      rebalanceTimeoutMs,
+      topicNames: [...new Set(memberState.topics)].sort(),
+      topicPattern: '',
+      assignor: null,
       classic: { sessionTimeoutMs, protocols },
     }
     const assigned = resolvePartitions(memberState.owned, topics)
@@ -117,9 +123,17 @@ function toClassicMember({
   const { instanceId, clientId, clientHost, rebalanceTimeoutMs, classic } = subscription
   if (classic === null) return undefined
   return {
-    ...{ memberId, groupInstanceId: instanceId, clientId, clientHost, rebalanceTimeoutMs },
-    ...{ sessionTimeoutMs: classic.sessionTimeoutMs, protocols: classic.protocols },
-    ...{ assignment: emptyBuffer, isNew: false, sessionDeadlineMs },
-    ...{ awaitingJoin: undefined, awaitingSync: undefined },
+    memberId,
+    groupInstanceId: instanceId,
+    clientId,
+    clientHost,
+    rebalanceTimeoutMs,
+    sessionTimeoutMs: classic.sessionTimeoutMs,
+    protocols: classic.protocols,
+    assignment: emptyBuffer,
+    isNew: false,
+    sessionDeadlineMs,
+    awaitingJoin: undefined,
+    awaitingSync: undefined,
   }
 }

@@ -51,12 +51,10 @@ export function createClient(bootstrap: readonly Address[], options: ConnectOpti
 function resolveOptions(bootstrap: readonly Address[], options: ConnectOptions): ClusterOptions {
   const { clock = systemClock, protocol = 'kafka', unknownTopicTimeoutMs, appendLocal } = options
   return {
-    ...{
-      bootstrap,
-      clock,
-      ...(unknownTopicTimeoutMs && { unknownTopicTimeoutMs }),
-      ...(appendLocal && { appendLocal }),
-    },
+    bootstrap,
+    clock,
+    ...(unknownTopicTimeoutMs && { unknownTopicTimeoutMs }),
+    ...(appendLocal && { appendLocal }),
     clientId: options.clientId ?? 'naru',
     requestTimeoutMs: options.requestTimeoutMs ?? 10_000,
     retryTimeoutMs: options.retryTimeoutMs ?? 30_000,

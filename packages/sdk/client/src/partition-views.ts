@@ -59,7 +59,9 @@ export function partitionsFromMetadata(topics: readonly TopicView[]): DescribedP
     partitions.map((partition) => ({
       topic: name,
       ...partition,
-      ...{ elr: undefined, lastKnownElr: undefined, offline: undefined },
+      elr: undefined,
+      lastKnownElr: undefined,
+      offline: undefined,
     })),
   )
 }

@@ -125,7 +125,10 @@ const clusterClient = (port: number, channel?: grpc.ChannelOptions) =>
   clientOf(port, 'naru/admin/v1/cluster.proto', 'naru.admin.v1.ClusterService', channel)
 
 const retryPolicy = {
-  ...{ maxAttempts: 5, initialBackoff: '0.001s', maxBackoff: '0.001s', backoffMultiplier: 1 },
+  maxAttempts: 5,
+  initialBackoff: '0.001s',
+  maxBackoff: '0.001s',
+  backoffMultiplier: 1,
   retryableStatusCodes: ['UNAVAILABLE'],
 }
 const retrying = {
@@ -256,13 +259,29 @@ describe('PartitionService', () => {
 
   it('explains a partition', async () => {
     const image = {
-      ...{ topicId: 't', partition: 3, leader: -1, leaderEpoch: 4, partitionEpoch: 5, minIsr: 2 },
-      ...{ replicas: [2], isr: [], elr: [2], lastKnownElr: [], directories: [] },
-      ...{ addingReplicas: [], removingReplicas: [], removedReplicas: [] },
-      ...{ isFlushed: true, isRecovering: false },
+      topicId: 't',
+      partition: 3,
+      leader: -1,
+      leaderEpoch: 4,
+      partitionEpoch: 5,
+      minIsr: 2,
+      replicas: [2],
+      isr: [],
+      elr: [2],
+      lastKnownElr: [],
+      directories: [],
+      addingReplicas: [],
+      removingReplicas: [],
+      removedReplicas: [],
+      isFlushed: true,
+      isRecovering: false,
     }
     const replica = {
-      ...{ nodeId: 2, isAvailable: false, isAdded: true, isRemoved: false, reason: 'r' },
+      nodeId: 2,
+      isAvailable: false,
+      isAdded: true,
+      isRemoved: false,
+      reason: 'r',
       state: 'eligible' as const,
     }
     const change = { timestampMs: 1_700_000_000_123, cause: 'stopped' }
@@ -280,11 +299,18 @@ describe('PartitionService', () => {
     const request = { topic: 'orders', partition: 3 }
     const { response } = await call(partitionClient(address.port), 'ExplainPartition', request)
     expect(response).toEqual({
-      ...{ topic: 'orders', partition: 3, leaderEpoch: 4, partitionEpoch: 5 },
+      topic: 'orders',
+      partition: 3,
+      leaderEpoch: 4,
+      partitionEpoch: 5,
       minInsyncReplicas: 2,
       replicas: [{ ...replica, state: 'REPLICA_STATE_ELIGIBLE' }],
       lastElection: {
-        ...{ previousLeaderId: 0, leaderEpoch: 4, time, cause: 'stopped', isUnclean: false },
+        previousLeaderId: 0,
+        leaderEpoch: 4,
+        time,
+        cause: 'stopped',
+        isUnclean: false,
       },
       lastIsrChange: { leftIds: [2], joinedIds: [], time, cause: 'stopped' },
       sentences,
@@ -299,8 +325,11 @@ describe('PartitionService', () => {
     const { address } = await serve({}, { partitions })
     const { response } = await call(partitionClient(address.port), 'GetProgress', {})
     const expected = {
-      ...{ topic: 'orders', partition: 3, sizeBytes: '5' },
-      ...{ logEndOffset: '1152921504606846977', highWatermark: '1152921504606846976' },
+      topic: 'orders',
+      partition: 3,
+      sizeBytes: '5',
+      logEndOffset: '1152921504606846977',
+      highWatermark: '1152921504606846976',
       followers: [{ nodeId: 2, logEndOffset: '1152921504606846976' }],
     }
     expect(response).toEqual({ partitions: [expected] })

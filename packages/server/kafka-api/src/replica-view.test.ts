@@ -32,7 +32,8 @@ it('reports replicas in failed local and remote log directories as offline', () 
   expect(view().offlineReplicas).toEqual([2])
   // The local failure has not reached the metadata yet.
   expect(view({ isLocalOnline: false })).toEqual({
-    ...{ errorCode: 5, leaderId: -1 },
+    errorCode: 5,
+    leaderId: -1,
     offlineReplicas: [1, 2],
   })
 })

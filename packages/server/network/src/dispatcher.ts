@@ -65,7 +65,8 @@ export class Dispatcher {
       handler.api.isFlexible(header.apiVersion) && skipHeaderTags(reader) && isPipelined
     const request = handler.api.decodeRequest(reader, header.apiVersion)
     return {
-      ...{ isPipelined, isUnordered },
+      isPipelined,
+      isUnordered,
       start: (context) => this.#start(handler, { header, request, context }),
     }
   }

@@ -8,10 +8,16 @@ it('reports the epoch of its last batch even after empty responses (KAFKA-15510)
   const epochs = new LeaderEpochs()
   const log = { logStartOffset: 0n, logEndOffset: 0n, confirmedOffset: 0n, append() {} }
   const core = new PartitionFollower({
-    ...{ leader: 1, leaderEpoch: 3, highWatermark: 0n, isRecovering: false },
+    leader: 1,
+    leaderEpoch: 3,
+    highWatermark: 0n,
+    isRecovering: false,
   })
   const replica = new FollowerReplica({
-    ...{ topicId: 't', partition: 0, core, onMoved() {} },
+    topicId: 't',
+    partition: 0,
+    core,
+    onMoved() {},
     log: log as unknown as Log,
     directory: {} as LogDirectory,
     derived: { epochs, replay: ({ leaderEpoch }) => epochs.assign(leaderEpoch, 0n) },

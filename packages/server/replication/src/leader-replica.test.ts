@@ -8,8 +8,13 @@ import { BatchCacheBudget } from './recent-batches.ts'
 
 const { NOT_ENOUGH_REPLICAS_AFTER_APPEND, NOT_LEADER_OR_FOLLOWER } = kafkaErrors
 const registration = {
-  ...{ replicas: [1, 2, 3], isr: [1, 2], minIsr: 2, isFlushed: true, isRecovering: false },
-  ...{ leaderEpoch: 1, partitionEpoch: 1 },
+  replicas: [1, 2, 3],
+  isr: [1, 2],
+  minIsr: 2,
+  isFlushed: true,
+  isRecovering: false,
+  leaderEpoch: 1,
+  partitionEpoch: 1,
 }
 
 /** A leader whose only in-sync follower has not acknowledged, so nothing is committed. */
@@ -24,13 +29,19 @@ function createLeader(): LeaderReplica {
   }
   return new LeaderReplica({
     core: new PartitionLeader({
-      ...{ nodeId: 1, registration, maxLagMs: 5_000, nowMs: 0 },
+      nodeId: 1,
+      registration,
+      maxLagMs: 5_000,
+      nowMs: 0,
       offsets: { logStartOffset: 0n, highWatermark: 0n, logEndOffset: 0n },
       brokers: { epochOf: () => 1n, isActive: () => true },
     }),
     log: { ...offset, flushMode: 'ack' } as Log,
-    ...{ clock, epochs: new LeaderEpochs(), recentBytes: new BatchCacheBudget(0) },
-    ...{ onMoved() {}, onProposalDue() {} },
+    clock,
+    epochs: new LeaderEpochs(),
+    recentBytes: new BatchCacheBudget(0),
+    onMoved() {},
+    onProposalDue() {},
   })
 }
 

@@ -35,7 +35,9 @@ class Harness {
       },
     }
     const streams = new LeaderStreams({
-      ...{ clock, logger: silentLogger, throttle: new Throttle(clock) },
+      clock,
+      logger: silentLogger,
+      throttle: new Throttle(clock),
       network: {
         open: () => stream,
         listen: () => Promise.reject(new Error('listen is not supported by this fake')),
@@ -78,7 +80,10 @@ const flushed = () => Promise.resolve()
 /** A fake replica that records each append, or throws if `isCorrupt`. */
 function follower(partition: number, appended: number[], isCorrupt: boolean): FollowerReplica {
   const replica = {
-    ...{ id: undefined as number | undefined, partition, topicId: 't', core: { leader: 2 } },
+    id: undefined as number | undefined,
+    partition,
+    topicId: 't',
+    core: { leader: 2 },
     attach() {},
     admit: () => true,
     subscribe(id: number) {

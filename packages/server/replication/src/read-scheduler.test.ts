@@ -13,7 +13,9 @@ function setup(max: number) {
   const timers: number[] = []
   const due: (() => void)[] = []
   const clock = {
-    ...{ now: () => 0, monotonic: () => 0, setImmediate: (run: () => void) => run() },
+    now: () => 0,
+    monotonic: () => 0,
+    setImmediate: (run: () => void) => run(),
     setTimer: (ms: number, run: () => void) => {
       timers.push(ms)
       due.push(run)

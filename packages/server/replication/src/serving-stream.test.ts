@@ -13,7 +13,9 @@ class FakeLeader {
   feed!: Feed
   batch = batch
   readonly core = {
-    ...{ highWatermark: 0n, logStartOffset: 0n, logEndOffset: 9n },
+    highWatermark: 0n,
+    logStartOffset: 0n,
+    logEndOffset: 9n,
     isAwaited: () => true,
   }
   readonly leading = {
@@ -65,7 +67,10 @@ class Harness {
       reset() {},
     }
     new ServingStream({
-      ...{ stream, clock, self: () => leader, replicas: { leading } },
+      stream,
+      clock,
+      self: () => leader,
+      replicas: { leading },
       throttle: new Throttle(clock),
       onHandshake() {},
       onClosed() {},

@@ -18,9 +18,18 @@ const stored = Buffer.concat(batches)
 
 function partition(partitionIndex: number, fields: Partial<Partition>): Partition {
   return {
-    ...{ partitionIndex, errorCode: 0, highWatermark: 14n, lastStableOffset: 14n },
-    ...{ logStartOffset: 0n, divergingEpoch: null, currentLeader: null, snapshotId: null },
-    ...{ abortedTransactions: null, preferredReadReplica: -1, records: stored, ...fields },
+    partitionIndex,
+    errorCode: 0,
+    highWatermark: 14n,
+    lastStableOffset: 14n,
+    logStartOffset: 0n,
+    divergingEpoch: null,
+    currentLeader: null,
+    snapshotId: null,
+    abortedTransactions: null,
+    preferredReadReplica: -1,
+    records: stored,
+    ...fields,
   }
 }
 

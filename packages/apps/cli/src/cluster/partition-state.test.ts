@@ -2,9 +2,18 @@ import { expect, it } from 'vitest'
 import { roleOf, statesOf } from './partition-state.ts'
 
 const partition = {
-  ...{ topic: 'orders', partition: 0, leader: 1, leaderEpoch: 0 },
-  ...{ replicas: [1, 2, 3], isr: [1, 2, 3], elr: [], lastKnownElr: [], offline: [] },
-  ...{ adding: [], removing: [], minIsr: 2 },
+  topic: 'orders',
+  partition: 0,
+  leader: 1,
+  leaderEpoch: 0,
+  replicas: [1, 2, 3],
+  isr: [1, 2, 3],
+  elr: [],
+  lastKnownElr: [],
+  offline: [],
+  adding: [],
+  removing: [],
+  minIsr: 2,
 }
 
 it.each([

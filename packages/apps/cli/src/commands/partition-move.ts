@@ -60,7 +60,10 @@ function planReassignment(
   const before = replicas.filter((id) => !adding.includes(id))
   const after = to ?? before
   return {
-    ...{ topic, partition, before, after },
+    topic,
+    partition,
+    before,
+    after,
     adding: after.filter((id) => !before.includes(id)),
     removing: before.filter((id) => !after.includes(id)),
   }

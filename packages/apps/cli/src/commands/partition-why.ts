@@ -73,13 +73,11 @@ function electionOf({ lastElection }: PartitionExplanation) {
   if (lastElection === undefined) return null
   const { leader, previous, leaderEpoch, isUnclean: unclean, cause, atMs } = lastElection
   return {
-    ...{
-      leader: nodeIdOrNull(leader),
-      previous: nodeIdOrNull(previous),
-      leaderEpoch,
-      unclean,
-      cause,
-    },
+    leader: nodeIdOrNull(leader),
+    previous: nodeIdOrNull(previous),
+    leaderEpoch,
+    unclean,
+    cause,
     time: timeOf(atMs),
   }
 }

@@ -64,7 +64,9 @@ export async function runFailoverRound(
     },
   )
   return {
-    ...{ round, target, killed },
+    round,
+    target,
+    killed,
     ...failoverTimeline(events.since(before.events), { atMs, killed, leader, controller, topic }),
     writtenMs: stall.endMs - atMs,
     stallMs: stall.durationMs,

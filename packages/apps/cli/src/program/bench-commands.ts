@@ -8,8 +8,14 @@ const formats = ['table', 'wide', 'json', 'ndjson', 'tsv'] as const
 const maxPartitions = 100_000
 /** Options that apply only when the benchmark creates its own topic. */
 const temporaryTopicOptions = [
-  ...['partitions', 'replicas', 'config', 'againstConfig'],
-  ...['batch', 'size', 'megabytes', 'acks'],
+  'partitions',
+  'replicas',
+  'config',
+  'againstConfig',
+  'batch',
+  'size',
+  'megabytes',
+  'acks',
 ]
 
 interface BenchDefaults {

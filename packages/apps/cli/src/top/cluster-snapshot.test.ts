@@ -46,7 +46,11 @@ function progressAt(
 ): PartitionProgress {
   const { sizeBytes = 0, followers = [], partition = 0 } = overrides
   return {
-    ...{ topic, partition, logEnd, highWatermark: logEnd, sizeBytes },
+    topic,
+    partition,
+    logEnd,
+    highWatermark: logEnd,
+    sizeBytes,
     followers: new Map(followers),
   }
 }

@@ -44,7 +44,8 @@ export const groupKeys: readonly ConfigKey[] = [
   },
   {
     name: 'group.consumer.assignors',
-    ...{ type: 'list', effect: 'works' },
+    type: 'list',
+    effect: 'works',
     default: 'uniform,range',
     oneOf: ['uniform', 'range'],
     format: { pattern: /[^\s,]/, description: 'a list of at least one assignor' },
@@ -87,7 +88,8 @@ export const groupKeys: readonly ConfigKey[] = [
   },
   {
     name: 'group.consumer.migration.policy',
-    ...{ type: 'string', effect: 'works' },
+    type: 'string',
+    effect: 'works',
     default: 'bidirectional',
     isCaseInsensitive: true,
     oneOf: ['bidirectional', 'upgrade', 'downgrade', 'disabled'],
@@ -170,7 +172,8 @@ export const groupKeys: readonly ConfigKey[] = [
   },
   {
     name: 'offsets.topic.replication.factor',
-    ...{ type: 'short', effect: 'works' },
+    type: 'short',
+    effect: 'works',
     default: '3',
     min: 1,
     documentation:

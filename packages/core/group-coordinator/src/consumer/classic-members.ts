@@ -37,12 +37,14 @@ export function joinAsClassic(
   const { instanceId, rackId, topicNames } = member.subscription
   const subscription = {
     instanceId: request.groupInstanceId ?? instanceId,
-    ...{ rackId, clientId, clientHost, rebalanceTimeoutMs },
-    ...{
-      topicNames: normalizeTopicNames(requested.topics, topicNames),
-      topicPattern: '',
-      assignor: null,
-    },
+    rackId,
+    clientId,
+    clientHost,
+    rebalanceTimeoutMs,
+
+    topicNames: normalizeTopicNames(requested.topics, topicNames),
+    topicPattern: '',
+    assignor: null,
     classic: { sessionTimeoutMs, protocols },
   }
   const isResubscribed = subscribe(group, member, subscription, context)
@@ -56,7 +58,9 @@ export function joinAsClassic(
     generationId: member.assignment.memberEpoch,
     protocolType: group.protocolType,
     protocolName: protocols[0]?.name ?? null,
-    ...{ leaderId: '', skipsAssignment: false, members: [] },
+    leaderId: '',
+    skipsAssignment: false,
+    members: [],
   }
 }
 

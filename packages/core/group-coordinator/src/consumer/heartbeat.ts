@@ -53,7 +53,8 @@ export function heartbeat(
   const includeAssignment =
     isFullRequest(request) || !partitionsEqual(assigned, assignment.assigned)
   return {
-    ...{ memberId, memberEpoch: assignment.memberEpoch },
+    memberId,
+    memberEpoch: assignment.memberEpoch,
     heartbeatIntervalMs: heartbeatInterval(group, member, context),
     assigned: includeAssignment ? assignment.assigned : null,
   }

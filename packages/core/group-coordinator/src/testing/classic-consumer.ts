@@ -44,11 +44,15 @@ export class ClassicConsumer {
   #join(): string {
     if (this.#options.isEager) this.owned = noPartitions
     const metadata = consumerSubscription.encode(1, {
-      ...{ topics: ['orders'], userData: null, generationId: -1, rackId: null },
+      topics: ['orders'],
+      userData: null,
+      generationId: -1,
+      rackId: null,
       ownedPartitions: toTopicPartitions(this.owned),
     })
     this.#pendingJoin = this.#harness.join({
-      ...{ memberId: this.memberId, groupInstanceId: this.#options.instanceId ?? null },
+      memberId: this.memberId,
+      groupInstanceId: this.#options.instanceId ?? null,
       protocols: [{ name: 'range', metadata }],
     })
     return this.#handleJoinResponse(this.#pendingJoin)

@@ -38,10 +38,18 @@ export class Consumer {
   /** Sends a raw heartbeat without applying the response. */
   send(request: Partial<ConsumerHeartbeat>): ConsumerHeartbeatResult | KafkaError {
     const fullRequest: ConsumerHeartbeat = {
-      ...{ groupId: 'g', memberId: this.memberId, memberEpoch: this.epoch },
-      ...{ instanceId: this.instanceId, rackId: null },
-      ...{ clientId: 'client', clientHost: '/127.0.0.1', rebalanceTimeoutMs: -1 },
-      ...{ topicNames: null, topicPattern: null, assignor: null, owned: null },
+      groupId: 'g',
+      memberId: this.memberId,
+      memberEpoch: this.epoch,
+      instanceId: this.instanceId,
+      rackId: null,
+      clientId: 'client',
+      clientHost: '/127.0.0.1',
+      rebalanceTimeoutMs: -1,
+      topicNames: null,
+      topicPattern: null,
+      assignor: null,
+      owned: null,
       ...request,
     }
     const { result } = this.#harness.execute<ConsumerHeartbeatResult>(

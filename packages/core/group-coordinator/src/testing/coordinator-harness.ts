@@ -116,8 +116,12 @@ export class CoordinatorHarness {
       retentionMs: -1n,
       offsets: [
         {
-          ...{ topic: 'orders', topicId, partition: 0 },
-          ...{ offset: BigInt(offset), leaderEpoch: -1, metadata: '' },
+          topic: 'orders',
+          topicId,
+          partition: 0,
+          offset: BigInt(offset),
+          leaderEpoch: -1,
+          metadata: '',
         },
       ],
       ...request,

@@ -120,6 +120,7 @@ export function logDirectoryViewOf(
     path: logDir,
     failure: errorCode === 0 ? undefined : kafkaErrorByCode(errorCode),
     sizeBytes: sizes.reduce((sum, size) => sum + size, 0n),
-    ...{ totalBytes: optionalSize(totalBytes), usableBytes: optionalSize(usableBytes) },
+    totalBytes: optionalSize(totalBytes),
+    usableBytes: optionalSize(usableBytes),
   }
 }

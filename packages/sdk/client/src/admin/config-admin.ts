@@ -42,7 +42,9 @@ export class ConfigAdmin {
     const requested = { ...toRequestResource(resource), configurationKeys: keys && [...keys] }
     const connection = await this.#connectionTo(resource)
     const response = await connection.request(apis.describeConfigs, {
-      ...{ resources: [requested], includeSynonyms: false, includeDocumentation: true },
+      resources: [requested],
+      includeSynonyms: false,
+      includeDocumentation: true,
     })
     const result = response.results[0]
     checkErrorCode(result?.errorCode ?? -1, `describe ${formatResource(resource)}`, {
@@ -66,7 +68,8 @@ export class ConfigAdmin {
     })
     const connection = await this.#connectionTo(resource)
     const response = await connection.request(apis.incrementalAlterConfigs, {
-      ...{ resources: [{ ...toRequestResource(resource), configs }], validateOnly },
+      resources: [{ ...toRequestResource(resource), configs }],
+      validateOnly,
     })
     const result = response.responses[0]
     checkErrorCode(result?.errorCode ?? -1, `configure ${formatResource(resource)}`, {

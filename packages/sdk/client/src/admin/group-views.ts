@@ -56,7 +56,10 @@ export function classicGroupView(group: ClassicGroup, coordinator: number): Grou
     const assignment = isConsumer ? consumerAssignment.tryDecode(memberAssignment) : undefined
     const subscription = isConsumer ? consumerSubscription.tryDecode(memberMetadata) : undefined
     return {
-      ...{ memberId, instanceId, clientId, host: clientHost },
+      memberId,
+      instanceId,
+      clientId,
+      host: clientHost,
       assigned: flattenPartitions(assignment?.assignedPartitions ?? []),
       subscribed: subscription?.topics ?? [],
     }
@@ -74,7 +77,10 @@ export function consumerGroupView(group: ConsumerGroup, coordinator: number): Gr
       return { topic: topicName, partitions: partitionIds }
     })
     return {
-      ...{ memberId, instanceId, clientId, host: clientHost },
+      memberId,
+      instanceId,
+      clientId,
+      host: clientHost,
       assigned: flattenPartitions(partitions),
       subscribed: regex ? [...subscribedTopicNames, regex] : subscribedTopicNames,
     }

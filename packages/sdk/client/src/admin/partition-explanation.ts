@@ -93,7 +93,11 @@ export function toPartitionExplanation(response: ExplainResponse): PartitionExpl
   const { topic, partition, leaderEpoch, partitionEpoch, sentences } = response
   const { lastElection: election, lastIsrChange: isrChange } = response
   return {
-    ...{ topic, partition, leaderEpoch, partitionEpoch, sentences },
+    topic,
+    partition,
+    leaderEpoch,
+    partitionEpoch,
+    sentences,
     leader: response.leaderId ?? -1,
     minIsr: response.minInsyncReplicas,
     replicas: response.replicas.map(({ state, ...replica }) => {

@@ -20,8 +20,13 @@ const supportedApis = [apis.apiVersions, apis.produce].map(({ key, minVersion, m
   return { apiKey: key, minVersion, maxVersion }
 })
 const versions: ResponseOf<typeof apis.apiVersions> = {
-  ...{ errorCode: 0, apiKeys: supportedApis, throttleTimeMs: 0, zkMigrationReady: false },
-  ...{ supportedFeatures: [], finalizedFeaturesEpoch: -1n, finalizedFeatures: [] },
+  errorCode: 0,
+  apiKeys: supportedApis,
+  throttleTimeMs: 0,
+  zkMigrationReady: false,
+  supportedFeatures: [],
+  finalizedFeaturesEpoch: -1n,
+  finalizedFeatures: [],
 }
 
 let listener: Listener
@@ -43,7 +48,10 @@ beforeEach(async () => {
   const sizes = { maxRequestBytes: 10_000, maxInFlightBytes: 10_000 }
   listener = new Listener({
     memory: new MemoryPool(256 << 20, systemClock),
-    ...{ name: 'L', transport: tcpTransport, clock: systemClock, logger: silentLogger },
+    name: 'L',
+    transport: tcpTransport,
+    clock: systemClock,
+    logger: silentLogger,
     address: { host: '127.0.0.1', port: 0 },
     dispatcher: new Dispatcher({ handlers, logger: silentLogger }),
     limits: { idleMs: 60_000, ...sizes },

@@ -135,7 +135,11 @@ export class ClassicMember implements Membership {
     }
     const metadata = consumerSubscription.encode(consumerProtocolVersion, subscription)
     const request = {
-      ...{ groupId, sessionTimeoutMs, rebalanceTimeoutMs, protocolType, reason: null },
+      groupId,
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
+      protocolType,
+      reason: null,
       memberId: this.#memberId,
       groupInstanceId: instanceId,
       protocols: strategies.map((name) => ({ name, metadata })),
@@ -159,7 +163,12 @@ export class ClassicMember implements Membership {
     const { protocolName, generationId, memberId } = joined
     const isLeader = joined.leader === memberId
     const request = {
-      ...{ groupId, generationId, memberId, groupInstanceId, protocolType, protocolName },
+      groupId,
+      generationId,
+      memberId,
+      groupInstanceId,
+      protocolType,
+      protocolName,
       assignments: isLeader ? await this.#performAssignment(joined) : [],
     }
     if (!isLeader) this.#topics = undefined

@@ -45,7 +45,9 @@ export async function fetchOffsets(
     })
   const { memberId, generationId: memberEpoch } = member
   const request = {
-    ...{ groupId, topics, requireStable: true },
+    groupId,
+    topics,
+    requireStable: true,
     groups: [{ groupId, memberId: memberId || null, memberEpoch, topics }],
   }
   const response = await connection.request(apis.offsetFetch, request, {

@@ -186,7 +186,10 @@ export class ConsumerMember implements Membership {
     const { rack: rackId, rebalanceTimeoutMs, topics, assignor: serverAssignor } = this.#options
     return {
       ...this.#incrementalRequest(true),
-      ...{ memberEpoch, rackId, rebalanceTimeoutMs, serverAssignor },
+      memberEpoch,
+      rackId,
+      rebalanceTimeoutMs,
+      serverAssignor,
       subscribedTopicNames: [...topics],
     }
   }

@@ -91,7 +91,9 @@ async function* pollFetches(
 ): AsyncGenerator<Fetched> {
   const fetcher = new Fetcher(cluster, {
     replicas: new ReadReplicas(cluster.clock),
-    ...{ rack, isReadCommitted, ...(fetchMaxBytes && { fetchMaxBytes }) },
+    rack,
+    isReadCommitted,
+    ...(fetchMaxBytes && { fetchMaxBytes }),
     budget,
     onOutOfRange: (cursor) => owned.handleOutOfRange(cursor),
   })

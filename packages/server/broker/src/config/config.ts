@@ -198,8 +198,14 @@ function resolveNetwork(
   const peers = parseNodeAddresses(getSetting('naru.peer.addresses'))
   const peerAddresses = new Map(peers.map(({ nodeId: id, host, port }) => [id, { host, port }]))
   return {
-    ...{ listeners, advertised, interBrokerListener },
-    ...{ quorum, internal, grpc, http, peerAddresses },
+    listeners,
+    advertised,
+    interBrokerListener,
+    quorum,
+    internal,
+    grpc,
+    http,
+    peerAddresses,
   }
 }
 

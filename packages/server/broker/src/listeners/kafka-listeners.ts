@@ -40,7 +40,11 @@ export function createListener(
   { name, address, quota, transport = options.transport }: ListenerSpec,
 ): Listener {
   return new Listener({
-    ...{ name, address, transport, clock, dispatcher },
+    name,
+    address,
+    transport,
+    clock,
+    dispatcher,
     memory: options.memory,
     quota,
     logger: logger.child('network'),

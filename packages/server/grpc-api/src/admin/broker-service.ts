@@ -83,7 +83,8 @@ function summarizeBrokers({ topics }: MetadataImage, brokers: readonly BrokerIma
 function directoryMessage(directory: LogDirectoryView) {
   const { path, failure, sizeBytes, totalBytes, usableBytes } = directory
   return {
-    ...{ path, sizeBytes: String(sizeBytes) },
+    path,
+    sizeBytes: String(sizeBytes),
     failure: failure?.description ?? '',
     totalBytes: totalBytes?.toString(),
     usableBytes: usableBytes?.toString(),

@@ -78,7 +78,9 @@ const sources: Readonly<Record<NonNullable<ConfigView['source']>, string>> = {
 
 function entryMessage({ name, value, source, isReadOnly, documentation }: ConfigView) {
   return {
-    ...{ key: name, isReadOnly, documentation: documentation ?? '' },
+    key: name,
+    isReadOnly,
+    documentation: documentation ?? '',
     value: value ?? undefined,
     source: source && sources[source],
   }

@@ -22,7 +22,8 @@ export function operationOf(topic: string, image: PartitionImage): Operation {
     name: `moves/${topic}/${partition}`,
     isDone: addingReplicas.length + removingReplicas.length === 0,
     replicaIds: replicas.filter((nodeId) => !addingReplicas.includes(nodeId)),
-    ...{ addingIds: addingReplicas, removingIds: removingReplicas },
+    addingIds: addingReplicas,
+    removingIds: removingReplicas,
   }
 }
 

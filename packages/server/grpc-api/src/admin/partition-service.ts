@@ -55,7 +55,9 @@ function progressMessage({
   ...offsets
 }: PartitionProgress) {
   return {
-    ...{ topic, partition, sizeBytes: String(sizeBytes) },
+    topic,
+    partition,
+    sizeBytes: String(sizeBytes),
     logEndOffset: String(offsets.logEndOffset),
     highWatermark: String(offsets.highWatermark),
     followers: followers.map(({ nodeId, logEndOffset }) => {

@@ -67,7 +67,8 @@ async function createTopic(admin: Admin, request: CreateTopicRequest) {
     )
   }
   const created = await admin.createTopic(name, {
-    ...{ configs, validateOnly },
+    configs,
+    validateOnly,
     ...(partitions > 0 && { partitions }),
     ...(replicationFactor > 0 && { replicas: replicationFactor }),
   })

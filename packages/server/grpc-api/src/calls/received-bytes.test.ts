@@ -19,8 +19,10 @@ const capacityBytes = 1_600_000
 const exhausted = '8'
 const identity = (bytes: Buffer) => bytes
 const codecs = {
-  ...{ requestSerialize: identity, requestDeserialize: identity },
-  ...{ responseSerialize: identity, responseDeserialize: identity },
+  requestSerialize: identity,
+  requestDeserialize: identity,
+  responseSerialize: identity,
+  responseDeserialize: identity,
 }
 
 let clock: SimulatedClock

@@ -111,7 +111,8 @@ function processingTimeoutMsOf(timeout: StartMessage['processingTimeout']): numb
 function optionsFrom(start: StartMessage): StreamMemberOptions {
   const { group, memberId, instanceId, rack, processingTimeout, manualCommit } = start
   return {
-    ...{ groupId: group, protocol: 'consumer' },
+    groupId: group,
+    protocol: 'consumer',
     commit: manualCommit ? 'manual' : 'processed',
     maxPollIntervalMs: processingTimeoutMsOf(processingTimeout),
     ...(memberId && { memberId }),

@@ -11,7 +11,11 @@ export const groupTypes: Readonly<Record<string, string>> = {
 
 export function groupMessage({ groupId, type, state, assignor, coordinator, members }: GroupView) {
   return {
-    ...{ group: groupId, type: groupTypes[type], state, assignor, coordinatorId: coordinator },
+    group: groupId,
+    type: groupTypes[type],
+    state,
+    assignor,
+    coordinatorId: coordinator,
     members: members.map(memberMessage),
   }
 }
@@ -22,7 +26,8 @@ function memberMessage({ instanceId, assigned, subscribed, ...member }: GroupMem
 
 export function offsetMessage({ topic, partition, committed, end, lag }: PartitionLag) {
   return {
-    ...{ topic, partition },
+    topic,
+    partition,
     offset: committed?.toString(),
     endOffset: end?.toString(),
     lag: lag?.toString(),

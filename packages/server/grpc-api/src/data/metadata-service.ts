@@ -61,7 +61,8 @@ export function metadataService(
 function clusterMessage({ nodeId, image, admin }: LocalMetadata) {
   const brokers = [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId)
   return {
-    ...{ nodeId, clusterId: image.clusterId },
+    nodeId,
+    clusterId: image.clusterId,
     controllerId: nodeIdOf(admin.controllerId),
     brokers: brokers.map(brokerMessage),
   }
@@ -87,7 +88,9 @@ function locatePartitions(image: MetadataImage, names: readonly string[]) {
   if (topics instanceof Rejection) return topics
   const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
     all.map(({ partition, leader, leaderEpoch }) => ({
-      ...{ topic, partition, leaderEpoch },
+      topic,
+      partition,
+      leaderEpoch,
       leaderId: nodeIdOf(leader),
       grpcAddress: grpcAddressOf(image.brokers.get(leader)),
     })),

@@ -43,8 +43,10 @@ const batchSize = 1_000_000
 /** The producer epoch is an int16 in the batch header. */
 const maxProducerEpoch = 32_767
 const defaultStart: StartMessage = {
-  ...{ acks: 0, compression: 0 },
-  ...{ producerId: undefined, producerEpoch: -1 },
+  acks: 0,
+  compression: 0,
+  producerId: undefined,
+  producerEpoch: -1,
 }
 
 /** `windowBytes` limits the unacknowledged bytes. */

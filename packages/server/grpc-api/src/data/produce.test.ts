@@ -43,8 +43,10 @@ const client = {
 
 function send(keys: readonly (string | undefined)[], overrides: object = {}) {
   const records = keys.map((key, index) => ({
-    ...{ key: key === undefined ? null : Buffer.from(key), value: Buffer.from(`${index}`) },
-    ...{ headers: [], timestamp: undefined },
+    key: key === undefined ? null : Buffer.from(key),
+    value: Buffer.from(`${index}`),
+    headers: [],
+    timestamp: undefined,
   }))
   const options = { partition: undefined, acks: 1, compression: 1, idempotencyKey: '' }
   const producers = new SharedProducers(client)

@@ -54,7 +54,8 @@ export async function produce(
     const topicPartition = { topic, partition }
     if (idempotencyKey === '') return producers.with(options).sendBatch(topicPartition, batch)
     return writeKeyed(client, topicPartition, {
-      ...{ options, idempotencyKey },
+      options,
+      idempotencyKey,
       batch: withTimestamps(batch, clock.now()),
     })
   }

@@ -53,7 +53,10 @@ export async function* tail(
   }
   yield { nextOffsets: [...startOffsets].map(([key, value]) => ({ key, value })) }
   const batches = client.consumeBatches(topic, {
-    ...{ from: startOffsets, partitions: [...startOffsets.keys()], untilEnd, signal },
+    from: startOffsets,
+    partitions: [...startOffsets.keys()],
+    untilEnd,
+    signal,
     fetchMaxBytes,
     isReadCommitted,
     budget,

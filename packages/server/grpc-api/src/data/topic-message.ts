@@ -5,7 +5,8 @@ import { grpcAddressOf, kafkaListenersOf } from '../broker-addresses.ts'
 
 export function topicMessage({ name, topicId, partitions }: TopicImage) {
   return {
-    ...{ name, topicId },
+    name,
+    topicId,
     isInternal: isInternalTopic(name),
     partitions: partitions.map(({ partition, leader, leaderEpoch, replicas, isr }) => {
       const fields = { partition, leaderEpoch, replicaIds: replicas, isrIds: isr }
@@ -17,7 +18,8 @@ export function topicMessage({ name, topicId, partitions }: TopicImage) {
 export function brokerMessage(broker: BrokerImage) {
   const { nodeId, rack, isFenced } = broker
   return {
-    ...{ nodeId, isFenced },
+    nodeId,
+    isFenced,
     rack: rack ?? '',
     grpcAddress: grpcAddressOf(broker),
     kafkaListeners: kafkaListenersOf(broker),

@@ -4,8 +4,14 @@ import { expect, it } from 'vitest'
 import { watchGroup } from './watch-group.ts'
 
 const group: GroupView = {
-  ...{ groupId: 'billing', type: 'consumer', protocolType: 'consumer', state: 'Stable' },
-  ...{ assignor: 'uniform', epoch: 1, coordinator: 2, members: [] },
+  groupId: 'billing',
+  type: 'consumer',
+  protocolType: 'consumer',
+  state: 'Stable',
+  assignor: 'uniform',
+  epoch: 1,
+  coordinator: 2,
+  members: [],
 }
 
 it('emits the group on each change until the call is cancelled', async () => {

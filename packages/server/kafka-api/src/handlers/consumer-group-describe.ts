@@ -49,8 +49,11 @@ function describedGroup(
     assignmentEpoch: view.targetEpoch,
     assignorName: view.assignor,
     members: view.members.map(({ memberId, memberEpoch, subscription, assigned, target }) => ({
-      ...{ memberId, memberEpoch, instanceId: subscription.instanceId },
-      ...{ rackId: subscription.rackId, clientId: subscription.clientId },
+      memberId,
+      memberEpoch,
+      instanceId: subscription.instanceId,
+      rackId: subscription.rackId,
+      clientId: subscription.clientId,
       clientHost: subscription.clientHost,
       subscribedTopicNames: [...subscription.topicNames],
       subscribedTopicRegex: subscription.topicPattern,
@@ -71,8 +74,14 @@ function withTopicNames(partitions: Partitions, { topicsById }: MetadataImage) {
 
 function errorResult(groupId: string, { code, description }: KafkaError) {
   return {
-    ...{ errorCode: code, errorMessage: description, groupId, groupState: '' },
-    ...{ groupEpoch: 0, assignmentEpoch: 0, assignorName: '', members: [] },
+    errorCode: code,
+    errorMessage: description,
+    groupId,
+    groupState: '',
+    groupEpoch: 0,
+    assignmentEpoch: 0,
+    assignorName: '',
+    members: [],
     authorizedOperations: authorizedOperationsOmitted,
   }
 }

@@ -13,9 +13,13 @@ export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
       // From v1, clients generate their own member ids (KIP-1082).
       const needsMemberId = apiVersion === 0 && memberId === '' && request.memberEpoch === 0
       const heartbeat = {
-        ...{ groupId, memberId: needsMemberId ? groups.newMemberId(clientId) : memberId },
-        ...{ memberEpoch: request.memberEpoch, instanceId: request.instanceId },
-        ...{ rackId: request.rackId, clientId, clientHost: memberHost(clientHost) },
+        groupId,
+        memberId: needsMemberId ? groups.newMemberId(clientId) : memberId,
+        memberEpoch: request.memberEpoch,
+        instanceId: request.instanceId,
+        rackId: request.rackId,
+        clientId,
+        clientHost: memberHost(clientHost),
         rebalanceTimeoutMs: request.rebalanceTimeoutMs,
         topicNames: request.subscribedTopicNames,
         topicPattern: request.subscribedTopicRegex,
@@ -34,14 +38,22 @@ export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
 function toResponse({ assigned, ...member }: ConsumerHeartbeatResult) {
   const assignment = assigned === null ? null : { topicPartitions: partitionLists(assigned) }
   return {
-    ...{ throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, errorMessage: null },
-    ...{ ...member, assignment },
+    throttleTimeMs: 0,
+    errorCode: kafkaErrors.NONE.code,
+    errorMessage: null,
+    ...member,
+    assignment,
   }
 }
 
 function errorResponse({ code, description }: KafkaError) {
   return {
-    ...{ throttleTimeMs: 0, errorCode: code, errorMessage: description },
-    ...{ memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null },
+    throttleTimeMs: 0,
+    errorCode: code,
+    errorMessage: description,
+    memberId: null,
+    memberEpoch: 0,
+    heartbeatIntervalMs: 0,
+    assignment: null,
   }
 }

@@ -53,6 +53,8 @@ function errorResult(groupId: string, error: KafkaError, apiVersion: number) {
     errorMessage: isDead && isError ? `Group ${groupId} not found.` : null,
     groupId,
     groupState: isDead ? 'Dead' : '',
-    ...{ protocolType: '', protocolData: '', members: [] },
+    protocolType: '',
+    protocolData: '',
+    members: [],
   }
 }

@@ -76,8 +76,13 @@ async function send<Q, R>(handler: Handler<Q, R>, apiVersion: number, request: Q
 
 function join(version: number, fields: Partial<RequestOf<Apis['joinGroup']>> = {}) {
   return send(joinGroup(ports), version, {
-    ...{ groupId: 'g', memberId: '', groupInstanceId: null, reason: null },
-    ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, protocolType: 'any' },
+    groupId: 'g',
+    memberId: '',
+    groupInstanceId: null,
+    reason: null,
+    sessionTimeoutMs: 10_000,
+    rebalanceTimeoutMs: 10_000,
+    protocolType: 'any',
     protocols: [{ name: 'p', metadata: Buffer.from([0, 255]) }],
     ...fields,
   })
@@ -85,9 +90,16 @@ function join(version: number, fields: Partial<RequestOf<Apis['joinGroup']>> = {
 
 function heartbeat(version: number, fields: Partial<RequestOf<Apis['consumerGroupHeartbeat']>>) {
   return send(consumerGroupHeartbeat(ports), version, {
-    ...{ groupId: 'g', memberId: '', memberEpoch: 0, instanceId: null, rackId: null },
-    ...{ rebalanceTimeoutMs: 1_000, subscribedTopicNames: ['orders'], subscribedTopicRegex: null },
-    ...{ serverAssignor: null, topicPartitions: [] },
+    groupId: 'g',
+    memberId: '',
+    memberEpoch: 0,
+    instanceId: null,
+    rackId: null,
+    rebalanceTimeoutMs: 1_000,
+    subscribedTopicNames: ['orders'],
+    subscribedTopicRegex: null,
+    serverAssignor: null,
+    topicPartitions: [],
     ...fields,
   })
 }
@@ -96,8 +108,12 @@ async function commit(version: number, memberId: string, generationIdOrMemberEpo
   const offset = { partitionIndex: 0, committedOffset: 7n, committedLeaderEpoch: -1 }
   const partitions = [{ ...offset, committedMetadata: null }]
   const { topics } = await send(offsetCommit(ports), version, {
-    ...{ groupId: 'g', memberId, generationIdOrMemberEpoch, groupInstanceId: null },
-    ...{ retentionTimeMs: -1n, topics: [{ name: 'orders', topicId: idOf(1), partitions }] },
+    groupId: 'g',
+    memberId,
+    generationIdOrMemberEpoch,
+    groupInstanceId: null,
+    retentionTimeMs: -1n,
+    topics: [{ name: 'orders', topicId: idOf(1), partitions }],
   })
   return topics[0]?.partitions[0]?.errorCode
 }

@@ -12,7 +12,12 @@ export function joinGroup({ groups }: Pick<Ports, 'groups'>) {
     const { groupId, memberId, groupInstanceId, sessionTimeoutMs, rebalanceTimeoutMs } = request
     const newMemberId = groups.newMemberId(groupInstanceId ?? clientId)
     const joinRequest = {
-      ...{ groupId, memberId, newMemberId, groupInstanceId, clientId, sessionTimeoutMs },
+      groupId,
+      memberId,
+      newMemberId,
+      groupInstanceId,
+      clientId,
+      sessionTimeoutMs,
       clientHost: memberHost(clientHost),
       rebalanceTimeoutMs: apiVersion === 0 ? sessionTimeoutMs : rebalanceTimeoutMs,
       protocolType: request.protocolType,

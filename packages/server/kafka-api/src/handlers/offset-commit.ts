@@ -30,7 +30,8 @@ export function offsetCommit({ groups, metadata }: Pick<Ports, 'groups' | 'metad
       return isTooOld ? kafkaErrors.UNSUPPORTED_VERSION : outcomes
     }
     const topics = request.topics.map(({ name, topicId, partitions }) => ({
-      ...{ name, topicId },
+      name,
+      topicId,
       partitions: partitions.map(({ partitionIndex }) => {
         return { partitionIndex, errorCode: toErrorCode(nextOutcome()) }
       }),
@@ -53,7 +54,9 @@ function offsetsOf(
       return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
     }
     return {
-      ...{ topic: topic.name, topicId: topic.topicId, partition: partition.partitionIndex },
+      topic: topic.name,
+      topicId: topic.topicId,
+      partition: partition.partitionIndex,
       offset: partition.committedOffset,
       leaderEpoch: partition.committedLeaderEpoch,
       metadata: partition.committedMetadata ?? '',

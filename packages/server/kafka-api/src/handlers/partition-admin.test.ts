@@ -175,8 +175,10 @@ describe('ListPartitionReassignments', () => {
     const replicaSets = { replicas: [3, 2, 1], adding: [3], removing: [1] }
     ongoing = [{ ...topicPartition('sales', 1), ...replicaSets }]
     const partition = {
-      ...{ partitionIndex: 1, replicas: [3, 2, 1] },
-      ...{ addingReplicas: [3], removingReplicas: [1] },
+      partitionIndex: 1,
+      replicas: [3, 2, 1],
+      addingReplicas: [3],
+      removingReplicas: [1],
     }
     const topics = [{ name: 'sales', partitions: [partition] }]
     const expected = { throttleTimeMs: 0, errorCode: 0, errorMessage: null, topics }

@@ -30,12 +30,23 @@ beforeEach(() => {
 function addPartition(partition: number, replicas: number[], isr: number[], minIsr = 2): void {
   if (partition === 0) replay(image, { type: 'topic', topicId, name: 'orders' })
   replay(image, {
-    ...{ type: 'partition', topicId, partition, replicas, isr, minIsr },
+    type: 'partition',
+    topicId,
+    partition,
+    replicas,
+    isr,
+    minIsr,
     directories: replicas.map(() => topicId),
     leader: isr[0] ?? -1,
-    ...{ leaderEpoch: 0, partitionEpoch: 0, elr: [], lastKnownElr: [] },
-    ...{ isFlushed: true, isRecovering: false },
-    ...{ addingReplicas: [], removingReplicas: [], removedReplicas: [] },
+    leaderEpoch: 0,
+    partitionEpoch: 0,
+    elr: [],
+    lastKnownElr: [],
+    isFlushed: true,
+    isRecovering: false,
+    addingReplicas: [],
+    removingReplicas: [],
+    removedReplicas: [],
   })
 }
 
@@ -77,12 +88,23 @@ function join(
 
 function register(isFenced: boolean): void {
   replay(image, {
-    ...{ type: 'broker', nodeId: 1, brokerEpoch: 5n, incarnationId: topicId, rack: null },
-    ...{ metadataDirectory: topicId, endpoints: [], directories: [], features: [] },
+    type: 'broker',
+    nodeId: 1,
+    brokerEpoch: 5n,
+    incarnationId: topicId,
+    rack: null,
+    metadataDirectory: topicId,
+    endpoints: [],
+    directories: [],
+    features: [],
   })
   replay(image, {
-    ...{ type: 'brokerState', nodeId: 1, brokerEpoch: 5n },
-    ...{ isFenced, isShuttingDown: false, offlineDirectories: [] },
+    type: 'brokerState',
+    nodeId: 1,
+    brokerEpoch: 5n,
+    isFenced,
+    isShuttingDown: false,
+    offlineDirectories: [],
   })
 }
 

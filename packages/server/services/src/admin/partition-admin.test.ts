@@ -56,7 +56,10 @@ function summarize(outcomes: PartitionOutcome[] | Rejection): string[] {
 
 function createOtherTopic(name: string, replicas: readonly number[]): void {
   const topic = {
-    ...{ name, partitions: -1, replicationFactor: -1, configs: [] },
+    name,
+    partitions: -1,
+    replicationFactor: -1,
+    configs: [],
     assignments: [{ partition: 0, replicas }],
   }
   cluster.runOrThrow({ type: 'createTopic', topic, topicId: idOf(9), validateOnly: false })
@@ -187,8 +190,11 @@ describe('reassign', () => {
 
 it('splits a large request into several commands', async () => {
   const topic = {
-    ...{ name: 'wide', partitions: 1_001, replicationFactor: 1 },
-    ...{ assignments: [], configs: [] },
+    name: 'wide',
+    partitions: 1_001,
+    replicationFactor: 1,
+    assignments: [],
+    configs: [],
   }
   cluster.runOrThrow({ type: 'createTopic', topic, topicId: idOf(1), validateOnly: false })
   const all = Array.from({ length: 1_001 }, (_, partition) => ({ topic: 'wide', partition }))

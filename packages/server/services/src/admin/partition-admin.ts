@@ -124,8 +124,11 @@ export class PartitionAdmin {
     return [...candidates]
       .filter((resolved) => resolved !== undefined)
       .map(({ topic, partition, image }) => ({
-        ...{ topic, partition, replicas: image.replicas },
-        ...{ adding: image.addingReplicas, removing: image.removingReplicas },
+        topic,
+        partition,
+        replicas: image.replicas,
+        adding: image.addingReplicas,
+        removing: image.removingReplicas,
       }))
       .filter(({ adding, removing }) => adding.length + removing.length > 0)
   }

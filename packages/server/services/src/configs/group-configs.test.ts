@@ -35,7 +35,9 @@ it('falls back to broker configs for keys that the group does not override', () 
   expect(configs.names).toEqual(['g'])
   expect(configs.groupTimeouts('other')).toBeUndefined()
   expect(configs.groupTimeouts('g')).toEqual({
-    ...{ assignmentIntervalMs: 1_000, heartbeatIntervalMs: 5_000, sessionTimeoutMs: 50_000 },
+    assignmentIntervalMs: 1_000,
+    heartbeatIntervalMs: 5_000,
+    sessionTimeoutMs: 50_000,
   })
 })
 

@@ -63,7 +63,9 @@ export class OffsetsTopic {
         validateOnly: false,
         topic: {
           name: offsetsTopic,
-          ...{ partitions: -1, replicationFactor: -1, configs: [...configs] },
+          partitions: -1,
+          replicationFactor: -1,
+          configs: [...configs],
           assignments: placed.map((replicas, partition) => ({ partition, replicas })),
         },
       },

@@ -7,8 +7,12 @@ const { FENCED_LEADER_EPOCH, OFFSET_NOT_AVAILABLE, OFFSET_OUT_OF_RANGE } = kafka
 /** Offsets 10 to 29 in epochs 3 and 4, with the high watermark at 20. */
 function replica(changes: Partial<ReadableReplica> = {}): ReadableReplica {
   return {
-    ...{ isLeader: true, isReconciled: true },
-    ...{ logStartOffset: 10n, highWatermark: 20n, lastStableOffset: 20n, logEndOffset: 30n },
+    isLeader: true,
+    isReconciled: true,
+    logStartOffset: 10n,
+    highWatermark: 20n,
+    lastStableOffset: 20n,
+    logEndOffset: 30n,
     checkEpoch: (epoch) => (epoch >= 0 && epoch < 4 ? FENCED_LEADER_EPOCH : undefined),
     endOfEpoch: (epoch) => {
       if (epoch < 3) return { epoch: -1, endOffset: -1n }

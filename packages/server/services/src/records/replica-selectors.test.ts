@@ -10,7 +10,11 @@ import { rackAwareSelector } from './replica-selectors.ts'
 function setUp() {
   const follower = (nodeId: number, logEndOffset: bigint) =>
     new FollowerProgress({
-      ...{ nodeId, brokerEpoch: 1n, logStartOffset: 0n, caughtUpMs: 0, nowMs: 0 },
+      nodeId,
+      brokerEpoch: 1n,
+      logStartOffset: 0n,
+      caughtUpMs: 0,
+      nowMs: 0,
       offsets: { logEndOffset, flushedOffset: logEndOffset },
       leaderEnd: { offset: 100n, isFlushed: true },
     })

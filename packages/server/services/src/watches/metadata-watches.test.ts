@@ -35,9 +35,18 @@ function partition(
   const lists = { elr: [], lastKnownElr: [], addingReplicas: [], removingReplicas: [] }
   return {
     type: 'partition',
-    ...{ topicId: idOf(name), partition: 0, replicas: [1, 2], isr: [1, 2] },
-    ...{ leader: 1, leaderEpoch: 0, partitionEpoch: 0, minIsr: 1, isFlushed: true },
-    ...{ isRecovering: false, removedReplicas: [], directories: [idOf('x'), idOf('y')] },
+    topicId: idOf(name),
+    partition: 0,
+    replicas: [1, 2],
+    isr: [1, 2],
+    leader: 1,
+    leaderEpoch: 0,
+    partitionEpoch: 0,
+    minIsr: 1,
+    isFlushed: true,
+    isRecovering: false,
+    removedReplicas: [],
+    directories: [idOf('x'), idOf('y')],
     ...lists,
     ...fields,
   }

@@ -70,7 +70,11 @@ class TestEnvironment implements CoordinatorLog {
   becomeLeader(): CoordinatorRuntime<SumStateMachine, number> {
     this.core = new SumStateMachine()
     this.coordination = new CoordinatorRuntime({
-      ...{ core: this.core, codec, log: this, clock: this.clock, logger: silentLogger },
+      core: this.core,
+      codec,
+      log: this,
+      clock: this.clock,
+      logger: silentLogger,
       onFailed: (error) => this.onFailed(error),
     })
     return this.coordination

@@ -70,7 +70,10 @@ class TestEnvironment {
       { clock: this.clock, metadata },
       {
         partitions: [{ replica: this.replica, maxBytes: 1 << 20, ...position }],
-        ...{ maxWaitMs: waitMs, minBytes: 1, maxBytes: 1 << 20, isReadCommitted: false },
+        maxWaitMs: waitMs,
+        minBytes: 1,
+        maxBytes: 1 << 20,
+        isReadCommitted: false,
         followers: noPreferredReplica,
         onClose: () => {},
         memory: new FetchMemory(this.memory, new BufferPool(0)),

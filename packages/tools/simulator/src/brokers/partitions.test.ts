@@ -124,7 +124,12 @@ class TestEnvironment {
     await disk.makeDirectory(path)
     await disk.syncDirectory('/')
     return LogDirectory.open({
-      ...{ clock, random, logger: silentLogger, fileSystem: disk, path, journal },
+      clock,
+      random,
+      logger: silentLogger,
+      fileSystem: disk,
+      path,
+      journal,
       openFiles: new OpenFiles(disk, 100),
       configOf: () => configs.of('orders'),
       onOffline: (error) => {
@@ -563,8 +568,16 @@ it('expands the ISR when a metadata snapshot unfences a follower', async () => {
   await env.clock.drive(replica.open())
   env.isActive = false
   const subscription = {
-    ...{ id: 1, topicId, partition: 0, leaderEpoch: 0, nodeId: 2, brokerEpoch: 1n },
-    ...{ logEndOffset: 0n, flushedOffset: 0n, lastEpoch: -1, logStartOffset: 0n },
+    id: 1,
+    topicId,
+    partition: 0,
+    leaderEpoch: 0,
+    nodeId: 2,
+    brokerEpoch: 1n,
+    logEndOffset: 0n,
+    flushedOffset: 0n,
+    lastEpoch: -1,
+    logStartOffset: 0n,
   }
   expect(replica.leading?.subscribe(subscription)).toMatchObject({ kind: 'accepted' })
   expect(env.proposals).toBe(0)

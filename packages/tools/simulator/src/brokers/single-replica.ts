@@ -16,8 +16,14 @@ const journal = { fileCount: 3, fileBytes: 16 << 10, maxFileBytes: 16 << 10, max
 
 /** Broker 2 is the leader in epoch 4. */
 export const assignment = {
-  ...{ leader: 2, leaderEpoch: 4, replicas: [1, 2], isr: [1, 2], partitionEpoch: 0 },
-  ...{ minIsr: 1, isFlushed: true, isRecovering: false },
+  leader: 2,
+  leaderEpoch: 4,
+  replicas: [1, 2],
+  isr: [1, 2],
+  partitionEpoch: 0,
+  minIsr: 1,
+  isFlushed: true,
+  isRecovering: false,
 }
 
 export interface SingleReplica {
@@ -39,8 +45,14 @@ export async function startReplica(
   await disk.makeDirectory('/data')
   await disk.syncDirectory('/')
   const directory = await LogDirectory.open({
-    ...{ clock, random: new SeededRandom(6), logger: silentLogger, fileSystem: disk },
-    ...{ path: '/data', openFiles: new OpenFiles(disk, 100), journal, configOf: () => config },
+    clock,
+    random: new SeededRandom(6),
+    logger: silentLogger,
+    fileSystem: disk,
+    path: '/data',
+    openFiles: new OpenFiles(disk, 100),
+    journal,
+    configOf: () => config,
     onOffline: (error) => {
       throw error
     },
@@ -49,7 +61,10 @@ export async function startReplica(
   const log = await directory.createLog(request)
   let follower: FollowerReplica | undefined
   const deps = {
-    ...{ nodeId: 1, clock, logger: silentLogger, maxLagMs: 5_000 },
+    nodeId: 1,
+    clock,
+    logger: silentLogger,
+    maxLagMs: 5_000,
     brokers: { epochOf: () => 1n, isActive: () => true },
     recentBytes: new BatchCacheBudget(),
     streamer: new BatchStreamer(clock, new MemoryPool(1 << 20, clock)),

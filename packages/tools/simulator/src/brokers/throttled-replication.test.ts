@@ -118,7 +118,12 @@ class TestEnvironment {
     const configs = new TopicConfigs(image, { nodeId, topicDefaults: new Map() })
     await fileSystem.makeDirectory('/data')
     const directory = await LogDirectory.open({
-      ...{ clock, random, logger: silentLogger, fileSystem, journal, path: '/data' },
+      clock,
+      random,
+      logger: silentLogger,
+      fileSystem,
+      journal,
+      path: '/data',
       openFiles: new OpenFiles(fileSystem, 100),
       configOf: () => configs.of(topic),
       onOffline: (error) => {
@@ -144,7 +149,10 @@ class TestEnvironment {
       metadata,
     )
     const partitions = new Partitions({
-      ...{ nodeId, image, logger: silentLogger, deps: replication.deps },
+      nodeId,
+      image,
+      logger: silentLogger,
+      deps: replication.deps,
       directories: new Map([[directoryIds[nodeId - 1] as string, directory]]),
       configOf: (name) => configs.of(name),
       isRegistered: () => true,

@@ -44,7 +44,10 @@ function createOfflineTopic(
   cluster.runOrThrow({
     type: 'createTopic',
     topic: {
-      ...{ name: 'orders', partitions: -1, replicationFactor: -1, assignments },
+      name: 'orders',
+      partitions: -1,
+      replicationFactor: -1,
+      assignments,
       configs: entries.map(([name, value]) => ({ name, value })),
     },
     topicId: idOf(1),

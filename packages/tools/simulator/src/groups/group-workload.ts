@@ -31,7 +31,9 @@ export class GroupWorkload implements Workload {
     this.#cluster = cluster
     this.#random = cluster.random.split()
     this.#groups = Array.from({ length: this.#random.pick([1, 2]) }, (_, index) => ({
-      ...{ groupId: `g${index}`, history: new GroupHistory(), members: new Set<SimulatedMember>() },
+      groupId: `g${index}`,
+      history: new GroupHistory(),
+      members: new Set<SimulatedMember>(),
     }))
   }
 

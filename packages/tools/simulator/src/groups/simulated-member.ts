@@ -87,10 +87,18 @@ export class SimulatedMember {
     this.#positions = undefined
     const newMemberId = `${this.name}-${this.#random.bytes(4).toString('hex')}`
     const request = {
-      ...{ groupId: this.#groupId, memberId: this.#memberId, newMemberId, groupInstanceId: null },
-      ...{ clientId: this.name, clientHost: '', sessionTimeoutMs, rebalanceTimeoutMs },
-      ...{ protocolType: 'consumer', protocols: [{ name: 'even', metadata: Buffer.alloc(0) }] },
-      ...{ requireKnownMemberId: true, canSkipAssignment: true },
+      groupId: this.#groupId,
+      memberId: this.#memberId,
+      newMemberId,
+      groupInstanceId: null,
+      clientId: this.name,
+      clientHost: '',
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
+      protocolType: 'consumer',
+      protocols: [{ name: 'even', metadata: Buffer.alloc(0) }],
+      requireKnownMemberId: true,
+      canSkipAssignment: true,
     }
     this.#send<JoinedGroup>(
       joinTimeoutMs,
@@ -114,8 +122,11 @@ export class SimulatedMember {
 
   #sync(assignments: ReadonlyMap<string, Buffer>): void {
     const request = {
-      ...{ ...this.#identity, groupId: this.#groupId, assignments },
-      ...{ protocolType: 'consumer', protocolName: 'even' },
+      ...this.#identity,
+      groupId: this.#groupId,
+      assignments,
+      protocolType: 'consumer',
+      protocolName: 'even',
     }
     this.#send<SyncedGroup>(
       joinTimeoutMs,
@@ -182,7 +193,12 @@ export class SimulatedMember {
     for (const [partition, offset] of positions)
       this.#history.recordCommitRequest(partition, offset)
     const offsets = [...positions].map(([partition, offset]) => ({
-      ...{ topic, topicId: zeroTopicId, partition, offset, leaderEpoch: -1, metadata: '' },
+      topic,
+      topicId: zeroTopicId,
+      partition,
+      offset,
+      leaderEpoch: -1,
+      metadata: '',
     }))
     const request = { ...identity, groupId: this.#groupId, retentionMs: -1n, offsets }
     this.#send<Outcomes>(

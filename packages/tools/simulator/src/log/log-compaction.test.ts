@@ -49,7 +49,8 @@ function compact(
     seed: Buffer.alloc(8),
     nowMs: env.clock.now(),
     endOffset: log.activeSegment.baseOffset,
-    ...{ deleteRetentionMs, producerBatchOffsets: producedAt },
+    deleteRetentionMs,
+    producerBatchOffsets: producedAt,
   }
   const compactor = new LogCompactor(env.disk, env.clock)
   return env.clock.drive(env.directory.compact(log, job, compactor))

@@ -14,7 +14,10 @@ export function randomSizes(random: SeededRandom): Sizes {
   const dirty = random.pick([1_000, 5_000, 1 << 20])
   return {
     journal: {
-      ...{ fileCount: 3, fileBytes: 16 << 10, maxFileBytes, maxFileCount },
+      fileCount: 3,
+      fileBytes: 16 << 10,
+      maxFileBytes,
+      maxFileCount,
       checkpointBytes: random.pick([4 << 10, 16 << 10, 1 << 20]),
     },
     maxDirtyBytes: { ack: dirty, async: dirty, never: 4 * dirty },

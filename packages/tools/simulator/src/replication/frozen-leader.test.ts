@@ -14,12 +14,20 @@ const topic = 'orders'
 const createOptions = {
   cluster: (random: SeededRandom) => ({
     ...randomFailoverOptions(random),
-    ...{ voters: 3, observers: 0, network: healthyNetwork, disk: healthyDisk, skewMs: 0 },
-    ...{ electionTimeoutMs: 600, liveness: {} },
+    voters: 3,
+    observers: 0,
+    network: healthyNetwork,
+    disk: healthyDisk,
+    skewMs: 0,
+    electionTimeoutMs: 600,
+    liveness: {},
   }),
   data: (random: SeededRandom) => ({
     ...randomReplicationOptions(random),
-    ...{ maxLagMs: 5_000, slowDiskChance: 0, lossChance: 0, maxClientLatencyMs: 1 },
+    maxLagMs: 5_000,
+    slowDiskChance: 0,
+    lossChance: 0,
+    maxClientLatencyMs: 1,
   }),
 }
 

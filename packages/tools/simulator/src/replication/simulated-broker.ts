@@ -136,7 +136,10 @@ export class SimulatedBroker implements NodeServices {
       runtime,
     )
     const confirmations = new DeletionConfirmations({
-      ...{ nodeId: node.id, metadata: runtime, clock: process, logger },
+      nodeId: node.id,
+      metadata: runtime,
+      clock: process,
+      logger,
     })
     const partitions = new Partitions({
       nodeId: node.id,
@@ -195,7 +198,11 @@ export class SimulatedBroker implements NodeServices {
     const random = this.#random
     const configs = [{ name: 'min.insync.replicas', value: '2' }]
     return new GroupCoordinators({
-      ...{ metadata, partitions, random, logger, clock: this.incarnation.process },
+      metadata,
+      partitions,
+      random,
+      logger,
+      clock: this.incarnation.process,
       topic: new OffsetsTopic({ metadata, random, partitions: 2, replicationFactor: 3, configs }),
       codec: groupRecordCodec,
       settings: {
