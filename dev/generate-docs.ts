@@ -5,8 +5,8 @@ import { descriptors } from './descriptors.ts'
 import { generatedPages } from './generated-pages.ts'
 
 for (const [name, content] of Object.entries(generatedPages())) {
-  writeFileSync(new URL(`../docs/${name}`, import.meta.url), content)
-  console.log(`docs/${name}`)
+  writeFileSync(new URL(`../docs/reference/${name}`, import.meta.url), content)
+  console.log(`docs/reference/${name}`)
 }
 
 writeFileSync(new URL('../proto/descriptors.binpb', import.meta.url), descriptors())

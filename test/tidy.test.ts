@@ -1,9 +1,10 @@
 // Source-level checks that the linter cannot express.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { descriptors } from '../dev/descriptors.ts'
 import { generatedPages } from '../dev/generated-pages.ts'
+import { brokenReferences, markdownPages } from './support/markdown.ts'
 import { importsOf, root, sourceFiles, type Workspace, workspaces } from './support/sources.ts'
 
 /** The groups that each group may import from. */
@@ -174,7 +175,9 @@ describe('documents', () => {
   })
 
   it.each(Object.entries(generatedPages()))('%s is up to date', (name, content) => {
-    expect(readFileSync(join(root, 'docs', name), 'utf8'), 'run npm run docs').toBe(content)
+    expect(readFileSync(join(root, 'docs/reference', name), 'utf8'), 'run npm run docs').toBe(
+      content,
+    )
   })
 
   it('proto/descriptors.binpb is up to date', () => {
@@ -182,23 +185,16 @@ describe('documents', () => {
     expect(stored.equals(descriptors()), 'run npm run docs').toBe(true)
   })
 
-  it('references only existing files', () => {
-    const documents = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md'))
-    const pages = [
-      'README.md',
-      ...documents.map((name) => `docs/${name}`),
-      ...packages.map(({ path }) => `${path}/README.md`),
-    ]
-    const missing = pages.flatMap((page) => {
-      const text = readFileSync(join(root, page), 'utf8')
-      const links = [...text.matchAll(/\]\((?!https?:|#)([^)#]+)/g)].map(([, link = '']) =>
-        join(dirname(page), link),
-      )
-      const paths = [...text.matchAll(/\b(packages|test|docs|dev)\/[\w./-]+\.(ts|md)\b/g)]
-      return [...links, ...paths.map(([path]) => path)]
-        .filter((path) => !existsSync(join(root, path)))
-        .map((path) => `${page}: ${path}`)
-    })
+  it('references only existing files and headings', () => {
+    expect(markdownPages().flatMap(brokenReferences)).toEqual([])
+  })
+
+  it('cites only existing pages in source code', () => {
+    const missing = files.flatMap(({ path, text }) =>
+      (text.match(/\bdocs\/[\w./-]+\.md\b/g) ?? [])
+        .filter((page) => !existsSync(join(root, page)))
+        .map((page) => `${path}: ${page}`),
+    )
     expect(missing).toEqual([])
   })
 })

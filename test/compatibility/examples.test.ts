@@ -114,8 +114,8 @@ describe('documentation snippets', () => {
   const bash = (code: string) =>
     execFileSync('bash', ['-ec', code], { env: exampleEnvironment(brokers), encoding: 'utf8' })
 
-  it.skipIf(!isPrepared('python'))('the first program of docs/GRPC.md', () => {
-    const output = bash(`python - <<'END'\n${codeOf('docs/GRPC.md', 'python')}\nEND`)
+  it.skipIf(!isPrepared('python'))('the first program of docs/guides/GRPC.md', () => {
+    const output = bash(`python - <<'END'\n${codeOf('docs/guides/GRPC.md', 'python')}\nEND`)
     expect(output).toMatch(/^\d+ b'hello'$/m)
   })
 

@@ -1,4 +1,4 @@
-/** The operator procedures that add a voter or replace its disk (docs/CLUSTER.md). */
+/** The operator procedures that add a voter or replace its disk (docs/guides/CLUSTER.md). */
 import type { ClusterBroker } from './cluster-broker.ts'
 import { eventually } from './eventually.ts'
 import { naru } from './naru.ts'

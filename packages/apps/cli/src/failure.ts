@@ -91,7 +91,7 @@ const kafkaRemedies: Partial<Record<string, string>> = {
   ELECTION_NOT_NEEDED: '`naru quorum status` shows the current leader',
   GROUP_ID_NOT_FOUND: '`naru group list` lists the existing groups',
   GROUP_SUBSCRIBED_TO_TOPIC: 'Stop the group members that subscribe to the topic first',
-  INVALID_CONFIG: 'docs/CONFIG.md lists all configs and their valid values',
+  INVALID_CONFIG: 'docs/reference/CONFIG.md lists all configs and their valid values',
   INVALID_PARTITIONS: '--partitions must be >= 1',
   INVALID_REPLICATION_FACTOR: '--replicas must not exceed the number of brokers',
   INVALID_TOPIC_EXCEPTION:

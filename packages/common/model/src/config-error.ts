@@ -13,6 +13,6 @@ export class ConfigError extends Error {
     super(`${problem.message} (${problem.where})`)
     this.code = code
     this.where = problem.where
-    this.hint = problem.hint ?? 'docs/CONFIG.md lists every key'
+    this.hint = problem.hint ?? 'docs/reference/CONFIG.md lists every key'
   }
 }

@@ -1,7 +1,7 @@
 import { type KafkaError, kafkaErrors } from './errors.ts'
 import { type NaruErrorEntry, naruErrors } from './naru-errors.ts'
 
-/** Renders `docs/ERRORS.md`. */
+/** Renders `docs/reference/ERRORS.md`. */
 export function errorsPage(): string {
   const kafka = Object.values<KafkaError>(kafkaErrors)
     .sort((a, b) => a.code - b.code)

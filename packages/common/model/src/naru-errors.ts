@@ -1,4 +1,4 @@
-/** An error outside the Kafka protocol, listed by `naru errors CODE` and in docs/ERRORS.md. */
+/** An error outside the Kafka protocol, listed by `naru errors CODE` and in docs/reference/ERRORS.md. */
 export interface NaruErrorEntry {
   readonly code: string
   readonly name: string
@@ -12,7 +12,7 @@ const table = {
   UNKNOWN_KEY: [
     'NARU-CFG-001',
     'Unknown configuration key',
-    'Correct the name: docs/CONFIG.md lists every key',
+    'Correct the name: docs/reference/CONFIG.md lists every key',
   ],
   UNSUPPORTED_CONFIG: [
     'NARU-CFG-002',
@@ -22,7 +22,7 @@ const table = {
   INVALID_SETTING: [
     'NARU-CFG-003',
     'A configuration value or properties line is invalid',
-    'Correct the value: docs/CONFIG.md lists the valid values',
+    'Correct the value: docs/reference/CONFIG.md lists the valid values',
   ],
   UNREADABLE_CONFIGURATION: [
     'NARU-CFG-004',
@@ -122,7 +122,7 @@ const table = {
   DIRECTORY_MISSING: [
     'NARU-DIR-008',
     'A disk or the metadata log of this broker is missing',
-    'Mount the disk, or replace it as described in docs/STORAGE.md',
+    'Mount the disk, or replace it as described in docs/guides/STORAGE.md',
   ],
   ADDRESS_IN_USE: [
     'NARU-NET-001',
@@ -208,7 +208,7 @@ const table = {
   NO_GRPC: [
     'NARU-API-004',
     'The command requires gRPC, but no reachable broker has a gRPC listener',
-    'Set naru.grpc.listeners on a broker; see docs/CONFIG.md',
+    'Set naru.grpc.listeners on a broker; see docs/reference/CONFIG.md',
   ],
 } as const
 

@@ -1,7 +1,7 @@
 /**
  * Truncates or resets a follower's log when it diverges from the leader's (KIP-101). After a crash
  * at any step, recovery finds the old log, a prefix of it, or the new log, but never a truncated
- * batch after a new one. See docs/JOURNAL.md.
+ * batch after a new one. See docs/internals/JOURNAL.md.
  */
 import { assert } from '@naru/base'
 import { replaceIdentity } from './directories/log-creation.ts'

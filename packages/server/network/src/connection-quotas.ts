@@ -1,6 +1,6 @@
 /**
  * Broker-wide connection limits. Clients, peers and health probes draw on separate descriptor
- * pools, so a flood on one listener cannot lock out the others. See docs/RESOURCES.md.
+ * pools, so a flood on one listener cannot lock out the others. See docs/guides/RESOURCES.md.
  */
 import type { Clock, ConnectionQuota, Logger, TrackedConnection } from '@naru/base'
 

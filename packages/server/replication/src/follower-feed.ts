@@ -8,7 +8,7 @@ import type { Feed, LeaderReplica } from './leader-replica.ts'
 
 /** Unacknowledged byte limit for a follower that the high watermark depends on. */
 const maxInSyncBytes = 4 << 20
-/** The limit during catch-up, where large writes are cheapest: see docs/JOURNAL.md. */
+/** The limit during catch-up, where large writes are cheapest: see docs/internals/JOURNAL.md. */
 const maxCatchUpBytes = 16 << 20
 const readBytes = 1 << 20
 

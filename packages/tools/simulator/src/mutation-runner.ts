@@ -1,7 +1,7 @@
 /**
  * `npm run mutations`: applies each mutation and counts the simulation runs until one fails. A
  * mutation that the simulations miss names the tests that detect it. --write updates the table in
- * docs/TESTING.md.
+ * docs/internals/MUTATIONS.md.
  */
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ import type { Mutation } from './mutations/mutation.ts'
 import { mutations } from './mutations/mutations.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
-const page = `${root}docs/TESTING.md`
+const page = `${root}docs/internals/MUTATIONS.md`
 const markers = ['<!-- mutations -->\n', '<!-- /mutations -->\n'] as const
 
 const names = [...mutations.keys()].join('|')

@@ -1,6 +1,6 @@
 // Loads `compaction-worker.ts` and caches the type-stripped source for later threads. Stripping
 // types in every thread doubles its startup CPU time and can crash the process: see
-// docs/NON-OBVIOUS.md.
+// docs/internals/PITFALLS.md.
 import { createHash, randomUUID } from 'node:crypto'
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { registerHooks, stripTypeScriptTypes } from 'node:module'

@@ -1,4 +1,4 @@
-/** Divides descriptors and disk space among the parts of a broker. See docs/RESOURCES.md. */
+/** Divides descriptors and disk space among the parts of a broker. See docs/guides/RESOURCES.md. */
 import type { Clock, FileSystem, Logger, MessageNetwork, Random } from '@naru/base'
 import { DiskReserve, retryingFileSystem, topicPartitionOfDirectory } from '@naru/log'
 import { offsetsTopic, parseConnectionOverrides } from '@naru/model'

@@ -1,4 +1,4 @@
-/** Decides whether a broker may start on its directories. Pure. See docs/STORAGE.md. */
+/** Decides whether a broker may start on its directories. Pure. See docs/guides/STORAGE.md. */
 import { type ManifestEntry, metadataLogName, metaPropertiesName } from './directory-files.ts'
 import type { InspectedDirectory } from './inspection.ts'
 

@@ -1,7 +1,7 @@
 /**
  * Schedules segment flushes and checkpoints. Under load, logs are flushed incrementally, because
  * flushing all at once would stall the journal and every producer. All logs are flushed after one
- * idle second, or when the journal is full. See docs/JOURNAL.md.
+ * idle second, or when the journal is full. See docs/internals/JOURNAL.md.
  */
 import type { Clock, FileSystem, Timer } from '@naru/base'
 import { replaceFile } from '../atomic-file.ts'

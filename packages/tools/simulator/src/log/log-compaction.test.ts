@@ -1,4 +1,4 @@
-// Tests each rule of docs/COMPACTION.md. For randomized coverage, see log-simulation.ts.
+// Tests each rule of docs/internals/COMPACTION.md. For randomized coverage, see log-simulation.ts.
 import { LogCompactor } from '@naru/log'
 import { type BatchHeader, batchesOf, readBatchHeader, recordsOf } from '@naru/records'
 import { expect, it } from 'vitest'

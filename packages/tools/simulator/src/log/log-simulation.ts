@@ -1,7 +1,7 @@
 /**
  * Randomized simulation of one log directory. Logs are concurrently created, appended to, read,
  * truncated, compacted and deleted, with crashes and power losses at any point, including during
- * recovery. Checks the invariants of docs/JOURNAL.md.
+ * recovery. Checks the invariants of docs/internals/JOURNAL.md.
  */
 import { LogEnvironment } from './log-environment.ts'
 

@@ -1,4 +1,4 @@
-/** Mutations of log compaction (docs/COMPACTION.md). */
+/** Mutations of log compaction (docs/internals/COMPACTION.md). */
 import type { Mutation } from './mutation.ts'
 
 const compaction = (name: string) => `packages/server/log/src/compaction/${name}.ts`

@@ -1,4 +1,4 @@
-/** Mutations of the journal, flushing, truncation and recovery (docs/JOURNAL.md). */
+/** Mutations of the journal, flushing, truncation and recovery (docs/internals/JOURNAL.md). */
 import type { Mutation } from './mutation.ts'
 
 const log = (name: string) => `packages/server/log/src/${name}.ts`

@@ -1,5 +1,5 @@
 /**
- * Mutations of the partition state machines (docs/REPLICATION.md) and of the controller rules that
+ * Mutations of the partition state machines (docs/internals/REPLICATION.md) and of the controller rules that
  * they depend on.
  */
 import type { Edit, Mutation } from './mutation.ts'

@@ -1,4 +1,4 @@
-/** Mutations of the Raft core. See docs/REPLICATION.md. */
+/** Mutations of the Raft core. See docs/internals/REPLICATION.md. */
 import type { Mutation } from './mutation.ts'
 
 const raft = (name: string) => `packages/core/raft/src/${name}.ts`
