@@ -29,7 +29,6 @@ USER 10001:0
 RUN naru start -c deploy/server.properties --set log.dirs=/tmp/data \
       --set controller.quorum.voters=1@localhost:9292 & \
     naru cluster health --until healthy --timeout 2m && kill $! && wait $! \
- && node packages/apps/cli/src/broker/compaction-entry.js \
  && chmod -R a-w node_modules/.cache
 
 FROM scratch

@@ -19,7 +19,7 @@ const groupImports: Readonly<Record<string, readonly string[]>> = {
 }
 /** Packages that cross the group rules. */
 const extraImports: Readonly<Record<string, readonly string[]>> = {
-  cli: ['broker', 'consensus', 'log', 'metadata', 'rpc', 'services'],
+  cli: ['broker'],
   broker: ['client'],
   'grpc-api': ['client'],
 }
@@ -141,7 +141,7 @@ describe('hygiene', () => {
 
   it('has no unimported files', () => {
     const entryPoints =
-      /\/(index|main|mutation-runner|mutations\/apply)\.ts$|\.(test|contract)\.ts$|^(dev\/generate-docs|packages\/apps\/cli\/src\/broker\/compaction-worker|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
+      /\/(index|main|mutation-runner|mutations\/apply)\.ts$|\.(test|contract)\.ts$|^(dev\/generate-docs|packages\/server\/broker\/src\/node\/compaction-worker|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
     const imported = new Set(
       files.flatMap((file) =>
         importsOf(file.text)

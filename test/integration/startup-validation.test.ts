@@ -3,13 +3,12 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { crc32c, silentLogger } from '@naru/base'
-import { createBroker, resolveConfig } from '@naru/broker'
-import { supportedFeatures } from '@naru/metadata'
+import { resolveConfig } from '@naru/broker'
+import { startBroker } from '@naru/broker/node'
 import { kafkaErrors } from '@naru/model'
 import { tcpTransport } from '@naru/platform'
 import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
-import { createBrokerDependencies } from '../../packages/apps/cli/src/broker/broker-dependencies.ts'
 import { BrokerDriver } from '../support/broker-driver.ts'
 import { plantFile, snapshotTree } from '../support/file-tree.ts'
 import { batch, listOffsets, metadata } from '../support/requests.ts'
@@ -33,10 +32,8 @@ async function withBroker(settings: Settings, use?: (client: BrokerDriver) => Pr
   const config = resolveConfig(
     Object.entries(all).map(([name, value]) => ({ name, value, where: 'test' })),
   )
-  await using broker = await createBroker({
-    ...(await createBrokerDependencies(config)),
+  await using broker = await startBroker({
     config,
-    features: supportedFeatures,
     logger: silentLogger,
     onFatal: (error) => {
       throw error

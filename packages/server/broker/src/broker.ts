@@ -1,48 +1,21 @@
 /** The composition root: wires up the broker's components and shuts them down in reverse order. */
 
-import type {
-  Address,
-  ByteTransport,
-  Clock,
-  FileSystem,
-  Logger,
-  MemoryPool,
-  MessageNetwork,
-  MessageStream,
-  Random,
-} from '@naru/base'
+import type { Address } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { BatchExecutor, createHandlers } from '@naru/kafka-api'
-import type { Compactor, LogDirectory } from '@naru/log'
-import type { LogEndQuery, SupportedFeature } from '@naru/metadata'
-import { replicaSelectors } from '@naru/model'
-import { Dispatcher, RequestGate } from '@naru/network'
+import { RequestGate } from '@naru/network'
 import {
-  BrokerConfigs,
   BrokerHealth,
-  Cluster,
   defaultTopicConfig,
-  EventWatches,
-  FetchSessions,
-  type GroupConfigs,
-  type GroupCoordinators,
-  leaderSelector,
   logEndsOperation,
-  MetadataWatches,
-  PartitionAdmin,
   PartitionHistory,
-  type Partitions,
-  ProducerIds,
-  ReplicaLogEnds,
-  rackAwareSelector,
-  type TopicConfigs,
-  Topics,
 } from '@naru/services'
 import { createCleanupTasks } from './cleanup.ts'
 import type { BoundAddresses } from './config/bound-addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
-import { type DynamicConfig, reconcileMinIsr } from './config/dynamic-config.ts'
+import { reconcileMinIsr } from './config/dynamic-config.ts'
 import type { Endpoint } from './config/endpoints.ts'
+import type { BrokerComponents, BrokerContext, BrokerOptions } from './context.ts'
+import { createDispatcher } from './dispatcher.ts'
 import { checkListenAddresses } from './listeners/check-addresses.ts'
 import { startGrpcListener } from './listeners/grpc-listener.ts'
 import { startHttpListener } from './listeners/http-listener.ts'
@@ -51,36 +24,9 @@ import { joinCluster } from './membership.ts'
 import { createMemoryPool } from './memory.ts'
 import { openMetadata } from './metadata.ts'
 import { startPartitions } from './partitions.ts'
-import type { Replication } from './replication.ts'
-import { createResources, type Resources } from './resources/resources.ts'
+import { createResources } from './resources/resources.ts'
+import { createServices, type Services } from './services.ts'
 import { BrokerStorage, checkStorage } from './storage/broker-storage.ts'
-
-export interface BrokerOptions {
-  readonly config: BrokerConfig
-  readonly clock: Clock
-  readonly random: Random
-  readonly fileSystem: FileSystem
-  /** Transport for client connections. */
-  readonly transport: ByteTransport
-  /** Inter-broker network. Undefined for a standalone broker. */
-  readonly network: MessageNetwork | undefined
-  /** The kernel's current boot id. Empty if unknown, which is treated as a reboot. */
-  readonly bootId: string
-  /** The process's file descriptor limit. */
-  readonly maxDescriptors: number
-  /** Feature levels that this build supports. */
-  readonly features: readonly SupportedFeature[]
-  readonly logger: Logger
-  /** Opens a compactor that runs off the event loop. */
-  readonly openCompactor: () => Compactor
-  /** Called after a fatal error. The process must exit. */
-  readonly onFatal: (error: unknown) => void
-}
-
-/** The options plus the resources shared by all broker components. */
-export interface BrokerContext extends BrokerOptions, Resources {
-  readonly memory: MemoryPool
-}
 
 export interface Broker extends AsyncDisposable {
   readonly nodeId: number
@@ -120,70 +66,40 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   const health = new BrokerHealth({ nodeId: config.nodeId, clock: options.clock })
   const http = await startHttpListener(options, health, disposables)
   const history = new PartitionHistory()
-  const metadata = disposables.use(
-    await openMetadata(options, identity, {
-      configDefault: (name) => defaultTopicConfig(config.topicDefaults, name),
-      ...interBrokerHandlers(components),
-      onEvents: (events) => {
-        history.record(events)
-        components.groups?.onEvents(events)
-      },
-      onApplied: (records) => {
-        components.groups?.onMetadataRecords(records)
-        components.watches?.onMetadataRecords(records)
-        components.dynamicConfig?.refresh()
-      },
-    }),
-  )
+  const hooks = metadataHooks(config, components, history)
+  const metadata = disposables.use(await openMetadata(options, identity, hooks))
+
   health.stage = 'recovering'
-  const partitionComponents = await startPartitions(options, metadata, {
+  const local = await startPartitions(options, metadata, {
     components,
     disposables,
     health,
     storage,
   })
-  const { topicConfigs, directories, partitions, replication, groupConfigs, groups } =
-    partitionComponents
-  const cluster = new Cluster(metadata)
-  const logEnds = new ReplicaLogEnds({ metadata, partitions })
-  components.logEnds = logEnds
-  const partitionAdmin = new PartitionAdmin({
-    metadata,
-    logEnds: (replicas) => logEnds.fetchCandidates(replicas),
-    ...{ history, topicConfigs, partitions },
-  })
-  const bound: { addresses: BoundAddresses | undefined } = { addresses: undefined }
-  const staticConfigs = () => config.describe(bound.addresses)
-  const services = {
-    ...{ metadata, cluster, partitionAdmin, topicConfigs, partitions, groups, directories },
-    ...{ groupConfigs, staticConfigs, storage },
-  }
+  const services = createServices(options, { ...local, metadata, storage, health, history })
+  components.logEnds = services.logEnds
+  components.watches = services.watches
+  const cleanup = createCleanupTasks(options, services, disposables)
   const gate = new RequestGate()
-  const dispatcher = createDispatcher(options, gate, services)
-  const cleanup = createCleanupTasks(options, partitionComponents, disposables)
-  const listeners = await startKafkaListeners(options, dispatcher, disposables)
-  const events = new EventWatches({ nodeId: config.nodeId, metadata, clock: options.clock })
-  const watches = new MetadataWatches(metadata.image, options.clock)
-  components.watches = watches
-  const grpcServices = {
-    ...{ cluster, events, partitionAdmin, partitions, metadata, watches },
-    ...{ listeners, dispatcher },
-  }
-  const grpc = await startGrpcListener(options, { ...grpcServices, health }, disposables)
-  bound.addresses = { listeners, grpc, http }
+  const addresses = await startClientListeners(options, services, { gate, http, disposables })
+
   health.stage = 'joining'
   await joinCluster(options, metadata, {
-    ...{ listeners, grpc: grpc?.advertised, directories, offlineIds: storage.offlineIds },
-    onRegistered: (brokerEpoch) => replication.onRegistered(brokerEpoch),
+    listeners: addresses.listeners,
+    grpc: addresses.grpc?.advertised,
+    directories: services.directories,
+    offlineIds: storage.offlineIds,
+    onRegistered: (brokerEpoch) => services.replication.onRegistered(brokerEpoch),
   })
   gate.open()
-  health.onJoined({ metadata, cluster })
-  await reconcileMinIsr(metadata, topicConfigs, logger)
+  health.onJoined(services)
+  await reconcileMinIsr(metadata, services.topicConfigs, logger)
   cleanup.start()
-  await groups.start()
+  await services.groups.start()
+
   const stop = disposables.move()
   return {
-    ...describeBroker(config, metadata, bound.addresses),
+    ...describeBroker(config, metadata, addresses),
     [Symbol.asyncDispose]: async () => {
       health.stage = 'stopping'
       for (const reserve of options.diskReserves.values()) await reserve.stop()
@@ -202,25 +118,47 @@ async function acquireStorage(options: BrokerContext, disposables: AsyncDisposab
   return { storage, identity: await storage.lock(checked) }
 }
 
-/** Late-bound components: requests from other brokers can arrive before they are created. */
-export interface BrokerComponents {
-  partitions?: Partitions
-  replication?: Replication
-  logEnds?: ReplicaLogEnds
-  groups?: GroupCoordinators
-  dynamicConfig?: DynamicConfig
-  watches?: MetadataWatches
+/** Starts the Kafka and gRPC listeners. */
+async function startClientListeners(
+  options: BrokerContext,
+  services: Services,
+  {
+    gate,
+    http,
+    disposables,
+  }: { gate: RequestGate; http: BoundAddresses['http']; disposables: AsyncDisposableStack },
+): Promise<BoundAddresses> {
+  let bound: BoundAddresses | undefined
+  const dispatcher = createDispatcher(options, gate, services, () => options.config.describe(bound))
+  const listeners = await startKafkaListeners(options, dispatcher, disposables)
+  const grpc = await startGrpcListener(options, { ...services, listeners, dispatcher }, disposables)
+  bound = { listeners, grpc, http }
+  return bound
 }
 
-function interBrokerHandlers(components: BrokerComponents) {
+/** Routes metadata changes and inter-broker requests to the components that exist so far. */
+function metadataHooks(
+  config: BrokerConfig,
+  components: BrokerComponents,
+  history: PartitionHistory,
+): Parameters<typeof openMetadata>[2] {
   return {
+    configDefault: (name) => defaultTopicConfig(config.topicDefaults, name),
+    onEvents: (events) => {
+      history.record(events)
+      components.groups?.onEvents(events)
+    },
+    onApplied: (records) => {
+      components.groups?.onMetadataRecords(records)
+      components.watches?.onMetadataRecords(records)
+      components.dynamicConfig?.refresh()
+    },
     // Followers that connect too early will retry.
-    acceptReplication: (stream: MessageStream) =>
+    acceptReplication: (stream) =>
       components.replication === undefined ? stream.reset() : components.replication.accept(stream),
-    handleBrokerRequest: (operation: string, payload: Buffer) =>
+    handleBrokerRequest: (operation, payload) =>
       operation === logEndsOperation ? components.logEnds?.handleRequest(payload) : undefined,
-    logEnds: async (replicas: readonly LogEndQuery[]) =>
-      (await components.logEnds?.fetchCandidates(replicas)) ?? [],
+    logEnds: async (replicas) => (await components.logEnds?.fetchCandidates(replicas)) ?? [],
   }
 }
 
@@ -239,55 +177,4 @@ function describeBroker(
     ...(http && { http: http.advertised }),
     ...(hasQuorum && { quorum: { leaderId, leaderEpoch, voters } }),
   }
-}
-
-function createDispatcher(
-  options: BrokerContext,
-  gate: RequestGate,
-  components: {
-    metadata: MetadataRuntime
-    cluster: Cluster
-    partitionAdmin: PartitionAdmin
-    topicConfigs: TopicConfigs
-    partitions: Partitions
-    groupConfigs: GroupConfigs
-    groups: GroupCoordinators
-    directories: ReadonlyMap<string, LogDirectory>
-    storage: BrokerStorage
-    staticConfigs: () => ReturnType<BrokerConfig['describe']>
-  },
-): Dispatcher {
-  const { config, clock, random, fileSystem, logger } = options
-  const { metadata, staticConfigs } = components
-  const slots = config.number('max.incremental.fetch.session.cache.slots')
-  const topics = new Topics({ metadata, random })
-  const isRackAware = config.text('replica.selector.class') === replicaSelectors.rackAware
-  const handlers = createHandlers({
-    nodeId: config.nodeId,
-    clock,
-    memory: options.memory,
-    ...components,
-    topics,
-    fetchSessions: new FetchSessions({ clock, random, slots }),
-    replicaSelector: isRackAware
-      ? rackAwareSelector(config.nodeId, metadata.image)
-      : leaderSelector,
-    producerIds: new ProducerIds(metadata),
-    directories: [...components.directories.values()],
-    failedLogDirs: components.storage.failedPaths,
-    diskSpace: (path) => fileSystem.diskSpace(path),
-    brokerConfigs: new BrokerConfigs({
-      nodeId: config.nodeId,
-      metadata,
-      describeStatic: staticConfigs,
-    }),
-    executor: new BatchExecutor(clock),
-    defaultPartitions: config.number('num.partitions'),
-    autoCreateTopics: config.flag('auto.create.topics.enable'),
-    limits: {
-      maxFetchBytes: config.number('fetch.max.bytes'),
-      maxDescribedPartitions: config.number('max.request.partition.size.limit'),
-    },
-  }).map((handler) => gate.guard(handler))
-  return new Dispatcher({ handlers, logger: logger.child('network') })
 }

@@ -1,6 +1,6 @@
 import { CompactionTask, type Partitions, RetentionTask } from '@naru/services'
-import type { BrokerContext } from './broker.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
+import type { BrokerContext } from './context.ts'
 
 /** Retention and compaction (`cleanup.policy`). */
 export function createCleanupTasks(

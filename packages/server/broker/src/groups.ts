@@ -2,8 +2,8 @@ import type { MetadataRuntime } from '@naru/consensus'
 import { type GroupSettings, groupRecordCodec } from '@naru/group-coordinator'
 import { listOf } from '@naru/model'
 import { type GroupConfigs, GroupCoordinators, OffsetsTopic, type Partitions } from '@naru/services'
-import type { BrokerOptions } from './broker.ts'
 import type { BrokerConfig } from './config/config.ts'
+import type { BrokerOptions } from './context.ts'
 
 export function createGroups(
   { config, clock, random, logger }: BrokerOptions,

@@ -6,7 +6,7 @@ import {
   topicPartitionOfDirectory,
 } from '@naru/log'
 import { isAssignedLog, type TopicConfigs } from '@naru/services'
-import type { BrokerContext } from './broker.ts'
+import type { BrokerContext } from './context.ts'
 import { markCleanShutdown } from './membership.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 

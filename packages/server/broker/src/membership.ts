@@ -4,10 +4,10 @@ import { internalListener, type MetadataRuntime } from '@naru/consensus'
 import { grpcListener } from '@naru/grpc-api'
 import type { LogDirectory } from '@naru/log'
 import type { RegisteredDirectory } from '@naru/metadata'
-import type { BrokerOptions } from './broker.ts'
 import { toRoutable } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { Endpoint } from './config/endpoints.ts'
+import type { BrokerOptions } from './context.ts'
 import {
   type RegistrationAttempt,
   recordRegistrationAttempt,

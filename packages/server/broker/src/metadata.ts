@@ -13,9 +13,9 @@ import {
   initialLevels,
   type MetadataRecord,
 } from '@naru/metadata'
-import type { BrokerContext } from './broker.ts'
 import { bindHost } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
+import type { BrokerContext } from './context.ts'
 import { metadataLogName } from './storage/directory-files.ts'
 import { metadataLogMissing } from './storage/validation.ts'
 

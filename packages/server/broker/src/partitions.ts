@@ -10,14 +10,14 @@ import {
   type PartitionsOptions,
   TopicConfigs,
 } from '@naru/services'
-import type { BrokerComponents, BrokerContext } from './broker.ts'
 import { DynamicConfig } from './config/dynamic-config.ts'
+import type { BrokerComponents, BrokerContext } from './context.ts'
 import { createGroups } from './groups.ts'
 import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 
-interface PartitionComponents {
+export interface PartitionComponents {
   readonly dynamicConfig: DynamicConfig
   readonly topicConfigs: TopicConfigs
   /** By directory id. */

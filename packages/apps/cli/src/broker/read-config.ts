@@ -1,12 +1,11 @@
 /** Loads the broker configuration. Precedence: flags, then environment, then file. */
 import { readFileSync } from 'node:fs'
-import { hostname } from 'node:os'
-import { type BrokerConfig, environmentSettings, resolveConfig } from '@naru/broker'
-import { ConfigError, listOf, parseProperties, type Setting } from '@naru/model'
+import { type BrokerConfig, environmentSettings } from '@naru/broker'
+import { resolveHostConfig } from '@naru/broker/node'
+import { ConfigError, parseProperties, type Setting } from '@naru/model'
 import { exitCodes } from '../exit-codes.ts'
 import { configFailure, Failure } from '../failure.ts'
 import { resolveUserPath } from '../working-directory.ts'
-import { canonicalHostname, selectLogDir } from './host-defaults.ts'
 
 export interface StartOptions {
   readonly config?: string
@@ -25,8 +24,9 @@ export async function readConfig(options: StartOptions): Promise<{
     const file = options.config === undefined ? [] : readProperties(options.config)
     const environment = environmentSettings(process.env)
     const flags = options.set.map((text, index) => flagSetting(text, index))
-    const config = withAbsolutePaths(
-      await resolveOnHost([...file, ...environment.settings, ...flags]),
+    const config = await resolveHostConfig(
+      [...file, ...environment.settings, ...flags],
+      resolveUserPath('.'),
     )
     const ignoredVariables = Object.entries(environment.ignored).filter(
       ([variable]) => !clientVariables.includes(variable),
@@ -35,24 +35,6 @@ export async function readConfig(options: StartOptions): Promise<{
   } catch (error) {
     throw error instanceof ConfigError ? configFailure(error) : error
   }
-}
-
-/** The first pass finds out which host defaults are needed: a DNS lookup can take seconds. */
-async function resolveOnHost(settings: readonly Setting[]): Promise<BrokerConfig> {
-  const host = hostname()
-  const config = resolveConfig(settings, host)
-  const where = 'naru.log.dir.candidates'
-  const candidates =
-    config.text('log.dirs') === '' ? listOf(config.text(where)).map(resolveUserPath) : []
-  const logDirs =
-    candidates.length === 0 ? [] : [{ name: 'log.dirs', value: selectLogDir(candidates), where }]
-  const isAdvertised = [...config.advertised, config.internal?.advertised].some(
-    (address) => address?.host === host,
-  )
-  return resolveConfig(
-    [...settings, ...logDirs],
-    isAdvertised ? await canonicalHostname(host) : host,
-  )
 }
 
 function readProperties(name: string): Setting[] {
@@ -77,14 +59,4 @@ function flagSetting(text: string, index: number): Setting {
     message: `Invalid setting "${text}": expected key=value`,
     where,
   })
-}
-
-/** `FileSystem` requires absolute paths, but users may configure relative ones. */
-function withAbsolutePaths(config: BrokerConfig): BrokerConfig {
-  const { logDirs, metadataDir } = config
-  return {
-    ...config,
-    logDirs: logDirs.map(resolveUserPath),
-    metadataDir: resolveUserPath(metadataDir),
-  }
 }

@@ -1,12 +1,12 @@
 import module from 'node:module'
 import type { Logger } from '@naru/base'
-import { type BrokerConfig, type BrokerOptions, createBroker } from '@naru/broker'
-import { type SupportedFeature, supportedFeatures } from '@naru/metadata'
+import type { BrokerConfig } from '@naru/broker'
+import { type NodeBrokerOptions, StartupError, startBroker } from '@naru/broker/node'
+import { ConfigError } from '@naru/model'
 import { collectForThroughput, createPinoLogger } from '@naru/platform'
-import { createBrokerDependencies } from '../broker/broker-dependencies.ts'
 import { readConfig, type StartOptions } from '../broker/read-config.ts'
-import { startupFailure } from '../broker/startup-failure.ts'
 import { exitCodes } from '../exit-codes.ts'
+import { configFailure, Failure } from '../failure.ts'
 import { keepAlive } from '../keep-alive.ts'
 
 /** Ends a shutdown that hangs with no launcher left to kill it. Above the launcher's timeout. */
@@ -15,7 +15,7 @@ const orphanTimeoutMs = 35_000
 /** Runs one broker until SIGTERM or SIGINT, or until the launcher that forked it is gone. */
 export async function start(
   options: StartOptions,
-  features: readonly SupportedFeature[] = supportedFeatures,
+  features?: NodeBrokerOptions['features'],
 ): Promise<void> {
   const { config, ignoredVariables } = await readConfig(options)
   const logger = await createLogger(config)
@@ -50,19 +50,20 @@ function createLogger(config: BrokerConfig): Promise<Logger> {
   return createPinoLogger({ level: config.text('naru.log.level'), isPretty })
 }
 
-async function run(options: Pick<BrokerOptions, 'config' | 'logger' | 'features'>) {
-  const { config, logger } = options
+async function run(options: Omit<NodeBrokerOptions, 'onFatal'>) {
   try {
-    return await createBroker({
+    return await startBroker({
       ...options,
-      ...(await createBrokerDependencies(config)),
       onFatal: (error) => {
-        logger.error('broker-failed', { err: error })
+        options.logger.error('broker-failed', { err: error })
         process.exit(exitCodes.failed)
       },
     })
   } catch (error) {
-    throw startupFailure(error)
+    if (error instanceof StartupError) {
+      throw new Failure(error.code, error.message, { hint: error.hint, cause: error })
+    }
+    throw error instanceof ConfigError ? configFailure(error) : error
   }
 }
 

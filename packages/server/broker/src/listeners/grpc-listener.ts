@@ -10,9 +10,9 @@ import type {
   PartitionAdmin,
   Partitions,
 } from '@naru/services'
-import type { BrokerContext } from '../broker.ts'
 import { type ListenAddress, toRoutable } from '../config/addresses.ts'
 import type { Endpoint } from '../config/endpoints.ts'
+import type { BrokerContext } from '../context.ts'
 import { appendLocal } from './append-local.ts'
 import { createListener, type ListenerSpec } from './kafka-listeners.ts'
 import { addressesOf } from './listen-addresses.ts'

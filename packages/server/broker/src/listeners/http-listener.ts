@@ -1,8 +1,8 @@
 import type { Address } from '@naru/base'
 import { createHttpApi } from '@naru/http-api'
 import type { BrokerHealth } from '@naru/services'
-import type { BrokerContext } from '../broker.ts'
 import type { ListenAddress } from '../config/addresses.ts'
+import type { BrokerContext } from '../context.ts'
 import { addressesOf } from './listen-addresses.ts'
 
 /** Starts the HTTP listener for health probes, if configured, and returns its bound address. */

@@ -1,7 +1,7 @@
 import type { Address, ByteTransport, ConnectionQuota } from '@naru/base'
 import { type Dispatcher, Listener } from '@naru/network'
-import type { BrokerContext } from '../broker.ts'
 import type { Endpoint } from '../config/endpoints.ts'
+import type { BrokerContext } from '../context.ts'
 import { addressesOf } from './listen-addresses.ts'
 
 export interface ListenerSpec {

@@ -1,6 +1,7 @@
 /**
  * Runs compaction in a worker thread, because it can take minutes and must not delay heartbeats.
  */
+import { extname } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { FileSystemError } from '@naru/base'
 import {
@@ -11,6 +12,9 @@ import {
   type RewrittenSegment,
   type SegmentFile,
 } from '@naru/log'
+
+/** `.ts` in development, `.js` in a release build. */
+const workerUrl = new URL(`./compaction-worker${extname(import.meta.filename)}`, import.meta.url)
 
 export type CompactionCall =
   | { readonly name: 'begin'; readonly request: CompactionRequest }
@@ -60,7 +64,7 @@ export class CompactionThread implements Compactor {
   }
 
   #start(): Worker {
-    const worker = new Worker(new URL('./compaction-entry.js', import.meta.url))
+    const worker = new Worker(workerUrl)
     worker.on('message', (response: CompactionResponse) => this.#handleResponse(response))
     worker.on('error', (error) => {
       this.#handleResponse({ failure: { kind: 'other', error: asResourceError(error) ?? error } })

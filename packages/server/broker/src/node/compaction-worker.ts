@@ -2,14 +2,14 @@
  * Log compaction worker, started by `compaction-thread.ts`. Runs at low priority so that request
  * handling takes precedence.
  */
-import { setPriority } from 'node:os'
+import { platform, setPriority } from 'node:os'
 import { parentPort } from 'node:worker_threads'
 import { FileSystemError } from '@naru/base'
 import { LogCompactor, LogDirectoryError } from '@naru/log'
 import { nodeFileSystem, systemClock } from '@naru/platform'
 import type { CompactionCall, CompactionResponse } from './compaction-thread.ts'
 
-/** Nice value. On Linux it applies to the calling thread only. */
+/** Nice value. Only Linux applies it per thread; elsewhere it would slow the whole broker. */
 const priority = 10
 
 const compactor = new LogCompactor(nodeFileSystem, systemClock)
@@ -40,7 +40,7 @@ function serializeError(error: unknown): NonNullable<CompactionResponse['failure
 }
 
 try {
-  setPriority(priority)
+  if (platform() === 'linux') setPriority(priority)
 } catch {
   // Some systems do not permit changing the priority.
 }

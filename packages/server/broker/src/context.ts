@@ -1,0 +1,53 @@
+import type {
+  ByteTransport,
+  Clock,
+  FileSystem,
+  Logger,
+  MemoryPool,
+  MessageNetwork,
+  Random,
+} from '@naru/base'
+import type { Compactor } from '@naru/log'
+import type { SupportedFeature } from '@naru/metadata'
+import type { GroupCoordinators, MetadataWatches, Partitions, ReplicaLogEnds } from '@naru/services'
+import type { BrokerConfig } from './config/config.ts'
+import type { DynamicConfig } from './config/dynamic-config.ts'
+import type { Replication } from './replication.ts'
+import type { Resources } from './resources/resources.ts'
+
+export interface BrokerOptions {
+  readonly config: BrokerConfig
+  readonly clock: Clock
+  readonly random: Random
+  readonly fileSystem: FileSystem
+  /** Transport for client connections. */
+  readonly transport: ByteTransport
+  /** Inter-broker network. Undefined for a standalone broker. */
+  readonly network: MessageNetwork | undefined
+  /** The kernel's current boot id. Empty if unknown, which is treated as a reboot. */
+  readonly bootId: string
+  /** The process's file descriptor limit. */
+  readonly maxDescriptors: number
+  /** Feature levels that this build supports. */
+  readonly features: readonly SupportedFeature[]
+  readonly logger: Logger
+  /** Opens a compactor that runs off the event loop. */
+  readonly openCompactor: () => Compactor
+  /** Called after a fatal error. The process must exit. */
+  readonly onFatal: (error: unknown) => void
+}
+
+/** The options plus the resources shared by all broker components. */
+export interface BrokerContext extends BrokerOptions, Resources {
+  readonly memory: MemoryPool
+}
+
+/** Late-bound components: requests from other brokers can arrive before they are created. */
+export interface BrokerComponents {
+  partitions?: Partitions
+  replication?: Replication
+  logEnds?: ReplicaLogEnds
+  groups?: GroupCoordinators
+  dynamicConfig?: DynamicConfig
+  watches?: MetadataWatches
+}

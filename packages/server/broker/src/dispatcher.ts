@@ -1,0 +1,56 @@
+import { BatchExecutor, createHandlers } from '@naru/kafka-api'
+import { replicaSelectors } from '@naru/model'
+import { Dispatcher, type RequestGate } from '@naru/network'
+import {
+  BrokerConfigs,
+  FetchSessions,
+  leaderSelector,
+  ProducerIds,
+  rackAwareSelector,
+  Topics,
+} from '@naru/services'
+import type { BrokerConfig } from './config/config.ts'
+import type { BrokerContext } from './context.ts'
+import type { Services } from './services.ts'
+
+/** Creates the Kafka request handlers. `gate` holds requests until the broker has joined. */
+export function createDispatcher(
+  options: BrokerContext,
+  gate: RequestGate,
+  services: Services,
+  describeStatic: () => ReturnType<BrokerConfig['describe']>,
+): Dispatcher {
+  const { config, clock, random, fileSystem, logger } = options
+  const { metadata } = services
+  const slots = config.number('max.incremental.fetch.session.cache.slots')
+  const topics = new Topics({ metadata, random })
+  const isRackAware = config.text('replica.selector.class') === replicaSelectors.rackAware
+  const handlers = createHandlers({
+    nodeId: config.nodeId,
+    clock,
+    memory: options.memory,
+    ...services,
+    topics,
+    fetchSessions: new FetchSessions({ clock, random, slots }),
+    replicaSelector: isRackAware
+      ? rackAwareSelector(config.nodeId, metadata.image)
+      : leaderSelector,
+    producerIds: new ProducerIds(metadata),
+    directories: [...services.directories.values()],
+    failedLogDirs: services.storage.failedPaths,
+    diskSpace: (path) => fileSystem.diskSpace(path),
+    brokerConfigs: new BrokerConfigs({
+      nodeId: config.nodeId,
+      metadata,
+      describeStatic,
+    }),
+    executor: new BatchExecutor(clock),
+    defaultPartitions: config.number('num.partitions'),
+    autoCreateTopics: config.flag('auto.create.topics.enable'),
+    limits: {
+      maxFetchBytes: config.number('fetch.max.bytes'),
+      maxDescribedPartitions: config.number('max.request.partition.size.limit'),
+    },
+  }).map((handler) => gate.guard(handler))
+  return new Dispatcher({ handlers, logger: logger.child('network') })
+}

@@ -1,0 +1,3 @@
+export { resolveHostConfig } from './host-config.ts'
+export { type NodeBrokerOptions, startBroker } from './start-broker.ts'
+export { StartupError } from './startup-error.ts'
