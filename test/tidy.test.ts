@@ -83,6 +83,27 @@ describe('layers', () => {
     }
   })
 
+  it.each(packages)('$name and its tests import other packages only by declared name', (source) => {
+    const declared = [...source.dependencies, ...source.devDependencies]
+    const isAllowed = (path: string, target: string) =>
+      target.startsWith('.')
+        ? join(dirname(path), target).startsWith(`${source.path}/`)
+        : !target.startsWith('@naru/') || declared.includes(target.split('/', 2).join('/'))
+    const violations = files
+      .filter((file) => file.packageName === source.name)
+      .flatMap(({ path, text }) =>
+        importsOf(text).flatMap((target) => (isAllowed(path, target) ? [] : `${path}: ${target}`)),
+      )
+    expect(violations).toEqual([])
+  })
+
+  it('keeps test helpers out of production code', () => {
+    const violations = production
+      .filter(({ packageName }) => packageName !== 'simulator')
+      .filter(({ text }) => importsOf(text).some((target) => /\/testing(\/|$)/.test(target)))
+    expect(violations.map(({ path }) => path)).toEqual([])
+  })
+
   it('has every package in a group, and every server package in a layer', () => {
     expect(packages.filter(({ group }) => !(group in groupImports))).toEqual([])
     expect(packages.filter((entry) => entry.group === 'server' && layerOf(entry) < 0)).toEqual([])

@@ -1,6 +1,7 @@
 // Clients with `client.rack` fetch from the follower in their rack (KIP-392). A proxy in front of
 // each broker counts the bytes served.
 import { connect } from '@naru/client'
+import { TcpProxy } from '@naru/fakes'
 import { expect, it, onTestFinished } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
@@ -9,7 +10,6 @@ import { hasJavaTools, javaTool } from '../support/java-tools.ts'
 import { createReplicated, leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { run } from '../support/run.ts'
-import { TcpProxy } from '../support/tcp-proxy.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
 const topic = 'near'

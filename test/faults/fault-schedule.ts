@@ -1,5 +1,5 @@
 /** A deterministic fault schedule derived from a seed. */
-import { SeededRandom } from '@naru/simulator'
+import { SeededRandom } from '@naru/fakes'
 
 export const faultNames = [
   'kill leader',

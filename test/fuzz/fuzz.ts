@@ -1,7 +1,7 @@
 /** Sends generated requests to real brokers from many sessions, and watches the brokers. */
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { SeededRandom } from '@naru/simulator'
+import { SeededRandom } from '@naru/fakes'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { WireClient } from '../support/wire-client.ts'

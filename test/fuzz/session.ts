@@ -1,4 +1,6 @@
 /** The state of one fuzzing client, and the values that a well-behaved client would send in it. */
+
+import type { SeededRandom } from '@naru/fakes'
 import {
   type ConfigKey,
   dynamicBrokerConfigKeys,
@@ -7,7 +9,6 @@ import {
   topicConfigKeys,
   zeroTopicId,
 } from '@naru/model'
-import type { SeededRandom } from '@naru/simulator'
 import { roleOf } from './roles.ts'
 
 /** Few enough that sessions interfere with each other. */

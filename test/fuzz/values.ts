@@ -3,8 +3,8 @@
  * code beyond the initial validation.
  */
 import { ByteWriter } from '@naru/base'
+import type { SeededRandom } from '@naru/fakes'
 import { maxStringBytes, offsetsTopic } from '@naru/model'
-import type { SeededRandom } from '@naru/simulator'
 import type { Session } from './session.ts'
 
 /** Stands for a byte that is not UTF-8, which a JavaScript string cannot hold. */

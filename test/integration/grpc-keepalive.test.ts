@@ -1,10 +1,10 @@
 // Keepalive detects an unreachable client, so that it does not keep its partitions.
 import { connect } from '@naru/client'
+import { TcpProxy } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { GrpcMember } from '../support/grpc-member.ts'
-import { TcpProxy } from '../support/tcp-proxy.ts'
 
 it('removes an unreachable client from its group', async () => {
   const settings = ['naru.grpc.listeners=127.0.0.1:0', 'naru.grpc.keepalive.ms=1000']

@@ -1,6 +1,7 @@
 // The Naru consumer with follower fetching (KIP-392) and leader epochs (KIP-320): it selects the
 // right replica and delivers every record once and in order.
 import { type Client, type ConsumedRecord, connect } from '@naru/client'
+import { TcpProxy } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
@@ -8,7 +9,6 @@ import { naru } from '../support/naru.ts'
 import { rackOf, startRackAwareCluster } from '../support/racks.ts'
 import { RecordedFetches } from '../support/recorded-fetches.ts'
 import { leaderOf, partitionsOf, waitForFullIsr } from '../support/replicated-topic.ts'
-import { TcpProxy } from '../support/tcp-proxy.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
 const topic = 'near'

@@ -1,5 +1,5 @@
 /** A proxy for each ordered pair of brokers, to inject partitions, delays and resets. */
-import { TcpProxy } from './tcp-proxy.ts'
+import { TcpProxy } from '@naru/fakes'
 
 export class PeerNetwork implements AsyncDisposable {
   /** By source broker id, then by target broker id. */

@@ -26,13 +26,22 @@ export interface Workspace {
   /** Relative to the repository root. */
   readonly path: string
   readonly dependencies: readonly string[]
+  readonly devDependencies: readonly string[]
 }
 
 export function workspaces(): Workspace[] {
   return globSync('packages/*/*/package.json', { cwd: root }).map((manifest) => {
     const [, group = '', name = ''] = manifest.split('/')
-    const { dependencies = {} } = JSON.parse(readFileSync(join(root, manifest), 'utf8'))
-    return { group, name, path: dirname(manifest), dependencies: Object.keys(dependencies) }
+    const { dependencies = {}, devDependencies = {} } = JSON.parse(
+      readFileSync(join(root, manifest), 'utf8'),
+    )
+    return {
+      group,
+      name,
+      path: dirname(manifest),
+      dependencies: Object.keys(dependencies),
+      devDependencies: Object.keys(devDependencies),
+    }
   })
 }
 
@@ -43,7 +52,7 @@ function filesIn(directory: string): SourceFile[] {
     if (!entry.name.endsWith('.ts')) return []
     const path = relative(root, absolute)
     const packageName = /^packages\/[^/]+\/([^/]+)\//.exec(path)?.[1]
-    const isTest = /\.(test|contract)\.ts$/.test(path) || path.startsWith('test/')
+    const isTest = /\.(test|contract)\.ts$|\/src\/testing\//.test(path) || path.startsWith('test/')
     return [{ path, packageName, text: readFileSync(absolute, 'utf8'), isTest }]
   })
 }

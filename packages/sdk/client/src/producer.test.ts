@@ -1,7 +1,8 @@
 // Runs against a fake cluster in which one partition stalls or fails.
+
+import { SimulatedClock } from '@naru/fakes'
 import type { apis, RequestOf } from '@naru/protocol'
 import { readBatchHeader } from '@naru/records'
-import { SimulatedClock } from '@naru/simulator'
 import { expect, it } from 'vitest'
 import type { Cluster } from './cluster.ts'
 import { NaruError } from './errors.ts'

@@ -15,12 +15,12 @@ import {
   unlimitedConnections,
 } from '@naru/base'
 import { NaruError } from '@naru/client'
+import { TcpProxy } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import type { EventWatcher } from '@naru/services'
 import { protoPath as healthProto } from 'grpc-health-check'
 import { afterEach, describe, expect, it } from 'vitest'
-import { TcpProxy } from '../../../../test/support/tcp-proxy.ts'
 import type { AdminPorts } from './admin/admin-services.ts'
 import type { QuorumAdmin } from './admin/cluster-service.ts'
 import type { PartitionExplainer } from './admin/partition-service.ts'

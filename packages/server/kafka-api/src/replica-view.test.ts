@@ -1,5 +1,5 @@
+import { directoryOfBroker, TestCluster } from '@naru/metadata/testing'
 import { beforeEach, expect, it } from 'vitest'
-import { directoryOfBroker, TestCluster } from '../../../core/metadata/src/testing/cluster.ts'
 import type { Ports } from './ports.ts'
 import { replicaView } from './replica-view.ts'
 

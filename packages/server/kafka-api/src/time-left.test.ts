@@ -1,4 +1,4 @@
-import { SimulatedClock } from '@naru/simulator'
+import { SimulatedClock } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import { timeLeft } from './time-left.ts'
 

@@ -1,5 +1,5 @@
 import { type ConnectionQuota, silentLogger } from '@naru/base'
-import { SimulatedClock } from '@naru/simulator'
+import { SimulatedClock } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import { type ClientConnectionLimits, ConnectionQuotas } from './connection-quotas.ts'
 

@@ -1,7 +1,7 @@
 // Tests ordering, limits and malformed input over an in-memory socket.
 import { type ByteSocket, ByteWriter, MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
 import { apis, writeRequestHeader } from '@naru/protocol'
-import { SimulatedClock } from '@naru/simulator'
 import { describe, expect, it } from 'vitest'
 import { Connection } from './connection.ts'
 import { Dispatcher } from './dispatcher.ts'

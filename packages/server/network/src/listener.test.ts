@@ -6,7 +6,7 @@ import {
   MemoryPool,
   silentLogger,
 } from '@naru/base'
-import { SimulatedClock } from '@naru/simulator'
+import { SimulatedClock } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import { type ClientConnectionLimits, ConnectionQuotas } from './connection-quotas.ts'
 import { Dispatcher } from './dispatcher.ts'

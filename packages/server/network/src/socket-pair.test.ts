@@ -1,5 +1,5 @@
 import type { ByteSocket } from '@naru/base'
-import { SimulatedClock } from '@naru/simulator'
+import { SimulatedClock } from '@naru/fakes'
 import { beforeEach, expect, it } from 'vitest'
 import { socketPair } from './socket-pair.ts'
 

@@ -1,4 +1,4 @@
-import type { Clock } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
 import type { Log } from '@naru/log'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { LeaderEpochs, PartitionLeader } from '@naru/partition'
@@ -20,13 +20,7 @@ const registration = {
 /** A leader whose only in-sync follower has not acknowledged, so nothing is committed. */
 function createLeader(): LeaderReplica {
   const offset = { logEndOffset: 0n, confirmedOffset: 0n }
-  const timer = { cancel() {} }
-  const clock: Clock = {
-    now: () => 0,
-    monotonic: () => 0,
-    setImmediate() {},
-    setTimer: () => timer,
-  }
+  const clock = new SimulatedClock()
   return new LeaderReplica({
     core: new PartitionLeader({
       nodeId: 1,

@@ -16,8 +16,8 @@ import {
 import type { Address, MessageStream, StreamClose, StreamService } from '@naru/base'
 import { systemClock } from '@naru/platform'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { messageNetworkContract } from '../../../common/base/src/message-network.contract.ts'
 import { createGrpcNetwork } from './index.ts'
+import { messageNetworkContract } from './message-network.contract.ts'
 import type { Batches, LeaderFrame } from './replication/index.ts'
 import { streamCodecs } from './stream-codecs.ts'
 

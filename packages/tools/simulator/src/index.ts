@@ -1,3 +1,1 @@
-export { SeededRandom } from './machine/seeded-random.ts'
-export { SimulatedClock } from './machine/simulated-clock.ts'
-export { SimulatedNetwork } from './machine/simulated-network.ts'
+export { components, type Simulation, type SimulationSummary } from './components.ts'

@@ -1,5 +1,6 @@
 // Runs against a real listener whose Produce responses are released by the test.
 import { type Address, MemoryPool, silentLogger } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
 import {
   Dispatcher,
   defineHandler,
@@ -9,7 +10,6 @@ import {
 } from '@naru/network'
 import { systemClock, tcpTransport } from '@naru/platform'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { SimulatedClock } from '@naru/simulator'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { Connection } from './connection.ts'
 

@@ -1,5 +1,5 @@
 // Two fake brokers lead alternating partitions; the test controls their responses.
-import { SimulatedClock } from '@naru/simulator'
+import { SimulatedClock } from '@naru/fakes'
 import { beforeEach, expect, it } from 'vitest'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'

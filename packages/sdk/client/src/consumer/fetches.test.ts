@@ -1,7 +1,8 @@
 // Tests how earlier responses determine the replica that a fetch is sent to.
+
+import { SimulatedClock } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import type { apis, RequestOf } from '@naru/protocol'
-import { SimulatedClock } from '@naru/simulator'
 import { beforeEach, expect, it } from 'vitest'
 import type { Cluster } from '../cluster.ts'
 import type { ConnectionPool } from '../connection/connection-pool.ts'

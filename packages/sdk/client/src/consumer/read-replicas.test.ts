@@ -1,4 +1,4 @@
-import { SimulatedClock } from '@naru/simulator'
+import { SimulatedClock } from '@naru/fakes'
 import { beforeEach, expect, it } from 'vitest'
 import { ReadReplicas } from './read-replicas.ts'
 

@@ -1,7 +1,8 @@
 // Checks the requests and assignment changes of both member types against a scripted coordinator.
+
+import { SimulatedClock } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { type Api, consumerAssignment } from '@naru/protocol'
-import { SimulatedClock } from '@naru/simulator'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Cluster } from '../cluster.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'

@@ -1,7 +1,8 @@
 // Tests offset commits and revocation against a fake coordinator.
+
+import { SimulatedClock } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { type Api, apis, type RequestOf } from '@naru/protocol'
-import { SimulatedClock } from '@naru/simulator'
 import { beforeEach, expect, it } from 'vitest'
 import type { Cluster } from '../cluster.ts'
 import { brokerError } from '../errors.ts'

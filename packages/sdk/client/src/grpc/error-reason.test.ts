@@ -1,8 +1,5 @@
+import { encodeStatus, type StatusDetail } from '@naru/grpc-api/testing'
 import { expect, it } from 'vitest'
-import {
-  encodeStatus,
-  type StatusDetail,
-} from '../../../../server/grpc-api/src/calls/status-details.ts'
 import { errorReason } from './error-reason.ts'
 
 const info: StatusDetail = {

@@ -1,5 +1,5 @@
 import type { Address, ByteSocket } from '@naru/base'
-import { SimulatedClock } from '@naru/simulator'
+import { SimulatedClock } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import { loopbackTransport } from './loopback-transport.ts'
 

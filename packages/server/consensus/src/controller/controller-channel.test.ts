@@ -1,4 +1,4 @@
-import { SimulatedClock } from '@naru/simulator'
+import { SimulatedClock } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import type { CallOutcome } from '../peers/frame.ts'
 import { ControllerChannel } from './controller-channel.ts'

@@ -1,6 +1,6 @@
 // Calls across link replacement and failure.
 import { type Address, silentLogger } from '@naru/base'
-import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/simulator'
+import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/fakes'
 import { beforeEach, expect, it } from 'vitest'
 import { Calls } from './calls.ts'
 import type { CallOutcome, Frame } from './frame.ts'

@@ -1,5 +1,5 @@
 import { silentLogger } from '@naru/base'
-import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/simulator'
+import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import type { CallOutcome } from './frame.ts'
 import { QuorumLinks } from './quorum-links.ts'

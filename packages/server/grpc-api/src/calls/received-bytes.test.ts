@@ -8,11 +8,12 @@ import {
   type sendUnaryData,
 } from '@grpc/grpc-js'
 import { MemoryPool } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
 import { systemRandom } from '@naru/platform'
-import { SimulatedClock } from '@naru/simulator'
-import { afterEach, beforeEach, expect, it } from 'vitest'
-import { eventually } from '../../../../../test/support/eventually.ts'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { chargeRequests } from './received-bytes.ts'
+
+const eventually = (check: () => unknown) => vi.waitUntil(check, { timeout: 60_000, interval: 10 })
 
 /** Requests overdraw this pool above 1,000,000 bytes. */
 const capacityBytes = 1_600_000
@@ -85,8 +86,7 @@ function messageOf(bytes: number, sent = bytes): Buffer {
   return message
 }
 
-const waitForInFlight = (count: number) =>
-  eventually(`${count} calls in flight`, () => held.length === count || undefined)
+const waitForInFlight = (count: number) => eventually(() => held.length === count || undefined)
 
 it('rejects only the largest incomplete request', async () => {
   const large = startCall('Hold', messageOf(2_000_000, 600_000))
@@ -111,7 +111,7 @@ it('keeps in-flight requests and still admits small ones', async () => {
 
   held[0]?.(null, Buffer.alloc(0))
   expect(await complete.ended).toMatchObject({ 'grpc-status': '0' })
-  await eventually('capacity for another request', async () => {
+  await eventually(async () => {
     const next = startCall('Hold', messageOf(300_000))
     next.call.end()
     return (await Promise.race([next.ended, waitForInFlight(3)])) === true || undefined
@@ -120,7 +120,7 @@ it('keeps in-flight requests and still admits small ones', async () => {
 
 it('evicts a stalled partial message under pressure', async () => {
   const stalled = startCall('Hold', messageOf(2_000_000, 900_000))
-  await eventually('the bytes arrive', () => memory.usedBytes > 900_000 || undefined)
+  await eventually(() => memory.usedBytes > 900_000 || undefined)
   await clock.drive(clock.sleep(2_000))
   expect(await stalled.ended).toMatchObject({ 'grpc-status': exhausted })
   expect(memory.usedBytes).toBe(0)

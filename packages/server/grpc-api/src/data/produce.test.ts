@@ -1,8 +1,8 @@
 // Partitioning and responses of Produce, against a fake client that records its writes.
 import { type Client, NaruError, type TopicPartition } from '@naru/client'
+import { SimulatedClock } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { readBatchHeader } from '@naru/records'
-import { SimulatedClock } from '@naru/simulator'
 import { beforeEach, expect, it } from 'vitest'
 import { produce } from './produce.ts'
 import { SharedProducers } from './shared-producers.ts'

@@ -1,5 +1,5 @@
 import type { GroupView, PartitionLag } from '@naru/client'
-import { SimulatedClock } from '@naru/simulator'
+import { SimulatedClock } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import { watchGroup } from './watch-group.ts'
 

@@ -1,9 +1,10 @@
 // Tests how the quorum and cluster handlers translate between the wire protocol and ClusterAdmin.
+
+import { SimulatedClock } from '@naru/fakes'
 import { emptyImage, type Rejection, rejectWith } from '@naru/metadata'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 import type { Handler, RequestContext } from '@naru/network'
 import type { ClusterAdmin, FeatureUpdate, QuorumStatus, VoterKey } from '@naru/services'
-import { SimulatedClock } from '@naru/simulator'
 import { describe, expect, it } from 'vitest'
 import type { Ports } from '../ports.ts'
 import { addRaftVoter } from './add-raft-voter.ts'

@@ -6,11 +6,11 @@ import {
   GroupTopics,
   type Responder,
 } from '@naru/group-coordinator'
+import { idOf, TestCluster } from '@naru/metadata/testing'
 import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
 import type { Handler, RequestContext } from '@naru/network'
 import type { apis, RequestOf } from '@naru/protocol'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { idOf, TestCluster } from '../../../../core/metadata/src/testing/cluster.ts'
 import { BatchExecutor } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 import { consumerGroupHeartbeat } from './consumer-group-heartbeat.ts'

@@ -1,7 +1,7 @@
+import { TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 import type { RequestContext } from '@naru/network'
 import { beforeEach, expect, it, vi } from 'vitest'
-import { TestCluster } from '../../../../core/metadata/src/testing/cluster.ts'
 import { BatchExecutor } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 import { createPartitions } from './create-partitions.ts'

@@ -6,9 +6,9 @@ import {
   type Rejection,
   rejectWith,
 } from '@naru/metadata'
+import { idOf, TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { idOf, TestCluster } from '../../../../core/metadata/src/testing/cluster.ts'
 import { PartitionAdmin, type PartitionOutcome } from './partition-admin.ts'
 
 const remainingMs = () => 1_000

@@ -1,6 +1,6 @@
 import { replayWithEvents } from '@naru/metadata'
+import { directoryOfBroker, TestCluster } from '@naru/metadata/testing'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { directoryOfBroker, TestCluster } from '../../../../core/metadata/src/testing/cluster.ts'
 import { explainPartition } from './partition-explanation.ts'
 import { PartitionHistory } from './partition-history.ts'
 

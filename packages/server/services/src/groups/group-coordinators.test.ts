@@ -1,9 +1,9 @@
 import { silentLogger } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
 import { defaultGroupSettings, groupRecordCodec } from '@naru/group-coordinator'
+import { TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors, offsetsTopic } from '@naru/model'
-import { SimulatedClock } from '@naru/simulator'
 import { expect, it } from 'vitest'
-import { TestCluster } from '../../../../core/metadata/src/testing/cluster.ts'
 import { GroupCoordinators } from './group-coordinators.ts'
 import { OffsetsTopic } from './offsets-topic.ts'
 

@@ -1,10 +1,10 @@
 import { silentLogger } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
 import { emptyImage, rejectWith } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
-import { SimulatedClock } from '@naru/simulator'
 import { beforeEach, expect, it } from 'vitest'
-import type { Deletion } from './deletion-confirmations.ts'
 import {
+  type Deletion,
   DeletionConfirmations,
   type DeletionConfirmationsOptions,
 } from './deletion-confirmations.ts'

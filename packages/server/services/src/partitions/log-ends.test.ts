@@ -1,5 +1,5 @@
+import { idOf } from '@naru/metadata/testing'
 import { beforeEach, expect, it } from 'vitest'
-import { idOf } from '../../../../core/metadata/src/testing/cluster.ts'
 import { ReplicaLogEnds } from './log-ends.ts'
 
 /** Broker epochs by node id; undefined for an unregistered broker. */

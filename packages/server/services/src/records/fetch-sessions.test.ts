@@ -1,5 +1,5 @@
+import { SeededRandom, SimulatedClock } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
-import { SeededRandom, SimulatedClock } from '@naru/simulator'
 import { describe, expect, it } from 'vitest'
 import { FetchSessions, type SessionPartition, type SessionRequest } from './fetch-sessions.ts'
 

@@ -3,13 +3,14 @@
  * changes, elections, reassignments and deletion confirmations. Responses are ignored; only the
  * committed records are checked.
  */
+
+import type { SeededRandom } from '@naru/fakes'
 import {
   type Command,
   type DeletedTopic,
   type PartitionImage,
   uncleanElectionKey,
 } from '@naru/metadata'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { Incarnation } from './cluster-node.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
 

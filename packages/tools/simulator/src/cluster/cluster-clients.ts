@@ -3,6 +3,7 @@
  * the responses.
  */
 import { randomId } from '@naru/base'
+import type { SeededRandom } from '@naru/fakes'
 import { configKey, isRejection } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
 import {
@@ -13,7 +14,6 @@ import {
   topicModel,
 } from '../linearizability/metadata-models.ts'
 import { type Call, checkHistory, OperationHistory } from '../linearizability/operation-history.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { Incarnation } from './cluster-node.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'

@@ -1,6 +1,7 @@
 /** Faults and operator actions injected into a simulated cluster. */
+
+import type { SeededRandom } from '@naru/fakes'
 import { upgradeTypes } from '@naru/model'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { ClusterNode } from './cluster-node.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
 import { newerVersion, olderVersion } from './software-versions.ts'

@@ -8,6 +8,7 @@ import {
   randomId,
 } from '@naru/base'
 import { MetadataRuntime, SessionError } from '@naru/consensus'
+import type { SeededRandom, SimulatedProcess } from '@naru/fakes'
 import {
   type Candidate,
   type ControllerSettings,
@@ -19,8 +20,6 @@ import {
   type ShutdownKind,
 } from '@naru/metadata'
 import { topicConfigKey } from '@naru/model'
-import type { SeededRandom } from '../machine/seeded-random.ts'
-import type { SimulatedProcess } from '../machine/simulated-process.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 import { withDurabilityChecks } from './durability-checks.ts'
 import { type LogArchive, LogView } from './log-archive.ts'

@@ -1,8 +1,7 @@
 /** Simulation options, derived from the seed. Different combinations find different bugs. */
 import type { LogLimits } from '@naru/consensus'
+import { type NetworkFaults, randomNetworkFaults, type SeededRandom } from '@naru/fakes'
 import type { LivenessTiming } from '@naru/metadata'
-import { type NetworkFaults, randomNetworkFaults } from '../machine/network-faults.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 
 export interface DiskFaults {
   readonly delayMs: number

@@ -2,14 +2,14 @@
  * Simulates a cluster and its metadata: a phase of random machine, disk and network faults, then a
  * fault-free phase in which the cluster must recover.
  */
+
+import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import {
   isActive,
   type MetadataImage,
   type PartitionImage,
   uncleanElectionCandidates,
 } from '@naru/metadata'
-import { healthyNetwork } from '../machine/network-faults.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { BrokerWorkload } from './broker-workload.ts'
 import { ClusterClients } from './cluster-clients.ts'

@@ -3,6 +3,7 @@
  * in-flight write, so no entry's term exceeds the persisted term.
  */
 import { crc32c, max } from '@naru/base'
+import type { SeededRandom } from '@naru/fakes'
 import {
   type Entry,
   entriesAfter,
@@ -12,7 +13,6 @@ import {
   type Snapshot,
   type StoredState,
 } from '@naru/raft'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 
 /** The previous snapshot is retained because a transfer of it may be in flight. */

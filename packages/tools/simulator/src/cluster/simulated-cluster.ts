@@ -1,9 +1,7 @@
 /** A cluster of brokers on simulated machines, with the cluster-wide invariant checks. */
 import { ConsensusError, type MetadataRuntime } from '@naru/consensus'
+import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/fakes'
 import type { Role } from '@naru/raft'
-import { SeededRandom } from '../machine/seeded-random.ts'
-import { SimulatedClock } from '../machine/simulated-clock.ts'
-import { SimulatedNetwork } from '../machine/simulated-network.ts'
 import { checkInvariant, Violation } from '../raft/raft-history.ts'
 import {
   ClusterNode,

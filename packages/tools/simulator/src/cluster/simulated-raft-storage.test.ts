@@ -1,14 +1,8 @@
 // Runs the RaftStorage contract against the simulated storage, and tests its crash model.
 import { FileSystemError } from '@naru/base'
+import { entries, raftStorageContract, write } from '@naru/consensus/testing'
+import { SeededRandom, SimulatedClock, SimulatedProcess } from '@naru/fakes'
 import { expect, it } from 'vitest'
-import {
-  entries,
-  raftStorageContract,
-  write,
-} from '../../../../server/consensus/src/storage/raft-storage.contract.ts'
-import { SeededRandom } from '../machine/seeded-random.ts'
-import { SimulatedClock } from '../machine/simulated-clock.ts'
-import { SimulatedProcess } from '../machine/simulated-process.ts'
 import { RaftDisk } from './raft-disk.ts'
 import { SimulatedRaftStorage } from './simulated-raft-storage.ts'
 

@@ -1,8 +1,8 @@
 /** Raft storage on a simulated disk. Every operation takes virtual time and may fail. */
 import { FileSystemError } from '@naru/base'
 import type { RaftStorage } from '@naru/consensus'
+import type { SimulatedProcess } from '@naru/fakes'
 import type { Persist, Snapshot, StoredState } from '@naru/raft'
-import type { SimulatedProcess } from '../machine/simulated-process.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { decodeSnapshot, type RaftDisk } from './raft-disk.ts'
 

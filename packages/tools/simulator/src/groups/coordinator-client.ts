@@ -1,7 +1,8 @@
 /** Sends requests to a group's last known coordinator, and rediscovers it after errors. */
+
+import type { SeededRandom } from '@naru/fakes'
 import type { ClockReading, GroupCoordinator, Responder } from '@naru/group-coordinator'
 import { type KafkaError, kafkaErrors } from '@naru/model'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { ClientConnection } from '../replication/client-connection.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 

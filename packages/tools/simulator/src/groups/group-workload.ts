@@ -2,9 +2,10 @@
  * A workload of consumer groups whose members join, leave, crash and stall during coordinator
  * failovers.
  */
+
+import type { SeededRandom } from '@naru/fakes'
 import type { GroupOffsets } from '@naru/group-coordinator'
 import { offsetsTopic } from '@naru/model'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Workload } from '../replication/workload.ts'
 import { CoordinatorClient } from './coordinator-client.ts'

@@ -2,9 +2,10 @@
  * A classic-protocol group member that joins, syncs, fetches offsets, commits and heartbeats. It
  * occasionally stalls past the session timeout and then resumes with stale state.
  */
+
+import type { SeededRandom } from '@naru/fakes'
 import type { GroupOffsets, JoinedGroup, Outcomes, SyncedGroup } from '@naru/group-coordinator'
 import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { type Command, CoordinatorClient } from './coordinator-client.ts'
 import type { GroupHistory, MemberIdentity } from './group-history.ts'

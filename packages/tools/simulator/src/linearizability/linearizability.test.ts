@@ -1,5 +1,5 @@
+import { SeededRandom } from '@naru/fakes'
 import { describe, expect, it } from 'vitest'
-import { SeededRandom } from '../machine/seeded-random.ts'
 import { checkLinearizable, type Model, type Operation } from './linearizability.ts'
 import {
   type RegisterInput,

@@ -3,11 +3,10 @@
  * acknowledged after an I/O error, data lost to corruption is reported, and corrupt data is never
  * served.
  */
-import { batchHeaderBytes, batchSizeAt } from '@naru/records'
-import type { SeededRandom } from '../machine/seeded-random.ts'
-import type { SimulatedDisk } from '../machine/simulated-disk.ts'
-import type { SimulatedFile } from '../machine/simulated-file.ts'
-import { LogEnvironment, type LossTolerance } from './log-environment.ts'
+
+import type { SeededRandom, SimulatedDisk, SimulatedFile } from '@naru/fakes'
+import { batchPositions, LogEnvironment, type LossTolerance } from '@naru/log/testing'
+import { batchHeaderBytes } from '@naru/records'
 import { interrupt, runWorkload } from './log-simulation.ts'
 
 const incarnations = 3
@@ -183,16 +182,4 @@ function randomFilePosition(
     ? random.pick(batchPositions(content)) + random.below(batchHeaderBytes)
     : random.below(content.length)
   return { path, position }
-}
-
-/** Returns the start position of each batch in a segment. */
-export function batchPositions(segment: Buffer): number[] {
-  const positions = [0]
-  for (let position = 0; position + batchHeaderBytes <= segment.length; ) {
-    const size = batchSizeAt(segment, position)
-    if (size < batchHeaderBytes) break
-    position += size
-    if (position < segment.length) positions.push(position)
-  }
-  return positions
 }

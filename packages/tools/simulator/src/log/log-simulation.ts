@@ -3,7 +3,7 @@
  * truncated, compacted and deleted, with crashes and power losses at any point, including during
  * recovery. Checks the invariants of docs/internals/JOURNAL.md.
  */
-import { LogEnvironment } from './log-environment.ts'
+import { LogEnvironment } from '@naru/log/testing'
 
 const incarnations = 5
 

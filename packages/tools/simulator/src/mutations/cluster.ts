@@ -2,7 +2,7 @@
 import type { Mutation } from './mutation.ts'
 
 const consensus = (name: string) => `packages/server/consensus/src/${name}.ts`
-const electionTests = 'packages/tools/simulator/src/controller/unclean-elections.test.ts'
+const electionTests = 'packages/server/consensus/src/controller/unclean-elections.test.ts'
 const metadata = (name: string) => `packages/core/metadata/src/${name}.ts`
 
 export const clusterMutations: readonly Mutation[] = [
@@ -42,7 +42,7 @@ export const clusterMutations: readonly Mutation[] = [
     file: consensus('controller/leader-operations'),
     from: '    await this.#options.controller()?.awaitActive()\n',
     to: '',
-    detectedBy: 'packages/tools/simulator/src/controller/leader-operations.test.ts',
+    detectedBy: 'packages/server/consensus/src/controller/leader-operations.test.ts',
   },
   {
     rule: 'a response waits until the local image reflects it',
@@ -107,7 +107,7 @@ export const clusterMutations: readonly Mutation[] = [
     file: consensus('quorum/snapshot-exchange'),
     from: '    const snapshot = { index, term, voters: raft.votersAt(index) }\n    const pendingState = stateMachine.snapshot(index)\n    this.#isSnapshotting = true\n    this.#enqueue(async () => {\n',
     to: '    const snapshot = { index, term, voters: raft.votersAt(index) }\n    this.#isSnapshotting = true\n    this.#enqueue(async () => {\n      const pendingState = stateMachine.snapshot(index)\n',
-    detectedBy: 'packages/tools/simulator/src/quorum/snapshot-exchange.test.ts',
+    detectedBy: 'packages/server/consensus/src/quorum/snapshot-exchange.test.ts',
   },
   {
     rule: 'a stale snapshot does not roll back the state',
@@ -118,35 +118,35 @@ export const clusterMutations: readonly Mutation[] = [
       from: '      else if (snapshot.index <= raft.log.commitIndex) raft.snapshotInstalled(snapshot)\n',
       to: '',
     },
-    detectedBy: 'packages/tools/simulator/src/quorum/snapshot-exchange.test.ts',
+    detectedBy: 'packages/server/consensus/src/quorum/snapshot-exchange.test.ts',
   },
   {
     rule: 'process watch: a lost stream does not imply a dead process',
     file: consensus('peers/peer-exit-detector'),
     from: "    else if (reason !== 'lost') this.#probe(peer, 0)\n",
     to: '    else this.#options.onExit(peer)\n',
-    detectedBy: 'packages/tools/simulator/src/quorum/process-watch.test.ts',
+    detectedBy: 'packages/server/consensus/src/peers/peer-exit-detector.test.ts',
   },
   {
     rule: 'process watch: a new incarnation at the address implies a dead process',
     file: consensus('peers/peer-exit-detector'),
     from: '        if (isConnected && outcome.incarnationId !== peer.incarnationId) onExit(peer)\n        else if',
     to: '        if',
-    detectedBy: 'packages/tools/simulator/src/quorum/process-watch.test.ts',
+    detectedBy: 'packages/server/consensus/src/peers/peer-exit-detector.test.ts',
   },
   {
     rule: 'links: messages are sent on a link that receives traffic',
     file: consensus('peers/peers'),
     from: '          this.#markActive(link)\n',
     to: '',
-    detectedBy: 'packages/tools/simulator/src/quorum/peer-links.test.ts',
+    detectedBy: 'packages/server/consensus/src/peers/peer-links.test.ts',
   },
   {
     rule: 'links: an unresponsive link is closed',
     file: consensus('peers/peer-link'),
     from: '    if (nowMs - (this.#awaitingResponse.sinceMs ?? nowMs) > responseTimeoutMs) {\n',
     to: '    if (nowMs < 0 && responseTimeoutMs > 0) {\n',
-    detectedBy: 'packages/tools/simulator/src/quorum/peer-links.test.ts',
+    detectedBy: 'packages/server/consensus/src/peers/peer-links.test.ts',
   },
   {
     rule: 'links: a node does not monitor itself',
@@ -159,21 +159,21 @@ export const clusterMutations: readonly Mutation[] = [
     file: consensus('broker-membership'),
     from: '      this.#maybeScheduleRetry()\n',
     to: '',
-    detectedBy: 'packages/tools/simulator/src/controller/broker-membership.test.ts',
+    detectedBy: 'packages/server/consensus/src/broker-membership.test.ts',
   },
   {
     rule: 'sessions: the broker co-located with the controller detects its unregistration',
     file: consensus('broker-membership'),
     from: "(record.type === 'brokerState' || record.type === 'unregisterBroker')",
     to: "record.type === 'brokerState'",
-    detectedBy: 'packages/tools/simulator/src/controller/broker-membership.test.ts',
+    detectedBy: 'packages/server/consensus/src/broker-membership.test.ts',
   },
   {
     rule: 'sessions: a rejected command is retried with backoff',
     file: consensus('controller/controller-sessions'),
     from: '      await sleep(this.#options.clock, retryBackoffMs)\n',
     to: '      void retryBackoffMs\n',
-    detectedBy: 'packages/tools/simulator/src/controller/controller-sessions.test.ts',
+    detectedBy: 'packages/server/consensus/src/controller/controller-sessions.test.ts',
   },
   {
     rule: 'sessions: heartbeats with a stale broker epoch are rejected',
@@ -263,21 +263,21 @@ export const clusterMutations: readonly Mutation[] = [
     file: consensus('controller/active-controller'),
     from: '    await this.#finishElections(image)\n',
     to: '',
-    detectedBy: 'packages/tools/simulator/src/controller/active-controller.test.ts',
+    detectedBy: 'packages/server/consensus/src/controller/active-controller.test.ts',
   },
   {
     rule: 'multi-batch commands run one at a time',
     file: consensus('controller/active-controller'),
     from: 'decision.isPartial === true && this.#multiBatchDecision !== undefined',
     to: 'decision.isPartial === true && this.#isStopped',
-    detectedBy: 'packages/tools/simulator/src/controller/active-controller.test.ts',
+    detectedBy: 'packages/server/consensus/src/controller/active-controller.test.ts',
   },
   {
     rule: 'a multi-batch command stops when leadership is lost',
     file: consensus('controller/active-controller'),
     from: '    if (this.#isStopped)\n      throw',
     to: '    if (this.#isStopped && this.#lastProposal === undefined) throw',
-    detectedBy: 'packages/tools/simulator/src/controller/active-controller.test.ts',
+    detectedBy: 'packages/server/consensus/src/controller/active-controller.test.ts',
   },
   {
     rule: 'partitions: a broker is fenced only after leaving every ISR',

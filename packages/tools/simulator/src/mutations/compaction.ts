@@ -2,7 +2,7 @@
 import type { Mutation } from './mutation.ts'
 
 const compaction = (name: string) => `packages/server/log/src/compaction/${name}.ts`
-const compactionTests = 'packages/tools/simulator/src/log/log-compaction.test.ts'
+const compactionTests = 'packages/server/log/src/compaction/log-compaction.test.ts'
 
 export const compactionMutations: readonly Mutation[] = [
   {

@@ -1,8 +1,8 @@
 /** The controller, machines and in-flight messages of one partition, with its invariant checks. */
 import { max } from '@naru/base'
+import type { SeededRandom } from '@naru/fakes'
 import { type AlteredPartition, isRejection, supportedFeatures } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { idOf, ModelController } from './model-controller.ts'
 import { ModelMachine, type Process, type Stream } from './model-machine.ts'

@@ -1,4 +1,4 @@
-import type { SeededRandom } from '../machine/seeded-random.ts'
+import type { SeededRandom } from '@naru/fakes'
 
 /** Options of a partition simulation. Different combinations find different bugs. */
 export interface PartitionOptions {

@@ -2,7 +2,7 @@
  * Simulates one replicated partition with the production state machines: a phase of random faults,
  * then a fault-free phase. Safety is checked at every step, liveness at the end.
  */
-import { SeededRandom } from '../machine/seeded-random.ts'
+import { SeededRandom } from '@naru/fakes'
 import { PartitionCluster } from './partition-cluster.ts'
 import { checkConvergence } from './partition-convergence.ts'
 import { PartitionFaults } from './partition-faults.ts'

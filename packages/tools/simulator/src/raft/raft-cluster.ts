@@ -2,10 +2,9 @@
  * Raft replicas on a network with message loss, duplication, delays and partitions, and clients
  * that propose and read.
  */
-import type { Entry, Message, ReplicaKey } from '@naru/raft'
-import { majority } from '@naru/raft'
-import { EventQueue } from '../machine/event-queue.ts'
-import { SeededRandom } from '../machine/seeded-random.ts'
+
+import { EventQueue, SeededRandom } from '@naru/fakes'
+import { type Entry, type Message, majority, type ReplicaKey } from '@naru/raft'
 import { checkInvariant, RaftHistory } from './raft-history.ts'
 import {
   electionBaseMs,

@@ -2,8 +2,9 @@
  * Simulates a Raft cluster: a phase of random faults, then a fault-free phase. Safety is checked at
  * every step, liveness at the end.
  */
+
+import { SeededRandom } from '@naru/fakes'
 import { majority } from '@naru/raft'
-import { SeededRandom } from '../machine/seeded-random.ts'
 import { type Faults, RaftCluster } from './raft-cluster.ts'
 import { checkInvariant } from './raft-history.ts'
 import type { SimulatedReplica } from './simulated-replica.ts'

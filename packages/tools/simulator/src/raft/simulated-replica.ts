@@ -1,4 +1,6 @@
 /** A Raft core with a simulated disk and I/O delays. Only the disk survives a crash. */
+
+import type { EventQueue, SeededRandom } from '@naru/fakes'
 import {
   defaultLimits,
   type Entry,
@@ -9,8 +11,6 @@ import {
   type ReplicaKey,
   type Snapshot,
 } from '@naru/raft'
-import type { EventQueue } from '../machine/event-queue.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { chainHash, checkInvariant, type RaftHistory } from './raft-history.ts'
 import { SimulatedDisk } from './simulated-raft-disk.ts'
 

@@ -1,7 +1,5 @@
+import { SeededRandom, SimulatedClock, SimulatedProcess } from '@naru/fakes'
 import { expect, it } from 'vitest'
-import { SeededRandom } from '../machine/seeded-random.ts'
-import { SimulatedClock } from '../machine/simulated-clock.ts'
-import { SimulatedProcess } from '../machine/simulated-process.ts'
 import { ClientConnection } from './client-connection.ts'
 import { SimulatedBroker } from './simulated-broker.ts'
 

@@ -3,8 +3,8 @@
  * one is lost, the client times out and closes the connection.
  */
 import type { Timer } from '@naru/base'
+import type { SeededRandom } from '@naru/fakes'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 import { SimulatedBroker } from './simulated-broker.ts'
 

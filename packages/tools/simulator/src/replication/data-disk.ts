@@ -1,7 +1,6 @@
 /** A log directory of a simulated machine, which outlives processes. */
 import { randomId } from '@naru/base'
-import type { SeededRandom } from '../machine/seeded-random.ts'
-import { type DiskClock, SimulatedDisk } from '../machine/simulated-disk.ts'
+import { type DiskClock, type SeededRandom, SimulatedDisk } from '@naru/fakes'
 
 export const dataPath = '/data'
 

@@ -2,10 +2,9 @@
 // bounds safe to assert on a loaded machine. `test/integration/replication-pause.test.ts` covers
 // the same scenario with real processes.
 import { randomId } from '@naru/base'
+import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import { healthyDisk } from '../cluster/cluster-options.ts'
-import { healthyNetwork } from '../machine/network-faults.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { ReplicationCluster } from './replication-cluster.ts'
 import { randomFailoverOptions, randomReplicationOptions } from './replication-options.ts'
 import { SimulatedProducer } from './simulated-producer.ts'

@@ -1,6 +1,7 @@
 /** A client's cached, possibly stale leader for one partition. */
+
+import type { SeededRandom } from '@naru/fakes'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { ClientConnection } from './client-connection.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 

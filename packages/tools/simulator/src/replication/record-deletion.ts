@@ -1,7 +1,8 @@
 /** A client that sends DeleteRecords (KIP-107) and checks the returned log start offset. */
+
+import type { SeededRandom } from '@naru/fakes'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { LocalReplica, storageError } from '@naru/services'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'

@@ -1,9 +1,10 @@
 /** A simulated cluster with replicated partitions, data disks and replica invariant checks. */
+
+import type { SeededRandom } from '@naru/fakes'
 import type { Log } from '@naru/log'
 import type { PartitionImage } from '@naru/metadata'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { checkInvariant, Violation } from '../raft/raft-history.ts'
 import { DataDisk, dataPath } from './data-disk.ts'
 import { LogShadow, shadowOf } from './log-shadow.ts'

@@ -1,7 +1,8 @@
 /** Faults aimed at partition leaders, followers and log directories. */
+
+import type { SeededRandom } from '@naru/fakes'
 import type { PartitionImage } from '@naru/metadata'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 
 export type ReplicationFault = (cluster: ReplicationCluster, random: SeededRandom) => void

@@ -1,6 +1,7 @@
 /** Simulation options, derived from the seed. Different combinations find different bugs. */
+
+import type { SeededRandom } from '@naru/fakes'
 import { type ClusterOptions, randomClusterOptions } from '../cluster/cluster-options.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 
 export interface ReplicationOptions {
   /** Enables power losses and disk data loss. */

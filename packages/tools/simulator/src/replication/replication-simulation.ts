@@ -2,11 +2,11 @@
  * Simulates a cluster with replicated partitions: a phase of random machine, disk and network
  * faults, then a fault-free phase in which all replicas must rejoin the ISR.
  */
+
+import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { type Fault, powerLosses, transientFaults } from '../cluster/cluster-faults.ts'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { healthyDisk } from '../cluster/cluster-options.ts'
-import { healthyNetwork } from '../machine/network-faults.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { ReplicationCluster } from './replication-cluster.ts'
 import { dataLosses, type ReplicationFault, replicationFaults } from './replication-faults.ts'

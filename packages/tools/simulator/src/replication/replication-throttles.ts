@@ -1,8 +1,8 @@
 /** Random operator changes to replication throttles (KIP-73). */
-import type { Command, MetadataImage } from '@naru/metadata'
-import { configKey } from '@naru/metadata'
+
+import type { SeededRandom } from '@naru/fakes'
+import { type Command, configKey, type MetadataImage } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 import { randomPartition } from './replication-faults.ts'
 

@@ -3,10 +3,10 @@
  * consume.
  */
 import { randomId } from '@naru/base'
+import type { SeededRandom } from '@naru/fakes'
 import type { Command } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import type { Acks } from '@naru/services'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import type { TopicIdPartition } from './leader-cache.ts'
 import { deleteRecords } from './record-deletion.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'

@@ -7,6 +7,7 @@ import {
   writeSession,
 } from '@naru/broker'
 import type { MetadataRuntime } from '@naru/consensus'
+import type { SeededRandom } from '@naru/fakes'
 import { defaultGroupSettings, groupRecordCodec } from '@naru/group-coordinator'
 import { type Log, LogDirectory, OpenFiles, topicPartitionOfDirectory } from '@naru/log'
 import type { RegisteredDirectory } from '@naru/metadata'
@@ -25,7 +26,6 @@ import {
   type NodeServices,
   recordFailure,
 } from '../cluster/cluster-node.ts'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { type DataDisk, dataPath } from './data-disk.ts'
 import type { ReplicationOptions } from './replication-options.ts'
 

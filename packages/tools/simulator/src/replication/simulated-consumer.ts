@@ -5,10 +5,10 @@
 
 import { BufferPool, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
+import type { SeededRandom } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { batchesOf, readBatchHeader } from '@naru/records'
 import { type FetchedPartition, FetchMemory, fetch } from '@naru/services'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { ClientConnection } from './client-connection.ts'
 import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'

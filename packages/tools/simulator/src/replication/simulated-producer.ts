@@ -2,10 +2,11 @@
  * A producer of numbered records for one partition. It behaves like Kafka's (idempotent, up to five
  * batches in flight, one during retries) and checks the responses.
  */
+
+import type { SeededRandom } from '@naru/fakes'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { type Acks, type ProduceResult, produce } from '@naru/services'
-import type { SeededRandom } from '../machine/seeded-random.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'

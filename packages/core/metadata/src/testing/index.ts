@@ -1,0 +1,1 @@
+export { directoryOfBroker, idOf, TestCluster } from './cluster.ts'

@@ -1,0 +1,67 @@
+// Tests failure detection after a stream closes. A false positive causes an unnecessary election.
+
+import { SimulatedClock } from '@naru/fakes'
+import { beforeEach, expect, it } from 'vitest'
+import type { Hello } from '../../../../server/consensus/src/peers/frame.ts'
+import { PeerExitDetector } from '../../../../server/consensus/src/peers/peer-exit-detector.ts'
+import type { LinkCloseReason } from '../../../../server/consensus/src/peers/peer-link.ts'
+
+const peer: Hello = {
+  clusterId: 'c',
+  nodeId: 2,
+  directoryId: 'd',
+  incarnationId: 'i',
+  isEmpty: false,
+  host: 'n2',
+  port: 1,
+}
+
+let clock: SimulatedClock
+let deathCount: number
+let watch: PeerExitDetector
+let responses: (Hello | LinkCloseReason)[]
+
+beforeEach(() => {
+  clock = new SimulatedClock()
+  deathCount = 0
+  responses = []
+  watch = new PeerExitDetector({
+    clock,
+    handshake: async () => responses.shift() ?? 'lost',
+    onExit: () => {
+      deathCount++
+    },
+  })
+})
+
+async function deathsAfterClose(
+  end: LinkCloseReason,
+  ...probeResults: (Hello | LinkCloseReason)[]
+): Promise<number> {
+  responses.push(...probeResults)
+  watch.onPeerDisconnected(peer, end)
+  await clock.drive(clock.sleep(1_000))
+  return deathCount
+}
+
+it('reports a peer dead after its shutdown notice', async () => {
+  expect(await deathsAfterClose('goodbye')).toBe(1)
+})
+
+it('does not report a peer whose stream broke or whose probe timed out', async () => {
+  expect(await deathsAfterClose('lost')).toBe(0)
+  expect(await deathsAfterClose('refused', 'lost')).toBe(0)
+  expect(await deathsAfterClose('ended', 'refused', 'lost')).toBe(0)
+})
+
+it('does not report a peer that responds to a probe', async () => {
+  expect(await deathsAfterClose('refused', peer)).toBe(0)
+})
+
+it('reports a peer dead after two refused connections', async () => {
+  expect(await deathsAfterClose('refused', 'refused', 'refused')).toBe(1)
+})
+
+it('reports a peer dead when a different incarnation responds', async () => {
+  expect(await deathsAfterClose('refused', { ...peer, incarnationId: 'j' })).toBe(1)
+})

@@ -1,0 +1,1 @@
+export { entries, raftStorageContract, write } from '../storage/raft-storage.contract.ts'

@@ -1,0 +1,1 @@
+export { encodeStatus, type StatusDetail } from '../calls/status-details.ts'

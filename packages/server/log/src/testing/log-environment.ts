@@ -1,0 +1,505 @@
+/** A log directory on a simulated disk, with a reference model of each log. */
+import { silentLogger } from '@naru/base'
+import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
+import { encodeBatch, readBatchHeader } from '@naru/records'
+import type { FlushMode, Log } from '../index.ts'
+import { LogCompactor, LogDirectory, OpenFiles } from '../index.ts'
+import { inspectDerived, inspectLog, valuesIn } from './log-audit.ts'
+import { LogModel } from './log-model.ts'
+import { randomSizes, type Sizes } from './log-sizes.ts'
+import { NewestBatches } from './newest-batches.ts'
+
+const config = {
+  segmentBytes: 6_000,
+  segmentMs: 604_800_000,
+  segmentIndexBytes: 10_485_760,
+  indexIntervalBytes: 500,
+  retentionMs: -1,
+  retentionBytes: -1,
+  fileDeleteDelayMs: 50,
+}
+const flushModes: readonly FlushMode[] = ['ack', 'async', 'never']
+const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
+
+/** The data loss that an audit accepts, given the injected faults. */
+export type LossTolerance = 'nothing' | 'reported loss' | 'flagged loss' | 'any loss'
+
+interface AppendedBatch {
+  /** Maximum value size per record. */
+  readonly valueBytes?: number
+  readonly timestampMs?: number
+  readonly records?: readonly AppendedRecord[]
+}
+
+interface AppendedRecord {
+  readonly key: string
+  /** Null is a tombstone. */
+  readonly value: string | null
+}
+
+export class LogEnvironment {
+  readonly random: SeededRandom
+  readonly clock = new SimulatedClock()
+  readonly disk: SimulatedDisk
+  /** Includes logs whose creation or deletion is in flight. */
+  readonly models = new Map<string, LogModel>()
+  directory!: LogDirectory
+  offline: Error | undefined
+  /** Set when faults are injected, so that going offline is not a violation. */
+  mayFail = false
+  readonly #sizes: Sizes
+  readonly #derived = new Map<string, NewestBatches>()
+  readonly #violations: string[] = []
+  readonly #inFlight = new Set<Promise<void>>()
+  readonly #compacting = new WeakSet<Log>()
+  /** The size of the key space. */
+  readonly #keyCount: number
+  readonly #maxKeyBytes: number
+  #hasLostPower = false
+  #serial = 0
+
+  constructor(seed: number, sizes: Partial<Sizes> = {}) {
+    this.random = new SeededRandom(seed)
+    this.disk = new SimulatedDisk(this.clock, this.random.split())
+    this.#sizes = { ...randomSizes(this.random), ...sizes }
+    this.#keyCount = this.random.pick([3, 30, 300])
+    this.#maxKeyBytes = this.random.pick([12_600, 1 << 20])
+  }
+
+  /** Opens and recovers the directory, as a new process would. */
+  async open(): Promise<void> {
+    this.offline = undefined
+    await this.clock.drive(this.disk.makeDirectory('/data'))
+    await this.clock.drive(this.disk.syncDirectory('/'))
+    this.directory = await this.clock.drive(this.#open())
+    for (const [name, log] of [...this.directory.logs]) await this.#adopt(name, log)
+    for (const [name, model] of [...this.models]) {
+      const exists = this.directory.logs.has(name)
+      if (!exists && model.state !== 'live') this.models.delete(name)
+    }
+  }
+
+  /** Begins a startup that the caller will interrupt. It must fail if any disk operation fails. */
+  beginStartup(): void {
+    this.#spawn('start', async () => {
+      const hasStarted = await this.#open().then(
+        () => true,
+        (error: unknown) => {
+          if (this.disk.failures.length === 0) throw error
+          return false
+        },
+      )
+      if (hasStarted && this.disk.failures.length > 0) {
+        throw new Error(`Startup succeeded despite ${this.disk.failures}`)
+      }
+    })
+  }
+
+  /** Kills the process. The page cache survives. */
+  crash(): void {
+    this.disk.crash()
+    this.#inFlight.clear()
+  }
+
+  losePower(): void {
+    this.disk.losePower()
+    this.#inFlight.clear()
+    this.#hasLostPower = true
+  }
+
+  /** Shuts down cleanly, which makes all confirmed records durable in every flush mode. */
+  async close(): Promise<void> {
+    const { logs } = this.directory
+    await this.clock.drive(this.directory.close())
+    for (const [name, log] of logs) {
+      this.models.get(name)?.confirm(Number(log.confirmedOffset), 'ack')
+    }
+  }
+
+  /** Begins a clean shutdown. */
+  beginClose(): void {
+    this.#spawn('stop', () => this.directory.close())
+  }
+
+  log(name: string): Log {
+    return this.directory.logs.get(name) as Log
+  }
+
+  /** Whether the log is created, loaded and not being deleted. */
+  isLive(name: string): boolean {
+    return this.models.get(name)?.state === 'live' && this.log(name).isLoaded
+  }
+
+  isJournaled(name: string): boolean {
+    return this.log(name).flushMode === 'ack'
+  }
+
+  /** Begins creating a log. */
+  create(
+    name: string,
+    flushMode = this.random.pick(flushModes),
+    first = this.random.pick([0, this.random.below(1_000)]),
+  ): void {
+    const model = new LogModel(first)
+    this.models.set(name, model)
+    this.#spawn(`creation of ${name}`, async () => {
+      const firstOffset = BigInt(first)
+      const request = { name, topicId, firstOffset, flushMode, config }
+      const log = await this.directory.createLog(request)
+      model.logId = log.logId.toString('hex')
+      await this.#loadAndTrack(name, log, model)
+      model.state = 'live'
+    })
+  }
+
+  /** Begins deleting a log. */
+  delete(name: string): void {
+    const model = this.#model(name)
+    model.state = 'deleting'
+    this.#spawn(`deletion of ${name}`, async () => {
+      await this.directory.deleteLog(this.log(name))
+      this.models.delete(name)
+    })
+  }
+
+  /** Appends a small batch to the log and its model. */
+  append(
+    name: string,
+    {
+      valueBytes = 600,
+      timestampMs = this.clock.now(),
+      records: explicitRecords,
+    }: AppendedBatch = {},
+  ): void {
+    const log = this.log(name)
+    if (log.isTruncating) return
+    const model = this.#model(name)
+    const timestamp = BigInt(timestampMs)
+    const serial = ++this.#serial
+    const records = explicitRecords ?? this.#randomRecords(serial, valueBytes)
+    model.append(serial, records)
+    if (this.random.chance(0.05)) model.leaderEpoch++
+    const batch = encodeBatch(
+      records.map(({ key, value }) => ({
+        key: Buffer.from(key),
+        value: value === null ? null : Buffer.from(value),
+        headers: [],
+        timestamp,
+      })),
+      {
+        baseOffset: log.logEndOffset,
+        leaderEpoch: model.leaderEpoch,
+        baseSequence: serial,
+        compression: this.random.pick(['none', 'none', 'none', 'gzip']),
+      },
+    )
+    const header = readBatchHeader(batch)
+    log.append(batch, header)
+    this.#derived.get(name)?.replay(header)
+  }
+
+  /** Begins advancing the log start offset, by default to a random offset. */
+  advanceStartOffset(name: string, to = this.#randomOffset(name)): void {
+    const model = this.#model(name)
+    if (model.truncationOffset !== undefined) return
+    model.beginAdvanceStart(to)
+    this.#spawn(`start offset advance of ${name} to ${to}`, async () => {
+      await this.directory.advanceStartOffset(this.log(name), BigInt(to))
+      model.completeAdvanceStart(to)
+    })
+  }
+
+  /**
+   * Begins expiring all records as retention would: rolls, then advances the start offset to the
+   * end.
+   */
+  expireAll(name: string): void {
+    const log = this.log(name)
+    if (log.confirmedOffset !== log.logEndOffset || log.isTruncating) return
+    log.roll()
+    this.advanceStartOffset(name, Number(log.logEndOffset))
+  }
+
+  /** Begins truncating a log, by default at a random offset. */
+  truncate(name: string, to = this.#randomEndOffset(name)): void {
+    const log = this.log(name)
+    const model = this.#model(name)
+    if (model.truncationOffset !== undefined || model.start !== model.maxStartOffset) return
+    const boundary = model.boundaryAt(to)
+    const { truncationCount } = log
+    model.beginTruncation(boundary)
+    this.#spawn(`truncation of ${name} to ${to}`, async () => {
+      const end = Number(await this.directory.truncate(log, BigInt(to)))
+      if (model.state !== 'live') return
+      if (end !== boundary) throw new Error(`Log end offset is ${end}, expected ${boundary}`)
+      if (model.resetOffset !== undefined) model.completeReset(log.logId.toString('hex'))
+      else model.completeTruncation({ hasTruncated: log.truncationCount > truncationCount })
+      this.#verifyTruncation(name, log, model)
+    })
+  }
+
+  /** Begins resetting a log to start at `offset`. */
+  reset(name: string, offset: number): void {
+    const log = this.log(name)
+    const model = this.#model(name)
+    if (model.truncationOffset !== undefined || model.start !== model.maxStartOffset) return
+    model.beginReset(offset)
+    this.#spawn(`reset of ${name} at ${offset}`, async () => {
+      await this.directory.truncateFullyAndStartAt(log, BigInt(offset))
+      if (model.state !== 'live') return
+      model.completeReset(log.logId.toString('hex'))
+      this.#verifyTruncation(name, log, model)
+    })
+  }
+
+  /** Verifies the in-memory state immediately after a truncation or reset. */
+  #verifyTruncation(name: string, log: Log, model: LogModel): void {
+    if (this.random.chance(0.5)) model.leaderEpoch++
+    const ends = [log.confirmedOffset, log.logEndOffset, log.writtenEnd.endOffset].map(Number)
+    if (ends.some((end) => end !== model.end))
+      throw new Error(`End offsets are ${ends}, expected ${model.end}`)
+    const violations = inspectDerived(log, model, this.#derived.get(name) as NewestBatches)
+    this.#violations.push(...violations.map((violation) => `${name}: ${violation}`))
+  }
+
+  /** Begins compacting all confirmed segments, unless a compaction is in flight. */
+  compact(name: string): void {
+    const log = this.log(name)
+    const model = this.#model(name)
+    if (this.#compacting.has(log)) return
+    const endOffset = log.segments.findLast(({ baseOffset }) => baseOffset <= log.confirmedOffset)
+    const end = endOffset?.baseOffset ?? 0n
+    model.maxCompactedOffset = Math.max(model.maxCompactedOffset, Number(end))
+    this.#compacting.add(log)
+    this.#spawn(`compaction of ${name}`, async () => {
+      const newest = this.#derived.get(name)?.newest
+      const job = {
+        limits: {
+          maxKeyBytes: this.#maxKeyBytes,
+          loadFactor: 0.9,
+          bufferBytes: 4_000,
+          maxBytesPerSecond: Number.MAX_VALUE,
+        },
+        seed: this.random.bytes(8),
+        producerBatchOffsets: newest === undefined ? [] : [BigInt(newest)],
+        nowMs: this.clock.now(),
+        deleteRetentionMs: this.random.pick([0, 1_000]),
+        endOffset: end,
+      }
+      await this.directory.compact(log, job, new LogCompactor(this.disk, this.clock))
+      this.#compacting.delete(log)
+    })
+  }
+
+  /** Begins a flush mode change. */
+  switchMode(name: string): void {
+    const log = this.log(name)
+    const model = this.#model(name)
+    if (model.isSwitching) return
+    model.isSwitching = true
+    const mode = this.random.pick(flushModes.filter((candidate) => candidate !== log.flushMode))
+    this.#spawn(`flush mode change of ${name} to ${mode}`, async () => {
+      await this.directory.setFlushMode(log, mode)
+      model.isSwitching = false
+      model.confirm(Number(log.confirmedOffset), mode)
+    })
+  }
+
+  checkpoint(): void {
+    this.#spawn('checkpoint', () => this.directory.checkpoint())
+  }
+
+  /** Begins a read, by default from a random offset. */
+  read(name: string, offset = this.#randomOffset(name)): void {
+    const log = this.log(name)
+    const model = this.#model(name)
+    const upTo = log.confirmedOffset
+    if (BigInt(offset) === upTo) return
+    const maxBytes = 1 + this.random.below(3_000)
+    const { truncationCount, isTruncating } = log
+    this.#spawn(`read of ${name} at ${offset}`, async () => {
+      const bytes = await log.read({ offset: BigInt(offset), maxBytes, upTo, minOneBatch: true })
+      if (model.state !== 'live' || log.logStartOffset > BigInt(offset)) return
+      const values = valuesIn(bytes)
+      const isTruncated = isTruncating || log.isTruncating || log.truncationCount > truncationCount
+      if (values.size === 0 && isTruncated) return
+      if (!values.has(offset) && !model.mayBeCompacted(offset))
+        throw new Error(`Missing record at offset ${offset}`)
+      for (const [recordOffset, value] of values) {
+        if (model.valueAt(recordOffset) !== value)
+          throw new Error(`Unexpected record at offset ${recordOffset}`)
+      }
+    })
+  }
+
+  /** Stays idle long enough for the directory to flush and checkpoint. */
+  async idle(): Promise<void> {
+    await this.clock.drive(this.clock.sleep(2_500))
+  }
+
+  /** Runs up to `count` simulation steps. */
+  async run(count: number): Promise<void> {
+    await this.clock.settle()
+    for (let i = 0; i < count; i++) if (!(await this.clock.step())) return
+  }
+
+  /** Runs the simulation until `condition` holds. */
+  async until(condition: () => boolean, maxSteps = 5_000): Promise<void> {
+    for (let i = 0; i < maxSteps && !condition(); i++) await this.clock.step()
+    if (!condition()) throw new Error(`Condition not met within ${maxSteps} steps`)
+  }
+
+  /** Runs the simulation until all appends are confirmed. */
+  async waitForConfirmation(): Promise<void> {
+    const logs = [...this.directory.logs.values()]
+    await this.until(() => logs.every((log) => log.confirmedOffset === log.logEndOffset))
+  }
+
+  /** Waits for all in-flight operations. */
+  async settle(): Promise<void> {
+    await this.clock.drive(Promise.all(this.#inFlight))
+  }
+
+  /**
+   * Verifies every log against its model after recovery: durable records exist unchanged at their
+   * offsets, and no record exists that was never appended. The recovered state becomes the new
+   * baseline.
+   */
+  async audit(toleranceOf: (name: string) => LossTolerance = () => 'nothing'): Promise<string[]> {
+    const violations = this.#violations.splice(0)
+    for (const [name, model] of this.models) {
+      const logViolations = await this.#inspect(name, model, toleranceOf(name))
+      violations.push(...logViolations.map((violation) => `${name}: ${violation}`))
+    }
+    this.#hasLostPower = false
+    return violations
+  }
+
+  async #inspect(name: string, model: LogModel, tolerance: LossTolerance): Promise<string[]> {
+    const log = this.directory.logs.get(name)
+    if (log === undefined) return tolerance === 'any loss' ? [] : ['log is missing']
+    if (tolerance === 'flagged loss' && !log.isCorrupt) return ['log is not marked corrupt']
+    if (!log.isLoaded) return tolerance === 'nothing' ? ['log failed to load'] : []
+    const requiredEnd = model.requiredEnd({ hasLostPower: this.#hasLostPower })
+    const isStartSettled =
+      model.start === model.maxStartOffset && this.directory.start.kind === 'crash'
+    const { unexpected, missing, isReported } = await this.clock.drive(
+      inspectLog(log, model, requiredEnd),
+    )
+    const isPartiallyReset = log.isCorrupt && model.mayBePartiallyReset
+    model.adopt({ start: Number(log.logStartOffset), end: Number(log.logEndOffset) })
+    if (tolerance === 'any loss' || (tolerance !== 'nothing' && isReported)) return [...unexpected]
+    const logViolations = isPartiallyReset ? [...unexpected] : [...unexpected, ...missing]
+    if (isStartSettled && log.hasSegmentBelowStart) {
+      // Retention would do the same.
+      await this.clock.drive(this.directory.advanceStartOffset(log, log.logStartOffset))
+      if (log.hasSegmentBelowStart) {
+        logViolations.push(
+          `segment ${log.segments[0]?.baseOffset} remains below the log start offset`,
+        )
+      }
+    }
+    if (tolerance !== 'nothing') return logViolations
+    if (isPartiallyReset) await this.#resetCorruptLog(log, model)
+    else if (isReported) logViolations.push('log is unexpectedly marked corrupt')
+    return logViolations.concat(
+      inspectDerived(log, model, this.#derived.get(name) as NewestBatches),
+    )
+  }
+
+  /** Resets a corrupt log, as a broker does after reporting it to the controller. */
+  async #resetCorruptLog(log: Log, model: LogModel): Promise<void> {
+    log.isCorrupt = false
+    const end = log.logEndOffset
+    model.beginReset(Number(end))
+    await this.clock.drive(this.directory.truncateFullyAndStartAt(log, end))
+    model.completeReset(log.logId.toString('hex'))
+  }
+
+  #open(): Promise<LogDirectory> {
+    return LogDirectory.open({
+      path: '/data',
+      fileSystem: this.disk,
+      clock: this.clock,
+      random: this.random,
+      logger: silentLogger,
+      openFiles: new OpenFiles(this.disk, 100),
+      ...this.#sizes,
+      configOf: () => config,
+      onOffline: (error) => {
+        this.offline = error
+        if (!this.mayFail) this.#violations.push(error.message)
+      },
+    })
+  }
+
+  async #adopt(name: string, log: Log): Promise<void> {
+    const model = this.models.get(name)
+    if (model === undefined) {
+      this.#violations.push(`${name}: deleted log reappeared`)
+      await this.clock.drive(this.directory.deleteLog(log))
+      return
+    }
+    const logId = log.logId.toString('hex')
+    model.logId ??= logId
+    model.isSwitching = false
+    if (model.resetOffset !== undefined && model.logId !== logId) model.completeReset(logId)
+    if (model.logId !== logId)
+      this.#violations.push(`${name}: log id is ${logId}, expected ${model.logId}`)
+    model.state = 'live'
+    await this.clock.drive(this.#loadAndTrack(name, log, model))
+  }
+
+  async #loadAndTrack(name: string, log: Log, model: LogModel): Promise<void> {
+    const derived = new NewestBatches()
+    this.#derived.set(name, derived)
+    await this.directory.load(log, derived)
+    log.onConfirmed = () => {
+      const { failures } = this.disk
+      if (failures.length > 0)
+        this.#violations.push(`${name}: append acknowledged after ${failures}`)
+      model.confirm(Number(log.confirmedOffset), log.flushMode)
+    }
+  }
+
+  #randomRecords(serial: number, valueBytes: number): AppendedRecord[] {
+    return Array.from({ length: 1 + this.random.below(3) }, (_, index) => ({
+      key: `key-${this.random.below(this.#keyCount)}`,
+      value: this.random.chance(0.1)
+        ? null
+        : `${serial}/${index}:${'x'.repeat(this.random.below(valueBytes))}`,
+    }))
+  }
+
+  /** Returns a random valid log start offset. */
+  #randomOffset(name: string): number {
+    const { logStartOffset, confirmedOffset } = this.log(name)
+    return Number(logStartOffset) + this.random.below(Number(confirmedOffset - logStartOffset) + 1)
+  }
+
+  /** Returns a random truncation offset, biased toward the log end as on real followers. */
+  #randomEndOffset(name: string): number {
+    const { logStartOffset, logEndOffset } = this.log(name)
+    const range = Number(logEndOffset - logStartOffset) + 1
+    const maxDistance = this.random.chance(0.5) ? Math.min(range, 20) : range
+    // Compacted records are committed and are never truncated.
+    return Math.max(
+      this.#model(name).maxCompactedOffset,
+      Number(logEndOffset) - this.random.below(maxDistance),
+    )
+  }
+
+  #model(name: string): LogModel {
+    return this.models.get(name) as LogModel
+  }
+
+  /** Runs `task` in the background. It never completes if the process is killed first. */
+  #spawn(description: string, task: () => Promise<void>): void {
+    const inFlight = task()
+      .catch((error: unknown) => {
+        if (this.offline === undefined) this.#violations.push(`${description}: ${error}`)
+      })
+      .finally(() => this.#inFlight.delete(inFlight))
+    this.#inFlight.add(inFlight)
+  }
+}

@@ -1,0 +1,90 @@
+import { SimulatedClock } from '@naru/fakes'
+import { kafkaErrors } from '@naru/model'
+import {
+  type CompressionType,
+  compress,
+  compressionOf,
+  compressionTypes,
+  encodeBatch,
+  readBatchHeader,
+  recordsOf,
+  withCompression,
+} from '@naru/records'
+import { expect, it, vi } from 'vitest'
+import { type ProduceResult, produce } from '../records/produce.ts'
+import { assignment, startReplica } from '../testing/single-replica.ts'
+import { offsetForTimestamp } from './timestamp-lookup.ts'
+
+const value = Buffer.alloc(1_000_000, 'naru')
+const records = [1n, 2n, 3n, 4n, 5n].map((timestamp) => ({
+  key: null,
+  value,
+  headers: [],
+  timestamp,
+}))
+const large = (compression: CompressionType) => encodeBatch(records, { compression })
+const small = () => encodeBatch([{ key: null, value: null, headers: [], timestamp: 0n }])
+
+async function startLeader(compressionType = 'producer', maxMessageBytes = 8 << 20) {
+  const clock = new SimulatedClock()
+  const { replica } = await clock.drive(startReplica(clock, { ...assignment, leader: 1 }))
+  replica.config = { ...replica.config, compressionType, maxMessageBytes }
+  // zlib works in real time, so there is no bound on the simulated steps.
+  const drive = <T>(promise: Promise<T>) => clock.drive(promise, Number.POSITIVE_INFINITY)
+  const send = (bytes: Buffer) =>
+    new Promise<ProduceResult>((resolve) =>
+      produce(replica, { bytes, produceVersion: 9, acks: 0, timeoutMs: 0 }, resolve),
+    )
+  return { clock, drive, replica, send }
+}
+
+it.each(compressionTypes)('streams a large %s batch, in order with later ones', async (type) => {
+  const { drive, replica, send } = await startLeader()
+  const results = Promise.all([small(), large(type), small()].map(send))
+  expect(replica.log.logEndOffset).toBe(1n)
+  expect((await drive(results)).map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 6n])
+  expect(await drive(offsetForTimestamp(replica, 4n, 7n))).toMatchObject({ offset: 4n })
+})
+
+it.each(compressionTypes)('rejects a large %s batch that is truncated', async (type) => {
+  const { drive, send } = await startLeader()
+  const batch = large(type)
+  const truncated = withCompression(readBatchHeader(batch), type, [batch.subarray(61, -3)])
+  const [first, second] = await drive(Promise.all([send(truncated), send(small())]))
+  expect([first.error, second.baseOffset]).toEqual([kafkaErrors.INVALID_RECORD, 0n])
+})
+
+it.each(compressionTypes)('recompresses a large batch to %s', async (type) => {
+  const { drive, replica, send } = await startLeader(type === 'none' ? 'uncompressed' : type)
+  await drive(send(large(type === 'lz4' ? 'zstd' : 'lz4')))
+  const stored = await drive(
+    replica.log.read({ offset: 0n, upTo: 5n, maxBytes: 1, minOneBatch: true }),
+  )
+  expect(compressionOf(readBatchHeader(stored).attributes)).toBe(type)
+  expect(recordsOf(stored).filter((record) => record.value?.equals(value))).toHaveLength(5)
+})
+
+it('rejects a batch that recompression makes too large', async () => {
+  const { drive, send } = await startLeader('uncompressed', 1 << 20)
+  expect((await drive(send(large('zstd')))).error).toBe(kafkaErrors.MESSAGE_TOO_LARGE)
+})
+
+it('rejects a batch that decompresses to more than 256 MiB', async () => {
+  const { drive, send } = await startLeader()
+  // A record of 2^30 bytes, whose key has 2^29.
+  const start = compress('lz4', Buffer.from('80808080080000008080808004', 'hex'))
+  const frames = [start, ...Array<Buffer>(270).fill(compress('lz4', value))]
+  const result = await drive(send(withCompression(readBatchHeader(small()), 'lz4', frames)))
+  expect(result.message).toContain('exceeds the limit of 268435456 bytes')
+})
+
+it('defers small batches once the time slice of the event-loop tick is exhausted', async () => {
+  const { clock, drive, replica, send } = await startLeader()
+  const first = send(small())
+  const slow = vi.spyOn(clock, 'monotonic').mockReturnValue(clock.monotonic() + 100)
+  const second = send(small())
+  slow.mockRestore()
+  const results = Promise.all([first, second, send(small())])
+  expect(replica.log.logEndOffset).toBe(1n)
+  expect((await drive(results)).map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 2n])
+})

@@ -1,0 +1,113 @@
+import { silentLogger } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
+import { type Rejection, rejectWith } from '@naru/metadata'
+import { kafkaErrors } from '@naru/model'
+import { beforeEach, expect, it } from 'vitest'
+import type { LocalReplica } from './local-replica.ts'
+import { LostReplicas } from './lost-replicas.ts'
+
+type Options = ConstructorParameters<typeof LostReplicas>[0]
+
+class TestEnvironment {
+  readonly clock = new SimulatedClock()
+  /** Observed events, in order. */
+  readonly events: string[] = []
+  rejections: Rejection[] = []
+  isGivenUp = true
+  readonly membership: { brokerEpoch: bigint | undefined } = { brokerEpoch: 5n }
+  readonly corruptReplica = this.createReplica(0, { isCorrupt: true })
+  readonly lost = new LostReplicas({
+    nodeId: 1,
+    clock: this.clock,
+    logger: silentLogger,
+    metadata: {
+      membership: this.membership,
+      submit: async ({ isStarting, brokerEpoch, replicas }: Parameters<Submit>[0]) => {
+        const summary = replicas.map(({ partition, lost }) => `${partition} ${lost}`).join()
+        this.events.push(`${isStarting ? 'start' : 'run'} ${brokerEpoch}: ${summary}`)
+        const { isGivenUp } = this
+        return (
+          this.rejections.shift() ?? {
+            replicas: replicas.map((entry) => ({ ...entry, isGivenUp })),
+          }
+        )
+      },
+    } as unknown as Options['metadata'],
+    partitions: {
+      all: () => [this.corruptReplica, this.createReplica(1)],
+      missingReplicas: () => [{ topicId: 't', partition: 2, lost: 'everything' }],
+      createMissingReplicas: async () => {
+        this.events.push('created')
+        return []
+      },
+      recreate: async ({ partition }: LocalReplica) =>
+        void this.events.push(`recreated ${partition}`),
+    } as unknown as Options['partitions'],
+  })
+
+  createReplica(partition: number, { isCorrupt = false } = {}): LocalReplica {
+    const record = (event: string) => () => void this.events.push(`${event} ${partition}`)
+    const directory = { offline: undefined, checkpoint: async () => record('checkpoint')() }
+    const log = { isCorrupt, name: `orders-${partition}`, corruption: undefined }
+    const roles = { suspend: record('withdrawn'), retain: record('kept') }
+    return { topicId: 't', partition, log, directory, ...roles } as unknown as LocalReplica
+  }
+}
+
+type Submit = (command: {
+  readonly isStarting: boolean
+  readonly brokerEpoch: bigint
+  readonly replicas: readonly { readonly partition: number; readonly lost: string }[]
+}) => Promise<object>
+
+let env: TestEnvironment
+beforeEach(() => {
+  env = new TestEnvironment()
+})
+
+it('losses found at startup are reported once, before empty logs are created', async () => {
+  await env.lost.report(7n)
+  expect(env.events).toEqual(['start 7: 0 end,2 everything', 'created', 'checkpoint 0'])
+  expect(env.corruptReplica.log.isCorrupt).toBe(false)
+})
+
+it('a report is retried until the controller responds', async () => {
+  env.rejections = [rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'timed out')]
+  await env.clock.drive(env.lost.report(7n))
+  expect(env.events.filter((entry) => entry.startsWith('start'))).toHaveLength(2)
+  expect(env.events.at(2)).toBe('created')
+})
+
+it('a report with a stale broker epoch is left to the next registration', async () => {
+  env.rejections = [rejectWith(kafkaErrors.STALE_BROKER_EPOCH, 'stale epoch')]
+  await env.clock.drive(env.lost.report(7n))
+  expect(env.events).toEqual(['start 7: 0 end,2 everything'])
+  expect(env.corruptReplica.log.isCorrupt).toBe(true)
+})
+
+it('a live replica is withdrawn before the report, and recreated once the controller releases it', async () => {
+  env.lost.add(env.createReplica(3))
+  await env.clock.settle()
+  expect(env.events).toEqual(['withdrawn 3', 'run 5: 3 everything', 'recreated 3'])
+})
+
+it('the last complete replica is retained', async () => {
+  env.isGivenUp = false
+  env.lost.add(env.createReplica(3))
+  await env.clock.settle()
+  expect(env.events.slice(2)).toEqual(['kept 3'])
+})
+
+it('a report waits for registration and is retried after a rejection', async () => {
+  env.membership.brokerEpoch = undefined
+  env.lost.add(env.createReplica(3))
+  await env.clock.step()
+  expect(env.events).toEqual(['withdrawn 3'])
+  env.membership.brokerEpoch = 6n
+  env.rejections = [rejectWith(kafkaErrors.STALE_BROKER_EPOCH, 'stale epoch')]
+  for (let steps = 0; steps < 10 && env.events.at(-1) !== 'recreated 3'; steps++) {
+    await env.clock.step()
+  }
+  expect(env.events.filter((entry) => entry.startsWith('run 6'))).toHaveLength(2)
+  expect(env.events.at(-1)).toBe('recreated 3')
+})

@@ -1,0 +1,124 @@
+import { silentLogger } from '@naru/base'
+import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
+import { type Log, LogCompactor, LogDirectory, OpenFiles } from '@naru/log'
+import type { CompactionConfig } from '@naru/model'
+import { type BatchOptions, encodeBatch, readBatchHeader } from '@naru/records'
+import { CompactionTask } from '../cleanup/compaction-task.ts'
+import type { LocalReplica } from '../partitions/local-replica.ts'
+import { PartitionState } from '../partitions/partition-state.ts'
+
+const name = 'orders-0'
+const journal = { fileCount: 3, fileBytes: 16 << 10, maxFileBytes: 16 << 10, maxFileCount: 3 }
+const config = {
+  segmentBytes: 4_000,
+  segmentMs: 60_000,
+  segmentIndexBytes: 1 << 20,
+  indexIntervalBytes: 200,
+  retentionMs: -1,
+  retentionBytes: -1,
+  fileDeleteDelayMs: 0,
+}
+
+/** One log with its producer state and epoch cache, on a simulated disk. */
+export class TestLog {
+  readonly clock = new SimulatedClock()
+  readonly random = new SeededRandom(1)
+  readonly disk = new SimulatedDisk(this.clock, this.random)
+  readonly state = new PartitionState()
+  directory!: LogDirectory
+  log!: Log
+
+  static async open(): Promise<TestLog> {
+    const test = new TestLog()
+    await test.clock.drive(test.#open())
+    return test
+  }
+
+  async restart(): Promise<void> {
+    await this.clock.drive(this.directory.close())
+    await this.clock.drive(this.#open())
+  }
+
+  /** Appends one record, and waits until it is written. */
+  async append(key: string, timestamp: bigint, options: BatchOptions = {}): Promise<Buffer> {
+    const { log } = this
+    const record = { key: Buffer.from(key), value: Buffer.from('v'), headers: [], timestamp }
+    const batch = encodeBatch([record], {
+      baseOffset: log.logEndOffset,
+      leaderEpoch: 0,
+      ...options,
+    })
+    const header = readBatchHeader(batch)
+    log.append(batch, header)
+    this.state.replay(header)
+    while (log.confirmedOffset < log.logEndOffset) await this.advance(1)
+    return batch
+  }
+
+  /** Runs one round of the cleaner, and rejects if that logs an error. */
+  clean(policy: Partial<CompactionConfig> = {}): Promise<void> {
+    const { clock, random, disk, log, directory } = this
+    const defaults = { minLagMs: 0, maxLagMs: Infinity, minDirtyRatio: 0, deleteRetentionMs: 0 }
+    const replica = {
+      log,
+      directory,
+      isOnline: true,
+      config: { compaction: { ...defaults, ...policy } },
+      open: async () => {},
+      readable: () => ({ isLeader: true, lastStableOffset: log.confirmedOffset }),
+      producers: async () => this.state.producers,
+    } as unknown as LocalReplica
+    const error = (event: string, cause: unknown) => {
+      throw new Error(event, { cause })
+    }
+    const task = new CompactionTask({
+      partitions: {
+        *all() {
+          yield replica
+        },
+      },
+      clock,
+      random,
+      logger: { ...silentLogger, error },
+      cleanerConfig: () => ({
+        intervalMs: 0,
+        threads: 1,
+        limits: {
+          maxKeyBytes: 1 << 20,
+          loadFactor: 0.9,
+          bufferBytes: 4_000,
+          maxBytesPerSecond: 1e9,
+        },
+      }),
+      openCompactor: () => new LogCompactor(disk, clock),
+    })
+    return clock.drive(task.runOnce())
+  }
+
+  advance(ms: number): Promise<void> {
+    return this.clock.drive(this.clock.sleep(ms))
+  }
+
+  async #open(): Promise<void> {
+    const { clock, random, disk } = this
+    await disk.makeDirectory('/data')
+    this.directory = await LogDirectory.open({
+      path: '/data',
+      fileSystem: disk,
+      clock,
+      random,
+      logger: silentLogger,
+      openFiles: new OpenFiles(disk, 100),
+      journal,
+      configOf: () => config,
+      onOffline: (error) => {
+        throw error
+      },
+    })
+    const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
+    this.log =
+      this.directory.logs.get(name) ??
+      (await this.directory.createLog({ name, topicId, firstOffset: 0n, flushMode: 'ack', config }))
+    await this.directory.load(this.log, this.state)
+  }
+}
