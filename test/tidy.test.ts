@@ -22,6 +22,8 @@ const extraImports: Readonly<Record<string, readonly string[]>> = {
   cli: ['broker'],
   broker: ['client'],
   'grpc-api': ['client'],
+  // Its brokers are `naru start` processes.
+  testing: ['cli'],
 }
 /** Within `server`, a package imports only from earlier layers. */
 const serverLayers: readonly (readonly string[])[] = [

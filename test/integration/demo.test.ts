@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { findFreeBasePort } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -63,7 +63,7 @@ it('exits and cleans up when interrupted during a broker restart', async () => {
 }, 240_000)
 
 it('fails when acknowledged records are deleted, and restarts the killed broker through its launcher', async () => {
-  const port = await findFreeBasePort(3)
+  const port = (await leasePorts(3)).basePort
   const launcher = startNaru(['dev', '--directory', directory, '--port', String(port), '--json'], {
     timeoutMs: maxRunMs,
   })
@@ -106,7 +106,7 @@ it('exits with the broker error when every record is rejected', async () => {
 }, 240_000)
 
 it('performs a rolling restart without errors while `naru top` shows the load', async () => {
-  const port = await findFreeBasePort(3)
+  const port = (await leasePorts(3)).basePort
   const launcher = startNaru(['dev', '--directory', directory, '--port', String(port), '--json'], {
     timeoutMs: maxRunMs,
   })

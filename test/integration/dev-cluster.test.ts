@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
-import { findFreeBasePort, isListening } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { isListening, leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 
@@ -18,7 +18,7 @@ let launchers: ReturnType<typeof startNaru>[]
 beforeEach(async () => {
   launchers = []
   directory = mkdtempSync(join(tmpdir(), 'naru-dev-cluster-'))
-  port = await findFreeBasePort(3)
+  port = (await leasePorts(3)).basePort
 })
 
 afterEach(async () => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { findFreeBasePort } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
 import { startNaruOnTerminal } from '../support/naru.ts'
 
 let directory: string
@@ -17,7 +17,7 @@ afterEach(() => {
 })
 
 it('kills a broker, shows the resulting events, restarts it and quits', async () => {
-  const args = ['dev', '--directory', directory, '--port', String(await findFreeBasePort(3))]
+  const args = ['dev', '--directory', directory, '--port', String((await leasePorts(3)).basePort)]
   const { child, ended, until, output } = startNaruOnTerminal(args, { timeoutMs: 100_000 })
   const press = (keys: string) => child.stdin.write(keys)
   await until('k kill a broker')

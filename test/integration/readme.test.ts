@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { findFreeBasePort } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
 import { eventually } from '../support/eventually.ts'
 import { isInstalled } from '../support/installed.ts'
 import { startNaru } from '../support/naru.ts'
@@ -18,7 +18,7 @@ let launcher: ReturnType<typeof startNaru>
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'naru-readme-'))
-  port = await findFreeBasePort(3)
+  port = (await leasePorts(3)).basePort
   launcher = startNaru(['dev', '--port', String(port), '--directory', directory, '--json'])
   await launcher.until('cluster-ready')
 })

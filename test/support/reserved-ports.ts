@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import net from 'node:net'
 
 /**
- * Below the ephemeral port range and above the range of `findFreeBasePort`. Each vitest worker has
+ * Below the ephemeral port range and above the range of `leasePorts`. Each vitest worker has
  * its own subrange, so no other test takes a port while its broker is down.
  */
 const basePort = 20_000

@@ -8,6 +8,8 @@ export interface BrokerExit {
   readonly signal: NodeJS.Signals | null
   /** The last lines of stdout and stderr. */
   readonly lastLines: readonly string[]
+  /** Set if the launcher killed the broker because it did not become ready in time. */
+  readonly timedOutAfterMs?: number | undefined
 }
 
 /** Returns `with code 1` or `on SIGKILL`, for example. */
@@ -26,6 +28,11 @@ const sigkillHint =
 
 /** `name` identifies the broker in the message. */
 export function brokerExitFailure(exit: BrokerExit, name = `Broker ${exit.nodeId}`): Failure {
-  const hint = exit.signal === 'SIGKILL' ? sigkillHint : `Last output:\n${errorOutput(exit)}`
+  const output = `Last output:\n${errorOutput(exit)}`
+  if (exit.timedOutAfterMs !== undefined) {
+    const message = `${name} was not ready after ${exit.timedOutAfterMs} ms and was killed`
+    return new Failure('BROKER_EXITED', message, { hint: output })
+  }
+  const hint = exit.signal === 'SIGKILL' ? sigkillHint : output
   return new Failure('BROKER_EXITED', `${name} exited ${describeExit(exit)}`, { hint })
 }

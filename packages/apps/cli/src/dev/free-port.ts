@@ -1,21 +1,36 @@
+import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import net from 'node:net'
-import { hasPorts, portsOf } from './port-layout.ts'
+import { Failure } from '../failure.ts'
+import { maxBrokers, portsOf } from './port-layout.ts'
+
+/** Below the ephemeral range, so that no outgoing connection takes a restarting broker's port. */
+const firstPort = 15_000
+/** A block has the four listener ranges of the port layout, followed by a range of lock ports. */
+const blockSize = 5 * maxBrokers
+const blockCount = 10
+const maxAttempts = 1000
+
+export interface PortLease extends Disposable {
+  /** Kafka port of broker 1. */
+  readonly basePort: number
+}
 
 /**
- * Below the ephemeral port range, so that no outgoing connection takes a restarting broker's port.
+ * Reserves free listener ports for a cluster. The holder listens on one lock port per broker, so
+ * leases never overlap, even across processes or while a broker is down, and the kernel releases
+ * them when the holder exits.
  */
-const range = { first: 15_000, last: 19_600 } as const
-
-/** Finds a base port for which all listener ports of all brokers are currently free. */
-export async function findFreeBasePort(brokers: number): Promise<number> {
-  for (;;) {
-    const basePort = range.first + Math.floor(Math.random() * (range.last - range.first))
-    if (!hasPorts(brokers, basePort)) continue
-    const ids = Array.from({ length: brokers }, (_, index) => index + 1)
-    const ports = ids.flatMap((nodeId) => Object.values(portsOf(nodeId, basePort)))
-    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return basePort
+export async function leasePorts(brokers: number): Promise<PortLease> {
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
+    const block = firstPort + randomInt(blockCount) * blockSize
+    const lease = await tryLease(block + randomInt(maxBrokers - brokers + 1), brokers)
+    if (lease !== undefined) return lease
   }
+  const range = `${firstPort}-${firstPort + blockCount * blockSize - 1}`
+  throw new Failure('ADDRESS_IN_USE', `No free ports for ${brokers} brokers in ${range}`, {
+    hint: 'Run fewer temporary clusters at the same time',
+  })
 }
 
 export async function isListening(port: number): Promise<boolean> {
@@ -30,15 +45,29 @@ export async function isListening(port: number): Promise<boolean> {
   }
 }
 
-/** Checks the wildcard address. */
-async function isFree(port: number): Promise<boolean> {
-  const server = net.createServer().listen(port)
-  try {
-    await once(server, 'listening')
-  } catch {
-    return false
+async function tryLease(basePort: number, brokers: number): Promise<PortLease | undefined> {
+  using locks = new DisposableStack()
+  for (let nodeId = 1; nodeId <= brokers; nodeId++) {
+    const ports = portsOf(nodeId, basePort)
+    const lock = await tryListen(ports.http + maxBrokers, '127.0.0.1')
+    if (lock === undefined) return undefined
+    locks.defer(() => lock.close())
+    for (const port of Object.values(ports)) {
+      await using probe = await tryListen(port)
+      if (probe === undefined) return undefined
+    }
   }
-  server.close()
-  await once(server, 'close')
-  return true
+  return Object.assign(locks.move(), { basePort })
+}
+
+/** Returns undefined if the port is in use. `host` defaults to the wildcard address. */
+async function tryListen(port: number, host?: string): Promise<net.Server | undefined> {
+  const server = net.createServer((socket) => socket.destroy())
+  try {
+    await once(server.listen({ port, host, exclusive: true }), 'listening')
+    return server.unref()
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') return undefined
+    throw error
+  }
 }

@@ -1,5 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { dirname, join } from 'node:path'
+import type { Writable } from 'node:stream'
+import { entryPoint as defaultEntryPoint } from '../entry-point.ts'
 import type { BrokerExit } from './broker-exit.ts'
 import type { BrokerSpec } from './broker-specs.ts'
 import { RotatingLog } from './rotating-log.ts'
@@ -23,6 +25,17 @@ export interface ReadyBroker extends ReadyMessage {
   readonly pid: number
 }
 
+export interface LaunchOptions {
+  /** Script to fork with the `start` command. Defaults to this CLI. */
+  readonly entryPoint?: string
+  /** Defaults to the environment of this process. */
+  readonly env?: NodeJS.ProcessEnv
+  /** Held open by the broker until it exits. See `createTemporaryDirectory`. */
+  readonly reaperPipe?: Writable
+  /** A broker that is not ready in time is killed. Unlimited by default. */
+  readonly startupTimeoutMs?: number
+}
+
 /** Created next to each broker's config file. */
 export const logFileName = 'broker.log'
 const maxTailLines = 20
@@ -37,12 +50,18 @@ export class LocalBroker {
   readonly #process: ChildProcess
   readonly #log: RotatingLog
   #tail = ''
+  #timedOutAfterMs: number | undefined
 
-  constructor({ nodeId, file, settings }: BrokerSpec, entryPoint: string) {
+  constructor({ nodeId, file, settings }: BrokerSpec, options: LaunchOptions) {
+    const { entryPoint = defaultEntryPoint, env, reaperPipe, startupTimeoutMs } = options
     this.nodeId = nodeId
     this.#log = new RotatingLog(join(dirname(file), logFileName))
     const flags = settings.flatMap((setting) => ['--set', setting])
-    const child = fork(entryPoint, ['start', '-c', file, ...flags], { execArgv: [], silent: true })
+    const child = fork(entryPoint, ['start', '-c', file, ...flags], {
+      execArgv: [],
+      env,
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc', reaperPipe ?? 'ignore'],
+    })
     this.#process = child
     for (const stream of [child.stdout, child.stderr]) {
       stream?.setEncoding('utf8').on('data', (text: string) => this.#captureOutput(text))
@@ -55,6 +74,7 @@ export class LocalBroker {
       })
     })
     this.exited = this.#waitForExit(child, nodeId)
+    if (startupTimeoutMs !== undefined) this.#killUnlessReady(startupTimeoutMs)
   }
 
   /** A broker shuts down when the IPC channel to its launcher closes. */
@@ -64,6 +84,14 @@ export class LocalBroker {
 
   kill(): void {
     this.#process.kill('SIGKILL')
+  }
+
+  #killUnlessReady(timeoutMs: number): void {
+    const timer = setTimeout(() => {
+      this.#timedOutAfterMs = timeoutMs
+      this.kill()
+    }, timeoutMs)
+    void Promise.race([this.ready, this.exited]).then(() => clearTimeout(timer))
   }
 
   async #waitForExit(child: ChildProcess, nodeId: number): Promise<BrokerExit> {
@@ -82,7 +110,7 @@ export class LocalBroker {
     if (child.pid !== undefined) await Promise.all(streams)
     this.isRunning = false
     const lastLines = this.#tail.trimEnd().split('\n').slice(-maxTailLines)
-    return { nodeId, code, signal, lastLines }
+    return { nodeId, code, signal, lastLines, timedOutAfterMs: this.#timedOutAfterMs }
   }
 
   #captureOutput(text: string): void {

@@ -1,9 +1,8 @@
 /** Runs brokers as local child processes. */
-import { entryPoint as defaultEntryPoint } from '../entry-point.ts'
 import type { BrokerControl } from './broker-control.ts'
 import { type BrokerExit, brokerExitFailure } from './broker-exit.ts'
 import type { BrokerSpec } from './broker-specs.ts'
-import { LocalBroker, type ReadyBroker } from './local-broker.ts'
+import { type LaunchOptions, LocalBroker, type ReadyBroker } from './local-broker.ts'
 
 interface AllReady {
   readonly state: 'ready'
@@ -15,9 +14,7 @@ interface Exited {
   readonly exit: BrokerExit
 }
 
-export interface LocalClusterOptions {
-  /** Script to fork with the `start` command. Defaults to this CLI. */
-  readonly entryPoint?: string
+export interface LocalClusterOptions extends LaunchOptions {
   /** Called after every startup, including restarts. */
   readonly onReady?: (ready: ReadyBroker) => void
   /** Called after every exit, including requested ones. `running` counts the remaining brokers. */
@@ -124,8 +121,8 @@ export class LocalCluster implements BrokerControl {
   }
 
   #launch(spec: BrokerSpec): LocalBroker {
-    const { entryPoint = defaultEntryPoint, onReady, onExit } = this.#options
-    const broker = new LocalBroker(spec, entryPoint)
+    const { onReady, onExit } = this.#options
+    const broker = new LocalBroker(spec, this.#options)
     this.#brokers.delete(spec.nodeId)
     this.#brokers.set(spec.nodeId, broker)
     void broker.ready.then((ready) => onReady?.(ready))

@@ -1,0 +1,77 @@
+/** The throwaway cluster behind `naru demo` and `@naru/testing`. */
+import { dirname, join } from 'node:path'
+import { brokerExitFailure } from './broker-exit.ts'
+import { planBrokers, writeFiles } from './broker-specs.ts'
+import { leasePorts } from './free-port.ts'
+import { logFileName } from './local-broker.ts'
+import { LocalCluster } from './local-cluster.ts'
+import { portsOf } from './port-layout.ts'
+import { createTemporaryDirectory } from './temporary-directory.ts'
+
+export { Failure } from '../failure.ts'
+export { maxBrokers } from './port-layout.ts'
+
+export interface TemporaryClusterOptions {
+  readonly brokers: number
+  /** Returns a broker's config overrides, as `key=value`. */
+  readonly settingsOf?: (nodeId: number) => readonly string[]
+  readonly startupTimeoutMs?: number
+}
+
+/** Addresses are `host:port` and do not change across restarts. */
+export interface TemporaryBroker {
+  readonly nodeId: number
+  readonly kafka: string
+  readonly grpc: string
+  /** Serves the health probes. */
+  readonly http: string
+  /** Path of the broker's output, as JSON lines. */
+  readonly logFile: string
+}
+
+export interface TemporaryCluster extends AsyncDisposable {
+  readonly bootstrap: string
+  readonly brokers: readonly TemporaryBroker[]
+  readonly directory: string
+  readonly control: LocalCluster
+}
+
+/** Starts brokers on free ports, in a temporary directory. Disposal kills them and deletes it. */
+export async function launchTemporaryCluster({
+  brokers: count,
+  settingsOf = () => [],
+  startupTimeoutMs = 60_000,
+}: TemporaryClusterOptions): Promise<TemporaryCluster> {
+  await using stack = new AsyncDisposableStack()
+  const { basePort } = stack.use(await leasePorts(count))
+  const { path: directory, reaperPipe } = stack.use(await createTemporaryDirectory('naru-cluster-'))
+  const specs = planBrokers(directory, [], { count, port: basePort }).map((spec) => ({
+    ...spec,
+    settings: [...spec.settings, ...settingsOf(spec.nodeId)],
+  }))
+  writeFiles(specs)
+  const control = new LocalCluster(specs, { env: isolatedEnv(), reaperPipe, startupTimeoutMs })
+  stack.defer(async () => {
+    await control.stopAll(0)
+  })
+  const outcome = await control.started()
+  if (outcome.state === 'ended') throw brokerExitFailure(outcome.exit)
+  const brokers = specs.map(({ nodeId, file }) => {
+    const { kafka, grpc, http } = portsOf(nodeId, basePort)
+    return {
+      nodeId,
+      kafka: `localhost:${kafka}`,
+      grpc: `localhost:${grpc}`,
+      http: `localhost:${http}`,
+      logFile: join(dirname(file), logFileName),
+    }
+  })
+  const bootstrap = brokers.map(({ kafka }) => kafka).join(',')
+  return Object.assign(stack.move(), { bootstrap, brokers, directory, control })
+}
+
+/** Variables meant for another cluster, such as `KAFKA_LOG_DIRS`, must not configure this one. */
+function isolatedEnv(): NodeJS.ProcessEnv {
+  const entries = Object.entries(process.env)
+  return Object.fromEntries(entries.filter(([name]) => !/^(KAFKA_|_?NARU_)/.test(name)))
+}

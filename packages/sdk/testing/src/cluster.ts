@@ -1,0 +1,130 @@
+import {
+  Failure,
+  launchTemporaryCluster,
+  maxBrokers,
+  type TemporaryBroker,
+} from '@naru/cli/temporary-cluster'
+
+/** Broker configs by name, as in `server.properties`. */
+export type BrokerConfig = Readonly<Record<string, string | number | boolean>>
+
+export interface ClusterOptions {
+  /** Node ids start at 1, and the first three brokers are the quorum voters. Default: 1. */
+  readonly brokers?: number
+  /** Overrides for all brokers, or a function that returns them for each broker. */
+  readonly config?: BrokerConfig | ((nodeId: number) => BrokerConfig)
+  /** Time a broker may take to become ready, at startup and on restart. Default: 60 s. */
+  readonly startupTimeoutMs?: number
+}
+
+export type Broker = TemporaryBroker
+
+/** Methods that take a node id fail with a `RangeError` if there is no such broker. */
+export interface Cluster extends AsyncDisposable {
+  /** The value for `bootstrap.servers`: the Kafka addresses of all brokers, comma-separated. */
+  readonly bootstrap: string
+  /** Sorted by node id, including brokers that are down. */
+  readonly brokers: readonly Broker[]
+  /** Holds the config, data and log of each broker until the cluster is closed. */
+  readonly directory: string
+  broker(nodeId: number): Broker
+  /** Sends SIGKILL and waits for the process to exit. Does nothing if the broker is down. */
+  kill(nodeId: number): Promise<void>
+  /** Performs a controlled shutdown. Does nothing if the broker is down. */
+  stop(nodeId: number): Promise<void>
+  /**
+   * Starts the broker with its previous data and ports, after stopping it if it is running.
+   * Resolves when it serves requests, which requires a quorum; it may not be back in the ISR yet.
+   */
+  restart(nodeId: number): Promise<void>
+  /** Kills all brokers and deletes the directory. Idempotent. */
+  close(): Promise<void>
+}
+
+/** Configs that the reported addresses and the cleanup depend on. */
+const managedConfigs = new Set([
+  'node.id',
+  'broker.id',
+  'log.dir',
+  'log.dirs',
+  'metadata.log.dir',
+  'listeners',
+  'naru.grpc.listeners',
+  'naru.http.listeners',
+  'naru.internal.listeners',
+  'controller.quorum.voters',
+  'controller.quorum.bootstrap.servers',
+])
+const maxTimerMs = 2 ** 31 - 1
+
+/**
+ * Starts broker processes on free loopback ports and waits until all are ready. If one exits or
+ * times out, rejects with the end of its log and leaves nothing behind.
+ */
+export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
+  const { brokers: count = 1, config = {}, startupTimeoutMs = 60_000 } = options
+  checkRange('brokers', count, maxBrokers)
+  checkRange('startupTimeoutMs', startupTimeoutMs, maxTimerMs)
+  const cluster = await launchTemporaryCluster({
+    brokers: count,
+    settingsOf: (nodeId) => toSettings(typeof config === 'function' ? config(nodeId) : config),
+    startupTimeoutMs,
+  }).catch(rethrowWithLog)
+  const { bootstrap, brokers, directory, control } = cluster
+  let closed: PromiseLike<void> | undefined
+
+  function broker(nodeId: number): Broker {
+    checkRange('nodeId', nodeId, count)
+    return brokers[nodeId - 1] as Broker
+  }
+
+  async function kill(nodeId: number): Promise<void> {
+    await control.kill(broker(nodeId).nodeId)
+  }
+
+  async function stop(nodeId: number): Promise<void> {
+    await control.stop(broker(nodeId).nodeId)
+  }
+
+  async function restart(nodeId: number): Promise<void> {
+    await stop(nodeId)
+    if (closed !== undefined) throw new Error(`Cannot restart broker ${nodeId}: cluster is closed`)
+    await control.restart(nodeId).catch(rethrowWithLog)
+  }
+
+  async function close(): Promise<void> {
+    closed ??= cluster[Symbol.asyncDispose]()
+    await closed
+  }
+
+  return {
+    bootstrap,
+    brokers,
+    directory,
+    broker,
+    kill,
+    stop,
+    restart,
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}
+
+function toSettings(config: BrokerConfig): string[] {
+  return Object.entries(config).map(([name, value]) => {
+    if (managedConfigs.has(name)) {
+      throw new RangeError(`Cannot set ${name}=${value}: startCluster assigns this config`)
+    }
+    return `${name}=${value}`
+  })
+}
+
+function checkRange(name: string, value: number, max: number): void {
+  if (Number.isInteger(value) && value >= 1 && value <= max) return
+  throw new RangeError(`${name} must be an integer from 1 to ${max}, got ${value}`)
+}
+
+/** Test runners print an error's message but not its hint, which holds the broker's log. */
+function rethrowWithLog(error: unknown): never {
+  throw error instanceof Failure ? new Error(`${error.message}\n${error.hint}`) : error
+}
