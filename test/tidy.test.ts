@@ -15,7 +15,7 @@ const groupImports: Readonly<Record<string, readonly string[]>> = {
   sdk: ['common', 'sdk'],
   apps: ['common', 'sdk'],
   connectors: ['common', 'sdk'],
-  tools: ['common', 'core', 'server', 'sdk', 'tools'],
+  tools: ['common', 'core', 'server', 'sdk', 'apps', 'tools'],
 }
 /** Packages that cross the group rules. */
 const extraImports: Readonly<Record<string, readonly string[]>> = {

@@ -1,11 +1,13 @@
-// Runs each `naru bench` command briefly against real brokers. Performance is never asserted.
+// Runs each `npm run bench` command briefly against real brokers. Performance is never asserted.
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { type CommandResult, naru, startNaru } from '../support/naru.ts'
 import { freePort } from '../support/ports.ts'
+import { root } from '../support/sources.ts'
 
+const script = `${root}/packages/tools/bench/src/main.ts`
 /** Generous, because other tests may be loading the machine. */
 const maxRunMs = 200_000
 const shortRun = ['--warm-up', '1ms', '--duration', '300ms', '--megabytes', '1', '--format', 'json']
@@ -21,7 +23,8 @@ afterAll(async () => {
 })
 
 function bench(...args: readonly string[]): Promise<CommandResult> {
-  return naru(['bench', ...args], {
+  return naru(args, {
+    script,
     env: { NARU_BOOTSTRAP: broker.bootstrap },
     timeoutMs: maxRunMs,
   })
@@ -39,6 +42,12 @@ async function runBenchmark(...args: readonly string[]) {
   }
   return items
 }
+
+it('`naru bench` points to `npm run bench`', async () => {
+  const { code, stderr } = await naru(['bench', 'produce', '--rate', '1'])
+  expect(code).toBe(2)
+  expect(stderr).toContain('npm run bench')
+})
 
 const aNumber = expect.any(Number)
 
@@ -128,17 +137,8 @@ it(
   async () => {
     await using other = await BrokerProcess.start()
     await using client = await connect(other.bootstrap, { retryTimeoutMs: maxRunMs })
-    const args = [
-      'bench',
-      'failover',
-      '-b',
-      other.bootstrap,
-      '--duration',
-      '1h',
-      '--format',
-      'json',
-    ]
-    const { child, ended } = startNaru(args, { timeoutMs: maxRunMs })
+    const args = ['failover', '-b', other.bootstrap, '--duration', '1h', '--format', 'json']
+    const { child, ended } = startNaru(args, { script, timeoutMs: maxRunMs })
     const written = await waitForEndOffsetAbove(client, 0n)
     await other.kill()
     await other.restart()

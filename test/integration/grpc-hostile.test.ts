@@ -1,12 +1,13 @@
 // Hostile gRPC traffic gets clear errors, uses bounded memory and does not affect other clients.
 import * as grpc from '@grpc/grpc-js'
+import { residentMb } from '@naru/bench'
 import { type Client, connect, type Producer } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { GrpcMember } from '../support/grpc-member.ts'
 import { GrpcStub, methodsOf, type ServiceName } from '../support/grpc-stub.ts'
+import { memory } from '../support/process-memory.ts'
 
 /** 1 GB in total, which would cost the broker 2 GB without a limit. */
 const largeMessages = 60
@@ -130,16 +131,16 @@ it('rejects a message with millions of records before it exhausts memory', async
   const { ProduceStream } = methodsOf('ProducerService')
   const records = Buffer.alloc(8 << 20).fill(Buffer.from([0x22, 0]))
   const head = Buffer.from([0x12, 0x80, 0x80, 0x80, 0x04])
-  const before = memory(broker.pid).peakMb
+  const before = (await memory(broker.pid)).peakMb
   const messages = [Buffer.concat([head, records])]
   const status = await send(stubOf('ProducerService'), ProduceStream as Method, messages, 20_000)
   expect(status).toMatchObject({ code: grpc.status.INVALID_ARGUMENT })
-  expect(memory(broker.pid).peakMb - before).toBeLessThan(200)
+  expect((await memory(broker.pid)).peakMb - before).toBeLessThan(200)
 })
 
 it('concurrent 16 MB messages do not exhaust memory', async () => {
   const { Produce } = methodsOf('ProducerService')
-  const before = memory(broker.pid).residentMb
+  const before = await residentMb(broker.pid)
   const value = Buffer.alloc((16 << 20) - 100)
   const message = (Produce as Method).requestSerialize({ topic: 'known', records: [{ value }] })
   const senders = Array.from({ length: largeMessages }, () => stubOf('ProducerService'))
@@ -148,11 +149,11 @@ it('concurrent 16 MB messages do not exhaust memory', async () => {
   const codes = new Set((await Promise.all(sending)).map(({ code }) => code))
   // The admitted messages exceed the topic's size limit.
   expect(codes).toEqual(new Set([grpc.status.RESOURCE_EXHAUSTED, grpc.status.INVALID_ARGUMENT]))
-  expect(memory(broker.pid).peakMb - before).toBeLessThan(maxFloodMegabytes)
+  expect((await memory(broker.pid)).peakMb - before).toBeLessThan(maxFloodMegabytes)
 }, 120_000)
 
 it(`admits only ${maxStreams} of ${streams} unread streams`, async () => {
-  const before = memory(broker.pid).residentMb
+  const before = await residentMb(broker.pid)
   const readers = Array.from({ length: connections }, () => stubOf('ConsumerService'))
   const position = { earliest: {} }
   let rejected = 0
@@ -175,7 +176,7 @@ it(`admits only ${maxStreams} of ${streams} unread streams`, async () => {
     return rejected === streams - maxStreams || undefined
   })
   for (let round = 0; round < 5; round++) await expectHealthy()
-  expect(memory(broker.pid).residentMb - before).toBeLessThan(maxGrowthMegabytes)
+  expect((await residentMb(broker.pid)) - before).toBeLessThan(maxGrowthMegabytes)
 
   for (const call of calls) call.cancel()
   await eventually('new streams are admitted again', async () => {
@@ -188,7 +189,7 @@ it(`admits only ${maxStreams} of ${streams} unread streams`, async () => {
 }, 120_000)
 
 it('a slow consumer with a large backlog uses bounded broker memory', async () => {
-  const before = memory(broker.pid).residentMb
+  const before = await residentMb(broker.pid)
   const slow = { group: 'slow', topics: ['backlog'], creditBytes: 10_000 }
   using member = new GrpcMember(broker.grpcAddress, slow, { autoProcess: false })
   let processed = 0
@@ -201,5 +202,5 @@ it('a slow consumer with a large backlog uses bounded broker memory', async () =
   await member.until('some records', () => processed >= 20)
   clearInterval(timer)
   expect(member.batches.length).toBeLessThanOrEqual(processed + 1)
-  expect(memory(broker.pid).residentMb - before).toBeLessThan(50)
+  expect((await residentMb(broker.pid)) - before).toBeLessThan(50)
 })

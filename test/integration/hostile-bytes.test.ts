@@ -1,6 +1,5 @@
-// Hostile bytes on the Kafka port use bounded memory and do not affect other clients.
-import { readFileSync } from 'node:fs'
 import net from 'node:net'
+import { residentMb } from '@naru/bench'
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
@@ -20,11 +19,6 @@ afterAll(async () => {
   await client[Symbol.asyncDispose]()
   await broker[Symbol.asyncDispose]()
 })
-
-function residentMegabytes(): number {
-  const status = readFileSync(`/proc/${broker.pid}/status`, 'utf8')
-  return Number(/VmRSS:\s+(\d+)/.exec(status)?.[1]) / 1024
-}
 
 /** Sends the bytes and waits until the connection closes. */
 function attack(chunks: readonly Buffer[]): Promise<void> {
@@ -67,12 +61,12 @@ it.each<[string, () => Buffer[]]>([
   ],
 ])('%s', { timeout: 60_000 }, async (_, chunks) => {
   await expectHealthy()
-  const before = residentMegabytes()
+  const before = await residentMb(broker.pid)
   const attacks = Array.from({ length: 5 }, () => attack(chunks()))
   await expectHealthy()
   await Promise.all(attacks)
   await expectHealthy()
-  expect(residentMegabytes() - before).toBeLessThan(maxGrowthMegabytes)
+  expect((await residentMb(broker.pid)) - before).toBeLessThan(maxGrowthMegabytes)
 })
 
 it('a client that never reads its responses uses bounded memory', async () => {
@@ -80,14 +74,14 @@ it('a client that never reads its responses uses bounded memory', async () => {
   await Promise.all(
     Array.from({ length: 300 }, () => producer.send({ topic: 'big', value: Buffer.alloc(50_000) })),
   )
-  const before = residentMegabytes()
+  const before = await residentMb(broker.pid)
   const socket = net.connect({ host: '127.0.0.1', port: broker.port })
   socket.on('error', () => {})
   socket.pause()
   await new Promise((resolve) => socket.once('connect', resolve))
   for (let i = 0; i < 2_000; i++) socket.write(fetchBig(i))
   for (let i = 0; i < 20; i++) await expectHealthy()
-  expect(residentMegabytes() - before).toBeLessThan(maxGrowthMegabytes)
+  expect((await residentMb(broker.pid)) - before).toBeLessThan(maxGrowthMegabytes)
   socket.destroy()
 })
 

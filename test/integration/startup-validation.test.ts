@@ -143,8 +143,8 @@ it('rejects a voter that has lost its metadata log without writing', async () =>
 it('rejects a port in use without writing', async () => {
   const server = await tcpTransport.listen({ host: '127.0.0.1', port: 0 }, () => {})
   const address = `127.0.0.1:${server.address.port}`
-  await expectRejection({ listeners: `PLAINTEXT://${address}` }, 'EADDRINUSE', address)
-  await expectRejection({ 'naru.grpc.listeners': address }, 'EADDRINUSE', address)
+  await expectRejection({ listeners: `PLAINTEXT://${address}` }, 'ADDRESS_IN_USE', address)
+  await expectRejection({ 'naru.grpc.listeners': address }, 'ADDRESS_IN_USE', address)
   await server.close()
 })
 

@@ -7,9 +7,9 @@
 import { mkdtempDisposable, open } from 'node:fs/promises'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { cpuSeconds } from '@naru/bench'
 import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
-import { cpuSeconds } from '../../packages/apps/cli/src/process-usage.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { leaderOf, partitionsOf } from '../support/replicated-topic.ts'
@@ -43,10 +43,10 @@ printLatencies('with a follower down', await probe(sleep(baselineMs)))
 const startedMs = performance.now()
 await follower.start()
 const readyMs = performance.now()
-const cpuBefore = cpuOfBrokers()
+const cpuBefore = await cpuOfBrokers()
 printLatencies('during catch-up', await probe(inSync()))
 const seconds = (performance.now() - readyMs) / 1_000
-const busyCores = (cpuOfBrokers() - cpuBefore) / seconds
+const busyCores = ((await cpuOfBrokers()) - cpuBefore) / seconds
 const rate = Math.round(megabytes / seconds)
 const start = Math.round(readyMs - startedMs)
 console.log(`started in ${start} ms, then ${megabytes} MB in ${seconds.toFixed(1)} s: ${rate} MB/s`)
@@ -54,8 +54,9 @@ console.log(`the brokers used ${busyCores.toFixed(2)} of ${availableParallelism(
 await follower.stop()
 printLatencies('during a plain write of the same size', await probe(writeOnly()))
 
-function cpuOfBrokers(): number {
-  return cluster.brokers.reduce((sum, broker) => sum + cpuSeconds(broker.process.pid), 0)
+async function cpuOfBrokers(): Promise<number> {
+  const seconds = await Promise.all(cluster.brokers.map(({ process }) => cpuSeconds(process.pid)))
+  return seconds.reduce((sum, value) => sum + value, 0)
 }
 
 async function createOn(name: string, brokerIds: number[]): Promise<void> {

@@ -4,12 +4,13 @@
  * Usage: node test/performance/compaction.ts [megabytes] [keys]
  */
 import { writeFileSync } from 'node:fs'
+import { cpuSeconds } from '@naru/bench'
 import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
-import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { BrokerDriver } from '../support/broker-driver.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
+import { memory } from '../support/process-memory.ts'
 import { alter, operations } from '../support/requests.ts'
 import { WireClient } from '../support/wire-client.ts'
 import { printLatencies, sleep, writeLatencies, writeTo } from '../support/write-latency.ts'
@@ -36,12 +37,12 @@ await using target = new BrokerDriver(broker.bootstrap)
 await target.createTopic('probe')
 await target.createTopic('big', { configs: { 'retention.ms': '-1' } })
 await write()
-const cpuBefore = cpuSeconds(broker.pid)
+const cpuBefore = await cpuSeconds(broker.pid)
 printLatencies('before', await writeLatencies(broker.bootstrap, 'probe', sleep(baselineMs)))
-const { residentMb } = memory(broker.pid)
+const { residentMb } = await memory(broker.pid)
 // Reset the peak RSS.
-writeFileSync(`/proc/${broker.pid}/clear_refs`, '5')
-const cpuAtStart = cpuSeconds(broker.pid)
+if (process.platform === 'linux') writeFileSync(`/proc/${broker.pid}/clear_refs`, '5')
+const cpuAtStart = await cpuSeconds(broker.pid)
 const startedMs = performance.now()
 const change = alter('big', [['cleanup.policy', operations.set, 'compact']])
 await target.requestRaw(apis.incrementalAlterConfigs, 1, change)
@@ -49,11 +50,11 @@ const compacted = eventually('the log is compacted', compactedLog, timeoutMs)
 printLatencies('meanwhile', await writeLatencies(broker.bootstrap, 'probe', compacted))
 const { ms, bytes, bytesNow } = await compacted
 const probeCpu = ((cpuAtStart - cpuBefore) / baselineMs) * (performance.now() - startedMs)
-const cpu = cpuSeconds(broker.pid) - cpuAtStart - probeCpu
+const cpu = (await cpuSeconds(broker.pid)) - cpuAtStart - probeCpu
 const [from, to] = [bytes / 1e6, bytesNow / 1e6]
 console.log(`compacted ${from.toFixed(0)} MB to ${to.toFixed(0)} MB in ${(ms / 1e3).toFixed(1)} s`)
 console.log(`${(from / (ms / 1e3)).toFixed(0)} MB/s, ${(from / cpu).toFixed(0)} MB per CPU second`)
-console.log(`memory: ${residentMb} MB before, ${memory(broker.pid).peakMb} MB peak`)
+console.log(`memory: ${residentMb} MB before, ${(await memory(broker.pid)).peakMb} MB peak`)
 
 async function write(): Promise<void> {
   const batches = Math.ceil((megabytes * 1e6) / (recordsPerBatch * value.length))

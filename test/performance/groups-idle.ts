@@ -3,9 +3,11 @@
  * seconds, the client default.
  * Usage: node test/performance/groups-idle.ts [groups] [members per group] [seconds]
  */
+
+import { cpuSeconds } from '@naru/bench'
 import { apis } from '@naru/protocol'
-import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { eventually } from '../support/eventually.ts'
+import { memory } from '../support/process-memory.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { WireClient } from '../support/wire-client.ts'
 
@@ -102,11 +104,11 @@ async function heartbeat({ client, identity }: Member): Promise<void> {
 }
 
 async function report(label: string): Promise<void> {
-  const before = cluster.brokers.map(({ process: { pid } }) => cpuSeconds(pid))
+  const before = await Promise.all(cluster.brokers.map(({ process: { pid } }) => cpuSeconds(pid)))
   await pause(seconds * 1_000)
   for (const [index, { id, process: child }] of cluster.brokers.entries()) {
-    const cpuPercent = ((cpuSeconds(child.pid) - (before[index] ?? 0)) / seconds) * 100
-    const { residentMb } = memory(child.pid)
+    const cpuPercent = (((await cpuSeconds(child.pid)) - (before[index] ?? 0)) / seconds) * 100
+    const { residentMb } = await memory(child.pid)
     console.log(`${label}, broker ${id}: ${cpuPercent.toFixed(1)} % of a core, ${residentMb} MB`)
   }
 }

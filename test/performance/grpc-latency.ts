@@ -6,7 +6,7 @@
  */
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
-import { cpuSeconds } from '../../packages/apps/cli/src/process-usage.ts'
+import { cpuSeconds } from '@naru/bench'
 import { prepareExamples, startExample } from '../support/example-programs.ts'
 import { createReplicated } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -23,14 +23,15 @@ await cluster.startAll()
 await createReplicated(cluster, topic, 6)
 
 for (let round = 0; round < rounds; round++) {
-  const before = totalCpuSeconds()
+  const before = await totalCpuSeconds()
   const client = startExample('go', ['latency', topic, `${rate}`, `${seconds}`], addresses.join())
   client.stderr.pipe(process.stderr)
   const [output] = await Promise.all([text(client.stdout), once(client, 'close')])
-  const cpuMs = ((totalCpuSeconds() - before) / (rate * seconds)) * 1_000
+  const cpuMs = (((await totalCpuSeconds()) - before) / (rate * seconds)) * 1_000
   console.log(`${output.trim()}; ${cpuMs.toFixed(2)} ms of CPU per call`)
 }
 
-function totalCpuSeconds(): number {
-  return cluster.brokers.reduce((sum, { process: { pid } }) => sum + cpuSeconds(pid), 0)
+async function totalCpuSeconds(): Promise<number> {
+  const seconds = await Promise.all(cluster.brokers.map(({ process }) => cpuSeconds(process.pid)))
+  return seconds.reduce((sum, value) => sum + value, 0)
 }

@@ -17,8 +17,8 @@ import {
   type ServerDuplexStream,
 } from '@grpc/grpc-js'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
+import { cpuSeconds } from '@naru/bench'
 import { connect } from '@naru/client'
-import { cpuSeconds } from '../../packages/apps/cli/src/process-usage.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 
 type Stream = ClientDuplexStream<Buffer, Buffer>
@@ -180,11 +180,11 @@ async function measure(
   pid: number | undefined,
   transfer: () => Promise<void>,
 ): Promise<Measurement> {
-  const cpuBefore = cpuSeconds(pid ?? 0)
+  const cpuBefore = await cpuSeconds(pid ?? 0)
   const startedMs = performance.now()
   await transfer()
   const seconds = (performance.now() - startedMs) / 1_000
-  const cpu = ((cpuSeconds(pid ?? 0) - cpuBefore) / megabytes) * 1_000
+  const cpu = (((await cpuSeconds(pid ?? 0)) - cpuBefore) / megabytes) * 1_000
   return { rate: megabytes / seconds, cpu }
 }
 

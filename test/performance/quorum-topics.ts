@@ -5,13 +5,14 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { cpuSeconds } from '@naru/bench'
 import { decodeMetadataRecords, emptyImage, restoreImage } from '@naru/metadata'
 import { apis } from '@naru/protocol'
-import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { histogram } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
+import { memory } from '../support/process-memory.ts'
 import { alter, create, newTopic, operations } from '../support/requests.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { WireClient } from '../support/wire-client.ts'
@@ -24,14 +25,14 @@ const idleMs = 30_000
 const snapshotEntries = 6_000
 
 await using cluster = await TestCluster.start()
-report('before', ...usage())
+report('before', ...(await usage()))
 const names = Array.from({ length: topics }, (_, index) => `topic-${index}`)
 await timed(`${topics} creations`, () => forEachTopic(names, createOne), topics)
 await eventually('all brokers show all topics', async () => {
   const listings = await Promise.all(cluster.brokers.map((broker) => cluster.topicsSeenBy(broker)))
   return listings.every((list) => (list?.length ?? 0) >= topics) || undefined
 })
-report('after', ...usage())
+report('after', ...(await usage()))
 await idle()
 await failover()
 await restarts()
@@ -70,22 +71,23 @@ async function createOne(client: WireClient, name: string): Promise<void> {
   if (code !== 0) throw new Error(`Failed to create topic ${name}: ${code}`)
 }
 
-function usage(): string[] {
-  return cluster.brokers.map(({ id, process: { pid } }) => {
-    const { residentMb, peakMb } = memory(pid)
-    return `broker ${id}: ${residentMb} MB, peak ${peakMb} MB, ${cpuSeconds(pid).toFixed(1)} s of CPU`
+function usage(): Promise<string[]> {
+  const lines = cluster.brokers.map(async ({ id, process: { pid } }) => {
+    const { residentMb, peakMb } = await memory(pid)
+    return `broker ${id}: ${residentMb} MB, peak ${peakMb} MB, ${(await cpuSeconds(pid)).toFixed(1)} s of CPU`
   })
+  return Promise.all(lines)
 }
 
 async function idle(): Promise<void> {
   const { id: leader } = await cluster.controller()
-  const before = cluster.brokers.map(({ process: { pid } }) => cpuSeconds(pid))
+  const before = await Promise.all(cluster.brokers.map(({ process: { pid } }) => cpuSeconds(pid)))
   await new Promise((resolve) => setTimeout(resolve, idleMs))
-  const lines = cluster.brokers.map(({ id, process: { pid } }, index) => {
-    const cpuPercent = ((cpuSeconds(pid) - (before[index] ?? 0)) / idleMs) * 100_000
+  const lines = cluster.brokers.map(async ({ id, process: { pid } }, index) => {
+    const cpuPercent = (((await cpuSeconds(pid)) - (before[index] ?? 0)) / idleMs) * 100_000
     return `broker ${id}${id === leader ? ' (leader)' : ''}: ${cpuPercent.toFixed(2)} % of a core`
   })
-  report('idle', ...lines)
+  report('idle', ...(await Promise.all(lines)))
 }
 
 async function failover(): Promise<void> {
@@ -140,7 +142,7 @@ async function snapshots(): Promise<void> {
       `snapshot of broker ${broker.id}: ${Math.round(file.length / 1024)} KB, ${records.length} records, restored in ${ms} ms`,
     )
   }
-  report('after the snapshot', ...usage())
+  report('after the snapshot', ...(await usage()))
   const [first] = cluster.brokers as [ClusterBroker]
   await first.kill()
   await timed('broker startup from a snapshot', async () => void (await first.start()))

@@ -3,10 +3,12 @@
  * after a broker kill until each partition it led accepts an acks=all write again.
  * Usage: node test/performance/replicated-partitions.ts [partitions] [kills]
  */
+
+import { cpuSeconds } from '@naru/bench'
 import { apis } from '@naru/protocol'
-import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
+import { memory } from '../support/process-memory.ts'
 import { batch, create, metadata, newTopic, produce } from '../support/requests.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { WireClient } from '../support/wire-client.ts'
@@ -132,11 +134,11 @@ async function failover(broker: ClusterBroker): Promise<void> {
 
 async function idle(): Promise<void> {
   const { id: controller } = await cluster.controller()
-  const before = cluster.brokers.map(({ process: { pid } }) => cpuSeconds(pid))
+  const before = await Promise.all(cluster.brokers.map(({ process: { pid } }) => cpuSeconds(pid)))
   await pause(idleMs)
   for (const [index, { id, process: child }] of cluster.brokers.entries()) {
-    const cpuPercent = ((cpuSeconds(child.pid) - (before[index] ?? 0)) / idleMs) * 100_000
-    const { residentMb, peakMb } = memory(child.pid)
+    const cpuPercent = (((await cpuSeconds(child.pid)) - (before[index] ?? 0)) / idleMs) * 100_000
+    const { residentMb, peakMb } = await memory(child.pid)
     const role = id === controller ? ' (controller)' : ''
     const usage = `${cpuPercent.toFixed(2)} % of a core, ${residentMb} MB, peak ${peakMb} MB`
     console.log(`idle broker ${id}${role}: ${usage}`)

@@ -7,13 +7,14 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import type { MessageStream } from '@naru/base'
+import { cpuSeconds } from '@naru/bench'
 import { systemClock } from '@naru/platform'
-import { cpuSeconds, memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { createGrpcNetwork } from '../../packages/server/rpc/src/index.ts'
 import type {
   LeaderFrame,
   OutgoingLeaderFrame,
 } from '../../packages/server/rpc/src/replication/index.ts'
+import { memory } from '../support/process-memory.ts'
 
 const recordBytes = [16 << 10, 256 << 10, 1 << 20]
 const localhost = { host: '127.0.0.1', port: 0 }
@@ -63,16 +64,16 @@ async function measure(size: number, bytes: number): Promise<void> {
 
 async function report(size: number, count: number, leader: ChildProcess, port: number) {
   const pids = [leader.pid as number, process.pid]
-  const cpuBefore = pids.map(cpuSeconds)
+  const cpuBefore = await Promise.all(pids.map(cpuSeconds))
   const beganMs = performance.now()
   await follow(port, count)
   const seconds = (performance.now() - beganMs) / 1_000
-  const [leaderCpu, followerCpu] = pids.map(
-    (pid, index) => cpuSeconds(pid) - (cpuBefore[index] as number),
+  const [leaderCpu, followerCpu] = (await Promise.all(pids.map(cpuSeconds))).map(
+    (total, index) => total - (cpuBefore[index] as number),
   )
   const gigabytes = (size * count) / 1e9
   const perGb = (cpu = 0) => (cpu / gigabytes).toFixed(2)
-  const [a, b] = pids.map((pid) => memory(pid).peakMb)
+  const [a, b] = (await Promise.all(pids.map(memory))).map(({ peakMb }) => peakMb)
   console.log(
     `${size >> 10} KB: ${((gigabytes * 1e3) / seconds).toFixed(0)} MB/s,` +
       ` CPU s/GB leader ${perGb(leaderCpu)}, follower ${perGb(followerCpu)}; peak ${a} and ${b} MB`,

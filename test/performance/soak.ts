@@ -3,13 +3,18 @@
  * while retention deletes old segments. Reports throughput, latency and memory every minute.
  * Usage: node test/performance/soak.ts [minutes] [fraction]
  */
+
+import type { BenchStats } from '@naru/bench'
+import {
+  addProducers,
+  type BenchContext,
+  benchTarget,
+  Load,
+  residentMb,
+  type WriteOptions,
+  withNewTopic,
+} from '@naru/bench'
 import { connect } from '@naru/client'
-import { type BenchContext, withNewTopic } from '../../packages/apps/cli/src/bench/bench-context.ts'
-import { benchTarget, type WriteOptions } from '../../packages/apps/cli/src/bench/bench-options.ts'
-import type { BenchStats } from '../../packages/apps/cli/src/bench/bench-stats.ts'
-import { Load } from '../../packages/apps/cli/src/bench/load.ts'
-import { addProducers } from '../../packages/apps/cli/src/bench/produce-load.ts'
-import { memory } from '../../packages/apps/cli/src/process-usage.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const minutes = Number(process.argv[2] ?? 10)
@@ -44,7 +49,7 @@ await withNewTopic(client, benchTarget(options, config, pids), options, async (s
   for (let minute = 1; minute <= minutes; minute++) {
     const { recordsPerS, latency } = await write(stage, { rate: peakRate * fraction })
     const [p50, p99] = [latency.p50, latency.p99].map((micros) => (micros / 1_000).toFixed(1))
-    const resident = pids.map((pid) => memory(pid).residentMb).join(', ')
+    const resident = (await Promise.all(pids.map(residentMb))).join(', ')
     const summary = `${inMb(recordsPerS)} MB/s, p50 ${p50} ms, p99 ${p99} ms`
     console.log(`minute ${minute}: ${summary}, resident ${resident} MB`)
   }

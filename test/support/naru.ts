@@ -18,6 +18,8 @@ export interface NaruOptions {
   readonly env?: Readonly<Record<string, string>>
   /** The process is killed after this time. */
   readonly timeoutMs?: number
+  /** The script to run instead of the CLI. */
+  readonly script?: string
   /** Node.js flags. */
   readonly node?: readonly string[]
 }
@@ -31,8 +33,8 @@ export function naru(args: readonly string[], options: NaruOptions = {}): Promis
 
 /** Starts a long-running or interactive command. */
 export function startNaru(args: readonly string[], options: NaruOptions = {}) {
-  const { env = {}, node = [], timeoutMs } = options
-  const child = spawn(process.execPath, [...node, entryPoint, ...args], {
+  const { env = {}, node = [], script = entryPoint, timeoutMs } = options
+  const child = spawn(process.execPath, [...node, script, ...args], {
     env: { ...cleanEnvironment(), ...env },
   })
   return monitor(child, timeoutMs)

@@ -1,6 +1,5 @@
 /** One incarnation of a broker process, from spawn to exit. */
-import { type ChildProcess, spawn } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { eventually } from './eventually.ts'
 import { root } from './sources.ts'
@@ -101,10 +100,11 @@ export class ServerProcess {
     return this.exited
   }
 
-  /** The process state from /proc; T means stopped. */
+  /** The process state from ps(1); T means stopped. */
   get #state(): string {
-    const stat = readFileSync(`/proc/${this.pid}/stat`, 'utf8')
-    return stat.slice(stat.lastIndexOf(')') + 2, stat.lastIndexOf(')') + 3)
+    return execFileSync('ps', ['-o', 'state=', '-p', String(this.pid)], { encoding: 'utf8' })
+      .trim()
+      .charAt(0)
   }
 
   #onData(chunk: Buffer): void {

@@ -1,8 +1,6 @@
-import { Command, Help, Option } from 'commander'
-import { exitCodesText } from '../exit-codes.ts'
-import { setColor, styled } from '../output/style.ts'
+import type { Command } from 'commander'
+import { usageError } from '../failure.ts'
 import { version } from '../version.ts'
-import { addBench } from './bench-commands.ts'
 import { addBrokerCommands } from './broker-commands.ts'
 import { addBrokerViews, addClusterCommands } from './cluster-commands.ts'
 import { addDemos } from './demo-commands.ts'
@@ -12,29 +10,14 @@ import { addPartitionCommands } from './partition-commands.ts'
 import { addQuorumCommands } from './quorum-commands.ts'
 import { addConsume, addProduce } from './record-commands.ts'
 import { addReference } from './reference-commands.ts'
+import { createProgram } from './run-program.ts'
 import { addTopicCommands } from './topic-commands.ts'
 
 /** Declares all commands. Implementations are loaded lazily to keep `--help` fast. */
 export function program(): Command {
-  const naru = new Command('naru')
+  const naru = createProgram('naru')
     .description('A Kafka-compatible event-streaming platform')
     .version(version, '-V, --version')
-    .configureHelp({
-      showGlobalOptions: true,
-      styleTitle: (text) => styled('bold', text),
-      // Omit `[options]`, which every command has.
-      subcommandTerm: (command) => new Help().subcommandTerm(command).replace(' [options]', ''),
-      minWidthToWrap: 20,
-    })
-    .configureOutput({ outputError: () => {} })
-    .exitOverride()
-    .on('option:color', setColor)
-    .addOption(
-      new Option('--color <when>', 'colorize output')
-        .choices(['auto', 'always', 'never'])
-        .default('auto'),
-    )
-    .addHelpText('after', `\n${exitCodesText}`)
   naru.commandsGroup('Run brokers:')
   addBrokerCommands(naru)
   addDemos(naru)
@@ -49,12 +32,26 @@ export function program(): Command {
   addClusterCommands(naru)
   addBrokerViews(naru)
   addQuorumCommands(naru)
-  naru.commandsGroup('Monitor and benchmark:')
+  naru.commandsGroup('Monitor:')
   addTop(naru)
   addEvents(naru)
-  addBench(naru)
+  addBenchNotice(naru)
   naru.commandsGroup('Reference:')
   addReference(naru)
   naru.helpCommand('help [command]', 'show help for a command')
   return naru
+}
+
+function addBenchNotice(naru: Command): void {
+  naru
+    .command('bench', { hidden: true })
+    .helpOption(false)
+    .allowUnknownOption()
+    .allowExcessArguments()
+    .action(() => {
+      throw usageError(
+        'The benchmarks have moved to packages/tools/bench in the Naru repository',
+        'Run `npm run bench -- <command>` in a checkout, with the same options',
+      )
+    })
 }

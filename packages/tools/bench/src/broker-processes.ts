@@ -2,11 +2,9 @@
 import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { basename } from 'node:path'
+import { findListener, pluralize, readProcessInfo, usageError } from '@naru/cli/toolkit'
 import type { BrokerView } from '@naru/client'
-import { findListener, readProcessInfo } from '../demo/broker-process.ts'
-import { usageError } from '../failure.ts'
-import { pluralize } from '../output/style.ts'
-import { cpuSeconds } from '../process-usage.ts'
+import { cpuSeconds } from './process-usage.ts'
 
 export interface BrokerProcess {
   readonly nodeId: number
@@ -35,8 +33,8 @@ export async function findBrokerProcesses(
 }
 
 /** Cumulative CPU seconds of each process. */
-export function cpuOf(processes: readonly BrokerProcess[]): number[] {
-  return processes.map(({ pid }) => cpuSeconds(pid))
+export function cpuOf(processes: readonly BrokerProcess[]): Promise<number[]> {
+  return Promise.all(processes.map(({ pid }) => cpuSeconds(pid)))
 }
 
 function explicitProcesses(

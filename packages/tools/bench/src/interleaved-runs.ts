@@ -1,10 +1,8 @@
 /** Interleaves benchmark runs so that background load affects all clusters equally. */
+
+import { interruptSignal, printHint, printRows, table, withClient } from '@naru/cli/toolkit'
 import type { Client } from '@naru/client'
 import { collectForThroughput } from '@naru/platform'
-import { withClient } from '../connection.ts'
-import { printRows, table } from '../output/output.ts'
-import { printHint } from '../output/style.ts'
-import { interruptSignal } from '../terminal/interruption.ts'
 import { type BenchOptions, type BenchTarget, benchTargets, roundsOf } from './bench-options.ts'
 import { benchView, formatComparison, withRatios } from './bench-report.ts'
 import { type BenchStats, medianOf } from './bench-stats.ts'

@@ -1,7 +1,7 @@
-import type { WriteOptions } from '../bench/bench-options.ts'
-import { benchView } from '../bench/bench-report.ts'
-import { runInterleaved } from '../bench/interleaved-runs.ts'
-import { measureWrites } from './bench-produce.ts'
+import type { WriteOptions } from '../bench-options.ts'
+import { benchView } from '../bench-report.ts'
+import { runInterleaved } from '../interleaved-runs.ts'
+import { measureWrites } from './produce.ts'
 
 export const view = benchView
 

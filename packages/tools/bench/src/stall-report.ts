@@ -1,5 +1,4 @@
-import type { View } from '../output/output.ts'
-import { quantile } from '../quantile.ts'
+import { quantile, type View } from '@naru/cli/toolkit'
 
 /** Write stalls observed by one type of producer. */
 export interface StallStats {

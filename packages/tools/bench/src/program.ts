@@ -1,8 +1,17 @@
-/** `naru bench`, which works against any Kafka-compatible broker. */
+/** The benchmark commands, which work against any Kafka-compatible broker. */
+
+import {
+  type CommandLoader,
+  createProgram,
+  defineClientCommand,
+  defineCommand,
+  duration,
+  failoverTargets,
+  integer,
+  integerList,
+  keyValue,
+} from '@naru/cli/toolkit'
 import { type Command, Option } from 'commander'
-import { failoverTargets } from '../demo/failover-target.ts'
-import { type CommandLoader, defineClientCommand, defineCommand } from './command-views.ts'
-import { duration, integer, integerList, keyValue } from './options.ts'
 
 const formats = ['table', 'wide', 'json', 'ndjson', 'tsv'] as const
 const maxPartitions = 100_000
@@ -25,33 +34,34 @@ interface BenchDefaults {
   readonly rate?: number
 }
 
-export function addBench(naru: Command): void {
-  const bench = naru
-    .command('bench')
-    .description('benchmark a cluster: produce, consume, e2e, partitions, failover')
+export function program(): Command {
+  const bench = createProgram('npm run bench --').description(
+    'Benchmark a Kafka-compatible cluster',
+  )
   addProduceBench(bench)
   addConsumeBench(bench)
   addEndToEndBench(bench)
   addPartitionsBench(bench)
   addFailoverBench(bench)
+  return bench
 }
 
 function addProduceBench(bench: Command): void {
-  const load = () => import('../commands/bench-produce.ts')
+  const load = () => import('./commands/produce.ts')
   const command = bench
     .command('produce')
     .description('measure produce throughput and latency, unthrottled or at a fixed rate')
   addRateOptions(addWriteOptions(command, { batch: 16, size: 1024, megabytes: 2000 }))
   defineBenchmark(addPartitionsOption(command, 6), load, [
-    'naru bench produce',
-    'naru bench produce --rate 3000 --batch 1 --duration 30s',
-    'naru bench produce --against localhost:19092 --rounds 5',
-    'naru bench produce -c naru.flush=never --against localhost:9092',
+    'npm run bench -- produce',
+    'npm run bench -- produce --rate 3000 --batch 1 --duration 30s',
+    'npm run bench -- produce --against localhost:19092 --rounds 5',
+    'npm run bench -- produce -c naru.flush=never --against localhost:9092',
   ])
 }
 
 function addConsumeBench(bench: Command): void {
-  const load = () => import('../commands/bench-consume.ts')
+  const load = () => import('./commands/consume.ts')
   const command = bench
     .command('consume')
     .description('measure fetch throughput by reading a topic repeatedly')
@@ -63,13 +73,13 @@ function addConsumeBench(bench: Command): void {
     )
   addWriteOptions(command, { batch: 64, size: 1024, megabytes: 500 })
   defineBenchmark(addPartitionsOption(command, 6), load, [
-    'naru bench consume',
-    'naru bench consume --topic orders',
+    'npm run bench -- consume',
+    'npm run bench -- consume --topic orders',
   ])
 }
 
 function addEndToEndBench(bench: Command): void {
-  const load = () => import('../commands/bench-e2e.ts')
+  const load = () => import('./commands/e2e.ts')
   const command = bench
     .command('e2e')
     .description('measure end-to-end latency from producer to consumer')
@@ -78,13 +88,13 @@ function addEndToEndBench(bench: Command): void {
     1000,
   )
   defineBenchmark(addPartitionsOption(command, 1), load, [
-    'naru bench e2e',
-    'naru bench e2e --rate 5000 --partitions 6',
+    'npm run bench -- e2e',
+    'npm run bench -- e2e --rate 5000 --partitions 6',
   ])
 }
 
 function addPartitionsBench(bench: Command): void {
-  const load = () => import('../commands/bench-partitions.ts')
+  const load = () => import('./commands/partitions.ts')
   const command = bench
     .command('partitions')
     .description('compare produce performance across partition counts')
@@ -95,13 +105,13 @@ function addPartitionsBench(bench: Command): void {
     )
   addRateOptions(addWriteOptions(command, { batch: 16, size: 1024, megabytes: 2000 }))
   defineBenchmark(command, load, [
-    'naru bench partitions',
-    'naru bench partitions -p 10,10000 --timeout 1m',
+    'npm run bench -- partitions',
+    'npm run bench -- partitions -p 10,10000 --timeout 1m',
   ]).action(async ({ partitions, ...options }) => (await load()).run(partitions, options))
 }
 
 function addFailoverBench(bench: Command): void {
-  const load = () => import('../commands/bench-failover.ts')
+  const load = () => import('./commands/failover.ts')
   const command = bench
     .command('failover')
     .description('measure how long writes stall when a broker fails')
@@ -122,8 +132,8 @@ function addFailoverBench(bench: Command): void {
   const address =
     'observe an existing cluster while you inject faults (default: 3 temporary brokers)'
   defineCommand(command, ['table', 'json', 'tsv'], load, [
-    'naru bench failover --rounds 20',
-    'naru bench failover -b localhost:9092 --duration 5m',
+    'npm run bench -- failover --rounds 20',
+    'npm run bench -- failover -b localhost:9092 --duration 5m',
   ])
     .option('-b, --bootstrap <address>', address)
     .action(async (options) => {

@@ -19,7 +19,7 @@ export async function addConsumers(
           load.count(records, bytes)
           return nextOffset < highWatermark ? nextOffset : (starts.get(partition) ?? 0n)
         },
-        onResponse: (latencyMs) => load.latencies.record(latencyMs * 1000),
+        onResponse: (latencyMs) => load.recordLatency(latencyMs),
         onFailure: load.fail,
       }),
     )

@@ -1,11 +1,13 @@
-import { perSecond } from '../demo/demo-context.ts'
-import { runFailoverRound } from '../demo/failover-round.ts'
-import type { FailoverTarget } from '../demo/failover-target.ts'
-import { stallAfter } from '../demo/failover-times.ts'
-import { NumberedLoad } from '../demo/numbered-load.ts'
-import { runDemo } from '../demo/run-demo.ts'
-import type { Format } from '../output/output.ts'
-import { printHint } from '../output/style.ts'
+import {
+  type FailoverTarget,
+  type Format,
+  NumberedLoad,
+  perSecond,
+  printHint,
+  runDemo,
+  runFailoverRound,
+  stallAfter,
+} from '@naru/cli/toolkit'
 import type { StallStats } from './stall-report.ts'
 
 export interface KillOptions {

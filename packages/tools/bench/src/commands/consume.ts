@@ -1,13 +1,12 @@
-import { type BenchContext, createBenchContext, withNewTopic } from '../bench/bench-context.ts'
-import type { WriteOptions } from '../bench/bench-options.ts'
-import { benchView } from '../bench/bench-report.ts'
-import type { BenchStats } from '../bench/bench-stats.ts'
-import { addConsumers } from '../bench/consume-load.ts'
-import { runInterleaved } from '../bench/interleaved-runs.ts'
-import { Load } from '../bench/load.ts'
-import { addProducers } from '../bench/produce-load.ts'
-import { requireTopic } from '../connection.ts'
-import { usageError } from '../failure.ts'
+import { requireTopic, usageError } from '@naru/cli/toolkit'
+import { type BenchContext, createBenchContext, withNewTopic } from '../bench-context.ts'
+import type { WriteOptions } from '../bench-options.ts'
+import { benchView } from '../bench-report.ts'
+import type { BenchStats } from '../bench-stats.ts'
+import { addConsumers } from '../consume-load.ts'
+import { runInterleaved } from '../interleaved-runs.ts'
+import { Load } from '../load.ts'
+import { addProducers } from '../produce-load.ts'
 
 export interface ConsumeOptions extends WriteOptions {
   /** An existing topic. If undefined, a temporary topic is populated first. */

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { ByteReader } from '@naru/base'
+import { usageError } from '@naru/cli/toolkit'
 import { checkErrorCode } from '@naru/client'
 import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
-import { usageError } from '../failure.ts'
 import type { BenchContext } from './bench-context.ts'
 import type { WriteOptions } from './bench-options.ts'
 import type { Load } from './load.ts'
@@ -45,10 +45,10 @@ export async function addProducers(
       onResponse(response, requestIndex, latencyMs) {
         checkProduceResponse(response, `${topic.name}:${partitions[requestIndex]}`)
         if (!isCounted) return
-        load.latencies.record(latencyMs * 1000)
+        load.recordLatency(latencyMs)
         load.count(batch, records.length)
       },
-      onUnsent: (latencyMs) => load.latencies.record(latencyMs * 1000),
+      onUnsent: (latencyMs) => load.recordLatency(latencyMs),
       onFailure: load.fail,
       ...(onSent && {
         onSent: (requestIndex, scheduledMs) =>

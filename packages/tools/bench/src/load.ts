@@ -1,12 +1,11 @@
+import { createHistogram } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Address } from '@naru/base'
-import { exitCodes } from '../exit-codes.ts'
-import { Failure } from '../failure.ts'
-import { memory } from '../process-usage.ts'
+import { exitCodes, Failure } from '@naru/cli/toolkit'
 import type { BenchStats } from './bench-stats.ts'
 import { type BrokerProcess, cpuOf } from './broker-processes.ts'
-import { LatencyHistogram } from './latency-histogram.ts'
 import { PreparedConnection } from './prepared-connection.ts'
+import { residentMb } from './process-usage.ts'
 
 /** Generates load on one connection. */
 export interface LoadWorker {
@@ -29,7 +28,8 @@ export interface MeasureOptions {
 
 /** Owns the workers and connections of a benchmark and counts the data they transfer. */
 export class Load implements Disposable {
-  readonly latencies = new LatencyHistogram()
+  /** Microseconds. */
+  readonly #latencies = createHistogram()
   readonly #workers: LoadWorker[] = []
   readonly #connections: PreparedConnection[] = []
   readonly #failed = Promise.withResolvers<never>()
@@ -63,6 +63,11 @@ export class Load implements Disposable {
     this.#failed.reject(error)
   }
 
+  recordLatency(ms: number): void {
+    // The histogram accepts only positive integers.
+    this.#latencies.record(Math.max(1, Math.round(ms * 1000)))
+  }
+
   count(records: number, bytes: number): void {
     this.#records += records
     this.#bytes += bytes
@@ -83,25 +88,27 @@ export class Load implements Disposable {
     this.start()
     await this.#completesWithin(warmUp, this.#resetCounters(megabytes * 1e6))
     await this.#waitForWarmUp(timeout)
-    this.latencies.clear()
-    const before = { ms: performance.now(), cpu: cpuOf(processes), clientCpu: process.cpuUsage() }
+    const cpuBefore = await cpuOf(processes)
+    this.#latencies.reset()
+    const before = { ms: performance.now(), clientCpu: process.cpuUsage() }
     await this.#completesWithin(duration, this.#resetCounters(megabytes * 1e6))
     const seconds = (performance.now() - before.ms) / 1000
     const [records, gigabytes] = [this.#records, this.#bytes / 1e9]
     const clientCpu = process.cpuUsage(before.clientCpu)
-    const cpu = cpuOf(processes).map((total, index) => total - (before.cpu[index] as number))
+    const cpu = (await cpuOf(processes)).map((total, index) => total - (cpuBefore[index] as number))
     const finished = Promise.all(this.#workers.map((worker) => worker.finish?.()))
     if (!(await this.#completesWithin(timeout, finished))) {
       throw timeoutFailure(`In-flight requests did not complete within ${timeout} ms`)
     }
     if (records === 0) throw timeoutFailure(`No response received within ${duration} ms`)
+    const resident = await Promise.all(processes.map(({ pid }) => residentMb(pid)))
     return {
       bytesPerS: (gigabytes * 1e9) / seconds,
       recordsPerS: records / seconds,
       latency: this.#latency(),
-      brokers: processes.map(({ nodeId, pid }, index) => {
+      brokers: processes.map(({ nodeId }, index) => {
         const cpuPerGb = (cpu[index] as number) / gigabytes
-        return { nodeId, cpuPerGb, residentMb: memory(pid).residentMb }
+        return { nodeId, cpuPerGb, residentMb: resident[index] as number }
       }),
       clientCpuPerGb: (clientCpu.user + clientCpu.system) / 1e6 / gigabytes,
     }
@@ -149,10 +156,8 @@ export class Load implements Disposable {
   }
 
   #latency(): BenchStats['latency'] {
-    const [p50, p90, p99, p999] = [0.5, 0.9, 0.99, 0.999].map((fraction) =>
-      this.latencies.quantile(fraction),
-    ) as [number, number, number, number]
-    return { p50, p90, p99, p999, max: this.latencies.max }
+    const at = (percentile: number) => this.#latencies.percentile(percentile)
+    return { p50: at(50), p90: at(90), p99: at(99), p999: at(99.9), max: this.#latencies.max }
   }
 }
 

@@ -1,5 +1,5 @@
 /** Benchmark statistics and their aggregation across rounds. */
-import { quantile } from '../quantile.ts'
+import { quantile } from '@naru/cli/toolkit'
 export interface BenchStats {
   readonly bytesPerS: number
   readonly recordsPerS: number

@@ -1,6 +1,5 @@
 /** The options that all benchmarks share. */
-import { bootstrapOf, type ConnectionOptions } from '../connection.ts'
-import { usageError } from '../failure.ts'
+import { bootstrapOf, type ConnectionOptions, usageError } from '@naru/cli/toolkit'
 
 /** A cluster under test. */
 export interface BenchTarget {

@@ -1,7 +1,7 @@
-import { type KillOptions, measureKillStalls } from '../bench/broker-kills.ts'
-import { stallView } from '../bench/stall-report.ts'
-import { observeStalls, type WatchOptions } from '../bench/watched-cluster.ts'
-import { type Format, printRows } from '../output/output.ts'
+import { type Format, printRows } from '@naru/cli/toolkit'
+import { type KillOptions, measureKillStalls } from '../broker-kills.ts'
+import { stallView } from '../stall-report.ts'
+import { observeStalls, type WatchOptions } from '../watched-cluster.ts'
 
 export interface FailoverOptions extends KillOptions, WatchOptions {
   /**

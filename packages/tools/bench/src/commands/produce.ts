@@ -1,9 +1,9 @@
-import { withNewTopic } from '../bench/bench-context.ts'
-import type { WriteOptions } from '../bench/bench-options.ts'
-import { benchView } from '../bench/bench-report.ts'
-import { runInterleaved, type Trial } from '../bench/interleaved-runs.ts'
-import { Load } from '../bench/load.ts'
-import { addProducers } from '../bench/produce-load.ts'
+import { withNewTopic } from '../bench-context.ts'
+import type { WriteOptions } from '../bench-options.ts'
+import { benchView } from '../bench-report.ts'
+import { runInterleaved, type Trial } from '../interleaved-runs.ts'
+import { Load } from '../load.ts'
+import { addProducers } from '../produce-load.ts'
 
 export const view = benchView
 

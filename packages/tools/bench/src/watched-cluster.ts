@@ -1,11 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { withClient } from '../connection.ts'
-import { perSecond } from '../demo/demo-context.ts'
-import { stallsUntil } from '../demo/failover-times.ts'
-import { NumberedLoad } from '../demo/numbered-load.ts'
-import type { Format } from '../output/output.ts'
-import { printHint } from '../output/style.ts'
-import { interruptSignal } from '../terminal/interruption.ts'
+import {
+  type Format,
+  interruptSignal,
+  NumberedLoad,
+  perSecond,
+  printHint,
+  stallsUntil,
+  withClient,
+} from '@naru/cli/toolkit'
 import { withNewTopic } from './bench-context.ts'
 import { benchTarget } from './bench-options.ts'
 import type { StallStats } from './stall-report.ts'

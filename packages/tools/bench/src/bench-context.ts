@@ -1,8 +1,7 @@
 /** The topic, partition leaders and broker processes of a benchmark run. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf, warn } from '@naru/cli/toolkit'
 import type { BrokerView, Client, TopicView } from '@naru/client'
-import { messageOf } from '../failure.ts'
-import { warn } from '../output/style.ts'
 import type { BenchOptions, BenchTarget } from './bench-options.ts'
 import { type BrokerProcess, findBrokerProcesses } from './broker-processes.ts'
 import { timeoutFailure } from './load.ts'

@@ -1,11 +1,11 @@
-import { type BenchContext, withNewTopic } from '../bench/bench-context.ts'
-import type { WriteOptions } from '../bench/bench-options.ts'
-import { benchView } from '../bench/bench-report.ts'
-import { FetchWorker } from '../bench/fetch-worker.ts'
-import { runInterleaved } from '../bench/interleaved-runs.ts'
-import { Load } from '../bench/load.ts'
-import { addProducers } from '../bench/produce-load.ts'
-import { UnreadBatches } from '../bench/unread-batches.ts'
+import { type BenchContext, withNewTopic } from '../bench-context.ts'
+import type { WriteOptions } from '../bench-options.ts'
+import { benchView } from '../bench-report.ts'
+import { FetchWorker } from '../fetch-worker.ts'
+import { runInterleaved } from '../interleaved-runs.ts'
+import { Load } from '../load.ts'
+import { addProducers } from '../produce-load.ts'
+import { UnreadBatches } from '../unread-batches.ts'
 
 export const view = benchView
 
@@ -41,7 +41,7 @@ async function addTailReaders(
         onRead({ partition, records, bytes }, nextOffset) {
           const nowMs = performance.now()
           for (const scheduledMs of unread.recordConsumed(partition, records / batch)) {
-            load.latencies.record((nowMs - scheduledMs) * 1000)
+            load.recordLatency(nowMs - scheduledMs)
           }
           load.count(records, bytes)
           return nextOffset

@@ -5,9 +5,9 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { type Address, ByteWriter } from '@naru/base'
+import { Failure } from '@naru/cli/toolkit'
 import { formatAddress } from '@naru/client'
 import { type Api, writeRequestHeader } from '@naru/protocol'
-import { Failure } from '../failure.ts'
 import { type Parser, StreamParser } from './stream-parser.ts'
 
 /** Encoded once and sent repeatedly. */
