@@ -4,8 +4,9 @@ import { connect } from '@naru/client'
 import type { BrokerControl } from '../dev/broker-control.ts'
 import { Failure } from '../failure.ts'
 import { pluralize } from '../output/style.ts'
+import type { ProcessInfo } from '../processes/process-info.ts'
+import { findListener, readProcessInfo } from '../processes/process-table.ts'
 import { clearWrapperEnv } from '../wrapper-watch.ts'
-import { findListener, type ProcessInfo, readProcessInfo } from './broker-process.ts'
 import type { DemoCluster } from './demo-cluster.ts'
 import { RestoringBrokerControl } from './restoring-broker-control.ts'
 
@@ -52,7 +53,7 @@ class ProcessControl implements BrokerControl {
   /** Signals the launcher if it is `naru dev`; otherwise reruns the original command, detached. */
   async restart(nodeId: number): Promise<void> {
     const previous = this.#processes.get(nodeId) as ProcessInfo
-    const hasLauncher = isNaru(readProcessInfo(previous.parent)?.command, 'dev')
+    const hasLauncher = isDevBroker(previous)
     if (!hasLauncher) respawn(previous)
     const deadline = performance.now() + startupTimeoutMs
     while (findListener(this.#ports.get(nodeId) as number) === undefined) {
@@ -81,11 +82,21 @@ class ProcessControl implements BrokerControl {
       const message = `Broker ${nodeId} on port ${port} is not a local process owned by the current user`
       throw new Failure('BROKERS_NOT_LOCAL', message)
     }
+    if (listener.context === undefined && !isDevBroker(listener)) {
+      const message = `Broker ${nodeId} cannot be restarted on ${process.platform}, because \`naru dev\` did not start it`
+      throw new Failure('BROKERS_NOT_LOCAL', message)
+    }
     this.#processes.set(nodeId, listener)
   }
 }
 
-function respawn({ command, directory, environment }: ProcessInfo): void {
+function isDevBroker({ parent }: ProcessInfo): boolean {
+  return isNaru(readProcessInfo(parent)?.command, 'dev')
+}
+
+function respawn({ pid, command, context }: ProcessInfo): void {
+  if (context === undefined) throw new Error(`The environment of process ${pid} is unknown`)
+  const { directory, environment } = context
   const [program, ...args] = command as [string, ...string[]]
   const { NODE_CHANNEL_FD: _, ...env } = environment
   clearWrapperEnv(env)

@@ -1,5 +1,5 @@
 /** Raw-mode keyboard input. */
-import { readFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
 
 const interrupt = '\u0003'
 const escapeKey = '\u001b'
@@ -30,9 +30,7 @@ export function onKeys(onKey: (key: string) => void): Disposable {
 
 /** A background process (`npm start &`) that reads from the terminal would be stopped. */
 function isInForeground(): boolean {
-  if (process.platform !== 'linux') return true
-  // proc(5): `comm` is followed by state, ppid, pgrp, session, tty_nr and tpgid.
-  const stat = readFileSync('/proc/self/stat', 'utf8')
-  const [, , group, , , foreground] = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  return group === foreground
+  const { status, stdout } = spawnSync('ps', ['-o', 'stat=', '-p', String(process.pid)])
+  // ps(1) marks the foreground process group with "+". Without ps, assume the usual case.
+  return status !== 0 || stdout.includes('+')
 }

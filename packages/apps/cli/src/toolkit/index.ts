@@ -1,7 +1,6 @@
 /** The parts of the CLI that the repository's tools build on. Not a stable API. */
 
 export { bootstrapOf, type ConnectionOptions, requireTopic, withClient } from '../connection.ts'
-export { findListener, readProcessInfo } from '../demo/broker-process.ts'
 export { perSecond } from '../demo/demo-context.ts'
 export { runFailoverRound } from '../demo/failover-round.ts'
 export { type FailoverTarget, failoverTargets } from '../demo/failover-target.ts'
@@ -12,6 +11,7 @@ export { exitCodes } from '../exit-codes.ts'
 export { Failure, messageOf, usageError } from '../failure.ts'
 export { type Field, type Format, printRows, table, type View } from '../output/output.ts'
 export { pluralize, printHint, warn } from '../output/style.ts'
+export { findListener, readProcessInfo } from '../processes/process-table.ts'
 export { type CommandLoader, defineClientCommand, defineCommand } from '../program/command-views.ts'
 export { duration, integer, integerList, keyValue } from '../program/options.ts'
 export { createProgram, runProgram } from '../program/run-program.ts'

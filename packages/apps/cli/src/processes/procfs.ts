@@ -1,14 +1,6 @@
 /** Uses /proc to find the process that listens on a port, and its command line. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
-
-export interface ProcessInfo {
-  readonly pid: number
-  readonly parent: number
-  /** The program and its arguments. */
-  readonly command: readonly string[]
-  readonly directory: string
-  readonly environment: Readonly<Record<string, string>>
-}
+import type { ProcessInfo } from './process-info.ts'
 
 const listening = '0A'
 
@@ -36,8 +28,10 @@ export function readProcessInfo(pid: number): ProcessInfo | undefined {
     pid,
     parent: Number(/^PPid:\s+(\d+)/m.exec(status)?.[1]),
     command: readNulSeparated(`/proc/${pid}/cmdline`),
-    directory: readLink(`/proc/${pid}/cwd`),
-    environment: Object.fromEntries(environment),
+    context: {
+      directory: readLink(`/proc/${pid}/cwd`),
+      environment: Object.fromEntries(environment),
+    },
   }
 }
 

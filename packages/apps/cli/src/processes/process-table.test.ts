@@ -1,0 +1,27 @@
+import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
+import { describe, expect, it } from 'vitest'
+import * as procfs from './procfs.ts'
+import * as ps from './ps.ts'
+
+describe.each([
+  { name: '/proc', table: procfs, isAvailable: process.platform === 'linux' },
+  { name: 'ps and lsof', table: ps, isAvailable: spawnSync('lsof', ['-v']).error === undefined },
+])('$name', ({ table, isAvailable }) => {
+  it.runIf(isAvailable)(
+    'finds the process that listens on a port',
+    async () => {
+      await using server = createServer().listen(0, '127.0.0.1')
+      await once(server, 'listening')
+      const listener = table.findListener((server.address() as AddressInfo).port)
+      expect(listener).toMatchObject({ pid: process.pid, parent: process.ppid })
+      expect(listener?.command.join(' ')).toContain('node')
+    },
+    30_000,
+  )
+
+  it.runIf(isAvailable)('does not find a process that has exited', () => {
+    expect(table.readProcessInfo(spawnSync('true').pid)).toBeUndefined()
+  })
+})
