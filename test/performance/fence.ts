@@ -15,14 +15,13 @@ import {
   encodeMetadataRecords,
   encodingLevel,
   imageRecords,
-  isRejection,
   type MetadataImage,
   type MetadataRecord,
   replay,
   restoreImage,
   supportedFeatures,
 } from '@naru/metadata'
-import { topicConfigKey } from '@naru/model'
+import { isError, topicConfigKey } from '@naru/model'
 
 const topics = Number(process.argv[2] ?? 10_000)
 const partitions = Number(process.argv[3] ?? 3)
@@ -77,7 +76,7 @@ function replayAll(image: MetadataImage, records: readonly MetadataRecord[]): vo
 function run(command: Command): void {
   for (;;) {
     const { records, response, isPartial } = decide(controllerImage, command, context())
-    if (isRejection(response)) throw new Error(response.message)
+    if (isError(response)) throw new Error(response.message)
     replayAll(controllerImage, records)
     replayAll(brokerImage, records)
     if (isPartial !== true) return
@@ -179,7 +178,7 @@ function timed(label: string, command: Command): void {
   for (let isPart = true; isPart; batches++) {
     stages.begin()
     const decision = decide(controllerImage, command, context())
-    if (isRejection(decision.response)) throw new Error(decision.response.message)
+    if (isError(decision.response)) throw new Error(decision.response.message)
     isPart = decision.isPartial ?? false
     let ms = stages.end('decide')
     const { records } = decision

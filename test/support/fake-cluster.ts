@@ -1,7 +1,7 @@
 /** Serves the real handlers over a fake cluster, for states that are hard to reach otherwise. */
 import { MemoryPool, silentLogger } from '@naru/base'
 import { createHandlers, type Ports } from '@naru/kafka-api'
-import { emptyImage, rejectWith, supportedFeatures } from '@naru/metadata'
+import { emptyImage, supportedFeatures } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { Dispatcher, Listener } from '@naru/network'
 import { systemClock, tcpTransport } from '@naru/platform'
@@ -74,7 +74,7 @@ export class FakeCluster implements ClusterAdmin, AsyncDisposable {
   async addVoter({ nodeId, directoryId }: VoterKey) {
     const { voters, observers } = this.status
     if (voters.some((voter) => voter.nodeId === nodeId)) {
-      return rejectWith(kafkaErrors.DUPLICATE_VOTER, `node ${nodeId} is already a voter`)
+      return kafkaErrors.DUPLICATE_VOTER.withMessage(`node ${nodeId} is already a voter`)
     }
     const matches = (node: VoterKey) => node.nodeId === nodeId && node.directoryId === directoryId
     const added = observers.filter(matches)
@@ -87,8 +87,7 @@ export class FakeCluster implements ClusterAdmin, AsyncDisposable {
     const matches = (node: VoterKey) => node.nodeId === nodeId && node.directoryId === directoryId
     const voters = this.status.voters.filter((voter) => !matches(voter))
     if (voters.length === this.status.voters.length) {
-      return rejectWith(
-        kafkaErrors.VOTER_NOT_FOUND,
+      return kafkaErrors.VOTER_NOT_FOUND.withMessage(
         `node ${nodeId} with directory ${directoryId} is not a voter`,
       )
     }
@@ -102,7 +101,7 @@ export class FakeCluster implements ClusterAdmin, AsyncDisposable {
 
   async unregisterBroker(nodeId: number) {
     if (this.image.brokers.delete(nodeId)) return undefined
-    return rejectWith(kafkaErrors.BROKER_ID_NOT_REGISTERED, `broker ${nodeId} is not registered`)
+    return kafkaErrors.BROKER_ID_NOT_REGISTERED.withMessage(`broker ${nodeId} is not registered`)
   }
 
   async updateFeatures(
@@ -111,8 +110,7 @@ export class FakeCluster implements ClusterAdmin, AsyncDisposable {
   ) {
     const unknown = updates.find(({ feature }) => feature !== 'metadata.version')
     if (unknown !== undefined) {
-      return rejectWith(
-        kafkaErrors.INVALID_UPDATE_VERSION,
+      return kafkaErrors.INVALID_UPDATE_VERSION.withMessage(
         `${unknown.feature} is not a supported feature`,
       )
     }

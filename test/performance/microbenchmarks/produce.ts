@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from '@naru/base'
-import { zeroTopicId } from '@naru/model'
+import { errorOf, zeroTopicId } from '@naru/model'
 import { apis, readRequestHeader, skipHeaderTags, writeRequestHeader } from '@naru/protocol'
 import { validateBatch } from '@naru/records'
 import { newBatch } from './batches.ts'
@@ -36,7 +36,7 @@ export function produceBenchmarks(): Microbenchmark[] {
       name: 'produce: validate',
       run(batches) {
         for (let count = 0; count < batches; count++) {
-          const { rejection } = validateBatch(records, rules)!
+          const rejection = errorOf(validateBatch(records, rules))
           if (rejection !== undefined) throw new Error(rejection.message)
         }
       },

@@ -5,7 +5,7 @@ import { type NaruErrorEntry, naruErrors } from './naru-errors.ts'
 export function errorsPage(): string {
   const kafka = Object.values<KafkaError>(kafkaErrors)
     .sort((a, b) => a.code - b.code)
-    .map((e) => `| ${e.code} | ${e.name} | ${e.retriable ? 'yes' : 'no'} | ${e.description} |`)
+    .map((e) => `| ${e.code} | ${e.name} | ${e.retriable ? 'yes' : 'no'} | ${e.message} |`)
   const naru = Object.values<NaruErrorEntry>(naruErrors)
     .sort((a, b) => (a.code < b.code ? -1 : 1))
     .map((e) => `| ${e.code} | ${e.name} | ${e.meaning} | ${e.remedy} |`)

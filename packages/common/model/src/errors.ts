@@ -1,13 +1,57 @@
-/** A Kafka protocol error. Returned as a value, never thrown. */
-export interface KafkaError {
+/** Optional context of an error. Each API reports the parts that its protocol can carry. */
+export interface ErrorDetails {
+  /** The invalid request field, by its proto name. */
+  readonly field?: string
+  /** Machine-readable context: topic, partition, leader_id, leader_endpoint, leader_epoch. */
+  readonly metadata?: Readonly<Record<string, string>>
+  /** Suggested backoff. Applies only to transient errors. */
+  readonly retryAfterMs?: number
+  /** Per-record errors of a well-formed batch (KIP-467). */
+  readonly records?: readonly RecordError[]
+}
+
+export interface RecordError {
+  /** The record's position in its batch. */
+  readonly index: number
+  readonly message: string
+}
+
+/**
+ * An expected failure, identified by its Kafka error code. It is an immutable value without a stack
+ * trace: returned in a `Result`, never thrown. Derive one from {@link kafkaErrors}.
+ */
+export class KafkaError {
   readonly code: number
   readonly name: string
   /** The same request may succeed later. */
   readonly retriable: boolean
-  readonly description: string
+  readonly message: string
+  readonly details: ErrorDetails
+
+  constructor(
+    kind: Pick<KafkaError, 'code' | 'name' | 'retriable'>,
+    message: string,
+    details: ErrorDetails = {},
+  ) {
+    this.code = kind.code
+    this.name = kind.name
+    this.retriable = kind.retriable
+    this.message = message
+    this.details = details
+  }
+
+  /** Returns a copy with a specific message in place of the code's generic one. */
+  withMessage(message: string): KafkaError {
+    return new KafkaError(this, message, this.details)
+  }
+
+  /** Returns a copy with additional details. */
+  withDetails(details: ErrorDetails): KafkaError {
+    return new KafkaError(this, this.message, { ...this.details, ...details })
+  }
 }
 
-/** Entries are [code, retriable, description]. */
+/** Entries are [code, retriable, message]. */
 const table = {
   UNKNOWN_SERVER_ERROR: [-1, false, 'The server encountered an unexpected error'],
   NONE: [0, false, 'No error'],
@@ -174,9 +218,9 @@ type Name = keyof typeof table
 
 /** Every error code of the protocol. */
 export const kafkaErrors = Object.fromEntries(
-  Object.entries(table).map(([name, [code, retriable, description]]) => [
+  Object.entries(table).map(([name, [code, retriable, message]]) => [
     name,
-    { name, code, retriable, description },
+    new KafkaError({ name, code, retriable }, message),
   ]),
 ) as { readonly [N in Name]: KafkaError & { readonly name: N } }
 

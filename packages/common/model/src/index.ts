@@ -10,7 +10,7 @@ export {
   dynamicBrokerConfigKeys,
   parseThrottleRate,
 } from './dynamic-broker-config.ts'
-export type { KafkaError } from './errors.ts'
+export type { ErrorDetails, KafkaError, RecordError } from './errors.ts'
 export { kafkaErrorByCode, kafkaErrors } from './errors.ts'
 export { errorsPage } from './errors-page.ts'
 export type { GroupConfigKey } from './group-config.ts'
@@ -23,6 +23,8 @@ export { naruErrors } from './naru-errors.ts'
 export type { Setting } from './properties.ts'
 export { parseProperties } from './properties.ts'
 export { configSources, maxStringBytes, resourceTypes, upgradeTypes } from './protocol-constants.ts'
+export type { Result } from './result.ts'
+export { errorOf, isError } from './result.ts'
 export type { CompactionConfig, TopicConfig, TopicConfigKey } from './topic-config.ts'
 export {
   parseTopicConfig,

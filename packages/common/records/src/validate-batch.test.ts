@@ -1,5 +1,5 @@
 import { crc32c } from '@naru/base'
-import { kafkaErrors } from '@naru/model'
+import { errorOf } from '@naru/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compressionTypes } from './compression.ts'
@@ -33,78 +33,76 @@ function errorAfter(change: (batch: Buffer) => void, options: Partial<Validation
   const batch = encodeBatch(threeRecords)
   change(batch)
   batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
-  return validateBatch(batch, { ...rules, ...options })!.rejection?.error
+  return errorOf(validateBatch(batch, { ...rules, ...options }))?.name
 }
 
 describe('validateBatch()', () => {
   it.each(compressionTypes)('accepts a batch with %s compression', (compression) => {
     const validation = validateBatch(encodeBatch(threeRecords, { compression }), rules)!
-    expect(validation.rejection).toBeUndefined()
+    expect(errorOf(validation)).toBeUndefined()
   })
 
   it('rejects a bad CRC, a truncated batch and multiple batches', () => {
     const batch = encodeBatch(threeRecords)
     const corrupted = Buffer.from(batch)
     corrupted[70] = (corrupted[70] as number) ^ 1
-    const errorOf = (bytes: Buffer) => validateBatch(bytes, rules)!.rejection?.error
-    expect(errorOf(corrupted)).toBe(kafkaErrors.CORRUPT_MESSAGE)
+    const errorName = (bytes: Buffer) => errorOf(validateBatch(bytes, rules))?.name
+    expect(errorName(corrupted)).toBe('CORRUPT_MESSAGE')
     for (const length of [0, 11, 16, 40, batch.length - 1]) {
-      expect(errorOf(batch.subarray(0, length))).toBe(kafkaErrors.INVALID_RECORD)
+      expect(errorName(batch.subarray(0, length))).toBe('INVALID_RECORD')
     }
-    expect(errorOf(Buffer.concat([batch, batch]))).toBe(kafkaErrors.INVALID_RECORD)
-    expect(errorAfter((bytes) => bytes.writeInt32BE(5, 8))).toBe(kafkaErrors.CORRUPT_MESSAGE)
-    expect(errorAfter((bytes) => bytes.writeInt32BE(30, 8))).toBe(kafkaErrors.CORRUPT_MESSAGE)
+    expect(errorName(Buffer.concat([batch, batch]))).toBe('INVALID_RECORD')
+    expect(errorAfter((bytes) => bytes.writeInt32BE(5, 8))).toBe('CORRUPT_MESSAGE')
+    expect(errorAfter((bytes) => bytes.writeInt32BE(30, 8))).toBe('CORRUPT_MESSAGE')
   })
 
   it('rejects old message formats and a nonzero base offset', () => {
-    expect(errorAfter((batch) => batch.writeInt8(1, 16))).toBe(kafkaErrors.INVALID_RECORD)
-    expect(errorAfter((batch) => batch.writeBigInt64BE(7n, 0))).toBe(kafkaErrors.INVALID_RECORD)
-    expect(errorAfter((batch) => batch.writeInt8(3, 16))).toBe(kafkaErrors.CORRUPT_MESSAGE)
+    expect(errorAfter((batch) => batch.writeInt8(1, 16))).toBe('INVALID_RECORD')
+    expect(errorAfter((batch) => batch.writeBigInt64BE(7n, 0))).toBe('INVALID_RECORD')
+    expect(errorAfter((batch) => batch.writeInt8(3, 16))).toBe('CORRUPT_MESSAGE')
   })
 
   it('rejects a record count that does not match the records', () => {
-    expect(errorAfter((batch) => batch.writeInt32BE(2, 57))).toBe(kafkaErrors.INVALID_RECORD)
+    expect(errorAfter((batch) => batch.writeInt32BE(2, 57))).toBe('INVALID_RECORD')
     const fewer = (batch: Buffer) => {
       batch.writeInt32BE(1, 23)
       batch.writeInt32BE(2, 57)
     }
-    expect(errorAfter(fewer)).toBe(kafkaErrors.INVALID_RECORD)
+    expect(errorAfter(fewer)).toBe('INVALID_RECORD')
     const more = (batch: Buffer) => {
       batch.writeInt32BE(3, 23)
       batch.writeInt32BE(4, 57)
     }
-    expect(errorAfter(more)).toBe(kafkaErrors.INVALID_RECORD)
+    expect(errorAfter(more)).toBe('INVALID_RECORD')
   })
 
   it('rejects control batches, unknown codecs, and producer ids without a sequence', () => {
-    expect(errorAfter((batch) => batch.writeInt16BE(32, 21))).toBe(kafkaErrors.INVALID_RECORD)
-    expect(errorAfter((batch) => batch.writeInt16BE(7, 21))).toBe(
-      kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE,
-    )
-    expect(errorAfter((batch) => batch.writeInt16BE(1, 21))).toBe(kafkaErrors.INVALID_RECORD)
-    expect(errorAfter((batch) => batch.writeBigInt64BE(5n, 43))).toBe(kafkaErrors.INVALID_RECORD)
+    expect(errorAfter((batch) => batch.writeInt16BE(32, 21))).toBe('INVALID_RECORD')
+    expect(errorAfter((batch) => batch.writeInt16BE(7, 21))).toBe('UNSUPPORTED_COMPRESSION_TYPE')
+    expect(errorAfter((batch) => batch.writeInt16BE(1, 21))).toBe('INVALID_RECORD')
+    expect(errorAfter((batch) => batch.writeBigInt64BE(5n, 43))).toBe('INVALID_RECORD')
   })
 
   it('rejects and identifies a record with inconsistent lengths', () => {
     const batch = encodeBatch([record('aaaa'), record('bbbb')])
     batch[61] = (batch[61] as number) + 2
     batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
-    const { rejection } = validateBatch(batch, rules)!
-    expect(rejection?.error).toBe(kafkaErrors.INVALID_RECORD)
+    const rejection = errorOf(validateBatch(batch, rules))
+    expect(rejection?.name).toBe('INVALID_RECORD')
     expect(rejection?.message).toContain('Record 0')
   })
 
   it("enforces the topic's size, timestamp and key requirements", () => {
-    const errorOf = (options: Partial<ValidationRules>) =>
-      validateBatch(encodeBatch(threeRecords), { ...rules, ...options })!.rejection?.error
-    expect(errorOf({ maxMessageBytes: 50 })).toBe(kafkaErrors.MESSAGE_TOO_LARGE)
-    expect(errorOf({ requiresKeys: true })).toBe(kafkaErrors.INVALID_RECORD)
+    const errorName = (options: Partial<ValidationRules>) =>
+      errorOf(validateBatch(encodeBatch(threeRecords), { ...rules, ...options }))?.name
+    expect(errorName({ maxMessageBytes: 50 })).toBe('MESSAGE_TOO_LARGE')
+    expect(errorName({ requiresKeys: true })).toBe('INVALID_RECORD')
     const rulesAt = (nowMs: bigint) => ({
       timestamps: { nowMs, beforeMaxMs: 100n, afterMaxMs: 100n },
     })
-    expect(errorOf(rulesAt(1_050n))).toBeUndefined()
-    expect(errorOf(rulesAt(1_101n))).toBe(kafkaErrors.INVALID_TIMESTAMP)
-    expect(errorOf(rulesAt(899n))).toBe(kafkaErrors.INVALID_TIMESTAMP)
+    expect(errorName(rulesAt(1_050n))).toBeUndefined()
+    expect(errorName(rulesAt(1_101n))).toBe('INVALID_TIMESTAMP')
+    expect(errorName(rulesAt(899n))).toBe('INVALID_TIMESTAMP')
   })
 
   it.each(compressionTypes)(
@@ -115,20 +113,21 @@ describe('validateBatch()', () => {
       const timestamps = { nowMs: 1_000n, beforeMaxMs: 100n, afterMaxMs: 100n }
       const rejectionOf = (...indexes: number[]) => {
         const chosen = indexes.map((index) => records[index]!)
-        return validateBatch(encodeBatch(chosen, { compression }), { ...rules, timestamps })!
-          .rejection
+        return errorOf(
+          validateBatch(encodeBatch(chosen, { compression }), { ...rules, timestamps }),
+        )
       }
-      expect(rejectionOf(0, 1, 2, 3, 4)?.error).toBe(kafkaErrors.INVALID_TIMESTAMP)
-      expect(rejectionOf(0, 1, 2, 3, 4)?.records?.map(({ index }) => index)).toEqual([1, 3])
-      expect(rejectionOf(0, 1, 2)?.records?.map(({ index }) => index)).toEqual([1])
-      expect(rejectionOf(0, 1, 4)?.records?.map(({ index }) => index)).toEqual([1])
-      expect(rejectionOf(2, 3)?.records?.map(({ index }) => index)).toEqual([1])
+      expect(rejectionOf(0, 1, 2, 3, 4)?.name).toBe('INVALID_TIMESTAMP')
+      expect(rejectionOf(0, 1, 2, 3, 4)?.details.records?.map(({ index }) => index)).toEqual([1, 3])
+      expect(rejectionOf(0, 1, 2)?.details.records?.map(({ index }) => index)).toEqual([1])
+      expect(rejectionOf(0, 1, 4)?.details.records?.map(({ index }) => index)).toEqual([1])
+      expect(rejectionOf(2, 3)?.details.records?.map(({ index }) => index)).toEqual([1])
       expect(rejectionOf(0, 2)).toBeUndefined()
       expect(rejectionOf(0, 4)).toBeUndefined()
       const beyond = [record('x'), { ...record('x'), timestamp: -(2n ** 62n) }]
       const wide = { ...timestamps, beforeMaxMs: 2n ** 63n - 1n }
       const far = validateBatch(encodeBatch(beyond), { ...rules, timestamps: wide })!
-      expect(far.rejection?.error).toBe(kafkaErrors.INVALID_TIMESTAMP)
+      expect(errorOf(far)?.name).toBe('INVALID_TIMESTAMP')
     },
   )
 
@@ -147,15 +146,15 @@ describe('validateBatch()', () => {
   it('rejects a client-set LogAppendTime attribute on a LogAppendTime topic', () => {
     const stamped = (options: Partial<ValidationRules>) =>
       errorAfter((batch) => batch.writeInt16BE(8, 21), options)
-    expect(stamped({ timestamps: undefined })).toBe(kafkaErrors.INVALID_TIMESTAMP)
+    expect(stamped({ timestamps: undefined })).toBe('INVALID_TIMESTAMP')
     const timestamps = { nowMs: 1_000n, beforeMaxMs: 100n, afterMaxMs: 100n }
     expect(stamped({ timestamps })).toBeUndefined()
   })
 
   it('accepts zstd only from Produce version 7 (KIP-110)', () => {
     const batch = encodeBatch(threeRecords, { compression: 'zstd' })
-    expect(validateBatch(batch, { ...rules, produceVersion: 6 })?.rejection?.error).toBe(
-      kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE,
+    expect(errorOf(validateBatch(batch, { ...rules, produceVersion: 6 }))?.name).toBe(
+      'UNSUPPORTED_COMPRESSION_TYPE',
     )
   })
 

@@ -1,5 +1,5 @@
 import { DecodeError } from '@naru/base'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors, type RecordError, type Result } from '@naru/model'
 import { compressionOf, hasLogAppendTime, isControl } from './attributes.ts'
 import {
   attributesAt,
@@ -29,26 +29,11 @@ export interface ValidationRules {
   readonly timestamps: { nowMs: bigint; beforeMaxMs: bigint; afterMaxMs: bigint } | undefined
 }
 
-export interface BatchRejection {
-  readonly error: KafkaError
-  readonly message: string
-  /** Per-record errors, if the batch itself is well-formed (KIP-467). */
-  readonly records?: readonly RecordError[]
+export interface ValidBatch {
+  readonly header: BatchHeader
+  /** Computed from the records, because the client's header is not trusted. */
+  readonly newestTimestamp: bigint
 }
-
-export interface RecordError {
-  readonly index: number
-  readonly message: string
-}
-
-export type Validation =
-  | {
-      readonly header: BatchHeader
-      /** Computed from the records, because the client's header is not trusted. */
-      readonly newestTimestamp: bigint
-      readonly rejection?: undefined
-    }
-  | { readonly rejection: BatchRejection }
 
 /** Maximum number of per-record errors reported for a batch. */
 const maxRecordErrors = 1_000
@@ -68,12 +53,12 @@ export function validateBatch(
   bytes: Buffer,
   rules: ValidationRules,
   maxBytes = maxDecompressedBytes,
-): Validation | undefined {
+): Result<ValidBatch> | undefined {
   const structure = checkStructure(bytes, rules)
-  if (structure !== undefined) return { rejection: structure }
+  if (structure !== undefined) return structure
   const header = readBatchHeader(bytes)
   const rejection = checkHeader(header)
-  if (rejection !== undefined) return { rejection }
+  if (rejection !== undefined) return rejection
   try {
     const content = contentWithin(bytes, header, maxBytes)
     if (content === undefined) return undefined
@@ -82,27 +67,22 @@ export function validateBatch(
     return validator.result()
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
-    return { rejection: invalid(error.message) }
+    return invalid(error.message)
   }
 }
 
-function reject(error: KafkaError, message: string): BatchRejection {
-  return { error, message }
-}
-
 /** A non-retriable rejection. */
-function invalid(message: string): BatchRejection {
-  return reject(kafkaErrors.INVALID_RECORD, message)
+function invalid(message: string): KafkaError {
+  return kafkaErrors.INVALID_RECORD.withMessage(message)
 }
 
 /** Missing data is INVALID_RECORD. Unreadable data is CORRUPT_MESSAGE, which is retriable. */
-function checkStructure(bytes: Buffer, rules: ValidationRules): BatchRejection | undefined {
+function checkStructure(bytes: Buffer, rules: ValidationRules): KafkaError | undefined {
   if (bytes.length < batchLogOverheadBytes)
     return invalid(`Produce data must contain a record batch, got ${bytes.length} bytes`)
   const size = batchSizeAt(bytes, 0)
   if (size < batchLogOverheadBytes + minLength) {
-    return reject(
-      kafkaErrors.CORRUPT_MESSAGE,
+    return kafkaErrors.CORRUPT_MESSAGE.withMessage(
       `Record batch size must be >= ${batchHeaderBytes} bytes, got ${size}`,
     )
   }
@@ -110,8 +90,7 @@ function checkStructure(bytes: Buffer, rules: ValidationRules): BatchRejection |
     return invalid(`Record batch is truncated: expected ${size} bytes, got ${bytes.length}`)
   const magic = magicAt(bytes, 0)
   if (magic < 0 || magic > 2) {
-    return reject(
-      kafkaErrors.CORRUPT_MESSAGE,
+    return kafkaErrors.CORRUPT_MESSAGE.withMessage(
       `Record batch has unknown magic ${magic}, expected 2`,
     )
   }
@@ -119,14 +98,12 @@ function checkStructure(bytes: Buffer, rules: ValidationRules): BatchRejection |
     return invalid(`Record batch is truncated: expected ${size} bytes, got ${bytes.length}`)
   if (magic !== 2) return invalid(`Message format v${magic} is not supported, expected v2`)
   if (size < batchHeaderBytes) {
-    return reject(
-      kafkaErrors.CORRUPT_MESSAGE,
+    return kafkaErrors.CORRUPT_MESSAGE.withMessage(
       `Record batch size must be >= ${batchHeaderBytes} bytes, got ${size}`,
     )
   }
   if (rules.produceVersion < 7 && compressionOf(attributesAt(bytes, 0)) === 'zstd') {
-    return reject(
-      kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE,
+    return kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE.withMessage(
       `zstd requires Produce version >= 7, got ${rules.produceVersion}`,
     )
   }
@@ -136,18 +113,17 @@ function checkStructure(bytes: Buffer, rules: ValidationRules): BatchRejection |
     return invalid(`Record batch base offset must be 0, got ${baseOffsetAt(bytes, 0)}`)
   if (size > rules.maxMessageBytes) return tooLarge(size, rules.maxMessageBytes)
   if (isCrcValid(bytes, 0, size)) return undefined
-  return reject(kafkaErrors.CORRUPT_MESSAGE, 'Record batch failed its CRC check')
+  return kafkaErrors.CORRUPT_MESSAGE.withMessage('Record batch failed its CRC check')
 }
 
-export function tooLarge(size: number, maxMessageBytes: number): BatchRejection {
+export function tooLarge(size: number, maxMessageBytes: number): KafkaError {
   const limit = `max.message.bytes is ${maxMessageBytes}`
-  return reject(
-    kafkaErrors.MESSAGE_TOO_LARGE,
+  return kafkaErrors.MESSAGE_TOO_LARGE.withMessage(
     `Record batch of ${size} bytes is too large: ${limit}`,
   )
 }
 
-function checkHeader(header: BatchHeader): BatchRejection | undefined {
+function checkHeader(header: BatchHeader): KafkaError | undefined {
   const { attributes, recordCount, lastOffsetDelta, producerId } = header
   if (recordCount <= 0 || recordCount !== lastOffsetDelta + 1) {
     const counts = `${recordCount} records and last offset delta ${lastOffsetDelta}`
@@ -163,7 +139,7 @@ function checkHeader(header: BatchHeader): BatchRejection | undefined {
   }
   if (compressionOf(attributes) === undefined) {
     const message = `Unknown compression type ${attributes & 7}`
-    return reject(kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE, message)
+    return kafkaErrors.UNSUPPORTED_COMPRESSION_TYPE.withMessage(message)
   }
   if (recordCount <= maxElements) return undefined
   return invalid(`A batch may have at most ${maxElements} records, got ${recordCount}`)
@@ -196,11 +172,11 @@ export class RecordValidator {
   }
 
   /** To be called after the scanner has ended. */
-  result(): Validation {
+  result(): Result<ValidBatch> {
     const rejection =
       rejectRecords(kafkaErrors.INVALID_RECORD, this.#missingKeys) ??
       rejectRecords(kafkaErrors.INVALID_TIMESTAMP, this.#invalidTimestamps)
-    if (rejection !== undefined) return { rejection }
+    if (rejection !== undefined) return rejection
     return { header: this.#header, newestTimestamp: timestampOf(this.#header, this.#largestDelta) }
   }
 
@@ -238,9 +214,9 @@ export class RecordValidator {
   }
 }
 
-function rejectRecords(error: KafkaError, records: RecordError[]): BatchRejection | undefined {
+function rejectRecords(error: KafkaError, records: RecordError[]): KafkaError | undefined {
   const first = records[0]
-  return first === undefined ? undefined : { error, message: first.message, records }
+  return first === undefined ? undefined : error.withMessage(first.message).withDetails({ records })
 }
 
 /** Returns an error message if the timestamp is out of range. */

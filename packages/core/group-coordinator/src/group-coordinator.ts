@@ -3,7 +3,13 @@
  * and responses; a response may be sent once the preceding records are committed. Replaying the
  * records restores the state after failover.
  */
-import { type KafkaError, kafkaErrors, type TopicId, type TopicPartition } from '@naru/model'
+import {
+  isError,
+  type KafkaError,
+  kafkaErrors,
+  type TopicId,
+  type TopicPartition,
+} from '@naru/model'
 import {
   ClassicGroup,
   type JoinedGroup,
@@ -159,7 +165,7 @@ export class GroupCoordinator {
     const group =
       consumer.validateHeartbeat(request, context) ??
       this.#groups.resolveForHeartbeat(request, context)
-    if ('code' in group) {
+    if (isError(group)) {
       this.#outbox.respond(respond, group)
       return
     }
@@ -188,7 +194,7 @@ export class GroupCoordinator {
     }
     const outcomes = offsets.map((offset) => {
       const value = toCommittedOffset(offset, retentionMs, context)
-      if ('code' in value) return value
+      if (isError(value)) return value
       const { topic, partition } = offset
       this.#offsets.commit({ groupId, topic, partition }, value)
       return undefined

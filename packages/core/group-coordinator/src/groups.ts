@@ -1,5 +1,5 @@
 /** The groups of one partition. Converts them between the protocols as needed. */
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { kafkaErrors, type Result } from '@naru/model'
 import { ClassicGroup, fromGroupRecord } from './classic/index.ts'
 import { ConsumerGroup, type ConsumerHeartbeat, joinEpoch } from './consumer/index.ts'
 import type { GroupContext } from './context.ts'
@@ -46,7 +46,7 @@ export class Groups {
   resolveForHeartbeat(
     { groupId, memberEpoch }: ConsumerHeartbeat,
     context: GroupContext,
-  ): ConsumerGroup | KafkaError {
+  ): Result<ConsumerGroup> {
     const existing = this.#groups.get(groupId)
     if (existing?.kind === 'consumer') return existing
     if (memberEpoch !== joinEpoch) return kafkaErrors.GROUP_ID_NOT_FOUND

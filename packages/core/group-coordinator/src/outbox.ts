@@ -1,8 +1,8 @@
-import type { KafkaError } from '@naru/model'
+import type { KafkaError, Result } from '@naru/model'
 import type { GroupRecord } from './records.ts'
 
 /** Responds to a request. Called once, after the preceding records are committed. */
-export type Responder<T> = (result: T | KafkaError) => void
+export type Responder<T> = (result: Result<T>) => void
 
 /** Sends a prepared response, or `commitError` if the records could not be committed. */
 export type DeferredResponse = (commitError?: KafkaError) => void
@@ -21,7 +21,7 @@ export class Outbox {
     this.#records.push(record)
   }
 
-  respond<T>(responder: Responder<T> | undefined, result: T | KafkaError): void {
+  respond<T>(responder: Responder<T> | undefined, result: Result<T>): void {
     if (responder !== undefined)
       this.#responses.push((commitError) => responder(commitError ?? result))
   }

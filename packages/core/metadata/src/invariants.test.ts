@@ -1,9 +1,10 @@
 // Property tests: the image invariants hold for any sequence of controller commands.
+
+import { isError } from '@naru/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { shutdownKinds } from './brokers/registration.ts'
 import type { Command } from './commands/commands.ts'
-import { isRejection } from './decision.ts'
 import { cloneImage, emptyImage, type MetadataImage, type PartitionImage } from './image.ts'
 import { imageRecords, restoreImage } from './records/image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from './records/records.ts'
@@ -391,8 +392,8 @@ it('partition and broker invariants hold for any command sequence', {
         const command = simulation.commandOf(step)
         if (command === undefined) continue
         const response = cluster.run(command)
-        if (!isRejection(response)) accepted++
-        if (command.type === 'registerBroker' && !isRejection(response)) {
+        if (!isError(response)) accepted++
+        if (command.type === 'registerBroker' && !isError(response)) {
           invariants.onRestart(command.nodeId, command.directories[0]?.cleanliness ?? 'unknown')
         }
         invariants.check()

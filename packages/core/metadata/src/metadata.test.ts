@@ -1,7 +1,6 @@
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { isRejection } from './decision.ts'
 import { emptyImage, type MetadataImage } from './image.ts'
 import { imageRecords } from './records/image-records.ts'
 import {
@@ -33,11 +32,11 @@ const topic = (changes: Partial<NewTopic> = {}): NewTopic => ({
 
 function createTopic(image: MetadataImage, changes: Partial<NewTopic> = {}) {
   const result = decideCreateTopic(image, topic(changes), options)
-  if (!isRejection(result)) for (const record of result.records) replay(image, record)
+  if (!isError(result)) for (const record of result.records) replay(image, record)
   return result
 }
 
-const errorOf = (result: object) => (isRejection(result) ? result.error.name : undefined)
+const errorOf = (result: object) => (isError(result) ? result.name : undefined)
 
 describe('decideCreateTopic()', () => {
   it('uses the defaults for -1', () => {
@@ -172,16 +171,16 @@ function recordsFor(
   if (kind === 'create') {
     const topicId = Buffer.alloc(16, index + 1).toString('base64url')
     const result = decideCreateTopic(image, topic({ name }), { ...options, topicId })
-    return isRejection(result) ? [] : result.records
+    return isError(result) ? [] : result.records
   }
   if (existing === undefined) return []
   if (kind === 'remove') return [{ type: 'removeTopic', topicId: existing.topicId, holders: null }]
   if (kind === 'grow') {
     const count = existing.partitions.length + 1
     const result = decideCreatePartitions(image, { name, count, assignments: null }, settings)
-    return 'error' in result ? [] : result
+    return isError(result) ? [] : result
   }
   const changes = [{ name: 'retention.ms', operation: 'set', value: String(index) }] as const
   const result = decideTopicConfig(image, { topic: name, changes }, settings)
-  return 'error' in result ? [] : result
+  return isError(result) ? [] : result
 }

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { kafkaErrors } from '@naru/model'
+import { isError } from '@naru/model'
 import { encodeBatch, readBatchHeader } from '@naru/records'
 import { expect, it } from 'vitest'
 import { identityOfKey, isKeyed, keyRetentionMs, keysPerGeneration } from './keyed-batches.ts'
@@ -13,7 +13,10 @@ function batch(key: string, { timestamp = 1n, count = 1, baseOffset = 0n } = {})
   return readBatchHeader(encodeBatch(records, { ...identity, baseOffset }))
 }
 
-const kindOf = (state: ProducerState, key: string) => state.check(batch(key)).kind
+function kindOf(state: ProducerState, key: string): string {
+  const result = state.check(batch(key))
+  return isError(result) ? result.name : result.kind
+}
 
 it('an idempotency key maps to a producer ID outside the allocated range', () => {
   expect(isKeyed(batch('a').producerId)).toBe(true)
@@ -26,9 +29,9 @@ it('a keyed batch is deduplicated despite intervening batches', () => {
   state.append(batch('a', { baseOffset: 7n }))
   state.append(batch('b'))
   const result = state.check(batch('a'))
-  expect(result.kind === 'duplicate' && result.original.baseOffset).toBe(7n)
+  expect(result).toMatchObject({ kind: 'duplicate', original: { baseOffset: 7n } })
   const other = state.check(batch('a', { count: 2 }))
-  expect(other.kind === 'reject' && other.error).toBe(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
+  expect(other).toMatchObject({ name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
   expect(state.size).toBe(0)
 })
 
@@ -53,9 +56,9 @@ it('the number of retained keys is bounded, and the oldest are evicted', () => {
     state.append({ ...template, producerId: first + BigInt(n) })
   }
   expect([...state.entries()].length).toBe(keysPerGeneration + 1)
-  expect(state.check(template).kind).toBe('append')
+  expect(state.check(template)).toMatchObject({ kind: 'append' })
   const producerId = first + BigInt(keysPerGeneration)
-  expect(state.check({ ...template, producerId }).kind).toBe('duplicate')
+  expect(state.check({ ...template, producerId })).toMatchObject({ kind: 'duplicate' })
 })
 
 it('keys are restored from a snapshot', () => {
@@ -66,6 +69,6 @@ it('keys are restored from a snapshot', () => {
     restored.restore(entry)
   }
   for (const key of ['a', 'b'])
-    expect(restored.check(batch(key, { count: 3 })).kind).toBe('duplicate')
+    expect(restored.check(batch(key, { count: 3 }))).toMatchObject({ kind: 'duplicate' })
   expect(kindOf(restored, 'c')).toBe('append')
 })

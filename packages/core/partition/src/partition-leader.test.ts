@@ -152,7 +152,7 @@ describe('subscriptions', () => {
   ])('%s are rejected (D2)', (_, changes, error) => {
     const fixture = test()
     const response = fixture.subscribe(fixture.request(2, 6n, changes))
-    expect(response).toMatchObject({ kind: 'rejected', error: { name: error } })
+    expect(response).toMatchObject({ name: error })
     expect(fixture.leader.followers.size).toBe(0)
   })
 
@@ -161,14 +161,14 @@ describe('subscriptions', () => {
     ['from a broker that is not a replica yet', 7, {}],
   ])('%s are reported as early (D2)', (_, nodeId, changes) => {
     const fixture = test()
-    expect(fixture.subscribe(fixture.request(nodeId, 6n, changes)).kind).toBe('early')
+    expect(fixture.subscribe(fixture.request(nodeId, 6n, changes))).toMatchObject({ kind: 'early' })
   })
 
   it('from a previous incarnation are rejected even before the metadata is updated (D2)', () => {
     const fixture = test()
     const progress = fixture.subscribe(fixture.request(2, 6n, { brokerEpoch: 202n }))
     const late = fixture.subscribe(fixture.request(2, 9n))
-    expect(late).toMatchObject({ kind: 'rejected', error: { name: 'STALE_BROKER_EPOCH' } })
+    expect(late).toMatchObject({ name: 'STALE_BROKER_EPOCH' })
     expect(progress).toMatchObject({ kind: 'accepted' })
     expect(fixture.leader.followers.get(2)?.logEndOffset).toBe(6n)
   })
@@ -196,8 +196,10 @@ describe('subscriptions', () => {
     // overwritten and deleted.
     const fixture = test()
     const response = fixture.subscribe(fixture.request(2, 2n, { lastEpoch: 2 }))
-    expect(response).toMatchObject({ kind: 'rejected', error: { name: 'OFFSET_OUT_OF_RANGE' } })
-    expect(fixture.subscribe(fixture.request(2, 2n, { lastEpoch: -1 })).kind).toBe('accepted')
+    expect(response).toMatchObject({ name: 'OFFSET_OUT_OF_RANGE' })
+    expect(fixture.subscribe(fixture.request(2, 2n, { lastEpoch: -1 }))).toMatchObject({
+      kind: 'accepted',
+    })
   })
 
   it('reset the progress of the previous subscription', () => {

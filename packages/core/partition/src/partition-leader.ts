@@ -4,7 +4,7 @@
  * Invariant: logStartOffset <= lastStableOffset <= highWatermark <= logEndOffset.
  */
 import { assert, max } from '@naru/base'
-import { type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
+import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import { FollowerProgress, type LeaderEnd, type ReplicaOffsets } from './follower-progress.ts'
 import { type IsrProposal, IsrState } from './isr-state.ts'
 import { divergence, epochError, type LeaderEpochs } from './leader-epochs.ts'
@@ -63,7 +63,6 @@ export type SubscriptionResult =
   | { readonly kind: 'accepted'; readonly progress: FollowerProgress }
   /** The follower's log diverges at or before `endOffset`, the leader's end offset for `epoch`. */
   | { readonly kind: 'diverging'; readonly epoch: number; readonly endOffset: bigint }
-  | { readonly kind: 'rejected'; readonly error: KafkaError }
   /** The follower has newer metadata than this leader. */
   | { readonly kind: 'early' }
 
@@ -193,15 +192,19 @@ export class PartitionLeader {
    * Rules D2 and D3: validates a follower's subscription against `epochs`, the leader's epoch
    * cache.
    */
-  subscribe(request: SubscriptionRequest, epochs: LeaderEpochs, nowMs: number): SubscriptionResult {
+  subscribe(
+    request: SubscriptionRequest,
+    epochs: LeaderEpochs,
+    nowMs: number,
+  ): Result<SubscriptionResult> {
     const { nodeId, brokerEpoch } = request
-    if (request.leaderEpoch < this.leaderEpoch) return rejected(kafkaErrors.FENCED_LEADER_EPOCH)
+    if (request.leaderEpoch < this.leaderEpoch) return kafkaErrors.FENCED_LEADER_EPOCH
     if (request.leaderEpoch > this.leaderEpoch) return { kind: 'early' }
     if (!this.#registration.replicas.includes(nodeId)) return { kind: 'early' }
     if (brokerEpoch < this.#newestEpochOf(nodeId)) {
-      return rejected(kafkaErrors.STALE_BROKER_EPOCH)
+      return kafkaErrors.STALE_BROKER_EPOCH
     }
-    if (this.#isBeforeStart(request, epochs)) return rejected(kafkaErrors.OFFSET_OUT_OF_RANGE)
+    if (this.#isBeforeStart(request, epochs)) return kafkaErrors.OFFSET_OUT_OF_RANGE
     const end = divergence(epochs, this.#logEndOffset, request)
     if (end !== undefined) return { kind: 'diverging', ...end }
     // The tail of the follower's log may be in memory only. The follower acknowledges its written
@@ -338,7 +341,7 @@ export class PartitionLeader {
   }
 
   /** The new log start offset for DeleteRecords (KIP-107). -1 means the high watermark. */
-  deletionTarget(offset: bigint): bigint | KafkaError {
+  deletionTarget(offset: bigint): Result<bigint> {
     const target = offset === -1n ? this.#highWatermark : offset
     if (target < 0n || target > this.#highWatermark) return kafkaErrors.OFFSET_OUT_OF_RANGE
     return target
@@ -482,8 +485,4 @@ export class PartitionLeader {
       `Offsets are out of order: expected logStartOffset ${this.#logStartOffset} <= highWatermark ${this.#highWatermark} <= logEndOffset ${this.#logEndOffset}`,
     )
   }
-}
-
-function rejected(error: KafkaError): SubscriptionResult {
-  return { kind: 'rejected', error }
 }

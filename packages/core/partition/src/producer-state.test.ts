@@ -1,4 +1,4 @@
-import { kafkaErrors } from '@naru/model'
+import { isError } from '@naru/model'
 import { encodeBatch, readBatchHeader } from '@naru/records'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -20,48 +20,49 @@ function stateAfter(...sequences: number[]): ProducerState {
   return state
 }
 
-const errorOf = (result: ReturnType<ProducerState['check']>) =>
-  result.kind === 'reject' ? result.error : result.kind
+const outcomeOf = (result: ReturnType<ProducerState['check']>) =>
+  isError(result) ? result.name : result.kind
 
 describe('ProducerState.check()', () => {
   it('accepts the next sequence and rejects a gap (KIP-98)', () => {
     const state = stateAfter(0, 1, 2)
-    expect(errorOf(state.check(batch(3)))).toBe('append')
-    expect(errorOf(state.check(batch(4)))).toBe(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
+    expect(outcomeOf(state.check(batch(3)))).toBe('append')
+    expect(outcomeOf(state.check(batch(4)))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
   })
 
   it('returns the original offset for a retry of one of the last five batches', () => {
     const state = stateAfter(0, 1, 2, 3, 4, 5)
     for (const sequence of [1, 2, 3, 4, 5]) {
       const result = state.check(batch(sequence))
-      expect(result.kind === 'duplicate' && result.original.baseOffset).toBe(BigInt(sequence))
+      expect(result).toMatchObject({
+        kind: 'duplicate',
+        original: { baseOffset: BigInt(sequence) },
+      })
     }
-    expect(errorOf(state.check(batch(0)))).toBe(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
+    expect(outcomeOf(state.check(batch(0)))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
   })
 
   it('validates the epoch before the sequence (KIP-360)', () => {
     const state = new ProducerState()
     state.append(batch(0, { producerEpoch: 3 }))
-    expect(errorOf(state.check(batch(0, { producerEpoch: 2 })))).toBe(
-      kafkaErrors.INVALID_PRODUCER_EPOCH,
-    )
-    expect(errorOf(state.check(batch(0, { producerEpoch: 4 })))).toBe('append')
-    expect(errorOf(state.check(batch(1, { producerEpoch: 4 })))).toBe(
-      kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER,
+    expect(outcomeOf(state.check(batch(0, { producerEpoch: 2 })))).toBe('INVALID_PRODUCER_EPOCH')
+    expect(outcomeOf(state.check(batch(0, { producerEpoch: 4 })))).toBe('append')
+    expect(outcomeOf(state.check(batch(1, { producerEpoch: 4 })))).toBe(
+      'OUT_OF_ORDER_SEQUENCE_NUMBER',
     )
   })
 
   it('accepts any first sequence from an unknown producer', () => {
-    expect(errorOf(new ProducerState().check(batch(500)))).toBe('append')
+    expect(outcomeOf(new ProducerState().check(batch(500)))).toBe('append')
   })
 
   it('wraps from 2147483647 to 0', () => {
     const state = stateAfter(0x7fffffff)
-    expect(errorOf(state.check(batch(0)))).toBe('append')
+    expect(outcomeOf(state.check(batch(0)))).toBe('append')
     const spanning = new ProducerState()
     spanning.append(batch(0x7ffffffe, { count: 4 }))
-    expect(errorOf(spanning.check(batch(2)))).toBe('append')
-    expect(errorOf(spanning.check(batch(1)))).toBe(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
+    expect(outcomeOf(spanning.check(batch(2)))).toBe('append')
+    expect(outcomeOf(spanning.check(batch(1)))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
   })
 
   it('expires idle producers', () => {
@@ -85,7 +86,7 @@ it('a log written through check() has each sequence once and in order, whatever 
       for (const { sequence, count } of list) {
         const header = batch(sequence, { count, baseOffset: BigInt(end) })
         if (end === 0 && sequence !== 0) continue
-        if (state.check(header).kind !== 'append') continue
+        if (outcomeOf(state.check(header)) !== 'append') continue
         expect(sequence).toBe(end)
         state.append(header)
         end += count
@@ -102,9 +103,9 @@ it('duplicate detection survives a snapshot round trip', () => {
   }
   for (const sequence of [0, 1, 2]) {
     expect(restored.check(batch(sequence))).toEqual(state.check(batch(sequence)))
-    expect(restored.check(batch(sequence)).kind).toBe('duplicate')
+    expect(restored.check(batch(sequence))).toMatchObject({ kind: 'duplicate' })
   }
-  expect(restored.check(batch(3)).kind).toBe('append')
+  expect(restored.check(batch(3))).toMatchObject({ kind: 'append' })
   const corrupt = encodeProducerSnapshot(state.entries())
   corrupt[12] = (corrupt[12] as number) ^ 1
   expect(() => decodeProducerSnapshot(corrupt)).toThrow('checksum')

@@ -4,7 +4,7 @@
  * the log.
  */
 import { assert } from '@naru/base'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { kafkaErrors, type Result } from '@naru/model'
 import { type BatchHeader, noProducerId } from '@naru/records'
 import { isKeyed, KeyedBatches } from './keyed-batches.ts'
 
@@ -28,10 +28,7 @@ export interface ProducerEntry {
   lastTimestamp: bigint
 }
 
-export type SequenceCheck =
-  | { kind: 'append' }
-  | { kind: 'duplicate'; original: AppendedBatch }
-  | { kind: 'reject'; error: KafkaError; message: string }
+export type SequenceCheck = { kind: 'append' } | { kind: 'duplicate'; original: AppendedBatch }
 
 const append: SequenceCheck = { kind: 'append' }
 
@@ -50,15 +47,14 @@ export class ProducerState {
   }
 
   /** Validates a batch's producer epoch, then its sequence (KIP-360). */
-  check(header: BatchHeader): SequenceCheck {
+  check(header: BatchHeader): Result<SequenceCheck> {
     if (header.producerId === noProducerId) return append
     const entry = this.#lookup(header.producerId)
     // An unknown producer may begin with any sequence, as its older batches may have expired.
     if (entry === undefined) return append
     if (header.producerEpoch < entry.epoch) {
       const epochs = `epoch ${header.producerEpoch}, expected >= ${entry.epoch}`
-      return reject(
-        kafkaErrors.INVALID_PRODUCER_EPOCH,
+      return kafkaErrors.INVALID_PRODUCER_EPOCH.withMessage(
         `Producer ${entry.producerId} has ${epochs}`,
       )
     }
@@ -74,7 +70,7 @@ export class ProducerState {
     const expected = nextSequence(last.lastSequence)
     if (baseSequence === expected) return append
     const message = `Out of order sequence for producer ${entry.producerId}: expected ${expected}, got ${baseSequence}`
-    return reject(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER, message)
+    return kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER.withMessage(message)
   }
 
   /** Records a batch after it is appended or replayed. */
@@ -133,16 +129,12 @@ export class ProducerState {
   }
 }
 
-function reject(error: KafkaError, message: string): SequenceCheck {
-  return { kind: 'reject', error, message }
-}
-
 /** A new epoch begins with sequence 0. */
-function checkFirst(header: BatchHeader): SequenceCheck {
+function checkFirst(header: BatchHeader): Result<SequenceCheck> {
   if (header.baseSequence === 0) return append
   const { producerEpoch, baseSequence, producerId } = header
   const message = `Epoch ${producerEpoch} of producer ${producerId} must start at sequence 0, got ${baseSequence}`
-  return reject(kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER, message)
+  return kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER.withMessage(message)
 }
 
 /** Sequences wrap from 2147483647 to 0. */

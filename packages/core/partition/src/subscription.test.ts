@@ -1,3 +1,4 @@
+import { isError } from '@naru/model'
 import { expect, it } from 'vitest'
 import { LeaderEpochs } from './leader-epochs.ts'
 import { PartitionLeader } from './partition-leader.ts'
@@ -31,6 +32,7 @@ it.each([true, false])(
     const offsets = { logEndOffset: 8n, flushedOffset: 0n }
     const response = leader.subscribe({ ...request, ...offsets }, epochs, 10)
     expect(leader.highWatermark).toBe(0n)
+    if (isError(response)) throw new Error(response.name)
     if (response.kind !== 'accepted') throw new Error(response.kind)
     const acknowledged = { logEndOffset: 8n, flushedOffset: isFlushed ? 8n : 0n }
     leader.updateFollowerOffsets(response.progress, acknowledged, 20)

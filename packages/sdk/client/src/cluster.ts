@@ -1,6 +1,6 @@
 /** The client's metadata cache, broker connections and retry loop. */
 import { type Address, type Clock, type Random, sleep } from '@naru/base'
-import { kafkaErrors, zeroTopicId } from '@naru/model'
+import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
 import { type Api, apis, type ResponseOf } from '@naru/protocol'
 import type { LocalAppend } from './batch-write.ts'
 import type { Connection, ConnectionOptions } from './connection/connection.ts'
@@ -246,7 +246,7 @@ export class Cluster {
         if (!(error instanceof NaruError)) throw error
         // After one attempt with an unknown outcome the whole call has an unknown outcome.
         isUnknown ||= error.outcome === 'unknown'
-        const isMissing = error.kafka === kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
+        const isMissing = isError(error.kafka, kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
         const elapsedMs = this.clock.monotonic() - startMs
         const isExpired =
           this.#isAborted || elapsedMs >= (isMissing ? unknownTopicTimeoutMs : retryTimeoutMs)

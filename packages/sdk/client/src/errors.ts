@@ -1,5 +1,6 @@
 import type { Address } from '@naru/base'
 import {
+  isError,
   type KafkaError,
   kafkaErrorByCode,
   kafkaErrors,
@@ -103,8 +104,10 @@ export function brokerError(
   operation: string,
   { message, ...details }: ErrorDetails = {},
 ): NaruError {
-  const reason = message ?? kafka.description
+  const reason = message ?? kafka.message
   const text = `Cannot ${operation}: ${reason} (${kafka.name}, ${kafka.code})`
-  const outcome = indeterminateErrors.includes(kafka) ? 'unknown' : 'not-applied'
+  const outcome = indeterminateErrors.some((expected) => isError(kafka, expected))
+    ? 'unknown'
+    : 'not-applied'
   return new NaruError('NARU_BROKER', text, { kafka, outcome, ...details })
 }

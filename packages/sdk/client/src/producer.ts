@@ -3,7 +3,7 @@
  * retry, so retries neither duplicate nor reorder records.
  */
 import type { Timer } from '@naru/base'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import type { CompressionType, Record as KafkaRecord, RecordHeader } from '@naru/records'
 import { type Acks, initProducerId, type ProducerIdentity, writeBatch } from './batch-write.ts'
 import { buildBatch } from './build-batch.ts'
@@ -272,7 +272,7 @@ export class Producer implements AsyncDisposable {
 function isTooLarge(error: unknown): boolean {
   if (!NaruError.is(error, 'NARU_BROKER')) return false
   const { MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE } = kafkaErrors
-  return error.kafka === MESSAGE_TOO_LARGE || error.kafka === RECORD_LIST_TOO_LARGE
+  return isError(error.kafka, MESSAGE_TOO_LARGE) || isError(error.kafka, RECORD_LIST_TOO_LARGE)
 }
 
 function toRecord(

@@ -3,12 +3,12 @@ import { type Clock, type Logger, sleep, type Timer } from '@naru/base'
 import type {
   MetadataImage,
   MetadataRecord,
-  Rejection,
   RequestOf,
   SessionHeartbeat,
   SessionState,
   SupportedFeature,
 } from '@naru/metadata'
+import type { Result } from '@naru/model'
 import { BrokerSession } from './broker-session.ts'
 import type { Frame } from './peers/frame.ts'
 
@@ -30,7 +30,7 @@ export interface BrokerMembershipOptions {
   readonly metadataOffset: () => bigint
   readonly submit: (
     command: { readonly type: 'registerBroker' } & RequestOf<'registerBroker'>,
-  ) => Promise<{ readonly brokerEpoch: bigint } | Rejection>
+  ) => Promise<Result<{ readonly brokerEpoch: bigint }>>
   readonly controllerId: () => number | undefined
   /** Whether this node leads the quorum and a majority has responded within `withinMs`. */
   readonly leadsMajority: (withinMs: number) => boolean

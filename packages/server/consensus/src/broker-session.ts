@@ -4,20 +4,15 @@
  * incarnation replaces it.
  */
 import type { Clock, Logger } from '@naru/base'
-import {
-  isRejection,
-  type Rejection,
-  type SessionHeartbeat,
-  type SessionState,
-} from '@naru/metadata'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import type { SessionHeartbeat, SessionState } from '@naru/metadata'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 
 export interface BrokerSessionOptions {
   readonly clock: Clock
   readonly logger: Logger
   /** Offset up to which this broker has applied the metadata. */
   readonly metadataOffset: () => bigint
-  readonly register: () => Promise<{ readonly brokerEpoch: bigint } | Rejection>
+  readonly register: () => Promise<Result<{ readonly brokerEpoch: bigint }>>
   /** Persists the broker epoch before it is used. */
   readonly onRegistered: (brokerEpoch: bigint) => Promise<void>
   /** Sends a heartbeat without waiting for the next Raft heartbeat. */
@@ -34,14 +29,13 @@ export class SessionError extends Error {
   readonly kafka: KafkaError
   readonly hint: string
 
-  constructor({ error, message }: Rejection) {
-    super(message)
+  constructor(error: KafkaError) {
+    super(error.message)
     this.code = error.name
     this.kafka = error
-    this.hint =
-      error === kafkaErrors.UNSUPPORTED_VERSION
-        ? 'Run a Naru version that supports the feature levels shown by: naru cluster features'
-        : 'Give each broker a unique node.id, and run only one process per data directory'
+    this.hint = isError(error, kafkaErrors.UNSUPPORTED_VERSION)
+      ? 'Run a Naru version that supports the feature levels shown by: naru cluster features'
+      : 'Give each broker a unique node.id, and run only one process per data directory'
   }
 }
 
@@ -81,7 +75,7 @@ export class BrokerSession {
     try {
       for (;;) {
         const response = await this.#options.register()
-        if (!isRejection(response)) {
+        if (!isError(response)) {
           await this.#options.onRegistered(response.brokerEpoch)
           this.#brokerEpoch = response.brokerEpoch
           this.#options.heartbeatNow()
@@ -148,8 +142,9 @@ export class BrokerSession {
 }
 
 /** The previous session has not expired yet, or no controller responded. */
-function isRetriable({ error }: Rejection): boolean {
+function isRetriable(error: KafkaError): boolean {
   return (
-    error === kafkaErrors.DUPLICATE_BROKER_REGISTRATION || error === kafkaErrors.REQUEST_TIMED_OUT
+    isError(error, kafkaErrors.DUPLICATE_BROKER_REGISTRATION) ||
+    isError(error, kafkaErrors.REQUEST_TIMED_OUT)
   )
 }

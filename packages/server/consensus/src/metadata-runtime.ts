@@ -12,12 +12,10 @@ import {
   encodeCommand,
   isIdempotent,
   type MetadataImage,
-  type Rejection,
   type ResponseOf,
-  rejectWith,
   type SupportedFeature,
 } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { kafkaErrors, type Result } from '@naru/model'
 import type { RejectionReason as RaftRejection } from '@naru/raft'
 import { BrokerMembership } from './broker-membership.ts'
 import { ControllerChannel, type ControllerRequest } from './controller/controller-channel.ts'
@@ -180,17 +178,16 @@ export class MetadataRuntime implements AsyncDisposable {
   async submit<T extends CommandType>(
     command: Command & { readonly type: T },
     timeoutMs = commandTimeoutMs,
-  ): Promise<ResponseOf<T> | Rejection> {
+  ): Promise<Result<ResponseOf<T>>> {
     const { type } = command
     if (timeoutMs <= 0)
-      return rejectWith(
-        kafkaErrors.REQUEST_TIMED_OUT,
+      return kafkaErrors.REQUEST_TIMED_OUT.withMessage(
         `${type} timed out before it could be sent to the controller`,
       )
     const encoded = encodeCommand(command)
     if (encoded.length > maxCommandBytes) {
       const message = `${type} must be at most ${maxCommandBytes} bytes, got ${encoded.length}`
-      return rejectWith(kafkaErrors.POLICY_VIOLATION, message)
+      return kafkaErrors.POLICY_VIOLATION.withMessage(message)
     }
     const deadlineMs = this.#clock.monotonic() + Math.min(timeoutMs, commandTimeoutMs)
     try {
@@ -203,14 +200,14 @@ export class MetadataRuntime implements AsyncDisposable {
       return decodeResult<T>(type, payload)
     } catch (error) {
       if (!isControllerUnavailable(error)) throw error
-      return rejectWith(kafkaErrors.REQUEST_TIMED_OUT, error.message)
+      return kafkaErrors.REQUEST_TIMED_OUT.withMessage(error.message)
     }
   }
 
   /** Decides a command against the local image and settings, without writing records. */
   async dryRun<T extends CommandType>(
     command: Command & { readonly type: T },
-  ): Promise<ResponseOf<T> | Rejection> {
+  ): Promise<Result<ResponseOf<T>>> {
     const { features } = this
     const context = { index: this.lastIndex + 1n, nowMs: this.#clock.now(), features }
     return decide<T>(this.image, command, { ...context, settings: this.#settings }).response

@@ -1,4 +1,4 @@
-import type { KafkaError } from '@naru/model'
+import type { KafkaError, Result } from '@naru/model'
 
 /** `nowMs` is monotonic time; `timestampMs` is wall-clock time since the Unix epoch. */
 export interface ClockReading {
@@ -7,7 +7,7 @@ export interface ClockReading {
 }
 
 /** Called once, with the response or an error. */
-export type Responder<T> = (result: T | KafkaError) => void
+export type Responder<T> = (result: Result<T>) => void
 
 /**
  * The in-memory state machine of a coordinator. Commands take effect immediately and are visible to

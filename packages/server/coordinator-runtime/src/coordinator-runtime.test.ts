@@ -1,7 +1,7 @@
 // Tests when a coordinator persists records and sends responses, using a manually committed log.
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { assignOffset, readBatchHeader } from '@naru/records'
 import { describe, expect, it } from 'vitest'
 import type { CoordinatorLog } from './coordinator-core.ts'
@@ -15,7 +15,7 @@ class SumStateMachine {
   #records: number[] = []
   #responders: ((error?: KafkaError) => void)[] = []
 
-  add(number: number, respond: (result: number | KafkaError) => void): void {
+  add(number: number, respond: (result: Result<number>) => void): void {
     this.total += number
     const { total } = this
     if (number !== 0) this.#records.push(number)
@@ -107,8 +107,8 @@ class TestEnvironment implements CoordinatorLog {
     for (const { done } of this.#commitWaiters.splice(0)) done(error)
   }
 
-  add(number: number): { result?: number | KafkaError } {
-    const request: { result?: number | KafkaError } = {}
+  add(number: number): { result?: Result<number> } {
+    const request: { result?: Result<number> } = {}
     const response = this.coordination.execute<number>((core, respond) => core.add(number, respond))
     void response.then((result) => {
       request.result = result

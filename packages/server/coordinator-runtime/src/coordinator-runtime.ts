@@ -4,7 +4,7 @@
  * one event-loop tick are batched together.
  */
 import type { Clock, Logger, Timer } from '@naru/base'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { batchesOf, isControl, readBatchHeader, recordsOf } from '@naru/records'
 import type {
   ClockReading,
@@ -60,13 +60,13 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
   }
 
   /** Runs `command` and resolves with its response once all preceding records are committed. */
-  execute<T>(command: Command<C, T>): Promise<T | KafkaError> {
+  execute<T>(command: Command<C, T>): Promise<Result<T>> {
     if (this.#isClosed) return Promise.resolve(kafkaErrors.NOT_COORDINATOR)
     if (this.#loadQueue !== undefined && !this.#canQueue) {
       return Promise.resolve(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
     }
     return new Promise((resolve) => {
-      const respond = (result: T | KafkaError) => {
+      const respond = (result: Result<T>) => {
         if (this.#inFlight.delete(respond)) resolve(result)
       }
       this.#inFlight.add(respond)

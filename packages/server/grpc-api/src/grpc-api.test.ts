@@ -54,7 +54,7 @@ const hangingAdmin: QuorumAdmin = {
 const noEvents: EventWatcher = { watch: async function* () {} }
 
 const noPartitions: PartitionExplainer = {
-  explain: () => ({ error: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message: 'Unknown partition' }),
+  explain: () => kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage('Unknown partition'),
   progress: () => [],
   dryRun: { elect: never, reassign: never },
 }
@@ -230,10 +230,7 @@ describe('ClusterService', () => {
   it.each(['GetQuorum', 'TransferQuorumLeader', 'AddVoter', 'RemoveVoter'])(
     '%s returns a rejection as a status with details',
     async (method) => {
-      const reject = async () => ({
-        error: kafkaErrors.NOT_CONTROLLER,
-        message: 'Broker 2 is the leader',
-      })
+      const reject = async () => kafkaErrors.NOT_CONTROLLER.withMessage('Broker 2 is the leader')
       const { address } = await serve({
         quorum: reject,
         transferLeader: reject,
@@ -347,7 +344,7 @@ describe('PartitionService', () => {
 
 it('validate_only reports the outcome of partition and broker changes without applying them', async () => {
   const topicPartition = { topic: 'orders', partition: 0 }
-  const rejection = { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: 'No broker 9' }
+  const rejection = kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage('No broker 9')
   const dryRun: PartitionExplainer['dryRun'] = {
     elect: async () => [{ ...topicPartition, rejection }],
     reassign: async ([move]) => [
@@ -450,7 +447,8 @@ describe('a call', () => {
     async (length) => {
       const message = `There is no ${'x'.repeat(length)}\u{1f600}${'\ud55c'.repeat(100_000)}`
       const metadata = { topic: message }
-      const explain = () => ({ error: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message, metadata })
+      const explain = () =>
+        kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(message).withDetails({ metadata })
       const { address } = await serve({}, { partitions: { ...noPartitions, explain } })
       const file = 'naru/admin/v1/partition.proto'
       const client = clientOf(address.port, file, 'naru.admin.v1.PartitionService')

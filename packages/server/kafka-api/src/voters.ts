@@ -1,18 +1,16 @@
-import { type Rejection, rejectWith } from '@naru/metadata'
-import { kafkaErrors, zeroTopicId } from '@naru/model'
+import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
 
 /** Validates a voter change independently of the current voter set. */
 export function validateVoterRequest(
   request: { clusterId: string | null; voterId: number; voterDirectoryId: string },
   clusterId: string,
-): Rejection | undefined {
+): KafkaError | undefined {
   if (request.clusterId !== null && request.clusterId !== clusterId) {
     const message = `Cluster id must be ${clusterId}, got ${request.clusterId}`
-    return rejectWith(kafkaErrors.INCONSISTENT_CLUSTER_ID, message)
+    return kafkaErrors.INCONSISTENT_CLUSTER_ID.withMessage(message)
   }
   if (request.voterId >= 0 && request.voterDirectoryId !== zeroTopicId) return undefined
-  return rejectWith(
-    kafkaErrors.INVALID_REQUEST,
+  return kafkaErrors.INVALID_REQUEST.withMessage(
     `Expected a voter id >= 0 and a non-zero directory id, got ${request.voterId} and ${request.voterDirectoryId}`,
   )
 }

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '@naru/base'
 import type { Log } from '@naru/log'
-import { kafkaErrors } from '@naru/model'
+import { kafkaErrors, type Result } from '@naru/model'
 import type {
   FollowerProgress,
   LeaderEpochs,
@@ -113,7 +113,7 @@ export class LeaderReplica {
     else this.#writeWaiters.wait(endOffset, timeoutMs, done)
   }
 
-  subscribe(request: SubscriptionRequest): SubscriptionResult {
+  subscribe(request: SubscriptionRequest): Result<SubscriptionResult> {
     const { highWatermark } = this.core
     const response = this.core.subscribe(request, this.#options.epochs, this.#nowMs())
     this.#afterUpdate(this.core.highWatermark > highWatermark)

@@ -1,6 +1,6 @@
 /** The leader's end of a replication stream, which multiplexes all partitions for one follower. */
 import { type Clock, type MessageStream, type Timer, TransientSet } from '@naru/base'
-import type { KafkaError } from '@naru/model'
+import { isError, type KafkaError } from '@naru/model'
 import type {
   Acknowledgement,
   Credit,
@@ -140,13 +140,17 @@ export class ServingStream {
     const { id, topicId, partition } = subscription
     const leading = this.#options.replicas.leading(topicId, partition)
     const response = leading?.subscribe({ ...subscription, nodeId, brokerEpoch })
-    if (leading === undefined || response === undefined || response.kind === 'early') {
+    if (
+      leading === undefined ||
+      response === undefined ||
+      (!isError(response) && response.kind === 'early')
+    ) {
       this.#deferred.set(id, subscription)
       return
     }
     const { logStartOffset, highWatermark } = leading.core
-    if (response.kind === 'rejected') {
-      this.#outbox.refused.push({ id, errorCode: response.error.code, logStartOffset })
+    if (isError(response)) {
+      this.#outbox.refused.push({ id, errorCode: response.code, logStartOffset })
     } else if (response.kind === 'diverging') {
       const { epoch, endOffset } = response
       this.#outbox.diverging.push({ id, epoch, endOffset })

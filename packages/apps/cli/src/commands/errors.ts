@@ -38,7 +38,7 @@ function rows(): ErrorRow[] {
     ...naru,
     ...kafka.map((error) => {
       const { code, name, remedy } = kafkaEntry(error)
-      return { code, name, meaning: error.description, remedy }
+      return { code, name, meaning: error.message, remedy }
     }),
   ]
 }

@@ -6,7 +6,7 @@ import {
   type PartitionView,
   type TopicPartition,
 } from '@naru/client'
-import { kafkaErrorByCode, kafkaErrors } from '@naru/model'
+import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { requirePartition } from '../cluster/partition-name.ts'
 import { type ChangeOptions, withClient } from '../connection.ts'
@@ -113,7 +113,7 @@ function electionsOf(
       return { ...election, result: 'elected', failure: undefined }
     }
     const kafka = kafkaErrorByCode(errorCode)
-    if (kafka === kafkaErrors.ELECTION_NOT_NEEDED) {
+    if (isError(kafka, kafkaErrors.ELECTION_NOT_NEEDED)) {
       return { ...election, result: 'not-needed', failure: undefined }
     }
     const { message } = brokerError(kafka, `elect a leader of ${name}`, { message: errorMessage })

@@ -1,3 +1,4 @@
+import { isError } from '@naru/model'
 import { describe, expect, it } from 'vitest'
 import {
   CoordinatorHarness,
@@ -8,13 +9,12 @@ import {
 import type { JoinedGroup } from './classic-member.ts'
 
 function joined({ result }: PendingResponse<JoinedGroup>): JoinedGroup {
-  if (result === undefined || 'code' in result)
+  if (result === undefined || isError(result))
     throw new Error(`Expected a successful JoinGroup response, got ${result?.name}`)
   return result
 }
 
-const errorOf = ({ result }: PendingResponse<object>) =>
-  result !== undefined && 'name' in result ? result.name : undefined
+const errorOf = ({ result }: PendingResponse<object>) => (isError(result) ? result.name : undefined)
 
 describe('JoinGroup', () => {
   it('delays the initial rebalance while members keep joining (KIP-134)', () => {

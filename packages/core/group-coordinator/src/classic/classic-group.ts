@@ -3,7 +3,7 @@
  * partitions.
  */
 import { assert } from '@naru/base'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { kafkaErrors, type Result } from '@naru/model'
 import type { ClassicMember, MemberProtocol } from './classic-member.ts'
 
 /**
@@ -105,7 +105,7 @@ export class ClassicGroup {
   }
 
   /** Returns the member, or UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID. */
-  validateMember(memberId: string, groupInstanceId: string | null): ClassicMember | KafkaError {
+  validateMember(memberId: string, groupInstanceId: string | null): Result<ClassicMember> {
     if (groupInstanceId !== null) {
       const existing = this.staticMember(groupInstanceId)
       if (existing !== undefined && existing.memberId !== memberId)

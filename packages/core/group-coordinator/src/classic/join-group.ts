@@ -1,4 +1,4 @@
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import type { Responder } from '../outbox.ts'
 import type { ClassicGroup } from './classic-group.ts'
@@ -91,7 +91,7 @@ function joinExistingMember(args: JoinArgs): void {
     return
   }
   const member = group.validateMember(memberId, groupInstanceId)
-  if ('code' in member) {
+  if (isError(member)) {
     context.outbox.respond(respond, member)
     return
   }

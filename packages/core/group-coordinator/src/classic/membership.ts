@@ -1,5 +1,5 @@
 /** Heartbeat handling, LeaveGroup and member expiration. */
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { memberDeadline } from './classic-member.ts'
@@ -18,7 +18,7 @@ export function heartbeat(
   { nowMs }: GroupContext,
 ): KafkaError | undefined {
   const member = group.validateMember(memberId, groupInstanceId)
-  if ('code' in member) return member
+  if (isError(member)) return member
   if (generationId !== group.generationId) return kafkaErrors.ILLEGAL_GENERATION
   member.sessionDeadlineMs = nowMs + member.sessionTimeoutMs
   const isJoining = group.state === 'PreparingRebalance'
@@ -42,7 +42,7 @@ export function commitRefusal(
   const error = heartbeat(group, identity, context)
   // Members may commit until the join phase completes. After that, their partitions may have been
   // reassigned.
-  if (error !== kafkaErrors.REBALANCE_IN_PROGRESS) {
+  if (!isError(error, kafkaErrors.REBALANCE_IN_PROGRESS)) {
     return (
       error ??
       (group.state === 'CompletingRebalance' ? kafkaErrors.REBALANCE_IN_PROGRESS : undefined)
@@ -65,7 +65,7 @@ export function leaveGroup(
   const member = byInstanceId
     ? (group.staticMember(groupInstanceId) ?? kafkaErrors.UNKNOWN_MEMBER_ID)
     : group.validateMember(memberId, groupInstanceId)
-  if ('code' in member) return member
+  if (isError(member)) return member
   removeMember(group, member, context)
   return undefined
 }

@@ -1,4 +1,4 @@
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors, type Result } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import type { Responder } from '../outbox.ts'
 import type { ClassicGroup } from './classic-group.ts'
@@ -26,7 +26,7 @@ export function syncGroup(
 ): void {
   const { nowMs, outbox } = context
   const member = validateSync(group, request)
-  if ('code' in member) {
+  if (isError(member)) {
     outbox.respond(respond, member)
     return
   }
@@ -42,10 +42,10 @@ export function syncGroup(
   if (member.memberId === group.leaderId) assign(group, request.assignments, context)
 }
 
-function validateSync(group: ClassicGroup, request: SyncRequest): ClassicMember | KafkaError {
+function validateSync(group: ClassicGroup, request: SyncRequest): Result<ClassicMember> {
   const { memberId, groupInstanceId, generationId, protocolType, protocolName } = request
   const member = group.validateMember(memberId, groupInstanceId)
-  if ('code' in member) return member
+  if (isError(member)) return member
   if (generationId !== group.generationId) return kafkaErrors.ILLEGAL_GENERATION
   const isInconsistent =
     (protocolType !== null && protocolType !== group.protocolType) ||

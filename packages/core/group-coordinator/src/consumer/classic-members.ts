@@ -3,7 +3,7 @@
  * followers. Each reconciliation step appears to them as a new generation, triggered by a heartbeat
  * response.
  */
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { consumerAssignment, consumerSubscription } from '@naru/protocol'
 import type {
   JoinedGroup,
@@ -26,14 +26,14 @@ export function joinAsClassic(
   group: ConsumerGroup,
   request: JoinRequest,
   context: GroupContext,
-): JoinedGroup | KafkaError {
+): Result<JoinedGroup> {
   const { clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs, protocols } = request
   const isAllowed = context.settings.consumer.migrationPolicy !== 'disabled'
   const requested =
     isAllowed && supportsProtocols(group, request) ? decodeSubscription(request) : undefined
   if (requested === undefined) return kafkaErrors.INCONSISTENT_GROUP_PROTOCOL
   const member = resolveJoiningMember(group, request, context)
-  if ('code' in member) return member
+  if (isError(member)) return member
   const { instanceId, rackId, topicNames } = member.subscription
   const subscription = {
     instanceId: request.groupInstanceId ?? instanceId,
@@ -68,10 +68,10 @@ export function syncAsClassic(
   group: ConsumerGroup,
   request: SyncRequest,
   context: GroupContext,
-): SyncedGroup | KafkaError {
+): Result<SyncedGroup> {
   const { protocolType, protocolName } = request
   const member = validateClassicMember(group, request)
-  if ('code' in member) return member
+  if (isError(member)) return member
   const { subscription, assignment } = member
   const names = subscription.classic?.protocols.map(({ name }) => name) ?? []
   const isInconsistent =
@@ -98,7 +98,7 @@ export function heartbeatAsClassic(
   context: GroupContext,
 ): KafkaError | undefined {
   const member = validateClassicMember(group, identity)
-  if ('code' in member) return member
+  if (isError(member)) return member
   renewSession(member, context)
   if (!mustRejoin(group, member)) return undefined
   const deadlineMs = context.nowMs + member.subscription.rebalanceTimeoutMs
@@ -116,7 +116,7 @@ export function leaveAsClassic(
   const member = byInstanceId
     ? (group.staticMember(instanceId) ?? kafkaErrors.UNKNOWN_MEMBER_ID)
     : validateMember(group, { memberId, instanceId })
-  if ('code' in member) return member
+  if (isError(member)) return member
   removeMembers(group, [member], context)
   return undefined
 }
@@ -125,7 +125,7 @@ function resolveJoiningMember(
   group: ConsumerGroup,
   { memberId, newMemberId, groupInstanceId, requireKnownMemberId }: JoinRequest,
   context: GroupContext,
-): ConsumerMember | KafkaError {
+): Result<ConsumerMember> {
   const hasMemberId = memberId !== ''
   if (groupInstanceId !== null) {
     const existing = group.staticMember(groupInstanceId)
@@ -145,9 +145,9 @@ function resolveJoiningMember(
 function validateClassicMember(
   group: ConsumerGroup,
   { memberId, groupInstanceId: instanceId, generationId }: MemberIdentity,
-): ConsumerMember | KafkaError {
+): Result<ConsumerMember> {
   const member = validateMember(group, { memberId, instanceId })
-  if ('code' in member) return member
+  if (isError(member)) return member
   if (member.subscription.classic === null) return kafkaErrors.UNKNOWN_MEMBER_ID
   const isCurrent = generationId === member.assignment.memberEpoch
   return isCurrent ? member : kafkaErrors.ILLEGAL_GENERATION

@@ -3,6 +3,7 @@
  * has two consumers, and every rebalance converges.
  */
 import { assert } from '@naru/base'
+import { isError } from '@naru/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Consumer, formatPartitions } from '../testing/consumer.ts'
@@ -119,7 +120,7 @@ class Simulation {
   get view(): ConsumerGroupView {
     const view = this.harness.consumerGroup
     const emptyGroup = { groupId: 'g', state: 'Empty', epoch: 0, targetEpoch: 0 } as const
-    if (view === undefined || 'code' in view) return { ...emptyGroup, assignor: '', members: [] }
+    if (view === undefined || isError(view)) return { ...emptyGroup, assignor: '', members: [] }
     return view
   }
 

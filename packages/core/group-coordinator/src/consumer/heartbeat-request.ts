@@ -47,8 +47,7 @@ export function validateHeartbeat(
     !(isAssignor(assignor) && settings.consumer.assignors.includes(assignor))
   ) {
     const supported = settings.consumer.assignors.join(', ')
-    return withMessage(
-      kafkaErrors.UNSUPPORTED_ASSIGNOR,
+    return kafkaErrors.UNSUPPORTED_ASSIGNOR.withMessage(
       `ServerAssignor ${assignor} is not supported. Supported assignors: ${supported}`,
     )
   }
@@ -56,12 +55,7 @@ export function validateHeartbeat(
     topicPattern === null || topicPattern === '' ? undefined : validatePattern(topicPattern)
   return reason === undefined
     ? undefined
-    : withMessage(kafkaErrors.INVALID_REGULAR_EXPRESSION, reason)
-}
-
-/** Returns a copy of `error` with a specific message. */
-export function withMessage(error: KafkaError, description: string): KafkaError {
-  return { ...error, description }
+    : kafkaErrors.INVALID_REGULAR_EXPRESSION.withMessage(reason)
 }
 
 function validateJoinFields(request: ConsumerHeartbeat): string | undefined {
@@ -73,6 +67,6 @@ function validateJoinFields(request: ConsumerHeartbeat): string | undefined {
   return owned?.size === 0 ? undefined : 'TopicPartitions must be an empty list when joining'
 }
 
-function invalidRequest(description: string): KafkaError {
-  return withMessage(kafkaErrors.INVALID_REQUEST, description)
+function invalidRequest(message: string): KafkaError {
+  return kafkaErrors.INVALID_REQUEST.withMessage(message)
 }

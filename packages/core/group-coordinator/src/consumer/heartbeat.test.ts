@@ -45,11 +45,11 @@ describe('joining', () => {
     const joinFields = { rebalanceTimeoutMs: 1, topicNames: [], owned: noPartitions }
     expect(member.send({ ...joinFields, assignor: 'mine' })).toMatchObject({
       name: 'UNSUPPORTED_ASSIGNOR',
-      description: 'ServerAssignor mine is not supported. Supported assignors: uniform, range',
+      message: 'ServerAssignor mine is not supported. Supported assignors: uniform, range',
     })
     expect(member.send({ ...joinFields, topicPattern: 'a(?!b)' })).toMatchObject({
       name: 'INVALID_REGULAR_EXPRESSION',
-      description: expect.stringContaining('(?!'),
+      message: expect.stringContaining('(?!'),
     })
   })
 

@@ -2,7 +2,7 @@
  * ConsumerGroupHeartbeat handling. Responses drive the entire rebalance (KIP-848, Rebalance
  * Process).
  */
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import { groupTimeouts } from '../settings.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
@@ -13,7 +13,7 @@ import {
   type MemberSubscription,
   staticLeaveEpoch,
 } from './consumer-member.ts'
-import { type ConsumerHeartbeat, withMessage } from './heartbeat-request.ts'
+import type { ConsumerHeartbeat } from './heartbeat-request.ts'
 import {
   advanceMember,
   leaveStaticMember,
@@ -37,12 +37,12 @@ export function heartbeat(
   group: ConsumerGroup,
   request: ConsumerHeartbeat,
   context: GroupContext,
-): ConsumerHeartbeatResult | KafkaError {
+): Result<ConsumerHeartbeatResult> {
   const { memberEpoch } = request
   if (memberEpoch === leaveEpoch || memberEpoch === staticLeaveEpoch)
     return leave(group, request, context)
   const member = resolveMember(group, request, context)
-  if ('code' in member) return member
+  if (isError(member)) return member
   const { assigned } = member.assignment
   const subscription = mergeSubscription(request, member.subscription)
   const isResubscribed = subscribe(group, member, subscription, context)
@@ -80,9 +80,9 @@ function leave(
   group: ConsumerGroup,
   { memberId, memberEpoch, instanceId }: ConsumerHeartbeat,
   context: GroupContext,
-): ConsumerHeartbeatResult | KafkaError {
+): Result<ConsumerHeartbeatResult> {
   const member = validateMember(group, { memberId, instanceId })
-  if ('code' in member) return member
+  if (isError(member)) return member
   if (memberEpoch === staticLeaveEpoch) leaveStaticMember(group, member, context)
   else removeMembers(group, [member], context)
   return { memberId, memberEpoch, heartbeatIntervalMs: 0, assigned: null }
@@ -92,7 +92,7 @@ function resolveMember(
   group: ConsumerGroup,
   request: ConsumerHeartbeat,
   context: GroupContext,
-): ConsumerMember | KafkaError {
+): Result<ConsumerMember> {
   const { memberId, memberEpoch, instanceId } = request
   const isJoining = memberEpoch === joinEpoch
   const staticMember = instanceId === null ? undefined : group.staticMember(instanceId)
@@ -105,7 +105,7 @@ function resolveMember(
       : kafkaErrors.UNRELEASED_INSTANCE_ID
   }
   const member = validateMember(group, request)
-  if (!('code' in member)) return isEpochValid(member, request) ? member : fencedEpochError(member)
+  if (!isError(member)) return isEpochValid(member, request) ? member : fencedEpochError(member)
   if (!isJoining) return member
   const { maxMembers } = context.settings.consumer
   if (group.members.size >= maxMembers) return kafkaErrors.GROUP_MAX_SIZE_REACHED
@@ -127,7 +127,7 @@ function isEpochValid(
 
 function fencedEpochError({ assignment }: ConsumerMember): KafkaError {
   const message = `Member epoch does not match the current epoch ${assignment.memberEpoch}; the member must abandon its partitions and rejoin`
-  return withMessage(kafkaErrors.FENCED_MEMBER_EPOCH, message)
+  return kafkaErrors.FENCED_MEMBER_EPOCH.withMessage(message)
 }
 
 function mergeSubscription(

@@ -1,5 +1,5 @@
 /** Member lifecycle in consumer groups: updates, static replacement and removal. */
-import { type KafkaError, kafkaErrors, topicPartitionKey } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result, topicPartitionKey } from '@naru/model'
 import type { MemberIdentity } from '../classic/index.ts'
 import type { GroupContext } from '../context.ts'
 import type { CommitRequest, OffsetToCommit } from '../offsets/index.ts'
@@ -31,7 +31,7 @@ export interface MemberKey {
 export function validateMember(
   group: ConsumerGroup,
   { memberId, instanceId }: MemberKey,
-): ConsumerMember | KafkaError {
+): Result<ConsumerMember> {
   if (instanceId === null) return group.members.get(memberId) ?? kafkaErrors.UNKNOWN_MEMBER_ID
   const existing = group.staticMember(instanceId)
   if (existing !== undefined && existing.memberId !== memberId)
@@ -119,7 +119,7 @@ export function validateOffsetFetch(
 ): KafkaError | undefined {
   if (generationId < 0 && group.members.size === 0) return undefined
   const member = validateMember(group, { memberId, instanceId: groupInstanceId })
-  if ('code' in member) return member
+  if (isError(member)) return member
   if (generationId === member.assignment.memberEpoch) return undefined
   const isClassic = member.subscription.classic !== null
   return isClassic ? kafkaErrors.ILLEGAL_GENERATION : kafkaErrors.STALE_MEMBER_EPOCH
@@ -135,7 +135,7 @@ export function commitRefusal(
 ): KafkaError | undefined {
   const error = validateOffsetFetch(group, request)
   const member = group.members.get(request.memberId)
-  if (error !== kafkaErrors.STALE_MEMBER_EPOCH || member === undefined) return error
+  if (!isError(error, kafkaErrors.STALE_MEMBER_EPOCH) || member === undefined) return error
   const { generationId, offsets } = request
   const isStale = generationId < member.assignment.memberEpoch
   const isOwnedSinceEpoch = ({ topicId, partition }: OffsetToCommit) =>

@@ -1,5 +1,5 @@
 import { min } from '@naru/base'
-import { type KafkaError, kafkaErrors, type TopicId } from '@naru/model'
+import { kafkaErrors, type Result, type TopicId } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import type { CommittedOffset } from './committed-offsets.ts'
 
@@ -32,7 +32,7 @@ export function toCommittedOffset(
   { metadata, offset, leaderEpoch, topicId }: OffsetToCommit,
   retentionMs: bigint,
   { timestampMs, settings }: GroupContext,
-): CommittedOffset | KafkaError {
+): Result<CommittedOffset> {
   if (Buffer.byteLength(metadata) > settings.maxOffsetMetadataBytes) {
     return kafkaErrors.OFFSET_METADATA_TOO_LARGE
   }

@@ -1,5 +1,5 @@
 /** A simulated classic-protocol client, which assigns partitions when it is the group leader. */
-import type { KafkaError } from '@naru/model'
+import { isError, type KafkaError } from '@naru/model'
 import { consumerAssignment, consumerSubscription } from '@naru/protocol'
 import type { JoinedGroup, SyncedGroup } from '../classic/index.ts'
 import { noPartitions, type Partitions, partitionsOf } from '../consumer/partitions.ts'
@@ -61,7 +61,7 @@ export class ClassicConsumer {
   #handleJoinResponse({ result }: PendingResponse<JoinedGroup>): string {
     if (result === undefined) return 'pending'
     this.#pendingJoin = undefined
-    if ('code' in result) return this.#resetGeneration(result.name)
+    if (isError(result)) return this.#resetGeneration(result.name)
     this.memberId = result.memberId
     this.generationId = result.generationId
     const { memberId, generationId } = this
@@ -75,7 +75,7 @@ export class ClassicConsumer {
   #handleSyncResponse({ result }: PendingResponse<SyncedGroup>): string {
     if (result === undefined) return 'pending'
     this.#pendingSync = undefined
-    if ('code' in result) return this.#resetGeneration(result.name)
+    if (isError(result)) return this.#resetGeneration(result.name)
     const { assignedPartitions } = consumerAssignment.decode(result.assignment)
     const before = this.owned
     this.owned = partitionsOf(

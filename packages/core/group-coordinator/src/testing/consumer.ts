@@ -1,5 +1,5 @@
 /** A simulated consumer-protocol client (KIP-848). */
-import type { KafkaError } from '@naru/model'
+import { isError, type Result } from '@naru/model'
 import type { ConsumerHeartbeat, ConsumerHeartbeatResult } from '../consumer/index.ts'
 import { noPartitions, type Partitions } from '../consumer/partitions.ts'
 import { type CoordinatorHarness, nameOf } from './coordinator-harness.ts'
@@ -36,7 +36,7 @@ export class Consumer {
   }
 
   /** Sends a raw heartbeat without applying the response. */
-  send(request: Partial<ConsumerHeartbeat>): ConsumerHeartbeatResult | KafkaError {
+  send(request: Partial<ConsumerHeartbeat>): Result<ConsumerHeartbeatResult> {
     const fullRequest: ConsumerHeartbeat = {
       groupId: 'g',
       memberId: this.memberId,
@@ -66,7 +66,7 @@ export class Consumer {
   heartbeat(request: Partial<ConsumerHeartbeat> = {}): string {
     const joinFields = this.epoch === 0 ? { ...this.#joinFields, owned: noPartitions } : {}
     const response = this.send({ ...joinFields, ...request })
-    if ('code' in response) return response.name
+    if (isError(response)) return response.name
     this.epoch = response.memberEpoch
     if (response.assigned !== null) this.owned = response.assigned
     return response.assigned === null
@@ -87,7 +87,7 @@ export class Consumer {
     const response = this.send({ memberEpoch })
     this.epoch = 0
     this.owned = noPartitions
-    return 'code' in response ? response.name : `${response.memberEpoch}`
+    return isError(response) ? response.name : `${response.memberEpoch}`
   }
 }
 

@@ -1,5 +1,5 @@
 /** Test harness: a coordinator with a manual clock and a log that commits immediately. */
-import type { KafkaError, TopicId } from '@naru/model'
+import { isError, type Result, type TopicId } from '@naru/model'
 import type { JoinedGroup, MemberProtocol, SyncedGroup } from '../classic/classic-member.ts'
 import type { JoinRequest } from '../classic/join-group.ts'
 import type { SyncRequest } from '../classic/sync-group.ts'
@@ -13,7 +13,7 @@ import { defaultGroupSettings, type GroupSettings } from '../settings.ts'
 
 /** Holds the response to a request once it completes. */
 export interface PendingResponse<T> {
-  result?: T | KafkaError
+  result?: Result<T>
 }
 
 const epochMs = 1_700_000_000_000
@@ -45,7 +45,7 @@ export class CoordinatorHarness {
     ) => void,
   ): PendingResponse<T> {
     const pending: PendingResponse<T> = {}
-    const respond = (result: T | KafkaError) => {
+    const respond = (result: Result<T>) => {
       pending.result = result
     }
     command(this.#coordinator, respond, this.#time)
@@ -130,14 +130,14 @@ export class CoordinatorHarness {
       coordinator.commitOffsets(fullRequest, respond, time),
     )
     if (result === undefined) return 'no response'
-    return 'code' in result ? result.name : result.map((error) => error?.name ?? 'ok').join()
+    return isError(result) ? result.name : result.map((error) => error?.name ?? 'ok').join()
   }
 
   committed(partition = 0): number | undefined {
     const { result } = this.execute<ReadonlyMap<string, ReadonlyMap<number, { offset: bigint }>>>(
       (coordinator, respond) => coordinator.fetchOffsets('g', respond),
     )
-    if (result === undefined || 'code' in result) return undefined
+    if (result === undefined || isError(result)) return undefined
     const offset = result.get('orders')?.get(partition)?.offset
     return offset === undefined ? undefined : Number(offset)
   }
@@ -146,10 +146,10 @@ export class CoordinatorHarness {
     const { result } = this.execute<{ state: string }>((coordinator, respond) =>
       coordinator.describeGroup('g', respond),
     )
-    return result !== undefined && 'state' in result ? result.state : 'none'
+    return result !== undefined && !isError(result) ? result.state : 'none'
   }
 
-  get consumerGroup(): ConsumerGroupView | KafkaError | undefined {
+  get consumerGroup(): Result<ConsumerGroupView> | undefined {
     return this.execute<ConsumerGroupView>((coordinator, respond, time) =>
       coordinator.describeConsumerGroup('g', respond, time),
     ).result

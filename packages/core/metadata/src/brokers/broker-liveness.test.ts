@@ -1,3 +1,4 @@
+import { isError } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Command } from '../commands/commands.ts'
 import { directoryOfBroker, TestCluster } from '../testing/cluster.ts'
@@ -87,7 +88,7 @@ class Harness {
     this.commands.push(`${command.type} ${nodeId}${cause}`)
     const { brokerEpoch } = cluster.key(nodeId)
     const response = cluster.run(command)
-    if ('movable' in response) {
+    if (!isError(response)) {
       const { movable } = response as { movable: number }
       liveness.onShutdownResult(nodeId, { brokerEpoch, index: cluster.index, movable })
     }

@@ -4,9 +4,9 @@
  * is safe because a replica may leave the ISR at any time. The broker record is in the last batch,
  * so a fenced broker is never in an ISR.
  */
-import { kafkaErrors, type NodeId, zeroTopicId } from '@naru/model'
+import { isError, kafkaErrors, type NodeId, type Result, zeroTopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRejection, type Rejection, rejectWith } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import type { BrokerImage, MetadataImage, PartitionImage } from '../image.ts'
 import {
   applyPartitionChange,
@@ -24,15 +24,15 @@ export interface BrokerKey {
 }
 
 /** Returns the broker if `key` matches its current registration, otherwise a rejection. */
-export function currentBroker(image: MetadataImage, key: BrokerKey): BrokerImage | Rejection {
+export function currentBroker(image: MetadataImage, key: BrokerKey): Result<BrokerImage> {
   const { nodeId, brokerEpoch } = key
   const broker = image.brokers.get(nodeId)
   if (broker === undefined) {
-    return rejectWith(kafkaErrors.BROKER_ID_NOT_REGISTERED, `Broker ${nodeId} is not registered`)
+    return kafkaErrors.BROKER_ID_NOT_REGISTERED.withMessage(`Broker ${nodeId} is not registered`)
   }
   if (broker.brokerEpoch === brokerEpoch) return broker
   const message = `Stale epoch for broker ${nodeId}: expected ${broker.brokerEpoch}, got ${brokerEpoch}`
-  return rejectWith(kafkaErrors.STALE_BROKER_EPOCH, message)
+  return kafkaErrors.STALE_BROKER_EPOCH.withMessage(message)
 }
 
 /** Removes a broker from every ISR and elects new leaders from the ISR or ELR. */
@@ -40,9 +40,9 @@ export function decideFence(
   image: MetadataImage,
   key: BrokerKey,
   context: DecideContext,
-): Decision<object | Rejection> {
+): Decision<Result<object>> {
   const broker = currentBroker(image, key)
-  if (isRejection(broker)) return { records: [], response: broker }
+  if (isError(broker)) return { records: [], response: broker }
   if (broker.isFenced) return { records: [], response: {} }
   const fenced = { ...broker, isFenced: true, isShuttingDown: false }
   const changes = removeFromIsrs(image, fenced, context)
@@ -58,9 +58,9 @@ export function decideUnfence(
   image: MetadataImage,
   key: BrokerKey,
   context: DecideContext,
-): Decision<object | Rejection> {
+): Decision<Result<object>> {
   const broker = currentBroker(image, key)
-  if (isRejection(broker)) return { records: [], response: broker }
+  if (isError(broker)) return { records: [], response: broker }
   const unfenced = { ...broker, isFenced: false, isShuttingDown: false }
   const { nodeId } = broker
   const elections = partitionChanges(image, { broker: unfenced, context }, (partition) => {
@@ -83,9 +83,9 @@ export function decideControlledShutdown(
   image: MetadataImage,
   key: BrokerKey,
   context: DecideContext,
-): Decision<RemainingLeaderships | Rejection> {
+): Decision<Result<RemainingLeaderships>> {
   const broker = currentBroker(image, key)
-  if (isRejection(broker)) return { records: [], response: broker }
+  if (isError(broker)) return { records: [], response: broker }
   if (broker.isFenced) return { records: [], response: { remaining: 0, movable: 0 } }
   const stopping = { ...broker, isShuttingDown: true }
   const { nodeId } = broker
@@ -113,9 +113,9 @@ export function decideOfflineDirectories(
   image: MetadataImage,
   key: BrokerKey & { readonly directories: readonly string[] },
   context: DecideContext,
-): Decision<object | Rejection> {
+): Decision<Result<object>> {
   const broker = currentBroker(image, key)
-  if (isRejection(broker)) return { records: [], response: broker }
+  if (isError(broker)) return { records: [], response: broker }
   const failed = key.directories.filter((id) => !broker.offlineDirectories.includes(id))
   if (failed.length === 0) return { records: [], response: {} }
   const { nodeId } = broker
@@ -138,15 +138,15 @@ export function decideUnregister(
   image: MetadataImage,
   nodeId: NodeId,
   context: DecideContext,
-): Decision<object | Rejection> {
+): Decision<Result<object>> {
   const broker = image.brokers.get(nodeId)
   if (broker === undefined) {
     const message = `Broker ${nodeId} is not registered`
-    return { records: [], response: rejectWith(kafkaErrors.BROKER_ID_NOT_REGISTERED, message) }
+    return { records: [], response: kafkaErrors.BROKER_ID_NOT_REGISTERED.withMessage(message) }
   }
   if (!broker.isFenced) {
     const message = `Broker ${nodeId} is still active: stop it before unregistering it`
-    return { records: [], response: rejectWith(kafkaErrors.INVALID_REQUEST, message) }
+    return { records: [], response: kafkaErrors.INVALID_REQUEST.withMessage(message) }
   }
   const changes = partitionChanges(image, { broker, context }, (partition) =>
     isLeaderCandidate(partition, nodeId)

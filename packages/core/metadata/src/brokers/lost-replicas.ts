@@ -1,7 +1,7 @@
 /** Replicas that lost data leave the ISR and ELR until they have been re-replicated. */
-import type { TopicId } from '@naru/model'
+import { isError, type Result, type TopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRejection, type Rejection } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import type { BrokerImage, MetadataImage, PartitionImage } from '../image.ts'
 import { applyPartitionChange } from '../partitions/partition-change.ts'
 import { changeContext, isAvailable } from '../partitions/replicas.ts'
@@ -36,9 +36,9 @@ export function decideLostReplicas(
   image: MetadataImage,
   request: BrokerKey & { readonly isStarting: boolean; readonly replicas: readonly LostReplica[] },
   context: DecideContext,
-): Decision<{ readonly replicas: readonly LostReplicaResult[] } | Rejection> {
+): Decision<Result<{ readonly replicas: readonly LostReplicaResult[] }>> {
   const broker = currentBroker(image, request)
-  if (isRejection(broker)) return { records: [], response: broker }
+  if (isError(broker)) return { records: [], response: broker }
   const changes: ChangedPartition[] = []
   const seen = new Set<PartitionImage>()
   const replicas = request.replicas.map(({ topicId, partition, lost }) => {

@@ -1,7 +1,7 @@
 /** Registers brokers and determines whether their replicas survived the last shutdown intact. */
-import { kafkaErrors, type NodeId } from '@naru/model'
+import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, type Rejection, rejectWith } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import type { BrokerImage, MetadataImage, PartitionImage } from '../image.ts'
 import type { Assignment, PartitionChange } from '../partitions/partition-change.ts'
 import { directoryOf } from '../partitions/replicas.ts'
@@ -50,7 +50,7 @@ export function decideRegisterBroker(
   image: MetadataImage,
   request: Registration,
   context: DecideContext,
-): Decision<{ brokerEpoch: bigint } | Rejection> {
+): Decision<Result<{ brokerEpoch: bigint }>> {
   const { nodeId } = request
   const stored = image.brokers.get(nodeId)
   if (stored?.incarnationId === request.incarnationId) {
@@ -80,26 +80,29 @@ export function decideRegisterBroker(
   return { records, response: { brokerEpoch } }
 }
 
-function validateClusterId(image: MetadataImage, request: Registration): Rejection | undefined {
+function validateClusterId(image: MetadataImage, request: Registration): KafkaError | undefined {
   if (image.clusterId === '' || request.clusterId === image.clusterId) return undefined
   const message = `Broker ${request.nodeId} belongs to cluster ${request.clusterId}, not ${image.clusterId}`
-  return rejectWith(kafkaErrors.INCONSISTENT_CLUSTER_ID, message)
+  return kafkaErrors.INCONSISTENT_CLUSTER_ID.withMessage(message)
 }
 
 /** Rejects a second process with the same node id, unless the first cannot be alive. */
 function validateNotDuplicate(
   stored: BrokerImage | undefined,
   request: Registration,
-): Rejection | undefined {
+): KafkaError | undefined {
   if (stored === undefined || stored.isFenced) return undefined
   const isSameDisk = stored.metadataDirectory === request.metadataDirectory
   // The lock on the directory proves that the old process is gone, unless the disk was cloned.
   if (isSameDisk && request.isPreviousSilent) return undefined
   const message = `Another process is registered as broker ${request.nodeId} and its session is still active`
-  return rejectWith(kafkaErrors.DUPLICATE_BROKER_REGISTRATION, message)
+  return kafkaErrors.DUPLICATE_BROKER_REGISTRATION.withMessage(message)
 }
 
-function validateFeatureLevels(image: MetadataImage, request: Registration): Rejection | undefined {
+function validateFeatureLevels(
+  image: MetadataImage,
+  request: Registration,
+): KafkaError | undefined {
   for (const [name, level] of image.features) {
     if (level === 0) continue
     const supported = request.features.find((feature) => feature.name === name)
@@ -109,7 +112,7 @@ function validateFeatureLevels(image: MetadataImage, request: Registration): Rej
         ? 'does not support the feature'
         : `supports only levels ${supported.min} to ${supported.max}`
     const message = `The cluster is at ${name} ${level}, but broker ${request.nodeId} ${range}`
-    return rejectWith(kafkaErrors.UNSUPPORTED_VERSION, message)
+    return kafkaErrors.UNSUPPORTED_VERSION.withMessage(message)
   }
   return undefined
 }

@@ -3,9 +3,8 @@
  * ignore are tagged. Other changes need a new version, which older controllers reject.
  */
 import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
-import { kafkaErrorByCode, kafkaErrors } from '@naru/model'
+import { isError, kafkaErrorByCode, kafkaErrors, type Result } from '@naru/model'
 import { type Codec, string, type Type } from '@naru/protocol'
-import { isRejection, type Rejection, rejectWith } from '../decision.ts'
 import { type Command, type CommandType, type ResponseOf, schemasOf } from './commands.ts'
 
 /** All commands are still at version 0. */
@@ -62,12 +61,9 @@ export function decodeCommand(bytes: Buffer): Command {
 export function encodeResult(type: CommandType, result: object): Buffer {
   const writer = new ByteWriter(64)
   writer.unsignedVarint(version)
-  if (isRejection(result)) {
-    assert(
-      result.error.code !== kafkaErrors.NONE.code,
-      'A rejection must have a nonzero error code',
-    )
-    writer.int16(result.error.code)
+  if (isError(result)) {
+    assert(result.code !== kafkaErrors.NONE.code, 'A rejection must have a nonzero error code')
+    writer.int16(result.code)
     stringCodec.write(writer, result.message)
   } else {
     writer.int16(kafkaErrors.NONE.code)
@@ -77,20 +73,17 @@ export function encodeResult(type: CommandType, result: object): Buffer {
 }
 
 /** Throws DecodeError if the bytes are corrupt or have a newer version. */
-export function decodeResult<T extends CommandType>(
-  type: T,
-  bytes: Buffer,
-): ResponseOf<T> | Rejection {
+export function decodeResult<T extends CommandType>(type: T, bytes: Buffer): Result<ResponseOf<T>> {
   const reader = new ByteReader(bytes)
   readVersion(reader, type)
   const code = reader.int16()
   const isSuccess = code === kafkaErrors.NONE.code
   const result = isSuccess
     ? codecsOf(type).response.read(reader)
-    : rejectWith(kafkaErrorByCode(code), stringCodec.read(reader))
+    : kafkaErrorByCode(code).withMessage(stringCodec.read(reader))
   if (reader.remaining > 0)
     throw new DecodeError(`Response to ${type} has ${reader.remaining} trailing bytes`)
-  return result as ResponseOf<T> | Rejection
+  return result as Result<ResponseOf<T>>
 }
 
 function readVersion(reader: ByteReader, type: string): void {

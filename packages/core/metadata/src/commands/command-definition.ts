@@ -1,6 +1,7 @@
+import type { KafkaError, Result } from '@naru/model'
 import type { Type } from '@naru/protocol'
 import type { DecideContext } from '../controller-settings.ts'
-import type { Decision, Rejection } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 
@@ -15,7 +16,7 @@ export interface CommandDefinition<Q, R> {
     image: MetadataImage,
     request: ReadonlyDeep<Q>,
     context: DecideContext,
-  ): Decision<ReadonlyDeep<R> | Rejection>
+  ): Decision<Result<ReadonlyDeep<R>>>
 }
 
 /** Lets TypeScript infer the values from the schemas. */
@@ -24,6 +25,6 @@ export function defineCommand<Q, R>(definition: CommandDefinition<Q, R>): Comman
 }
 
 /** A decision that rejects the command and writes no records. */
-export function rejectCommand(response: Rejection): Decision<Rejection> {
+export function rejectCommand(response: KafkaError): Decision<KafkaError> {
   return { records: [], response }
 }

@@ -1,8 +1,7 @@
 import { DecodeError } from '@naru/base'
-import { kafkaErrors, zeroTopicId } from '@naru/model'
+import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { isRejection, rejectWith } from '../decision.ts'
 import { emptyImage } from '../image.ts'
 import { replay } from '../records/replay.ts'
 import { supportedFeatures } from '../settings/feature-levels.ts'
@@ -120,7 +119,7 @@ it('responses and rejections round-trip through the codec', () => {
   const block = { firstProducerId: 2n ** 62n, count: 1000 }
   const bytes = encodeResult('allocateProducerIds', block)
   expect(decodeResult('allocateProducerIds', bytes)).toEqual(block)
-  const rejected = rejectWith(kafkaErrors.TOPIC_ALREADY_EXISTS, 'Topic exists')
+  const rejected = kafkaErrors.TOPIC_ALREADY_EXISTS.withMessage('Topic exists')
   expect(decodeResult('createTopic', encodeResult('createTopic', rejected))).toEqual(rejected)
 })
 
@@ -160,13 +159,13 @@ it('producer id blocks never overlap or overflow', () => {
   const seen: bigint[] = []
   for (let i = 0; i < 3; i++) {
     const { records, response } = decide(image, { type: 'allocateProducerIds' }, context)
-    if (!isRejection(response)) seen.push(response.firstProducerId)
+    if (!isError(response)) seen.push(response.firstProducerId)
     for (const record of records) replay(image, record)
   }
   expect(seen).toEqual([0n, 1000n, 2000n])
   image.nextProducerId = 2n ** 63n - 999n
   const { records, response } = decide(image, { type: 'allocateProducerIds' }, context)
-  expect(isRejection(response)).toBe(true)
+  expect(isError(response)).toBe(true)
   expect(records).toEqual([])
 })
 

@@ -1,7 +1,9 @@
 /** Serializable controller requests, which any broker can forward. */
+
+import type { Result } from '@naru/model'
 import type { Type, ValueOf } from '@naru/protocol'
 import type { DecideContext } from '../controller-settings.ts'
-import type { Decision, Rejection } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 import type { MetadataRecord } from '../records/records.ts'
@@ -22,14 +24,14 @@ export function decide<T extends CommandType>(
   image: MetadataImage,
   command: Command & { readonly type: T },
   context: DecideContext,
-): Decision<ResponseOf<T> | Rejection> {
+): Decision<Result<ResponseOf<T>>> {
   const definition = definitions[command.type] as CommandDefinition<unknown, unknown>
   const { records, response, isPartial } = definition.decide(image, command, context)
   return {
     records: withChangeRecord(image, command, { records, nowMs: context.nowMs }),
     response,
     ...(isPartial && { isPartial }),
-  } as Decision<ResponseOf<T> | Rejection>
+  } as Decision<Result<ResponseOf<T>>>
 }
 
 /** Whether a command may be retried after an unknown outcome. */

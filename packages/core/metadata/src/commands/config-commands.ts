@@ -1,6 +1,7 @@
+import { isError, type Result } from '@naru/model'
 import { array, boolean, nullableString, string, struct } from '@naru/protocol'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { type Decision, isRejection, type Rejection } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import { enumeration } from '../enumeration.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
@@ -62,7 +63,7 @@ function alter(
   image: MetadataImage,
   request: { topic: string; changes: readonly ConfigChange[]; validateOnly: boolean },
   settings: ControllerSettings,
-): Decision<object | Rejection> {
+): Decision<Result<object>> {
   const { topic, validateOnly } = request
   return toDecision(
     decideTopicConfig(image, { topic, changes: request.changes }, settings),
@@ -71,9 +72,9 @@ function alter(
 }
 
 function toDecision(
-  result: readonly MetadataRecord[] | Rejection,
+  result: Result<readonly MetadataRecord[]>,
   validateOnly: boolean,
-): Decision<object | Rejection> {
-  if (isRejection(result)) return rejectCommand(result)
+): Decision<Result<object>> {
+  if (isError(result)) return rejectCommand(result)
   return { records: validateOnly ? [] : result, response: {} }
 }

@@ -1,6 +1,5 @@
 import { kafkaErrors } from '@naru/model'
 import { int32, int64, struct } from '@naru/protocol'
-import { rejectWith } from '../decision.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
 /** Ids per allocation. A broker that crashes forfeits the rest of its block. */
@@ -18,7 +17,7 @@ export const producerIdCommands = {
       const nextProducerId = firstProducerId + BigInt(blockSize)
       if (nextProducerId > maxProducerId) {
         const message = `Producer ids are exhausted: ${nextProducerId} exceeds ${maxProducerId}`
-        return rejectCommand(rejectWith(kafkaErrors.UNKNOWN_SERVER_ERROR, message))
+        return rejectCommand(kafkaErrors.UNKNOWN_SERVER_ERROR.withMessage(message))
       }
       return {
         records: [{ type: 'producerIds', nextProducerId }],

@@ -1,4 +1,4 @@
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import {
   array,
   boolean,
@@ -11,7 +11,6 @@ import {
   uuid,
 } from '@naru/protocol'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { isRejection, rejectWith } from '../decision.ts'
 import type { TopicImage } from '../image.ts'
 import { validateDeletion } from '../topics/offsets-topic.ts'
 import {
@@ -46,7 +45,7 @@ export const topicCommands = {
         return { records: [], response: { topicId, ...requestedSize(topic, settings) } }
       }
       const result = decideCreateTopic(image, topic, { topicId, settings })
-      if (isRejection(result)) return rejectCommand(result)
+      if (isError(result)) return rejectCommand(result)
       const { records, ...response } = result
       return { records: validateOnly ? [] : records, response }
     },
@@ -59,10 +58,10 @@ export const topicCommands = {
     decide(image, request, { settings }) {
       if (!settings.isDeletionEnabled) {
         const message = 'Topic deletion is disabled: delete.topic.enable is false'
-        return rejectCommand(rejectWith(kafkaErrors.TOPIC_DELETION_DISABLED, message))
+        return rejectCommand(kafkaErrors.TOPIC_DELETION_DISABLED.withMessage(message))
       }
       const topic = findTopic(image, request)
-      if (isRejection(topic)) return rejectCommand(topic)
+      if (isError(topic)) return rejectCommand(topic)
       const { topicId, name } = topic
       const rejected = validateDeletion(name)
       if (rejected !== undefined) return rejectCommand(rejected)
@@ -85,7 +84,7 @@ export const topicCommands = {
     isIdempotent: false,
     decide(image, { validateOnly, ...request }, { settings }) {
       const result = decideCreatePartitions(image, request, settings)
-      if (isRejection(result)) return rejectCommand(result)
+      if (isError(result)) return rejectCommand(result)
       return { records: validateOnly ? [] : result, response: {} }
     },
   }),

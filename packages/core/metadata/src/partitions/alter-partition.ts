@@ -1,8 +1,15 @@
 /** Handles ISR changes proposed by partition leaders (KIP-497). */
-import { type KafkaError, kafkaErrors, type NodeId, type TopicId } from '@naru/model'
+import {
+  isError,
+  type KafkaError,
+  kafkaErrors,
+  type NodeId,
+  type Result,
+  type TopicId,
+} from '@naru/model'
 import { type BrokerKey, currentBroker } from '../brokers/brokers.ts'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRejection, type Rejection } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import type { BrokerImage, MetadataImage, PartitionImage } from '../image.ts'
 import { type ChangedPartition, partitionRecords } from '../records/partition-records.ts'
 import { applyPartitionChange } from './partition-change.ts'
@@ -41,9 +48,9 @@ export function decideAlterPartition(
   image: MetadataImage,
   request: BrokerKey & { readonly partitions: readonly ProposedIsr[] },
   context: DecideContext,
-): Decision<{ readonly partitions: readonly AlteredPartition[] } | Rejection> {
+): Decision<Result<{ readonly partitions: readonly AlteredPartition[] }>> {
   const sender = currentBroker(image, request)
-  if (isRejection(sender)) return { records: [], response: sender }
+  if (isError(sender)) return { records: [], response: sender }
   const changes: ChangedPartition[] = []
   const seen = new Set<PartitionImage>()
   const partitions = request.partitions.map((proposed) => {

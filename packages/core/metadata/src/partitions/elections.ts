@@ -1,7 +1,7 @@
 /** Preferred and unclean leader elections. */
-import { kafkaErrors, type NodeId, type TopicId } from '@naru/model'
+import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import type { Decision, Rejection } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import type { MetadataImage, PartitionImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { applyPartitionChange } from './partition-change.ts'
@@ -55,36 +55,35 @@ function electPreferred(
   image: MetadataImage,
   { topic, before }: Election,
   { settings }: DecideContext,
-): readonly MetadataRecord[] | Rejection {
+): Result<readonly MetadataRecord[]> {
   const first = before.replicas[0] as NodeId
   if (before.leader === first) {
-    return {
-      error: kafkaErrors.ELECTION_NOT_NEEDED,
-      message: `Broker ${first} is already the leader of ${topic}-${before.partition}`,
-    }
+    return kafkaErrors.ELECTION_NOT_NEEDED.withMessage(
+      `Broker ${first} is already the leader of ${topic}-${before.partition}`,
+    )
   }
   const context = changeContext(image, topic, { settings })
   const after = applyPartitionChange(before, { preferred: first }, context)
   if (after.leader === first) return [{ type: 'partition', ...after }]
   const message = `Preferred replica ${first} of ${topic}-${before.partition} is unavailable or not in the ISR`
-  return { error: kafkaErrors.PREFERRED_LEADER_NOT_AVAILABLE, message }
+  return kafkaErrors.PREFERRED_LEADER_NOT_AVAILABLE.withMessage(message)
 }
 
 function electUnclean(
   image: MetadataImage,
   { topic, before, candidates, isManual }: Election,
   { settings }: DecideContext,
-): readonly MetadataRecord[] | Rejection {
+): Result<readonly MetadataRecord[]> {
   if (before.leader !== -1) {
     const message = `Broker ${before.leader} is already the leader of ${topic}-${before.partition}`
-    return { error: kafkaErrors.ELECTION_NOT_NEEDED, message }
+    return kafkaErrors.ELECTION_NOT_NEEDED.withMessage(message)
   }
   const context = changeContext(image, topic, { settings })
   const clean = applyPartitionChange(before, {}, context)
   if (clean.leader !== -1) return [{ type: 'partition', ...clean }]
   if (!isManual && !allowsUnclean(image, topic, settings)) {
     const message = `No ISR or ELR member of ${topic}-${before.partition} is available, and unclean election is disabled`
-    return { error: kafkaErrors.ELIGIBLE_LEADERS_NOT_AVAILABLE, message }
+    return kafkaErrors.ELIGIBLE_LEADERS_NOT_AVAILABLE.withMessage(message)
   }
   const usable = candidates.filter(
     ({ nodeId, brokerEpoch }) =>
@@ -95,7 +94,7 @@ function electUnclean(
   const chosen = bestCandidate(before, usable)
   if (chosen === undefined) {
     const message = `No replica of ${topic}-${before.partition} is available for an unclean election`
-    return { error: kafkaErrors.ELIGIBLE_LEADERS_NOT_AVAILABLE, message }
+    return kafkaErrors.ELIGIBLE_LEADERS_NOT_AVAILABLE.withMessage(message)
   }
   const change = { targetIsr: [chosen], isRecovering: true }
   // The elected log is now authoritative. Other replicas lose eligibility even if they are longer.

@@ -1,6 +1,6 @@
 /** Evaluates each partition of a multi-partition request independently. */
-import { kafkaErrors, type TopicId } from '@naru/model'
-import { type Decision, isRejection, type Rejection, rejectWith } from '../decision.ts'
+import { isError, kafkaErrors, type Result, type TopicId } from '@naru/model'
+import type { Decision } from '../decision.ts'
 import type { MetadataImage, PartitionImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 
@@ -23,16 +23,16 @@ export function decideEach<A extends TopicIdPartition>(
   decideOne: (
     requested: A,
     resolved: { readonly topic: string; readonly before: PartitionImage },
-  ) => readonly MetadataRecord[] | Rejection,
+  ) => Result<readonly MetadataRecord[]>,
 ): Decision<{ readonly partitions: readonly PartitionResult[] }> {
   const records: MetadataRecord[] = []
   const seen = new Set<PartitionImage>()
   const partitions = requested.map((entry) => {
     const { topicId, partition } = entry
     const resolved = findPartition(image, entry, seen)
-    const result = isRejection(resolved) ? resolved : decideOne(entry, resolved)
-    if ('error' in result) {
-      return { topicId, partition, errorCode: result.error.code, message: result.message }
+    const result = isError(resolved) ? resolved : decideOne(entry, resolved)
+    if (isError(result)) {
+      return { topicId, partition, errorCode: result.code, message: result.message }
     }
     records.push(...result)
     return { topicId, partition, errorCode: kafkaErrors.NONE.code, message: '' }
@@ -44,16 +44,15 @@ function findPartition(
   image: MetadataImage,
   { topicId, partition }: TopicIdPartition,
   seen: Set<PartitionImage>,
-): { topic: string; before: PartitionImage } | Rejection {
+): Result<{ topic: string; before: PartitionImage }> {
   const topic = image.topicsById.get(topicId)
   const before = topic?.partitions[partition]
   if (topic === undefined || before === undefined) {
     const message = `Partition ${partition} of ${topic?.name ?? topicId} does not exist`
-    return rejectWith(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message)
+    return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(message)
   }
   if (seen.has(before))
-    return rejectWith(
-      kafkaErrors.INVALID_REQUEST,
+    return kafkaErrors.INVALID_REQUEST.withMessage(
       `Duplicate partition ${topic.name}-${partition} in the request`,
     )
   seen.add(before)

@@ -1,7 +1,7 @@
 /** Partition reassignment (KIP-455). Old replicas are removed once all new ones are in the ISR. */
-import { kafkaErrors, type NodeId, type TopicId } from '@naru/model'
+import { isError, kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRejection, type Rejection } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import type { MetadataImage, PartitionImage } from '../image.ts'
 import { directoryFor } from '../topics/topics.ts'
 import { type Assignment, applyPartitionChange } from './partition-change.ts'
@@ -31,7 +31,7 @@ export function decideReassignment(
       { topic, before, replicas, allowReplicationFactorChange },
       context,
     )
-    if (isRejection(after)) return after
+    if (isError(after)) return after
     return after === before ? [] : [{ type: 'partition', ...after }]
   })
 }
@@ -47,28 +47,27 @@ function reassign(
   image: MetadataImage,
   entry: Reassignment,
   { settings }: DecideContext,
-): PartitionImage | Rejection {
+): Result<PartitionImage> {
   const { topic, before } = entry
   const isInProgress = before.addingReplicas.length + before.removingReplicas.length > 0
   if (entry.replicas === null && !isInProgress) {
     const message = `No reassignment is in progress for ${topic}-${before.partition}`
-    return { error: kafkaErrors.NO_REASSIGNMENT_IN_PROGRESS, message }
+    return kafkaErrors.NO_REASSIGNMENT_IN_PROGRESS.withMessage(message)
   }
   // The original replicas. A new reassignment replaces any in progress and starts from these.
   const base = before.replicas.filter((id) => !before.addingReplicas.includes(id))
   const target = entry.replicas ?? base
   const targetError = validateTarget(image, base, target)
   if (targetError !== undefined) {
-    return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: targetError }
+    return kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(targetError)
   }
   if (!entry.allowReplicationFactorChange && target.length !== base.length) {
     const message = `Replication factor of ${topic}-${before.partition} must remain ${base.length}, got ${target.length}`
-    return { error: kafkaErrors.INVALID_REPLICATION_FACTOR, message }
+    return kafkaErrors.INVALID_REPLICATION_FACTOR.withMessage(message)
   }
   const assignment = assignmentTo(image, { before, base, target })
   const lossError = validateNoDataLoss(before, assignment)
-  if (lossError !== undefined)
-    return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: lossError }
+  if (lossError !== undefined) return kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(lossError)
   return applyPartitionChange(before, { assignment }, changeContext(image, topic, { settings }))
 }
 

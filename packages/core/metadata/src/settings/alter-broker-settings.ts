@@ -1,13 +1,15 @@
 /** Validates changes of dynamic broker configs and applies them to partitions. */
 import {
   dynamicBrokerConfigKey,
+  isError,
   kafkaErrors,
+  type Result,
   resourceTypes,
   validateConfigValue,
 } from '@naru/model'
 import { partitionChanges } from '../brokers/brokers.ts'
 import type { DecideContext } from '../controller-settings.ts'
-import { type Decision, isRejection, type Rejection, rejectWith } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import { configKey, type MetadataImage } from '../image.ts'
 import { minIsrOf } from '../partitions/partition-change.ts'
 import { topicSetting } from '../partitions/replicas.ts'
@@ -35,12 +37,12 @@ export function decideBrokerSettings(
   image: MetadataImage,
   { broker, changes, validateOnly }: AlterBrokerRequest,
   context: DecideContext,
-): Decision<object | Rejection> {
+): Decision<Result<object>> {
   const resource = { resourceType: resourceTypes.broker, resourceName: broker }
   const records = configRecords(image, resource, changes, (change) =>
     resolveValue(image, broker, change),
   )
-  if (isRejection(records)) return { records: [], response: records }
+  if (isError(records)) return { records: [], response: records }
   if (validateOnly) return { records: [], response: {} }
   if (broker !== '') return { records, response: {} }
   const updates = updateMinIsr(withClusterDefaults(image, records), context)
@@ -48,19 +50,14 @@ export function decideBrokerSettings(
   return { records: [...records, ...updates.records], response: {} }
 }
 
-function resolveValue(
-  image: MetadataImage,
-  broker: string,
-  change: ConfigChange,
-): string | Rejection {
+function resolveValue(image: MetadataImage, broker: string, change: ConfigChange): Result<string> {
   const { name } = change
   const key = dynamicBrokerConfigKey(name)
   if (key === undefined)
-    return rejectWith(INVALID_REQUEST, `Cannot update these configs dynamically: ${name}`)
+    return INVALID_REQUEST.withMessage(`Cannot update these configs dynamically: ${name}`)
   // Eligible leader replicas need one value per partition, whichever broker leads (KIP-966).
   if (name === minIsrKey && broker !== '') {
-    return rejectWith(
-      INVALID_CONFIG,
+    return INVALID_CONFIG.withMessage(
       `Broker-level ${name} cannot be altered; set it cluster-wide or per topic`,
     )
   }
@@ -71,12 +68,12 @@ function resolveValue(
   )
   if (typeof rawValue === 'object') return rawValue
   if (Buffer.byteLength(rawValue) > maxValueBytes) {
-    return rejectWith(INVALID_CONFIG, `The value of ${name} must be at most ${maxValueBytes} bytes`)
+    return INVALID_CONFIG.withMessage(`The value of ${name} must be at most ${maxValueBytes} bytes`)
   }
   const validated = validateConfigValue(key, rawValue)
   return validated.problem === undefined
     ? validated.value
-    : rejectWith(INVALID_REQUEST, validated.problem)
+    : INVALID_REQUEST.withMessage(validated.problem)
 }
 
 /** A view of the image after cluster-wide config records. */

@@ -2,12 +2,12 @@
 import {
   invalidTopicName,
   kafkaErrors,
+  type Result,
   resourceTypes,
   topicConfigKey,
   validateTopicConfig,
 } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { type Rejection, rejectWith } from '../decision.ts'
 import { configKey, type MetadataImage } from '../image.ts'
 import { applyPartitionChange } from '../partitions/partition-change.ts'
 import { changeContext, topicSetting } from '../partitions/replicas.ts'
@@ -26,18 +26,16 @@ export function decideTopicConfig(
   image: MetadataImage,
   request: TopicConfigRequest,
   settings: ControllerSettings,
-): readonly MetadataRecord[] | Rejection {
+): Result<readonly MetadataRecord[]> {
   if (request.topic === '') {
-    return rejectWith(
-      kafkaErrors.INVALID_REQUEST,
+    return kafkaErrors.INVALID_REQUEST.withMessage(
       'Topic name must not be empty: default configs are not supported for topics',
     )
   }
   const invalid = invalidTopicName(request.topic)
-  if (invalid !== undefined) return rejectWith(kafkaErrors.INVALID_TOPIC_EXCEPTION, invalid)
+  if (invalid !== undefined) return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(invalid)
   if (!image.topics.has(request.topic)) {
-    return rejectWith(
-      kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
+    return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(
       `Topic ${request.topic} does not exist`,
     )
   }
@@ -46,7 +44,7 @@ export function decideTopicConfig(
   for (const change of request.changes) {
     if (seen.has(change.name)) {
       const message = `Duplicate config key ${change.name} in the request`
-      return rejectWith(kafkaErrors.INVALID_REQUEST, message)
+      return kafkaErrors.INVALID_REQUEST.withMessage(message)
     }
     seen.add(change.name)
     const value = resolveValue(image, { topic: request.topic, change }, settings)
@@ -111,7 +109,7 @@ function resolveValue(
   image: MetadataImage,
   { topic, change }: { topic: string; change: ConfigChange },
   settings: ControllerSettings,
-): string | null | Rejection {
+): Result<string | null> {
   const { name, operation } = change
   if (operation === 'delete') return null
   const isList = topicConfigKey(name)?.type === 'list'
@@ -122,5 +120,5 @@ function resolveValue(
   if (typeof value === 'object') return value
   const validated = validateTopicConfig(name, value)
   if (validated.problem === undefined) return validated.value
-  return rejectWith(kafkaErrors.INVALID_CONFIG, validated.problem)
+  return kafkaErrors.INVALID_CONFIG.withMessage(validated.problem)
 }

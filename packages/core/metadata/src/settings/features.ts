@@ -1,8 +1,7 @@
 /** Validates and applies feature level updates (KIP-584). */
-import { kafkaErrors, upgradeTypes } from '@naru/model'
+import { kafkaErrors, type Result, upgradeTypes } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import type { Decision, Rejection } from '../decision.ts'
-import { rejectWith } from '../decision.ts'
+import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 
@@ -17,20 +16,20 @@ export function decideUpdateFeatures(
   image: MetadataImage,
   request: { readonly updates: readonly FeatureUpdate[]; readonly validateOnly: boolean },
   context: DecideContext,
-): Decision<object | Rejection> {
+): Decision<Result<object>> {
   const records: MetadataRecord[] = []
   const seen = new Set<string>()
   for (const update of request.updates) {
     const { name, level } = update
     if (seen.has(name)) {
       const message = `Duplicate feature ${name} in the request`
-      return { records: [], response: rejectWith(kafkaErrors.INVALID_REQUEST, message) }
+      return { records: [], response: kafkaErrors.INVALID_REQUEST.withMessage(message) }
     }
     seen.add(name)
     const reason = validateDirection(image, update) ?? validateSupported(image, update, context)
     if (reason !== undefined) {
       const message = `Cannot set ${name} to ${level}: ${reason}`
-      return { records: [], response: rejectWith(kafkaErrors.INVALID_UPDATE_VERSION, message) }
+      return { records: [], response: kafkaErrors.INVALID_UPDATE_VERSION.withMessage(message) }
     }
     if (level !== (image.features.get(name) ?? 0)) records.push({ type: 'feature', name, level })
   }

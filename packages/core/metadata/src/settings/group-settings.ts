@@ -1,6 +1,5 @@
 /** Validates and applies per-group config overrides. */
-import { kafkaErrors, resourceTypes, validateGroupConfig } from '@naru/model'
-import { type Rejection, rejectWith } from '../decision.ts'
+import { kafkaErrors, type Result, resourceTypes, validateGroupConfig } from '@naru/model'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
@@ -9,10 +8,9 @@ import { applyOperation, type ConfigChange, configRecords } from './setting-chan
 export function decideGroupSettings(
   image: MetadataImage,
   { group, changes }: { readonly group: string; readonly changes: readonly ConfigChange[] },
-): readonly MetadataRecord[] | Rejection {
+): Result<readonly MetadataRecord[]> {
   if (group === '') {
-    return rejectWith(
-      kafkaErrors.INVALID_REQUEST,
+    return kafkaErrors.INVALID_REQUEST.withMessage(
       'Group id must not be empty: default configs are not supported for groups',
     )
   }
@@ -23,6 +21,6 @@ export function decideGroupSettings(
     const validated = validateGroupConfig(change.name, rawValue)
     return validated.problem === undefined
       ? validated.value
-      : rejectWith(kafkaErrors.INVALID_CONFIG, validated.problem)
+      : kafkaErrors.INVALID_CONFIG.withMessage(validated.problem)
   })
 }

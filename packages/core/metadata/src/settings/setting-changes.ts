@@ -1,6 +1,5 @@
 /** Incremental config changes (KIP-339). */
-import { kafkaErrors, listOf } from '@naru/model'
-import { type Rejection, rejectWith } from '../decision.ts'
+import { kafkaErrors, listOf, type Result } from '@naru/model'
 import { configKey, type MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 
@@ -21,15 +20,15 @@ export function configRecords(
   image: MetadataImage,
   resource: { readonly resourceType: number; readonly resourceName: string },
   changes: readonly ConfigChange[],
-  resolveValue: (change: ConfigChange) => string | Rejection,
-): readonly MetadataRecord[] | Rejection {
+  resolveValue: (change: ConfigChange) => Result<string>,
+): Result<readonly MetadataRecord[]> {
   const overrides = image.configs.get(configKey(resource.resourceType, resource.resourceName))
   const records: MetadataRecord[] = []
   const seen = new Set<string>()
   for (const change of changes) {
     const { name } = change
     if (seen.has(name))
-      return rejectWith(INVALID_REQUEST, `Duplicate config key ${name} in the request`)
+      return INVALID_REQUEST.withMessage(`Duplicate config key ${name} in the request`)
     seen.add(name)
     const value = change.operation === 'delete' ? null : resolveValue(change)
     if (typeof value === 'object' && value !== null) return value
@@ -44,11 +43,11 @@ export function configRecords(
 export function applyOperation(
   { name, operation, value }: ConfigChange,
   currentList?: string,
-): string | Rejection {
-  if (value === null) return rejectWith(INVALID_REQUEST, `Value of ${name} must not be null`)
+): Result<string> {
+  if (value === null) return INVALID_REQUEST.withMessage(`Value of ${name} must not be null`)
   if (operation === 'set') return value
   if (currentList === undefined)
-    return rejectWith(INVALID_CONFIG, `Cannot ${operation}: ${name} is not a list`)
+    return INVALID_CONFIG.withMessage(`Cannot ${operation}: ${name} is not a list`)
   const elements = new Set(listOf(currentList))
   for (const element of listOf(value)) {
     if (operation === 'append') elements.add(element)

@@ -1,9 +1,8 @@
 /** A minimal synchronous controller: each command's records are encoded, decoded and replayed. */
-import { topicConfigKey } from '@naru/model'
+import { isError, type Result, topicConfigKey } from '@naru/model'
 import type { RegisteredDirectory, Registration } from '../brokers/registration.ts'
 import { type Command, type CommandType, decide, type ResponseOf } from '../commands/commands.ts'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { isRejection, type Rejection } from '../decision.ts'
 import { emptyImage, type MetadataImage, type PartitionImage } from '../image.ts'
 import {
   decodeMetadataRecords,
@@ -53,7 +52,7 @@ export class TestCluster {
     }
   }
 
-  run<T extends CommandType>(command: Command & { readonly type: T }): ResponseOf<T> | Rejection {
+  run<T extends CommandType>(command: Command & { readonly type: T }): Result<ResponseOf<T>> {
     for (;;) {
       const { response, isPartial } = this.#decide<T>(command)
       if (isPartial !== true) return response
@@ -75,14 +74,14 @@ export class TestCluster {
   /** Runs a command and throws if it is rejected. */
   runOrThrow<T extends CommandType>(command: Command & { readonly type: T }): ResponseOf<T> {
     const response = this.run<T>(command)
-    if (isRejection(response)) throw new Error(`${command.type}: ${response.message}`)
+    if (isError(response)) throw new Error(`${command.type}: ${response.message}`)
     return response as ResponseOf<T>
   }
 
   /** Runs a command and returns its error name, or undefined on success. */
   errorOf<T extends CommandType>(command: Command & { readonly type: T }): string | undefined {
     const response = this.run<T>(command)
-    return isRejection(response) ? response.error.name : undefined
+    return isError(response) ? response.name : undefined
   }
 
   /** A registration for a new incarnation on the broker's previous directory. */

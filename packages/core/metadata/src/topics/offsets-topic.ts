@@ -1,6 +1,5 @@
 /** Rejects changes to `__consumer_offsets` that would lose committed offsets. Kafka allows them. */
-import { kafkaErrors, offsetsTopic } from '@naru/model'
-import { type Rejection, rejectWith } from '../decision.ts'
+import { type KafkaError, kafkaErrors, offsetsTopic } from '@naru/model'
 
 const { INVALID_CONFIG, INVALID_TOPIC_EXCEPTION } = kafkaErrors
 
@@ -14,21 +13,21 @@ export function validateRequiredConfig(
   topic: string,
   name: string,
   value: string | null,
-): Rejection | undefined {
+): KafkaError | undefined {
   const required = requiredConfigs(topic).get(name)
   if (required === undefined || value === required) return undefined
   const message = `${name} of ${topic} must be ${required}, got ${value ?? 'the broker default'}`
-  return rejectWith(INVALID_CONFIG, message)
+  return INVALID_CONFIG.withMessage(message)
 }
 
-export function validateDeletion(topic: string): Rejection | undefined {
+export function validateDeletion(topic: string): KafkaError | undefined {
   if (topic !== offsetsTopic) return undefined
   const message = `Cannot delete ${topic}: it holds the offsets of all groups; delete groups instead`
-  return rejectWith(INVALID_TOPIC_EXCEPTION, message)
+  return INVALID_TOPIC_EXCEPTION.withMessage(message)
 }
 
-export function validateGrowth(topic: string): Rejection | undefined {
+export function validateGrowth(topic: string): KafkaError | undefined {
   if (topic !== offsetsTopic) return undefined
   const message = `Cannot add partitions to ${topic}: groups are located by its partition count`
-  return rejectWith(INVALID_TOPIC_EXCEPTION, message)
+  return INVALID_TOPIC_EXCEPTION.withMessage(message)
 }

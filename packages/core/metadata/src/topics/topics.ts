@@ -1,9 +1,12 @@
 /** Topic and partition creation. */
 import {
   invalidTopicName,
+  isError,
   isReservedTopic,
+  type KafkaError,
   kafkaErrors,
   type NodeId,
+  type Result,
   resourceTypes,
   type TopicId,
   topicNamesCollide,
@@ -11,7 +14,6 @@ import {
   zeroTopicId,
 } from '@naru/model'
 import type { ControllerSettings, TopicDefaults } from '../controller-settings.ts'
-import { type Rejection, rejectWith } from '../decision.ts'
 import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
@@ -43,17 +45,17 @@ export function decideCreateTopic(
   image: MetadataImage,
   topic: NewTopic,
   options: { topicId: TopicId; settings: ControllerSettings },
-): CreatedTopic | Rejection {
+): Result<CreatedTopic> {
   const { name } = topic
   const rejection = validateName(image, name)
   if (rejection !== undefined) return rejection
   const configs = validateConfigs(topic)
-  if ('error' in configs) return configs
+  if (isError(configs)) return configs
   const assignment = assign(image, topic, options.settings.defaults)
-  if ('error' in assignment) return assignment
+  if (isError(assignment)) return assignment
   const { topicId, settings } = options
   if (image.topicsById.has(topicId)) {
-    return rejectWith(kafkaErrors.INVALID_REQUEST, `The topic id ${topicId} is in use`)
+    return kafkaErrors.INVALID_REQUEST.withMessage(`The topic id ${topicId} is in use`)
   }
   const settingOf = (key: string) =>
     configs.find((config) => config.name === key)?.value ?? topicDefault(image, key, settings)
@@ -74,34 +76,33 @@ export function decideCreateTopic(
   return { topicId, partitions: assignment.length, replicationFactor, records }
 }
 
-function validateName(image: MetadataImage, name: string): Rejection | undefined {
+function validateName(image: MetadataImage, name: string): KafkaError | undefined {
   const invalid = invalidTopicName(name)
-  if (invalid !== undefined) return rejectWith(kafkaErrors.INVALID_TOPIC_EXCEPTION, invalid)
+  if (invalid !== undefined) return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(invalid)
   if (isReservedTopic(name)) {
-    return rejectWith(
-      kafkaErrors.INVALID_REQUEST,
+    return kafkaErrors.INVALID_REQUEST.withMessage(
       `Topic name ${name} is reserved for the metadata log`,
     )
   }
   if (image.topics.has(name)) {
-    return rejectWith(kafkaErrors.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
+    return kafkaErrors.TOPIC_ALREADY_EXISTS.withMessage(`Topic '${name}' already exists.`)
   }
   for (const other of image.topics.keys()) {
     if (!topicNamesCollide(name, other)) continue
     const message = `Topic ${name} collides with ${other}: they differ only in . and _`
-    return rejectWith(kafkaErrors.INVALID_TOPIC_EXCEPTION, message)
+    return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(message)
   }
   return undefined
 }
 
-function validateConfigs(topic: NewTopic): readonly { name: string; value: string }[] | Rejection {
+function validateConfigs(topic: NewTopic): Result<readonly { name: string; value: string }[]> {
   const configs = requiredConfigs(topic.name)
   for (const { name, value } of topic.configs) {
     if (value === null)
-      return rejectWith(kafkaErrors.INVALID_CONFIG, `Value of ${name} must not be null`)
+      return kafkaErrors.INVALID_CONFIG.withMessage(`Value of ${name} must not be null`)
     const validated = validateTopicConfig(name, value)
     if (validated.problem !== undefined)
-      return rejectWith(kafkaErrors.INVALID_CONFIG, validated.problem)
+      return kafkaErrors.INVALID_CONFIG.withMessage(validated.problem)
     const rejected = validateRequiredConfig(topic.name, name, validated.value)
     if (rejected !== undefined) return rejected
     configs.set(name, validated.value)
@@ -113,7 +114,7 @@ function assign(
   image: MetadataImage,
   topic: NewTopic,
   defaults: TopicDefaults,
-): readonly (readonly NodeId[])[] | Rejection {
+): Result<readonly (readonly NodeId[])[]> {
   if (topic.assignments.length > 0) return manualAssignment(image, topic)
   const count = topic.partitions === -1 ? defaults.partitions : topic.partitions
   const brokers = activeBrokers(image)
@@ -123,11 +124,10 @@ function assign(
       : topic.replicationFactor
   if (replicationFactor < 1) {
     const message = `Replication factor must be >= 1, got ${replicationFactor}`
-    return rejectWith(kafkaErrors.INVALID_REPLICATION_FACTOR, message)
+    return kafkaErrors.INVALID_REPLICATION_FACTOR.withMessage(message)
   }
   if (count < 1) {
-    return rejectWith(
-      kafkaErrors.INVALID_PARTITIONS,
+    return kafkaErrors.INVALID_PARTITIONS.withMessage(
       `Number of partitions must be >= 1, got ${count}`,
     )
   }
@@ -153,31 +153,31 @@ function defaultFactor(defaults: TopicDefaults, brokers: number): number {
 function validateReplicationFactor(
   brokers: readonly BrokerImage[],
   replicationFactor: number,
-): Rejection | undefined {
+): KafkaError | undefined {
   if (replicationFactor <= brokers.length) return undefined
   const message = `Replication factor ${replicationFactor} exceeds the ${brokers.length} available brokers`
-  return rejectWith(kafkaErrors.INVALID_REPLICATION_FACTOR, message)
+  return kafkaErrors.INVALID_REPLICATION_FACTOR.withMessage(message)
 }
 
-export function tooManyPartitions(count: number): Rejection {
+export function tooManyPartitions(count: number): KafkaError {
   const message = `A request may create at most ${maxPartitionsPerRequest} partitions, got ${count}`
-  return rejectWith(kafkaErrors.POLICY_VIOLATION, message)
+  return kafkaErrors.POLICY_VIOLATION.withMessage(message)
 }
 
 function manualAssignment(
   image: MetadataImage,
   topic: NewTopic,
-): readonly (readonly NodeId[])[] | Rejection {
+): Result<readonly (readonly NodeId[])[]> {
   const { assignments } = topic
   if (topic.partitions !== -1 || topic.replicationFactor !== -1) {
     const message = `With a manual assignment, partitions and replication factor must be -1, got ${topic.partitions} and ${topic.replicationFactor}`
-    return rejectWith(kafkaErrors.INVALID_REQUEST, message)
+    return kafkaErrors.INVALID_REQUEST.withMessage(message)
   }
   if (assignments.length > maxPartitionsPerRequest) return tooManyPartitions(assignments.length)
   const ordered = [...assignments].sort((a, b) => a.partition - b.partition)
   if (ordered.some(({ partition }, index) => partition !== index)) {
     const message = `Assignment for ${topic.name} must list partitions 0 to ${assignments.length - 1} exactly once`
-    return rejectWith(kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message)
+    return kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(message)
   }
   const replicas = ordered.map((entry) => entry.replicas)
   return validateAssignment(image, replicas, replicas[0]?.length ?? 0) ?? replicas
@@ -187,8 +187,8 @@ function validateAssignment(
   image: MetadataImage,
   assignment: readonly (readonly NodeId[])[],
   factor: number,
-): Rejection | undefined {
-  const invalid = (message: string) => rejectWith(kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message)
+): KafkaError | undefined {
+  const invalid = (message: string) => kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(message)
   for (const [partition, replicas] of assignment.entries()) {
     if (replicas.length === 0) return invalid(`Partition ${partition} has no replicas`)
     if (replicas.length !== factor)
@@ -253,14 +253,14 @@ export function directoryFor(image: MetadataImage, nodeId: NodeId, partition: nu
 export function findTopic(
   image: MetadataImage,
   request: { name: string | null; topicId: TopicId },
-): TopicImage | Rejection {
+): Result<TopicImage> {
   if (request.name !== null) {
     const topic = image.topics.get(request.name)
     const message = `Topic ${request.name} does not exist`
-    return topic ?? rejectWith(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message)
+    return topic ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(message)
   }
   const message = `Unknown topic id ${request.topicId}`
-  return image.topicsById.get(request.topicId) ?? rejectWith(kafkaErrors.UNKNOWN_TOPIC_ID, message)
+  return image.topicsById.get(request.topicId) ?? kafkaErrors.UNKNOWN_TOPIC_ID.withMessage(message)
 }
 
 /** Adds partitions to a topic. `count`: the new total. */
@@ -268,11 +268,10 @@ export function decideCreatePartitions(
   image: MetadataImage,
   request: { name: string; count: number; assignments: readonly (readonly NodeId[])[] | null },
   settings: ControllerSettings,
-): readonly MetadataRecord[] | Rejection {
+): Result<readonly MetadataRecord[]> {
   const topic = image.topics.get(request.name)
   if (topic === undefined) {
-    return rejectWith(
-      kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
+    return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(
       `Topic ${request.name} does not exist`,
     )
   }
@@ -282,13 +281,13 @@ export function decideCreatePartitions(
   const added = request.count - currentCount
   if (added <= 0) {
     const message = `Topic ${request.name} has ${currentCount} partitions: the new count must be greater, got ${request.count}`
-    return rejectWith(kafkaErrors.INVALID_PARTITIONS, message)
+    return kafkaErrors.INVALID_PARTITIONS.withMessage(message)
   }
   if (added > maxPartitionsPerRequest) return tooManyPartitions(added)
   const replicationFactor = topic.partitions[0]?.replicas.length ?? 1
   if (request.assignments !== null && request.assignments.length !== added) {
     const message = `Expected ${added} assignments for the new partitions of ${request.name}, got ${request.assignments.length}`
-    return rejectWith(kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message)
+    return kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(message)
   }
   const brokers = activeBrokers(image)
   const rejection =

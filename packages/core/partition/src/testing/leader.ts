@@ -1,5 +1,5 @@
 /** Test fixture: the leader of replicas 1, 2 and 3, with fake broker metadata and log offsets. */
-import type { NodeId } from '@naru/model'
+import { isError, type NodeId, type Result } from '@naru/model'
 import type { FollowerProgress, ReplicaOffsets } from '../follower-progress.ts'
 import type { IsrProposal } from '../isr-state.ts'
 import { LeaderEpochs } from '../leader-epochs.ts'
@@ -79,13 +79,14 @@ export class TestLeader {
     }
   }
 
-  subscribe(request: SubscriptionRequest): SubscriptionResult {
+  subscribe(request: SubscriptionRequest): Result<SubscriptionResult> {
     return this.leader.subscribe(request, this.epochs, this.nowMs)
   }
 
   /** Subscribes a follower whose log is a prefix of the leader's. */
   follow(nodeId: NodeId, logEndOffset: bigint, flushedOffset = logEndOffset): FollowerProgress {
     const response = this.subscribe(this.request(nodeId, logEndOffset, { flushedOffset }))
+    if (isError(response)) throw new Error(`Broker ${nodeId} cannot subscribe: ${response.name}`)
     if (response.kind !== 'accepted')
       throw new Error(
         `Expected the subscription of broker ${nodeId} to be accepted, got ${response.kind}`,

@@ -1,6 +1,6 @@
 /** Administers consumer groups: their members and committed offsets. */
 import { clamp, max } from '@naru/base'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
@@ -202,7 +202,7 @@ export class GroupAdmin {
         })
       })
     } catch (error) {
-      if (!NaruError.is(error) || error.kafka !== NON_EMPTY_GROUP) throw error
+      if (!NaruError.is(error) || !isError(error.kafka, NON_EMPTY_GROUP)) throw error
       throw nonEmptyGroupError(operation, (await this.describe(groupId)).members)
     }
   }
@@ -246,7 +246,7 @@ export class GroupAdmin {
   /** Rejects with NON_EMPTY_GROUP if the group has members. An unknown group counts as empty. */
   async #checkEmpty(groupId: string): Promise<void> {
     const { members } = await this.describe(groupId).catch((error: unknown) => {
-      if (NaruError.is(error) && error.kafka === GROUP_ID_NOT_FOUND) return { members: [] }
+      if (NaruError.is(error) && isError(error.kafka, GROUP_ID_NOT_FOUND)) return { members: [] }
       throw error
     })
     if (members.length > 0) throw nonEmptyGroupError(`reset offsets of group ${groupId}`, members)

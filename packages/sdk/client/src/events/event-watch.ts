@@ -3,7 +3,7 @@
  * metadata log, which is the same on all voters.
  */
 import { type Address, sleep } from '@naru/base'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
 import { grpcAddresses, noGrpcError } from '../grpc/grpc-address.ts'
@@ -117,7 +117,11 @@ class EventReader {
       return undefined
     } catch (error) {
       if (!(error instanceof NaruError)) throw error
-      if (error.kafka !== undefined && !failoverErrors.includes(error.kafka)) throw error
+      if (
+        error.kafka !== undefined &&
+        !failoverErrors.some((expected) => isError(error.kafka, expected))
+      )
+        throw error
       // The stream was established but had no events.
       if (isOpen && error.kafka === undefined) this.wasServed = true
       return error

@@ -1,6 +1,6 @@
 /** Group membership under the classic protocol: JoinGroup, client-side assignment, SyncGroup. */
 import { sleep } from '@naru/base'
-import { type KafkaError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { apis, consumerAssignment, consumerSubscription, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { checkErrorCode } from '../errors.ts'
@@ -150,8 +150,8 @@ export class ClassicMember implements Membership {
       rebalanceTimeoutMs,
     )
     const error = kafkaErrorByCode(joined.errorCode)
-    if (error === MEMBER_ID_REQUIRED) this.#memberId = joined.memberId
-    if (error === MEMBER_ID_REQUIRED || (await this.#resetIfFenced(error))) return undefined
+    if (isError(error, MEMBER_ID_REQUIRED)) this.#memberId = joined.memberId
+    if (isError(error, MEMBER_ID_REQUIRED) || (await this.#resetIfFenced(error))) return undefined
     checkErrorCode(joined.errorCode, `join group ${groupId}`)
     this.#memberId = joined.memberId
     this.#generationId = joined.generationId
@@ -178,7 +178,8 @@ export class ClassicMember implements Membership {
       rebalanceTimeoutMs,
     )
     const error = kafkaErrorByCode(response.errorCode)
-    if (error === REBALANCE_IN_PROGRESS || (await this.#resetIfFenced(error))) return undefined
+    if (isError(error, REBALANCE_IN_PROGRESS) || (await this.#resetIfFenced(error)))
+      return undefined
     checkErrorCode(response.errorCode, `sync group ${groupId}`)
     this.#coordinator.resetBackoff()
     if (response.assignment.length === 0) return []
@@ -215,8 +216,8 @@ export class ClassicMember implements Membership {
 
   /** If `error` means that the member was fenced, resets its generation and returns true. */
   async #resetIfFenced(error: KafkaError): Promise<boolean> {
-    if (error !== UNKNOWN_MEMBER_ID && error !== ILLEGAL_GENERATION) return false
-    if (error === UNKNOWN_MEMBER_ID) this.#memberId = ''
+    if (!isError(error, UNKNOWN_MEMBER_ID) && !isError(error, ILLEGAL_GENERATION)) return false
+    if (isError(error, UNKNOWN_MEMBER_ID)) this.#memberId = ''
     this.#generationId = -1
     await this.#handler.lose()
     return true
@@ -238,8 +239,9 @@ export class ClassicMember implements Membership {
         const request = { groupId, groupInstanceId, memberId, generationId }
         const { errorCode } = await connection.request(apis.heartbeat, request)
         const error = kafkaErrorByCode(errorCode)
-        if (error === UNKNOWN_MEMBER_ID || error === ILLEGAL_GENERATION) return requestRejoin(error)
-        if (error === REBALANCE_IN_PROGRESS) requestRejoin('rebalance')
+        if (isError(error, UNKNOWN_MEMBER_ID) || isError(error, ILLEGAL_GENERATION))
+          return requestRejoin(error)
+        if (isError(error, REBALANCE_IN_PROGRESS)) requestRejoin('rebalance')
         else
           checkErrorCode(errorCode, `heartbeat to group ${groupId}`, {
             address: connection.address,

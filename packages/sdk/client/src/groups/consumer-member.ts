@@ -2,7 +2,7 @@
  * Group membership under the consumer protocol (KIP-848): server-side assignment over heartbeats.
  */
 import { sleep } from '@naru/base'
-import { kafkaErrorByCode, kafkaErrors } from '@naru/model'
+import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { brokerError, checkErrorCode } from '../errors.ts'
@@ -105,7 +105,7 @@ export class ConsumerMember implements Membership {
       this.#hasSentFullState ? this.#incrementalRequest(needsAck) : this.#fullRequest(this.#epoch),
     )
     const error = kafkaErrorByCode(response.errorCode)
-    if (error === FENCED_MEMBER_EPOCH || error === UNKNOWN_MEMBER_ID) {
+    if (isError(error, FENCED_MEMBER_EPOCH) || isError(error, UNKNOWN_MEMBER_ID)) {
       await this.#reconciliation
       await this.#handler.lose()
       this.#resetEpoch()

@@ -1,7 +1,8 @@
 /** The current values of broker keys: per-broker, else cluster-wide, else static (KIP-226). */
 import type { Logger } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { dynamicBrokerSetting, isRejection, type MetadataImage, minIsrOf } from '@naru/metadata'
+import { dynamicBrokerSetting, type MetadataImage, minIsrOf } from '@naru/metadata'
+import { isError } from '@naru/model'
 import type { TopicConfigs } from '@naru/services'
 import type { BrokerConfig } from './config.ts'
 
@@ -59,5 +60,5 @@ export async function reconcileMinIsr(
     changes: [],
     validateOnly: false,
   })
-  if (isRejection(result)) logger.warn('min-isr-not-updated', { reason: result.message })
+  if (isError(result)) logger.warn('min-isr-not-updated', { reason: result.message })
 }

@@ -1,7 +1,8 @@
 import type { MemoryPool } from '@naru/base'
 import type { GrpcApiOptions } from '@naru/grpc-api'
+import { isError } from '@naru/model'
 import { apis } from '@naru/protocol'
-import { LocalReplica, type Partitions, type ProduceResult, produce } from '@naru/services'
+import { type Partitions, type ProduceResult, produce } from '@naru/services'
 
 /**
  * Fast path for the embedded client: appends directly to partitions that this broker leads. Skipped
@@ -16,7 +17,7 @@ export function appendLocal(
     const replica = isAcksAll
       ? partitions.getLeader(topic, partition)
       : partitions.getTrustedLeader(topic, partition)
-    if (!(replica instanceof LocalReplica) || replica.leader === undefined) return undefined
+    if (isError(replica) || replica.leader === undefined) return undefined
     // Copy: the log assigns offsets in place, and the client may retry on another broker.
     const bytes = Buffer.from(records)
     const produceVersion = apis.produce.maxVersion

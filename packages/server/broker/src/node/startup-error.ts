@@ -1,13 +1,13 @@
 import { FileSystemError, TransportError } from '@naru/base'
 import { MetadataStoreError, SessionError } from '@naru/consensus'
 import { LogDirectoryError } from '@naru/log'
-import type { KafkaError, NaruErrorName } from '@naru/model'
+import type { NaruErrorName, Result } from '@naru/model'
 import { DirectoryValidationError } from '../storage/validation.ts'
 
 /** A startup failure that an operator can fix, such as a port in use. */
 export class StartupError extends Error {
   override readonly name = 'StartupError'
-  readonly code: NaruErrorName | KafkaError
+  readonly code: Result<NaruErrorName>
   readonly hint: string | undefined
 
   constructor(code: StartupError['code'], cause: Error, hint?: string) {

@@ -6,7 +6,6 @@ import { type Clock, sleep, type Timer } from '@naru/base'
 import {
   BrokerLiveness,
   type Command,
-  isRejection,
   type LivenessOutput,
   type LivenessTiming,
   type MetadataImage,
@@ -14,6 +13,7 @@ import {
   type SessionHeartbeat,
   type SessionState,
 } from '@naru/metadata'
+import { isError } from '@naru/model'
 import { ConsensusError } from '../errors.ts'
 import type { Frame, Hello } from '../peers/frame.ts'
 import type { LinkCloseReason } from '../peers/peer-link.ts'
@@ -122,7 +122,7 @@ export class ControllerSessions {
     const brokerEpoch = 'brokerEpoch' in command ? command.brokerEpoch : -1n
     try {
       const { index, result } = await this.#options.submit(command)
-      if (command.type === 'controlledShutdown' && !isRejection(result) && 'movable' in result) {
+      if (command.type === 'controlledShutdown' && !isError(result) && 'movable' in result) {
         const movable = Number(result.movable)
         this.#liveness.onShutdownResult(nodeId, { brokerEpoch, index, movable })
       }

@@ -1,6 +1,6 @@
 /** Handles the requests that only the quorum leader can serve. */
 import type { Clock, Logger } from '@naru/base'
-import { type Command, decodeCommand, encodeResult, rejectWith } from '@naru/metadata'
+import { type Command, decodeCommand, encodeResult } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { ConsensusError } from '../errors.ts'
 import type { CallOutcome } from '../peers/frame.ts'
@@ -62,7 +62,7 @@ export class LeaderOperations {
       // Safe to continue: deciding is pure, and records are encoded before they are proposed.
       this.#options.logger.error('command-failed', { command: command.type, err: error })
       const message = `The controller failed to process ${command.type}; see its log`
-      const failure = rejectWith(kafkaErrors.UNKNOWN_SERVER_ERROR, message)
+      const failure = kafkaErrors.UNKNOWN_SERVER_ERROR.withMessage(message)
       return { index: 0n, payload: encodeResult(command.type, failure) }
     }
   }

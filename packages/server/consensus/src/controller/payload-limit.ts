@@ -1,5 +1,4 @@
-import { type Rejection, rejectWith } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 
 /**
  * The largest controller response or metadata log entry; KRaft has the same limit for its
@@ -7,8 +6,8 @@ import { kafkaErrors } from '@naru/model'
  */
 const maxPayloadBytes = 8 << 20
 
-export function rejectOversized(subject: string, { length }: Buffer): Rejection | undefined {
+export function rejectOversized(subject: string, { length }: Buffer): KafkaError | undefined {
   if (length <= maxPayloadBytes) return undefined
   const message = `${subject} must be <= ${maxPayloadBytes} bytes, got ${length}; split the request`
-  return rejectWith(kafkaErrors.POLICY_VIOLATION, message)
+  return kafkaErrors.POLICY_VIOLATION.withMessage(message)
 }

@@ -1,9 +1,8 @@
 import type { Client, LogDirectoryView } from '@naru/client'
 import type { BrokerImage, MetadataImage } from '@naru/metadata'
-import type { NodeId } from '@naru/model'
+import { isError, type NodeId } from '@naru/model'
 import type { BrokerHealth } from '@naru/services'
 import { lookupBroker } from '../calls/local-metadata.ts'
-import { Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 
@@ -33,7 +32,7 @@ export function brokerService({ image, client, health }: BrokerPorts): Service {
     ) =>
     async (request: Q, { signal }: CallContext) => {
       const broker = lookupBroker(image, request.nodeId, 'node_id')
-      if (broker instanceof Rejection) return broker
+      if (isError(broker)) return broker
       return handle(broker, client.withSignal(signal).admin.cluster, request)
     }
   return {
@@ -85,7 +84,7 @@ function directoryMessage(directory: LogDirectoryView) {
   return {
     path,
     sizeBytes: String(sizeBytes),
-    failure: failure?.description ?? '',
+    failure: failure?.message ?? '',
     totalBytes: totalBytes?.toString(),
     usableBytes: usableBytes?.toString(),
   }

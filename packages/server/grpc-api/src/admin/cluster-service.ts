@@ -1,4 +1,4 @@
-import { kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type {
   ClusterAdmin,
   EventWatcher,
@@ -6,9 +6,7 @@ import type {
   ReplicaStatus,
   VoterKey,
 } from '@naru/services'
-import type { CallError } from '../calls/error-map.ts'
 import { timestampOf } from '../calls/proto-time.ts'
-import { Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import { type WatchEventsRequest, watchEvents } from './watch-events.ts'
@@ -45,7 +43,7 @@ function clusterHandlers(admin: QuorumAdmin) {
     },
     GetQuorum: async () => {
       const result = await admin.quorum()
-      return 'error' in result ? new Rejection(result) : quorumMessage(result)
+      return isError(result) ? result : quorumMessage(result)
     },
     TransferQuorumLeader: async ({ nodeId }: { nodeId: number }) =>
       toResponse(validateNodeId(nodeId) ?? (await admin.transferLeader(nodeId))),
@@ -56,21 +54,21 @@ function clusterHandlers(admin: QuorumAdmin) {
   }
 }
 
-function toResponse(rejection: CallError | undefined): object {
-  return rejection === undefined ? {} : new Rejection(rejection)
+function toResponse(rejection: KafkaError | undefined): object {
+  return rejection === undefined ? {} : rejection
 }
 
-function validateNodeId(nodeId: number): CallError | undefined {
+function validateNodeId(nodeId: number): KafkaError | undefined {
   return nodeId < 0 ? invalid('node_id', `node_id must be >= 0, got ${nodeId}`) : undefined
 }
 
-function validateVoterKey({ nodeId, directoryId }: VoterKey): CallError | undefined {
+function validateVoterKey({ nodeId, directoryId }: VoterKey): KafkaError | undefined {
   if (directoryId === '') return invalid('directory_id', 'directory_id is required')
   return validateNodeId(nodeId)
 }
 
-function invalid(field: string, message: string): CallError {
-  return { error: kafkaErrors.INVALID_REQUEST, message, field }
+function invalid(field: string, message: string): KafkaError {
+  return kafkaErrors.INVALID_REQUEST.withMessage(message).withDetails({ field })
 }
 
 function quorumMessage({ leaderId, leaderEpoch, highWatermark, voters, observers }: QuorumStatus) {

@@ -1,5 +1,7 @@
 /** Config updates: a field mask selects the keys, and a map holds the new values. */
-import { invalidField, type Rejection } from '../calls/rejection.ts'
+
+import type { Result } from '@naru/model'
+import { invalidField } from '../calls/rejection.ts'
 
 export type Configs = Readonly<Record<string, string>>
 
@@ -15,7 +17,7 @@ export function resolveConfigChanges(
   configs: Configs,
   names: readonly string[],
   isKnown: (name: string) => boolean,
-): Record<string, string | undefined> | Rejection {
+): Result<Record<string, string | undefined>> {
   const values = new Map(Object.entries(configs))
   const unknownKey = names.find((name) => !values.has(name) && !isKnown(name))
   if (unknownKey !== undefined) {

@@ -1,8 +1,8 @@
 import type { Client, ConfigResource, ConfigView } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import { dynamicBrokerConfigKey, topicConfigKey } from '@naru/model'
+import { dynamicBrokerConfigKey, isError, type Result, topicConfigKey } from '@naru/model'
 import { lookupBroker, lookupTopic } from '../calls/local-metadata.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import { type Configs, type FieldMask, resolveConfigChanges } from './config-changes.ts'
@@ -31,7 +31,7 @@ export function configService(image: MetadataImage, client: Client): Service {
     ) =>
     async (request: Q, { signal }: CallContext) => {
       const resource = resolveResource(image, request)
-      if (resource instanceof Rejection) return resource
+      if (isError(resource)) return resource
       return handle(client.withSignal(signal).admin.configs, resource, request)
     }
   return {
@@ -50,10 +50,10 @@ export function configService(image: MetadataImage, client: Client): Service {
 function resolveResource(
   image: MetadataImage,
   { scope, name }: ResourceRequest,
-): ConfigResource | Rejection {
+): Result<ConfigResource> {
   if (scope === 'CONFIG_SCOPE_TOPIC') {
     const topic = lookupTopic(image, name, 'name')
-    return topic instanceof Rejection ? topic : { kind: 'topic', name }
+    return isError(topic) ? topic : { kind: 'topic', name }
   }
   if (scope !== 'CONFIG_SCOPE_BROKER') {
     return invalidField(
@@ -65,7 +65,7 @@ function resolveResource(
   if (!/^\d{1,10}$/.test(name))
     return invalidField('name', `name must be a node id for broker configs, got "${name}"`)
   const broker = lookupBroker(image, Number(name), 'name')
-  return broker instanceof Rejection ? broker : { kind: 'broker', name: String(broker.nodeId) }
+  return isError(broker) ? broker : { kind: 'broker', name: String(broker.nodeId) }
 }
 
 const sources: Readonly<Record<NonNullable<ConfigView['source']>, string>> = {
@@ -96,7 +96,7 @@ async function updateConfigs(
     return invalidField('update_mask', 'Nothing to update: set configs or update_mask')
   const keyOf = resource.kind === 'topic' ? topicConfigKey : dynamicBrokerConfigKey
   const changes = resolveConfigChanges(configs, names, (name) => keyOf(name) !== undefined)
-  if (changes instanceof Rejection) return changes
+  if (isError(changes)) return changes
   await admin.alter(resource, changes, { validateOnly })
   return {}
 }

@@ -1,7 +1,7 @@
 import type { Client, TopicPartition } from '@naru/client'
+import { isError } from '@naru/model'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import { type PageRequest, paginate } from '../calls/page.ts'
-import { Rejection } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import { findOperation, listOperations, parseOperationName } from './operation.ts'
@@ -18,20 +18,19 @@ export function operationService(known: LocalMetadata, client: Client): Service 
     unary: {
       ListOperations: async (request: PageRequest) => {
         const page = paginate(listOperations(image), ({ name }) => name, request)
-        if (page instanceof Rejection) return page
+        if (isError(page)) return page
         return { operations: page.items, nextPageToken: page.nextPageToken }
       },
       GetOperation: async ({ name }: OperationRequest) => {
         const topicPartition = parseOperationName(name)
-        const operation =
-          topicPartition instanceof Rejection
-            ? topicPartition
-            : findOperation(image, topicPartition)
-        return operation instanceof Rejection ? operation : { operation }
+        const operation = isError(topicPartition)
+          ? topicPartition
+          : findOperation(image, topicPartition)
+        return isError(operation) ? operation : { operation }
       },
       CancelOperation: async ({ name }: OperationRequest, { signal }: CallContext) => {
         const topicPartition = parseOperationName(name)
-        if (topicPartition instanceof Rejection) return topicPartition
+        if (isError(topicPartition)) return topicPartition
         await client.withSignal(signal).admin.partitions.reassign(topicPartition, undefined)
         return {}
       },
@@ -39,7 +38,7 @@ export function operationService(known: LocalMetadata, client: Client): Service 
     streams: {
       WatchOperation: async function* ({ name }: OperationRequest, { signal }: CallContext) {
         const topicPartition = parseOperationName(name)
-        if (topicPartition instanceof Rejection) yield topicPartition
+        if (isError(topicPartition)) yield topicPartition
         else yield* watchOperation(known, topicPartition, signal)
       },
     },
@@ -53,12 +52,11 @@ async function* watchOperation(
 ): AsyncGenerator<object> {
   let lastSent = ''
   for await (const update of watches.watch([topicPartition.topic], signal)) {
-    const operation =
-      'error' in update ? new Rejection(update) : findOperation(image, topicPartition)
+    const operation = isError(update) ? update : findOperation(image, topicPartition)
     const serialized = JSON.stringify(operation)
-    if (operation instanceof Rejection) yield operation
+    if (isError(operation)) yield operation
     else if (serialized !== lastSent) yield { operation }
-    if (operation instanceof Rejection || operation.isDone) return
+    if (isError(operation) || operation.isDone) return
     lastSent = serialized
   }
 }

@@ -5,8 +5,9 @@
 
 import type { TopicPartition } from '@naru/client'
 import type { MetadataImage, PartitionImage } from '@naru/metadata'
+import { isError, type KafkaError, type Result } from '@naru/model'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 
 export interface Operation {
   readonly name: string
@@ -33,7 +34,7 @@ export function listOperations({ topics }: MetadataImage): Operation[] {
   )
 }
 
-export function parseOperationName(name: string): TopicPartition | Rejection {
+export function parseOperationName(name: string): Result<TopicPartition> {
   const match = /^moves\/([^/]+)\/(\d{1,9})$/.exec(name)
   if (match === null)
     return invalidField('name', `name must have the form moves/TOPIC/PARTITION, got "${name}"`)
@@ -43,10 +44,10 @@ export function parseOperationName(name: string): TopicPartition | Rejection {
 export function findOperation(
   image: MetadataImage,
   topicPartition: TopicPartition,
-): Operation | Rejection {
+): Result<Operation> {
   const topic = lookupTopic(image, topicPartition.topic, 'name')
-  if (topic instanceof Rejection) return topic
+  if (isError(topic)) return topic
   const partition = topic.partitions[topicPartition.partition]
   if (partition !== undefined) return operationOf(topic.name, partition)
-  return validatePartitions(topic, [topicPartition.partition]) as Rejection
+  return validatePartitions(topic, [topicPartition.partition]) as KafkaError
 }

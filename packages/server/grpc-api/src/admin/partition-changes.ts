@@ -2,10 +2,10 @@
 
 import type { Client, PartitionOutcome } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import { kafkaErrorByCode, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors, type Result } from '@naru/model'
 import type { PartitionAdmin } from '@naru/services'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import { findOperation } from './operation.ts'
 
 export interface ElectLeadersRequest {
@@ -47,11 +47,11 @@ export async function electLeaders(
   const kind = kinds[request.kind]
   if (kind === undefined) return invalidField('kind', `Unknown ElectionKind ${request.kind}`)
   const selected = selectPartitions(image, request)
-  if (selected instanceof Rejection) return selected
+  if (isError(selected)) return selected
   const outcomes = request.validateOnly
     ? toPartitionOutcomes(await dryRun.elect(kind, selected, dryRunTimeoutMs))
     : await client.admin.partitions.elect(kind, selected)
-  if (outcomes instanceof Rejection) return outcomes
+  if (isError(outcomes)) return outcomes
   const needed = outcomes.filter(
     ({ errorCode }) => errorCode !== kafkaErrors.ELECTION_NOT_NEEDED.code,
   )
@@ -59,11 +59,11 @@ export async function electLeaders(
 }
 
 /** Converts a dry-run result to the shape of the controller's response. */
-function toPartitionOutcomes(outcomes: DryRunResult): PartitionOutcome[] | Rejection {
-  if ('error' in outcomes) return new Rejection(outcomes)
+function toPartitionOutcomes(outcomes: DryRunResult): Result<PartitionOutcome[]> {
+  if (isError(outcomes)) return outcomes
   return outcomes.map(({ topic, partition, rejection }) => {
-    const { error = kafkaErrors.NONE, message = null } = rejection ?? {}
-    return { topic, partition, errorCode: error.code, errorMessage: message }
+    const { code } = rejection ?? kafkaErrors.NONE
+    return { topic, partition, errorCode: code, errorMessage: rejection?.message ?? null }
   })
 }
 
@@ -71,18 +71,18 @@ function toPartitionOutcomes(outcomes: DryRunResult): PartitionOutcome[] | Rejec
 function selectPartitions(
   image: MetadataImage,
   { topic: name, partitions }: ElectLeadersRequest,
-): { topic: string; partition: number }[] | null | Rejection {
+): Result<{ topic: string; partition: number }[] | null> {
   if (name === '' && partitions.length === 0) return null
   const topic = lookupTopic(image, name, 'topic')
-  const invalid = topic instanceof Rejection ? topic : validatePartitions(topic, partitions)
-  if (topic instanceof Rejection || invalid !== undefined) return invalid as Rejection
+  const invalid = isError(topic) ? topic : validatePartitions(topic, partitions)
+  if (isError(topic) || invalid !== undefined) return invalid as KafkaError
   const indexes = partitions.length > 0 ? partitions : [...topic.partitions.keys()]
   return indexes.map((partition) => ({ topic: name, partition }))
 }
 
 function outcomeMessage({ topic, partition, errorCode, errorMessage }: PartitionOutcome) {
   const error = errorCode === 0 ? undefined : kafkaErrorByCode(errorCode)
-  const message = errorMessage ?? error?.description ?? ''
+  const message = errorMessage ?? error?.message ?? ''
   return { topic, partition, reason: error?.name ?? '', message }
 }
 
@@ -100,10 +100,10 @@ export async function movePartition(
       allowsOtherFactor: true,
       remainingMs: dryRunTimeoutMs,
     })
-    const rejection = 'error' in outcomes ? outcomes : outcomes[0]?.rejection
-    return rejection === undefined ? {} : new Rejection(rejection)
+    const rejection = isError(outcomes) ? outcomes : outcomes[0]?.rejection
+    return rejection === undefined ? {} : rejection
   }
   await client.admin.partitions.reassign({ topic, partition }, replicaIds)
   const operation = findOperation(image, { topic, partition })
-  return operation instanceof Rejection ? operation : { operation }
+  return isError(operation) ? operation : { operation }
 }

@@ -1,5 +1,6 @@
 import type { Client } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
+import { isError } from '@naru/model'
 import type {
   PartitionAdmin,
   PartitionExplanation,
@@ -7,7 +8,7 @@ import type {
   ReplicaExplanation,
 } from '@naru/services'
 import { timestampOf } from '../calls/proto-time.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import {
@@ -36,7 +37,7 @@ export function partitionService({ partitions, image, client }: PartitionPorts):
       ExplainPartition: async (request: { topic: string; partition: number }) => {
         if (request.topic === '') return invalidField('topic', 'topic is required')
         const result = partitions.explain(request)
-        return 'error' in result ? new Rejection(result) : explanationMessage(result)
+        return isError(result) ? result : explanationMessage(result)
       },
       GetProgress: async () => ({ partitions: partitions.progress().map(progressMessage) }),
       ElectLeaders: (request: ElectLeadersRequest, { signal }: CallContext) =>

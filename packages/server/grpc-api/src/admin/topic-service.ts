@@ -1,7 +1,8 @@
 import type { Client } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
+import { isError } from '@naru/model'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import type { Configs } from './config-changes.ts'
@@ -49,7 +50,7 @@ export function topicService(image: MetadataImage, client: Client): Service {
         const topic = validateOnly
           ? lookupTopic(image, name, 'name')
           : await admin.deleteTopic(name)
-        return topic instanceof Rejection ? topic : {}
+        return isError(topic) ? topic : {}
       }),
       TrimTopic: withTopic((admin, request: TrimTopicRequest) => trimTopic(image, admin, request)),
     },
@@ -78,7 +79,7 @@ async function createTopic(admin: Admin, request: CreateTopicRequest) {
 async function trimTopic(image: MetadataImage, admin: Admin, request: TrimTopicRequest) {
   const { name, partitions, validateOnly } = request
   const topic = lookupTopic(image, name, 'name')
-  if (topic instanceof Rejection) return topic
+  if (isError(topic)) return topic
   if (partitions.length === 0) return invalidField('partitions', 'partitions must not be empty')
   const indexes = partitions.map(({ partition }) => partition)
   const invalid = validatePartitions(topic, indexes)

@@ -1,8 +1,8 @@
 // The admin requests that UpdateTopic sends, and their order.
 
 import type { Client } from '@naru/client'
+import { isError, type KafkaError } from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
-import { Rejection } from '../calls/rejection.ts'
 import { updateTopic } from './update-topic.ts'
 
 let requests: unknown[]
@@ -82,8 +82,8 @@ it.each([[{}], [paths('name')], [paths('configs.retention')], [paths('configs.')
   'rejects an invalid update mask: %o',
   async (fields) => {
     const response = await update(fields)
-    expect(response).toBeInstanceOf(Rejection)
-    expect((response as Rejection).reason.field).toBe('update_mask')
+    expect(isError(response)).toBe(true)
+    expect((response as KafkaError).details.field).toBe('update_mask')
     expect(requests).toEqual([])
   },
 )

@@ -1,8 +1,8 @@
 /** `UpdateTopic`: changes configs and the partition count, as selected by a field mask. */
 
 import type { Client } from '@naru/client'
-import { topicConfigKey } from '@naru/model'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { isError, topicConfigKey } from '@naru/model'
+import { invalidField } from '../calls/rejection.ts'
 import { type Configs, type FieldMask, resolveConfigChanges } from './config-changes.ts'
 
 export interface UpdateTopicRequest {
@@ -24,9 +24,9 @@ const configsPrefix = 'configs.'
 export async function updateTopic(admin: Admin, request: UpdateTopicRequest) {
   const { name, partitions, validateOnly } = request
   const paths = resolvePaths(request)
-  if (paths instanceof Rejection) return paths
+  if (isError(paths)) return paths
   const changes = await configChanges(admin, request, paths)
-  if (changes instanceof Rejection) return changes
+  if (isError(changes)) return changes
   const change = async (options: { readonly validateOnly: boolean }) => {
     if (paths.some((path) => path !== 'partitions'))
       await admin.alterTopicConfigs(name, changes, options)

@@ -207,7 +207,7 @@ it('forwards the request options to the watcher', async () => {
 })
 
 it('ends a rejected watch with a status that has error details', async () => {
-  const rejection = { error: kafkaErrors.NOT_CONTROLLER, message: 'Retry on one of 1, 2, 3' }
+  const rejection = kafkaErrors.NOT_CONTROLLER.withMessage('Retry on one of 1, 2, 3')
   const { status } = await read(watch(await serve(watcherOf(rejection).events)))
   expect(status).toMatchObject({
     code: grpc.status.FAILED_PRECONDITION,

@@ -1,8 +1,8 @@
 /** `WatchEvents`: converts cluster events to protobuf messages. */
 
+import { isError } from '@naru/model'
 import type { EventsPage, EventWatcher } from '@naru/services'
 import { millisecondsOf, type ProtoTime, timestampOf } from '../calls/proto-time.ts'
-import { Rejection } from '../calls/rejection.ts'
 
 export interface WatchEventsRequest {
   readonly fromIndex: string
@@ -22,7 +22,7 @@ export async function* watchEvents(
   const maxAgeMs = maxAge == null ? Number.POSITIVE_INFINITY : millisecondsOf(maxAge)
   const request = { fromIndex: BigInt(fromIndex), maxAgeMs, isFollowing: follow }
   for await (const page of events.watch(request, signal)) {
-    if ('error' in page) yield new Rejection(page)
+    if (isError(page)) yield page
     else yield { events: page.items.flatMap(eventsOf), nextIndex: String(page.nextIndex) }
   }
 }

@@ -1,6 +1,7 @@
 /** gRPC response headers and trailers. */
 import { Metadata, type StatusObject } from '@grpc/grpc-js'
-import { type CallError, statusOf } from './error-map.ts'
+import type { KafkaError } from '@naru/model'
+import { statusOf } from './error-map.ts'
 
 export function callMetadata(requestId: string): Metadata {
   const metadata = new Metadata()
@@ -8,7 +9,7 @@ export function callMetadata(requestId: string): Metadata {
   return metadata
 }
 
-export function statusWithDetails(reason: CallError, requestId: string): StatusObject {
+export function statusWithDetails(reason: KafkaError, requestId: string): StatusObject {
   const { code, message, detailsBytes } = statusOf(reason, requestId)
   const metadata = callMetadata(requestId)
   metadata.set('grpc-status-details-bin', detailsBytes)

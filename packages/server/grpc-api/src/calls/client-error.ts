@@ -1,7 +1,6 @@
 /** Maps errors of the internal Kafka client to call errors. */
 import type { NaruError, NaruErrorCode } from '@naru/client'
-import { type KafkaError, kafkaErrors } from '@naru/model'
-import type { CallError } from './error-map.ts'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 
 const kafkaErrorByClientCode: Readonly<Record<NaruErrorCode, KafkaError>> = {
   NARU_INVALID: kafkaErrors.INVALID_REQUEST,
@@ -14,15 +13,15 @@ const kafkaErrorByClientCode: Readonly<Record<NaruErrorCode, KafkaError>> = {
   NARU_OVERLOADED: kafkaErrors.THROTTLING_QUOTA_EXCEEDED,
 }
 
-export function toCallError({
+export function toKafkaError({
   code,
   kafka = kafkaErrorByClientCode[code],
   message,
   outcome,
-}: NaruError): CallError {
+}: NaruError): KafkaError {
   // Many clients automatically retry transient errors, so an operation that may have been applied
   // must not be reported as one.
   const isIndeterminate =
-    outcome === 'unknown' && kafka !== kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND
-  return { error: isIndeterminate ? kafkaErrors.REQUEST_TIMED_OUT : kafka, message }
+    outcome === 'unknown' && !isError(kafka, kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+  return (isIndeterminate ? kafkaErrors.REQUEST_TIMED_OUT : kafka).withMessage(message)
 }

@@ -1,9 +1,8 @@
 import type { handleBidiStreamingCall } from '@grpc/grpc-js'
+import { isError, type KafkaError } from '@naru/model'
 import { BoundedWriter } from './bounded-writer.ts'
 import { callMetadata, statusWithDetails } from './call-status.ts'
-import type { CallError } from './error-map.ts'
 import { Frames } from './frames.ts'
-import { Rejection } from './rejection.ts'
 import { readBudgetOf } from './response-memory.ts'
 import { type StreamPorts, shutdownError } from './stream-call.ts'
 import { type CallContext, mapHandlerError } from './unary-call.ts'
@@ -19,7 +18,7 @@ export interface BidiStream<Request, Message> extends CallContext {
 /** The call ends when the handler resolves: with an error status if it returns a rejection. */
 export type DuplexHandler<Request, Message> = (
   stream: BidiStream<Request, Message>,
-) => Promise<Rejection | undefined>
+) => Promise<KafkaError | undefined>
 
 /** Maximum number of unflushed messages; enough to keep a client busy. */
 const maxPendingWrites = 4
@@ -35,7 +34,7 @@ export function duplexCall<Request extends object, Message extends object>(
   return (call) => {
     const requestId = random.bytes(8).toString('hex')
     const abort = new AbortController()
-    const stop = () => abort.abort(new Rejection(shutdownError))
+    const stop = () => abort.abort(shutdownError)
     inFlight.start()
     call.on('cancelled', () => abort.abort())
     // The client disconnected, which the `cancelled` event already handles.
@@ -44,7 +43,7 @@ export function duplexCall<Request extends object, Message extends object>(
     stopping.addEventListener('abort', stop)
     call.sendMetadata(callMetadata(requestId))
 
-    const finish = (reason: CallError | undefined) => {
+    const finish = (reason: KafkaError | undefined) => {
       stopping.removeEventListener('abort', stop)
       abort.abort()
       inFlight.end()
@@ -61,8 +60,7 @@ export function duplexCall<Request extends object, Message extends object>(
       send: (message) => writer.send(message),
     }
     handle(stream).then(
-      (rejection) =>
-        finish((signal.reason instanceof Rejection ? signal.reason : rejection)?.reason),
+      (rejection) => finish(isError(signal.reason) ? signal.reason : rejection),
       (error: unknown) =>
         finish(mapHandlerError(error, { logger, method: call.getPath(), requestId })),
     )

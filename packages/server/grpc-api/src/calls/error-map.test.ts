@@ -20,7 +20,7 @@ const {
 
 describe('Kafka error mapping', () => {
   it.each(Object.values(kafkaErrors))('$name has an explicit status code', (error) => {
-    const { code } = statusOf({ error }, 'r')
+    const { code } = statusOf(error, 'r')
     expect(code).not.toBe(statusCodes.UNKNOWN)
     expect(code === statusCodes.OK).toBe(error === NONE)
   })
@@ -46,11 +46,11 @@ describe('Kafka error mapping', () => {
     ['UNKNOWN_SERVER_ERROR', 'INTERNAL'],
   ]
   it.each(expectedCodes)('%s maps to %s', (name, code) => {
-    expect(statusOf({ error: kafkaErrors[name] }, 'r').code).toBe(statusCodes[code])
+    expect(statusOf(kafkaErrors[name], 'r').code).toBe(statusCodes[code])
   })
 
   it('omits RetryInfo when the call must go to another broker', () => {
-    const { details } = statusOf({ error: NOT_CONTROLLER, metadata: { leader_id: '2' } }, 'r')
+    const { details } = statusOf(NOT_CONTROLLER.withDetails({ metadata: { leader_id: '2' } }), 'r')
     expect(details.map(({ type }) => type)).not.toContain('RetryInfo')
     expect(details[0]).toMatchObject({ metadata: { kafka_code: '41', leader_id: '2' } })
   })
@@ -58,25 +58,25 @@ describe('Kafka error mapping', () => {
   it('adds RetryInfo to transient errors', () => {
     const retry = (failure: Parameters<typeof statusOf>[0]) =>
       statusOf(failure, 'r').details.find(({ type }) => type === 'RetryInfo')
-    expect(retry({ error: LEADER_NOT_AVAILABLE })).toMatchObject({ retryAfterMs: 100 })
-    expect(retry({ error: THROTTLING_QUOTA_EXCEEDED, retryAfterMs: 2_500 })).toMatchObject({
+    expect(retry(LEADER_NOT_AVAILABLE)).toMatchObject({ retryAfterMs: 100 })
+    expect(retry(THROTTLING_QUOTA_EXCEEDED.withDetails({ retryAfterMs: 2_500 }))).toMatchObject({
       retryAfterMs: 2_500,
     })
-    expect(retry({ error: TOPIC_ALREADY_EXISTS })).toBeUndefined()
+    expect(retry(TOPIC_ALREADY_EXISTS)).toBeUndefined()
   })
 
   it.each([REQUEST_TIMED_OUT, NOT_ENOUGH_REPLICAS_AFTER_APPEND])(
     '$name reports an unknown outcome',
     (error) => {
-      expect(statusOf({ error }, 'r').details[0]).toMatchObject({
+      expect(statusOf(error, 'r').details[0]).toMatchObject({
         metadata: { outcome: 'UNKNOWN' },
       })
     },
   )
 
   it('defaults the message to the error description', () => {
-    expect(statusOf({ error: VOTER_NOT_FOUND }, 'r').message).toBe('The replica is not a voter')
-    expect(statusOf({ error: VOTER_NOT_FOUND, message: 'No 7' }, 'r').message).toBe('No 7')
+    expect(statusOf(VOTER_NOT_FOUND, 'r').message).toBe('The replica is not a voter')
+    expect(statusOf(VOTER_NOT_FOUND.withMessage('No 7'), 'r').message).toBe('No 7')
   })
 })
 
@@ -100,8 +100,11 @@ describe('encoded status details', () => {
   it('decode as google.rpc.Status', () => {
     const message = 'Größe: 日本'
     const failures = [
-      { error: INVALID_REQUEST, message, field: 'node_id', metadata: { topic: 'a'.repeat(300) } },
-      { error: LEADER_NOT_AVAILABLE, message, retryAfterMs: 61_250 },
+      INVALID_REQUEST.withMessage(message).withDetails({
+        field: 'node_id',
+        metadata: { topic: 'a'.repeat(300) },
+      }),
+      LEADER_NOT_AVAILABLE.withMessage(message).withDetails({ retryAfterMs: 61_250 }),
     ]
     const decoded = failures.map((failure) => {
       const { code, detailsBytes } = statusOf(failure, 'abc')
@@ -145,7 +148,7 @@ describe('encoded status details', () => {
 
   it('fit in a trailer regardless of the message length', () => {
     const { detailsBytes, message } = statusOf(
-      { error: UNKNOWN_SERVER_ERROR, message: 'x'.repeat(100_000), field: 'f' },
+      UNKNOWN_SERVER_ERROR.withMessage('x'.repeat(100_000)).withDetails({ field: 'f' }),
       'r',
     )
     expect(detailsBytes.length).toBeLessThan(4_096)

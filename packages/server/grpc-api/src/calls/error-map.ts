@@ -172,19 +172,6 @@ const codeByName = new Map<string, StatusCodeName>(
   ),
 )
 
-/** A call failure, expressed as a Kafka error. */
-export interface CallError {
-  readonly error: KafkaError
-  /** Human-readable. Defaults to the error's description. */
-  readonly message?: string | undefined
-  /** The invalid request field, by its proto name. */
-  readonly field?: string | undefined
-  /** Machine-readable context: topic, partition, leader_id, leader_endpoint, leader_epoch. */
-  readonly metadata?: Readonly<Record<string, string>> | undefined
-  /** Suggested backoff. Applies only to transient errors. */
-  readonly retryAfterMs?: number | undefined
-}
-
 /** The status of a call, and `grpc-status-details-bin`. */
 export interface CallStatus {
   readonly code: number
@@ -204,12 +191,11 @@ const maxMessageBytes = 1_000
 /** Limit per ErrorInfo metadata value. Fits any topic name. */
 const maxValueBytes = 300
 
-export function statusOf(failure: CallError, requestId: string): CallStatus {
-  const { error } = failure
+export function statusOf(error: KafkaError, requestId: string): CallStatus {
   const codeName = codeByName.get(error.name) ?? 'UNKNOWN'
   const code = statusCodes[codeName]
-  const message = truncate(failure.message ?? error.description, maxMessageBytes)
-  const details = detailsOf(failure, codeName, message, requestId)
+  const message = truncate(error.message, maxMessageBytes)
+  const details = detailsOf(error, codeName, message, requestId)
   return { code, message, details, detailsBytes: encodeStatus(code, message, details) }
 }
 
@@ -219,11 +205,12 @@ function truncate(text: string, maxBytes: number): string {
 }
 
 function detailsOf(
-  { error, field, metadata = {}, retryAfterMs }: CallError,
+  error: KafkaError,
   codeName: StatusCodeName,
   message: string,
   requestId: string,
 ): StatusDetail[] {
+  const { field, metadata = {}, retryAfterMs } = error.details
   const truncatedMetadata = Object.fromEntries(
     Object.entries(metadata).map(([name, value]) => [name, truncate(value, maxValueBytes)]),
   )

@@ -1,6 +1,6 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js'
+import { isError, type Result } from '@naru/model'
 import { readWhenFlowing } from './read-when-flowing.ts'
-import { Rejection } from './rejection.ts'
 
 type Next<T> = IteratorResult<T, undefined>
 const end = { done: true, value: undefined } as const
@@ -19,9 +19,9 @@ export class Frames<T extends object> implements AsyncIterableIterator<T, undefi
   constructor(call: ServerDuplexStream<T, object>, abort: AbortController) {
     this.#call = call
     readWhenFlowing(call)
-    call.on('data', (frame: T | Rejection) => {
+    call.on('data', (frame: Result<T>) => {
       call.pause()
-      if (frame instanceof Rejection) abort.abort(frame)
+      if (isError(frame)) abort.abort(frame)
       else if (this.#waiter === undefined) this.#buffered.push(frame)
       else this.#deliver({ done: false, value: frame })
     })

@@ -4,9 +4,9 @@
  */
 
 import type { BrokerImage, MetadataImage, TopicImage } from '@naru/metadata'
-import { kafkaErrors, type NodeId } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { ClusterAdmin, MetadataWatcher } from '@naru/services'
-import { invalidField, Rejection } from './rejection.ts'
+import { invalidField } from './rejection.ts'
 
 export interface LocalMetadata {
   /** The local broker. */
@@ -21,11 +21,11 @@ export function lookupTopic(
   { topics }: MetadataImage,
   name: string,
   field: string,
-): TopicImage | Rejection {
+): Result<TopicImage> {
   if (name === '') return invalidField(field, `A topic name is required in field "${field}"`)
   const error = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
   const message = `Topic ${name} does not exist`
-  return topics.get(name) ?? new Rejection({ error, message, metadata: { topic: name } })
+  return topics.get(name) ?? error.withMessage(message).withDetails({ metadata: { topic: name } })
 }
 
 /** Returns all topics, or the rejection for the first unknown one. */
@@ -33,11 +33,11 @@ export function lookupTopics(
   image: MetadataImage,
   names: readonly string[],
   field: string,
-): readonly TopicImage[] | Rejection {
+): Result<readonly TopicImage[]> {
   const topics: TopicImage[] = []
   for (const name of names) {
     const topic = lookupTopic(image, name, field)
-    if (topic instanceof Rejection) return topic
+    if (isError(topic)) return topic
     topics.push(topic)
   }
   return topics
@@ -47,12 +47,12 @@ export function lookupTopics(
 export function validatePartitions(
   { name, partitions }: TopicImage,
   requested: readonly number[],
-): Rejection | undefined {
+): KafkaError | undefined {
   const unknown = requested.find((partition) => partitions[partition] === undefined)
   if (unknown !== undefined) {
     const message = `Topic ${name} has no partition ${unknown} (partition count: ${partitions.length})`
     const metadata = { topic: name, partition: String(unknown) }
-    return new Rejection({ error: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message, metadata })
+    return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(message).withDetails({ metadata })
   }
   if (new Set(requested).size === requested.length) return undefined
   return invalidField(
@@ -66,9 +66,9 @@ export function lookupBroker(
   { brokers }: MetadataImage,
   nodeId: NodeId,
   field: string,
-): BrokerImage | Rejection {
+): Result<BrokerImage> {
   if (nodeId < 0) return invalidField(field, `${field} must be >= 0, got ${nodeId}`)
   const error = kafkaErrors.BROKER_ID_NOT_REGISTERED
   const message = `Broker ${nodeId} is not registered`
-  return brokers.get(nodeId) ?? new Rejection({ error, message })
+  return brokers.get(nodeId) ?? error.withMessage(message)
 }

@@ -1,11 +1,10 @@
 import { fileURLToPath } from 'node:url'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
-import { kafkaErrors } from '@naru/model'
+import { isError } from '@naru/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { consumerCodecs, producerCodecs } from '../data/record-codecs.ts'
 import { countElements, shapeOf } from './message-scan.ts'
-import { Rejection } from './rejection.ts'
 import { withValidatingDecoder } from './request-decoder.ts'
 
 const directory = fileURLToPath(new URL('../../../../../proto', import.meta.url))
@@ -38,7 +37,7 @@ it('terminates on arbitrary bytes', () => {
 
 it('rejects a message with too many elements, and a malformed message', () => {
   const read = (withValidatingDecoder(Consume!, definitions) as typeof Consume)!.requestDeserialize
-  const rejection = { reason: { error: kafkaErrors.INVALID_REQUEST } }
+  const rejection = { name: 'INVALID_REQUEST' }
   const oversized = { processed: { offsets: new Array(100_001).fill({}) } }
   expect(read(Consume!.requestSerialize(oversized))).toMatchObject(rejection)
   expect(read(Buffer.from([0x0a, 100]))).toMatchObject(rejection)
@@ -57,7 +56,7 @@ it.each<[string, object, string]>([
   const method = { ...consumer, ...producer }[name] as MethodDefinition<object, object>
   const { requestDeserialize: read } = withValidatingDecoder(method, definitions, customCodec)
   const bytes = method.requestSerialize(request)
-  expect(read(bytes)).not.toBeInstanceOf(Rejection)
+  expect(isError(read(bytes))).toBe(false)
   bytes.write('\xc3(', bytes.indexOf('text'), 'latin1')
-  expect(read(bytes)).toMatchObject({ reason: { error: kafkaErrors.INVALID_REQUEST, field } })
+  expect(read(bytes)).toMatchObject({ name: 'INVALID_REQUEST', details: { field } })
 })

@@ -1,6 +1,6 @@
+import { isError, type KafkaError } from '@naru/model'
 import { expect, it } from 'vitest'
 import { type Page, paginate } from './page.ts'
-import { Rejection } from './rejection.ts'
 
 const nameOf = (name: string) => name
 
@@ -43,6 +43,6 @@ it.each([
   [{ pageSize: 1, pageToken: 'A' }, 'page_token'],
 ])('rejects %o', (request, field) => {
   const rejection = paginate(['a'], nameOf, request)
-  expect(rejection).toBeInstanceOf(Rejection)
-  expect((rejection as Rejection).reason.field).toBe(field)
+  expect(isError(rejection)).toBe(true)
+  expect((rejection as KafkaError).details.field).toBe(field)
 })

@@ -2,7 +2,9 @@
  * Pagination. A token encodes the last item of the previous page, so it stays valid when items are
  * added or removed.
  */
-import { invalidField, type Rejection } from './rejection.ts'
+
+import type { Result } from '@naru/model'
+import { invalidField } from './rejection.ts'
 
 export interface PageRequest {
   readonly pageSize: number
@@ -23,7 +25,7 @@ export function paginate<T>(
   nameOf: (item: T) => string,
   { pageSize, pageToken }: PageRequest,
   isFull: (page: readonly T[]) => boolean = () => false,
-): Page<T> | Rejection {
+): Result<Page<T>> {
   if (pageSize < 0 || pageSize > maxPageSize) {
     return invalidField(
       'page_size',

@@ -5,10 +5,9 @@
 import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js'
 import type { MemoryHolder, MemoryKind, MemoryLease, MemoryPool, Random } from '@naru/base'
-import { kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 import { internalsOf, resetStream } from '@naru/rpc'
 import { statusWithDetails } from './call-status.ts'
-import type { CallError } from './error-map.ts'
 
 /** Smaller messages are not charged, so they always get through. */
 const allowanceBytes = 16 << 10
@@ -17,11 +16,9 @@ const maxInflation = 1_032
 /** Services whose complete requests wait for the broker's disks, not for the client. */
 const writeServices = /^\/naru\.v1\.(Producer|Kafka)Service\//
 
-const exhausted: CallError = {
-  error: kafkaErrors.THROTTLING_QUOTA_EXCEEDED,
-  message: 'The broker has no memory for this request (queued.max.request.bytes); retry later',
-  retryAfterMs: 1_000,
-}
+const exhausted: KafkaError = kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(
+  'The broker has no memory for this request (queued.max.request.bytes); retry later',
+).withDetails({ retryAfterMs: 1_000 })
 
 export interface ReceiveOptions {
   readonly memory: MemoryPool

@@ -1,7 +1,7 @@
 import type { MethodDefinition, PackageDefinition } from '@grpc/proto-loader'
-import { kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 import { countElements, findInvalidUtf8, shapeOf } from './message-scan.ts'
-import { invalidField, Rejection } from './rejection.ts'
+import { invalidField } from './rejection.ts'
 
 /** Limit on the strings, nested messages and packed numbers in one request. */
 const maxElements = 100_000
@@ -41,6 +41,6 @@ export function withValidatingDecoder(
   return { ...method, requestDeserialize: read }
 }
 
-function malformedRequest(message: string): Rejection {
-  return new Rejection({ error: kafkaErrors.INVALID_REQUEST, message })
+function malformedRequest(message: string): KafkaError {
+  return kafkaErrors.INVALID_REQUEST.withMessage(message)
 }

@@ -1,10 +1,8 @@
 import type { handleServerStreamingCall, ServerWritableStream } from '@grpc/grpc-js'
 import type { Clock } from '@naru/base'
-import { kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { BoundedWriter } from './bounded-writer.ts'
 import { callMetadata, statusWithDetails } from './call-status.ts'
-import type { CallError } from './error-map.ts'
-import { Rejection } from './rejection.ts'
 import { readBudgetOf } from './response-memory.ts'
 import { type CallContext, type CallPorts, mapHandlerError } from './unary-call.ts'
 
@@ -12,7 +10,7 @@ import { type CallContext, type CallPorts, mapHandlerError } from './unary-call.
 export type StreamHandler<Request, Message> = (
   request: Request,
   context: CallContext,
-) => AsyncGenerator<Message | Rejection>
+) => AsyncGenerator<Result<Message>>
 
 export interface StreamPorts extends CallPorts {
   /** Aborted on server shutdown, to end long-lived streams. */
@@ -23,14 +21,12 @@ export interface StreamPorts extends CallPorts {
 const stallTimeoutMs = 30_000
 /** Maximum number of unflushed messages if slow clients are allowed; enough to keep one busy. */
 const maxPendingWrites = 4
-export const shutdownError: CallError = {
-  error: kafkaErrors.BROKER_NOT_AVAILABLE,
-  message: 'The broker is shutting down; retry on another broker',
-}
-const stallError: CallError = {
-  error: kafkaErrors.THROTTLING_QUOTA_EXCEEDED,
-  message: `The client read no messages for ${stallTimeoutMs / 1000} s; resume from the last message received`,
-}
+export const shutdownError: KafkaError = kafkaErrors.BROKER_NOT_AVAILABLE.withMessage(
+  'The broker is shutting down; retry on another broker',
+)
+const stallError: KafkaError = kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(
+  `The client read no messages for ${stallTimeoutMs / 1000} s; resume from the last message received`,
+)
 
 /**
  * Wraps a server-streaming handler with a request id, an abort signal, error details and
@@ -52,17 +48,16 @@ export function streamCall<Request, Message extends object>(
     stopping.addEventListener('abort', stop)
     call.sendMetadata(callMetadata(requestId))
 
-    const finish = (reason: CallError | undefined) => {
+    const finish = (reason: KafkaError | undefined) => {
       stopping.removeEventListener('abort', stop)
       inFlight.end()
       if (reason !== undefined) call.emit('error', statusWithDetails(reason, requestId))
       else call.end()
     }
     const { request } = call
-    const messages =
-      request instanceof Rejection
-        ? [request]
-        : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
+    const messages = isError(request)
+      ? [request]
+      : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
     send(call, messages, { clock, signal: abort.signal, allowsSlowClients }).then(
       finish,
       (error: unknown) =>
@@ -80,16 +75,16 @@ interface SendOptions {
 /** Resolves with the error that ended the stream early, if any. */
 async function send<Request, Message extends object>(
   call: ServerWritableStream<Request, Message>,
-  messages: AsyncIterable<Message | Rejection> | Iterable<Rejection>,
+  messages: AsyncIterable<Result<Message>> | Iterable<KafkaError>,
   { clock, signal, allowsSlowClients }: SendOptions,
-): Promise<CallError | undefined> {
+): Promise<KafkaError | undefined> {
   const writer = new BoundedWriter<Message>(call, {
     limit: allowsSlowClients ? maxPendingWrites : 1,
     signal,
   })
   for await (const message of messages) {
     if (signal.aborted) break
-    if (message instanceof Rejection) return message.reason
+    if (isError(message)) return message
     const sent = writer.send(message)
     if (allowsSlowClients) await sent
     else if (!(await flushesInTime(sent, clock)) && !signal.aborted) return stallError

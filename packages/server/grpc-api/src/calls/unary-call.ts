@@ -1,12 +1,10 @@
 import type { handleUnaryCall } from '@grpc/grpc-js'
 import type { Clock, Logger, Random } from '@naru/base'
 import { NaruError, type ReadBudget } from '@naru/client'
-import { kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { callMetadata, statusWithDetails } from './call-status.ts'
-import { toCallError } from './client-error.ts'
-import type { CallError } from './error-map.ts'
+import { toKafkaError } from './client-error.ts'
 import type { InFlightCalls } from './in-flight-calls.ts'
-import { Rejection } from './rejection.ts'
 import { readBudgetOf } from './response-memory.ts'
 
 /** Timeout for calls without a deadline. */
@@ -23,7 +21,7 @@ export interface CallContext {
 export type UnaryHandler<Request, Response> = (
   request: Request,
   context: CallContext,
-) => Promise<Response | Rejection>
+) => Promise<Result<Response>>
 
 export interface CallPorts {
   readonly clock: Clock
@@ -53,14 +51,13 @@ export function unaryCall<Request, Response extends object>(
       inFlight.end()
       complete()
     }
-    const reject = (reason: CallError) =>
+    const reject = (reason: KafkaError) =>
       finish(() => callback(statusWithDetails(reason, requestId)))
 
     const timer = clock.setTimer(timeoutMs, () => {
-      reject({
-        error: kafkaErrors.REQUEST_TIMED_OUT,
-        message: `The request timed out after ${timeoutMs} ms`,
-      })
+      reject(
+        kafkaErrors.REQUEST_TIMED_OUT.withMessage(`The request timed out after ${timeoutMs} ms`),
+      )
       abort.abort()
     })
     call.on('cancelled', () => finish(() => abort.abort()))
@@ -73,12 +70,11 @@ export function unaryCall<Request, Response extends object>(
       })
 
     const { request } = call
-    const result =
-      request instanceof Rejection
-        ? Promise.resolve(request)
-        : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
+    const result = isError(request)
+      ? Promise.resolve(request)
+      : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
     result.then(
-      (response) => (response instanceof Rejection ? reject(response.reason) : respond(response)),
+      (response) => (isError(response) ? reject(response) : respond(response)),
       (error: unknown) =>
         reject(mapHandlerError(error, { logger, method: call.getPath(), requestId })),
     )
@@ -92,8 +88,8 @@ export function unaryCall<Request, Response extends object>(
 export function mapHandlerError(
   error: unknown,
   { logger, ...call }: { logger: Logger; method: string; requestId: string },
-): CallError {
-  if (NaruError.is(error)) return toCallError(error)
+): KafkaError {
+  if (NaruError.is(error)) return toKafkaError(error)
   logger.error('call-failed', { ...call, err: error })
-  return { error: kafkaErrors.UNKNOWN_SERVER_ERROR }
+  return kafkaErrors.UNKNOWN_SERVER_ERROR
 }

@@ -5,9 +5,10 @@
 
 import type { Clock } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'
+import { isError } from '@naru/model'
 import type { DuplexHandler } from '../calls/duplex-call.ts'
 import { millisecondsOf, type ProtoTime } from '../calls/proto-time.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import { type PositionMessage, parseIsolation, parsePosition } from './position.ts'
 import { StreamMember, type StreamMemberOptions } from './stream-member.ts'
 
@@ -67,8 +68,8 @@ export function consume(
     const isReadCommitted = parseIsolation(start.isolation, 'start.isolation')
     const invalid = validateStart(start)
     if (invalid !== undefined) return invalid
-    if (autoOffsetReset instanceof Rejection) return autoOffsetReset
-    if (isReadCommitted instanceof Rejection) return isReadCommitted
+    if (isError(autoOffsetReset)) return autoOffsetReset
+    if (isError(isReadCommitted)) return isReadCommitted
     const creditBytes = Number(start.creditBytes) || defaultCreditBytes
     const options = {
       ...optionsFrom(start),

@@ -1,9 +1,10 @@
 /** `Fetch`: reads the records of one partition, starting at an offset. */
 import type { Client, ReadBudget } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
+import { isError } from '@naru/model'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { millisecondsOf, type ProtoTime } from '../calls/proto-time.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import { parseIsolation } from './position.ts'
 
 export interface FetchRequest {
@@ -27,8 +28,7 @@ export async function fetch(
   const { topic, partition, maxBytes, maxWait } = request
   const offset = BigInt(request.offset)
   const topicImage = lookupTopic(image, topic, 'topic')
-  const rejection =
-    topicImage instanceof Rejection ? topicImage : validatePartitions(topicImage, [partition])
+  const rejection = isError(topicImage) ? topicImage : validatePartitions(topicImage, [partition])
   if (rejection !== undefined) return rejection
   if (offset < 0n) return invalidField('offset', `offset must be >= 0, got ${offset}`)
   if (maxBytes < 0 || maxBytes > maxFetchBytes) {
@@ -45,7 +45,7 @@ export async function fetch(
     )
   }
   const isReadCommitted = parseIsolation(request.isolation)
-  if (isReadCommitted instanceof Rejection) return isReadCommitted
+  if (isError(isReadCommitted)) return isReadCommitted
   return client.fetch(
     { topic, partition, offset },
     {

@@ -1,9 +1,9 @@
 import type { Clock } from '@naru/base'
 import type { Client, GroupListing, TopicPartition } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import { kafkaErrorByCode } from '@naru/model'
+import { isError, kafkaErrorByCode } from '@naru/model'
 import { type PageRequest, paginate } from '../calls/page.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import { groupMessage, groupTypes, missingGroup, offsetMessage } from './group-message.ts'
@@ -72,7 +72,7 @@ function paginateGroups(listings: readonly GroupListing[], request: PageRequest)
   // During a coordinator change, both coordinators may list the group.
   const groups = [...new Map(listings.map((listing) => [listing.groupId, listing])).values()]
   const page = paginate(groups, ({ groupId }) => groupId, request)
-  if (page instanceof Rejection) return page
+  if (isError(page)) return page
   return {
     groups: page.items.map(({ groupId: group, type, state }) => {
       return { group, type: groupTypes[type], state }
@@ -88,6 +88,8 @@ async function deleteOffsets(groups: Groups, { group, partitions }: DeleteGroupO
   if (failed === undefined) return {}
   const { topic, partition } = failed
   const error = kafkaErrorByCode(failed.errorCode)
-  const message = `Cannot delete the committed offset of ${topic}/${partition}: ${error.description}`
-  return new Rejection({ error, message, metadata: { topic, partition: String(partition) } })
+  const message = `Cannot delete the committed offset of ${topic}/${partition}: ${error.message}`
+  return error
+    .withMessage(message)
+    .withDetails({ metadata: { topic, partition: String(partition) } })
 }

@@ -1,6 +1,6 @@
 import type { Client } from '@naru/client'
 import type { MetadataImage, TopicImage } from '@naru/metadata'
-import { isInternalTopic } from '@naru/model'
+import { isError, isInternalTopic } from '@naru/model'
 import { grpcAddressOf } from '../broker-addresses.ts'
 import {
   type LocalMetadata,
@@ -9,7 +9,7 @@ import {
   validatePartitions,
 } from '../calls/local-metadata.ts'
 import { type PageRequest, paginate } from '../calls/page.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import { type PositionMessage, parsePosition } from './position.ts'
@@ -44,7 +44,7 @@ export function metadataService(
       ListTopics: async (request: ListTopicsRequest) => listTopics(known.image, request),
       GetTopic: async ({ name }: { name: string }) => {
         const topic = lookupTopic(known.image, name, 'name')
-        return topic instanceof Rejection ? topic : { topic: topicMessage(topic) }
+        return isError(topic) ? topic : { topic: topicMessage(topic) }
       },
       LocatePartitions: async ({ topics }: { topics: readonly string[] }) =>
         locatePartitions(known.image, topics),
@@ -74,7 +74,7 @@ function listTopics({ topics }: MetadataImage, request: ListTopicsRequest) {
     ({ name }) => name.startsWith(prefix) && (includeInternal || !isInternalTopic(name)),
   )
   const page = paginate(selected, ({ name }) => name, request, isFull)
-  if (page instanceof Rejection) return page
+  if (isError(page)) return page
   return { topics: page.items.map(topicMessage), nextPageToken: page.nextPageToken }
 }
 
@@ -85,7 +85,7 @@ function isFull(topics: readonly TopicImage[]): boolean {
 function locatePartitions(image: MetadataImage, names: readonly string[]) {
   if (names.length === 0) return invalidField('topics', 'topics must not be empty')
   const topics = lookupTopics(image, names, 'topics')
-  if (topics instanceof Rejection) return topics
+  if (isError(topics)) return topics
   const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
     all.map(({ partition, leader, leaderEpoch }) => ({
       topic,
@@ -101,10 +101,10 @@ function locatePartitions(image: MetadataImage, names: readonly string[]) {
 async function listOffsets(image: MetadataImage, client: Client, request: ListOffsetsRequest) {
   const { topic: name, partitions } = request
   const topic = lookupTopic(image, name, 'topic')
-  if (topic instanceof Rejection) return topic
+  if (isError(topic)) return topic
   const position = parsePosition(request.position, 'position')
   const target = validatePartitions(topic, partitions) ?? position
-  if (target instanceof Rejection) return target
+  if (isError(target)) return target
   // List the partitions explicitly: the client's cached metadata may have fewer.
   const selected = partitions.length > 0 ? partitions : [...topic.partitions.keys()]
   const offsetsByPartition = await client.offsets(name, target, selected)

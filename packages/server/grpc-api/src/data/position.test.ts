@@ -21,11 +21,11 @@ it.each([
   [{ timestampMs: '-1' }, 'from.timestamp_ms'],
   [{ last: '-9223372036854775808' }, 'from.last'],
 ])('rejects %j and names the field', (message, field) => {
-  expect(parsePosition(message, 'from')).toMatchObject({ reason: { field } })
+  expect(parsePosition(message, 'from')).toMatchObject({ details: { field } })
 })
 
 it('parses known isolation levels and rejects unknown ones', () => {
   const names = ['ISOLATION_UNSPECIFIED', 'ISOLATION_READ_COMMITTED']
   expect(names.map((name) => parseIsolation(name))).toEqual([false, true])
-  expect(parseIsolation(7 as never)).toMatchObject({ reason: { field: 'isolation' } })
+  expect(parseIsolation(7 as never)).toMatchObject({ details: { field: 'isolation' } })
 })

@@ -1,7 +1,8 @@
 /** Parses `naru.v1.Position` (start offset) and `naru.v1.Isolation` (isolation level). */
 
 import type { Position } from '@naru/client'
-import { invalidField, type Rejection } from '../calls/rejection.ts'
+import type { Result } from '@naru/model'
+import { invalidField } from '../calls/rejection.ts'
 
 /** A `oneof`: at most one field is set. */
 export interface PositionMessage {
@@ -23,7 +24,7 @@ export interface PartitionOffset {
 export function parsePosition(
   message: PositionMessage | null | undefined,
   field: string,
-): Position | Rejection {
+): Result<Position> {
   const { earliest, offset, timestampMs, last } = message ?? {}
   const [name, rawValue] = Object.entries({ offset, timestamp_ms: timestampMs, last }).find(
     ([, value]) => value !== undefined,
@@ -44,6 +45,6 @@ const isReadCommittedByName: Readonly<Record<string, boolean>> = {
 }
 
 /** Returns true for read_committed. */
-export function parseIsolation(name: string, field = 'isolation'): boolean | Rejection {
+export function parseIsolation(name: string, field = 'isolation'): Result<boolean> {
   return isReadCommittedByName[name] ?? invalidField(field, `Unknown Isolation ${name}`)
 }

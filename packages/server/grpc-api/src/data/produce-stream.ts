@@ -9,10 +9,11 @@ import {
   type ProducerIdentity,
   type TopicPartition,
 } from '@naru/client'
+import { isError, type KafkaError, type Result } from '@naru/model'
 import { isKeyed } from '@naru/partition'
-import { toCallError } from '../calls/client-error.ts'
+import { toKafkaError } from '../calls/client-error.ts'
 import type { BidiStream, DuplexHandler } from '../calls/duplex-call.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import { ByteWindow } from './byte-window.ts'
 import type { ProducerRecord } from './record-kind.ts'
 import { validateRecords, withTimestamps } from './record-message.ts'
@@ -78,7 +79,7 @@ interface WritePorts extends WriterPorts {
 async function writeAll(
   { frames, send, signal }: BidiStream<ProduceFrame, object>,
   { client, clock, memory, windowBytes, fail }: WritePorts,
-): Promise<Rejection | undefined> {
+): Promise<KafkaError | undefined> {
   const window = new ByteWindow(windowBytes, signal)
   const acknowledge = async (writing: Promise<bigint>, { id }: BatchMessage, bytes: number) => {
     await send({ produced: { id: String(id), ...(await outcomeOf(writing)) } })
@@ -110,14 +111,14 @@ async function writeAll(
 }
 
 function validateFrame(
-  writer: Write | Rejection,
+  writer: Result<Write>,
   batch: BatchMessage | undefined,
-): Rejection | undefined {
-  if (writer instanceof Rejection) return writer
+): KafkaError | undefined {
+  if (isError(writer)) return writer
   return batch && validateBatch(batch)
 }
 
-function validateBatch({ topic, records, baseSequence }: BatchMessage): Rejection | undefined {
+function validateBatch({ topic, records, baseSequence }: BatchMessage): KafkaError | undefined {
   if (topic === '') return invalidField('batch.topic', 'batch.topic is required')
   if (baseSequence < 0)
     return invalidField(
@@ -128,9 +129,9 @@ function validateBatch({ topic, records, baseSequence }: BatchMessage): Rejectio
   return invalid === undefined ? undefined : invalidField('batch.records', invalid)
 }
 
-function createWriter(ports: WriterPorts, start = defaultStart): Write | Rejection {
+function createWriter(ports: WriterPorts, start = defaultStart): Result<Write> {
   const options = parseWriteOptions(start)
-  if (options instanceof Rejection) return options
+  if (isError(options)) return options
   const { producerId, producerEpoch } = start
   if (producerId === undefined) {
     // The window already bounds the buffered bytes.
@@ -186,9 +187,8 @@ async function outcomeOf(writing: Promise<bigint>): Promise<object> {
     return { baseOffset: String(await writing) }
   } catch (error) {
     if (!NaruError.is(error)) throw error
-    const { error: kafka, message } = toCallError(error)
+    const { name: reason, message } = toKafkaError(error)
     const isOutcomeUnknown = error.outcome === 'unknown'
-    const { name: reason } = kafka
     return { error: { reason, message, isRetriable: error.isRetriable, isOutcomeUnknown } }
   }
 }

@@ -1,7 +1,7 @@
 // Partitioning and responses of Produce, against a fake client that records its writes.
 import { type Client, NaruError, type TopicPartition } from '@naru/client'
 import { SimulatedClock } from '@naru/fakes'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { readBatchHeader } from '@naru/records'
 import { beforeEach, expect, it } from 'vitest'
 import { produce } from './produce.ts'
@@ -56,7 +56,7 @@ function send(keys: readonly (string | undefined)[], overrides: object = {}) {
 
 it('writes one batch per partition and returns offsets in request order', async () => {
   const response = await send(['a', undefined, 'b', 'a', 'c', undefined, 'b'])
-  const results = 'records' in response ? response.records : []
+  const results = !isError(response) ? response.records : []
   for (const [partition, values] of written) {
     const offsets = values.map((value) => results[Number(value)])
     expect(offsets).toEqual(
@@ -94,5 +94,5 @@ it.each([
   [{ acks: 7 }, 'acks'],
   [{ compression: 7 }, 'compression'],
 ])('rejects %j', async (overrides, field) => {
-  expect(await send(['a'], overrides)).toMatchObject({ reason: { field } })
+  expect(await send(['a'], overrides)).toMatchObject({ details: { field } })
 })

@@ -9,10 +9,10 @@ import {
   partitionForKey,
   type TopicPartition,
 } from '@naru/client'
-import { kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { identityOfKey } from '@naru/partition'
 import type { Record } from '@naru/records'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import type { ProducerRecord } from './record-kind.ts'
 import { validateRecords, withTimestamps } from './record-message.ts'
 import type { SharedProducers } from './shared-producers.ts'
@@ -41,11 +41,11 @@ interface WrittenRecord {
 export async function produce(
   request: ProduceRequest,
   { client, producers, clock }: ProducePorts,
-): Promise<{ readonly records: readonly WrittenRecord[] } | Rejection> {
+): Promise<Result<{ readonly records: readonly WrittenRecord[] }>> {
   const invalid = validateRequest(request)
   if (invalid !== undefined) return invalid
   const options = parseWriteOptions(request)
-  if (options instanceof Rejection) return options
+  if (isError(options)) return options
   const { topic, idempotencyKey } = request
   const { records } = request
   const { partitions } = await client.topic(topic)
@@ -90,7 +90,7 @@ function validateRequest({
   topic,
   records,
   idempotencyKey,
-}: ProduceRequest): Rejection | undefined {
+}: ProduceRequest): KafkaError | undefined {
   if (topic === '') return invalidField('topic', 'topic is required')
   const invalid = validateRecords(records)
   if (invalid !== undefined) return invalidField('records', invalid)
@@ -134,7 +134,7 @@ async function writeKeyed(
     return await client.writeBatch(topicPartition, { records, acks })
   } catch (error) {
     const isKeyReused =
-      NaruError.is(error) && error.kafka === kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER
+      NaruError.is(error) && isError(error.kafka, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
     if (!isKeyReused) throw error
     const message = `The idempotency key "${idempotencyKey}" was recently used with a different number of records`
     throw new NaruError('NARU_INVALID', message, { cause: error })

@@ -1,8 +1,9 @@
 /** `SeekGroup`: resets the offsets of an empty group. */
 import type { GroupAdmin, OffsetReset } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
+import { isError } from '@naru/model'
 import { lookupTopics } from '../calls/local-metadata.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import { type PositionMessage, parsePosition } from './position.ts'
 
 export interface SeekGroupRequest {
@@ -20,9 +21,9 @@ export async function seekGroup(
   const { group, topics, validateOnly } = request
   if (request.to == null) return invalidField('to', 'A target position is required in field "to"')
   const to = parsePosition(request.to, 'to')
-  if (to instanceof Rejection) return to
+  if (isError(to)) return to
   const topicImages = lookupTopics(image, topics, 'topics')
-  if (topicImages instanceof Rejection) return topicImages
+  if (isError(topicImages)) return topicImages
   // List the partitions explicitly: the client's cached metadata may have fewer.
   const selected = topicImages.map(({ name, partitions }) => ({ topic: name, partitions }))
   const target = { to, ...(selected.length > 0 && { topics: selected }) }

@@ -14,11 +14,11 @@ import {
   type Position,
   type TopicPartition,
 } from '@naru/client'
-import { kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { StoredRecord } from '@naru/records'
 import type { BidiStream } from '../calls/duplex-call.ts'
 import { timestampOf } from '../calls/proto-time.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import type { MemberFrame, ProcessedOffset } from './consume.ts'
 import { Deliveries } from './deliveries.ts'
 import { parsePosition } from './position.ts'
@@ -31,10 +31,9 @@ const idleIntervalMs = 5_000
  * the cancellation followed 0.2 s later when both sides were busy.
  */
 const disconnectGraceMs = 500
-const processingTimedOut = new Rejection({
-  error: kafkaErrors.UNKNOWN_MEMBER_ID,
-  message: 'The member sent nothing within processing_timeout; its partitions were reassigned',
-})
+const processingTimedOut = kafkaErrors.UNKNOWN_MEMBER_ID.withMessage(
+  'The member sent nothing within processing_timeout; its partitions were reassigned',
+)
 
 export interface StreamMemberOptions extends GroupConsumerOptions {
   readonly maxPollIntervalMs: number
@@ -51,7 +50,7 @@ export class StreamMember {
    */
   readonly #fetchTokens = new Map<string, object>()
   readonly #leaving = new AbortController()
-  readonly #timedOut = Promise.withResolvers<Rejection>()
+  readonly #timedOut = Promise.withResolvers<KafkaError>()
   #lastReceivedMs: number
   #idleTimer: Timer | undefined
   #hasSent = false
@@ -92,7 +91,7 @@ export class StreamMember {
   }
 
   /** Stays in the group until the client half-closes. Resolves with the rejection, if any. */
-  async run(topics: readonly string[], autoOffsetReset: Position): Promise<Rejection | undefined> {
+  async run(topics: readonly string[], autoOffsetReset: Position): Promise<KafkaError | undefined> {
     const leave = () => this.#leaving.abort()
     this.#stream.signal.addEventListener('abort', leave)
     this.#scheduleIdleFrame()
@@ -130,7 +129,7 @@ export class StreamMember {
     }
   }
 
-  async #receiveFrames(): Promise<Rejection | undefined> {
+  async #receiveFrames(): Promise<KafkaError | undefined> {
     for await (const frame of this.#stream.frames) {
       this.#lastReceivedMs = this.#clock.monotonic()
       const rejection = await this.#handleFrame(frame)
@@ -139,7 +138,7 @@ export class StreamMember {
     return undefined
   }
 
-  async #handleFrame(frame: MemberFrame): Promise<Rejection | undefined> {
+  async #handleFrame(frame: MemberFrame): Promise<KafkaError | undefined> {
     const { processed, commit, pause, resume, seek, released } = frame
     if (processed !== undefined) this.#markProcessed(processed.offsets)
     else if (commit !== undefined) {
@@ -161,9 +160,12 @@ export class StreamMember {
     for (const entry of offsets) this.#deliveries.markProcessed(entry, entry.offset)
   }
 
-  async #seek({ partition, to }: NonNullable<MemberFrame['seek']>): Promise<Rejection | undefined> {
+  async #seek({
+    partition,
+    to,
+  }: NonNullable<MemberFrame['seek']>): Promise<KafkaError | undefined> {
     const position = parsePosition(to, 'seek.to')
-    if (position instanceof Rejection) return position
+    if (isError(position)) return position
     if (partition == null) return invalidField('seek.partition', 'seek.partition is required')
     for (const owned of this.#filterAssigned([partition])) {
       try {

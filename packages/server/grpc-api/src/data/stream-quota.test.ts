@@ -1,4 +1,3 @@
-import { kafkaErrors } from '@naru/model'
 import { expect, it } from 'vitest'
 import { StreamQuota } from './stream-quota.ts'
 
@@ -13,7 +12,7 @@ it('grants each stream a share and rejects streams above the limit until one end
     }),
   )
   expect(granted).toEqual([40, 40, 33])
-  const rejection = { reason: { error: kafkaErrors.THROTTLING_QUOTA_EXCEEDED } }
+  const rejection = { name: 'THROTTLING_QUOTA_EXCEEDED' }
   expect(await quota.run(async () => 'late')).toMatchObject(rejection)
 
   open[0]?.reject(new Error('broken'))

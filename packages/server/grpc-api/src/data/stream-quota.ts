@@ -2,8 +2,7 @@
  * Limits concurrent streams and divides a buffer budget between them (records fetched but unsent,
  * or received but unwritten). The more streams are open, the smaller the share of the next one.
  */
-import { kafkaErrors } from '@naru/model'
-import { Rejection } from '../calls/rejection.ts'
+import { isError, kafkaErrors, type Result } from '@naru/model'
 
 export interface StreamQuotaLimits {
   /** Maximum number of concurrent streams. */
@@ -24,9 +23,9 @@ export class StreamQuota {
   }
 
   /** Runs `handler` with the number of bytes that it may buffer. */
-  async run<T>(handler: (bytes: number) => Promise<T>): Promise<T | Rejection> {
+  async run<T>(handler: (bytes: number) => Promise<T>): Promise<Result<T>> {
     const bytes = this.#admit()
-    if (bytes instanceof Rejection) return bytes
+    if (isError(bytes)) return bytes
     try {
       return await handler(bytes)
     } finally {
@@ -35,9 +34,9 @@ export class StreamQuota {
   }
 
   /** Like {@link run}, for a server stream. */
-  async *runStream<T>(read: (bytes: number) => AsyncGenerator<T>): AsyncGenerator<T | Rejection> {
+  async *runStream<T>(read: (bytes: number) => AsyncGenerator<T>): AsyncGenerator<Result<T>> {
     const bytes = this.#admit()
-    if (bytes instanceof Rejection) return yield bytes
+    if (isError(bytes)) return yield bytes
     try {
       yield* read(bytes)
     } finally {
@@ -45,12 +44,12 @@ export class StreamQuota {
     }
   }
 
-  #admit(): number | Rejection {
+  #admit(): Result<number> {
     const { maxStreams, totalBytes, maxBytes } = this.#limits
     if (this.#streams >= maxStreams) {
       const message = `The broker is at its limit of ${maxStreams} concurrent streams of this type (naru.grpc.max.streams); retry on another broker`
       const error = kafkaErrors.THROTTLING_QUOTA_EXCEEDED
-      return new Rejection({ error, message, retryAfterMs })
+      return error.withMessage(message).withDetails({ retryAfterMs })
     }
     this.#streams++
     return Math.min(maxBytes, Math.floor(totalBytes / this.#streams))

@@ -2,9 +2,10 @@
 
 import type { Client, ReadBudget } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
+import { isError } from '@naru/model'
 import type { StoredRecord } from '@naru/records'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
-import { invalidField, Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 import { type PositionMessage, parseIsolation, parsePosition } from './position.ts'
 import { chunkRecords } from './record-chunks.ts'
 
@@ -31,15 +32,14 @@ export async function* tail(
   const from = parsePosition(request.position, 'position')
   let remaining = BigInt(request.limit)
   const topicImage = lookupTopic(image, topic, 'topic')
-  const rejection =
-    topicImage instanceof Rejection
-      ? topicImage
-      : validatePartitions(topicImage, request.partitions)
+  const rejection = isError(topicImage)
+    ? topicImage
+    : validatePartitions(topicImage, request.partitions)
   if (rejection !== undefined) return yield rejection
   if (remaining < 0n) return yield invalidField('limit', `limit must be >= 0, got ${remaining}`)
-  if (from instanceof Rejection) return yield from
+  if (isError(from)) return yield from
   const isReadCommitted = parseIsolation(isolation)
-  if (isReadCommitted instanceof Rejection) return yield isReadCommitted
+  if (isError(isReadCommitted)) return yield isReadCommitted
   const negative = Object.values(nextOffsets).find((offset) => offset.startsWith('-'))
   if (negative !== undefined) {
     return yield invalidField('next_offsets', `next_offsets must be >= 0, got ${negative}`)

@@ -1,7 +1,7 @@
 /** `WatchMetadata`: a snapshot of the brokers and topics, followed by deltas. */
 
+import { isError } from '@naru/model'
 import type { MetadataWatcher } from '@naru/services'
-import { Rejection } from '../calls/rejection.ts'
 import { brokerMessage, topicMessage } from './topic-message.ts'
 
 export async function* watchMetadata(
@@ -10,7 +10,7 @@ export async function* watchMetadata(
   signal: AbortSignal,
 ): AsyncGenerator<object> {
   for await (const update of watches.watch(topics.length > 0 ? topics : undefined, signal)) {
-    if ('error' in update) yield new Rejection(update)
+    if (isError(update)) yield update
     else {
       yield {
         ...update,

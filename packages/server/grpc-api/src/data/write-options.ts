@@ -1,8 +1,9 @@
 /** Parses the acks and compression options of produce requests. */
 
 import type { Acks } from '@naru/client'
+import type { Result } from '@naru/model'
 import type { CompressionType } from '@naru/records'
-import { invalidField, type Rejection } from '../calls/rejection.ts'
+import { invalidField } from '../calls/rejection.ts'
 
 /** Enum values of `naru.v1.Acks` and `Compression`. */
 export interface WriteMessage {
@@ -19,7 +20,7 @@ export interface WriteOptions {
 const allAcks: readonly Acks[] = ['all', 'all', 'leader']
 const compressions: readonly CompressionType[] = ['none', 'none', 'gzip', 'snappy', 'lz4', 'zstd']
 
-export function parseWriteOptions(message: WriteMessage): WriteOptions | Rejection {
+export function parseWriteOptions(message: WriteMessage): Result<WriteOptions> {
   const acks = allAcks[message.acks]
   if (acks === undefined) return invalidField('acks', `Unknown Acks ${message.acks}`)
   const compression = compressions[message.compression]

@@ -1,8 +1,9 @@
-import { type ConfigChange, configOperations, type Rejection, rejectWith } from '@naru/metadata'
+import { type ConfigChange, configOperations } from '@naru/metadata'
 import {
   type ConfigKey,
   dynamicBrokerConfigKeys,
   groupConfigKeys,
+  type KafkaError,
   kafkaErrors,
   resourceTypes,
 } from '@naru/model'
@@ -38,7 +39,7 @@ export function incrementalAlterConfigs(ports: AlterPorts) {
       for (const { name, value, configOperation } of resource.configs) {
         const operation = configOperations[configOperation]
         if (operation === undefined)
-          return rejectWith(INVALID_REQUEST, `Unknown config operation ${configOperation}`)
+          return INVALID_REQUEST.withMessage(`Unknown config operation ${configOperation}`)
         changes.push({ name, operation, value })
       }
       return alter(ports, resource, changes, validateOnly)
@@ -50,7 +51,7 @@ export function incrementalAlterConfigs(ports: AlterPorts) {
 async function alterAll<R extends Resource>(
   { executor }: AlterPorts,
   resources: readonly R[],
-  alterOne: (resource: R) => Promise<Rejection | undefined>,
+  alterOne: (resource: R) => Promise<KafkaError | undefined>,
 ): Promise<Response> {
   const byKey = Map.groupBy(resources, keyOf)
   const respond = async (resource: R) => {
@@ -58,7 +59,7 @@ async function alterAll<R extends Resource>(
     const error =
       byKey.get(keyOf(resource))?.length === 1
         ? await alterOne(resource)
-        : rejectWith(INVALID_REQUEST, `Duplicate resource ${resourceName} in request`)
+        : INVALID_REQUEST.withMessage(`Duplicate resource ${resourceName} in request`)
     return { ...errorFields(error), resourceType, resourceName }
   }
   const responses = await executor.mutate(resources, respond)
@@ -74,7 +75,7 @@ async function alter(
   { resourceType, resourceName }: Resource,
   changes: readonly ConfigChange[],
   validateOnly: boolean,
-): Promise<Rejection | undefined> {
+): Promise<KafkaError | undefined> {
   switch (resourceType) {
     case resourceTypes.topic:
       return topics.alterConfig(resourceName, changes, validateOnly)
@@ -83,9 +84,9 @@ async function alter(
     case resourceTypes.broker:
       return resourceName === '' || resourceName === String(nodeId)
         ? brokerConfigs.alter(resourceName, changes, validateOnly)
-        : rejectWith(INVALID_REQUEST, `Broker id must be ${nodeId} or empty, got ${resourceName}`)
+        : INVALID_REQUEST.withMessage(`Broker id must be ${nodeId} or empty, got ${resourceName}`)
     default:
-      return rejectWith(INVALID_REQUEST, `Resource type ${resourceType} has no alterable configs`)
+      return INVALID_REQUEST.withMessage(`Resource type ${resourceType} has no alterable configs`)
   }
 }
 

@@ -1,4 +1,4 @@
-import { isRejection } from '@naru/metadata'
+import { isError } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
 import { errorFields } from '../error-fields.ts'
@@ -20,10 +20,10 @@ export function alterPartitionReassignments({
       allowsOtherFactor: allowReplicationFactorChange,
       remainingMs: timeLeft(clock, timeoutMs),
     })
-    const topLevelError = isRejection(outcomes) ? outcomes : undefined
+    const topLevelError = isError(outcomes) ? outcomes : undefined
     let next = 0
     const nextOutcome = () =>
-      errorFields(isRejection(outcomes) ? outcomes : outcomes[next++]?.rejection)
+      errorFields(isError(outcomes) ? outcomes : outcomes[next++]?.rejection)
     return {
       throttleTimeMs: 0,
       allowReplicationFactorChange,

@@ -1,8 +1,8 @@
 // Tests how the quorum and cluster handlers translate between the wire protocol and ClusterAdmin.
 
 import { SimulatedClock } from '@naru/fakes'
-import { emptyImage, type Rejection, rejectWith } from '@naru/metadata'
-import { kafkaErrors, zeroTopicId } from '@naru/model'
+import { emptyImage } from '@naru/metadata'
+import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
 import type { Handler, RequestContext } from '@naru/network'
 import type { ClusterAdmin, FeatureUpdate, QuorumStatus, VoterKey } from '@naru/services'
 import { describe, expect, it } from 'vitest'
@@ -37,7 +37,7 @@ class FakeCluster implements ClusterAdmin {
 
   readonly controllerId = 2
   readonly calls: unknown[] = []
-  error: Rejection | undefined
+  error: KafkaError | undefined
 
   async quorum() {
     return this.error ?? status
@@ -150,7 +150,7 @@ describe('DescribeQuorum', () => {
 
   it('reports a failure as a top-level error', async () => {
     const cluster = new FakeCluster()
-    cluster.error = rejectWith(kafkaErrors.NOT_CONTROLLER, 'no active controller')
+    cluster.error = kafkaErrors.NOT_CONTROLLER.withMessage('no active controller')
     const response = await send(
       describeQuorum({ cluster }),
       buildRequest(['__cluster_metadata', 0]),
@@ -200,7 +200,7 @@ describe.each([
 
   it('propagates a controller error', async () => {
     const cluster = new FakeCluster()
-    cluster.error = rejectWith(kafkaErrors.DUPLICATE_VOTER, 'already a voter')
+    cluster.error = kafkaErrors.DUPLICATE_VOTER.withMessage('already a voter')
     const response = await send(createHandler(createPorts(cluster)) as Handler, change({}))
     expect(response).toEqual({ throttleTimeMs: 0, errorCode: 126, errorMessage: 'already a voter' })
   })
@@ -212,7 +212,7 @@ describe('UnregisterBroker', () => {
     const handler = unregisterBroker({ cluster })
     expect(await send(handler, { brokerId: 5 })).toMatchObject({ errorCode: 0 })
     expect(cluster.calls).toEqual([['unregister', 5]])
-    cluster.error = rejectWith(kafkaErrors.BROKER_ID_NOT_REGISTERED, 'not registered')
+    cluster.error = kafkaErrors.BROKER_ID_NOT_REGISTERED.withMessage('not registered')
     expect(await send(handler, { brokerId: 6 })).toMatchObject({ errorCode: 102 })
   })
 })
@@ -256,7 +256,7 @@ describe('UpdateFeatures', () => {
 
   it('reports a rejection as a top-level error', async () => {
     const cluster = new FakeCluster()
-    cluster.error = rejectWith(kafkaErrors.INVALID_UPDATE_VERSION, 'too high')
+    cluster.error = kafkaErrors.INVALID_UPDATE_VERSION.withMessage('too high')
     const response = await send(updateFeatures({ cluster, clock }), buildRequest(update('a', 1)))
     expect(response).toMatchObject({ errorCode: 95, errorMessage: 'too high', results: [] })
   })

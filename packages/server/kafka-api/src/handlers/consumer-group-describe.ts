@@ -1,6 +1,6 @@
 import type { ConsumerGroupView, Partitions } from '@naru/group-coordinator'
 import type { MetadataImage } from '@naru/metadata'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { authorizedOperationsOmitted, groupOperations } from '../authorized-operations.ts'
@@ -27,7 +27,7 @@ export function consumerGroupDescribe({
           groupId,
           (coordinator, respond, time) => coordinator.describeConsumerGroup(groupId, respond, time),
         )
-        return 'code' in view
+        return isError(view)
           ? errorResult(groupId, view)
           : { ...describedGroup(view, metadata.image), authorizedOperations }
       })
@@ -72,10 +72,10 @@ function withTopicNames(partitions: Partitions, { topicsById }: MetadataImage) {
   })
 }
 
-function errorResult(groupId: string, { code, description }: KafkaError) {
+function errorResult(groupId: string, { code, message }: KafkaError) {
   return {
     errorCode: code,
-    errorMessage: description,
+    errorMessage: message,
     groupId,
     groupState: '',
     groupEpoch: 0,

@@ -1,5 +1,5 @@
 import { type ConsumerHeartbeatResult, partitionsOf } from '@naru/group-coordinator'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
 import { memberHost, partitionLists } from '../group-responses.ts'
@@ -30,7 +30,7 @@ export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
         groupId,
         (coordinator, respond, time) => coordinator.consumerHeartbeat(heartbeat, respond, time),
       )
-      return 'code' in result ? errorResponse(result) : toResponse(result)
+      return isError(result) ? errorResponse(result) : toResponse(result)
     },
   )
 }
@@ -46,11 +46,11 @@ function toResponse({ assigned, ...member }: ConsumerHeartbeatResult) {
   }
 }
 
-function errorResponse({ code, description }: KafkaError) {
+function errorResponse({ code, message }: KafkaError) {
   return {
     throttleTimeMs: 0,
     errorCode: code,
-    errorMessage: description,
+    errorMessage: message,
     memberId: null,
     memberEpoch: 0,
     heartbeatIntervalMs: 0,

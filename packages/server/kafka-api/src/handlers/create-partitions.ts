@@ -1,10 +1,5 @@
-import {
-  maxPartitionsPerRequest,
-  type Rejection,
-  rejectWith,
-  tooManyPartitions,
-} from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { maxPartitionsPerRequest, tooManyPartitions } from '@naru/metadata'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
 import { errorFields } from '../error-fields.ts'
@@ -27,7 +22,7 @@ export function createPartitions({
     const results = await executor.mutate(byName, async ([name, requested]) => {
       const error =
         requested.length > 1
-          ? rejectWith(kafkaErrors.INVALID_REQUEST, `Duplicate topic ${name} in request`)
+          ? kafkaErrors.INVALID_REQUEST.withMessage(`Duplicate topic ${name} in request`)
           : (limitError ??
             (await addPartitions(
               requested[0] as RequestedTopic,
@@ -48,7 +43,7 @@ export function createPartitions({
     requested: RequestedTopic,
     validateOnly: boolean,
     timeoutMs: number,
-  ): Promise<Rejection | undefined> {
+  ): Promise<KafkaError | undefined> {
     const { name, count } = requested
     const assignments = requested.assignments?.map(({ brokerIds }) => brokerIds) ?? null
     return topics.createPartitions({ name, count, assignments }, validateOnly, timeoutMs)

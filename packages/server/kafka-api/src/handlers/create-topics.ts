@@ -1,5 +1,5 @@
-import { isRejection, maxPartitionsPerRequest, tooManyPartitions } from '@naru/metadata'
-import { kafkaErrors, zeroTopicId } from '@naru/model'
+import { maxPartitionsPerRequest, tooManyPartitions } from '@naru/metadata'
+import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { errorFields } from '../error-fields.ts'
@@ -22,8 +22,7 @@ export function createTopics({
     const limitError = total > maxPartitionsPerRequest ? tooManyPartitions(total) : undefined
     const byName = Map.groupBy(request.topics, (topic) => topic.name)
     const created = await executor.mutate(byName, ([name, [requested, duplicate]]) => {
-      if (limitError !== undefined)
-        return errorResult(name, limitError.error.code, limitError.message)
+      if (limitError !== undefined) return errorResult(name, limitError.code, limitError.message)
       return requested === undefined || duplicate !== undefined
         ? errorResult(name, kafkaErrors.INVALID_REQUEST.code, `Duplicate topic ${name} in request`)
         : create(requested, request.validateOnly, remainingMs())
@@ -56,7 +55,7 @@ export function createTopics({
       validateOnly,
       timeoutMs,
     )
-    if (isRejection(result)) return errorResult(name, result.error.code, result.message)
+    if (isError(result)) return errorResult(name, result.code, result.message)
     const overrides = new Map(configs.map((config) => [config.name, config.value]))
     return {
       name,

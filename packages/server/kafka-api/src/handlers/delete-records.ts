@@ -1,4 +1,4 @@
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { LocalReplica, storageError } from '@naru/services'
@@ -22,13 +22,13 @@ export function deleteRecords({ executor, partitions }: Pick<Ports, 'executor' |
 }
 
 async function remove(
-  replica: LocalReplica | KafkaError,
+  replica: Result<LocalReplica>,
   offset: bigint,
 ): Promise<Omit<PartitionResult, 'partitionIndex'>> {
-  if (!(replica instanceof LocalReplica)) return errorResult(replica)
+  if (isError(replica)) return errorResult(replica)
   try {
     const start = await replica.deleteRecords(offset)
-    return typeof start === 'bigint'
+    return !isError(start)
       ? { lowWatermark: start, errorCode: kafkaErrors.NONE.code }
       : errorResult(start)
   } catch (error) {

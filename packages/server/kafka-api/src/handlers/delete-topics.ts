@@ -1,5 +1,4 @@
-import { isRejection, type Rejection, rejectWith } from '@naru/metadata'
-import { kafkaErrors, type TopicId, zeroTopicId } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type TopicId, zeroTopicId } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
 import { errorFields } from '../error-fields.ts'
@@ -29,7 +28,7 @@ export function deleteTopics({
       const topicId = entries.find((topic) => topic.topicId !== zeroTopicId)?.topicId ?? zeroTopicId
       const result =
         validateTopicRefs(entries) ?? (await topics.delete({ name, topicId }, remainingMs()))
-      return isRejection(result)
+      return isError(result)
         ? { name, topicId, ...errorFields(result) }
         : { name: result.name, topicId: result.topicId, ...errorFields(undefined) }
     })
@@ -44,8 +43,8 @@ export function deleteTopics({
 }
 
 /** Each topic must appear once, identified by either name or id. */
-function validateTopicRefs(entries: readonly TopicRef[]): Rejection | undefined {
-  const invalid = (message: string) => rejectWith(kafkaErrors.INVALID_REQUEST, message)
+function validateTopicRefs(entries: readonly TopicRef[]): KafkaError | undefined {
+  const invalid = (message: string) => kafkaErrors.INVALID_REQUEST.withMessage(message)
   if (entries.length > 1)
     return invalid(`Duplicate topic ${entries[0]?.name ?? entries[0]?.topicId} in request`)
   const { name, topicId } = entries[0] as TopicRef

@@ -1,5 +1,4 @@
-import { type Rejection, rejectWith } from '@naru/metadata'
-import { invalidTopicName, kafkaErrors, resourceTypes } from '@naru/model'
+import { invalidTopicName, isError, kafkaErrors, type Result, resourceTypes } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { DescribedBrokerConfig, DescribedConfig } from '@naru/services'
@@ -7,7 +6,7 @@ import type { Ports } from '../ports.ts'
 
 type Request = RequestOf<typeof apis.describeConfigs>
 type Resource = Request['resources'][number]
-type Result = ResponseOf<typeof apis.describeConfigs>['results'][number]
+type ResourceResult = ResponseOf<typeof apis.describeConfigs>['results'][number]
 
 /** Indexed by the wire value of ConfigType. */
 const configTypes = 'unknown boolean string int short long double list class password'.split(' ')
@@ -40,12 +39,11 @@ export function describeConfigs(ports: DescribePorts) {
   })
 }
 
-function describe(ports: DescribePorts, request: Request, resource: Resource): Result {
+function describe(ports: DescribePorts, request: Request, resource: Resource): ResourceResult {
   const { resourceType, resourceName } = resource
   const result = configsOf(ports, resource)
-  if ('error' in result) {
-    const { error, message } = result
-    const errorCode = error.code
+  if (isError(result)) {
+    const { code: errorCode, message } = result
     return { errorCode, errorMessage: message, resourceType, resourceName, configs: [] }
   }
   const keys = new Set(resource.configurationKeys)
@@ -63,7 +61,7 @@ function describe(ports: DescribePorts, request: Request, resource: Resource): R
 
 type ConfigEntry = DescribedConfig &
   Partial<Pick<DescribedBrokerConfig, 'isReadOnly' | 'isSensitive'>>
-type LookupResult = { configs: readonly ConfigEntry[] } | Rejection
+type LookupResult = Result<{ configs: readonly ConfigEntry[] }>
 
 function configsOf(ports: DescribePorts, { resourceType, resourceName }: Resource): LookupResult {
   if (resourceType === resourceTypes.topic) return topicConfigsOf(ports, resourceName)
@@ -71,11 +69,11 @@ function configsOf(ports: DescribePorts, { resourceType, resourceName }: Resourc
   const isBroker = resourceType === resourceTypes.broker
   // An empty name selects the cluster-wide broker defaults.
   if (isBroker && isNameEmpty) return { configs: ports.brokerConfigs.describeClusterDefaults() }
-  if (isNameEmpty) return rejectWith(kafkaErrors.INVALID_REQUEST, 'Resource name must not be empty')
+  if (isNameEmpty) return kafkaErrors.INVALID_REQUEST.withMessage('Resource name must not be empty')
   if (isBroker || resourceType === resourceTypes.brokerLogger) {
     if (resourceName !== String(ports.nodeId)) {
       const message = `Broker id must be ${ports.nodeId}, got ${resourceName}`
-      return rejectWith(kafkaErrors.INVALID_REQUEST, message)
+      return kafkaErrors.INVALID_REQUEST.withMessage(message)
     }
     return isBroker ? { configs: ports.brokerConfigs.describe() } : noConfigs
   }
@@ -88,14 +86,14 @@ const noConfigs: LookupResult = { configs: [] }
 
 function topicConfigsOf({ metadata, topicConfigs }: DescribePorts, name: string): LookupResult {
   const invalid = invalidTopicName(name)
-  if (invalid !== undefined) return rejectWith(kafkaErrors.INVALID_TOPIC_EXCEPTION, invalid)
+  if (invalid !== undefined) return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(invalid)
   if (metadata.image.topics.has(name)) {
     return { configs: topicConfigs.describe(name) }
   }
-  return rejectWith(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, `Topic ${name} does not exist`)
+  return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(`Topic ${name} does not exist`)
 }
 
-function wireConfig(config: ConfigEntry, request: Request): Result['configs'][number] {
+function wireConfig(config: ConfigEntry, request: Request): ResourceResult['configs'][number] {
   return {
     name: config.name,
     readOnly: config.isReadOnly ?? false,

@@ -1,5 +1,5 @@
 import type { GroupView } from '@naru/group-coordinator'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { authorizedOperationsOmitted, groupOperations } from '../authorized-operations.ts'
@@ -27,10 +27,10 @@ export function describeGroups({ executor, groups }: Pick<Ports, 'executor' | 'g
 
 function describedGroup(
   groupId: string,
-  view: GroupView | KafkaError,
+  view: Result<GroupView>,
   apiVersion: number,
 ): Omit<DescribedGroup, 'authorizedOperations'> {
-  if ('code' in view) return errorResult(groupId, view, apiVersion)
+  if (isError(view)) return errorResult(groupId, view, apiVersion)
   return {
     errorCode: kafkaErrors.NONE.code,
     errorMessage: null,
@@ -46,11 +46,11 @@ function describedGroup(
 
 /** Before version 6 an unknown group is described as dead (KIP-1043). */
 function errorResult(groupId: string, error: KafkaError, apiVersion: number) {
-  const isDead = error === kafkaErrors.GROUP_ID_NOT_FOUND
-  const isError = !isDead || apiVersion >= 6
+  const isDead = isError(error, kafkaErrors.GROUP_ID_NOT_FOUND)
+  const reportsError = !isDead || apiVersion >= 6
   return {
-    errorCode: isError ? error.code : kafkaErrors.NONE.code,
-    errorMessage: isDead && isError ? `Group ${groupId} not found.` : null,
+    errorCode: reportsError ? error.code : kafkaErrors.NONE.code,
+    errorMessage: isDead && reportsError ? `Group ${groupId} not found.` : null,
     groupId,
     groupState: isDead ? 'Dead' : '',
     protocolType: '',

@@ -1,4 +1,4 @@
-import { invalidTopicName, type KafkaError, kafkaErrors } from '@naru/model'
+import { invalidTopicName, isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { isKeyed } from '@naru/partition'
 import { apis, type ResponseOf } from '@naru/protocol'
@@ -20,7 +20,7 @@ export function describeProducers({
     }))
     const topics = await mapPartitions(executor.query, requested, (name, partitionIndex) => {
       const replica = partitions.getLeader(name, partitionIndex)
-      return !(replica instanceof LocalReplica) && invalidTopicName(name) !== undefined
+      return isError(replica) && invalidTopicName(name) !== undefined
         ? errorResult(partitionIndex, kafkaErrors.INVALID_TOPIC_EXCEPTION)
         : describe(replica, partitionIndex)
     })
@@ -29,10 +29,10 @@ export function describeProducers({
 }
 
 async function describe(
-  replica: LocalReplica | KafkaError,
+  replica: Result<LocalReplica>,
   partitionIndex: number,
 ): Promise<PartitionResult> {
-  if (!(replica instanceof LocalReplica)) return errorResult(partitionIndex, replica)
+  if (isError(replica)) return errorResult(partitionIndex, replica)
   try {
     const producers = await replica.producers()
     const sequencedProducers = [...producers.entries()].filter(
@@ -58,6 +58,6 @@ async function describe(
 }
 
 function errorResult(partitionIndex: number, error: KafkaError): PartitionResult {
-  const { code: errorCode, description: errorMessage } = error
+  const { code: errorCode, message: errorMessage } = error
   return { partitionIndex, errorCode, errorMessage, activeProducers: [] }
 }

@@ -1,5 +1,4 @@
-import { isRejection } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { QuorumStatus, ReplicaStatus } from '@naru/services'
@@ -21,7 +20,7 @@ export function describeQuorum({ cluster }: Pick<Ports, 'cluster'>) {
     if (!isMetadataPartition(request))
       return { ...success, topics: unknownTopics(request), nodes: [] }
     const status = await cluster.quorum()
-    if (isRejection(status)) return { ...errorFields(status), topics: [], nodes: [] }
+    if (isError(status)) return { ...errorFields(status), topics: [], nodes: [] }
     const nodes = status.nodes.map(({ nodeId, endpoints }) => ({
       nodeId,
       listeners: endpoints.map(listenerOf),
@@ -50,13 +49,13 @@ function isMetadataPartition({ topics }: Request): boolean {
 }
 
 function unknownTopics({ topics }: Request): Response['topics'] {
-  const { code, description } = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
+  const { code, message } = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
   return topics.map(({ topicName, partitions }) => ({
     topicName,
     partitions: partitions.map(({ partitionIndex }) => ({
       partitionIndex,
       errorCode: code,
-      errorMessage: description,
+      errorMessage: message,
       leaderId: 0,
       leaderEpoch: 0,
       highWatermark: 0n,

@@ -1,5 +1,4 @@
-import { isRejection } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { PartitionOutcome } from '@naru/services'
@@ -23,7 +22,7 @@ export function electLeaders({
     const kind = kinds[electionType]
     if (kind === undefined) {
       const message = `ElectionType must be 0 (preferred) or 1 (unclean), got ${electionType}`
-      return errorResponse(requested, errorFields({ error: kafkaErrors.INVALID_REQUEST, message }))
+      return errorResponse(requested, errorFields(kafkaErrors.INVALID_REQUEST.withMessage(message)))
     }
     const topicPartitions = requested?.flatMap(({ topic, partitions }) =>
       partitions.map((partition) => ({ topic, partition })),
@@ -33,7 +32,7 @@ export function electLeaders({
       topicPartitions ?? null,
       timeLeft(clock, timeoutMs),
     )
-    if (isRejection(outcomes)) return errorResponse(requested, errorFields(outcomes))
+    if (isError(outcomes)) return errorResponse(requested, errorFields(outcomes))
     if (requested === null)
       return toResponse(resultsByTopic([...metadata.image.topics.keys()], outcomes))
     let next = 0

@@ -1,5 +1,5 @@
 import { BufferPool } from '@naru/base'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler, type RequestContext } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
@@ -7,7 +7,6 @@ import {
   FetchMemory,
   type FetchPartition,
   type FollowerReads,
-  LocalReplica,
   fetch as read,
   type SessionPartition,
   type SessionPlan,
@@ -95,7 +94,7 @@ function resolvePartition(
       : followers === undefined
         ? partitions.getLeader(name, number)
         : partitions.getReplica(name, number)
-  if (replica instanceof LocalReplica) return { ...partition, replica }
+  if (!isError(replica)) return { ...partition, replica }
   return { ...partition, replica: undefined, missing: replica }
 }
 
@@ -148,7 +147,10 @@ function hasEmptyAbortedList(
 ): boolean {
   if (preferredReplica !== undefined) return false
   if (error === kafkaErrors.NONE) return isReadCommitted
-  return error === kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION || error === kafkaErrors.UNKNOWN_TOPIC_ID
+  return (
+    isError(error, kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION) ||
+    isError(error, kafkaErrors.UNKNOWN_TOPIC_ID)
+  )
 }
 
 /**
@@ -156,7 +158,7 @@ function hasEmptyAbortedList(
  * metadata.
  */
 function errorFor(error: KafkaError, apiVersion: number): KafkaError {
-  const isStorage = error === kafkaErrors.KAFKA_STORAGE_ERROR
+  const isStorage = isError(error, kafkaErrors.KAFKA_STORAGE_ERROR)
   return isStorage && apiVersion <= 5 ? kafkaErrors.NOT_LEADER_OR_FOLLOWER : error
 }
 

@@ -38,8 +38,7 @@ async function findGroup(
   { groups, metadata }: Pick<Ports, 'groups' | 'metadata'>,
 ): Promise<Coordinator> {
   const coordinatorId = await groups.find(groupId)
-  if (typeof coordinatorId === 'object')
-    return errorResult(coordinatorId, coordinatorId.description)
+  if (typeof coordinatorId === 'object') return errorResult(coordinatorId, coordinatorId.message)
   const address = brokerAddresses(metadata.image, listener).find(
     ({ nodeId }) => nodeId === coordinatorId,
   )

@@ -7,7 +7,7 @@ import {
   type Responder,
 } from '@naru/group-coordinator'
 import { idOf, TestCluster } from '@naru/metadata/testing'
-import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
+import { kafkaErrors, type Result, zeroTopicId } from '@naru/model'
 import type { Handler, RequestContext } from '@naru/network'
 import type { apis, RequestOf } from '@naru/protocol'
 import { beforeEach, describe, expect, it } from 'vitest'
@@ -41,11 +41,11 @@ class LocalGroups implements Groups {
     return `${client}-${++this.#ids}`
   }
 
-  async find(groupId: string): Promise<number | KafkaError> {
+  async find(groupId: string): Promise<Result<number>> {
     return groupId === 'nowhere' ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : 1
   }
 
-  execute<T>(_: string, command: Parameters<Groups['execute']>[1]): Promise<T | KafkaError> {
+  execute<T>(_: string, command: Parameters<Groups['execute']>[1]): Promise<Result<T>> {
     return new Promise((resolve) => {
       command(this.#coordinator, resolve as Responder<unknown>, { nowMs: 0, timestampMs: 0 })
       for (const respond of this.#coordinator.drain().responses) respond()

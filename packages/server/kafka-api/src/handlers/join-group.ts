@@ -1,5 +1,5 @@
 import type { JoinedGroup } from '@naru/group-coordinator'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
 import { memberHost } from '../group-responses.ts'
@@ -31,8 +31,8 @@ export function joinGroup({ groups }: Pick<Ports, 'groups'>) {
     const joined = await groups.execute<JoinedGroup>(groupId, (coordinator, respond, time) =>
       coordinator.joinGroup(joinRequest, respond, time),
     )
-    if ('code' in joined) {
-      const isIdRequired = joined === kafkaErrors.MEMBER_ID_REQUIRED
+    if (isError(joined)) {
+      const isIdRequired = isError(joined, kafkaErrors.MEMBER_ID_REQUIRED)
       const memberFields = { memberId: isIdRequired ? newMemberId : memberId, members: [] }
       // The field is not nullable before v7.
       const protocolName = apiVersion >= 7 ? null : ''

@@ -1,5 +1,5 @@
 import type { Outcomes } from '@naru/group-coordinator'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
 import { toErrorCode } from '../group-responses.ts'
@@ -12,7 +12,7 @@ export function leaveGroup({ groups }: Pick<Ports, 'groups'>) {
     const outcomes = await groups.execute<Outcomes>(groupId, (coordinator, respond, time) =>
       coordinator.leaveGroup(groupId, leaving, respond, time),
     )
-    if ('code' in outcomes) return { throttleTimeMs: 0, errorCode: outcomes.code, members: [] }
+    if (isError(outcomes)) return { throttleTimeMs: 0, errorCode: outcomes.code, members: [] }
     const errorCode = isSingleMember ? toErrorCode(outcomes[0]) : kafkaErrors.NONE.code
     const memberResponses = leaving.map(({ memberId, groupInstanceId }, i) => {
       return { memberId, groupInstanceId, errorCode: toErrorCode(outcomes[i]) }

@@ -1,5 +1,5 @@
 import type { GroupSummary } from '@naru/group-coordinator'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
@@ -15,8 +15,8 @@ export function listGroups({ groups }: Pick<Ports, 'groups'>) {
     const listed: ResponseOf<typeof apis.listGroups>['groups'] = []
     for (const result of results) {
       // Leadership has moved; the new coordinator lists these groups.
-      if (result === kafkaErrors.NOT_COORDINATOR) continue
-      if ('code' in result) return { throttleTimeMs: 0, errorCode: result.code, groups: [] }
+      if (isError(result, kafkaErrors.NOT_COORDINATOR)) continue
+      if (isError(result)) return { throttleTimeMs: 0, errorCode: result.code, groups: [] }
       for (const { groupId, protocolType, state, kind } of result) {
         if (states.size > 0 && !states.has(state.toLowerCase())) continue
         if (kinds.size > 0 && !kinds.has(kind)) continue

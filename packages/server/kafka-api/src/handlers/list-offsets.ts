@@ -1,4 +1,4 @@
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
@@ -51,12 +51,12 @@ export function listOffsets({ executor, partitions }: Pick<Ports, 'executor' | '
 }
 
 async function listOffset(
-  replica: LocalReplica | KafkaError,
+  replica: Result<LocalReplica>,
   requested: PartitionRequest,
   options: { apiVersion: number; isolation: number; timeoutMs: number },
 ): Promise<PartitionResult> {
   const { partitionIndex } = requested
-  if (!(replica instanceof LocalReplica)) return errorResult(partitionIndex, replica)
+  if (isError(replica)) return errorResult(partitionIndex, replica)
   if (!replica.isOnline) return errorResult(partitionIndex, kafkaErrors.KAFKA_STORAGE_ERROR)
   if (requested.timestamp < minTimestampOf(options.apiVersion)) {
     return errorResult(partitionIndex, kafkaErrors.UNSUPPORTED_VERSION)

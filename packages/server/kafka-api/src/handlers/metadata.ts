@@ -1,7 +1,7 @@
-import type { PartitionImage, TopicImage } from '@naru/metadata'
-import { isRejection, maxPartitionsPerRequest } from '@naru/metadata'
+import { maxPartitionsPerRequest, type PartitionImage, type TopicImage } from '@naru/metadata'
 import {
   invalidTopicName,
+  isError,
   isInternalTopic,
   isReservedTopic,
   type KafkaError,
@@ -154,8 +154,8 @@ async function autoCreate(
   const create = async (name: string) => {
     const topic = { name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] }
     const created = await topics.create(topic, false, autoCreateTimeoutMs)
-    if (isRejection(created) && created.error !== kafkaErrors.TOPIC_ALREADY_EXISTS)
-      errors.set(name, created.error)
+    if (isError(created) && !isError(created, kafkaErrors.TOPIC_ALREADY_EXISTS))
+      errors.set(name, created)
   }
   await Promise.all(names.slice(0, count).map(create))
   return errors

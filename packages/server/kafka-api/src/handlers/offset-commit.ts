@@ -1,6 +1,6 @@
 import type { OffsetToCommit, Outcomes } from '@naru/group-coordinator'
 import type { MetadataImage } from '@naru/metadata'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
 import { toErrorCode } from '../group-responses.ts'
@@ -12,7 +12,7 @@ export function offsetCommit({ groups, metadata }: Pick<Ports, 'groups' | 'metad
   return defineHandler(apis.offsetCommit, async (request, { apiVersion }) => {
     const byId = apiVersion >= 10
     const requested = request.topics.flatMap((topic) => offsetsOf(topic, byId, metadata.image))
-    const offsets = requested.filter((entry): entry is OffsetToCommit => !('code' in entry))
+    const offsets = requested.filter((entry): entry is OffsetToCommit => !isError(entry))
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generationId } = request
     const identity = { groupId, memberId, groupInstanceId, generationId }
     const commit = { ...identity, retentionMs: request.retentionTimeMs, offsets }
@@ -23,10 +23,10 @@ export function offsetCommit({ groups, metadata }: Pick<Ports, 'groups' | 'metad
     let nextCommitted = 0
     const nextOutcome = (): KafkaError | undefined => {
       const entry = requested[next++]
-      if (entry !== undefined && 'code' in entry) return entry
-      if (!('code' in outcomes)) return outcomes[nextCommitted++]
+      if (entry !== undefined && isError(entry)) return entry
+      if (!isError(outcomes)) return outcomes[nextCommitted++]
       // Older versions do not have this error (KIP-848).
-      const isTooOld = outcomes === kafkaErrors.STALE_MEMBER_EPOCH && apiVersion < 9
+      const isTooOld = isError(outcomes, kafkaErrors.STALE_MEMBER_EPOCH) && apiVersion < 9
       return isTooOld ? kafkaErrors.UNSUPPORTED_VERSION : outcomes
     }
     const topics = request.topics.map(({ name, topicId, partitions }) => ({
@@ -45,7 +45,7 @@ function offsetsOf(
   { name, topicId, partitions }: Topic,
   byId: boolean,
   image: MetadataImage,
-): (OffsetToCommit | KafkaError)[] {
+): Result<OffsetToCommit>[] {
   const topic = byId ? image.topicsById.get(topicId) : image.topics.get(name)
   const missing = byId ? kafkaErrors.UNKNOWN_TOPIC_ID : kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
   return partitions.map((partition) => {

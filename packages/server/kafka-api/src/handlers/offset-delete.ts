@@ -1,5 +1,5 @@
 import type { Outcomes } from '@naru/group-coordinator'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
 import { toErrorCode } from '../group-responses.ts'
@@ -13,7 +13,7 @@ export function offsetDelete({ groups, metadata }: Pick<Ports, 'groups' | 'metad
     const outcomes = await groups.execute<Outcomes>(groupId, (coordinator, respond, time) =>
       coordinator.deleteOffsets(groupId, topicPartitions, respond, time),
     )
-    if ('code' in outcomes) return { errorCode: outcomes.code, throttleTimeMs: 0, topics: [] }
+    if (isError(outcomes)) return { errorCode: outcomes.code, throttleTimeMs: 0, topics: [] }
     let next = 0
     const results = topics.map(({ name, partitions }) => ({
       name,

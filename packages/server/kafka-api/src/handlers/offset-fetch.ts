@@ -1,6 +1,6 @@
 import type { CommittedOffset, GroupOffsets } from '@naru/group-coordinator'
 import type { MetadataImage } from '@naru/metadata'
-import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
@@ -37,7 +37,7 @@ async function fetchGroup(
   const offsets = await groups.execute<GroupOffsets>(groupId, (coordinator, respond) =>
     coordinator.fetchOffsets(groupId, respond, member),
   )
-  if ('code' in offsets) {
+  if (isError(offsets)) {
     // Version 1 has no top-level error code.
     const errorTopics =
       apiVersion < 2 ? (topics ?? []).map((topic) => errorTopic(topic, offsets)) : []

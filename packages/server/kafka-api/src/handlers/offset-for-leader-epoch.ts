@@ -1,4 +1,4 @@
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { LocalReplica, storageError } from '@naru/services'
@@ -30,14 +30,14 @@ export function offsetForLeaderEpoch({
 }
 
 async function findEndOffset(
-  replica: LocalReplica | KafkaError,
+  replica: Result<LocalReplica>,
   requested: PartitionRequest,
 ): Promise<PartitionResult> {
   const { partition } = requested
   const errorResult = ({ code }: { code: number }): PartitionResult => {
     return { errorCode: code, partition, leaderEpoch: -1, endOffset: -1n }
   }
-  if (!(replica instanceof LocalReplica)) return errorResult(replica)
+  if (isError(replica)) return errorResult(replica)
   try {
     const leader = await replica.open()
     if (leader === undefined) return errorResult(kafkaErrors.NOT_LEADER_OR_FOLLOWER)

@@ -1,8 +1,8 @@
 // Tests how the election and reassignment handlers translate between the wire protocol and
 // PartitionAdmin.
 import type { Clock } from '@naru/base'
-import { emptyImage, type Rejection, rejectWith, type TopicImage } from '@naru/metadata'
-import { kafkaErrors, type TopicPartition } from '@naru/model'
+import { emptyImage, type TopicImage } from '@naru/metadata'
+import { kafkaErrors, type Result, type TopicPartition } from '@naru/model'
 import type { Handler, RequestContext } from '@naru/network'
 import type { PartitionOutcome, Reassignment } from '@naru/services'
 import { beforeEach, describe, expect, it } from 'vitest'
@@ -17,7 +17,7 @@ const metadata = { image } as Ports['metadata']
 const clock = { monotonic: () => 0 } as Clock
 
 let calls: unknown[]
-let stubResult: PartitionOutcome[] | Rejection
+let stubResult: Result<PartitionOutcome[]>
 let ongoing: Reassignment[]
 beforeEach(() => {
   calls = []
@@ -47,8 +47,8 @@ async function send<Q, R>(handler: Handler<Q, R>, request: Q): Promise<unknown> 
 }
 
 const topicPartition = (topic: string, partition: number): TopicPartition => ({ topic, partition })
-const notNeeded = rejectWith(kafkaErrors.ELECTION_NOT_NEEDED, 'already the leader')
-const timedOut = rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'no active controller')
+const notNeeded = kafkaErrors.ELECTION_NOT_NEEDED.withMessage('already the leader')
+const timedOut = kafkaErrors.REQUEST_TIMED_OUT.withMessage('no active controller')
 
 describe('ElectLeaders', () => {
   const elect = (

@@ -1,4 +1,4 @@
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import {
   closeConnection,
   defineHandler,
@@ -7,13 +7,7 @@ import {
   type RequestContext,
 } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import {
-  type Acks,
-  produce as append,
-  LocalReplica,
-  type ProduceResult,
-  produceError,
-} from '@naru/services'
+import { type Acks, produce as append, type ProduceResult, produceError } from '@naru/services'
 import type { Ports } from '../ports.ts'
 
 type Request = RequestOf<typeof apis.produce>
@@ -70,7 +64,7 @@ function appendAll(
           : request.acks === -1
             ? partitions.getLeader(name, partition.index)
             : partitions.getTrustedLeader(name, partition.index)
-      if (!(replica instanceof LocalReplica)) done(produceError(replica, replica.description))
+      if (isError(replica)) done(produceError(replica, replica.message))
       else if (request.acks < -1 || request.acks > 1) {
         done(
           produceError(
@@ -96,7 +90,7 @@ function partitionResponse(
 ): Topic['partitionResponses'][number] {
   const { error, message, records = [], baseOffset, logAppendTimeMs, logStartOffset } = result
   // Clients before v4 do not know that KAFKA_STORAGE_ERROR is retriable (KIP-112).
-  const needsLegacyError = error === kafkaErrors.KAFKA_STORAGE_ERROR && apiVersion < 4
+  const needsLegacyError = isError(error, kafkaErrors.KAFKA_STORAGE_ERROR) && apiVersion < 4
   return {
     index,
     errorCode: needsLegacyError ? kafkaErrors.NOT_LEADER_OR_FOLLOWER.code : error.code,

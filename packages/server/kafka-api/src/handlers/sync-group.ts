@@ -1,5 +1,5 @@
 import type { SyncedGroup } from '@naru/group-coordinator'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
@@ -16,7 +16,7 @@ export function syncGroup({ groups }: Pick<Ports, 'groups'>) {
       (coordinator, respond, time) =>
         coordinator.syncGroup({ ...request, assignments }, respond, time),
     )
-    if (!('code' in synced)) {
+    if (!isError(synced)) {
       return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, ...synced }
     }
     const emptyFields = { protocolType: null, protocolName: null, assignment: noAssignment }

@@ -1,5 +1,4 @@
-import { type Rejection, rejectWith } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
 import type { FeatureUpdate } from '@naru/services'
@@ -29,7 +28,7 @@ export function updateFeatures({ cluster, clock }: Pick<Ports, 'cluster' | 'cloc
   async function update(
     requested: readonly Update[],
     options: { readonly validateOnly: boolean; readonly timeoutMs: number },
-  ): Promise<Rejection | undefined> {
+  ): Promise<KafkaError | undefined> {
     const updates: FeatureUpdate[] = []
     for (const entry of requested) {
       const kind = kindOf(entry)
@@ -45,7 +44,7 @@ function kindOf({ upgradeType, allowDowngrade }: Update): FeatureUpdate['kind'] 
   return allowDowngrade ? 'unsafe-downgrade' : kinds[upgradeType]
 }
 
-function unknownKind({ feature, upgradeType }: Update): Rejection {
+function unknownKind({ feature, upgradeType }: Update): KafkaError {
   const message = `UpgradeType for feature ${feature} must be 1, 2 or 3, got ${upgradeType}`
-  return rejectWith(kafkaErrors.INVALID_UPDATE_VERSION, message)
+  return kafkaErrors.INVALID_UPDATE_VERSION.withMessage(message)
 }

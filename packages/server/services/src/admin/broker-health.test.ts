@@ -1,5 +1,5 @@
-import { emptyImage, type MetadataImage, rejectWith, replay } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { emptyImage, type MetadataImage, replay } from '@naru/metadata'
+import { isError, kafkaErrors, type Result } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { BrokerHealth } from './broker-health.ts'
 import type { QuorumStatus } from './cluster-admin.ts'
@@ -64,13 +64,11 @@ function quorumOf(agesMs: Readonly<Record<number, number>>, silent?: number): Qu
   return { leaderId: 2, leaderEpoch: 1, highWatermark: 9n, voters, observers: [], nodes: [] }
 }
 
-function join(
-  quorum: QuorumStatus | ReturnType<typeof rejectWith> = quorumOf({ 1: 0, 2: 0, 3: 0 }),
-) {
+function join(quorum: Result<QuorumStatus> = quorumOf({ 1: 0, 2: 0, 3: 0 })) {
   const cluster = {
     quorum: async () => quorum,
     health: async () => ({
-      leaderId: 'error' in quorum ? -1 : quorum.leaderId,
+      leaderId: isError(quorum) ? -1 : quorum.leaderId,
       aliveBrokerIds: [],
       fencedBrokerIds: [],
       offlinePartitions: 0,
@@ -128,7 +126,7 @@ describe('readiness()', () => {
   })
 
   it('depends only on the registration and fencing of this broker', () => {
-    join(rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'No leader'))
+    join(kafkaErrors.REQUEST_TIMED_OUT.withMessage('No leader'))
     expect(health.readiness()).toMatchObject({ isHealthy: false, status: 'fenced' })
     register(false)
     expect(health.readiness()).toEqual({ isHealthy: true, status: 'ready', reasons: [] })
@@ -146,7 +144,7 @@ it('the cluster is healthy while the quorum and all partitions have leaders', as
   expect(await health.clusterHealth()).toMatchObject({ isHealthy: false, status: 'starting' })
   join()
   expect(await health.clusterHealth()).toEqual({ isHealthy: true, status: 'healthy', reasons: [] })
-  join(rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'No leader'))
+  join(kafkaErrors.REQUEST_TIMED_OUT.withMessage('No leader'))
   expect(await health.clusterHealth()).toMatchObject({ isHealthy: false, status: 'unhealthy' })
 })
 
@@ -186,7 +184,7 @@ describe('stopSafety()', () => {
     ])
     join(quorumOf({ 2: 0, 3: 60_000, 4: 0 }))
     expect(await reasons()).toEqual([])
-    join(rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'no response'))
+    join(kafkaErrors.REQUEST_TIMED_OUT.withMessage('no response'))
     expect(await reasons()).toEqual([expect.stringContaining('no response')])
   })
 })

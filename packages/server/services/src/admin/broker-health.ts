@@ -2,7 +2,7 @@
 import type { Clock } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { RecoveryProgress } from '@naru/log'
-import { isRejection } from '@naru/metadata'
+import { isError } from '@naru/model'
 import type { ClusterAdmin } from './cluster-admin.ts'
 import { shutdownBlockers } from './stop-safety.ts'
 
@@ -80,7 +80,7 @@ export class BrokerHealth {
     if (this.#access === undefined) return this.readiness()
     const { metadata, cluster } = this.#access
     const quorum = await cluster.quorum()
-    const reasons = isRejection(quorum)
+    const reasons = isError(quorum)
       ? [`Cannot get the voter status from the quorum leader: ${quorum.message}`]
       : shutdownBlockers(nodeId, { topics: metadata.image.topics.values(), quorum })
     const isHealthy = reasons.length === 0

@@ -1,6 +1,5 @@
 /** Administration of the metadata quorum, brokers and features. */
-import type { Rejection } from '@naru/metadata'
-import type { NodeId, upgradeTypes } from '@naru/model'
+import type { KafkaError, NodeId, Result, upgradeTypes } from '@naru/model'
 
 export interface ReplicaStatus {
   readonly nodeId: NodeId
@@ -56,18 +55,18 @@ export interface ClusterAdmin {
   /** The active controller as known to this broker, or -1. */
   readonly controllerId: NodeId
   health(): Promise<ClusterHealth>
-  quorum(): Promise<QuorumStatus | Rejection>
+  quorum(): Promise<Result<QuorumStatus>>
   /**
    * Resolves once the change is committed. By default, waits a few seconds for the replica to catch
    * up.
    */
-  addVoter(voter: VoterKey, timeoutMs?: number): Promise<Rejection | undefined>
-  removeVoter(voter: VoterKey): Promise<Rejection | undefined>
-  transferLeader(nodeId: NodeId): Promise<Rejection | undefined>
-  unregisterBroker(nodeId: NodeId): Promise<Rejection | undefined>
+  addVoter(voter: VoterKey, timeoutMs?: number): Promise<KafkaError | undefined>
+  removeVoter(voter: VoterKey): Promise<KafkaError | undefined>
+  transferLeader(nodeId: NodeId): Promise<KafkaError | undefined>
+  unregisterBroker(nodeId: NodeId): Promise<KafkaError | undefined>
   /** Applies the updates atomically. */
   updateFeatures(
     updates: readonly FeatureUpdate[],
     options: { readonly validateOnly: boolean; readonly timeoutMs: number },
-  ): Promise<Rejection | undefined>
+  ): Promise<KafkaError | undefined>
 }

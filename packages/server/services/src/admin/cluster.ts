@@ -5,8 +5,14 @@ import {
   type MetadataRuntime,
   type QuorumChange,
 } from '@naru/consensus'
-import { asRejection, type Rejection, rejectWith } from '@naru/metadata'
-import { type KafkaError, kafkaErrors, type NodeId, upgradeTypes } from '@naru/model'
+import {
+  errorOf,
+  type KafkaError,
+  kafkaErrors,
+  type NodeId,
+  type Result,
+  upgradeTypes,
+} from '@naru/model'
 import type {
   ClusterAdmin,
   ClusterHealth,
@@ -18,32 +24,33 @@ import type {
 type QuorumRejection = NonNullable<Awaited<ReturnType<MetadataRuntime['changeQuorum']>>>
 
 /** Maps each reason for rejecting a quorum change to a Kafka error and message. */
-const quorumErrors: Readonly<Record<QuorumRejection, readonly [KafkaError, string]>> = {
-  notLeader: [
-    kafkaErrors.NOT_CONTROLLER,
+const quorumErrors: Readonly<Record<QuorumRejection, KafkaError>> = {
+  notLeader: kafkaErrors.NOT_CONTROLLER.withMessage(
     'The node that received the request is not the quorum leader',
-  ],
-  busy: [
-    kafkaErrors.REQUEST_TIMED_OUT,
+  ),
+  busy: kafkaErrors.REQUEST_TIMED_OUT.withMessage(
     'The quorum leader has too many pending proposals; retry later',
-  ],
-  handingOver: [
-    kafkaErrors.REQUEST_TIMED_OUT,
+  ),
+  handingOver: kafkaErrors.REQUEST_TIMED_OUT.withMessage(
     'A quorum leadership transfer is in progress; retry later',
-  ],
-  notReady: [
-    kafkaErrors.REQUEST_TIMED_OUT,
+  ),
+  notReady: kafkaErrors.REQUEST_TIMED_OUT.withMessage(
     'The quorum leader has not yet committed an entry in its term',
-  ],
-  changeInProgress: [kafkaErrors.REQUEST_TIMED_OUT, 'Another voter change is in progress'],
-  alreadyVoter: [kafkaErrors.DUPLICATE_VOTER, 'The replica is already a voter'],
-  unknownVoter: [kafkaErrors.VOTER_NOT_FOUND, 'No voter has this node id and directory id'],
-  lastVoter: [kafkaErrors.INVALID_REQUEST, 'The last voter cannot be removed'],
-  noMajority: [
-    kafkaErrors.REQUEST_TIMED_OUT,
+  ),
+  changeInProgress: kafkaErrors.REQUEST_TIMED_OUT.withMessage(
+    'Another voter change is in progress',
+  ),
+  alreadyVoter: kafkaErrors.DUPLICATE_VOTER.withMessage('The replica is already a voter'),
+  unknownVoter: kafkaErrors.VOTER_NOT_FOUND.withMessage(
+    'No voter has this node id and directory id',
+  ),
+  lastVoter: kafkaErrors.INVALID_REQUEST.withMessage('The last voter cannot be removed'),
+  noMajority: kafkaErrors.REQUEST_TIMED_OUT.withMessage(
     'A majority of the resulting voter set is unreachable',
-  ],
-  lagging: [kafkaErrors.REQUEST_TIMED_OUT, 'The replica has not caught up with the metadata log'],
+  ),
+  lagging: kafkaErrors.REQUEST_TIMED_OUT.withMessage(
+    'The replica has not caught up with the metadata log',
+  ),
 }
 
 export class Cluster implements ClusterAdmin {
@@ -78,7 +85,7 @@ export class Cluster implements ClusterAdmin {
     }
   }
 
-  quorum(): Promise<QuorumStatus | Rejection> {
+  quorum(): Promise<Result<QuorumStatus>> {
     return mapConsensusError(async () => {
       const { replicas, ...view } = await this.#metadata.quorum()
       const statuses = replicas.map(({ isVoter, lastFetchMs, lastCaughtUpMs, ...replica }) => ({
@@ -96,39 +103,39 @@ export class Cluster implements ClusterAdmin {
     })
   }
 
-  addVoter(voter: VoterKey, timeoutMs?: number): Promise<Rejection | undefined> {
+  addVoter(voter: VoterKey, timeoutMs?: number): Promise<KafkaError | undefined> {
     return this.#change({ kind: 'add', ...voter }, timeoutMs)
   }
 
-  removeVoter(voter: VoterKey): Promise<Rejection | undefined> {
+  removeVoter(voter: VoterKey): Promise<KafkaError | undefined> {
     return this.#change({ kind: 'remove', ...voter })
   }
 
-  transferLeader(nodeId: NodeId): Promise<Rejection | undefined> {
+  transferLeader(nodeId: NodeId): Promise<KafkaError | undefined> {
     return this.#change({ kind: 'transfer', nodeId, directoryId: '' })
   }
 
-  async unregisterBroker(nodeId: NodeId): Promise<Rejection | undefined> {
-    return asRejection(await this.#metadata.submit({ type: 'unregisterBroker', nodeId }))
+  async unregisterBroker(nodeId: NodeId): Promise<KafkaError | undefined> {
+    return errorOf(await this.#metadata.submit({ type: 'unregisterBroker', nodeId }))
   }
 
   async updateFeatures(
     updates: readonly FeatureUpdate[],
     { validateOnly, timeoutMs }: { readonly validateOnly: boolean; readonly timeoutMs: number },
-  ): Promise<Rejection | undefined> {
+  ): Promise<KafkaError | undefined> {
     const requested = updates.map(({ feature: name, level, kind }) => ({
       name,
       level,
       upgradeType: upgradeTypes[kind],
     }))
     const command = { type: 'updateFeatures', updates: requested, validateOnly } as const
-    return asRejection(await this.#metadata.submit(command, timeoutMs))
+    return errorOf(await this.#metadata.submit(command, timeoutMs))
   }
 
-  #change(change: QuorumChange, timeoutMs?: number): Promise<Rejection | undefined> {
+  #change(change: QuorumChange, timeoutMs?: number): Promise<KafkaError | undefined> {
     return mapConsensusError(async () => {
       const reason = await this.#metadata.changeQuorum(change, timeoutMs)
-      return reason === undefined ? undefined : rejectWith(...quorumErrors[reason])
+      return reason === undefined ? undefined : quorumErrors[reason]
     })
   }
 
@@ -145,11 +152,11 @@ export class Cluster implements ClusterAdmin {
   }
 }
 
-async function mapConsensusError<T>(operation: () => Promise<T>): Promise<T | Rejection> {
+async function mapConsensusError<T>(operation: () => Promise<T>): Promise<Result<T>> {
   try {
     return await operation()
   } catch (error) {
     if (!(error instanceof ConsensusError)) throw error
-    return rejectWith(kafkaErrors.REQUEST_TIMED_OUT, error.message)
+    return kafkaErrors.REQUEST_TIMED_OUT.withMessage(error.message)
   }
 }

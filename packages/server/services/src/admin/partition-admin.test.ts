@@ -1,13 +1,6 @@
-import {
-  type Command,
-  type CommandType,
-  decide,
-  isRejection,
-  type Rejection,
-  rejectWith,
-} from '@naru/metadata'
+import { type Command, type CommandType, decide } from '@naru/metadata'
 import { idOf, TestCluster } from '@naru/metadata/testing'
-import { kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { PartitionAdmin, type PartitionOutcome } from './partition-admin.ts'
 
@@ -16,7 +9,7 @@ const remainingMs = () => 1_000
 let cluster: TestCluster
 let admin: PartitionAdmin
 let commands: Command[]
-let stubResponse: Rejection | undefined
+let stubResponse: KafkaError | undefined
 beforeEach(() => {
   cluster = new TestCluster(1, 2, 3, 4)
   commands = []
@@ -47,10 +40,10 @@ beforeEach(() => {
 const orders = { topic: 'orders', partition: 0 }
 const unknownPartition = { topic: 'orders', partition: 7 }
 
-function summarize(outcomes: PartitionOutcome[] | Rejection): string[] {
-  if (isRejection(outcomes)) return [outcomes.error.name]
+function summarize(outcomes: Result<PartitionOutcome[]>): string[] {
+  if (isError(outcomes)) return [outcomes.name]
   return outcomes.map(({ topic, partition, rejection }) => {
-    return `${topic}/${partition} ${rejection?.error.name ?? 'done'}`
+    return `${topic}/${partition} ${rejection?.name ?? 'done'}`
   })
 }
 
@@ -130,7 +123,7 @@ describe('elect', () => {
 
   it('fails the whole request when the controller is unavailable', async () => {
     cluster.topic([1, 2])
-    stubResponse = rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'no active controller')
+    stubResponse = kafkaErrors.REQUEST_TIMED_OUT.withMessage('no active controller')
     expect(summarize(await admin.elect('preferred', [orders], remainingMs))).toEqual([
       'REQUEST_TIMED_OUT',
     ])

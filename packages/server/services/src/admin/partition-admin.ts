@@ -5,18 +5,18 @@
 import type { MetadataRuntime } from '@naru/consensus'
 import {
   type ElectionKind,
-  isRejection,
   type LogEnds,
   type PartitionImage,
   type PartitionResult,
-  type Rejection,
-  rejectWith,
   uncleanElectionKey,
 } from '@naru/metadata'
 import {
+  isError,
+  type KafkaError,
   kafkaErrorByCode,
   kafkaErrors,
   type NodeId,
+  type Result,
   type TopicPartition,
   topicPartitionKey,
 } from '@naru/model'
@@ -32,7 +32,7 @@ export interface ReassignmentTarget extends TopicPartition {
 }
 
 export interface PartitionOutcome extends TopicPartition {
-  readonly rejection: Rejection | undefined
+  readonly rejection: KafkaError | undefined
 }
 
 export interface Reassignment extends TopicPartition {
@@ -78,7 +78,7 @@ export class PartitionAdmin {
     kind: ElectionKind,
     requested: readonly TopicPartition[] | null,
     remainingMs: () => number,
-  ): Promise<PartitionOutcome[] | Rejection> {
+  ): Promise<Result<PartitionOutcome[]>> {
     const selected = requested ?? this.#needingElection(kind)
     const outcomes = await this.#submitInBatches(selected, async (resolved) => {
       const images = resolved.map(({ image }) => image)
@@ -89,16 +89,16 @@ export class PartitionAdmin {
       const command = { type: 'electLeaders', kind, isManual: true, partitions } as const
       return this.#options.metadata.submit(command, remainingMs())
     })
-    if (isRejection(outcomes) || requested !== null) return outcomes
+    if (isError(outcomes) || requested !== null) return outcomes
     // Omit partitions that a concurrent election has already handled.
-    return outcomes.filter(({ rejection }) => rejection?.error !== kafkaErrors.ELECTION_NOT_NEEDED)
+    return outcomes.filter(({ rejection }) => !isError(rejection, kafkaErrors.ELECTION_NOT_NEEDED))
   }
 
   /** Starts or cancels reassignments. The last entry for a partition wins. */
   reassign(
     reassignments: readonly ReassignmentTarget[],
     { allowsOtherFactor, remainingMs }: { allowsOtherFactor: boolean; remainingMs: () => number },
-  ): Promise<PartitionOutcome[] | Rejection> {
+  ): Promise<Result<PartitionOutcome[]>> {
     const targets = new Map(reassignments.map((target) => [keyOf(target), target.replicas]))
     return this.#submitInBatches(reassignments, (resolved) => {
       const partitions = resolved.map(({ image, ...topicPartition }) => ({
@@ -134,7 +134,7 @@ export class PartitionAdmin {
   }
 
   /** Explains the current state of a partition. */
-  explain(topicPartition: TopicPartition): PartitionExplanation | Rejection {
+  explain(topicPartition: TopicPartition): Result<PartitionExplanation> {
     const resolved = this.#find(topicPartition)
     if (resolved === undefined) return unknownPartitionError(topicPartition)
     const { topic, partition, image } = resolved
@@ -156,21 +156,21 @@ export class PartitionAdmin {
     requested: readonly TopicPartition[],
     submit: (
       resolved: readonly ResolvedPartition[],
-    ) => Promise<{ readonly partitions: readonly PartitionResult[] } | Rejection>,
-  ): Promise<PartitionOutcome[] | Rejection> {
+    ) => Promise<Result<{ readonly partitions: readonly PartitionResult[] }>>,
+  ): Promise<Result<PartitionOutcome[]>> {
     const unique = new Map(
       requested.map((topicPartition) => [keyOf(topicPartition), this.#find(topicPartition)]),
     )
     const resolved = [...unique.values()].filter((entry) => entry !== undefined)
-    const errors = new Map<string, Rejection>()
+    const errors = new Map<string, KafkaError>()
     for (let from = 0; from < resolved.length; from += maxPartitionsPerCommand) {
       const batch = resolved.slice(from, from + maxPartitionsPerCommand)
       const response = await submit(batch)
-      if (isRejection(response)) return response
+      if (isError(response)) return response
       for (const [index, { errorCode, message }] of response.partitions.entries()) {
         if (errorCode === kafkaErrors.NONE.code) continue
         const key = keyOf(batch[index] as ResolvedPartition)
-        errors.set(key, rejectWith(kafkaErrorByCode(errorCode), message))
+        errors.set(key, kafkaErrorByCode(errorCode).withMessage(message))
       }
     }
     return requested.map((topicPartition) => {
@@ -203,7 +203,7 @@ function keyOf({ topic, partition }: TopicPartition): string {
   return topicPartitionKey(topic, partition)
 }
 
-function unknownPartitionError({ topic, partition }: TopicPartition): Rejection {
+function unknownPartitionError({ topic, partition }: TopicPartition): KafkaError {
   const message = `Partition ${topic}-${partition} does not exist`
-  return rejectWith(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message)
+  return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(message)
 }

@@ -4,14 +4,8 @@
  */
 import { type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import {
-  asRejection,
-  type ConfigChange,
-  type NewTopic,
-  type Rejection,
-  type ResponseOf,
-} from '@naru/metadata'
-import type { NodeId, TopicId } from '@naru/model'
+import type { ConfigChange, NewTopic, ResponseOf } from '@naru/metadata'
+import { errorOf, type KafkaError, type NodeId, type Result, type TopicId } from '@naru/model'
 
 export interface TopicsOptions {
   readonly metadata: MetadataRuntime
@@ -31,7 +25,7 @@ export class Topics {
     topic: NewTopic,
     validateOnly: boolean,
     timeoutMs?: number,
-  ): Promise<CreatedTopic | Rejection> {
+  ): Promise<Result<CreatedTopic>> {
     const { metadata, random } = this.#options
     const topicId = randomId(random)
     return metadata.submit({ type: 'createTopic', topic, topicId, validateOnly }, timeoutMs)
@@ -40,7 +34,7 @@ export class Topics {
   delete(
     topic: { name: string | null; topicId: TopicId },
     timeoutMs?: number,
-  ): Promise<ResponseOf<'deleteTopic'> | Rejection> {
+  ): Promise<Result<ResponseOf<'deleteTopic'>>> {
     return this.#options.metadata.submit({ type: 'deleteTopic', ...topic }, timeoutMs)
   }
 
@@ -49,9 +43,9 @@ export class Topics {
     request: { name: string; count: number; assignments: readonly (readonly NodeId[])[] | null },
     validateOnly: boolean,
     timeoutMs?: number,
-  ): Promise<Rejection | undefined> {
+  ): Promise<KafkaError | undefined> {
     const command = { type: 'createPartitions', ...request, validateOnly } as const
-    return asRejection(await this.#options.metadata.submit(command, timeoutMs))
+    return errorOf(await this.#options.metadata.submit(command, timeoutMs))
   }
 
   /** Incrementally alters a topic's config overrides. */
@@ -59,9 +53,9 @@ export class Topics {
     topic: string,
     changes: readonly ConfigChange[],
     validateOnly: boolean,
-  ): Promise<Rejection | undefined> {
+  ): Promise<KafkaError | undefined> {
     const command = { type: 'alterTopicConfig', topic, changes, validateOnly } as const
-    return asRejection(await this.#options.metadata.submit(command))
+    return errorOf(await this.#options.metadata.submit(command))
   }
 
   /** Replaces all of a topic's config overrides. */
@@ -69,8 +63,8 @@ export class Topics {
     topic: string,
     configs: readonly { name: string; value: string | null }[],
     validateOnly: boolean,
-  ): Promise<Rejection | undefined> {
+  ): Promise<KafkaError | undefined> {
     const command = { type: 'replaceTopicConfig', topic, configs, validateOnly } as const
-    return asRejection(await this.#options.metadata.submit(command))
+    return errorOf(await this.#options.metadata.submit(command))
   }
 }

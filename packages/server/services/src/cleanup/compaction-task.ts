@@ -14,7 +14,7 @@ import {
   LogDirectoryError,
   type RetainedSegment,
 } from '@naru/log'
-import type { CompactionConfig } from '@naru/model'
+import { type CompactionConfig, isError } from '@naru/model'
 import { maxTimestampAt, noTimestamp } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -136,7 +136,7 @@ export class CompactionTask {
     }
     await replica.open()
     const role = replica.readable({ allowFollower: true })
-    if (!('isLeader' in role)) return undefined
+    if (isError(role)) return undefined
     const nowMs = this.#options.clock.now()
     maybeRoll(log, config, nowMs)
     if (log.segments.length === 1) return undefined

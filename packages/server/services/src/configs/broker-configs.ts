@@ -1,11 +1,13 @@
 /** The static and dynamic configuration of this broker. */
 import type { MetadataRuntime } from '@naru/consensus'
-import { asRejection, type ConfigChange, configKey, type Rejection } from '@naru/metadata'
+import { type ConfigChange, configKey } from '@naru/metadata'
 import {
   brokerKeyFallbacks,
   configSources,
   dynamicBrokerConfigKey,
   dynamicBrokerConfigKeys,
+  errorOf,
+  type KafkaError,
   type NodeId,
   resourceTypes,
 } from '@naru/model'
@@ -72,9 +74,9 @@ export class BrokerConfigs {
     broker: string,
     changes: readonly ConfigChange[],
     validateOnly: boolean,
-  ): Promise<Rejection | undefined> {
+  ): Promise<KafkaError | undefined> {
     const command = { type: 'alterBrokerConfig', broker, changes, validateOnly } as const
-    return asRejection(await this.#options.metadata.submit(command))
+    return errorOf(await this.#options.metadata.submit(command))
   }
 
   /** Like Kafka, omits keys that are not set. Synonyms are in order of precedence. */

@@ -55,10 +55,10 @@ it('rejects out-of-range values and forwards valid ones to the controller', asyn
   const set = (value: string) =>
     configs.alter('g', [{ name: session, operation: 'set', value }], false)
   expect(await set('39999')).toMatchObject({
-    error: { name: 'INVALID_CONFIG' },
+    name: 'INVALID_CONFIG',
     message: `${session} must be at least 40000 (group.consumer.min.session.timeout.ms), got 39999`,
   })
-  expect(await set('60001')).toMatchObject({ error: { name: 'INVALID_CONFIG' } })
+  expect(await set('60001')).toMatchObject({ name: 'INVALID_CONFIG' })
   expect(submitted).toEqual([])
   expect(await set('60000')).toBeUndefined()
   expect(submitted).toMatchObject([{ type: 'alterGroupConfig', group: 'g' }])

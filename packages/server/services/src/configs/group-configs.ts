@@ -1,17 +1,13 @@
 /** Per-group config overrides, bounded by broker configs. */
 import type { MetadataRuntime } from '@naru/consensus'
 import type { ConsumerGroupTimeouts } from '@naru/group-coordinator'
-import {
-  asRejection,
-  type ConfigChange,
-  configKey,
-  type Rejection,
-  rejectWith,
-} from '@naru/metadata'
+import { type ConfigChange, configKey } from '@naru/metadata'
 import {
   configSources,
+  errorOf,
   type GroupConfigKey,
   groupConfigKeys,
+  type KafkaError,
   kafkaErrors,
   resourceTypes,
   validateGroupConfig,
@@ -90,11 +86,11 @@ export class GroupConfigs {
     group: string,
     changes: readonly ConfigChange[],
     validateOnly: boolean,
-  ): Promise<Rejection | undefined> {
+  ): Promise<KafkaError | undefined> {
     const violations = changes.flatMap((change) => this.#validateBounds(change) ?? [])
-    if (violations[0] !== undefined) return rejectWith(kafkaErrors.INVALID_CONFIG, violations[0])
+    if (violations[0] !== undefined) return kafkaErrors.INVALID_CONFIG.withMessage(violations[0])
     const command = { type: 'alterGroupConfig', group, changes, validateOnly } as const
-    return asRejection(await this.#options.metadata.submit(command))
+    return errorOf(await this.#options.metadata.submit(command))
   }
 
   #overrides(groupId: string): ReadonlyMap<string, string> | undefined {

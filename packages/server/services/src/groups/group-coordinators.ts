@@ -17,7 +17,14 @@ import {
   GroupTopics,
 } from '@naru/group-coordinator'
 import type { MetadataRecord, TimelineEvent } from '@naru/metadata'
-import { type KafkaError, kafkaErrors, type NodeId, offsetsTopic, zeroTopicId } from '@naru/model'
+import {
+  isError,
+  kafkaErrors,
+  type NodeId,
+  offsetsTopic,
+  type Result,
+  zeroTopicId,
+} from '@naru/model'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { storageError } from '../storage-error.ts'
@@ -69,10 +76,10 @@ export class GroupCoordinators {
   }
 
   /** The broker that coordinates a group. */
-  async find(groupId: string): Promise<NodeId | KafkaError> {
+  async find(groupId: string): Promise<Result<NodeId>> {
     if (groupId === '') return kafkaErrors.INVALID_GROUP_ID
     const topic = await this.#options.topic.ensure()
-    if ('code' in topic) return topic
+    if (isError(topic)) return topic
     const leader = topic.partitions[partitionFor(groupId, topic.partitions.length)]?.leader ?? -1
     return leader < 0 ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : leader
   }
@@ -80,7 +87,7 @@ export class GroupCoordinators {
   /**
    * Runs `command` on the group's coordinator. Returns NOT_COORDINATOR if that is another broker.
    */
-  async execute<T>(groupId: string, command: Command<T>): Promise<T | KafkaError> {
+  async execute<T>(groupId: string, command: Command<T>): Promise<Result<T>> {
     if (groupId === '') return kafkaErrors.INVALID_GROUP_ID
     const count = this.#options.topic.image?.partitions.length ?? 0
     if (count === 0) return kafkaErrors.NOT_COORDINATOR
@@ -92,18 +99,18 @@ export class GroupCoordinators {
    * Like `execute`, for offset commits, which are rejected once the reserve of a full disk is
    * exhausted.
    */
-  async commit<T>(groupId: string, command: Command<T>): Promise<T | KafkaError> {
+  async commit<T>(groupId: string, command: Command<T>): Promise<Result<T>> {
     const { topic, partitions } = this.#options
     const partition = partitionFor(groupId, topic.image?.partitions.length ?? 1)
     const replica = partitions.getTrustedLeader(offsetsTopic, partition)
-    const isExhausted = !('code' in replica) && replica.directory.reserve?.isExhausted
+    const isExhausted = !isError(replica) && replica.directory.reserve?.isExhausted
     return isExhausted ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : this.execute(groupId, command)
   }
 
   /** Runs `command` on the coordinators of all partitions that this broker leads. */
-  async executeAll<T>(command: Command<T>): Promise<(T | KafkaError)[]> {
+  async executeAll<T>(command: Command<T>): Promise<Result<T>[]> {
     const { partitions } = this.#options.topic.image ?? { partitions: [] }
-    const results: (T | KafkaError)[] = []
+    const results: Result<T>[] = []
     for (const { partition } of partitions) {
       const runtime = await this.#getRuntime(partition)
       if (runtime !== undefined) results.push(await runtime.execute(command))
@@ -159,7 +166,7 @@ export class GroupCoordinators {
   async #getRuntime(partition: number): Promise<CoordinatorShard['runtime'] | undefined> {
     // Many responses require no replication, so a possibly deposed leader must not serve them.
     const replica = this.#options.partitions.getTrustedLeader(offsetsTopic, partition)
-    if ('code' in replica) return undefined
+    if (isError(replica)) return undefined
     try {
       if (replica.leader === undefined) await replica.open()
     } catch (error) {

@@ -1,7 +1,7 @@
 import { type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { isRejection, placeReplicas, type TopicImage } from '@naru/metadata'
-import { type KafkaError, kafkaErrors, offsetsTopic } from '@naru/model'
+import { placeReplicas, type TopicImage } from '@naru/metadata'
+import { isError, type KafkaError, kafkaErrors, offsetsTopic, type Result } from '@naru/model'
 
 export interface OffsetsTopicOptions {
   readonly metadata: MetadataRuntime
@@ -32,7 +32,7 @@ export class OffsetsTopic {
     return this.#options.metadata.image.topics.get(offsetsTopic)
   }
 
-  async ensure(): Promise<TopicImage | KafkaError> {
+  async ensure(): Promise<Result<TopicImage>> {
     if (this.image !== undefined) return this.image
     this.#creating ??= this.#create().finally(() => {
       this.#creating = undefined
@@ -71,6 +71,6 @@ export class OffsetsTopic {
       },
       createTimeoutMs,
     )
-    return isRejection(created) ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : undefined
+    return isError(created) ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : undefined
   }
 }

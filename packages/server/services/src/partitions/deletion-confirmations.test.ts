@@ -1,6 +1,6 @@
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import { emptyImage, rejectWith } from '@naru/metadata'
+import { emptyImage } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
 import {
@@ -10,7 +10,7 @@ import {
 } from './deletion-confirmations.ts'
 
 const nodeId = 2
-const timedOut = rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'no controller')
+const timedOut = kafkaErrors.REQUEST_TIMED_OUT.withMessage('no controller')
 
 let clock: SimulatedClock
 let confirmations: DeletionConfirmations

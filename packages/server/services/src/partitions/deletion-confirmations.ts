@@ -4,9 +4,7 @@
  */
 import type { Clock, Logger, Timer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { isRejection } from '@naru/metadata'
-import type { TopicId } from '@naru/model'
-import { type NodeId, topicPartitionKey } from '@naru/model'
+import { isError, type NodeId, type TopicId, topicPartitionKey } from '@naru/model'
 
 /** `partition` is -1 for an entire topic. */
 export interface Deletion {
@@ -67,7 +65,7 @@ export class DeletionConfirmations {
     const { nodeId, metadata, clock, logger } = this.#options
     const deletions = [...batch.values()]
     const response = await metadata.submit({ type: 'confirmDeletion', nodeId, deletions })
-    if (!isRejection(response)) {
+    if (!isError(response)) {
       this.#backoffMs = minBackoffMs
       for (const [key, deletion] of batch) {
         // The replica may have been added and removed again meanwhile.

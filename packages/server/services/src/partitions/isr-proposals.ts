@@ -1,7 +1,7 @@
 /** Batches ISR changes into AlterPartition requests, with one request in flight at a time. */
 import { type Clock, type Logger, sleep } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import type { NodeId } from '@naru/model'
+import { isError, type NodeId } from '@naru/model'
 import type { IsrProposal } from '@naru/partition'
 import type { LeaderReplica } from '@naru/replication'
 import type { LocalReplica } from './local-replica.ts'
@@ -69,7 +69,7 @@ export class IsrProposals {
     const request = { type: 'alterPartition', nodeId, brokerEpoch, partitions } as const
     const response = await metadata.submit(request, requestTimeoutMs)
     // Accepted proposals are in the metadata by now, and adopted by the leaders.
-    if ('error' in response) logger.warn('alter-partition-failed', { reason: response.error })
+    if (isError(response)) logger.warn('alter-partition-failed', { reason: response.name })
     const unresolved = proposed.filter(({ leading, proposal }) => {
       leading.core.onProposalFailed(proposal)
       return leading.core.isProposalDue && !leading.isClosed

@@ -1,5 +1,4 @@
 import { SimulatedClock } from '@naru/fakes'
-import { kafkaErrors } from '@naru/model'
 import {
   type CompressionType,
   compress,
@@ -51,7 +50,7 @@ it.each(compressionTypes)('rejects a large %s batch that is truncated', async (t
   const batch = large(type)
   const truncated = withCompression(readBatchHeader(batch), type, [batch.subarray(61, -3)])
   const [first, second] = await drive(Promise.all([send(truncated), send(small())]))
-  expect([first.error, second.baseOffset]).toEqual([kafkaErrors.INVALID_RECORD, 0n])
+  expect([first.error.name, second.baseOffset]).toEqual(['INVALID_RECORD', 0n])
 })
 
 it.each(compressionTypes)('recompresses a large batch to %s', async (type) => {
@@ -66,7 +65,7 @@ it.each(compressionTypes)('recompresses a large batch to %s', async (type) => {
 
 it('rejects a batch that recompression makes too large', async () => {
   const { drive, send } = await startLeader('uncompressed', 1 << 20)
-  expect((await drive(send(large('zstd')))).error).toBe(kafkaErrors.MESSAGE_TOO_LARGE)
+  expect((await drive(send(large('zstd')))).error.name).toBe('MESSAGE_TOO_LARGE')
 })
 
 it('rejects a batch that decompresses to more than 256 MiB', async () => {

@@ -1,12 +1,6 @@
 /** Appends to the log of a partition that this broker leads. */
-import { rejectWith } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
-import {
-  assignLogAppendTime,
-  assignOffset,
-  type BatchRejection,
-  readBatchHeader,
-} from '@naru/records'
+import { isError, kafkaErrors, type Result } from '@naru/model'
+import { assignLogAppendTime, assignOffset, readBatchHeader } from '@naru/records'
 import type { LeaderReplica } from '@naru/replication'
 import type { LocalReplica } from './local-replica.ts'
 import type { PreparedBatch } from './produced-batch.ts'
@@ -27,29 +21,28 @@ export function appendFromClient(
   replica: LocalReplica,
   prepared: PreparedBatch,
   acks: Acks,
-): AppendInfo | BatchRejection {
+): Result<AppendInfo> {
   const leading = replica.leading
   if (!replica.isOnline)
-    return rejectWith(kafkaErrors.KAFKA_STORAGE_ERROR, replica.directory.offline?.message ?? '')
+    return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(replica.directory.offline?.message ?? '')
   if (leading === undefined) {
-    return rejectWith(
-      kafkaErrors.NOT_LEADER_OR_FOLLOWER,
+    return kafkaErrors.NOT_LEADER_OR_FOLLOWER.withMessage(
       `Broker ${replica.deps.nodeId} is not the leader of ${replica.log.name}`,
     )
   }
   if (acks === -1 && !leading.core.hasMinIsr) {
     const { members } = leading.core.isr
     const message = `ISR size of ${replica.log.name} is ${members.length}, but min.insync.replicas is ${leading.core.registration.minIsr}`
-    return rejectWith(kafkaErrors.NOT_ENOUGH_REPLICAS, message)
+    return kafkaErrors.NOT_ENOUGH_REPLICAS.withMessage(message)
   }
-  if ('error' in prepared) return prepared
+  if (isError(prepared)) return prepared
   const verdict = replica.state.producers.check(prepared.header)
-  if (verdict.kind === 'reject') return rejectWith(verdict.error, verdict.message)
+  if (isError(verdict)) return verdict
   if (verdict.kind !== 'duplicate') {
     const { directory, log } = replica
     if (!directory.admit(log, prepared.batch.length)) {
       const message = `Cannot append to ${log.name}: log directory ${directory.path} is full`
-      return rejectWith(kafkaErrors.KAFKA_STORAGE_ERROR, message)
+      return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
     }
     return write(replica, leading, prepared.batch, replica.deps.clock.now())
   }

@@ -5,10 +5,12 @@
 import { type Clock, clamp, type Logger } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
+  isError,
   isInternalTopic,
   type KafkaError,
   kafkaErrors,
   type NodeId,
+  type Result,
   type TopicConfig,
   type TopicId,
 } from '@naru/model'
@@ -128,7 +130,7 @@ export class LocalReplica {
    * Returns the consumer-visible view of the replica, or an error. `allowFollower` permits follower
    * fetching (KIP-392).
    */
-  readable({ allowFollower }: { allowFollower: boolean }): ReadableReplica | KafkaError {
+  readable({ allowFollower }: { allowFollower: boolean }): Result<ReadableReplica> {
     if (!this.isOnline) return kafkaErrors.KAFKA_STORAGE_ERROR
     const endOfEpoch = (epoch: number) => this.endOfEpoch(epoch)
     if (this.isLeading) {
@@ -228,13 +230,13 @@ export class LocalReplica {
   }
 
   /** Deletes records below `offset` (KIP-107). Resolves with the new log start offset. */
-  async deleteRecords(offset: bigint): Promise<bigint | KafkaError> {
+  async deleteRecords(offset: bigint): Promise<Result<bigint>> {
     if (isInternalTopic(this.topic)) return kafkaErrors.INVALID_TOPIC_EXCEPTION
     if (!this.config.isDeletable) return kafkaErrors.POLICY_VIOLATION
     const leader = await this.open()
     if (leader === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
     const target = leader.deletionTarget(offset)
-    if (typeof target !== 'bigint') return target
+    if (isError(target)) return target
     await this.advanceStartOffset(target)
     return leader.logStartOffset
   }

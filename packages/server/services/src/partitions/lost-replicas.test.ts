@@ -1,7 +1,6 @@
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import { type Rejection, rejectWith } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
 import type { LocalReplica } from './local-replica.ts'
 import { LostReplicas } from './lost-replicas.ts'
@@ -12,7 +11,7 @@ class TestEnvironment {
   readonly clock = new SimulatedClock()
   /** Observed events, in order. */
   readonly events: string[] = []
-  rejections: Rejection[] = []
+  rejections: KafkaError[] = []
   isGivenUp = true
   readonly membership: { brokerEpoch: bigint | undefined } = { brokerEpoch: 5n }
   readonly corruptReplica = this.createReplica(0, { isCorrupt: true })
@@ -72,14 +71,14 @@ it('losses found at startup are reported once, before empty logs are created', a
 })
 
 it('a report is retried until the controller responds', async () => {
-  env.rejections = [rejectWith(kafkaErrors.REQUEST_TIMED_OUT, 'timed out')]
+  env.rejections = [kafkaErrors.REQUEST_TIMED_OUT.withMessage('timed out')]
   await env.clock.drive(env.lost.report(7n))
   expect(env.events.filter((entry) => entry.startsWith('start'))).toHaveLength(2)
   expect(env.events.at(2)).toBe('created')
 })
 
 it('a report with a stale broker epoch is left to the next registration', async () => {
-  env.rejections = [rejectWith(kafkaErrors.STALE_BROKER_EPOCH, 'stale epoch')]
+  env.rejections = [kafkaErrors.STALE_BROKER_EPOCH.withMessage('stale epoch')]
   await env.clock.drive(env.lost.report(7n))
   expect(env.events).toEqual(['start 7: 0 end,2 everything'])
   expect(env.corruptReplica.log.isCorrupt).toBe(true)
@@ -104,7 +103,7 @@ it('a report waits for registration and is retried after a rejection', async () 
   await env.clock.step()
   expect(env.events).toEqual(['withdrawn 3'])
   env.membership.brokerEpoch = 6n
-  env.rejections = [rejectWith(kafkaErrors.STALE_BROKER_EPOCH, 'stale epoch')]
+  env.rejections = [kafkaErrors.STALE_BROKER_EPOCH.withMessage('stale epoch')]
   for (let steps = 0; steps < 10 && env.events.at(-1) !== 'recreated 3'; steps++) {
     await env.clock.step()
   }

@@ -6,8 +6,8 @@
 import { type Clock, type Logger, sleep } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { LogDirectoryError } from '@naru/log'
-import { isRejection, type RequestOf, type ResponseOf } from '@naru/metadata'
-import { kafkaErrors, type NodeId } from '@naru/model'
+import type { RequestOf, ResponseOf } from '@naru/metadata'
+import { isError, kafkaErrors, type NodeId } from '@naru/model'
 import type { LocalReplica } from './local-replica.ts'
 import type { Partitions } from './partitions.ts'
 
@@ -83,14 +83,14 @@ export class LostReplicas {
     const { logger } = this.#options
     while (!this.#isStopped) {
       const response = await this.#submit(brokerEpoch, { isStarting: true, replicas })
-      if (!isRejection(response)) {
+      if (!isError(response)) {
         logger.error('replicas-incomplete', { replicas: response.replicas })
         return true
       }
-      const { error, message } = response
       const { STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED } = kafkaErrors
-      if (error === STALE_BROKER_EPOCH || error === BROKER_ID_NOT_REGISTERED) return false
-      logger.warn('lost-replicas-report-failed', { reason: message })
+      if (isError(response, STALE_BROKER_EPOCH) || isError(response, BROKER_ID_NOT_REGISTERED))
+        return false
+      logger.warn('lost-replicas-report-failed', { reason: response.message })
       await sleep(this.#options.clock, retryBackoffMs)
     }
     return false
@@ -108,7 +108,7 @@ export class LostReplicas {
       const request = { isStarting: false, replicas }
       const response =
         brokerEpoch === undefined ? undefined : await this.#submit(brokerEpoch, request)
-      if (response === undefined || isRejection(response)) {
+      if (response === undefined || isError(response)) {
         await sleep(this.#options.clock, retryBackoffMs)
         continue
       }

@@ -9,9 +9,9 @@ import {
   type TopicImage,
 } from '@naru/metadata'
 import {
-  type KafkaError,
   kafkaErrors,
   type NodeId,
+  type Result,
   resourceTypes,
   type TopicConfig,
   type TopicId,
@@ -72,7 +72,7 @@ export class Partitions {
   }
 
   /** Returns the local replica if it is the leader; otherwise a client error. */
-  getLeader(topic: string, partition: number): LocalReplica | KafkaError {
+  getLeader(topic: string, partition: number): Result<LocalReplica> {
     const { image, nodeId } = this.#options
     const existing = image.topics.get(topic)?.partitions[partition]
     if (existing === undefined) return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
@@ -84,7 +84,7 @@ export class Partitions {
   }
 
   /** Returns the local replica in any role, or a client error. */
-  getReplica(topic: string, partition: number): LocalReplica | KafkaError {
+  getReplica(topic: string, partition: number): Result<LocalReplica> {
     const { image, nodeId } = this.#options
     const existing = image.topics.get(topic)?.partitions[partition]
     if (existing === undefined || existing.leader === nodeId)
@@ -97,7 +97,7 @@ export class Partitions {
    * Like `getLeader`, for requests that require no replication. Fails if this leader may have been
    * deposed.
    */
-  getTrustedLeader(topic: string, partition: number): LocalReplica | KafkaError {
+  getTrustedLeader(topic: string, partition: number): Result<LocalReplica> {
     if (!this.#options.deps.isTrusted()) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
     return this.getLeader(topic, partition)
   }

@@ -1,11 +1,9 @@
 /** Validates a producer's batch, and converts it to the form in which the topic stores it. */
 import { DecodeError } from '@naru/base'
-import { rejectWith } from '@naru/metadata'
-import { isInternalTopic, kafkaErrors, type TopicConfig } from '@naru/model'
+import { isError, isInternalTopic, kafkaErrors, type Result, type TopicConfig } from '@naru/model'
 import {
   assignCreateTime,
   type BatchHeader,
-  type BatchRejection,
   type CompressionType,
   compressionOf,
   hasLogAppendTime,
@@ -14,17 +12,15 @@ import {
   readBatchHeader,
   recompressBatch,
   tooLarge,
-  type Validation,
   type ValidationRules,
+  type ValidBatch,
   validateBatch,
 } from '@naru/records'
 import { maxInlineBytes } from './batch-streamer.ts'
 import type { LocalReplica } from './local-replica.ts'
 
 /** `header` is the original header sent by the producer. */
-export type PreparedBatch =
-  | { readonly batch: Buffer; readonly header: BatchHeader }
-  | BatchRejection
+export type PreparedBatch = Result<{ readonly batch: Buffer; readonly header: BatchHeader }>
 
 /** Compressing is far slower than decompressing. */
 const maxInlineRecompressedBytes = 256 << 10
@@ -37,8 +33,7 @@ export function prepareBatch(
 ): PreparedBatch | Promise<PreparedBatch> {
   const { topic, config } = replica
   if (isInternalTopic(topic)) {
-    return rejectWith(
-      kafkaErrors.INVALID_TOPIC_EXCEPTION,
+    return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(
       `Cannot produce to internal topic ${topic}`,
     )
   }
@@ -48,7 +43,7 @@ export function prepareBatch(
   const validation = validateBatch(bytes, rules, maxBytes)
   if (validation === undefined) return prepareLargeBatch(replica, bytes, rules)
   const header = accept(bytes, validation)
-  if ('error' in header) return header
+  if (isError(header)) return header
   return checkSize(codec === undefined ? bytes : recompressBatch(bytes, codec), header, config)
 }
 
@@ -62,10 +57,10 @@ async function prepareLargeBatch(
     await streamer.scan(bytes, validator.scanner)
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
-    return rejectWith(kafkaErrors.INVALID_RECORD, error.message)
+    return kafkaErrors.INVALID_RECORD.withMessage(error.message)
   }
   const header = accept(bytes, validator.result())
-  if ('error' in header) return header
+  if (isError(header)) return header
   const codec = codecOf(config)
   const isStoredAsIs = codec === undefined || codec === compressionOf(header.attributes)
   const batch = isStoredAsIs
@@ -91,12 +86,11 @@ function rulesOf({ config, deps }: LocalReplica, produceVersion: number): Valida
 }
 
 /** Rejects invalid and transactional batches, and corrects the max timestamp in `bytes`. */
-function accept(bytes: Buffer, validation: Validation): BatchHeader | BatchRejection {
-  if (validation.rejection !== undefined) return validation.rejection
+function accept(bytes: Buffer, validation: Result<ValidBatch>): Result<BatchHeader> {
+  if (isError(validation)) return validation
   const { header, newestTimestamp } = validation
   if (isTransactional(header.attributes)) {
-    return rejectWith(
-      kafkaErrors.UNSUPPORTED_VERSION,
+    return kafkaErrors.UNSUPPORTED_VERSION.withMessage(
       'Transactions are not supported by this version',
     )
   }
@@ -111,7 +105,7 @@ function checkSize(batch: Buffer, header: BatchHeader, config: TopicConfig): Pre
   if (batch.length > maxMessageBytes) return tooLarge(batch.length, maxMessageBytes)
   if (batch.length <= segmentBytes) return { batch, header }
   const message = `Batch size ${batch.length} exceeds segment.bytes (${segmentBytes})`
-  return rejectWith(kafkaErrors.RECORD_LIST_TOO_LARGE, message)
+  return kafkaErrors.RECORD_LIST_TOO_LARGE.withMessage(message)
 }
 
 /** Undefined if the topic keeps the producer's codec. */

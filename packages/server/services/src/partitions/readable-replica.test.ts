@@ -31,8 +31,7 @@ function validateAt(
   changes: Partial<ReadPosition> = {},
 ): unknown {
   const position = { fetchOffset, currentLeaderEpoch: -1, lastFetchedEpoch: -1, ...changes }
-  const result = validatePosition(target, position)
-  return result?.kind === 'error' ? result.error : result
+  return validatePosition(target, position)
 }
 
 it.each<[bigint, object | undefined, object | undefined]>([
@@ -69,14 +68,14 @@ describe('lastFetchedEpoch (KIP-320)', () => {
     ['follower', follower()],
   ])('is validated by a %s', (_, target) => {
     expect(validateAt(target, 15n, { lastFetchedEpoch: 3 })).toBeUndefined()
-    const end = { kind: 'diverging', epoch: 3, endOffset: 15n }
+    const end = { epoch: 3, endOffset: 15n }
     expect(validateAt(target, 16n, { lastFetchedEpoch: 3 })).toEqual(end)
     expect(validateAt(target, 12n, { lastFetchedEpoch: 2 })).toBe(OFFSET_OUT_OF_RANGE)
   })
 
   it("is not validated above a follower's high watermark", () => {
     expect(validateAt(follower(), 21n, { lastFetchedEpoch: 5 })).toBe(OFFSET_NOT_AVAILABLE)
-    const end = { kind: 'diverging', epoch: 4, endOffset: 30n }
+    const end = { epoch: 4, endOffset: 30n }
     expect(validateAt(replica(), 31n, { lastFetchedEpoch: 4 })).toEqual(end)
   })
 })

@@ -1,6 +1,6 @@
 /** The consumer-visible view of a replica, and validation of fetch positions against it. */
 import { clamp, min } from '@naru/base'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
 import type { FollowerReplica } from '@naru/replication'
 
@@ -66,29 +66,30 @@ export interface ReadPosition {
   readonly lastFetchedEpoch: number
 }
 
-/** The reason why a fetch position cannot be served by this replica. */
-export type PositionFailure =
-  | { readonly kind: 'error'; readonly error: KafkaError }
-  /** The client has fetched records that are not in this log. The two agree up to `endOffset`. */
-  | { readonly kind: 'diverging'; readonly epoch: number; readonly endOffset: bigint }
+/** The client has fetched records that are not in this log. The two agree up to `endOffset`. */
+export interface Divergence {
+  readonly epoch: number
+  readonly endOffset: bigint
+}
 
+/** Returns undefined if this replica can serve the fetch position. */
 export function validatePosition(
   replica: ReadableReplica,
   position: ReadPosition,
-): PositionFailure | undefined {
+): Result<Divergence> | undefined {
   const { fetchOffset, lastFetchedEpoch } = position
   const fenced = replica.checkEpoch(Math.max(-1, position.currentLeaderEpoch))
-  if (fenced !== undefined) return toFailure(fenced)
+  if (fenced !== undefined) return fenced
   if (fetchOffset < replica.logStartOffset) return outOfRange(replica)
   // A follower's high watermark may lag behind the leader's (KIP-392).
   if (!replica.isLeader && fetchOffset > replica.highWatermark) {
-    return toFailure(kafkaErrors.OFFSET_NOT_AVAILABLE)
+    return kafkaErrors.OFFSET_NOT_AVAILABLE
   }
   if (lastFetchedEpoch >= 0) {
     const end = replica.endOfEpoch(lastFetchedEpoch)
     if (end.epoch < 0) return outOfRange(replica)
     const isDiverging = end.epoch < lastFetchedEpoch || end.endOffset < fetchOffset
-    if (isDiverging) return { kind: 'diverging', ...end }
+    if (isDiverging) return end
   }
   return fetchOffset > replica.logEndOffset ? outOfRange(replica) : undefined
 }
@@ -96,12 +97,6 @@ export function validatePosition(
 /**
  * OFFSET_OUT_OF_RANGE makes clients reset their position, so only a reconciled replica returns it.
  */
-function outOfRange({ isReconciled }: ReadableReplica): PositionFailure {
-  return toFailure(
-    isReconciled ? kafkaErrors.OFFSET_OUT_OF_RANGE : kafkaErrors.OFFSET_NOT_AVAILABLE,
-  )
-}
-
-function toFailure(error: KafkaError): PositionFailure {
-  return { kind: 'error', error }
+function outOfRange({ isReconciled }: ReadableReplica): KafkaError {
+  return isReconciled ? kafkaErrors.OFFSET_OUT_OF_RANGE : kafkaErrors.OFFSET_NOT_AVAILABLE
 }

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
 import { endOffsetOf } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
@@ -121,14 +121,14 @@ export async function fetch(
 }
 
 function isOutOfRange({ error }: FetchedPartition): boolean {
-  return error === kafkaErrors.OFFSET_OUT_OF_RANGE
+  return isError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)
 }
 
 /** Whether waiting may yield records. */
 function canWait({ error, divergingEpoch, preferredReplica }: FetchedPartition): boolean {
   // The follower's high watermark will catch up soon. An error would bounce the client between
   // replicas.
-  const isEarly = error === kafkaErrors.OFFSET_NOT_AVAILABLE
+  const isEarly = isError(error, kafkaErrors.OFFSET_NOT_AVAILABLE)
   const hasFailed = error !== kafkaErrors.NONE && !isEarly
   return !hasFailed && divergingEpoch === null && preferredReplica === undefined
 }
@@ -164,18 +164,15 @@ async function readPartition(
   if (replica === undefined)
     return errorResult(partition.missing ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
   const view = replica.readable({ allowFollower: followers !== undefined })
-  if (!('isLeader' in view)) return errorResult(view)
+  if (isError(view)) return errorResult(view)
   const { highWatermark } = view
   const base = emptyResult(view)
-  const failure = validatePosition(view, partition)
-  if (failure?.kind === 'diverging') {
-    const { epoch, endOffset } = failure
-    return { ...base, divergingEpoch: { epoch, endOffset } }
+  const divergence = validatePosition(view, partition)
+  if (isError(divergence)) {
+    const isEarly = isError(divergence, kafkaErrors.OFFSET_NOT_AVAILABLE)
+    return isEarly ? { ...base, error: divergence } : errorResult(divergence)
   }
-  if (failure?.error === kafkaErrors.OFFSET_NOT_AVAILABLE) {
-    return { ...base, error: failure.error }
-  }
-  if (failure !== undefined) return errorResult(failure.error)
+  if (divergence !== undefined) return { ...base, divergingEpoch: divergence }
   if (replica.leader !== undefined) {
     const preferredReplica = followers?.nearest(replica.leader, fetchOffset)
     if (preferredReplica !== undefined) return { ...base, preferredReplica }
@@ -248,7 +245,7 @@ function awaitRecords(
       unwatchers.push(replica.watch(wake))
       // The partition may have changed while others were read.
       const view = replica.readable({ allowFollower: request.followers !== undefined })
-      const hasChanged = !('isLeader' in view) || view.highWatermark !== highWatermarks[index]
+      const hasChanged = isError(view) || view.highWatermark !== highWatermarks[index]
       if (hasChanged) queueMicrotask(wake)
     }
   })

@@ -1,5 +1,4 @@
-import { type KafkaError, kafkaErrors } from '@naru/model'
-import type { RecordError } from '@naru/records'
+import { isError, type KafkaError, kafkaErrors, type RecordError } from '@naru/model'
 import { type Acks, appendFromClient } from '../partitions/leader-append.ts'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { type PreparedBatch, prepareBatch } from '../partitions/produced-batch.ts'
@@ -105,19 +104,18 @@ function appendNow(
   done: Done,
 ): void {
   const outcome = appendFromClient(replica, prepared, request.acks)
-  if ('error' in outcome) {
-    const { error, message, records = [] } = outcome
-    done({ ...produceError(error, message), records })
+  if (isError(outcome)) {
+    done({ ...produceError(outcome, outcome.message), records: outcome.details.records ?? [] })
     return
   }
   const { baseOffset, endOffset, logAppendTimeMs } = outcome
   const finish = (error: KafkaError | undefined) => {
     // The batch stays in memory until it is written, however short the timeout.
-    if (error === kafkaErrors.REQUEST_TIMED_OUT && request.retain !== undefined) {
+    if (isError(error, kafkaErrors.REQUEST_TIMED_OUT) && request.retain !== undefined) {
       replica.whenAcknowledged(endOffset, untilWritten, request.retain())
     }
     if (error !== undefined) {
-      done(produceError(error, error.description))
+      done(produceError(error, error.message))
       return
     }
     const logStartOffset = replica.leader?.logStartOffset ?? -1n

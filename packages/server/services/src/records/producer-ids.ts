@@ -1,5 +1,5 @@
 import type { MetadataRuntime } from '@naru/consensus'
-import { isRejection, type Rejection } from '@naru/metadata'
+import { isError, type KafkaError, type Result } from '@naru/model'
 
 /** How long to wait for a controller. Producers retry. */
 const controllerTimeoutMs = 2_000
@@ -9,13 +9,13 @@ export class ProducerIds {
   readonly #metadata: MetadataRuntime
   #next = 0n
   #end = 0n
-  #pendingBlock: Promise<Rejection | undefined> | undefined
+  #pendingBlock: Promise<KafkaError | undefined> | undefined
 
   constructor(metadata: MetadataRuntime) {
     this.#metadata = metadata
   }
 
-  async allocate(): Promise<bigint | Rejection> {
+  async allocate(): Promise<Result<bigint>> {
     while (this.#next >= this.#end) {
       this.#pendingBlock ??= this.#requestBlock().finally(() => {
         this.#pendingBlock = undefined
@@ -26,9 +26,9 @@ export class ProducerIds {
     return this.#next++
   }
 
-  async #requestBlock(): Promise<Rejection | undefined> {
+  async #requestBlock(): Promise<KafkaError | undefined> {
     const block = await this.#metadata.submit({ type: 'allocateProducerIds' }, controllerTimeoutMs)
-    if (isRejection(block)) return block
+    if (isError(block)) return block
     this.#next = block.firstProducerId
     this.#end = block.firstProducerId + BigInt(block.count)
     return undefined

@@ -1,6 +1,7 @@
 // Rule D18: a real leader with a pipelining producer. The test plays the follower.
 import { assert } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
+import { isError } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { expect, it } from 'vitest'
 import type { Acks } from '../partitions/leader-append.ts'
@@ -19,7 +20,10 @@ async function startLeader(minIsr = 1) {
   assert(leading !== undefined, 'Expected broker 1 to be the leader')
   const follower = { nodeId: 2, brokerEpoch: 1n, leaderEpoch: 4, lastEpoch: -1, ...offsets(0n) }
   const subscription = leading.subscribe(follower)
-  assert(subscription.kind === 'accepted', 'Expected the subscription to be accepted')
+  assert(
+    !isError(subscription) && subscription.kind === 'accepted',
+    'Expected the subscription to be accepted',
+  )
   /** The offset or error of each request. */
   const results: (bigint | string)[] = []
   return {

@@ -64,7 +64,7 @@ it('redirects to the voters when this broker stops being a voter', async () => {
   expect((await stream.next()).value).toMatchObject({ nextIndex: 2n })
   Object.assign(metadata, { timeline: undefined })
   expect((await stream.next()).value).toMatchObject({
-    error: { name: 'NOT_CONTROLLER' },
+    name: 'NOT_CONTROLLER',
     message: 'Broker 4 is not a quorum voter and stores no events; use one of brokers 1, 2, 3',
   })
   expect((await stream.next()).done).toBe(true)
@@ -76,7 +76,7 @@ it('returns KAFKA_STORAGE_ERROR when the timeline file is unreadable', async () 
     .watch(request, new AbortController().signal)
     .next()
   expect(value).toMatchObject({
-    error: { name: 'KAFKA_STORAGE_ERROR' },
+    name: 'KAFKA_STORAGE_ERROR',
     message: 'Cannot open /timeline/events-1: EIO',
   })
 })
@@ -88,7 +88,7 @@ it('limits concurrent watchers and frees the slot of a closed one', async () => 
   const streams = Array.from({ length: 64 }, () => events.watch(request, abort.signal))
   for (const stream of streams) await stream.next()
   const next = async () => (await events.watch(request, abort.signal).next()).value
-  expect(await next()).toMatchObject({ error: { name: 'THROTTLING_QUOTA_EXCEEDED' } })
+  expect(await next()).toMatchObject({ name: 'THROTTLING_QUOTA_EXCEEDED' })
   await streams[0]?.return()
   expect(await next()).toMatchObject({ nextIndex: 66n })
 })

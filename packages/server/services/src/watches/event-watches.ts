@@ -4,8 +4,7 @@
  */
 import { type Clock, FileSystemError, max } from '@naru/base'
 import type { MetadataRuntime, TimelineItem, TimelinePosition } from '@naru/consensus'
-import { type Rejection, rejectWith } from '@naru/metadata'
-import { kafkaErrors, type NodeId } from '@naru/model'
+import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 
 export interface EventsRequest {
   /** Metadata log index to start from; at least 1. */
@@ -25,7 +24,7 @@ export interface EventsPage {
 
 export interface EventWatcher {
   /** Yields an error as its last item if the watch cannot continue. */
-  watch(request: EventsRequest, signal: AbortSignal): AsyncGenerator<EventsPage | Rejection>
+  watch(request: EventsRequest, signal: AbortSignal): AsyncGenerator<Result<EventsPage>>
 }
 
 export interface EventWatchesOptions {
@@ -49,10 +48,10 @@ export class EventWatches implements EventWatcher {
   async *watch(
     request: EventsRequest,
     signal: AbortSignal,
-  ): AsyncGenerator<EventsPage | Rejection, void> {
+  ): AsyncGenerator<Result<EventsPage>, void> {
     if (this.#watchers >= maxWatchers) {
       const message = `Event watcher limit of ${maxWatchers} reached; retry later or on another voter`
-      yield rejectWith(kafkaErrors.THROTTLING_QUOTA_EXCEEDED, message)
+      yield kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(message)
       return
     }
     this.#watchers++
@@ -60,7 +59,7 @@ export class EventWatches implements EventWatcher {
       yield* this.#pages(request, signal)
     } catch (error) {
       if (!(error instanceof FileSystemError)) throw error
-      yield rejectWith(kafkaErrors.KAFKA_STORAGE_ERROR, error.message)
+      yield kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(error.message)
     } finally {
       this.#watchers--
     }
@@ -69,7 +68,7 @@ export class EventWatches implements EventWatcher {
   async *#pages(
     { fromIndex, maxAgeMs, isFollowing }: EventsRequest,
     signal: AbortSignal,
-  ): AsyncGenerator<EventsPage | Rejection, void> {
+  ): AsyncGenerator<Result<EventsPage>, void> {
     const { metadata, clock } = this.#options
     const sinceMs = Math.max(0, clock.now() - maxAgeMs)
     let from: TimelinePosition = { index: max(fromIndex, 1n) }
@@ -90,10 +89,10 @@ export class EventWatches implements EventWatcher {
     }
   }
 
-  #notVoterError(): Rejection {
+  #notVoterError(): KafkaError {
     const { nodeId, metadata } = this.#options
     const voters = metadata.voterIds.toSorted((a, b) => a - b).join(', ')
     const message = `Broker ${nodeId} is not a quorum voter and stores no events; use one of brokers ${voters}`
-    return rejectWith(kafkaErrors.NOT_CONTROLLER, message)
+    return kafkaErrors.NOT_CONTROLLER.withMessage(message)
   }
 }

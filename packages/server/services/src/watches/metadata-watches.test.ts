@@ -5,6 +5,7 @@ import {
   replay,
   restoreImage,
 } from '@naru/metadata'
+import { isError } from '@naru/model'
 import { systemClock } from '@naru/platform'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { MetadataUpdate } from './metadata-watch.ts'
@@ -139,7 +140,7 @@ it('splits many topics into several updates', async () => {
 it('rejects watchers beyond the limit until one closes', async () => {
   const all = Array.from({ length: 101 }, () => watches.watch(undefined, abort.signal))
   const results = await Promise.all(all.map((stream) => stream.next()))
-  const rejected = results.filter(({ value }) => 'error' in Object(value))
+  const rejected = results.filter(({ value }) => isError(value))
   expect(rejected).toHaveLength(1)
   await all[0]?.return(undefined)
   expect(await watch()()).toMatchObject({ isComplete: true })

@@ -2,8 +2,8 @@
  * Streams the brokers and topics, then their changes. A slow watcher gets only the latest state.
  */
 import type { Clock } from '@naru/base'
-import { type MetadataImage, type MetadataRecord, type Rejection, rejectWith } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import type { MetadataImage, MetadataRecord } from '@naru/metadata'
+import { kafkaErrors, type Result } from '@naru/model'
 import { type MetadataUpdate, MetadataWatch } from './metadata-watch.ts'
 import { TopicComparison } from './topic-comparison.ts'
 
@@ -12,7 +12,7 @@ export interface MetadataWatcher {
   watch(
     topics: readonly string[] | undefined,
     signal: AbortSignal,
-  ): AsyncGenerator<MetadataUpdate | Rejection, void>
+  ): AsyncGenerator<Result<MetadataUpdate>, void>
 }
 
 /** Bounds the fan-out of each leader election. */
@@ -45,10 +45,10 @@ export class MetadataWatches implements MetadataWatcher {
   async *watch(
     topics: readonly string[] | undefined,
     signal: AbortSignal,
-  ): AsyncGenerator<MetadataUpdate | Rejection, void> {
+  ): AsyncGenerator<Result<MetadataUpdate>, void> {
     if (this.#watches.size >= maxWatchers) {
       const message = `Metadata watcher limit of ${maxWatchers} reached; retry later or on another broker`
-      yield rejectWith(kafkaErrors.THROTTLING_QUOTA_EXCEEDED, message)
+      yield kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(message)
       return
     }
     this.#comparison ??= new TopicComparison(this.#image)

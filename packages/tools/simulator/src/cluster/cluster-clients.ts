@@ -4,8 +4,8 @@
  */
 import { randomId } from '@naru/base'
 import type { SeededRandom } from '@naru/fakes'
-import { configKey, isRejection } from '@naru/metadata'
-import { resourceTypes } from '@naru/model'
+import { configKey } from '@naru/metadata'
+import { isError, resourceTypes } from '@naru/model'
 import {
   type ProducerIdBlock,
   producerIdModel,
@@ -181,13 +181,13 @@ export class ClusterClients {
       topicId,
       validateOnly: false,
     })
-    if (!isRejection(response)) {
+    if (!isError(response)) {
       creation.outcome = 'created'
       call.ok({ type: 'created', id: topicId, partitions })
-    } else if (response.error.name === 'TOPIC_ALREADY_EXISTS') {
+    } else if (response.name === 'TOPIC_ALREADY_EXISTS') {
       creation.outcome = 'rejected'
       call.ok({ type: 'alreadyExists' })
-    } else if (response.error.name !== 'REQUEST_TIMED_OUT') {
+    } else if (response.name !== 'REQUEST_TIMED_OUT') {
       creation.outcome = 'rejected'
       call.failed()
     }
@@ -199,10 +199,10 @@ export class ClusterClients {
   ): Promise<void> {
     const call = this.#topics.invoke(input)
     const response = await runtime.submit(commandOf(input))
-    if (!isRejection(response)) call.ok({ type: 'done' })
-    else if (response.error.name === 'UNKNOWN_TOPIC_OR_PARTITION') call.ok({ type: 'unknownTopic' })
-    else if (response.error.name === 'INVALID_PARTITIONS') call.ok({ type: 'invalidPartitions' })
-    else if (response.error.name !== 'REQUEST_TIMED_OUT') call.failed()
+    if (!isError(response)) call.ok({ type: 'done' })
+    else if (response.name === 'UNKNOWN_TOPIC_OR_PARTITION') call.ok({ type: 'unknownTopic' })
+    else if (response.name === 'INVALID_PARTITIONS') call.ok({ type: 'invalidPartitions' })
+    else if (response.name !== 'REQUEST_TIMED_OUT') call.failed()
   }
 
   /** Reads the broker's local image after a no-op command that acts as a read barrier. */
@@ -218,7 +218,7 @@ export class ClusterClients {
       name: null,
       topicId: unknownTopicId,
     })
-    if (!isRejection(barrier) || barrier.error.name !== 'UNKNOWN_TOPIC_ID') return call.failed()
+    if (!isError(barrier) || barrier.name !== 'UNKNOWN_TOPIC_ID') return call.failed()
     const topic = runtime.image.topics.get(name)
     if (topic === undefined) return call.ok({ type: 'unknownTopic' })
     if (input.type === 'describe') {
@@ -232,7 +232,7 @@ export class ClusterClients {
   async #allocate(runtime: Runtime): Promise<void> {
     const call = this.#producerIds.invoke('allocate')
     const response = await runtime.submit({ type: 'allocateProducerIds' })
-    if (isRejection(response)) return
+    if (isError(response)) return
     call.ok({ first: Number(response.firstProducerId), length: response.count })
   }
 }

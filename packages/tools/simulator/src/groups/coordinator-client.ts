@@ -2,7 +2,7 @@
 
 import type { SeededRandom } from '@naru/fakes'
 import type { ClockReading, GroupCoordinator, Responder } from '@naru/group-coordinator'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors, type Result } from '@naru/model'
 import { ClientConnection } from '../replication/client-connection.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 
@@ -14,10 +14,7 @@ export type Command<T> = (
 
 const findCoordinatorTimeoutMs = 900
 const retryBackoffMs = 30
-const rediscoveryErrors: ReadonlySet<unknown> = new Set([
-  kafkaErrors.NOT_COORDINATOR,
-  kafkaErrors.COORDINATOR_NOT_AVAILABLE,
-])
+const rediscoveryErrors = [kafkaErrors.NOT_COORDINATOR, kafkaErrors.COORDINATOR_NOT_AVAILABLE]
 
 export class CoordinatorClient {
   readonly #cluster: ReplicationCluster
@@ -38,13 +35,9 @@ export class CoordinatorClient {
   }
 
   /** A timeout or disconnect is reported as COORDINATOR_NOT_AVAILABLE. */
-  send<T>(
-    timeoutMs: number,
-    command: Command<T>,
-    onResponse: (response: T | KafkaError) => void,
-  ): void {
+  send<T>(timeoutMs: number, command: Command<T>, onResponse: (response: Result<T>) => void): void {
     this.#connect((connection) => {
-      connection.send<{ readonly value: T | KafkaError }>(
+      connection.send<{ readonly value: Result<T> }>(
         timeoutMs,
         ({ groups }, _, respond) => {
           void groups?.execute(this.#groupId, command).then((value) => respond({ value }))
@@ -52,7 +45,7 @@ export class CoordinatorClient {
         (response) => {
           const value =
             response === undefined ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : response.value
-          if (rediscoveryErrors.has(value)) connection.close()
+          if (rediscoveryErrors.some((expected) => isError(value, expected))) connection.close()
           onResponse(value)
         },
       )
@@ -68,7 +61,7 @@ export class CoordinatorClient {
     }
     const { nodes, clock } = this.#cluster
     const bootstrap = new ClientConnection(this.#cluster, this.#random.pick(nodes), this.#random)
-    bootstrap.send<number | KafkaError>(
+    bootstrap.send<Result<number>>(
       findCoordinatorTimeoutMs,
       ({ groups }, _, respond) => void groups?.find(this.#groupId).then(respond),
       (coordinatorId) => {

@@ -5,7 +5,7 @@
 
 import type { SeededRandom } from '@naru/fakes'
 import type { GroupOffsets } from '@naru/group-coordinator'
-import { offsetsTopic } from '@naru/model'
+import { isError, offsetsTopic } from '@naru/model'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Workload } from '../replication/workload.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
@@ -65,7 +65,7 @@ export class GroupWorkload implements Workload {
       (coordinator, respond) => coordinator.fetchOffsets(groupId, respond),
       (offsets) => {
         client.close()
-        if ('code' in offsets) return
+        if (isError(offsets)) return
         for (const partition of partitions) {
           const offset = offsets.get(topic)?.get(partition)?.offset ?? 0n
           history.checkFetchedOffset(partition, {

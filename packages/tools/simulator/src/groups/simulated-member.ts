@@ -5,7 +5,7 @@
 
 import type { SeededRandom } from '@naru/fakes'
 import type { GroupOffsets, JoinedGroup, Outcomes, SyncedGroup } from '@naru/group-coordinator'
-import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result, zeroTopicId } from '@naru/model'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { type Command, CoordinatorClient } from './coordinator-client.ts'
 import type { GroupHistory, MemberIdentity } from './group-history.ts'
@@ -105,10 +105,10 @@ export class SimulatedMember {
       joinTimeoutMs,
       (coordinator, respond, now) => coordinator.joinGroup(request, respond, now),
       (response) => {
-        if (response === kafkaErrors.MEMBER_ID_REQUIRED) {
+        if (isError(response, kafkaErrors.MEMBER_ID_REQUIRED)) {
           this.#memberId = newMemberId
           this.#join()
-        } else if ('code' in response) this.#handleError(response)
+        } else if (isError(response)) this.#handleError(response)
         else {
           this.#memberId = response.memberId
           this.#generationId = response.generationId
@@ -133,7 +133,7 @@ export class SimulatedMember {
       joinTimeoutMs,
       (coordinator, respond, now) => coordinator.syncGroup(request, respond, now),
       (response) => {
-        if ('code' in response) this.#handleError(response)
+        if (isError(response)) this.#handleError(response)
         else {
           const partitions = [...response.assignment]
           this.#history.recordAssignment(this.#identity, partitions)
@@ -149,7 +149,7 @@ export class SimulatedMember {
       requestTimeoutMs,
       (coordinator, respond) => coordinator.fetchOffsets(this.#groupId, respond),
       (offsets) => {
-        if ('code' in offsets) {
+        if (isError(offsets)) {
           this.#schedule(retryBackoffMs, () => this.#fetch(partitions))
           return
         }
@@ -206,7 +206,7 @@ export class SimulatedMember {
       requestTimeoutMs,
       (coordinator, respond, now) => coordinator.commitOffsets(request, respond, now),
       (outcomes) => {
-        if ('code' in outcomes) this.#handleError(outcomes)
+        if (isError(outcomes)) this.#handleError(outcomes)
         else {
           this.#history.recordCommit(identity, positions, latestGeneration)
           this.#poll()
@@ -230,9 +230,14 @@ export class SimulatedMember {
   /** Rejoins after a membership or rebalance error; otherwise keeps consuming. */
   #handleError(error: KafkaError): void {
     const isFenced =
-      error === kafkaErrors.UNKNOWN_MEMBER_ID || error === kafkaErrors.ILLEGAL_GENERATION
-    if (error === kafkaErrors.UNKNOWN_MEMBER_ID) this.#memberId = ''
-    if (isFenced || error === kafkaErrors.REBALANCE_IN_PROGRESS || this.#positions === undefined) {
+      isError(error, kafkaErrors.UNKNOWN_MEMBER_ID) ||
+      isError(error, kafkaErrors.ILLEGAL_GENERATION)
+    if (isError(error, kafkaErrors.UNKNOWN_MEMBER_ID)) this.#memberId = ''
+    if (
+      isFenced ||
+      isError(error, kafkaErrors.REBALANCE_IN_PROGRESS) ||
+      this.#positions === undefined
+    ) {
       this.#schedule(retryBackoffMs, () => this.#join())
     } else this.#poll()
   }
@@ -240,7 +245,7 @@ export class SimulatedMember {
   #send<T>(
     timeoutMs: number,
     command: Command<T>,
-    onResponse: (response: T | KafkaError) => void,
+    onResponse: (response: Result<T>) => void,
   ): void {
     this.#coordinator.send(timeoutMs, command, (response) => {
       if (!this.#isClosed) onResponse(response)

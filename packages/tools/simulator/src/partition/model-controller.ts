@@ -8,13 +8,12 @@ import {
   decide,
   emptyImage,
   type PartitionImage,
-  type Rejection,
   type RequestOf,
   type ResponseOf,
   replay,
   supportedFeatures,
 } from '@naru/metadata'
-import { type NodeId, resourceTypes, topicConfigKey } from '@naru/model'
+import { type NodeId, type Result, resourceTypes, topicConfigKey } from '@naru/model'
 import { PartitionInvariants } from '../cluster/partition-invariants.ts'
 
 const topicName = 'orders'
@@ -67,7 +66,7 @@ export class ModelController {
     return this.views.length - 1
   }
 
-  run<T extends CommandType>(command: Command & { readonly type: T }): ResponseOf<T> | Rejection {
+  run<T extends CommandType>(command: Command & { readonly type: T }): Result<ResponseOf<T>> {
     const { image } = this
     this.#index++
     const { records, response } = decide<T>(image, command, {

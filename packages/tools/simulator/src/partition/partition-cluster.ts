@@ -1,8 +1,8 @@
 /** The controller, machines and in-flight messages of one partition, with its invariant checks. */
 import { max } from '@naru/base'
 import type { SeededRandom } from '@naru/fakes'
-import { type AlteredPartition, isRejection, supportedFeatures } from '@naru/metadata'
-import type { NodeId } from '@naru/model'
+import { type AlteredPartition, supportedFeatures } from '@naru/metadata'
+import { isError, type NodeId } from '@naru/model'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { idOf, ModelController } from './model-controller.ts'
 import { ModelMachine, type Process, type Stream } from './model-machine.ts'
@@ -217,7 +217,7 @@ export class PartitionCluster implements ReplicaDependencies {
       brokerEpoch,
       partitions: [request],
     })
-    const altered = isRejection(response) ? undefined : response.partitions[0]
+    const altered = isError(response) ? undefined : response.partitions[0]
     this.send({ to: 'proposer', from, pending, response: altered })
   }
 
@@ -244,7 +244,7 @@ export class PartitionCluster implements ReplicaDependencies {
       features: supportedFeatures,
       isPreviousSilent: true,
     })
-    if (isRejection(response)) return -1n
+    if (isError(response)) return -1n
     const { brokerEpoch } = response
     if (!this.#positions.has(brokerEpoch)) {
       this.#positions.set(brokerEpoch, this.controller.latestViewIndex)

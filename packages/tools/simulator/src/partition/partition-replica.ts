@@ -4,7 +4,7 @@
  */
 import { min } from '@naru/base'
 import { type AlteredPartition, isActive, type ProposedIsr } from '@naru/metadata'
-import { kafkaErrors, type NodeId } from '@naru/model'
+import { isError, kafkaErrors, type NodeId } from '@naru/model'
 import {
   type FollowerProgress,
   type IsrProposal,
@@ -203,7 +203,7 @@ export class PartitionReplica {
 
   deleteRecords(offset: bigint): void {
     const { leader, log } = this
-    if (leader === undefined || typeof leader.deletionTarget(offset) !== 'bigint') return
+    if (leader === undefined || isError(leader.deletionTarget(offset))) return
     log.advanceStartOffset(offset)
     leader.advanceLogStartOffset(log.startOffset)
   }
@@ -215,14 +215,14 @@ export class PartitionReplica {
     if (leader === undefined) return undefined
     const { id, request, tip } = message
     const response = leader.subscribe(request, log.epochs, this.#nowMs)
+    if (isError(response)) {
+      const isOutOfRange = response.name === 'OFFSET_OUT_OF_RANGE'
+      if (!isOutOfRange) return undefined
+      return { kind: 'outOfRange', id, base: log.endingAt(log.startOffset) }
+    }
     if (response.kind === 'diverging') {
       const { epoch, endOffset } = response
       return { kind: 'diverging', id, epoch, endOffset, base: log.endingAt(endOffset) }
-    }
-    if (response.kind === 'rejected') {
-      const isOutOfRange = response.error.name === 'OFFSET_OUT_OF_RANGE'
-      if (!isOutOfRange) return undefined
-      return { kind: 'outOfRange', id, base: log.endingAt(log.startOffset) }
     }
     if (response.kind === 'early') return undefined
     // After an unclean election, an empty log may start inside one of the leader's batches.

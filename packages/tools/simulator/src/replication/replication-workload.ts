@@ -5,7 +5,7 @@
 import { randomId } from '@naru/base'
 import type { SeededRandom } from '@naru/fakes'
 import type { Command } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import type { Acks } from '@naru/services'
 import type { TopicIdPartition } from './leader-cache.ts'
 import { deleteRecords } from './record-deletion.ts'
@@ -209,7 +209,7 @@ export class ReplicationWorkload {
     const changes = [{ name, operation: 'set', value }] as const
     if (isLowering) pendingMinIsrDecreases.push(topic)
     this.#submit({ type: 'alterTopicConfig', topic, changes, validateOnly: false }, (outcome) => {
-      const isKnown = !('error' in outcome) || outcome.error !== kafkaErrors.REQUEST_TIMED_OUT
+      const isKnown = !isError(outcome, kafkaErrors.REQUEST_TIMED_OUT)
       if (isLowering && isKnown)
         pendingMinIsrDecreases.splice(pendingMinIsrDecreases.indexOf(topic), 1)
     })

@@ -6,7 +6,7 @@
 import { BufferPool, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { SeededRandom } from '@naru/fakes'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { batchesOf, readBatchHeader } from '@naru/records'
 import { type FetchedPartition, FetchMemory, fetch } from '@naru/services'
 import { checkInvariant } from '../raft/raft-history.ts'
@@ -70,7 +70,7 @@ export class SimulatedConsumer {
       requestTimeoutMs,
       ({ partitions }, { process: clock, runtime }, done) => {
         const lookup = partitions?.getReplica(topic, partition)
-        const replica = lookup !== undefined && 'log' in lookup ? lookup : undefined
+        const replica = lookup !== undefined && !isError(lookup) ? lookup : undefined
         const isSameTopic = replica?.topicId === topicId
         const fetchPartition = {
           replica: isSameTopic ? replica : undefined,
@@ -107,7 +107,7 @@ export class SimulatedConsumer {
   }
 
   #handleFetchResponse(result: FetchedPartition | undefined): void {
-    if (result?.error === kafkaErrors.OFFSET_OUT_OF_RANGE) {
+    if (isError(result?.error, kafkaErrors.OFFSET_OUT_OF_RANGE)) {
       // Some clients reset their position on this error, even if a follower returned it.
       checkInvariant(
         this.#isDeleted,
@@ -162,7 +162,8 @@ export class SimulatedConsumer {
       requestTimeoutMs,
       ({ partitions }, _, done) => {
         const replica = partitions?.getLeader(topic, partition)
-        const isSameTopic = replica !== undefined && 'log' in replica && replica.topicId === topicId
+        const isSameTopic =
+          replica !== undefined && !isError(replica) && replica.topicId === topicId
         done(isSameTopic ? replica.leader?.logStartOffset : undefined)
       },
       (logStartOffset) => this.#handleStartOffset(logStartOffset),

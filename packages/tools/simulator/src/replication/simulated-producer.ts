@@ -4,7 +4,7 @@
  */
 
 import type { SeededRandom } from '@naru/fakes'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { type Acks, type ProduceResult, produce } from '@naru/services'
 import { checkInvariant } from '../raft/raft-history.ts'
@@ -25,14 +25,14 @@ export interface ProducerOptions {
   readonly maxInFlight: number
 }
 
-const retriable: ReadonlySet<KafkaError> = new Set([
+const retriable = [
   kafkaErrors.NOT_LEADER_OR_FOLLOWER,
   kafkaErrors.NOT_ENOUGH_REPLICAS,
   kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
   kafkaErrors.REQUEST_TIMED_OUT,
   kafkaErrors.KAFKA_STORAGE_ERROR,
   kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
-])
+]
 const produceTimeoutMs = 500
 const requestTimeoutMs = 800
 const retryBackoffMs = 20
@@ -104,7 +104,7 @@ export class SimulatedProducer {
         ({ partitions }, _, done) => {
           const { topic, topicId, partition } = this.name
           const replica = partitions?.getLeader(topic, partition)
-          if (replica === undefined || !('log' in replica)) return done(failure(replica))
+          if (replica === undefined || isError(replica)) return done(failure(replica))
           if (replica.topicId !== topicId) return done(failure(undefined))
           const request = { produceVersion: 9, acks, timeoutMs: produceTimeoutMs }
           produce(replica, { ...request, bytes: this.#encode(batch) }, done)
@@ -135,7 +135,7 @@ export class SimulatedProducer {
       this.#handleAck(batch, result.baseOffset)
       return
     }
-    if (result === undefined || result.error !== kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER) {
+    if (result === undefined || !isError(result.error, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)) {
       this.#leaderCache.invalidate()
     }
     const isStateLost = result !== undefined && this.#isStateLost(batch, result.error)
@@ -177,16 +177,17 @@ export class SimulatedProducer {
   #isStateLost({ first }: Batch, error: KafkaError): boolean {
     const { topicId, partition } = this.name
     const { isIdempotent, id } = this.options
-    if (!isIdempotent || error !== kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER) return false
+    if (!isIdempotent || !isError(error, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)) return false
     return this.#cluster.invariants.committedOf(topicId, partition).isDeleted(BigInt(id), first)
   }
 
   #checkRetriable(batch: Batch, error: KafkaError): void {
     const { isIdempotent, id } = this.options
     const isOldest = batch === this.#pending[0]
-    const followsPendingBatch = error === kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER && !isOldest
+    const followsPendingBatch =
+      isError(error, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER) && !isOldest
     checkInvariant(
-      followsPendingBatch || retriable.has(error),
+      followsPendingBatch || retriable.some((expected) => isError(error, expected)),
       'valid produce requests never fail with a fatal error',
       () =>
         `producer ${id} (idempotent ${isIdempotent}) got ${error.name} for sequence ${batch.first} (oldest ${isOldest})`,
