@@ -1,9 +1,10 @@
 /** Serves the real handlers over a fake cluster, for states that are hard to reach otherwise. */
 import { MemoryPool, silentLogger } from '@naru/base'
-import { createHandlers, type Ports } from '@naru/kafka-api'
+import { createRoutes, type Ports } from '@naru/kafka-api'
 import { emptyImage, supportedFeatures } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { Dispatcher, Listener } from '@naru/network'
+import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, tcpTransport } from '@naru/platform'
 import type { ClusterAdmin, FeatureUpdate, QuorumStatus, VoterKey } from '@naru/services'
 
@@ -30,7 +31,7 @@ export class FakeCluster implements ClusterAdmin, AsyncDisposable {
     const features = supportedFeatures
     const metadata = { image: this.image, lastIndex: 7n, features } as Ports['metadata']
     const ports: Partial<Ports> = { cluster: this, metadata, clock: systemClock }
-    const handlers = createHandlers(ports as Ports)
+    const routes = createRoutes(ports as Ports)
     this.#listener = new Listener({
       memory: new MemoryPool(256 << 20, systemClock),
       name: 'PLAINTEXT',
@@ -38,7 +39,7 @@ export class FakeCluster implements ClusterAdmin, AsyncDisposable {
       transport: tcpTransport,
       clock: systemClock,
       logger: silentLogger,
-      dispatcher: new Dispatcher({ handlers, logger: silentLogger }),
+      dispatcher: new Dispatcher({ routes, pipeline: new RequestPipeline(), logger: silentLogger }),
       limits,
     })
   }

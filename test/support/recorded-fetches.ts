@@ -1,7 +1,7 @@
 /** A client transport that records each Fetch request and its target broker. */
 import { type Address, ByteReader, type ByteSocket, type ByteTransport } from '@naru/base'
 import { tcpTransport } from '@naru/platform'
-import { apis, readRequestHeader, skipHeaderTags } from '@naru/protocol'
+import { apis, readHeaderTags, readRequestHeader } from '@naru/protocol'
 
 export interface RecordedFetch {
   readonly port: number
@@ -45,7 +45,7 @@ export class RecordedFetches {
     const reader = new ByteReader(frame, 4)
     const { apiKey, apiVersion } = readRequestHeader(reader)
     if (apiKey !== apis.fetch.key) return
-    if (apis.fetch.isFlexible(apiVersion)) skipHeaderTags(reader)
+    if (apis.fetch.isFlexible(apiVersion)) readHeaderTags(reader)
     const { rackId, topics } = apis.fetch.decodeRequest(reader, apiVersion)
     for (const { partitions } of topics) {
       for (const { currentLeaderEpoch, fetchOffset: offset } of partitions) {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import net from 'node:net'
 import { ByteReader, ByteWriter, FrameSplitter } from '@naru/base'
-import { type Api, hasResponseHeaderTags, skipHeaderTags, writeRequestHeader } from '@naru/protocol'
+import { type Api, hasResponseHeaderTags, readHeaderTags, writeRequestHeader } from '@naru/protocol'
 
 /** Why there is no response: the connection closed, or stayed silent until the timeout. */
 export type NoResponse = 'closed' | 'silent'
@@ -45,7 +45,7 @@ export class WireClient implements AsyncDisposable {
     const frame = await this.nextFrame()
     if (typeof frame === 'string') return frame
     const reader = new ByteReader(frame, 4)
-    if (hasResponseHeaderTags(api, apiVersion)) skipHeaderTags(reader)
+    if (hasResponseHeaderTags(api, apiVersion)) readHeaderTags(reader)
     return api.decodeResponse(reader, apiVersion)
   }
 

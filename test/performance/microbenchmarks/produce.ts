@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter } from '@naru/base'
 import { errorOf, zeroTopicId } from '@naru/model'
-import { apis, readRequestHeader, skipHeaderTags, writeRequestHeader } from '@naru/protocol'
+import { apis, readHeaderTags, readRequestHeader, writeRequestHeader } from '@naru/protocol'
 import { validateBatch } from '@naru/records'
 import { newBatch } from './batches.ts'
 import type { Microbenchmark } from './microbenchmark.ts'
@@ -25,7 +25,7 @@ export function produceBenchmarks(): Microbenchmark[] {
         for (let count = 0; count < batches; count++) {
           const reader = new ByteReader(request)
           readRequestHeader(reader)
-          skipHeaderTags(reader)
+          readHeaderTags(reader)
           apis.produce.decodeRequest(reader, apiVersion)
           const responses = [{ ...topic, partitionResponses: [partition] }]
           apis.produce.encodeResponse(new ByteWriter(), apiVersion, { ...response, responses })

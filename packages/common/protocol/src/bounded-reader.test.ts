@@ -2,7 +2,7 @@ import { ByteWriter } from '@naru/base'
 import { expect, it } from 'vitest'
 import { BoundedReader } from './bounded-reader.ts'
 import { apis } from './index.ts'
-import { skipHeaderTags } from './request-header.ts'
+import { readHeaderTags } from './request-header.ts'
 
 function decode(topics: number, nameBytes: number, partitions: number) {
   const topic = { name: 'n'.repeat(nameBytes), partitionIndexes: Array(partitions).fill(0) }
@@ -23,7 +23,7 @@ it('limits strings, and their repetition per element', () => {
 
 it('limits tagged fields in the header and in the body', () => {
   const manyTags = [0xff, 0xff, 0x7f]
-  expect(() => skipHeaderTags(new BoundedReader(Buffer.from(manyTags)))).toThrow('at most')
+  expect(() => readHeaderTags(new BoundedReader(Buffer.from(manyTags)))).toThrow('at most')
   const body = new BoundedReader(Buffer.from([1, ...manyTags]))
   expect(() => apis.describeProducers.decodeRequest(body, 0)).toThrow('at most')
 })

@@ -2,14 +2,15 @@ export type { Api, RequestOf, ResponseOf } from './api.ts'
 export { apis } from './apis/index.ts'
 export { BoundedReader } from './bounded-reader.ts'
 export { consumerAssignment, consumerSubscription } from './consumer-protocol.ts'
+export { errorResponse, type Outline } from './error-response.ts'
 export type { StoredGroupRecord } from './group-records/index.ts'
 export { decodeGroupRecord, encodeGroupRecord } from './group-records/index.ts'
 export { protocolPage } from './protocol-page.ts'
-export type { RequestHeader } from './request-header.ts'
+export type { ForwardedIdentity, HeaderTags, RequestHeader } from './request-header.ts'
 export {
   hasResponseHeaderTags,
+  readHeaderTags,
   readRequestHeader,
-  skipHeaderTags,
   writeRequestHeader,
 } from './request-header.ts'
 export type { Codec, Shape, Type, ValueOf } from './schema.ts'

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { apis } from './apis/index.ts'
 import {
   hasResponseHeaderTags,
+  readHeaderTags,
   readRequestHeader,
-  skipHeaderTags,
   writeRequestHeader,
 } from './request-header.ts'
 
@@ -31,15 +31,15 @@ test.each(['', '00', 'fffe', '0005616263', '7fff'])(
   },
 )
 
-test('skipHeaderTags() leaves the reader at the body', () => {
+test('readHeaderTags() leaves the reader at the body', () => {
   const reader = new ByteReader(Buffer.from('010502010263', 'hex'))
-  skipHeaderTags(reader)
+  readHeaderTags(reader)
   expect(reader.int8()).toBe(0x63)
 })
 
-test('skipHeaderTags() rejects truncated tags', () => {
+test('readHeaderTags() rejects truncated tags', () => {
   for (const hex of ['', '01', '0105', '010502', '01050201', 'ffffffff0f']) {
-    expect(() => skipHeaderTags(new ByteReader(Buffer.from(hex, 'hex')))).toThrow(DecodeError)
+    expect(() => readHeaderTags(new ByteReader(Buffer.from(hex, 'hex')))).toThrow(DecodeError)
   }
 })
 
@@ -53,14 +53,14 @@ test('writeRequestHeader() ends flexible versions with an empty tag section (KIP
   expect(hexOf(8)).toBe('00030008fffffff90002c3bc')
 })
 
-test('skipHeaderTags() reports whether the response may be sent out of order', () => {
+test('readHeaderTags() reports whether the response may be sent out of order', () => {
   const isUnordered = (header: { isUnordered?: boolean }) => {
     const writer = new ByteWriter()
     const rest = { apiVersion: 12, correlationId: 1, clientId: 'a' }
     writeRequestHeader(writer, apis.metadata, { ...rest, ...header })
     const reader = new ByteReader(writer.finish())
     readRequestHeader(reader)
-    const result = skipHeaderTags(reader)
+    const result = readHeaderTags(reader).isUnordered
     expect(reader.remaining).toBe(0)
     return result
   }

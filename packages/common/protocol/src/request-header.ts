@@ -1,4 +1,4 @@
-import { type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
+import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import type { Api } from './api.ts'
 import { BoundedReader } from './bounded-reader.ts'
 import { readClientString } from './schema.ts'
@@ -9,6 +9,22 @@ const apiVersionsKey = 18
  * brokers skip the tag and respond in order.
  */
 const unorderedTag = 0x6e61
+/**
+ * A Naru extension of ApiVersions: the connection's later requests are sent on behalf of a caller.
+ * It applies to the connection because some APIs, such as OffsetDelete, have no tagged fields.
+ */
+const forwardedForTag = 0x6e62
+
+/** The caller for whom a broker forwards requests, as in the Envelope request of KIP-590. */
+export interface ForwardedIdentity {
+  readonly principal: string
+  readonly clientAddress: string
+}
+
+export interface HeaderTags {
+  isUnordered?: boolean
+  forwardedFor?: ForwardedIdentity | undefined
+}
 
 export interface RequestHeader {
   readonly apiKey: number
@@ -29,22 +45,40 @@ export function readRequestHeader(reader: ByteReader): RequestHeader {
   return { apiKey, apiVersion, correlationId, clientId }
 }
 
-/** Skips the tagged fields of header v2. Returns whether the response may be sent out of order. */
-export function skipHeaderTags(reader: ByteReader): boolean {
-  let isUnordered = false
+/** Reads the tagged fields of a flexible header, skipping unknown ones. */
+export function readHeaderTags(reader: ByteReader): HeaderTags {
+  const tags: HeaderTags = { isUnordered: false, forwardedFor: undefined }
   const count = reader.unsignedVarint()
   BoundedReader.countElements(reader, count)
   for (let i = 0; i < count; i++) {
-    if (reader.unsignedVarint() === unorderedTag) isUnordered = true
-    reader.advance(reader.unsignedVarint())
+    const tag = reader.unsignedVarint()
+    const size = reader.unsignedVarint()
+    if (tag === unorderedTag) tags.isUnordered = true
+    if (tag === forwardedForTag) tags.forwardedFor = decodeIdentity(reader.bytes(size))
+    else reader.advance(size)
   }
-  return isUnordered
+  return tags
+}
+
+function decodeIdentity(bytes: Buffer): ForwardedIdentity {
+  const reader = new ByteReader(bytes)
+  const principal = readClientString(reader, reader.uint16())
+  return { principal, clientAddress: readClientString(reader, reader.uint16()) }
+}
+
+function encodeIdentity({ principal, clientAddress }: ForwardedIdentity): Buffer {
+  const writer = new ByteWriter(64)
+  for (const text of [principal, clientAddress]) {
+    writer.uint16(Buffer.byteLength(text))
+    writer.utf8(text)
+  }
+  return writer.finish()
 }
 
 export function writeRequestHeader<Q, R>(
   writer: ByteWriter,
   api: Api<Q, R>,
-  header: { apiVersion: number; correlationId: number; clientId: string; isUnordered?: boolean },
+  header: { apiVersion: number; correlationId: number; clientId: string } & HeaderTags,
 ): void {
   writer.int16(api.key)
   writer.int16(header.apiVersion)
@@ -52,12 +86,18 @@ export function writeRequestHeader<Q, R>(
   writer.int16(Buffer.byteLength(header.clientId))
   writer.utf8(header.clientId)
   if (!api.isFlexible(header.apiVersion)) return
-  if (header.isUnordered === true) {
-    writer.unsignedVarint(1)
+  const { isUnordered = false, forwardedFor } = header
+  writer.unsignedVarint(Number(isUnordered) + Number(forwardedFor !== undefined))
+  if (isUnordered) {
     writer.unsignedVarint(unorderedTag)
+    writer.unsignedVarint(0)
   }
-  // Either the tag count, or the size of the unordered tag's empty payload.
-  writer.unsignedVarint(0)
+  if (forwardedFor !== undefined) {
+    const identity = encodeIdentity(forwardedFor)
+    writer.unsignedVarint(forwardedForTag)
+    writer.unsignedVarint(identity.length)
+    writer.bytes(identity)
+  }
 }
 
 /**

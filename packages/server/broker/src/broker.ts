@@ -3,6 +3,7 @@
 import type { Address } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { RequestGate } from '@naru/network'
+import { RequestPipeline } from '@naru/pipeline'
 import {
   BrokerHealth,
   defaultTopicConfig,
@@ -53,7 +54,8 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
   const components: BrokerComponents = {}
   const resources = createResources(options, () => components.dynamicConfig ?? options.config)
   const memory = createMemoryPool(options.config, options.clock)
-  return startBroker({ ...options, ...resources, memory }, components)
+  const pipeline = new RequestPipeline(options)
+  return startBroker({ ...options, ...resources, memory, pipeline }, components)
 }
 
 async function startBroker(options: BrokerContext, components: BrokerComponents): Promise<Broker> {

@@ -9,13 +9,14 @@ import type {
 } from '@naru/base'
 import type { Compactor } from '@naru/log'
 import type { SupportedFeature } from '@naru/metadata'
+import type { PipelineOptions, RequestPipeline } from '@naru/pipeline'
 import type { GroupCoordinators, MetadataWatches, Partitions, ReplicaLogEnds } from '@naru/services'
 import type { BrokerConfig } from './config/config.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { Replication } from './replication.ts'
 import type { Resources } from './resources/resources.ts'
 
-export interface BrokerOptions {
+export interface BrokerOptions extends PipelineOptions {
   readonly config: BrokerConfig
   readonly clock: Clock
   readonly random: Random
@@ -40,6 +41,7 @@ export interface BrokerOptions {
 /** The options plus the resources shared by all broker components. */
 export interface BrokerContext extends BrokerOptions, Resources {
   readonly memory: MemoryPool
+  readonly pipeline: RequestPipeline
 }
 
 /** Late-bound components: requests from other brokers can arrive before they are created. */

@@ -1,4 +1,4 @@
-import { BatchExecutor, createHandlers } from '@naru/kafka-api'
+import { BatchExecutor, createRoutes } from '@naru/kafka-api'
 import { replicaSelectors } from '@naru/model'
 import { Dispatcher, type RequestGate } from '@naru/network'
 import {
@@ -25,7 +25,7 @@ export function createDispatcher(
   const slots = config.number('max.incremental.fetch.session.cache.slots')
   const topics = new Topics({ metadata, random })
   const isRackAware = config.text('replica.selector.class') === replicaSelectors.rackAware
-  const handlers = createHandlers({
+  const routes = createRoutes({
     nodeId: config.nodeId,
     clock,
     memory: options.memory,
@@ -51,6 +51,11 @@ export function createDispatcher(
       maxFetchBytes: config.number('fetch.max.bytes'),
       maxDescribedPartitions: config.number('max.request.partition.size.limit'),
     },
-  }).map((handler) => gate.guard(handler))
-  return new Dispatcher({ handlers, logger: logger.child('network') })
+  }).map((route) => gate.guard(route))
+  return new Dispatcher({
+    routes,
+    pipeline: options.pipeline,
+    interBrokerListener: config.interBrokerListener,
+    logger: logger.child('network'),
+  })
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import net from 'node:net'
 import { silentLogger, unlimitedConnections } from '@naru/base'
+import { RequestPipeline } from '@naru/pipeline'
 import type { HealthReport } from '@naru/services'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Health } from './health-paths.ts'
@@ -29,7 +30,13 @@ beforeEach(async () => {
     stopSafety: () => reports.stopSafety(),
   }
   const address = { host: '127.0.0.1', port: 0 }
-  api = await createHttpApi({ address, health, quota: unlimitedConnections, logger: silentLogger })
+  api = await createHttpApi({
+    address,
+    health,
+    quota: unlimitedConnections,
+    pipeline: new RequestPipeline(),
+    logger: silentLogger,
+  })
 })
 
 afterEach(() => api[Symbol.asyncDispose]())
@@ -92,6 +99,7 @@ it('fails with EADDRINUSE when the port is taken', async () => {
     address: api.address,
     health: reports,
     quota: unlimitedConnections,
+    pipeline: new RequestPipeline(),
     logger: silentLogger,
   }
   await expect(createHttpApi(options)).rejects.toMatchObject({ code: 'EADDRINUSE' })

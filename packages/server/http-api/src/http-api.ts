@@ -1,8 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createRequire } from 'node:module'
 import { type Address, admitSocket, type ConnectionQuota, type Logger } from '@naru/base'
+import { kafkaErrors } from '@naru/model'
+import { type Denial, type RequestPipeline, throttleTimeHeader } from '@naru/pipeline'
 import { listenOn } from '@naru/platform'
-import { type Health, healthPaths } from './health-paths.ts'
+import { type Health, type HealthRoute, healthPaths } from './health-paths.ts'
 
 /** An ESM import evaluates every lazy export, including WebSocket, which adds 90 ms to startup. */
 const { createServer }: typeof import('node:http') = createRequire(import.meta.url)('node:http')
@@ -12,6 +14,7 @@ export interface HttpApiOptions {
   readonly address: Address
   readonly quota: ConnectionQuota
   readonly health: Health
+  readonly pipeline: RequestPipeline
   readonly logger: Logger
 }
 
@@ -30,6 +33,7 @@ export async function createHttpApi({
   address,
   quota,
   health,
+  pipeline,
   logger,
 }: HttpApiOptions): Promise<HttpApi> {
   const { maxHeaderBytes, requestTimeoutMs } = limits
@@ -37,7 +41,7 @@ export async function createHttpApi({
   const established = new WeakSet<object>()
   const server = createServer(options, (request, response) => {
     established.add(request.socket)
-    handleRequest(health, request, response).catch((error: unknown) => {
+    handleRequest({ health, pipeline }, request, response).catch((error: unknown) => {
       logger.error('http-failed', { path: request.url, err: error })
       response.destroy()
     })
@@ -53,27 +57,65 @@ export async function createHttpApi({
   }
 }
 
+interface Reply {
+  readonly statusCode: number
+  readonly body: object
+  readonly headers?: Readonly<Record<string, string>>
+}
+
 async function handleRequest(
-  health: Health,
+  { health, pipeline }: Pick<HttpApiOptions, 'health' | 'pipeline'>,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const path = request.url?.replace(/\?.*/s, '') ?? ''
-  const report = Object.hasOwn(healthPaths, path) ? healthPaths[path] : undefined
-  if (report === undefined) {
-    send(response, 404, { paths: Object.keys(healthPaths) })
-  } else if (request.method !== 'GET' && request.method !== 'HEAD') {
-    response.setHeader('allow', 'GET, HEAD')
-    send(response, 405, {})
-  } else {
-    const { isHealthy, ...body } = await report(health)
-    send(response, isHealthy ? 200 : 503, body)
+  const path = request.url?.split('?', 1)[0] ?? ''
+  const route = Object.hasOwn(healthPaths, path) ? healthPaths[path] : undefined
+  const context = pipeline.contextOf({
+    protocol: 'http',
+    listener: 'naru.http',
+    clientAddress: request.socket.remoteAddress ?? '',
+    header: (name) => request.headersDistinct[name]?.[0],
+  })
+  const exchange = pipeline.begin({
+    protocol: 'http',
+    // Clients must not be able to invent API names, which interceptors may use as keys.
+    api: route === undefined ? 'unknown' : path,
+    context,
+    actions: () => route?.actions() ?? [],
+  })
+  try {
+    const reply = exchange.denial ? deny(exchange.denial) : await serve(health, route, request)
+    exchange.complete(reply.statusCode === 200 ? 'completed' : 'failed')
+    if (exchange.throttleTimeMs > 0) response.setHeader(throttleTimeHeader, exchange.throttleTimeMs)
+    send(response, reply)
+  } catch (error) {
+    exchange.complete('failed')
+    throw error
   }
 }
 
-function send(response: ServerResponse, statusCode: number, body: object): void {
+async function serve(
+  health: Health,
+  route: HealthRoute | undefined,
+  { method }: IncomingMessage,
+): Promise<Reply> {
+  if (route === undefined) return { statusCode: 404, body: { paths: Object.keys(healthPaths) } }
+  if (method !== 'GET' && method !== 'HEAD') {
+    return { statusCode: 405, body: {}, headers: { allow: 'GET, HEAD' } }
+  }
+  const { isHealthy, ...body } = await route.check(health)
+  return { statusCode: isHealthy ? 200 : 503, body }
+}
+
+function deny({ error, message }: Denial): Reply {
+  const statusCode = error === kafkaErrors.THROTTLING_QUOTA_EXCEEDED ? 429 : 403
+  return { statusCode, body: { error: error.name, message } }
+}
+
+function send(response: ServerResponse, { statusCode, body, headers }: Reply): void {
   // Probe results must not be cached, and keep-alive connections would delay shutdown.
   response.writeHead(statusCode, {
+    ...headers,
     'content-type': 'application/json',
     'cache-control': 'no-store',
     connection: 'close',

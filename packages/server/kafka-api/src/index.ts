@@ -1,3 +1,3 @@
 export { BatchExecutor } from './batch-executor.ts'
-export { createHandlers } from './handlers/index.ts'
 export type { Ports } from './ports.ts'
+export { createRoutes } from './routes.ts'

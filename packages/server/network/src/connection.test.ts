@@ -1,11 +1,20 @@
 // Tests ordering, limits and malformed input over an in-memory socket.
 import { type ByteSocket, ByteWriter, MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
+import { RequestPipeline } from '@naru/pipeline'
 import { apis, writeRequestHeader } from '@naru/protocol'
 import { describe, expect, it } from 'vitest'
 import { Connection } from './connection.ts'
 import { Dispatcher } from './dispatcher.ts'
-import { defineHandler, type Handler, type RequestContext } from './handler.ts'
+import { defineHandler, type Handler, type HandlerContext } from './handler.ts'
+
+const newSession = () => ({
+  listener: 'L',
+  clientAddress: 'h',
+  principal: undefined,
+  isForwarded: false,
+})
+const toRoute = (handler: Handler) => ({ ...handler, actions: () => [], deny: () => ({}) })
 
 type Events = Parameters<ByteSocket['handle']>[0]
 
@@ -86,7 +95,7 @@ function connect({
   responseKiB = 0,
   requestMs = 0,
 } = {}) {
-  const contexts: RequestContext[] = []
+  const contexts: HandlerContext[] = []
   const topics = Array.from({ length: responseKiB }, () => ({
     name: 'x'.repeat(1024),
     partitions: [],
@@ -95,7 +104,7 @@ function connect({
   const started: number[] = []
   let serial = 0
   const sent: number[] = []
-  const deferResponse = <R>(response: R, context: RequestContext) =>
+  const deferResponse = <R>(response: R, context: HandlerContext) =>
     new Promise<R>((resolve) => {
       const id = serial++
       contexts.push(context)
@@ -106,17 +115,20 @@ function connect({
   const handlers: Handler[] = [
     defineHandler(
       apis.produce,
-      (_, context) =>
-        deferResponse({ responses: [], throttleTimeMs: 0, nodeEndpoints: [] }, context),
+      (_, context) => deferResponse({ responses: [], nodeEndpoints: [] }, context),
       {
         isPipelined: true,
       },
     ) as Handler,
     defineHandler(apis.deleteRecords, (_, context) =>
-      deferResponse({ throttleTimeMs: 0, topics }, context),
+      deferResponse({ topics }, context),
     ) as Handler,
   ]
-  const dispatcher = new Dispatcher({ handlers, logger: silentLogger })
+  const dispatcher = new Dispatcher({
+    routes: handlers.map(toRoute),
+    pipeline: new RequestPipeline(),
+    logger: silentLogger,
+  })
   const socket = new FakeSocket()
   /** Whether the socket was paused each time work was deferred to the next event-loop tick. */
   const pausedBetweenTicks: boolean[] = []
@@ -137,8 +149,7 @@ function connect({
       monotonic: () => started.length * requestMs,
       setImmediate: (callback) => immediates.push(callback),
     }),
-    id: 1,
-    listener: 'PLAINTEXT',
+    session: newSession(),
     maxRequestBytes,
     maxInFlightBytes: 50_000,
     onClose: () => closed++,
@@ -411,17 +422,18 @@ it('responds to an unsupported ApiVersions version with the supported range in v
       throw new Error('Handler must not be called')
     }) as Handler,
   ]
-  const dispatcher = new Dispatcher({ handlers, logger: silentLogger })
+  const dispatcher = new Dispatcher({
+    routes: handlers.map(toRoute),
+    pipeline: new RequestPipeline(),
+    logger: silentLogger,
+  })
   const frame = Buffer.from([0, 18, 0, 99, 0, 0, 0, 5, 0xff, 0xff])
   const context = {
-    connectionId: 1,
-    listener: 'L',
-    clientHost: 'h',
     onClose() {},
     attachToResponse() {},
     retainRequest: () => () => {},
   }
-  const response = Buffer.concat(dispatcher.prepare(frame).start(context) as Buffer[])
+  const response = Buffer.concat(dispatcher.prepare(frame, newSession()).start(context) as Buffer[])
   expect(response.readInt32BE(4)).toBe(5)
   expect(response.readInt16BE(8)).toBe(35)
   expect([...response.subarray(10)]).toEqual([0, 0, 0, 1, 0, 18, 0, 0, 0, 4])

@@ -8,9 +8,9 @@ import {
   type MemoryPool,
   type TimeSlicer,
 } from '@naru/base'
-import type { Dispatcher, Outcome } from './dispatcher.ts'
+import type { Dispatcher, Outcome, Session } from './dispatcher.ts'
 import { closeConnection } from './handler.ts'
-import { RequestPipeline } from './request-pipeline.ts'
+import { InFlightRequests } from './in-flight-requests.ts'
 import { RequestReader } from './request-reader.ts'
 import { type ResponseResources, ResponseWriter } from './response-writer.ts'
 
@@ -22,8 +22,7 @@ export interface ConnectionOptions {
   /** Shared by the connections of a listener. */
   readonly slicer: TimeSlicer
   readonly logger: Logger
-  readonly id: number
-  readonly listener: string
+  readonly session: Session
   readonly maxRequestBytes: number
   /** Bytes of in-flight requests that this connection may hold. */
   readonly maxInFlightBytes: number
@@ -34,13 +33,13 @@ export interface ConnectionOptions {
 type State = 'open' | 'draining' | 'closing' | 'closed'
 
 /**
- * One client connection: moves requests from the reader through the pipeline to the writer, and
+ * One client connection: moves requests from the reader through the handlers to the writer, and
  * pauses the socket while any of them is full.
  */
 export class Connection implements MemoryHolder<MemoryKind> {
   readonly #options: ConnectionOptions
   readonly #reader: RequestReader
-  readonly #pipeline: RequestPipeline
+  readonly #requests: InFlightRequests
   readonly #writer: ResponseWriter
   readonly #unwatch: () => void
   #state: State = 'open'
@@ -50,15 +49,14 @@ export class Connection implements MemoryHolder<MemoryKind> {
   #isDeferred = false
 
   constructor(options: ConnectionOptions) {
-    const { socket, memory, id, listener } = options
+    const { socket, memory } = options
     this.#options = options
     this.#reader = new RequestReader({
       memory,
       maxRequestBytes: options.maxRequestBytes,
       onReady: () => this.#read(),
     })
-    this.#pipeline = new RequestPipeline({
-      origin: { connectionId: id, listener, clientHost: socket.remote.host },
+    this.#requests = new InFlightRequests({
       maxInFlightBytes: options.maxInFlightBytes,
       onOutcome: (outcome, resources) => this.#respond(outcome, resources),
       onCapacity: () => this.#scheduleFlush(),
@@ -82,7 +80,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
 
   /** Whether the client is waiting for the broker. */
   get isBusy(): boolean {
-    return !this.#pipeline.isEmpty || this.#reader.isWaitingForMemory
+    return !this.#requests.isEmpty || this.#reader.isWaitingForMemory
   }
 
   /** Whether the broker is waiting for the client to read. */
@@ -92,7 +90,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
 
   heldBytes(kind: MemoryKind): number {
     if (kind === 'response') return this.#writer.heldBytes
-    return this.#reader.heldBytes(kind) + this.#pipeline.heldBytes(kind)
+    return this.#reader.heldBytes(kind) + this.#requests.heldBytes(kind)
   }
 
   evict(): void {
@@ -106,7 +104,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
     this.#state = 'draining'
     this.#options.socket.pause()
     this.#reader.close()
-    this.#pipeline.interrupt()
+    this.#requests.interrupt()
     this.#flush()
   }
 
@@ -146,7 +144,8 @@ export class Connection implements MemoryHolder<MemoryKind> {
     try {
       next = this.#reader.next()
       if (next === undefined) return false
-      this.#pipeline.add(this.#options.dispatcher.prepare(next.frame), next.reservation)
+      const { dispatcher, session } = this.#options
+      this.#requests.add(dispatcher.prepare(next.frame, session), next.reservation)
       return true
     } catch (error) {
       next?.reservation.release()
@@ -160,7 +159,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   #reject(error: DecodeError): void {
     this.#warn('invalid-request', error.message)
     if (this.#state !== 'open') return
-    if (this.#pipeline.isEmpty && this.#writer.isFlushed) this.reset()
+    if (this.#requests.isEmpty && this.#writer.isFlushed) this.reset()
     else this.end()
   }
 
@@ -168,9 +167,9 @@ export class Connection implements MemoryHolder<MemoryKind> {
     while (
       this.#isResponding &&
       !this.#writer.isBlocked &&
-      !this.#pipeline.isEmpty &&
+      !this.#requests.isEmpty &&
       this.#hasTime() &&
-      this.#pipeline.startNext()
+      this.#requests.startNext()
     );
   }
 
@@ -202,7 +201,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
     this.#startRequests()
     this.#updatePause()
     if (this.#reader.hasBacklog) this.#scheduleRead()
-    if (this.#state === 'draining' && this.#pipeline.isEmpty) this.#state = 'closing'
+    if (this.#state === 'draining' && this.#requests.isEmpty) this.#state = 'closing'
     if (this.#state === 'closing' && this.#writer.isFlushed) this.#options.socket.end()
   }
 
@@ -221,7 +220,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   get #isFull(): boolean {
-    return this.#pipeline.isFull || this.#writer.isBlocked
+    return this.#requests.isFull || this.#writer.isBlocked
   }
 
   #updatePause(): void {
@@ -241,9 +240,9 @@ export class Connection implements MemoryHolder<MemoryKind> {
   /** A producer with acks=0 may disconnect while its requests are still queued. */
   #startLastWrites(): void {
     this.#state = 'closing'
-    this.#pipeline.interrupt()
+    this.#requests.interrupt()
     this.#reader.stopWaiting()
-    do this.#pipeline.abandon({ startWrites: true })
+    do this.#requests.abandon({ startWrites: true })
     while (this.#acceptNext())
   }
 
@@ -251,13 +250,13 @@ export class Connection implements MemoryHolder<MemoryKind> {
     this.#state = 'closed'
     this.#unwatch()
     this.#reader.close()
-    this.#pipeline.interrupt()
-    this.#pipeline.abandon({ startWrites: false })
+    this.#requests.interrupt()
+    this.#requests.abandon({ startWrites: false })
     this.#writer.close()
   }
 
   #warn(event: string, reason: string): void {
-    const { logger, listener } = this.#options
-    logger.warn(event, { client: this.remoteHost, listener, reason })
+    const { logger, session } = this.#options
+    logger.warn(event, { client: this.remoteHost, listener: session.listener, reason })
   }
 }

@@ -1,150 +1,239 @@
-/**
- * The request path shared by all APIs: parse the header, check the version, decode, handle, encode.
- */
+/** The path of every Kafka request: decode, pass the request pipeline, handle, encode. */
 import { ByteWriter, DecodeError, type Logger } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
+import { type Exchange, onCluster, type Principal, type RequestPipeline } from '@naru/pipeline'
 import {
   apis,
   BoundedReader,
+  type ForwardedIdentity,
   hasResponseHeaderTags,
   type RequestHeader,
+  readHeaderTags,
   readRequestHeader,
-  skipHeaderTags,
 } from '@naru/protocol'
 import {
   closeConnection,
-  type Handler,
+  type HandlerContext,
   type HandlerResult,
   noResponse,
-  type RequestContext,
+  type RequestHooks,
   RequestLimitError,
+  type Route,
 } from './handler.ts'
 
 /** The chunks of a framed response, undefined for no response, or `closeConnection`. */
 export type Outcome = Buffer[] | undefined | typeof closeConnection
 
+/** The identity of a connection. */
+export interface Session {
+  readonly listener: string
+  /** Undefined until the first request. */
+  principal: Principal | undefined
+  clientAddress: string
+  isForwarded: boolean
+}
+
 export interface Dispatch {
   /** Whether the request may start before earlier requests have completed. */
   readonly isPipelined: boolean
-  /**
-   * Whether the response may be sent out of order. Requires a client opt-in and a pipelined API.
-   */
+  /** Whether the response may be sent out of order. Requires a client opt-in. */
   readonly isUnordered: boolean
-  start(context: Omit<RequestContext, 'apiVersion' | 'clientId'>): Outcome | Promise<Outcome>
+  start(hooks: RequestHooks): Outcome | Promise<Outcome>
 }
 
-export class Dispatcher {
-  readonly #handlers = new Map<number, Handler>()
-  readonly #logger: Logger
+export interface DispatcherOptions {
+  readonly routes: readonly Route[]
+  readonly pipeline: RequestPipeline
+  /** The only listener that accepts forwarded identities. */
+  readonly interBrokerListener?: string
+  readonly logger: Logger
+}
 
-  constructor(options: {
-    handlers: readonly Handler[]
-    logger: Logger
-  }) {
-    for (const handler of options.handlers) this.#handlers.set(handler.api.key, handler)
-    this.#logger = options.logger
+interface Call {
+  readonly route: Route
+  readonly header: RequestHeader
+  readonly request: unknown
+  readonly requestBytes: number
+  readonly session: Session
+  readonly forwardedFor: ForwardedIdentity | undefined
+}
+
+/** These hold memory for as long as the client chooses, so a connection runs one at a time. */
+const longPolls = new Set([apis.fetch.key, apis.joinGroup.key, apis.syncGroup.key])
+
+export class Dispatcher {
+  readonly #routes: ReadonlyMap<number, Route>
+  readonly #options: DispatcherOptions
+
+  constructor(options: DispatcherOptions) {
+    this.#routes = new Map(options.routes.map((route) => [route.api.key, route]))
+    this.#options = options
   }
 
   /**
    * Decodes a request. Throws DecodeError if the only valid reaction is to close the connection.
    */
-  prepare(frame: Buffer): Dispatch {
+  prepare(frame: Buffer, session: Session): Dispatch {
     const reader = new BoundedReader(frame)
     const header = readRequestHeader(reader)
-    const handler = this.#handlers.get(header.apiKey)
-    if (handler === undefined) throw new DecodeError(`Unsupported API key ${header.apiKey}`)
-    if (!handler.api.has(header.apiVersion)) {
-      if (handler.api.key === apis.apiVersions.key) return unsupportedApiVersions(header)
-      const version = `${handler.api.name} version ${header.apiVersion}`
-      throw new DecodeError(
-        `${version} is not supported, expected ${handler.api.minVersion} to ${handler.api.maxVersion}`,
-      )
-    }
-    const { isPipelined } = handler
-    const isUnordered =
-      handler.api.isFlexible(header.apiVersion) && skipHeaderTags(reader) && isPipelined
-    const request = handler.api.decodeRequest(reader, header.apiVersion)
+    const route = this.#routes.get(header.apiKey)
+    if (route === undefined) throw new DecodeError(`Unsupported API key ${header.apiKey}`)
+    const { api, isPipelined } = route
+    const requestBytes = frame.length
+    if (!api.has(header.apiVersion))
+      return this.#prepareUnsupported({ route, header, requestBytes, session })
+    const tags = api.isFlexible(header.apiVersion) ? readHeaderTags(reader) : undefined
+    const forwardedFor = tags?.forwardedFor
+    if (forwardedFor !== undefined) this.#validateForwarding(header, session)
+    const request = api.decodeRequest(reader, header.apiVersion)
+    const call = { route, header, request, requestBytes, session, forwardedFor }
+    // A forwarding connection multiplexes independent calls.
+    const mayReorder = isPipelined || (session.isForwarded && !longPolls.has(api.key))
     return {
       isPipelined,
-      isUnordered,
-      start: (context) => this.#start(handler, { header, request, context }),
+      isUnordered: mayReorder && tags?.isUnordered === true,
+      start: (hooks) => this.#start(call, hooks),
     }
   }
 
-  #start(
-    handler: Handler,
-    call: {
-      header: RequestHeader
-      request: unknown
-      context: Omit<RequestContext, 'apiVersion' | 'clientId'>
-    },
-  ): Outcome | Promise<Outcome> {
-    const { header, request } = call
-    const context: RequestContext = {
-      ...call.context,
-      apiVersion: header.apiVersion,
-      clientId: header.clientId ?? '',
+  /** Only ApiVersions gets a response: in v0, which every client can decode (KIP-511). */
+  #prepareUnsupported(unsupported: Omit<Call, 'request' | 'forwardedFor'>): Dispatch {
+    const { route, header } = unsupported
+    const { key: apiKey, name, minVersion, maxVersion } = route.api
+    if (apiKey !== apis.apiVersions.key) {
+      throw new DecodeError(
+        `${name} version ${header.apiVersion} is not supported, expected ${minVersion} to ${maxVersion}`,
+      )
     }
+    const handle = () => ({
+      errorCode: kafkaErrors.UNSUPPORTED_VERSION.code,
+      apiKeys: [{ apiKey, minVersion, maxVersion }],
+    })
+    const call = {
+      ...unsupported,
+      route: { ...route, handle },
+      header: { ...header, apiVersion: 0 },
+      request: {},
+      forwardedFor: undefined,
+    }
+    return { isPipelined: false, isUnordered: false, start: (hooks) => this.#start(call, hooks) }
+  }
+
+  #validateForwarding({ apiKey }: RequestHeader, { listener }: Session): void {
+    if (listener === this.#options.interBrokerListener && apiKey === apis.apiVersions.key) return
+    throw new DecodeError(
+      `A forwarded identity requires ApiVersions on the inter-broker listener, got API key ${apiKey} on ${listener}`,
+    )
+  }
+
+  #start(call: Call, hooks: RequestHooks): Outcome | Promise<Outcome> {
+    const { route, header, request } = call
     try {
-      const response = handler.handle(request, context)
-      if (!(response instanceof Promise)) return encode(handler, header, response)
-      return response
-        .then((value) => encode(handler, header, value))
-        .catch((error: unknown) => this.#handleError(handler, header, error))
+      const context = this.#contextOf(call, hooks)
+      const exchange = this.#options.pipeline.begin({
+        protocol: 'kafka',
+        api: route.api.name,
+        context,
+        requestBytes: call.requestBytes,
+        actions: () =>
+          call.forwardedFor
+            ? [onCluster('CLUSTER_ACTION')]
+            : route.actions(request, header.apiVersion),
+      })
+      return this.#respond(call, context, exchange)
     } catch (error) {
-      return this.#handleError(handler, header, error)
+      return this.#handleError(call, error)
     }
   }
 
-  /** Logs an uncaught handler error and closes the connection, which makes the client retry. */
-  #handleError(handler: Handler, header: RequestHeader, error: unknown): Outcome {
+  #contextOf({ session, header }: Call, hooks: RequestHooks): HandlerContext {
+    const { listener, clientAddress, isForwarded } = session
+    session.principal ??= this.#options.pipeline.principalOf({
+      protocol: 'kafka',
+      listener,
+      clientAddress,
+    })
+    return {
+      principal: session.principal,
+      clientId: header.clientId ?? '',
+      clientAddress,
+      listener,
+      isForwarded,
+      apiVersion: header.apiVersion,
+      onClose: hooks.onClose,
+      attachToResponse: hooks.attachToResponse,
+      retainRequest: hooks.retainRequest,
+    }
+  }
+
+  #respond(call: Call, context: HandlerContext, exchange: Exchange): Outcome | Promise<Outcome> {
+    try {
+      const result = invoke(call, context, exchange)
+      if (!(result instanceof Promise)) return complete(call, exchange, result)
+      return result
+        .then((value) => complete(call, exchange, value))
+        .catch((error: unknown) => this.#handleError(call, error, exchange))
+    } catch (error) {
+      return this.#handleError(call, error, exchange)
+    }
+  }
+
+  /** Logs an uncaught error and closes the connection, which makes the client retry. */
+  #handleError({ route, header }: Call, error: unknown, exchange?: Exchange): Outcome {
     const level = error instanceof RequestLimitError ? 'warn' : 'error'
-    this.#logger[level]('request-failed', {
-      api: handler.api.name,
+    this.#options.logger[level]('request-failed', {
+      api: route.api.name,
       version: header.apiVersion,
       clientId: header.clientId,
       err: error,
     })
+    exchange?.complete('failed')
     return closeConnection
   }
 }
 
+function invoke(
+  { route, request, session, forwardedFor }: Call,
+  context: HandlerContext,
+  { denial }: Exchange,
+) {
+  if (forwardedFor !== undefined) {
+    // Otherwise the caller's requests would run under the forwarding broker's principal.
+    if (denial !== undefined) return closeConnection
+    session.principal = forwardedFor.principal
+    session.clientAddress = forwardedFor.clientAddress
+    session.isForwarded = true
+  }
+  return denial ? route.deny(request, context.apiVersion, denial) : route.handle(request, context)
+}
+
+function complete(call: Call, exchange: Exchange, result: HandlerResult<unknown>): Outcome {
+  if (result === noResponse || result === closeConnection) {
+    exchange.complete(result === noResponse ? 'completed' : 'failed')
+    return result === noResponse ? undefined : closeConnection
+  }
+  const { throttleTimeMs } = exchange
+  const writer = encode(call, result, throttleTimeMs)
+  exchange.complete('completed', writer.position)
+  // The throttle time may depend on the size of the response that carries it.
+  const isCurrent = exchange.throttleTimeMs === throttleTimeMs
+  return frame(isCurrent ? writer : encode(call, result, exchange.throttleTimeMs))
+}
+
 function encode(
-  handler: Handler,
-  header: RequestHeader,
-  response: HandlerResult<unknown>,
-): Outcome {
-  if (response === noResponse) return undefined
-  if (response === closeConnection) return closeConnection
+  { route: { api }, header }: Call,
+  body: object,
+  throttleTimeMs: number,
+): ByteWriter {
   const writer = new ByteWriter(256)
   writer.int32(header.correlationId)
-  if (hasResponseHeaderTags(handler.api, header.apiVersion)) writer.unsignedVarint(0)
-  handler.api.encodeResponse(writer, header.apiVersion, response)
-  return frame(writer)
+  if (hasResponseHeaderTags(api, header.apiVersion)) writer.unsignedVarint(0)
+  api.encodeResponse(writer, header.apiVersion, { ...body, throttleTimeMs })
+  return writer
 }
 
 function frame(writer: ByteWriter): Buffer[] {
   const length = Buffer.allocUnsafe(4)
   length.writeInt32BE(writer.position)
   return [length, ...writer.finishChunks()]
-}
-
-/**
- * Responds to an unsupported ApiVersions version with the supported range, in v0, which every
- * client can decode (KIP-511).
- */
-function unsupportedApiVersions(header: RequestHeader): Dispatch {
-  const api = apis.apiVersions
-  const writer = new ByteWriter(64)
-  writer.int32(header.correlationId)
-  api.encodeResponse(writer, 0, {
-    errorCode: kafkaErrors.UNSUPPORTED_VERSION.code,
-    apiKeys: [{ apiKey: api.key, minVersion: api.minVersion, maxVersion: api.maxVersion }],
-    throttleTimeMs: 0,
-    supportedFeatures: [],
-    finalizedFeaturesEpoch: -1n,
-    finalizedFeatures: [],
-    zkMigrationReady: false,
-  })
-  return { isPipelined: false, isUnordered: false, start: () => frame(writer) }
 }

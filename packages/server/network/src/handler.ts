@@ -1,16 +1,14 @@
 import type { MemoryLease } from '@naru/base'
+import type { Action, Denial, RequestContext } from '@naru/pipeline'
 import type { Api } from '@naru/protocol'
 
-/** Per-request information and hooks available to a handler. */
-export interface RequestContext {
+/** The caller of a Kafka request. Responses advertise the endpoints of its `listener`. */
+export interface HandlerContext extends RequestContext, RequestHooks {
   readonly apiVersion: number
-  readonly clientId: string
-  readonly clientHost: string
-  /**
-   * The listener that accepted the connection. Responses advertise endpoints of the same listener.
-   */
-  readonly listener: string
-  readonly connectionId: number
+}
+
+/** Ties a request to the lifetime and memory of its connection. */
+export interface RequestHooks {
   /**
    * Calls back once if the connection starts closing before the response, so that long polls can
    * complete early.
@@ -32,7 +30,10 @@ export const noResponse = Symbol('no response')
  */
 export const closeConnection = Symbol('close connection')
 
-export type HandlerResult<R> = R | typeof noResponse | typeof closeConnection
+/** A response without its throttle time, which the dispatcher takes from the pipeline. */
+export type ResponseBody<R> = Omit<R, 'throttleTimeMs'>
+
+export type HandlerResult<R> = ResponseBody<R> | typeof noResponse | typeof closeConnection
 
 export interface Handler<Q = unknown, R = unknown> {
   readonly api: Api<Q, R>
@@ -41,13 +42,20 @@ export interface Handler<Q = unknown, R = unknown> {
    * order.
    */
   readonly isPipelined: boolean
-  handle(request: Q, context: RequestContext): HandlerResult<R> | Promise<HandlerResult<R>>
+  handle(request: Q, context: HandlerContext): HandlerResult<R> | Promise<HandlerResult<R>>
+}
+
+/** A handler with the declarations that the request pipeline needs. */
+export interface Route<Q = unknown, R = unknown> extends Handler<Q, R> {
+  actions(request: Q, apiVersion: number): readonly Action[]
+  /** Builds the response to a request that an interceptor denied. */
+  deny(request: Q, apiVersion: number, denial: Denial): HandlerResult<R>
 }
 
 /** Handlers translate between the wire protocol and a service, and contain no business logic. */
 export function defineHandler<Q, R>(
   api: Api<Q, R>,
-  handle: (request: Q, context: RequestContext) => HandlerResult<R> | Promise<HandlerResult<R>>,
+  handle: (request: Q, context: HandlerContext) => HandlerResult<R> | Promise<HandlerResult<R>>,
   { isPipelined = false }: { isPipelined?: boolean } = {},
 ): Handler<Q, R> {
   return { api, handle, isPipelined }

@@ -1,6 +1,6 @@
 export { type ConnectionPool, ConnectionQuotas } from './connection-quotas.ts'
 export { Dispatcher } from './dispatcher.ts'
-export type { Handler, HandlerResult, RequestContext } from './handler.ts'
+export type { Handler, HandlerContext, HandlerResult, ResponseBody, Route } from './handler.ts'
 export { closeConnection, defineHandler, noResponse, RequestLimitError } from './handler.ts'
 export type { ListenerLimits, ListenerOptions } from './listener.ts'
 export { Listener } from './listener.ts'

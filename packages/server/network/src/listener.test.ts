@@ -7,6 +7,7 @@ import {
   silentLogger,
 } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
+import { RequestPipeline } from '@naru/pipeline'
 import { expect, it } from 'vitest'
 import { type ClientConnectionLimits, ConnectionQuotas } from './connection-quotas.ts'
 import { Dispatcher } from './dispatcher.ts'
@@ -85,7 +86,11 @@ async function startListener(limits: Partial<ClientConnectionLimits> = {}) {
     transport,
     clock,
     logger: silentLogger,
-    dispatcher: new Dispatcher({ handlers: [], logger: silentLogger }),
+    dispatcher: new Dispatcher({
+      routes: [],
+      pipeline: new RequestPipeline(),
+      logger: silentLogger,
+    }),
     quota: quotas.addListener('PLAINTEXT', 'client'),
     limits: {
       idleMs: 10_000,

@@ -11,6 +11,7 @@ import {
   TimeSlicer,
   unlimitedConnections,
 } from '@naru/base'
+import type { Principal } from '@naru/pipeline'
 import { Connection } from './connection.ts'
 import type { Dispatcher } from './dispatcher.ts'
 
@@ -47,7 +48,6 @@ export class Listener {
   readonly #connections = new Map<Connection, { activity: number; sinceMs: number }>()
   #server: ByteServer | undefined
   #sweep: Timer | undefined
-  #nextId = 1
   #onDrained: (() => void) | undefined
 
   constructor(options: ListenerOptions) {
@@ -66,7 +66,7 @@ export class Listener {
   /** Starts listening and resolves with the bound address. */
   async start(): Promise<Address> {
     const { transport, address } = this.#options
-    this.#server = await transport.listen(address, (socket) => this.#accept(socket))
+    this.#server = await transport.listen(address, (socket) => this.accept(socket))
     this.#armSweep()
     return this.#server.address
   }
@@ -94,7 +94,8 @@ export class Listener {
     })
   }
 
-  #accept(socket: ByteSocket): void {
+  /** Serves a connection. `principal` is given if a tunnel has already identified the client. */
+  accept(socket: ByteSocket, principal?: Principal): void {
     const { limits, logger, dispatcher, name, clock } = this.#options
     const release = (this.#options.quota ?? unlimitedConnections).admit({
       host: socket.remote.host,
@@ -113,8 +114,7 @@ export class Listener {
       clock,
       logger,
       slicer: this.#slicer,
-      id: this.#nextId++,
-      listener: name,
+      session: { listener: name, clientAddress: socket.remote.host, principal, isForwarded: false },
       maxRequestBytes: limits.maxRequestBytes,
       maxInFlightBytes: limits.maxInFlightBytes,
       onClose: () => {

@@ -1,6 +1,6 @@
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
-import { closeConnection, type Handler, type RequestContext } from './handler.ts'
+import { closeConnection, type Handler, type HandlerContext } from './handler.ts'
 import { RequestGate } from './request-gate.ts'
 
 function setUp() {
@@ -12,7 +12,7 @@ function setUp() {
     isPipelined: true,
     handle: (request) => handled.push(request),
   } as Handler)
-  const context = { onClose: (close) => void closers.push(close) } as RequestContext
+  const context = { onClose: (close) => void closers.push(close) } as HandlerContext
   return { gate, handled, closers, send: (request: string) => handler.handle(request, context) }
 }
 

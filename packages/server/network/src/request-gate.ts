@@ -10,7 +10,7 @@ export class RequestGate {
   #isOpen = false
 
   /** Wraps a handler so that it runs only after `open`. */
-  guard(handler: Handler): Handler {
+  guard<H extends Handler>(handler: H): H {
     return {
       ...handler,
       handle: (request, context) => {

@@ -8,10 +8,13 @@ import {
   type HandlerResult,
   Listener,
 } from '@naru/network'
+import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, tcpTransport } from '@naru/platform'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { Connection } from './connection.ts'
+
+const toRoute = (handler: Handler) => ({ ...handler, actions: () => [], deny: () => ({}) })
 
 type ProduceResponse = ResponseOf<typeof apis.produce>
 
@@ -53,7 +56,11 @@ beforeEach(async () => {
     clock: systemClock,
     logger: silentLogger,
     address: { host: '127.0.0.1', port: 0 },
-    dispatcher: new Dispatcher({ handlers, logger: silentLogger }),
+    dispatcher: new Dispatcher({
+      routes: handlers.map(toRoute),
+      pipeline: new RequestPipeline(),
+      logger: silentLogger,
+    }),
     limits: { idleMs: 60_000, ...sizes },
   })
   const address: Address = await listener.start()

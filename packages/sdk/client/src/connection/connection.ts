@@ -16,7 +16,7 @@ import {
   type Api,
   apis,
   hasResponseHeaderTags,
-  skipHeaderTags,
+  readHeaderTags,
   writeRequestHeader,
 } from '@naru/protocol'
 import { NaruError } from '../errors.ts'
@@ -264,7 +264,7 @@ export class Connection {
 function decode<Q, R>(api: Api<Q, R>, version: number, frame: Buffer): R {
   const reader = new ByteReader(frame)
   reader.int32()
-  if (hasResponseHeaderTags(api, version)) skipHeaderTags(reader)
+  if (hasResponseHeaderTags(api, version)) readHeaderTags(reader)
   try {
     return api.decodeResponse(reader, version)
   } catch (error) {

@@ -7,7 +7,7 @@ import { addressesOf } from './listen-addresses.ts'
 
 /** Starts the HTTP listener for health probes, if configured, and returns its bound address. */
 export async function startHttpListener(
-  { config: { http }, logger, connectionQuotas }: BrokerContext,
+  { config: { http }, logger, pipeline, connectionQuotas }: BrokerContext,
   health: BrokerHealth,
   disposables: AsyncDisposableStack,
 ): Promise<ListenAddress | undefined> {
@@ -17,7 +17,13 @@ export async function startHttpListener(
   const quota = connectionQuotas.addListener('http', 'probe')
   for (const bindAddress of addressesOf(host)) {
     const address: Address = { host: bindAddress, port }
-    const api = await createHttpApi({ address, quota, health, logger: logger.child('http') })
+    const api = await createHttpApi({
+      address,
+      quota,
+      health,
+      pipeline,
+      logger: logger.child('http'),
+    })
     disposables.use(api)
     port = api.address.port
   }

@@ -14,7 +14,11 @@ import type { BrokerConfig } from '../config/config.ts'
 import type { BrokerOptions } from '../context.ts'
 import { toStartupError } from './startup-error.ts'
 
-export interface NodeBrokerOptions extends Pick<BrokerOptions, 'config' | 'logger' | 'onFatal'> {
+export interface NodeBrokerOptions
+  extends Pick<
+    BrokerOptions,
+    'config' | 'logger' | 'onFatal' | 'interceptors' | 'principalBuilder'
+  > {
   /** Supported feature levels. Defaults to those of this build. */
   readonly features?: BrokerOptions['features'] | undefined
 }

@@ -20,6 +20,6 @@ export function addRaftVoter({
     const error =
       validateVoterRequest(request, metadata.image.clusterId) ??
       (await cluster.addVoter({ nodeId, directoryId }, remainingMs()))
-    return { throttleTimeMs: 0, ...errorFields(error) }
+    return errorFields(error)
   })
 }

@@ -7,14 +7,14 @@ import {
   kafkaErrors,
   resourceTypes,
 } from '@naru/model'
-import { defineHandler } from '@naru/network'
+import { defineHandler, type ResponseBody } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 
 type AlterPorts = Pick<Ports, 'executor' | 'topics' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'>
 type Resource = { readonly resourceType: number; readonly resourceName: string }
-type Response = ResponseOf<typeof apis.alterConfigs>
+type Response = ResponseBody<ResponseOf<typeof apis.alterConfigs>>
 
 const { INVALID_REQUEST } = kafkaErrors
 
@@ -63,7 +63,7 @@ async function alterAll<R extends Resource>(
     return { ...errorFields(error), resourceType, resourceName }
   }
   const responses = await executor.mutate(resources, respond)
-  return { throttleTimeMs: 0, responses }
+  return { responses }
 }
 
 function keyOf({ resourceType, resourceName }: Resource): string {

@@ -25,7 +25,6 @@ export function alterPartitionReassignments({
     const nextOutcome = () =>
       errorFields(isError(outcomes) ? outcomes : outcomes[next++]?.rejection)
     return {
-      throttleTimeMs: 0,
       allowReplicationFactorChange,
       ...errorFields(topLevelError),
       responses: topics.map(({ name, partitions }) => ({

@@ -1,5 +1,5 @@
 import { kafkaErrors } from '@naru/model'
-import { defineHandler } from '@naru/network'
+import { defineHandler, type ResponseBody } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 
@@ -21,7 +21,6 @@ export function apiVersions({ metadata }: Pick<Ports, 'metadata'>) {
     return {
       errorCode: kafkaErrors.NONE.code,
       apiKeys,
-      throttleTimeMs: 0,
       supportedFeatures: features,
       finalizedFeaturesEpoch: metadata.lastIndex,
       // Level 0 means that the feature is disabled.
@@ -34,10 +33,9 @@ export function apiVersions({ metadata }: Pick<Ports, 'metadata'>) {
 }
 
 /** Response to an invalid client software name or version (KIP-511). */
-const invalidRequestResponse: ResponseOf<typeof apis.apiVersions> = {
+const invalidRequestResponse: ResponseBody<ResponseOf<typeof apis.apiVersions>> = {
   errorCode: kafkaErrors.INVALID_REQUEST.code,
   apiKeys: [],
-  throttleTimeMs: 0,
   supportedFeatures: [],
   finalizedFeaturesEpoch: -1n,
   finalizedFeatures: [],

@@ -3,7 +3,7 @@
 import { SimulatedClock } from '@naru/fakes'
 import { emptyImage } from '@naru/metadata'
 import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
-import type { Handler, RequestContext } from '@naru/network'
+import type { Handler, HandlerContext } from '@naru/network'
 import type { ClusterAdmin, FeatureUpdate, QuorumStatus, VoterKey } from '@naru/services'
 import { describe, expect, it } from 'vitest'
 import type { Ports } from '../ports.ts'
@@ -77,7 +77,7 @@ image.clusterId = 'cluster'
 const metadata = { image } as Ports['metadata']
 
 async function send<Q, R>(handler: Handler<Q, R>, request: Q, apiVersion = handler.api.maxVersion) {
-  const context = { apiVersion, listener: 'PLAINTEXT' } as RequestContext
+  const context = { apiVersion, listener: 'PLAINTEXT' } as HandlerContext
   return handler.handle(request, context)
 }
 
@@ -182,7 +182,7 @@ describe.each([
   it.each([{}, { clusterId: 'cluster' }])('forwards a request with %j', async (fields) => {
     const cluster = new FakeCluster()
     const response = await send(createHandler(createPorts(cluster)) as Handler, change(fields))
-    expect(response).toEqual({ throttleTimeMs: 0, errorCode: 0, errorMessage: null })
+    expect(response).toEqual({ errorCode: 0, errorMessage: null })
     expect(cluster.calls).toEqual([[operation, { nodeId: 4, directoryId, ...timeout }]])
   })
 
@@ -202,7 +202,7 @@ describe.each([
     const cluster = new FakeCluster()
     cluster.error = kafkaErrors.DUPLICATE_VOTER.withMessage('already a voter')
     const response = await send(createHandler(createPorts(cluster)) as Handler, change({}))
-    expect(response).toEqual({ throttleTimeMs: 0, errorCode: 126, errorMessage: 'already a voter' })
+    expect(response).toEqual({ errorCode: 126, errorMessage: 'already a voter' })
   })
 })
 

@@ -31,7 +31,7 @@ export function consumerGroupDescribe({
           ? errorResult(groupId, view)
           : { ...describedGroup(view, metadata.image), authorizedOperations }
       })
-      return { throttleTimeMs: 0, groups: described }
+      return { groups: described }
     },
   )
 }

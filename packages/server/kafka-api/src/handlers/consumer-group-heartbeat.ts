@@ -8,7 +8,7 @@ import type { Ports } from '../ports.ts'
 export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
   return defineHandler(
     apis.consumerGroupHeartbeat,
-    async (request, { apiVersion, clientId, clientHost }) => {
+    async (request, { apiVersion, clientId, clientAddress }) => {
       const { groupId, memberId, topicPartitions } = request
       // From v1, clients generate their own member ids (KIP-1082).
       const needsMemberId = apiVersion === 0 && memberId === '' && request.memberEpoch === 0
@@ -19,7 +19,7 @@ export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
         instanceId: request.instanceId,
         rackId: request.rackId,
         clientId,
-        clientHost: memberHost(clientHost),
+        clientHost: memberHost(clientAddress),
         rebalanceTimeoutMs: request.rebalanceTimeoutMs,
         topicNames: request.subscribedTopicNames,
         topicPattern: request.subscribedTopicRegex,
@@ -38,7 +38,6 @@ export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
 function toResponse({ assigned, ...member }: ConsumerHeartbeatResult) {
   const assignment = assigned === null ? null : { topicPartitions: partitionLists(assigned) }
   return {
-    throttleTimeMs: 0,
     errorCode: kafkaErrors.NONE.code,
     errorMessage: null,
     ...member,
@@ -48,7 +47,6 @@ function toResponse({ assigned, ...member }: ConsumerHeartbeatResult) {
 
 function errorResponse({ code, message }: KafkaError) {
   return {
-    throttleTimeMs: 0,
     errorCode: code,
     errorMessage: message,
     memberId: null,

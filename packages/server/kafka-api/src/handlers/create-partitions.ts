@@ -31,7 +31,7 @@ export function createPartitions({
             )))
       return { name, ...errorFields(error) }
     })
-    return { throttleTimeMs: 0, results }
+    return { results }
   })
 
   function addedCount({ name, count }: RequestedTopic): number {

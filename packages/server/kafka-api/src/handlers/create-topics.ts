@@ -27,7 +27,7 @@ export function createTopics({
         ? errorResult(name, kafkaErrors.INVALID_REQUEST.code, `Duplicate topic ${name} in request`)
         : create(requested, request.validateOnly, remainingMs())
     })
-    return { throttleTimeMs: 0, topics: created }
+    return { topics: created }
   })
 
   function partitionCount({ assignments, numPartitions }: RequestedTopic): number {

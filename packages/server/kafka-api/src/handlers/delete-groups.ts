@@ -11,6 +11,6 @@ export function deleteGroups({ executor, groups }: Pick<Ports, 'executor' | 'gro
       )
       return { groupId, errorCode: toErrorCode(error) }
     })
-    return { throttleTimeMs: 0, results }
+    return { results }
   })
 }

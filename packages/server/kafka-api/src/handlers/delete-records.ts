@@ -17,7 +17,7 @@ export function deleteRecords({ executor, partitions }: Pick<Ports, 'executor' |
         ...(await remove(partitions.getLeader(name, partitionIndex), offset)),
       }
     })
-    return { throttleTimeMs: 0, topics }
+    return { topics }
   })
 }
 

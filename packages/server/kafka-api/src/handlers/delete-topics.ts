@@ -32,7 +32,7 @@ export function deleteTopics({
         ? { name, topicId, ...errorFields(result) }
         : { name: result.name, topicId: result.topicId, ...errorFields(undefined) }
     })
-    return { throttleTimeMs: 0, responses }
+    return { responses }
   })
 
   /** Finds the id of a topic that is given by name or by id. */

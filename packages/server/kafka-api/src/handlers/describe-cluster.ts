@@ -1,5 +1,5 @@
 import { kafkaErrors } from '@naru/model'
-import { defineHandler } from '@naru/network'
+import { defineHandler, type ResponseBody } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { authorizedOperationsOmitted, clusterOperations } from '../authorized-operations.ts'
 import { brokerAddresses, listedBrokers } from '../brokers.ts'
@@ -21,7 +21,6 @@ export function describeCluster({
       : listedBrokers(image, listener, nodeId)
     const brokers = addresses.map(({ nodeId: brokerId, ...address }) => ({ brokerId, ...address }))
     return {
-      throttleTimeMs: 0,
       errorCode: kafkaErrors.NONE.code,
       errorMessage: null,
       endpointType: brokersType,
@@ -35,13 +34,14 @@ export function describeCluster({
   })
 }
 
-function errorResponse(endpointType: number): ResponseOf<typeof apis.describeCluster> {
+function errorResponse(
+  endpointType: number,
+): ResponseBody<ResponseOf<typeof apis.describeCluster>> {
   const error =
     endpointType === controllersType
       ? kafkaErrors.MISMATCHED_ENDPOINT_TYPE
       : kafkaErrors.UNSUPPORTED_ENDPOINT_TYPE
   return {
-    throttleTimeMs: 0,
     errorCode: error.code,
     errorMessage: `EndpointType must be ${brokersType} (brokers), got ${endpointType}`,
     endpointType: brokersType,

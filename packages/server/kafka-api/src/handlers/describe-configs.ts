@@ -35,7 +35,7 @@ export function describeConfigs(ports: DescribePorts) {
             errorMessage: `Unknown resource type ${unknownResource.resourceType}`,
             configs: [],
           }))
-    return { throttleTimeMs: 0, results }
+    return { results }
   })
 }
 

@@ -20,7 +20,7 @@ export function describeGroups({ executor, groups }: Pick<Ports, 'executor' | 'g
         )
         return { ...describedGroup(groupId, view, apiVersion), authorizedOperations }
       })
-      return { throttleTimeMs: 0, groups: described }
+      return { groups: described }
     },
   )
 }

@@ -19,7 +19,7 @@ export function describeLogDirs({
       directories.map((directory) => describe(directory, isRequested, diskSpace)),
     )
     const results = [...failedLogDirs.map(offlineResult), ...opened]
-    return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, results }
+    return { errorCode: kafkaErrors.NONE.code, results }
   })
 }
 

@@ -24,7 +24,7 @@ export function describeProducers({
         ? errorResult(partitionIndex, kafkaErrors.INVALID_TOPIC_EXCEPTION)
         : describe(replica, partitionIndex)
     })
-    return { throttleTimeMs: 0, topics }
+    return { topics }
   })
 }
 

@@ -6,14 +6,14 @@ import {
   kafkaErrors,
   zeroTopicId,
 } from '@naru/model'
-import { defineHandler } from '@naru/network'
+import { defineHandler, type ResponseBody } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { authorizedOperationsOmitted, topicOperations } from '../authorized-operations.ts'
 import type { Ports } from '../ports.ts'
 import { replicaView } from '../replica-view.ts'
 
 type Request = RequestOf<typeof apis.describeTopicPartitions>
-type Response = ResponseOf<typeof apis.describeTopicPartitions>
+type Response = ResponseBody<ResponseOf<typeof apis.describeTopicPartitions>>
 type Topic = Response['topics'][number]
 
 /** Pages through topics by name; the cursor names the next partition to describe. */
@@ -85,7 +85,7 @@ function topicsFromCursor(request: Request, all: string[]): { name: string; firs
 }
 
 function page(topics: Topic[], nextCursor: Response['nextCursor']): Response {
-  return { throttleTimeMs: 0, topics, nextCursor }
+  return { topics, nextCursor }
 }
 
 function errorTopic(name: string, error: KafkaError): Topic {

@@ -1,5 +1,5 @@
 import { isError, kafkaErrors } from '@naru/model'
-import { defineHandler } from '@naru/network'
+import { defineHandler, type ResponseBody } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { PartitionOutcome } from '@naru/services'
 import { errorFields } from '../error-fields.ts'
@@ -7,7 +7,7 @@ import type { Ports } from '../ports.ts'
 import { timeLeft } from '../time-left.ts'
 
 type RequestedTopics = NonNullable<RequestOf<typeof apis.electLeaders>['topicPartitions']>
-type Response = ResponseOf<typeof apis.electLeaders>
+type Response = ResponseBody<ResponseOf<typeof apis.electLeaders>>
 type Outcome = ReturnType<typeof errorFields>
 
 const kinds = ['preferred', 'unclean'] as const
@@ -41,7 +41,7 @@ export function electLeaders({
 }
 
 function toResponse(replicaElectionResults: Response['replicaElectionResults']): Response {
-  return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, replicaElectionResults }
+  return { errorCode: kafkaErrors.NONE.code, replicaElectionResults }
 }
 
 /** Repeats a top-level error for each partition, because v0 has no top-level error code. */

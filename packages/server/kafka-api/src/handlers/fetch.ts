@@ -1,6 +1,6 @@
 import { BufferPool } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
-import { defineHandler, type RequestContext } from '@naru/network'
+import { defineHandler, type HandlerContext, type ResponseBody } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
   type FetchedPartition,
@@ -14,7 +14,7 @@ import {
 import type { Ports } from '../ports.ts'
 
 type Request = RequestOf<typeof apis.fetch>
-type Response = ResponseOf<typeof apis.fetch>
+type Response = ResponseBody<ResponseOf<typeof apis.fetch>>
 type Topic = Response['responses'][number]
 
 type FetchPorts = Pick<
@@ -72,7 +72,7 @@ function sessionRequest(request: Request, apiVersion: number) {
 function followerReads(
   { replicaSelector }: Pick<Ports, 'replicaSelector'>,
   { rackId: rack, replicaId, replicaState }: Request,
-  { apiVersion, listener }: RequestContext,
+  { apiVersion, listener }: HandlerContext,
 ): FollowerReads | undefined {
   const isConsumer = (replicaState?.replicaId ?? replicaId) < 0
   if (apiVersion < followerReadsVersion || !isConsumer) return undefined
@@ -164,7 +164,6 @@ function errorFor(error: KafkaError, apiVersion: number): KafkaError {
 
 function toResponse(plan: SessionPlan, responses: Topic[]): Response {
   return {
-    throttleTimeMs: 0,
     errorCode: plan.error.code,
     sessionId: plan.sessionId,
     responses,

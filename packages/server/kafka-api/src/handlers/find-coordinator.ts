@@ -22,13 +22,13 @@ export function findCoordinator(ports: Pick<Ports, 'executor' | 'groups' | 'meta
             `Unsupported coordinator key type ${request.keyType}: only group coordinators are supported`,
           )
     if (apiVersion < 4) {
-      return { throttleTimeMs: 0, ...(await find(request.key)), coordinators: [] }
+      return { ...(await find(request.key)), coordinators: [] }
     }
     const coordinators = await ports.executor.query(request.coordinatorKeys, async (key) => ({
       key,
       ...(await find(key)),
     }))
-    return { throttleTimeMs: 0, ...errorResult(kafkaErrors.NONE, null), coordinators }
+    return { ...errorResult(kafkaErrors.NONE, null), coordinators }
   })
 }
 

@@ -8,7 +8,7 @@ import {
 } from '@naru/group-coordinator'
 import { idOf, TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors, type Result, zeroTopicId } from '@naru/model'
-import type { Handler, RequestContext } from '@naru/network'
+import type { Handler, HandlerContext } from '@naru/network'
 import type { apis, RequestOf } from '@naru/protocol'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { BatchExecutor } from '../batch-executor.ts'
@@ -70,8 +70,8 @@ beforeEach(() => {
 })
 
 async function send<Q, R>(handler: Handler<Q, R>, apiVersion: number, request: Q): Promise<R> {
-  const context = { apiVersion, listener: 'PLAINTEXT', clientId: 'c', clientHost: '127.0.0.1' }
-  return (await handler.handle(request, context as RequestContext)) as R
+  const context = { apiVersion, listener: 'PLAINTEXT', clientId: 'c', clientAddress: '127.0.0.1' }
+  return (await handler.handle(request, context as HandlerContext)) as R
 }
 
 function join(version: number, fields: Partial<RequestOf<Apis['joinGroup']>> = {}) {

@@ -8,6 +8,6 @@ export function heartbeat({ groups }: Pick<Ports, 'groups'>) {
     const error = await groups.execute<undefined>(request.groupId, (coordinator, respond, time) =>
       coordinator.heartbeat(request, respond, time),
     )
-    return { throttleTimeMs: 0, errorCode: toErrorCode(error) }
+    return { errorCode: toErrorCode(error) }
   })
 }

@@ -42,8 +42,8 @@ import { unregisterBroker } from './unregister-broker.ts'
 import { updateFeatures } from './update-features.ts'
 
 /** Creates a handler for each API. A missing handler is a compile error. */
-export function createHandlers(ports: Ports): Handler[] {
-  const handlers: { [A in keyof typeof apis]: Handler } = {
+export function createHandlers(ports: Ports): Record<keyof typeof apis, Handler> {
+  return {
     produce: produce(ports),
     fetch: fetch(ports),
     listOffsets: listOffsets(ports),
@@ -85,5 +85,4 @@ export function createHandlers(ports: Ports): Handler[] {
     addRaftVoter: addRaftVoter(ports),
     removeRaftVoter: removeRaftVoter(ports),
   }
-  return Object.values(handlers)
 }

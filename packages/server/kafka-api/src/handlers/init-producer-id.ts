@@ -20,10 +20,10 @@ export function initProducerId({ producerIds }: Pick<Ports, 'producerIds'>) {
     // The controller is unavailable; producers retry on this error.
     if (typeof producerId === 'object')
       return errorResponse(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
-    return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, producerId, producerEpoch: 0 }
+    return { errorCode: kafkaErrors.NONE.code, producerId, producerEpoch: 0 }
   })
 }
 
 function errorResponse({ code }: KafkaError) {
-  return { throttleTimeMs: 0, errorCode: code, producerId: noProducerId, producerEpoch: -1 }
+  return { errorCode: code, producerId: noProducerId, producerEpoch: -1 }
 }

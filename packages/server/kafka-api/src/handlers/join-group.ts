@@ -8,7 +8,7 @@ import type { Ports } from '../ports.ts'
 const noGeneration = { generationId: -1, protocolType: null, protocolName: null, leader: '' }
 
 export function joinGroup({ groups }: Pick<Ports, 'groups'>) {
-  return defineHandler(apis.joinGroup, async (request, { apiVersion, clientId, clientHost }) => {
+  return defineHandler(apis.joinGroup, async (request, { apiVersion, clientId, clientAddress }) => {
     const { groupId, memberId, groupInstanceId, sessionTimeoutMs, rebalanceTimeoutMs } = request
     const newMemberId = groups.newMemberId(groupInstanceId ?? clientId)
     const joinRequest = {
@@ -18,7 +18,7 @@ export function joinGroup({ groups }: Pick<Ports, 'groups'>) {
       groupInstanceId,
       clientId,
       sessionTimeoutMs,
-      clientHost: memberHost(clientHost),
+      clientHost: memberHost(clientAddress),
       rebalanceTimeoutMs: apiVersion === 0 ? sessionTimeoutMs : rebalanceTimeoutMs,
       protocolType: request.protocolType,
       // Copy, because the group retains the metadata and a view would pin the whole socket buffer.
@@ -37,10 +37,9 @@ export function joinGroup({ groups }: Pick<Ports, 'groups'>) {
       // The field is not nullable before v7.
       const protocolName = apiVersion >= 7 ? null : ''
       const generationFields = { ...noGeneration, protocolName, skipAssignment: false }
-      return { throttleTimeMs: 0, errorCode: joined.code, ...generationFields, ...memberFields }
+      return { errorCode: joined.code, ...generationFields, ...memberFields }
     }
     return {
-      throttleTimeMs: 0,
       errorCode: kafkaErrors.NONE.code,
       generationId: joined.generationId,
       protocolType: joined.protocolType,

@@ -12,11 +12,11 @@ export function leaveGroup({ groups }: Pick<Ports, 'groups'>) {
     const outcomes = await groups.execute<Outcomes>(groupId, (coordinator, respond, time) =>
       coordinator.leaveGroup(groupId, leaving, respond, time),
     )
-    if (isError(outcomes)) return { throttleTimeMs: 0, errorCode: outcomes.code, members: [] }
+    if (isError(outcomes)) return { errorCode: outcomes.code, members: [] }
     const errorCode = isSingleMember ? toErrorCode(outcomes[0]) : kafkaErrors.NONE.code
     const memberResponses = leaving.map(({ memberId, groupInstanceId }, i) => {
       return { memberId, groupInstanceId, errorCode: toErrorCode(outcomes[i]) }
     })
-    return { throttleTimeMs: 0, errorCode, members: memberResponses }
+    return { errorCode, members: memberResponses }
   })
 }

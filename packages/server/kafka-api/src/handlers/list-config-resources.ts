@@ -17,13 +17,12 @@ export function listConfigResources({ metadata, groupConfigs, nodeId }: ListPort
     const types = apiVersion === 0 ? [] : requested
     if (types.some((type) => !knownTypes.includes(type))) {
       const errorCode = kafkaErrors.UNSUPPORTED_VERSION.code
-      return { throttleTimeMs: 0, errorCode, configResources: [] }
+      return { errorCode, configResources: [] }
     }
     const topics = types.includes(resourceTypes.topic) ? [...metadata.image.topics.keys()] : []
     const groups = types.includes(resourceTypes.group) ? groupConfigs.names : []
     const requestedBrokerTypes = brokerTypes.filter((type) => types.includes(type))
     return {
-      throttleTimeMs: 0,
       errorCode: kafkaErrors.NONE.code,
       configResources: [
         ...topics.map((resourceName) => ({ resourceName, resourceType: resourceTypes.topic })),

@@ -16,13 +16,13 @@ export function listGroups({ groups }: Pick<Ports, 'groups'>) {
     for (const result of results) {
       // Leadership has moved; the new coordinator lists these groups.
       if (isError(result, kafkaErrors.NOT_COORDINATOR)) continue
-      if (isError(result)) return { throttleTimeMs: 0, errorCode: result.code, groups: [] }
+      if (isError(result)) return { errorCode: result.code, groups: [] }
       for (const { groupId, protocolType, state, kind } of result) {
         if (states.size > 0 && !states.has(state.toLowerCase())) continue
         if (kinds.size > 0 && !kinds.has(kind)) continue
         listed.push({ groupId, protocolType, groupState: state, groupType: kind })
       }
     }
-    return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, groups: listed }
+    return { errorCode: kafkaErrors.NONE.code, groups: listed }
   })
 }

@@ -46,7 +46,7 @@ export function listOffsets({ executor, partitions }: Pick<Ports, 'executor' | '
         return listOffset(replica, requested, { apiVersion, isolation, timeoutMs })
       },
     )
-    return { throttleTimeMs: 0, topics }
+    return { topics }
   })
 }
 

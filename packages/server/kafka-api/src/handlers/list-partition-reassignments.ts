@@ -13,7 +13,7 @@ export function listPartitionReassignments({ partitionAdmin }: Pick<Ports, 'part
         : topics.flatMap(({ name, partitionIndexes }) =>
             byTopic(partitionIndexes.map((partition) => ({ topic: name, partition }))),
           )
-    return { throttleTimeMs: 0, ...errorFields(undefined), topics: listed }
+    return { ...errorFields(undefined), topics: listed }
   })
 
   function byTopic(requested: readonly TopicPartition[] | null) {

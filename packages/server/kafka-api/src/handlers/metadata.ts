@@ -9,7 +9,7 @@ import {
   type TopicId,
   zeroTopicId,
 } from '@naru/model'
-import { closeConnection, defineHandler } from '@naru/network'
+import { closeConnection, defineHandler, type ResponseBody } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
   authorizedOperationsOmitted,
@@ -25,7 +25,7 @@ const autoCreateTimeoutMs = 5_000
 const maxAutoCreatedTopics = 256
 
 type Request = RequestOf<typeof apis.metadata>
-type Response = ResponseOf<typeof apis.metadata>
+type Response = ResponseBody<ResponseOf<typeof apis.metadata>>
 type Topic = Response['topics'][number]
 
 type RequestedTopic = { readonly name: string | null; readonly topicId: TopicId }
@@ -46,7 +46,6 @@ export function metadata(ports: Pick<Ports, 'cluster'> & CreationPorts & Replica
     // This broker was unregistered. The client keeps the brokers it knows and tries another.
     if (brokers.length === 0) return closeConnection
     return {
-      throttleTimeMs: 0,
       brokers,
       clusterId: image.clusterId,
       controllerId: advertisedControllerId(brokers, ports.cluster.controllerId),
@@ -68,7 +67,6 @@ function usesUnsupportedTopicIds({ topics }: Request, apiVersion: number): boole
 function errorResponse(request: Request): Response {
   const error = kafkaErrors.INVALID_REQUEST
   return {
-    throttleTimeMs: 0,
     brokers: [],
     clusterId: null,
     controllerId: -1,

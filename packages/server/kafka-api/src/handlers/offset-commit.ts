@@ -36,7 +36,7 @@ export function offsetCommit({ groups, metadata }: Pick<Ports, 'groups' | 'metad
         return { partitionIndex, errorCode: toErrorCode(nextOutcome()) }
       }),
     }))
-    return { throttleTimeMs: 0, topics }
+    return { topics }
   })
 }
 

@@ -13,7 +13,7 @@ export function offsetDelete({ groups, metadata }: Pick<Ports, 'groups' | 'metad
     const outcomes = await groups.execute<Outcomes>(groupId, (coordinator, respond, time) =>
       coordinator.deleteOffsets(groupId, topicPartitions, respond, time),
     )
-    if (isError(outcomes)) return { errorCode: outcomes.code, throttleTimeMs: 0, topics: [] }
+    if (isError(outcomes)) return { errorCode: outcomes.code, topics: [] }
     let next = 0
     const results = topics.map(({ name, partitions }) => ({
       name,
@@ -23,6 +23,6 @@ export function offsetDelete({ groups, metadata }: Pick<Ports, 'groups' | 'metad
         return { partitionIndex, errorCode: toErrorCode(outcomes[next++] ?? missing) }
       }),
     }))
-    return { errorCode: kafkaErrors.NONE.code, throttleTimeMs: 0, topics: results }
+    return { errorCode: kafkaErrors.NONE.code, topics: results }
   })
 }

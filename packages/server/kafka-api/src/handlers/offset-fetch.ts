@@ -13,7 +13,7 @@ type FetchedTopic = FetchedGroup['topics'][number]
 /** Ignores `requireStable`: without transactions every committed offset is stable. */
 export function offsetFetch(ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>) {
   return defineHandler(apis.offsetFetch, async (request, { apiVersion }) => {
-    const success = { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code }
+    const success = { errorCode: kafkaErrors.NONE.code }
     const fetchAll = (all: RequestedGroup[]) =>
       ports.executor.query(all, (group) => fetchGroup(group, apiVersion, ports))
     if (apiVersion < 8) {

@@ -25,7 +25,7 @@ export function offsetForLeaderEpoch({
       findEndOffset(partitions.getLeader(name, requested.partition), requested),
     )
     const topics = results.map((entry) => ({ topic: entry.name, partitions: entry.partitions }))
-    return { throttleTimeMs: 0, topics }
+    return { topics }
   })
 }
 

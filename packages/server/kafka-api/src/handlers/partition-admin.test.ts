@@ -3,7 +3,7 @@
 import type { Clock } from '@naru/base'
 import { emptyImage, type TopicImage } from '@naru/metadata'
 import { kafkaErrors, type Result, type TopicPartition } from '@naru/model'
-import type { Handler, RequestContext } from '@naru/network'
+import type { Handler, HandlerContext } from '@naru/network'
 import type { PartitionOutcome, Reassignment } from '@naru/services'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Ports } from '../ports.ts'
@@ -43,7 +43,7 @@ const ports = { metadata, partitionAdmin, clock }
 
 async function send<Q, R>(handler: Handler<Q, R>, request: Q): Promise<unknown> {
   const { maxVersion: apiVersion } = handler.api
-  return handler.handle(request, { apiVersion, listener: 'PLAINTEXT' } as RequestContext)
+  return handler.handle(request, { apiVersion, listener: 'PLAINTEXT' } as HandlerContext)
 }
 
 const topicPartition = (topic: string, partition: number): TopicPartition => ({ topic, partition })
@@ -67,7 +67,6 @@ describe('ElectLeaders', () => {
       { topic: 'orders', partitions: [0] },
     ]
     expect(await elect(both, 1)).toEqual({
-      throttleTimeMs: 0,
       errorCode: 0,
       replicaElectionResults: [
         {
@@ -138,7 +137,6 @@ describe('AlterPartitionReassignments', () => {
       { ...topicPartition('orders', 0), rejection: notNeeded },
     ]
     expect(await alter(false)).toEqual({
-      throttleTimeMs: 0,
       allowReplicationFactorChange: false,
       errorCode: 0,
       errorMessage: null,
@@ -181,7 +179,7 @@ describe('ListPartitionReassignments', () => {
       removingReplicas: [1],
     }
     const topics = [{ name: 'sales', partitions: [partition] }]
-    const expected = { throttleTimeMs: 0, errorCode: 0, errorMessage: null, topics }
+    const expected = { errorCode: 0, errorMessage: null, topics }
     expect(await list(null)).toEqual(expected)
     expect(await list([{ name: 'sales', partitionIndexes: [0, 1] }])).toEqual(expected)
     expect(calls).toEqual([null, [topicPartition('sales', 0), topicPartition('sales', 1)]])

@@ -2,16 +2,17 @@ import { isError, kafkaErrors } from '@naru/model'
 import {
   closeConnection,
   defineHandler,
+  type HandlerContext,
   type HandlerResult,
   noResponse,
-  type RequestContext,
+  type ResponseBody,
 } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { type Acks, produce as append, type ProduceResult, produceError } from '@naru/services'
 import type { Ports } from '../ports.ts'
 
 type Request = RequestOf<typeof apis.produce>
-type Response = ResponseOf<typeof apis.produce>
+type Response = ResponseBody<ResponseOf<typeof apis.produce>>
 type Topic = Response['responses'][number]
 
 /** Per response. A batch of a few kilobytes can have a thousand invalid records. */
@@ -32,7 +33,7 @@ export function produce({ partitions }: Pick<Ports, 'partitions'>) {
 function appendAll(
   partitions: Ports['partitions'],
   request: Request,
-  { apiVersion, retainRequest: retain }: RequestContext,
+  { apiVersion, retainRequest: retain }: HandlerContext,
   resolve: (response: HandlerResult<Response>) => void,
 ): void {
   let pendingCount = 1
@@ -41,7 +42,7 @@ function appendAll(
   const responses: Topic[] = []
   const finish = () => {
     if (--pendingCount > 0) return
-    if (request.acks !== 0) resolve({ responses, throttleTimeMs: 0, nodeEndpoints: [] })
+    if (request.acks !== 0) resolve({ responses, nodeEndpoints: [] })
     else resolve(hasError ? closeConnection : noResponse)
   }
   for (const topic of request.topicData) {

@@ -10,6 +10,6 @@ export function removeRaftVoter({ cluster, metadata }: Pick<Ports, 'cluster' | '
     const error =
       validateVoterRequest(request, metadata.image.clusterId) ??
       (await cluster.removeVoter({ nodeId, directoryId }))
-    return { throttleTimeMs: 0, ...errorFields(error) }
+    return errorFields(error)
   })
 }

@@ -17,9 +17,9 @@ export function syncGroup({ groups }: Pick<Ports, 'groups'>) {
         coordinator.syncGroup({ ...request, assignments }, respond, time),
     )
     if (!isError(synced)) {
-      return { throttleTimeMs: 0, errorCode: kafkaErrors.NONE.code, ...synced }
+      return { errorCode: kafkaErrors.NONE.code, ...synced }
     }
     const emptyFields = { protocolType: null, protocolName: null, assignment: noAssignment }
-    return { throttleTimeMs: 0, errorCode: synced.code, ...emptyFields }
+    return { errorCode: synced.code, ...emptyFields }
   })
 }

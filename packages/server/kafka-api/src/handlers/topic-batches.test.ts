@@ -1,6 +1,6 @@
 import { TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
-import type { RequestContext } from '@naru/network'
+import type { HandlerContext } from '@naru/network'
 import { beforeEach, expect, it, vi } from 'vitest'
 import { BatchExecutor } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
@@ -11,7 +11,7 @@ import { deleteTopics } from './delete-topics.ts'
 import { metadata } from './metadata.ts'
 
 const names = Array.from({ length: 100 }, (_, index) => `topic-${index}`)
-const context = { apiVersion: 4, listener: 'PLAINTEXT' } as RequestContext
+const context = { apiVersion: 4, listener: 'PLAINTEXT' } as HandlerContext
 const options = { timeoutMs: 1_000, validateOnly: false }
 /** Nothing is ever committed. */
 const submit = vi.fn(() => new Promise(() => {}))

@@ -5,6 +5,6 @@ import type { Ports } from '../ports.ts'
 
 export function unregisterBroker({ cluster }: Pick<Ports, 'cluster'>) {
   return defineHandler(apis.unregisterBroker, async ({ brokerId }) => {
-    return { throttleTimeMs: 0, ...errorFields(await cluster.unregisterBroker(brokerId)) }
+    return errorFields(await cluster.unregisterBroker(brokerId))
   })
 }

@@ -1,7 +1,7 @@
 // A broker that stalled or lost its controller session may be a zombie leader, and must not serve
 // requests that bypass replication.
 import { kafkaErrors } from '@naru/model'
-import { closeConnection, type Handler, type RequestContext } from '@naru/network'
+import { closeConnection, type Handler, type HandlerContext } from '@naru/network'
 import { expect, it } from 'vitest'
 import { BatchExecutor } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
@@ -20,7 +20,7 @@ const partitions = {
 } as unknown as Ports['partitions']
 
 async function send<Q, R>(handler: Handler<Q, R>, request: Q): Promise<unknown> {
-  const context = { apiVersion: 9, listener: 'PLAINTEXT' } as RequestContext
+  const context = { apiVersion: 9, listener: 'PLAINTEXT' } as HandlerContext
   return handler.handle(request, context)
 }
 

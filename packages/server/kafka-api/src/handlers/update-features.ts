@@ -22,7 +22,7 @@ export function updateFeatures({ cluster, clock }: Pick<Ports, 'cluster' | 'cloc
     // Versions before 2 have per-feature results, which are filled only on success.
     const updated = outcome.errorCode === kafkaErrors.NONE.code ? featureUpdates : []
     const results = updated.map(({ feature }) => ({ feature, ...outcome }))
-    return { throttleTimeMs: 0, ...outcome, results }
+    return { ...outcome, results }
   })
 
   async function update(

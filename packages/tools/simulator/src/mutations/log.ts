@@ -126,7 +126,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a log is flushed before its flush mode changes',
     file: log('log-directory'),
-    from: '        await this.#pipeline.flusher.flush(log)\n        log.flushMode = mode\n',
+    from: '        await this.#requests.flusher.flush(log)\n        log.flushMode = mode\n',
     to: '        log.flushMode = mode\n',
   },
   {
@@ -226,7 +226,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a disk error takes the directory offline',
     file: log('log-directory'),
-    from: '    this.#pipeline.groupCommit.stop()\n    this.#pipeline.storage.stop()\n    this.#options.onOffline(this.#offline)\n',
+    from: '    this.#requests.groupCommit.stop()\n    this.#requests.storage.stop()\n    this.#options.onOffline(this.#offline)\n',
     to: '',
     detectedBy: 'packages/server/log/src/log-faults.test.ts',
   },

@@ -1,6 +1,6 @@
 import { type MemoryKind, type MemoryLease, TransientSet } from '@naru/base'
 import type { Dispatch, Outcome } from './dispatcher.ts'
-import { closeConnection, type RequestContext } from './handler.ts'
+import { closeConnection } from './handler.ts'
 import type { Reservation } from './request-reader.ts'
 import type { ResponseResources } from './response-writer.ts'
 
@@ -11,7 +11,7 @@ const maxUnorderedRequests = 4_096
 interface Request {
   readonly dispatch: Dispatch
   readonly reservation: Reservation
-  /** One for the pipeline and one for each `retainRequest`. The last releases the reservation. */
+  /** One until the response and one for each `retainRequest`. The last releases the reservation. */
   references: number
   isComplete: boolean
   outcome: Outcome
@@ -19,8 +19,7 @@ interface Request {
   onSent: (() => void) | undefined
 }
 
-export interface RequestPipelineOptions {
-  readonly origin: Pick<RequestContext, 'connectionId' | 'listener' | 'clientHost'>
+export interface InFlightRequestsOptions {
   readonly maxInFlightBytes: number
   /** Called once for each started request, in response order. Takes over the resources. */
   readonly onOutcome: (outcome: Outcome, resources: ResponseResources) => void
@@ -32,8 +31,8 @@ export interface RequestPipelineOptions {
  * The in-flight requests of a connection. Pipelined requests run concurrently, others one at a
  * time. Outcomes are delivered in request order, unless the client has waived that.
  */
-export class RequestPipeline {
-  readonly #options: RequestPipelineOptions
+export class InFlightRequests {
+  readonly #options: InFlightRequestsOptions
   readonly #waiting: Request[] = []
   /** Either pipelined requests, or a single other one. */
   readonly #started: Request[] = []
@@ -42,7 +41,7 @@ export class RequestPipeline {
   #inFlightBytes = 0
   #isInterrupted = false
 
-  constructor(options: RequestPipelineOptions) {
+  constructor(options: InFlightRequestsOptions) {
     this.#options = options
   }
 
@@ -116,7 +115,6 @@ export class RequestPipeline {
     if (request.dispatch.isUnordered) this.#unorderedCount++
     else this.#started.push(request)
     const outcome = request.dispatch.start({
-      ...this.#options.origin,
       onClose: (callback) => {
         if (this.#isInterrupted) callback()
         else this.#closeCallbacks.add(callback)

@@ -1,0 +1,13 @@
+export type { AclOperation, Action } from './action.ts'
+export { onCluster, onEach, onGroup, onTopic, onTransactionalId } from './action.ts'
+export type { Peer, Principal, PrincipalBuilder, RequestContext } from './request-context.ts'
+export { anonymous } from './request-context.ts'
+export type {
+  Completion,
+  Denial,
+  Exchange,
+  InterceptedRequest,
+  Interceptor,
+  PipelineOptions,
+} from './request-pipeline.ts'
+export { RequestPipeline, throttleTimeHeader } from './request-pipeline.ts'

@@ -1,0 +1,143 @@
+/** The ACL operations and resources of each Kafka API, following Kafka's authorization rules. */
+import { resourceTypes, type TopicId } from '@naru/model'
+import {
+  type AclOperation,
+  type Action,
+  onCluster,
+  onEach,
+  onGroup,
+  onTopic,
+  onTransactionalId,
+} from '@naru/pipeline'
+import type { apis, RequestOf } from '@naru/protocol'
+import type { Ports } from './ports.ts'
+
+type ActionTable = {
+  readonly [A in keyof typeof apis]: (
+    request: RequestOf<(typeof apis)[A]>,
+    apiVersion: number,
+  ) => Action[]
+}
+
+type TopicRef = ({ name: string | null } | { topic: string }) & { topicId?: TopicId }
+/** Null stands for all topics. */
+type OnTopics = (operation: AclOperation, topics: readonly TopicRef[] | null) => Action[]
+
+/** Key type of FindCoordinator. */
+const transactionKeyType = 1
+
+export function declareActions(
+  ports: Pick<Ports, 'partitions' | 'metadata' | 'autoCreateTopics'>,
+): ActionTable {
+  const namesOf = (ref: TopicRef) => [
+    'name' in ref ? ref.name : ref.topic,
+    ref.topicId && ports.partitions.topicName(ref.topicId),
+  ]
+  const onTopics: OnTopics = (operation, topics) =>
+    topics === null
+      ? [onEach(operation, 'TOPIC')]
+      : topics.flatMap(namesOf).flatMap((name) => (name ? [onTopic(operation, name)] : []))
+  const isAutoCreated = (name: string | null) =>
+    ports.autoCreateTopics && name !== null && !ports.metadata.image.topics.has(name)
+  return { ...topicActions(onTopics, isAutoCreated), ...groupActions(onTopics), ...clusterActions }
+}
+
+function topicActions(onTopics: OnTopics, isAutoCreated: (name: string | null) => boolean) {
+  return {
+    produce: ({ topicData, transactionalId }) => [
+      ...(transactionalId === null ? [] : [onTransactionalId('WRITE', transactionalId)]),
+      ...onTopics('WRITE', topicData),
+    ],
+    initProducerId: ({ transactionalId }) => [
+      transactionalId === null
+        ? onCluster('IDEMPOTENT_WRITE')
+        : onTransactionalId('WRITE', transactionalId),
+    ],
+    // An incremental fetch also reads the partitions of its session (KIP-227).
+    fetch: ({ topics, sessionEpoch }) => [
+      ...onTopics('READ', topics),
+      ...(sessionEpoch > 0 ? [onEach('READ', 'TOPIC')] : []),
+    ],
+    metadata: ({ topics, allowAutoTopicCreation }, apiVersion) => [
+      ...onTopics('DESCRIBE', apiVersion === 0 && topics?.length === 0 ? null : topics),
+      ...onTopics(
+        'CREATE',
+        topics?.filter(({ name }) => allowAutoTopicCreation && isAutoCreated(name)) ?? [],
+      ),
+    ],
+    listOffsets: ({ topics }) => onTopics('DESCRIBE', topics),
+    offsetForLeaderEpoch: ({ topics }) => onTopics('DESCRIBE', topics),
+    describeTopicPartitions: ({ topics }) =>
+      onTopics('DESCRIBE', topics.length > 0 ? topics : null),
+    describeProducers: ({ topics }) => onTopics('READ', topics),
+    createTopics: ({ topics }) => onTopics('CREATE', topics),
+    createPartitions: ({ topics }) => onTopics('ALTER', topics),
+    deleteRecords: ({ topics }) => onTopics('DELETE', topics),
+    deleteTopics: ({ topics, topicNames }) =>
+      onTopics('DELETE', [...topics, ...topicNames.map((name) => ({ name }))]),
+  } satisfies Partial<ActionTable>
+}
+
+function groupActions(onTopics: OnTopics) {
+  const asMember = ({ groupId }: { groupId: string }) => [onGroup('READ', groupId)]
+  return {
+    findCoordinator: ({ key, keyType, coordinatorKeys }, apiVersion) => {
+      const onKey = keyType === transactionKeyType ? onTransactionalId : onGroup
+      return (apiVersion < 4 ? [key] : coordinatorKeys).map((name) => onKey('DESCRIBE', name))
+    },
+    joinGroup: asMember,
+    syncGroup: asMember,
+    heartbeat: asMember,
+    leaveGroup: asMember,
+    consumerGroupHeartbeat: ({ groupId, subscribedTopicNames, subscribedTopicRegex }) => [
+      onGroup('READ', groupId),
+      ...(subscribedTopicNames ?? []).map((name) => onTopic('DESCRIBE', name)),
+      ...(subscribedTopicRegex ? [onEach('DESCRIBE', 'TOPIC')] : []),
+    ],
+    offsetCommit: ({ groupId, topics }) => [onGroup('READ', groupId), ...onTopics('READ', topics)],
+    offsetDelete: ({ groupId, topics }) => [
+      onGroup('DELETE', groupId),
+      ...onTopics('READ', topics),
+    ],
+    offsetFetch: (request, apiVersion) =>
+      (apiVersion < 8 ? [request] : request.groups).flatMap(({ groupId, topics }) => [
+        onGroup('DESCRIBE', groupId),
+        ...onTopics('DESCRIBE', topics),
+      ]),
+    listGroups: () => [onEach('DESCRIBE', 'GROUP')],
+    describeGroups: ({ groups }) => groups.map((id) => onGroup('DESCRIBE', id)),
+    consumerGroupDescribe: ({ groupIds }) => [
+      ...groupIds.map((id) => onGroup('DESCRIBE', id)),
+      onEach('DESCRIBE', 'TOPIC'),
+    ],
+    deleteGroups: ({ groupsNames }) => groupsNames.map((id) => onGroup('DELETE', id)),
+  } satisfies Partial<ActionTable>
+}
+
+const clusterActions = {
+  // Clients need these two to bootstrap.
+  apiVersions: () => [],
+  describeCluster: () => [],
+  describeConfigs: onConfigResources('DESCRIBE_CONFIGS'),
+  alterConfigs: onConfigResources('ALTER_CONFIGS'),
+  incrementalAlterConfigs: onConfigResources('ALTER_CONFIGS'),
+  listConfigResources: () => [onCluster('DESCRIBE_CONFIGS')],
+  describeLogDirs: () => [onCluster('DESCRIBE')],
+  describeQuorum: () => [onCluster('DESCRIBE')],
+  listPartitionReassignments: () => [onCluster('DESCRIBE')],
+  alterPartitionReassignments: () => [onCluster('ALTER')],
+  electLeaders: () => [onCluster('ALTER')],
+  updateFeatures: () => [onCluster('ALTER')],
+  unregisterBroker: () => [onCluster('ALTER')],
+  addRaftVoter: () => [onCluster('ALTER')],
+  removeRaftVoter: () => [onCluster('ALTER')],
+} satisfies Partial<ActionTable>
+
+function onConfigResources(operation: AclOperation) {
+  return ({ resources }: { resources: { resourceType: number; resourceName: string }[] }) =>
+    resources.map(({ resourceType, resourceName }) => {
+      if (resourceType === resourceTypes.topic) return onTopic(operation, resourceName)
+      if (resourceType === resourceTypes.group) return onGroup(operation, resourceName)
+      return onCluster(operation)
+    })
+}

@@ -1,0 +1,88 @@
+import { closeConnection } from '@naru/network'
+import type { apis, Outline, RequestOf, ResponseOf } from '@naru/protocol'
+
+type OutlineTable = {
+  readonly [A in keyof typeof apis]: (
+    request: RequestOf<(typeof apis)[A]>,
+  ) => Outline<ResponseOf<(typeof apis)[A]>> | typeof closeConnection
+}
+
+const topLevel = () => ({})
+const sameTopics = <T>({ topics }: { topics: T }) => ({ topics })
+const toGroup = (groupId: string) => ({ groupId })
+const withPartitions = <T extends { partitionIndexes: number[] }>(topic: T) => ({
+  ...topic,
+  partitions: topic.partitionIndexes.map((partitionIndex) => ({ partitionIndex })),
+})
+
+/** The entries in which each API reports that a whole request was denied. */
+export const errorOutlines: OutlineTable = {
+  produce: ({ acks, topicData }) =>
+    acks === 0
+      ? closeConnection
+      : {
+          responses: topicData.map((topic) => ({
+            ...topic,
+            partitionResponses: topic.partitionData,
+          })),
+        },
+  fetch: ({ topics, sessionEpoch }) => ({
+    // Clients treat a top-level error as a session error, and retry with a full fetch.
+    ...(sessionEpoch <= 0 && { errorCode: 0 }),
+    sessionId: 0,
+    responses: topics.map((topic) => ({
+      ...topic,
+      partitions: topic.partitions.map(({ partition }) => ({ partitionIndex: partition })),
+    })),
+  }),
+  metadata: ({ topics }) => (topics?.length ? { topics, errorCode: 0 } : closeConnection),
+  listOffsets: sameTopics,
+  offsetForLeaderEpoch: sameTopics,
+  offsetCommit: sameTopics,
+  deleteRecords: sameTopics,
+  describeTopicPartitions: sameTopics,
+  describeProducers: ({ topics }) => ({ topics: topics.map(withPartitions) }),
+  createTopics: ({ topics }) => ({ topics: topics.map(({ name }) => ({ name })) }),
+  createPartitions: ({ topics }) => ({ results: topics }),
+  deleteTopics: ({ topics, topicNames }) => ({
+    responses: [...topics, ...topicNames.map((name) => ({ name }))],
+  }),
+  electLeaders: ({ topicPartitions }) => ({
+    replicaElectionResults: (topicPartitions ?? []).map(({ topic, partitions }) => ({
+      topic,
+      partitionResult: partitions.map((partitionId) => ({ partitionId })),
+    })),
+  }),
+  findCoordinator: ({ coordinatorKeys }) => ({
+    coordinators: coordinatorKeys.map((key) => ({ key })),
+  }),
+  offsetFetch: ({ topics, groups }) => ({
+    topics: topics?.map(withPartitions) ?? [],
+    groups: groups.map(({ groupId }) => ({ groupId })),
+  }),
+  describeGroups: ({ groups }) => ({ groups: groups.map(toGroup) }),
+  consumerGroupDescribe: ({ groupIds }) => ({ groups: groupIds.map(toGroup) }),
+  deleteGroups: ({ groupsNames }) => ({ results: groupsNames.map(toGroup) }),
+  describeConfigs: ({ resources }) => ({ results: resources }),
+  alterConfigs: ({ resources }) => ({ responses: resources }),
+  incrementalAlterConfigs: ({ resources }) => ({ responses: resources }),
+  apiVersions: topLevel,
+  initProducerId: topLevel,
+  joinGroup: topLevel,
+  syncGroup: topLevel,
+  heartbeat: topLevel,
+  leaveGroup: topLevel,
+  consumerGroupHeartbeat: topLevel,
+  offsetDelete: topLevel,
+  listGroups: topLevel,
+  listConfigResources: topLevel,
+  describeCluster: topLevel,
+  describeLogDirs: topLevel,
+  describeQuorum: topLevel,
+  listPartitionReassignments: topLevel,
+  alterPartitionReassignments: topLevel,
+  updateFeatures: topLevel,
+  unregisterBroker: topLevel,
+  addRaftVoter: topLevel,
+  removeRaftVoter: topLevel,
+}

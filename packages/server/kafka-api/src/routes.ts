@@ -1,0 +1,22 @@
+import { closeConnection, type Route } from '@naru/network'
+import { type apis, errorResponse } from '@naru/protocol'
+import { declareActions } from './actions.ts'
+import { errorOutlines } from './error-outlines.ts'
+import { createHandlers } from './handlers/index.ts'
+import type { Ports } from './ports.ts'
+
+/** Joins the handler, actions and error response of each API. A missing one is a compile error. */
+export function createRoutes(ports: Ports): Route[] {
+  const handlers = createHandlers(ports)
+  const actions = declareActions(ports)
+  return (Object.keys(handlers) as (keyof typeof apis)[]).map((name) => ({
+    ...handlers[name],
+    actions: actions[name],
+    deny(request, apiVersion, { error, message }) {
+      const outline = errorOutlines[name](request as never)
+      if (outline === closeConnection) return closeConnection
+      const fields = { errorCode: error.code, errorMessage: message }
+      return errorResponse(handlers[name].api, apiVersion, outline, fields) as object
+    },
+  }))
+}
