@@ -1,4 +1,4 @@
-// Runs the README examples verbatim.
+// Runs the examples of the getting-started guide verbatim.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,7 +11,7 @@ import { isInstalled } from '../support/installed.ts'
 import { startNaru } from '../support/naru.ts'
 import { root } from '../support/sources.ts'
 
-const readme = readFileSync(join(root, 'README.md'), 'utf8')
+const guide = readFileSync(join(root, 'docs/guides/GETTING-STARTED.md'), 'utf8')
 let directory: string
 let port: number
 let launcher: ReturnType<typeof startNaru>
@@ -31,9 +31,9 @@ afterAll(async () => {
 
 /** Returns the first code block after the given text, with the test cluster's ports substituted. */
 function snippet(after: string): string {
-  const from = readme.indexOf(after)
-  const block = /```\w*\n([\s\S]*?)```/.exec(readme.slice(from))?.[1]
-  if (from < 0 || block === undefined) throw new Error(`README has no code after ${after}`)
+  const from = guide.indexOf(after)
+  const block = /```\w*\n([\s\S]*?)```/.exec(guide.slice(from))?.[1]
+  if (from < 0 || block === undefined) throw new Error(`The guide has no code after ${after}`)
   return block.replace(/localhost:909(\d)/g, (_, last) => `localhost:${port + Number(last) - 2}`)
 }
 
@@ -59,7 +59,7 @@ function run(code: string, suffix: string): string {
 }
 
 it('the quick start commands print the documented output', () =>
-  runTranscript('the Node version that runs the brokers.'))
+  runTranscript('## Produce and consume'))
 
 /** Runs the commands of a transcript in order. */
 async function runTranscript(after: string): Promise<void> {
@@ -104,18 +104,18 @@ function bootstrap(): string {
 }
 
 it.skipIf(!isInstalled('kcat'))('the kcat example works', async () => {
-  const output = execFileSync('bash', ['-c', snippet('With **kcat**')], { encoding: 'utf8' })
+  const output = execFileSync('bash', ['-c', snippet('### kcat')], { encoding: 'utf8' })
   expect(output).toContain('from kcat')
   expect(await readValues()).toContain('from kcat')
 })
 
 it('the kafkajs example works', async () => {
-  run(snippet('With **kafkajs**'), '.mjs')
+  run(snippet('### kafkajs'), '.mjs')
   expect(await readValues()).toContain('from kafkajs')
 })
 
 it('the Naru client example works', () => {
-  const output = run(snippet("With **Naru's own client**"), '.mts')
+  const output = run(snippet("### Naru's TypeScript client"), '.mts')
   expect(output).toContain('from naru')
 })
 
@@ -127,8 +127,8 @@ const greet = (value: Buffer | null) => {
   process.exit()
 }
 `
-  const output = run(`${prelude}${snippet('Members of a group')}`, '.mts')
+  const output = run(`${prelude}${snippet('Members of a consumer group')}`, '.mts')
   expect(output).toContain('from')
 })
 
-it('the failover example loses no records', () => runTranscript('nothing is lost:'))
+it('the failover example loses no records', () => runTranscript('## Survive a broker failure'))

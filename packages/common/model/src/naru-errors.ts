@@ -1,4 +1,4 @@
-/** An error outside the Kafka protocol, listed by `naru errors CODE` and in docs/reference/ERRORS.md. */
+/** An error outside the Kafka protocol, listed by `naru errors` and docs/reference/ERRORS.md. */
 export interface NaruErrorEntry {
   readonly code: string
   readonly name: string

@@ -1,6 +1,6 @@
 /**
- * Mutations of the partition state machines (docs/internals/REPLICATION.md) and of the controller rules that
- * they depend on.
+ * Mutations of the partition state machines (docs/internals/REPLICATION.md) and of the controller
+ * rules that they depend on.
  */
 import type { Edit, Mutation } from './mutation.ts'
 
