@@ -1,8 +1,9 @@
-// Generates the reference pages from tables in the code, and the descriptors from proto/. A test
-// fails when they are stale.
+// Generates the reference pages from tables in the code, and the descriptors and types from proto/.
+// A test fails when they are stale.
 import { writeFileSync } from 'node:fs'
 import { descriptors } from './descriptors.ts'
 import { generatedPages } from './generated-pages.ts'
+import { protoTypes } from './proto-types.ts'
 
 for (const [name, content] of Object.entries(generatedPages())) {
   writeFileSync(new URL(`../docs/reference/${name}`, import.meta.url), content)
@@ -11,3 +12,8 @@ for (const [name, content] of Object.entries(generatedPages())) {
 
 writeFileSync(new URL('../proto/descriptors.binpb', import.meta.url), descriptors())
 console.log('proto/descriptors.binpb')
+
+for (const [path, content] of Object.entries(protoTypes())) {
+  writeFileSync(new URL(`../${path}`, import.meta.url), content)
+  console.log(path)
+}

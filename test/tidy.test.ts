@@ -4,6 +4,7 @@ import { dirname, join, normalize } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { descriptors } from '../dev/descriptors.ts'
 import { generatedPages } from '../dev/generated-pages.ts'
+import { protoTypes } from '../dev/proto-types.ts'
 import { brokenReferences, markdownPages } from './support/markdown.ts'
 import { importsOf, root, sourceFiles, type Workspace, workspaces } from './support/sources.ts'
 
@@ -41,7 +42,7 @@ const production = files.filter((file) => !file.isTest && file.packageName !== u
 const layerOf = ({ name }: Workspace) => serverLayers.findIndex((layer) => layer.includes(name))
 
 function isPure({ group, name }: Workspace): boolean {
-  return group === 'core' || (group === 'common' && name !== 'platform')
+  return group === 'core' || (group === 'common' && name !== 'platform' && name !== 'proto')
 }
 
 function mayImport(source: Workspace, target: Workspace): boolean {
@@ -201,6 +202,12 @@ describe('documents', () => {
     expect(readFileSync(join(root, 'docs/reference', name), 'utf8'), 'run npm run docs').toBe(
       content,
     )
+  })
+
+  it('the generated protobuf types are up to date', () => {
+    for (const [path, content] of Object.entries(protoTypes())) {
+      expect(readFileSync(join(root, path), 'utf8'), 'run npm run docs').toBe(content)
+    }
   })
 
   it('proto/descriptors.binpb is up to date', () => {

@@ -7,8 +7,9 @@ import type {
 } from '@grpc/grpc-js'
 import { ReflectionService } from '@grpc/reflection'
 import { ByteReader } from '@naru/base'
+import { protoDirectory } from '@naru/proto'
 
-const descriptorSet = new URL('../../../../proto/descriptors.binpb', import.meta.url)
+const descriptorSet = `${protoDirectory}/descriptors.binpb`
 
 /** Tag of the only field of `google.protobuf.FileDescriptorSet` (1, length-delimited). */
 const fileTag = 0x0a

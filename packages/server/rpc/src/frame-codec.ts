@@ -1,5 +1,4 @@
-import { fileURLToPath } from 'node:url'
-import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
+import { loadService } from '@naru/proto'
 
 /**
  * Encodes and decodes a frame in its protobuf envelope. An undefined frame marks the end of the
@@ -20,24 +19,12 @@ export interface FrameCodecs {
   readonly response: Codec
 }
 
-const protoDirectory = fileURLToPath(new URL('../../../../proto', import.meta.url))
-const serviceName = 'naru.internal.v1.PeerService'
-
 /**
  * Absent scalars decode to their defaults, absent lists to empty arrays, and absent messages to
  * undefined. Oneof fields are present only when set.
  */
 export function loadFrameCodecs(): FrameCodecs {
-  const loaded = loadSync('naru/internal/v1/peer.proto', {
-    includeDirs: [protoDirectory],
-    longs: String,
-    enums: String,
-    defaults: true,
-  })
-  const connect = (loaded[serviceName] as ServiceDefinition)['Connect'] as MethodDefinition<
-    object,
-    object
-  >
+  const connect = loadService('naru.internal.v1.PeerService').Connect
   return {
     path: connect.path,
     request: codecOf(connect.requestSerialize, connect.requestDeserialize),

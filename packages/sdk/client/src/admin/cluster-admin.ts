@@ -123,7 +123,7 @@ export class ClusterAdmin {
   /** Transfers quorum leadership. Uses gRPC, since the Kafka protocol has no such request. */
   async transferLeader(nodeId: number): Promise<void> {
     await callAnyBroker(this.#cluster, {
-      service: 'ClusterService',
+      service: 'naru.admin.v1.ClusterService',
       method: 'TransferQuorumLeader',
       request: { nodeId },
       operation: `transfer leadership to voter ${nodeId}`,

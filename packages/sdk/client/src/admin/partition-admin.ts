@@ -14,16 +14,8 @@ import {
   partitionsFromMetadata,
   type TopicPartition,
 } from '../partition-views.ts'
-import {
-  type ExplainResponse,
-  type PartitionExplanation,
-  toPartitionExplanation,
-} from './partition-explanation.ts'
-import {
-  type PartitionProgress,
-  type ProgressResponse,
-  toPartitionProgress,
-} from './partition-progress.ts'
+import { type PartitionExplanation, toPartitionExplanation } from './partition-explanation.ts'
+import { type PartitionProgress, toPartitionProgress } from './partition-progress.ts'
 
 const minIsrKey = 'min.insync.replicas'
 /** Page sizes of DescribeConfigs and DescribeTopicPartitions. */
@@ -112,23 +104,23 @@ export class PartitionAdmin {
   async explain(selection: TopicPartition): Promise<PartitionExplanation> {
     const { topic, partition } = selection
     const response = await callAnyBroker(this.#cluster, {
-      service: 'PartitionService',
+      service: 'naru.admin.v1.PartitionService',
       method: 'ExplainPartition',
       request: { topic, partition },
       operation: `explain ${formatPartition(selection)}`,
     })
-    return toPartitionExplanation(response as ExplainResponse)
+    return toPartitionExplanation(response)
   }
 
   /** Returns each leader's replication progress. Partitions of unreachable brokers are omitted. */
   async progress(): Promise<PartitionProgress[]> {
     const responses = await callEachBroker(this.#cluster, {
-      service: 'PartitionService',
+      service: 'naru.admin.v1.PartitionService',
       method: 'GetProgress',
       request: {},
       operation: 'get replication progress',
     })
-    return responses.flatMap((response) => toPartitionProgress(response as ProgressResponse))
+    return responses.flatMap(toPartitionProgress)
   }
 
   async #describe(topics: readonly string[] | null): Promise<DescribedPartition[]> {

@@ -1,4 +1,6 @@
 /** Decodes the ExplainPartition response, which gives the causes of a partition's state. */
+import type { Timestamp } from '@naru/proto'
+import type { ExplainPartitionResponse, ReplicaState } from '@naru/proto/admin'
 
 export type ReplicaStateName =
   | 'leader'
@@ -50,38 +52,7 @@ export interface LastIsrChange extends Change {
   readonly joined: readonly number[]
 }
 
-interface Timestamp {
-  readonly seconds: string
-  readonly nanos: number
-}
-
-/** `naru.admin.v1.ExplainPartitionResponse`, decoded. */
-export interface ExplainResponse {
-  readonly topic: string
-  readonly partition: number
-  readonly leaderId?: number
-  readonly leaderEpoch: number
-  readonly partitionEpoch: number
-  readonly minInsyncReplicas: number
-  readonly replicas: readonly (Omit<ReplicaExplanation, 'state'> & { readonly state: string })[]
-  readonly lastElection: {
-    readonly leaderId?: number
-    readonly previousLeaderId?: number
-    readonly leaderEpoch: number
-    readonly time: Timestamp | null
-    readonly cause: string
-    readonly isUnclean: boolean
-  } | null
-  readonly lastIsrChange: {
-    readonly leftIds: readonly number[]
-    readonly joinedIds: readonly number[]
-    readonly time: Timestamp | null
-    readonly cause: string
-  } | null
-  readonly sentences: readonly string[]
-}
-
-const states: Readonly<Record<string, ReplicaStateName>> = {
+const states: Partial<Record<ReplicaState, ReplicaStateName>> = {
   REPLICA_STATE_LEADER: 'leader',
   REPLICA_STATE_IN_SYNC: 'in-sync',
   REPLICA_STATE_ELIGIBLE: 'eligible',
@@ -89,7 +60,7 @@ const states: Readonly<Record<string, ReplicaStateName>> = {
   REPLICA_STATE_OUT_OF_SYNC: 'out-of-sync',
 }
 
-export function toPartitionExplanation(response: ExplainResponse): PartitionExplanation {
+export function toPartitionExplanation(response: ExplainPartitionResponse): PartitionExplanation {
   const { topic, partition, leaderEpoch, partitionEpoch, sentences } = response
   const { lastElection: election, lastIsrChange: isrChange } = response
   return {
@@ -104,7 +75,7 @@ export function toPartitionExplanation(response: ExplainResponse): PartitionExpl
       return { ...replica, state: states[state] ?? 'unknown' }
     }),
     lastElection:
-      election === null
+      election == null
         ? undefined
         : {
             leader: election.leaderId ?? -1,
@@ -115,7 +86,7 @@ export function toPartitionExplanation(response: ExplainResponse): PartitionExpl
             cause: election.cause,
           },
     lastIsrChange:
-      isrChange === null
+      isrChange == null
         ? undefined
         : {
             left: isrChange.leftIds,
@@ -126,6 +97,6 @@ export function toPartitionExplanation(response: ExplainResponse): PartitionExpl
   }
 }
 
-function toEpochMs(time: Timestamp | null): number | undefined {
-  return time === null ? undefined : Number(time.seconds) * 1_000 + Math.floor(time.nanos / 1e6)
+function toEpochMs(time: Timestamp | null | undefined): number | undefined {
+  return time == null ? undefined : Number(time.seconds) * 1_000 + Math.floor(time.nanos / 1e6)
 }

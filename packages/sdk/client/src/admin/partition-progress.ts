@@ -1,4 +1,6 @@
 /** Log end offsets and follower lag, as reported by the leader over gRPC. */
+
+import type { GetProgressResponse } from '@naru/proto/admin'
 import type { TopicPartition } from '../partition-views.ts'
 
 export interface PartitionProgress extends TopicPartition {
@@ -11,17 +13,7 @@ export interface PartitionProgress extends TopicPartition {
   readonly followers: ReadonlyMap<number, bigint>
 }
 
-/** `naru.admin.v1.GetProgressResponse`, decoded. */
-export interface ProgressResponse {
-  readonly partitions: readonly (TopicPartition & {
-    readonly logEndOffset: string
-    readonly highWatermark: string
-    readonly sizeBytes: string
-    readonly followers: readonly { readonly nodeId: number; readonly logEndOffset: string }[]
-  })[]
-}
-
-export function toPartitionProgress({ partitions }: ProgressResponse): PartitionProgress[] {
+export function toPartitionProgress({ partitions }: GetProgressResponse): PartitionProgress[] {
   return partitions.map(({ topic, partition, followers, ...progress }) => ({
     topic,
     partition,

@@ -1,66 +1,26 @@
 /** The events of a cluster, as in `naru.admin.v1`. */
+import type * as admin from '@naru/proto/admin'
 
-interface TopicIdPartition {
-  readonly topic: string
-  readonly topicId: string
-  readonly partition: number
+/** The members of the `event` oneof. */
+type EventType = Exclude<keyof admin.ClusterEvent, 'index' | 'time' | 'cause'>
+
+/** The fields whose types differ from the protobuf message. */
+interface ParsedFields {
+  readonly fromIndex: bigint
+  readonly brokerEpoch: bigint
+  readonly reason: string
 }
 
-type EventPayload =
-  /** The events of the entries from `fromIndex` to the event's index are lost. */
-  | { readonly type: 'eventsMissing'; readonly fromIndex: bigint; readonly reason: string }
-  | (TopicIdPartition & {
-      readonly type: 'leaderElected'
-      /** Absent if the partition has no leader. */
-      readonly leaderId?: number
-      readonly previousLeaderId?: number
-      readonly leaderEpoch: number
-    })
-  | (TopicIdPartition & {
-      readonly type: 'isrShrunk'
-      readonly isrIds: readonly number[]
-      readonly leftIds: readonly number[]
-    })
-  | (TopicIdPartition & {
-      readonly type: 'isrGrown'
-      readonly isrIds: readonly number[]
-      readonly joinedIds: readonly number[]
-    })
-  | (TopicIdPartition & {
-      readonly type: 'uncleanElection'
-      readonly leaderId: number
-      readonly commanded: boolean
-    })
-  | (TopicIdPartition & {
-      readonly type: 'reassignmentStarted' | 'reassignmentEnded'
-      readonly replicaIds: readonly number[]
-    })
-  | { readonly type: 'brokerRegistered'; readonly nodeId: number; readonly brokerEpoch: bigint }
-  | {
-      readonly type: 'brokerFenced' | 'brokerUnfenced' | 'brokerShuttingDown' | 'brokerUnregistered'
-      readonly nodeId: number
-    }
-  | {
-      readonly type: 'directoriesFailed'
-      readonly nodeId: number
-      readonly directoryIds: readonly string[]
-    }
-  | {
-      readonly type: 'topicCreated' | 'topicDeleted'
-      readonly topic: string
-      readonly topicId: string
-    }
-  | {
-      readonly type: 'featureChanged'
-      readonly name: string
-      readonly level: number
-      readonly previousLevel: number
-    }
-  | {
-      readonly type: 'quorumLeaderElected'
-      readonly nodeId: number
-      readonly leaderEpoch: number
-    }
+/** The fields of an event's message, with `partition` flattened to topic, topic id and index. */
+type Details<Message> = {
+  [K in keyof Message as Exclude<K, 'partition'>]: K extends keyof ParsedFields
+    ? ParsedFields[K]
+    : Exclude<Message[K], undefined>
+} & ('partition' extends keyof Message ? admin.EventPartition : unknown)
+
+type EventPayload = {
+  [Type in EventType]: { readonly type: Type } & Details<NonNullable<admin.ClusterEvent[Type]>>
+}[EventType]
 
 export type ClusterEvent = EventPayload & {
   /** Index of the metadata log entry. */
@@ -70,30 +30,18 @@ export type ClusterEvent = EventPayload & {
   readonly cause: string
 }
 
-/** A decoded `WatchEventsResponse`. */
-export interface EventsMessage {
-  readonly events: readonly EventMessage[]
-  readonly nextIndex: string
-}
-
-interface EventMessage {
-  readonly index: string
-  readonly time: { readonly seconds: string; readonly nanos: number } | null
-  readonly cause: string
-  /** The `oneof` case; absent for an event type unknown to this client. */
-  readonly event?: ClusterEvent['type']
-}
-
-export function eventsOf({ events }: EventsMessage): ClusterEvent[] {
+export function eventsOf({ events }: admin.WatchEventsResponse): ClusterEvent[] {
   return events.flatMap((message) => {
-    const { index, time, cause, event: type } = message
+    const { index, time, cause, ...oneof } = message
+    const [type, payload] = Object.entries(oneof)[0] ?? []
+    // The event type is unknown to this client.
     if (type === undefined) return []
-    const { partition, ...details } = (message as unknown as Details)[type] ?? {}
+    const { partition, ...details } = payload as { partition?: admin.EventPartition }
     // The name of the `oneof` member is the type of the event.
     const event = {
       type,
       index: BigInt(index),
-      timestampMs: time === null ? undefined : Number(time.seconds) * 1000 + time.nanos / 1e6,
+      timestampMs: time == null ? undefined : Number(time.seconds) * 1000 + time.nanos / 1e6,
       cause,
       ...partition,
       ...normalizeFields(details),
@@ -102,13 +50,9 @@ export function eventsOf({ events }: EventsMessage): ClusterEvent[] {
   })
 }
 
-type Details = Readonly<
-  Record<string, { readonly partition?: TopicIdPartition; readonly [field: string]: unknown }>
->
-
-/** Parses int64 strings, strips enum prefixes and drops the decoder's presence markers. */
+/** Parses int64 strings and strips enum prefixes. */
 function normalizeFields(details: Readonly<Record<string, unknown>>): object {
-  const { fromIndex, brokerEpoch, reason, _leaderId, _previousLeaderId, ...others } = details
+  const { fromIndex, brokerEpoch, reason, ...others } = details
   return {
     ...others,
     ...(typeof fromIndex === 'string' && { fromIndex: BigInt(fromIndex) }),

@@ -1,19 +1,19 @@
+import type { WatchEventsResponse } from '@naru/proto/admin'
 import { expect, it } from 'vitest'
-import type { EventsMessage } from './cluster-events.ts'
 import { EventProgress } from './event-progress.ts'
 
 /** Builds one topicCreated event per name, which has the form `<entry index>-<ordinal>`. */
-function message(nextIndex: number, ...names: readonly string[]): EventsMessage {
+function message(nextIndex: number, ...names: readonly string[]): WatchEventsResponse {
   const events = names.map((topic) => {
     const time = { seconds: '1700000000', nanos: 123_000_000 }
     const [index = ''] = topic.split('-')
     const topicCreated = { topic, topicId: 'id' }
-    return { index, time, cause: 'createTopic', event: 'topicCreated' as const, topicCreated }
+    return { index, time, cause: 'createTopic', topicCreated }
   })
   return { events, nextIndex: String(nextIndex) }
 }
 
-function delivered(progress: EventProgress, response: EventsMessage): string[] {
+function delivered(progress: EventProgress, response: WatchEventsResponse): string[] {
   return [...progress.deduplicate(response)].map((event) =>
     'topic' in event ? event.topic : event.type,
   )

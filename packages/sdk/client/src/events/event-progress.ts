@@ -1,4 +1,5 @@
-import { type ClusterEvent, type EventsMessage, eventsOf } from './cluster-events.ts'
+import type { WatchEventsResponse } from '@naru/proto/admin'
+import { type ClusterEvent, eventsOf } from './cluster-events.ts'
 
 /**
  * Tracks the position in the event stream across failovers. A new stream starts at the first event
@@ -21,7 +22,7 @@ export class EventProgress {
     this.#receivedCount = 0
   }
 
-  *deduplicate(message: EventsMessage): Generator<ClusterEvent> {
+  *deduplicate(message: WatchEventsResponse): Generator<ClusterEvent> {
     for (const event of eventsOf(message)) {
       const isSameEntry = event.index === this.#last.index
       if (isSameEntry && this.#receivedCount < this.#last.count) {

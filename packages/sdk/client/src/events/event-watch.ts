@@ -4,10 +4,11 @@
  */
 import { type Address, sleep } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
+import type { WatchEventsRequest } from '@naru/proto/admin'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
 import { grpcAddresses, noGrpcError } from '../grpc/grpc-address.ts'
-import type { ClusterEvent, EventsMessage } from './cluster-events.ts'
+import type { ClusterEvent } from './cluster-events.ts'
 import { EventProgress } from './event-progress.ts'
 
 export interface EventsRequest {
@@ -98,8 +99,8 @@ class EventReader {
     let isOpen = false
     this.#progress.startStream()
     const call = {
-      service: 'ClusterService' as const,
-      method: 'WatchEvents',
+      service: 'naru.admin.v1.ClusterService' as const,
+      method: 'WatchEvents' as const,
       request: this.#buildRequest(),
       operation,
       clock,
@@ -112,7 +113,7 @@ class EventReader {
     try {
       for await (const message of watchService(address, call)) {
         this.wasServed = true
-        yield* this.#progress.deduplicate(message as EventsMessage)
+        yield* this.#progress.deduplicate(message)
       }
       return undefined
     } catch (error) {
@@ -128,7 +129,7 @@ class EventReader {
     }
   }
 
-  #buildRequest(): object {
+  #buildRequest(): WatchEventsRequest {
     const { maxAgeMs, isFollowing: follow } = this.#request
     const fromIndex = String(this.#progress.nextIndex)
     if (maxAgeMs === undefined) return { fromIndex, follow }

@@ -1,14 +1,16 @@
 /** Calls `naru.admin.v1` on the brokers of a cluster. */
+
+import type { MethodName, ResponseOf, ServiceName } from '@naru/proto'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
 import { grpcAddresses, noGrpcError } from './grpc-address.ts'
 import type { GrpcCall } from './grpc-client.ts'
 
 /** Fails over to the next broker only if the request was never sent. */
-export async function callAnyBroker(
+export async function callAnyBroker<S extends ServiceName, M extends MethodName<S, 'Unary'>>(
   cluster: Cluster,
-  call: Omit<GrpcCall, 'clock' | 'timeoutMs'>,
-): Promise<object> {
+  call: Omit<GrpcCall<S, M>, 'clock' | 'timeoutMs'>,
+): Promise<ResponseOf<S, M>> {
   const { callService } = await import('./grpc-client.ts')
   const { clock, requestTimeoutMs: timeoutMs } = cluster
   let lastError: NaruError | undefined
@@ -25,13 +27,13 @@ export async function callAnyBroker(
 }
 
 /** Calls all brokers concurrently and returns the successful responses. Rejects if all fail. */
-export async function callEachBroker(
+export async function callEachBroker<S extends ServiceName, M extends MethodName<S, 'Unary'>>(
   cluster: Cluster,
-  call: Omit<GrpcCall, 'clock' | 'timeoutMs'>,
-): Promise<object[]> {
+  call: Omit<GrpcCall<S, M>, 'clock' | 'timeoutMs'>,
+): Promise<ResponseOf<S, M>[]> {
   const { callService } = await import('./grpc-client.ts')
   const { clock, requestTimeoutMs: timeoutMs } = cluster
-  const calls: Promise<object>[] = []
+  const calls: Promise<ResponseOf<S, M>>[] = []
   for await (const address of grpcAddresses(cluster)) {
     const response = callService(address, { ...call, clock, timeoutMs })
     response.catch(() => {})

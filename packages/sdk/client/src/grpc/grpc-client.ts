@@ -1,49 +1,55 @@
-/**
- * Calls `naru.admin.v1` for operations outside the Kafka protocol. Imported lazily: it loads gRPC.
- */
-import { fileURLToPath } from 'node:url'
 import { type ChannelOptions, Client, credentials, type ServiceError, status } from '@grpc/grpc-js'
-import { loadSync, type MethodDefinition } from '@grpc/proto-loader'
 import type { Address, Clock } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
+import {
+  loadService,
+  type MethodName,
+  type RequestOf,
+  type ResponseOf,
+  type ServiceName,
+  type Services,
+} from '@naru/proto'
 import { formatAddress } from '../connection/diagnosis.ts'
 import { brokerError, NaruError } from '../errors.ts'
 import { errorReason } from './error-reason.ts'
 
-export const protoDirectory = fileURLToPath(new URL('../../../../../proto', import.meta.url))
-/** The services, and the files that define them. */
-const files = { ClusterService: 'cluster', PartitionService: 'partition' } as const
-
-export interface GrpcCall {
-  readonly service: keyof typeof files
-  readonly method: string
-  readonly request: object
+export interface GrpcCall<S extends ServiceName, M extends keyof Services[S]> {
+  readonly service: S
+  readonly method: M
+  readonly request: RequestOf<S, M>
   /** Names the operation in error messages: "Cannot <operation>". */
   readonly operation: string
   readonly clock: Clock
   readonly timeoutMs: number
 }
 
-export interface GrpcWatch extends GrpcCall {
+interface WatchOptions {
   readonly signal: AbortSignal
   /** Called when the broker accepts the call. */
   readonly onOpen: () => void
 }
 
-type Method = MethodDefinition<object, object>
-
 /** Makes a unary call on a new connection. Maps gRPC errors to `NaruError`. */
-export async function callService(address: Address, call: GrpcCall): Promise<object> {
-  const { path, requestSerialize, responseDeserialize } = methodOf(call)
+export async function callService<S extends ServiceName, M extends MethodName<S, 'Unary'>>(
+  address: Address,
+  call: GrpcCall<S, M>,
+): Promise<ResponseOf<S, M>> {
+  const { path, requestSerialize, responseDeserialize } = loadService(call.service)[call.method]
   const client = createGrpcClient(address)
   const options = { deadline: call.clock.now() + call.timeoutMs }
   try {
     return await new Promise((resolve, reject) => {
-      const callback = (error: ServiceError | null, response: object | undefined) =>
-        error === null ? resolve(response ?? {}) : reject(toNaruError(error, address, call))
+      const callback = (error: ServiceError | null, response?: ResponseOf<S, M>) =>
+        error === null
+          ? resolve(response as ResponseOf<S, M>)
+          : reject(toNaruError(error, address, call))
       client.makeUnaryRequest(
-        ...([path, requestSerialize, responseDeserialize, call.request] as const),
-        ...([options, callback] as const),
+        path,
+        requestSerialize,
+        responseDeserialize,
+        call.request,
+        options,
+        callback,
       )
     })
   } finally {
@@ -55,15 +61,21 @@ export async function callService(address: Address, call: GrpcCall): Promise<obj
  * Makes a server-streaming call that ends when the signal aborts. Fails if the response headers or
  * a keepalive ping time out.
  */
-export async function* watchService(address: Address, call: GrpcWatch): AsyncGenerator<object> {
+export async function* watchService<
+  S extends ServiceName,
+  M extends MethodName<S, 'ServerStreaming'>,
+>(address: Address, call: GrpcCall<S, M> & WatchOptions): AsyncGenerator<ResponseOf<S, M>> {
   const { clock, timeoutMs, signal, onOpen } = call
-  const { path, requestSerialize, responseDeserialize } = methodOf(call)
+  const { path, requestSerialize, responseDeserialize } = loadService(call.service)[call.method]
   const client = createGrpcClient(address, {
     'grpc.keepalive_time_ms': timeoutMs,
     'grpc.keepalive_timeout_ms': timeoutMs,
   })
   const stream = client.makeServerStreamRequest(
-    ...([path, requestSerialize, responseDeserialize, call.request] as const),
+    path,
+    requestSerialize,
+    responseDeserialize,
+    call.request,
   )
   const cancel = () => stream.cancel()
   let isTimedOut = false
@@ -98,22 +110,10 @@ function createGrpcClient(address: Address, options: ChannelOptions = {}): Clien
   })
 }
 
-function methodOf({ service: name, method }: GrpcCall): Method {
-  const loaded = loadSync(`naru/admin/v1/${files[name]}.proto`, {
-    includeDirs: [protoDirectory],
-    longs: String,
-    enums: String,
-    defaults: true,
-    oneofs: true,
-  })
-  const service = loaded[`naru.admin.v1.${name}`] as Readonly<Record<string, Method>>
-  return service[method] as Method
-}
-
 function toNaruError(
   error: ServiceError,
   address: Address,
-  { operation, timeoutMs }: GrpcCall,
+  { operation, timeoutMs }: { readonly operation: string; readonly timeoutMs: number },
 ): NaruError {
   const [bytes] = error.metadata.get('grpc-status-details-bin')
   const reason = Buffer.isBuffer(bytes) ? errorReason(bytes) : undefined

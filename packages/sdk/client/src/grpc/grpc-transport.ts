@@ -2,15 +2,10 @@
  * Tunnels the Kafka protocol through `naru.v1.KafkaService`, for clients limited to the gRPC port.
  */
 import { Client, credentials, Metadata, type StatusObject, status } from '@grpc/grpc-js'
-import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import { type Address, type ByteSocket, type Clock, TransportError } from '@naru/base'
 import { MessageSocket } from '@naru/platform'
+import { loadService } from '@naru/proto'
 import { formatAddress } from '../connection/diagnosis.ts'
-import { protoDirectory } from './grpc-client.ts'
-
-interface Bytes {
-  readonly data: Buffer
-}
 
 const windowBytes = 4 << 20
 const unknownAddress: Address = { host: '', port: 0 }
@@ -19,14 +14,19 @@ export function connectOverGrpc(
   address: Address,
   { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
 ): Promise<ByteSocket> {
-  const { path, requestSerialize, responseDeserialize } = connectMethod()
+  const { path, requestSerialize, responseDeserialize } =
+    loadService('naru.v1.KafkaService').Connect
   const client = new Client(formatAddress(address), credentials.createInsecure(), {
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_retries': 0,
     'grpc-node.flow_control_window': windowBytes,
   })
   const call = client.makeBidiStreamRequest(
-    ...([path, requestSerialize, responseDeserialize, new Metadata(), {}] as const),
+    path,
+    requestSerialize,
+    responseDeserialize,
+    new Metadata(),
+    {},
   )
   const reset = () => call.cancel()
   const socket = new MessageSocket({
@@ -70,10 +70,4 @@ function errorOf({ code, details }: StatusObject): TransportError {
   }
   const errno = /\b(ECONNREFUSED|ENOTFOUND|ECONNRESET|ETIMEDOUT)\b/.exec(details)?.[1]
   return new TransportError(errno ?? 'ECONNRESET', details)
-}
-
-function connectMethod(): MethodDefinition<Bytes, Bytes> {
-  const loaded = loadSync('naru/v1/kafka.proto', { includeDirs: [protoDirectory] })
-  const service = loaded['naru.v1.KafkaService'] as ServiceDefinition
-  return service['Connect'] as MethodDefinition<Bytes, Bytes>
 }

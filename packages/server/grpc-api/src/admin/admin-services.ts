@@ -2,7 +2,7 @@
 import type { Client } from '@naru/client'
 import type { BrokerHealth } from '@naru/services'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
-import type { Service } from '../calls/service.ts'
+import type { AnyService } from '../calls/service.ts'
 import { brokerService } from './broker-service.ts'
 import { type ClusterServices, clusterService } from './cluster-service.ts'
 import { configService } from './config-service.ts'
@@ -17,7 +17,7 @@ export interface AdminPorts extends ClusterServices {
   readonly health: Pick<BrokerHealth, 'stopSafety'>
 }
 
-export function adminServices(ports: AdminPorts): Service[] {
+export function adminServices(ports: AdminPorts): AnyService[] {
   const { admin, events, partitions, known, client, health } = ports
   const { image } = known
   return [

@@ -1,6 +1,7 @@
 import type { Client, LogDirectoryView } from '@naru/client'
 import type { BrokerImage, MetadataImage } from '@naru/metadata'
 import { isError, type NodeId } from '@naru/model'
+import type { BrokerSummary, LogDirectory } from '@naru/proto/admin'
 import type { BrokerHealth } from '@naru/services'
 import { lookupBroker } from '../calls/local-metadata.ts'
 import type { Service } from '../calls/service.ts'
@@ -12,23 +13,15 @@ export interface BrokerPorts {
   readonly health: Pick<BrokerHealth, 'stopSafety'>
 }
 
-interface BrokerRequest {
-  readonly nodeId: NodeId
-}
-
-interface UnregisterBrokerRequest extends BrokerRequest {
-  readonly validateOnly: boolean
-}
-
-export function brokerService({ image, client, health }: BrokerPorts): Service {
+export function brokerService({
+  image,
+  client,
+  health,
+}: BrokerPorts): Service<'naru.admin.v1.BrokerService'> {
   /** Wraps a handler with the lookup of the broker that the request names. */
   const withBroker =
-    <Q extends BrokerRequest>(
-      handle: (
-        broker: BrokerImage,
-        admin: Client['admin']['cluster'],
-        request: Q,
-      ) => Promise<object>,
+    <Q extends { readonly nodeId: NodeId }, R>(
+      handle: (broker: BrokerImage, admin: Client['admin']['cluster'], request: Q) => Promise<R>,
     ) =>
     async (request: Q, { signal }: CallContext) => {
       const broker = lookupBroker(image, request.nodeId, 'node_id')
@@ -37,7 +30,6 @@ export function brokerService({ image, client, health }: BrokerPorts): Service {
     }
   return {
     name: 'naru.admin.v1.BrokerService',
-    file: 'naru/admin/v1/broker.proto',
     unary: {
       ListBrokers: async () => {
         const brokers = [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId)
@@ -52,17 +44,18 @@ export function brokerService({ image, client, health }: BrokerPorts): Service {
         const { isHealthy, reasons } = await health.stopSafety(nodeId)
         return { isSafe: isHealthy, reasons }
       }),
-      UnregisterBroker: withBroker(
-        async ({ nodeId }, admin, { validateOnly }: UnregisterBrokerRequest) => {
-          if (!validateOnly) await admin.unregisterBroker(nodeId)
-          return {}
-        },
-      ),
+      UnregisterBroker: withBroker(async ({ nodeId }, admin, { validateOnly }) => {
+        if (!validateOnly) await admin.unregisterBroker(nodeId)
+        return {}
+      }),
     },
   }
 }
 
-function summarizeBrokers({ topics }: MetadataImage, brokers: readonly BrokerImage[]) {
+function summarizeBrokers(
+  { topics }: MetadataImage,
+  brokers: readonly BrokerImage[],
+): BrokerSummary[] {
   const counts = new Map(brokers.map(({ nodeId }) => [nodeId, { leaders: 0, replicas: 0 }]))
   for (const { partitions } of topics.values()) {
     for (const { leader, replicas } of partitions) {
@@ -75,11 +68,11 @@ function summarizeBrokers({ topics }: MetadataImage, brokers: readonly BrokerIma
     }
   }
   return brokers.map(({ nodeId, rack, isFenced }) => {
-    return { nodeId, rack: rack ?? '', isFenced, ...counts.get(nodeId) }
+    return { nodeId, rack: rack ?? '', isFenced, leaders: 0, replicas: 0, ...counts.get(nodeId) }
   })
 }
 
-function directoryMessage(directory: LogDirectoryView) {
+function directoryMessage(directory: LogDirectoryView): LogDirectory {
   const { path, failure, sizeBytes, totalBytes, usableBytes } = directory
   return {
     path,

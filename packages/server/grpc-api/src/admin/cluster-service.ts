@@ -1,4 +1,5 @@
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
+import type { GetQuorumResponse, QuorumReplica } from '@naru/proto/admin'
 import type {
   ClusterAdmin,
   EventWatcher,
@@ -7,9 +8,8 @@ import type {
   VoterKey,
 } from '@naru/services'
 import { timestampOf } from '../calls/proto-time.ts'
-import type { Service } from '../calls/service.ts'
-import type { CallContext } from '../calls/unary-call.ts'
-import { type WatchEventsRequest, watchEvents } from './watch-events.ts'
+import type { Service, UnaryHandlers } from '../calls/service.ts'
+import { watchEvents } from './watch-events.ts'
 
 /** The components that ClusterService delegates to. */
 export interface ClusterServices {
@@ -23,19 +23,20 @@ export type QuorumAdmin = Pick<
   'health' | 'quorum' | 'transferLeader' | 'addVoter' | 'removeVoter'
 >
 
-export function clusterService({ admin, events }: ClusterServices): Service {
+export function clusterService({
+  admin,
+  events,
+}: ClusterServices): Service<'naru.admin.v1.ClusterService'> {
   return {
     name: 'naru.admin.v1.ClusterService',
-    file: 'naru/admin/v1/cluster.proto',
     unary: clusterHandlers(admin),
     streams: {
-      WatchEvents: (request: WatchEventsRequest, { signal }: CallContext) =>
-        watchEvents(events, request, signal),
+      WatchEvents: (request, { signal }) => watchEvents(events, request, signal),
     },
   }
 }
 
-function clusterHandlers(admin: QuorumAdmin) {
+function clusterHandlers(admin: QuorumAdmin): UnaryHandlers<'naru.admin.v1.ClusterService'> {
   return {
     GetHealth: async () => {
       const { leaderId, ...rest } = await admin.health()
@@ -45,11 +46,10 @@ function clusterHandlers(admin: QuorumAdmin) {
       const result = await admin.quorum()
       return isError(result) ? result : quorumMessage(result)
     },
-    TransferQuorumLeader: async ({ nodeId }: { nodeId: number }) =>
+    TransferQuorumLeader: async ({ nodeId }) =>
       toResponse(validateNodeId(nodeId) ?? (await admin.transferLeader(nodeId))),
-    AddVoter: async (voter: VoterKey) =>
-      toResponse(validateVoterKey(voter) ?? (await admin.addVoter(voter))),
-    RemoveVoter: async (voter: VoterKey) =>
+    AddVoter: async (voter) => toResponse(validateVoterKey(voter) ?? (await admin.addVoter(voter))),
+    RemoveVoter: async (voter) =>
       toResponse(validateVoterKey(voter) ?? (await admin.removeVoter(voter))),
   }
 }
@@ -71,7 +71,13 @@ function invalid(field: string, message: string): KafkaError {
   return kafkaErrors.INVALID_REQUEST.withMessage(message).withDetails({ field })
 }
 
-function quorumMessage({ leaderId, leaderEpoch, highWatermark, voters, observers }: QuorumStatus) {
+function quorumMessage({
+  leaderId,
+  leaderEpoch,
+  highWatermark,
+  voters,
+  observers,
+}: QuorumStatus): GetQuorumResponse {
   return {
     leaderId,
     leaderEpoch,
@@ -81,7 +87,7 @@ function quorumMessage({ leaderId, leaderEpoch, highWatermark, voters, observers
   }
 }
 
-function replicaMessage(replica: ReplicaStatus) {
+function replicaMessage(replica: ReplicaStatus): QuorumReplica {
   return {
     nodeId: replica.nodeId,
     directoryId: replica.directoryId,

@@ -5,10 +5,6 @@ import { invalidField } from '../calls/rejection.ts'
 
 export type Configs = Readonly<Record<string, string>>
 
-export interface FieldMask {
-  readonly paths: readonly string[]
-}
-
 /**
  * Maps each key to its new value, or to undefined to reset it to the default. An unknown key
  * without a value is rejected, since a typo would otherwise pass as a reset.

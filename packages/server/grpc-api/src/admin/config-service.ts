@@ -1,33 +1,28 @@
 import type { Client, ConfigResource, ConfigView } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { dynamicBrokerConfigKey, isError, type Result, topicConfigKey } from '@naru/model'
+import type {
+  ConfigEntry,
+  ConfigSource,
+  DescribeConfigsRequest,
+  UpdateConfigsRequest,
+} from '@naru/proto/admin'
 import { lookupBroker, lookupTopic } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
-import { type Configs, type FieldMask, resolveConfigChanges } from './config-changes.ts'
+import { resolveConfigChanges } from './config-changes.ts'
 
-interface ResourceRequest {
-  readonly scope: string
-  readonly name: string
-}
-
-interface DescribeConfigsRequest extends ResourceRequest {
-  readonly keys: readonly string[]
-}
-
-interface UpdateConfigsRequest extends ResourceRequest {
-  readonly configs: Configs
-  readonly updateMask?: FieldMask | null
-  readonly validateOnly: boolean
-}
-
+type ResourceRequest = Pick<DescribeConfigsRequest, 'scope' | 'name'>
 type ConfigAdmin = Client['admin']['configs']
 
-export function configService(image: MetadataImage, client: Client): Service {
+export function configService(
+  image: MetadataImage,
+  client: Client,
+): Service<'naru.admin.v1.ConfigService'> {
   const withResource =
-    <Q extends ResourceRequest>(
-      handle: (configs: ConfigAdmin, resource: ConfigResource, request: Q) => Promise<object>,
+    <Q extends ResourceRequest, R>(
+      handle: (configs: ConfigAdmin, resource: ConfigResource, request: Q) => Promise<R>,
     ) =>
     async (request: Q, { signal }: CallContext) => {
       const resource = resolveResource(image, request)
@@ -36,9 +31,8 @@ export function configService(image: MetadataImage, client: Client): Service {
     }
   return {
     name: 'naru.admin.v1.ConfigService',
-    file: 'naru/admin/v1/config.proto',
     unary: {
-      DescribeConfigs: withResource(async (admin, resource, { keys }: DescribeConfigsRequest) => {
+      DescribeConfigs: withResource(async (admin, resource, { keys }) => {
         const configs = await admin.describe(resource, keys.length > 0 ? keys : null)
         return { entries: configs.map(entryMessage).sort((a, b) => (a.key < b.key ? -1 : 1)) }
       }),
@@ -68,7 +62,7 @@ function resolveResource(
   return isError(broker) ? broker : { kind: 'broker', name: String(broker.nodeId) }
 }
 
-const sources: Readonly<Record<NonNullable<ConfigView['source']>, string>> = {
+const sources: Readonly<Record<NonNullable<ConfigView['source']>, ConfigSource>> = {
   topic: 'CONFIG_SOURCE_TOPIC',
   broker: 'CONFIG_SOURCE_BROKER',
   allBrokers: 'CONFIG_SOURCE_ALL_BROKERS',
@@ -76,13 +70,13 @@ const sources: Readonly<Record<NonNullable<ConfigView['source']>, string>> = {
   default: 'CONFIG_SOURCE_DEFAULT',
 }
 
-function entryMessage({ name, value, source, isReadOnly, documentation }: ConfigView) {
+function entryMessage({ name, value, source, isReadOnly, documentation }: ConfigView): ConfigEntry {
   return {
     key: name,
     isReadOnly,
     documentation: documentation ?? '',
     value: value ?? undefined,
-    source: source && sources[source],
+    source: source ? sources[source] : 'CONFIG_SOURCE_UNSPECIFIED',
   }
 }
 

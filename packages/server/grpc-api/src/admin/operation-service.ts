@@ -1,34 +1,32 @@
 import type { Client, TopicPartition } from '@naru/client'
-import { isError } from '@naru/model'
+import { isError, type Result } from '@naru/model'
+import type { WatchOperationResponse } from '@naru/proto/admin'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
-import { type PageRequest, paginate } from '../calls/page.ts'
+import { paginate } from '../calls/page.ts'
 import type { Service } from '../calls/service.ts'
-import type { CallContext } from '../calls/unary-call.ts'
 import { findOperation, listOperations, parseOperationName } from './operation.ts'
 
-interface OperationRequest {
-  readonly name: string
-}
-
-export function operationService(known: LocalMetadata, client: Client): Service {
+export function operationService(
+  known: LocalMetadata,
+  client: Client,
+): Service<'naru.admin.v1.OperationService'> {
   const { image } = known
   return {
     name: 'naru.admin.v1.OperationService',
-    file: 'naru/admin/v1/operation.proto',
     unary: {
-      ListOperations: async (request: PageRequest) => {
+      ListOperations: async (request) => {
         const page = paginate(listOperations(image), ({ name }) => name, request)
         if (isError(page)) return page
         return { operations: page.items, nextPageToken: page.nextPageToken }
       },
-      GetOperation: async ({ name }: OperationRequest) => {
+      GetOperation: async ({ name }) => {
         const topicPartition = parseOperationName(name)
         const operation = isError(topicPartition)
           ? topicPartition
           : findOperation(image, topicPartition)
         return isError(operation) ? operation : { operation }
       },
-      CancelOperation: async ({ name }: OperationRequest, { signal }: CallContext) => {
+      CancelOperation: async ({ name }, { signal }) => {
         const topicPartition = parseOperationName(name)
         if (isError(topicPartition)) return topicPartition
         await client.withSignal(signal).admin.partitions.reassign(topicPartition, undefined)
@@ -36,7 +34,7 @@ export function operationService(known: LocalMetadata, client: Client): Service 
       },
     },
     streams: {
-      WatchOperation: async function* ({ name }: OperationRequest, { signal }: CallContext) {
+      WatchOperation: async function* ({ name }, { signal }) {
         const topicPartition = parseOperationName(name)
         if (isError(topicPartition)) yield topicPartition
         else yield* watchOperation(known, topicPartition, signal)
@@ -49,7 +47,7 @@ async function* watchOperation(
   { image, watches }: LocalMetadata,
   topicPartition: TopicPartition,
   signal: AbortSignal,
-): AsyncGenerator<object> {
+): AsyncGenerator<Result<WatchOperationResponse>> {
   let lastSent = ''
   for await (const update of watches.watch([topicPartition.topic], signal)) {
     const operation = isError(update) ? update : findOperation(image, topicPartition)

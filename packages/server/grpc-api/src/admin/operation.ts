@@ -6,16 +6,9 @@
 import type { TopicPartition } from '@naru/client'
 import type { MetadataImage, PartitionImage } from '@naru/metadata'
 import { isError, type KafkaError, type Result } from '@naru/model'
+import type { Operation } from '@naru/proto/admin'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
-
-export interface Operation {
-  readonly name: string
-  readonly isDone: boolean
-  readonly replicaIds: readonly number[]
-  readonly addingIds: readonly number[]
-  readonly removingIds: readonly number[]
-}
 
 export function operationOf(topic: string, image: PartitionImage): Operation {
   const { partition, replicas, addingReplicas, removingReplicas } = image

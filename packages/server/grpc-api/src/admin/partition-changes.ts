@@ -3,24 +3,16 @@
 import type { Client, PartitionOutcome } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors, type Result } from '@naru/model'
+import type {
+  ElectionKind,
+  ElectLeadersRequest,
+  MovePartitionRequest,
+  MovePartitionResponse,
+} from '@naru/proto/admin'
 import type { PartitionAdmin } from '@naru/services'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import { findOperation } from './operation.ts'
-
-export interface ElectLeadersRequest {
-  readonly kind: string
-  readonly topic: string
-  readonly partitions: readonly number[]
-  readonly validateOnly: boolean
-}
-
-export interface MovePartitionRequest {
-  readonly topic: string
-  readonly partition: number
-  readonly replicaIds: readonly number[]
-  readonly validateOnly: boolean
-}
 
 export interface ChangePorts {
   readonly image: MetadataImage
@@ -31,7 +23,7 @@ export interface ChangePorts {
 
 type DryRunResult = Awaited<ReturnType<ChangePorts['dryRun']['elect']>>
 
-const kinds: Readonly<Record<string, 'preferred' | 'unclean'>> = {
+const kinds: Readonly<Record<ElectionKind, 'preferred' | 'unclean'>> = {
   ELECTION_KIND_UNSPECIFIED: 'preferred',
   ELECTION_KIND_PREFERRED: 'preferred',
   ELECTION_KIND_UNCLEAN: 'unclean',
@@ -89,7 +81,7 @@ function outcomeMessage({ topic, partition, errorCode, errorMessage }: Partition
 export async function movePartition(
   { image, client, dryRun }: ChangePorts,
   { topic, partition, replicaIds, validateOnly }: MovePartitionRequest,
-) {
+): Promise<Result<MovePartitionResponse>> {
   if (topic === '') return invalidField('topic', 'topic is required')
   if (replicaIds.length === 0) {
     return invalidField('replica_ids', 'replica_ids must not be empty')

@@ -1,6 +1,7 @@
 import type { Client } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
+import type { ExplainPartitionResponse, ReplicaState } from '@naru/proto/admin'
 import type {
   PartitionAdmin,
   PartitionExplanation,
@@ -10,13 +11,8 @@ import type {
 import { timestampOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
-import type { CallContext } from '../calls/unary-call.ts'
-import {
-  type ElectLeadersRequest,
-  electLeaders,
-  type MovePartitionRequest,
-  movePartition,
-} from './partition-changes.ts'
+import { nodeIdOf } from '../data/topic-message.ts'
+import { electLeaders, movePartition } from './partition-changes.ts'
 
 export type PartitionExplainer = Pick<PartitionAdmin, 'explain' | 'progress' | 'dryRun'>
 
@@ -26,24 +22,25 @@ export interface PartitionPorts {
   readonly client: Client
 }
 
-export function partitionService({ partitions, image, client }: PartitionPorts): Service {
+export function partitionService({
+  partitions,
+  image,
+  client,
+}: PartitionPorts): Service<'naru.admin.v1.PartitionService'> {
   const portsWithSignal = (signal: AbortSignal) => {
     return { image, client: client.withSignal(signal), dryRun: partitions.dryRun }
   }
   return {
     name: 'naru.admin.v1.PartitionService',
-    file: 'naru/admin/v1/partition.proto',
     unary: {
-      ExplainPartition: async (request: { topic: string; partition: number }) => {
+      ExplainPartition: async (request) => {
         if (request.topic === '') return invalidField('topic', 'topic is required')
         const result = partitions.explain(request)
         return isError(result) ? result : explanationMessage(result)
       },
       GetProgress: async () => ({ partitions: partitions.progress().map(progressMessage) }),
-      ElectLeaders: (request: ElectLeadersRequest, { signal }: CallContext) =>
-        electLeaders(portsWithSignal(signal), request),
-      MovePartition: (request: MovePartitionRequest, { signal }: CallContext) =>
-        movePartition(portsWithSignal(signal), request),
+      ElectLeaders: (request, { signal }) => electLeaders(portsWithSignal(signal), request),
+      MovePartition: (request, { signal }) => movePartition(portsWithSignal(signal), request),
     },
   }
 }
@@ -67,7 +64,13 @@ function progressMessage({
   }
 }
 
-function explanationMessage({ topic, partition, replicas, past, sentences }: PartitionExplanation) {
+function explanationMessage({
+  topic,
+  partition,
+  replicas,
+  past,
+  sentences,
+}: PartitionExplanation): ExplainPartitionResponse {
   const { election, isrChange } = past
   return {
     topic,
@@ -95,11 +98,7 @@ function explanationMessage({ topic, partition, replicas, past, sentences }: Par
   }
 }
 
-function nodeIdOf(nodeId: number): number | undefined {
-  return nodeId < 0 ? undefined : nodeId
-}
-
-const states: Readonly<Record<ReplicaExplanation['state'], string>> = {
+const states: Readonly<Record<ReplicaExplanation['state'], ReplicaState>> = {
   leader: 'REPLICA_STATE_LEADER',
   inSync: 'REPLICA_STATE_IN_SYNC',
   eligible: 'REPLICA_STATE_ELIGIBLE',

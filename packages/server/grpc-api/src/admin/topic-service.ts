@@ -1,58 +1,40 @@
 import type { Client } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
+import type { CreateTopicRequest, TrimTopicRequest } from '@naru/proto/admin'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
-import type { Configs } from './config-changes.ts'
 import { updateTopic } from './update-topic.ts'
-
-interface TopicRequest {
-  readonly name: string
-}
-
-interface CreateTopicRequest extends TopicRequest {
-  readonly partitions: number
-  readonly replicationFactor: number
-  readonly configs: Configs
-  readonly validateOnly: boolean
-}
-
-interface DeleteTopicRequest extends TopicRequest {
-  readonly validateOnly: boolean
-}
-
-interface TrimTopicRequest extends TopicRequest {
-  readonly partitions: readonly { readonly partition: number; readonly beforeOffset: string }[]
-  readonly validateOnly: boolean
-}
 
 type Admin = Client['admin']
 
 /** The replication factor is an int16 in the Kafka protocol. */
 const maxReplicationFactor = 32_767
 
-export function topicService(image: MetadataImage, client: Client): Service {
+export function topicService(
+  image: MetadataImage,
+  client: Client,
+): Service<'naru.admin.v1.TopicService'> {
   const withTopic =
-    <Q extends TopicRequest>(handle: (admin: Admin, request: Q) => Promise<object>) =>
+    <Q extends { readonly name: string }, R>(handle: (admin: Admin, request: Q) => Promise<R>) =>
     async (request: Q, { signal }: CallContext) => {
       if (request.name === '') return invalidField('name', 'name is required')
       return handle(client.withSignal(signal).admin, request)
     }
   return {
     name: 'naru.admin.v1.TopicService',
-    file: 'naru/admin/v1/topic.proto',
     unary: {
       CreateTopic: withTopic(createTopic),
       UpdateTopic: withTopic(updateTopic),
-      DeleteTopic: withTopic(async (admin, { name, validateOnly }: DeleteTopicRequest) => {
+      DeleteTopic: withTopic(async (admin, { name, validateOnly }) => {
         const topic = validateOnly
           ? lookupTopic(image, name, 'name')
           : await admin.deleteTopic(name)
         return isError(topic) ? topic : {}
       }),
-      TrimTopic: withTopic((admin, request: TrimTopicRequest) => trimTopic(image, admin, request)),
+      TrimTopic: withTopic((admin, request) => trimTopic(image, admin, request)),
     },
   }
 }

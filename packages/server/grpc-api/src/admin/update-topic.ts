@@ -2,16 +2,9 @@
 
 import type { Client } from '@naru/client'
 import { isError, topicConfigKey } from '@naru/model'
+import type { UpdateTopicRequest } from '@naru/proto/admin'
 import { invalidField } from '../calls/rejection.ts'
-import { type Configs, type FieldMask, resolveConfigChanges } from './config-changes.ts'
-
-export interface UpdateTopicRequest {
-  readonly name: string
-  readonly partitions: number
-  readonly configs: Configs
-  readonly updateMask?: FieldMask | null
-  readonly validateOnly: boolean
-}
+import { resolveConfigChanges } from './config-changes.ts'
 
 type Admin = Client['admin']
 

@@ -1,10 +1,9 @@
-// WatchEvents over a real connection: messages, backpressure and termination.
-import { fileURLToPath } from 'node:url'
 import * as grpc from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
 import { type Clock, MemoryPool, silentLogger, unlimitedConnections } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
+import { protoDirectory } from '@naru/proto'
 import type { EventsPage, EventsRequest, EventWatcher } from '@naru/services'
 import { afterEach, expect, it } from 'vitest'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
@@ -18,7 +17,6 @@ type ClusterEvent = (Item & { kind: 'events' })['events'][number]
 type Stream = grpc.ClientReadableStream<Record<string, unknown>>
 
 const service = 'naru.admin.v1.ClusterService'
-const protoDirectory = fileURLToPath(new URL('../../../../../proto', import.meta.url))
 const definition = loadSync('naru/admin/v1/cluster.proto', {
   includeDirs: [protoDirectory],
   longs: String,

@@ -1,14 +1,16 @@
 /** `WatchEvents`: converts cluster events to protobuf messages. */
 
-import { isError } from '@naru/model'
+import { isError, type Result } from '@naru/model'
+import type {
+  ClusterEvent as EventMessage,
+  EventPartition,
+  EventsMissing,
+  WatchEventsRequest,
+  WatchEventsResponse,
+} from '@naru/proto/admin'
 import type { EventsPage, EventWatcher } from '@naru/services'
-import { millisecondsOf, type ProtoTime, timestampOf } from '../calls/proto-time.ts'
-
-export interface WatchEventsRequest {
-  readonly fromIndex: string
-  readonly maxAge?: ProtoTime | null
-  readonly follow: boolean
-}
+import { millisecondsOf, timestampOf } from '../calls/proto-time.ts'
+import { nodeIdOf } from '../data/topic-message.ts'
 
 type Item = EventsPage['items'][number]
 type Gap = Item & { kind: 'gap' }
@@ -18,7 +20,7 @@ export async function* watchEvents(
   events: EventWatcher,
   { fromIndex, maxAge, follow }: WatchEventsRequest,
   signal: AbortSignal,
-): AsyncGenerator<object> {
+): AsyncGenerator<Result<WatchEventsResponse>> {
   const maxAgeMs = maxAge == null ? Number.POSITIVE_INFINITY : millisecondsOf(maxAge)
   const request = { fromIndex: BigInt(fromIndex), maxAgeMs, isFollowing: follow }
   for await (const page of events.watch(request, signal)) {
@@ -27,74 +29,79 @@ export async function* watchEvents(
   }
 }
 
-function eventsOf(item: Item): object[] {
+function eventsOf(item: Item): EventMessage[] {
   const index = String(item.index)
-  if (item.kind === 'gap') return [{ index, eventsMissing: gapMessage(item) }]
+  if (item.kind === 'gap') return [{ index, cause: '', eventsMissing: gapMessage(item) }]
   return item.events.map((event) => {
     const { timestampMs, cause } = event
-    return { index, time: timestampOf(timestampMs), cause, [event.type]: detailsOf(event) }
+    return { index, time: timestampOf(timestampMs), cause, ...detailsOf(event) }
   })
 }
 
-function gapMessage({ fromIndex, reason }: Gap): object {
-  return { fromIndex: String(fromIndex), reason: `REASON_${reason.toUpperCase()}` }
+function gapMessage({ fromIndex, reason }: Gap): EventsMissing {
+  return {
+    fromIndex: String(fromIndex),
+    reason: `REASON_${reason.toUpperCase() as Uppercase<typeof reason>}`,
+  }
 }
 
-/** The `oneof` fields are named after the event types. */
-function detailsOf(event: ClusterEvent): object {
+/** Returns the member of the `event` oneof. */
+function detailsOf(event: ClusterEvent): Partial<EventMessage> {
   switch (event.type) {
     case 'leaderElected': {
       const { leader, previous, leaderEpoch } = event
       const partition = partitionOf(event)
       return {
-        partition,
-        leaderEpoch,
-        ...optionalNodeId('leaderId', leader),
-        ...optionalNodeId('previousLeaderId', previous),
+        leaderElected: {
+          partition,
+          leaderEpoch,
+          leaderId: nodeIdOf(leader),
+          previousLeaderId: nodeIdOf(previous),
+        },
       }
     }
     case 'isrShrunk':
-      return { partition: partitionOf(event), isrIds: event.isr, leftIds: event.nodes }
+      return {
+        isrShrunk: { partition: partitionOf(event), isrIds: event.isr, leftIds: event.nodes },
+      }
     case 'isrGrown':
-      return { partition: partitionOf(event), isrIds: event.isr, joinedIds: event.nodes }
+      return {
+        isrGrown: { partition: partitionOf(event), isrIds: event.isr, joinedIds: event.nodes },
+      }
     case 'uncleanElection': {
       const { leader: leaderId, isManual: commanded } = event
-      return { partition: partitionOf(event), leaderId, commanded }
+      return { uncleanElection: { partition: partitionOf(event), leaderId, commanded } }
     }
     case 'reassignmentStarted':
+      return { reassignmentStarted: { partition: partitionOf(event), replicaIds: event.replicas } }
     case 'reassignmentEnded':
-      return { partition: partitionOf(event), replicaIds: event.replicas }
+      return { reassignmentEnded: { partition: partitionOf(event), replicaIds: event.replicas } }
     case 'brokerRegistered':
-      return { nodeId: event.nodeId, brokerEpoch: String(event.brokerEpoch) }
+      return { brokerRegistered: { nodeId: event.nodeId, brokerEpoch: String(event.brokerEpoch) } }
     case 'brokerFenced':
+      return { brokerFenced: { nodeId: event.nodeId } }
     case 'brokerUnfenced':
+      return { brokerUnfenced: { nodeId: event.nodeId } }
     case 'brokerShuttingDown':
+      return { brokerShuttingDown: { nodeId: event.nodeId } }
     case 'brokerUnregistered':
-      return { nodeId: event.nodeId }
+      return { brokerUnregistered: { nodeId: event.nodeId } }
     case 'directoriesFailed':
-      return { nodeId: event.nodeId, directoryIds: event.directories }
+      return { directoriesFailed: { nodeId: event.nodeId, directoryIds: event.directories } }
     case 'topicCreated':
+      return { topicCreated: { topic: event.topic, topicId: event.topicId } }
     case 'topicDeleted':
-      return { topic: event.topic, topicId: event.topicId }
+      return { topicDeleted: { topic: event.topic, topicId: event.topicId } }
     case 'featureChanged':
-      return { name: event.name, level: event.level, previousLevel: event.previous }
+      return {
+        featureChanged: { name: event.name, level: event.level, previousLevel: event.previous },
+      }
     case 'quorumLeaderElected':
-      return { nodeId: event.nodeId, leaderEpoch: event.leaderEpoch }
+      return { quorumLeaderElected: { nodeId: event.nodeId, leaderEpoch: event.leaderEpoch } }
   }
 }
 
-interface PartitionName {
-  readonly topic: string
-  readonly topicId: string
-  readonly partition: number
-}
-
 /** Drops the event's other properties. */
-function partitionOf({ topic, topicId, partition }: PartitionName): PartitionName {
+function partitionOf({ topic, topicId, partition }: EventPartition): EventPartition {
   return { topic, topicId, partition }
-}
-
-/** Omits the field if the node id is negative (no node). */
-function optionalNodeId(name: string, nodeId: number): object {
-  return nodeId < 0 ? {} : { [name]: nodeId }
 }

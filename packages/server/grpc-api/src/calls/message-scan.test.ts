@@ -1,15 +1,15 @@
-import { fileURLToPath } from 'node:url'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import { isError } from '@naru/model'
+import { protoDirectory } from '@naru/proto'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { consumerCodecs, producerCodecs } from '../data/record-codecs.ts'
 import { countElements, shapeOf } from './message-scan.ts'
 import { withValidatingDecoder } from './request-decoder.ts'
+import type { MethodCodecs } from './service.ts'
 
-const directory = fileURLToPath(new URL('../../../../../proto', import.meta.url))
 const files = ['naru/v1/consumer.proto', 'naru/v1/producer.proto']
-const definitions = loadSync(files, { includeDirs: [directory] })
+const definitions = loadSync(files, { includeDirs: [protoDirectory] })
 const consumer = definitions['naru.v1.ConsumerService'] as ServiceDefinition
 const producer = definitions['naru.v1.ProducerService'] as ServiceDefinition
 const { Tail, Consume } = consumer
@@ -52,7 +52,8 @@ it.each<[string, object, string]>([
   ['Produce', { topic: 't', records: [{ headers: [{ name: 'text' }] }] }, 'records.headers.name'],
   ['ProduceStream', { batch: { topic: 'text' } }, 'batch.topic'],
 ])('rejects invalid UTF-8 in a %s request and names the field: %j', (name, request, field) => {
-  const customCodec = { ...consumerCodecs, ...producerCodecs }[name]?.request
+  const codecs: Record<string, MethodCodecs> = { ...consumerCodecs, ...producerCodecs }
+  const customCodec = codecs[name]?.request
   const method = { ...consumer, ...producer }[name] as MethodDefinition<object, object>
   const { requestDeserialize: read } = withValidatingDecoder(method, definitions, customCodec)
   const bytes = method.requestSerialize(request)

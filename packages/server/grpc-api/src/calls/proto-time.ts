@@ -1,16 +1,12 @@
-/** `google.protobuf.Timestamp` and `Duration`, which have the same fields. */
-export interface ProtoTime {
-  readonly seconds: string
-  readonly nanos: number
-}
+import type { Duration, Timestamp } from '@naru/proto'
 
 /** Returns undefined for a negative (unknown) timestamp. */
-export function timestampOf(ms: number): ProtoTime | undefined {
+export function timestampOf(ms: number): Timestamp | undefined {
   if (ms < 0) return undefined
   const seconds = Math.floor(ms / 1000)
   return { seconds: String(seconds), nanos: (ms - seconds * 1000) * 1_000_000 }
 }
 
-export function millisecondsOf({ seconds, nanos }: ProtoTime): number {
+export function millisecondsOf({ seconds, nanos }: Duration): number {
   return Number(seconds) * 1000 + Math.floor(nanos / 1_000_000)
 }

@@ -1,12 +1,7 @@
 /** `CommitOffsets`: commits offsets for an empty group. */
 import type { Client } from '@naru/client'
+import type { CommitOffsetsRequest } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
-import type { PartitionOffset } from './position.ts'
-
-export interface CommitOffsetsRequest {
-  readonly group: string
-  readonly offsets: readonly PartitionOffset[]
-}
 
 export async function commitOffsets(client: Client, { group, offsets }: CommitOffsetsRequest) {
   if (group === '') return invalidField('group', 'group is required')

@@ -4,49 +4,15 @@
  */
 
 import type { Clock } from '@naru/base'
-import type { Client, TopicPartition } from '@naru/client'
+import type { Client } from '@naru/client'
 import { isError } from '@naru/model'
+import type { ConsumeStart } from '@naru/proto/v1'
 import type { DuplexHandler } from '../calls/duplex-call.ts'
-import { millisecondsOf, type ProtoTime } from '../calls/proto-time.ts'
+import { millisecondsOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
-import { type PositionMessage, parseIsolation, parsePosition } from './position.ts'
+import type { ConsumeRequest, ConsumeResponse } from './codec-types.ts'
+import { parseIsolation, parsePosition } from './position.ts'
 import { StreamMember, type StreamMemberOptions } from './stream-member.ts'
-
-interface StartMessage {
-  readonly group: string
-  readonly topics: readonly string[]
-  readonly autoOffsetReset?: PositionMessage | null
-  readonly creditBytes: string
-  readonly instanceId: string
-  readonly memberId: string
-  readonly rack: string
-  readonly isolation: string
-  readonly processingTimeout?: ProtoTime | null
-  readonly manualCommit: boolean
-}
-
-interface PartitionsMessage {
-  readonly partitions: readonly TopicPartition[]
-}
-
-export interface ProcessedOffset extends TopicPartition {
-  /** The offset after the last processed record. */
-  readonly offset: bigint
-}
-
-/** A `oneof`: exactly one field is set. */
-export interface MemberFrame {
-  readonly start?: StartMessage
-  readonly processed?: { readonly offsets: readonly ProcessedOffset[] }
-  readonly commit?: object
-  readonly pause?: PartitionsMessage
-  readonly resume?: PartitionsMessage
-  readonly seek?: {
-    readonly partition?: TopicPartition | null
-    readonly to?: PositionMessage | null
-  }
-  readonly released?: PartitionsMessage
-}
 
 const defaultCreditBytes = 1 << 20
 const maxCreditBytes = 64 << 20
@@ -58,7 +24,7 @@ export function consume(
   client: Client,
   clock: Clock,
   fetchMaxBytes: number,
-): DuplexHandler<MemberFrame, object> {
+): DuplexHandler<ConsumeRequest, ConsumeResponse> {
   return async (stream) => {
     const first = await stream.frames.next()
     const start = first.value?.start
@@ -82,7 +48,7 @@ export function consume(
   }
 }
 
-function validateStart({ group, topics, creditBytes, processingTimeout }: StartMessage) {
+function validateStart({ group, topics, creditBytes, processingTimeout }: ConsumeStart) {
   if (group === '') return invalidField('start.group', 'start.group is required')
   if (topics.length === 0 || topics.includes('')) {
     return invalidField(
@@ -105,11 +71,11 @@ function validateStart({ group, topics, creditBytes, processingTimeout }: StartM
   )
 }
 
-function processingTimeoutMsOf(timeout: StartMessage['processingTimeout']): number {
+function processingTimeoutMsOf(timeout: ConsumeStart['processingTimeout']): number {
   return timeout == null ? defaultProcessingTimeoutMs : millisecondsOf(timeout)
 }
 
-function optionsFrom(start: StartMessage): StreamMemberOptions {
+function optionsFrom(start: ConsumeStart): StreamMemberOptions {
   const { group, memberId, instanceId, rack, processingTimeout, manualCommit } = start
   return {
     groupId: group,

@@ -1,15 +1,13 @@
 import type { Clock } from '@naru/base'
 import type { Client } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import type { BidiStream } from '../calls/duplex-call.ts'
 import type { Service } from '../calls/service.ts'
-import type { CallContext } from '../calls/unary-call.ts'
-import { type CommitOffsetsRequest, commitOffsets } from './commit-offsets.ts'
-import { consume, type MemberFrame } from './consume.ts'
-import { type FetchRequest, fetch } from './fetch.ts'
+import { commitOffsets } from './commit-offsets.ts'
+import { consume } from './consume.ts'
+import { fetch } from './fetch.ts'
 import { consumerCodecs } from './record-codecs.ts'
 import { StreamQuota } from './stream-quota.ts'
-import { type TailRequest, tail } from './tail.ts'
+import { tail } from './tail.ts'
 
 /** Bounds the fetched bytes that stalled consumers can buffer, per source broker. */
 const readerBytes = { totalBytes: 64 << 20, maxBytes: 2 << 20 }
@@ -19,19 +17,17 @@ export function consumerService(
   image: MetadataImage,
   clock: Clock,
   maxStreams: number,
-): Service {
+): Service<'naru.v1.ConsumerService', typeof consumerCodecs> {
   const readers = new StreamQuota({ maxStreams, ...readerBytes })
   return {
     name: 'naru.v1.ConsumerService',
-    file: 'naru/v1/consumer.proto',
     unary: {
-      Fetch: (request: FetchRequest, { signal, budget }: CallContext) =>
+      Fetch: (request, { signal, budget }) =>
         fetch(client.withSignal(signal), image, request, budget),
-      CommitOffsets: (request: CommitOffsetsRequest, { signal }: CallContext) =>
-        commitOffsets(client.withSignal(signal), request),
+      CommitOffsets: (request, { signal }) => commitOffsets(client.withSignal(signal), request),
     },
     streams: {
-      Tail: (request: TailRequest, { signal, budget }: CallContext) =>
+      Tail: (request, { signal, budget }) =>
         readers.runStream((fetchMaxBytes) =>
           tail({ client: client.withSignal(signal), image }, request, {
             signal,
@@ -41,8 +37,7 @@ export function consumerService(
         ),
     },
     duplex: {
-      Consume: (stream: BidiStream<MemberFrame, object>) =>
-        readers.run((fetchBytes) => consume(client, clock, fetchBytes)(stream)),
+      Consume: (stream) => readers.run((fetchBytes) => consume(client, clock, fetchBytes)(stream)),
     },
     codecs: consumerCodecs,
     // A slow consumer is not an error.

@@ -2,7 +2,7 @@
 import type { ByteSocket, Clock, MemoryPool } from '@naru/base'
 import type { Client } from '@naru/client'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
-import type { Service } from '../calls/service.ts'
+import type { AnyService } from '../calls/service.ts'
 import { consumerService } from './consumer-service.ts'
 import { groupService } from './group-service.ts'
 import { kafkaService } from './kafka-service.ts'
@@ -25,7 +25,7 @@ export interface DataPorts {
   readonly acceptKafka: (socket: ByteSocket) => void
 }
 
-export function dataServices(ports: DataPorts): Service[] {
+export function dataServices(ports: DataPorts): AnyService[] {
   const { client, writer, known, clock, maxMessageBytes, maxStreams } = ports
   return [
     producerService(writer, clock, ports.memory, maxStreams),

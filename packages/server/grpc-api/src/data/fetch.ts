@@ -2,19 +2,11 @@
 import type { Client, ReadBudget } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
+import type { FetchRequest } from '@naru/proto/v1'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
-import { millisecondsOf, type ProtoTime } from '../calls/proto-time.ts'
+import { millisecondsOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
 import { parseIsolation } from './position.ts'
-
-export interface FetchRequest {
-  readonly topic: string
-  readonly partition: number
-  readonly offset: string
-  readonly maxBytes: number
-  readonly maxWait?: ProtoTime | null
-  readonly isolation: string
-}
 
 const maxFetchBytes = 16 << 20
 const maxWaitMs = 30_000

@@ -1,18 +1,30 @@
 /** Converts consumer groups to protobuf messages. */
 import type { GroupMemberView, GroupView, PartitionLag } from '@naru/client'
+import type { GetGroupResponse, GroupOffset, GroupType } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
 
 export const missingGroup = invalidField('group', 'group is required')
 
-export const groupTypes: Readonly<Record<string, string>> = {
+const groupTypes: Readonly<Record<string, GroupType>> = {
   classic: 'GROUP_TYPE_CLASSIC',
   consumer: 'GROUP_TYPE_CONSUMER',
 }
 
-export function groupMessage({ groupId, type, state, assignor, coordinator, members }: GroupView) {
+export function groupTypeOf(type: string): GroupType {
+  return groupTypes[type] ?? 'GROUP_TYPE_UNSPECIFIED'
+}
+
+export function groupMessage({
+  groupId,
+  type,
+  state,
+  assignor,
+  coordinator,
+  members,
+}: GroupView): GetGroupResponse {
   return {
     group: groupId,
-    type: groupTypes[type],
+    type: groupTypeOf(type),
     state,
     assignor,
     coordinatorId: coordinator,
@@ -24,7 +36,13 @@ function memberMessage({ instanceId, assigned, subscribed, ...member }: GroupMem
   return { ...member, instanceId: instanceId ?? '', partitions: assigned, topics: subscribed }
 }
 
-export function offsetMessage({ topic, partition, committed, end, lag }: PartitionLag) {
+export function offsetMessage({
+  topic,
+  partition,
+  committed,
+  end,
+  lag,
+}: PartitionLag): GroupOffset {
   return {
     topic,
     partition,

@@ -1,27 +1,16 @@
 import type { Clock } from '@naru/base'
-import type { Client, GroupListing, TopicPartition } from '@naru/client'
+import type { Client, GroupListing } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError, kafkaErrorByCode } from '@naru/model'
+import type { DeleteGroupOffsetsRequest } from '@naru/proto/v1'
 import { type PageRequest, paginate } from '../calls/page.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
-import { groupMessage, groupTypes, missingGroup, offsetMessage } from './group-message.ts'
-import { type SeekGroupRequest, seekGroup } from './seek-group.ts'
+import { groupMessage, groupTypeOf, missingGroup, offsetMessage } from './group-message.ts'
+import { seekGroup } from './seek-group.ts'
 import { StreamQuota } from './stream-quota.ts'
 import { watchGroup } from './watch-group.ts'
-
-interface GroupRequest {
-  readonly group: string
-}
-
-interface DeleteGroupRequest extends GroupRequest {
-  readonly validateOnly: boolean
-}
-
-interface DeleteGroupOffsetsRequest extends GroupRequest {
-  readonly partitions: readonly TopicPartition[]
-}
 
 type Groups = Client['admin']['groups']
 
@@ -30,37 +19,34 @@ export function groupService(
   client: Client,
   clock: Clock,
   maxStreams: number,
-): Service {
+): Service<'naru.v1.GroupService'> {
   // Watchers buffer no records, but each one polls the coordinator every second.
   const watchers = new StreamQuota({ maxStreams, totalBytes: 0, maxBytes: 0 })
   /** Wraps a handler with validation of the group id. */
   const withGroup =
-    <Q extends GroupRequest>(handle: (groups: Groups, request: Q) => Promise<object>) =>
+    <Q extends { readonly group: string }, R>(handle: (groups: Groups, request: Q) => Promise<R>) =>
     async (request: Q, { signal }: CallContext) => {
       if (request.group === '') return missingGroup
       return handle(client.withSignal(signal).admin.groups, request)
     }
   return {
     name: 'naru.v1.GroupService',
-    file: 'naru/v1/group.proto',
     unary: {
-      ListGroups: async (request: PageRequest, { signal }: CallContext) =>
+      ListGroups: async (request, { signal }) =>
         paginateGroups(await client.withSignal(signal).admin.groups.list(), request),
       GetGroup: withGroup(async (groups, { group }) => groupMessage(await groups.describe(group))),
       GetGroupOffsets: withGroup(async (groups, { group }) => {
         return { offsets: (await groups.lag(group)).map(offsetMessage) }
       }),
-      SeekGroup: withGroup((groups, request: SeekGroupRequest) =>
-        seekGroup(image, groups, request),
-      ),
-      DeleteGroup: withGroup(async (groups, { group, validateOnly }: DeleteGroupRequest) => {
+      SeekGroup: withGroup((groups, request) => seekGroup(image, groups, request)),
+      DeleteGroup: withGroup(async (groups, { group, validateOnly }) => {
         await groups.delete(group, { dryRun: validateOnly })
         return {}
       }),
       DeleteGroupOffsets: withGroup(deleteOffsets),
     },
     streams: {
-      WatchGroup: ({ group }: GroupRequest, { signal }: CallContext) =>
+      WatchGroup: ({ group }, { signal }) =>
         watchers.runStream(() =>
           watchGroup({ groups: client.withSignal(signal).admin.groups, clock }, group, signal),
         ),
@@ -75,7 +61,7 @@ function paginateGroups(listings: readonly GroupListing[], request: PageRequest)
   if (isError(page)) return page
   return {
     groups: page.items.map(({ groupId: group, type, state }) => {
-      return { group, type: groupTypes[type], state }
+      return { group, type: groupTypeOf(type), state }
     }),
     nextPageToken: page.nextPageToken,
   }

@@ -1,19 +1,18 @@
 /** Tunnels the Kafka protocol over gRPC. Each call becomes a connection of the Kafka listener. */
-import { type ServerDuplexStream, status } from '@grpc/grpc-js'
+import { status } from '@grpc/grpc-js'
 import type { Address, ByteSocket } from '@naru/base'
 import { MessageSocket } from '@naru/platform'
 import { callMetadata } from '../calls/call-status.ts'
 import { readWhenFlowing } from '../calls/read-when-flowing.ts'
 import type { Service } from '../calls/service.ts'
 
-type Call = ServerDuplexStream<{ readonly data: Buffer }, { readonly data: Buffer }>
-
-export function kafkaService(accept: (socket: ByteSocket) => void): Service {
+export function kafkaService(
+  accept: (socket: ByteSocket) => void,
+): Service<'naru.v1.KafkaService'> {
   return {
     name: 'naru.v1.KafkaService',
-    file: 'naru/v1/kafka.proto',
     raw: {
-      Connect: (call: Call) => {
+      Connect: (call) => {
         // The Kafka listener pauses the connection to apply backpressure.
         readWhenFlowing(call)
         const remote = parsePeer(call.getPeer())

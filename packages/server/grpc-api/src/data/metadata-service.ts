@@ -1,6 +1,12 @@
 import type { Client } from '@naru/client'
 import type { MetadataImage, TopicImage } from '@naru/metadata'
 import { isError, isInternalTopic } from '@naru/model'
+import type {
+  GetClusterResponse,
+  ListOffsetsRequest,
+  ListTopicsRequest,
+  PartitionLocation,
+} from '@naru/proto/v1'
 import { grpcAddressOf } from '../broker-addresses.ts'
 import {
   type LocalMetadata,
@@ -8,24 +14,12 @@ import {
   lookupTopics,
   validatePartitions,
 } from '../calls/local-metadata.ts'
-import { type PageRequest, paginate } from '../calls/page.ts'
+import { paginate } from '../calls/page.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
-import type { CallContext } from '../calls/unary-call.ts'
-import { type PositionMessage, parsePosition } from './position.ts'
+import { parsePosition } from './position.ts'
 import { brokerMessage, nodeIdOf, topicMessage } from './topic-message.ts'
 import { watchMetadata } from './watch-metadata.ts'
-
-interface ListTopicsRequest extends PageRequest {
-  readonly prefix: string
-  readonly includeInternal: boolean
-}
-
-interface ListOffsetsRequest {
-  readonly topic: string
-  readonly partitions: readonly number[]
-  readonly position?: PositionMessage | null
-}
 
 /** Partitions per page, which keeps a response to a few hundred KB. */
 const maxPartitions = 10_000
@@ -35,30 +29,31 @@ export function metadataService(
   known: LocalMetadata,
   client: Client,
   maxMessageBytes: number,
-): Service {
+): Service<'naru.v1.MetadataService'> {
   return {
     name: 'naru.v1.MetadataService',
-    file: 'naru/v1/metadata.proto',
     unary: {
       GetCluster: async () => ({ ...clusterMessage(known), maxMessageBytes }),
-      ListTopics: async (request: ListTopicsRequest) => listTopics(known.image, request),
-      GetTopic: async ({ name }: { name: string }) => {
+      ListTopics: async (request) => listTopics(known.image, request),
+      GetTopic: async ({ name }) => {
         const topic = lookupTopic(known.image, name, 'name')
         return isError(topic) ? topic : { topic: topicMessage(topic) }
       },
-      LocatePartitions: async ({ topics }: { topics: readonly string[] }) =>
-        locatePartitions(known.image, topics),
-      ListOffsets: (request: ListOffsetsRequest, { signal }: CallContext) =>
+      LocatePartitions: async ({ topics }) => locatePartitions(known.image, topics),
+      ListOffsets: (request, { signal }) =>
         listOffsets(known.image, client.withSignal(signal), request),
     },
     streams: {
-      WatchMetadata: ({ topics }: { topics: readonly string[] }, { signal }: CallContext) =>
-        watchMetadata(known.watches, topics, signal),
+      WatchMetadata: ({ topics }, { signal }) => watchMetadata(known.watches, topics, signal),
     },
   }
 }
 
-function clusterMessage({ nodeId, image, admin }: LocalMetadata) {
+function clusterMessage({
+  nodeId,
+  image,
+  admin,
+}: LocalMetadata): Omit<GetClusterResponse, 'maxMessageBytes'> {
   const brokers = [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId)
   return {
     nodeId,
@@ -87,13 +82,15 @@ function locatePartitions(image: MetadataImage, names: readonly string[]) {
   const topics = lookupTopics(image, names, 'topics')
   if (isError(topics)) return topics
   const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
-    all.map(({ partition, leader, leaderEpoch }) => ({
-      topic,
-      partition,
-      leaderEpoch,
-      leaderId: nodeIdOf(leader),
-      grpcAddress: grpcAddressOf(image.brokers.get(leader)),
-    })),
+    all.map(
+      ({ partition, leader, leaderEpoch }): PartitionLocation => ({
+        topic,
+        partition,
+        leaderEpoch,
+        leaderId: nodeIdOf(leader),
+        grpcAddress: grpcAddressOf(image.brokers.get(leader)),
+      }),
+    ),
   )
   return { partitions }
 }

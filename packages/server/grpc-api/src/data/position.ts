@@ -2,23 +2,8 @@
 
 import type { Position } from '@naru/client'
 import type { Result } from '@naru/model'
+import type { Isolation, Position as PositionMessage } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
-
-/** A `oneof`: at most one field is set. */
-export interface PositionMessage {
-  readonly earliest?: object
-  readonly latest?: object
-  readonly offset?: string
-  readonly timestampMs?: string
-  readonly last?: string
-}
-
-/** `naru.v1.PartitionOffset` */
-export interface PartitionOffset {
-  readonly topic: string
-  readonly partition: number
-  readonly offset: string
-}
 
 /** `field` is the request field that holds the message. An absent position means latest. */
 export function parsePosition(
@@ -42,7 +27,7 @@ const isReadCommittedByName: Readonly<Record<string, boolean>> = {
   ISOLATION_UNSPECIFIED: false,
   ISOLATION_READ_UNCOMMITTED: false,
   ISOLATION_READ_COMMITTED: true,
-}
+} satisfies Record<Isolation, boolean>
 
 /** Returns true for read_committed. */
 export function parseIsolation(name: string, field = 'isolation'): Result<boolean> {

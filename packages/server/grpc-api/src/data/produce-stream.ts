@@ -7,43 +7,27 @@ import {
   formatPartition,
   NaruError,
   type ProducerIdentity,
-  type TopicPartition,
 } from '@naru/client'
 import { isError, type KafkaError, type Result } from '@naru/model'
 import { isKeyed } from '@naru/partition'
+import type { ProducedBatch, ProduceStreamResponse } from '@naru/proto/v1'
 import { toKafkaError } from '../calls/client-error.ts'
 import type { BidiStream, DuplexHandler } from '../calls/duplex-call.ts'
 import { invalidField } from '../calls/rejection.ts'
 import { ByteWindow } from './byte-window.ts'
-import type { ProducerRecord } from './record-kind.ts'
+import type { ProduceBatch, ProduceStart, ProduceStreamRequest } from './codec-types.ts'
 import { validateRecords, withTimestamps } from './record-message.ts'
 import { reserveWrite, writeBytesOf } from './write-memory.ts'
-import { parseWriteOptions, type WriteMessage, type WriteOptions } from './write-options.ts'
-
-export interface StartMessage extends WriteMessage {
-  readonly producerId: bigint | undefined
-  readonly producerEpoch: number
-}
-
-export interface BatchMessage extends TopicPartition {
-  readonly id: bigint
-  readonly records: readonly ProducerRecord[]
-  readonly baseSequence: number
-}
-
-export interface ProduceFrame {
-  readonly start: StartMessage | undefined
-  readonly batch: BatchMessage | undefined
-}
+import { parseWriteOptions, type WriteOptions } from './write-options.ts'
 
 /** Resolves with the offset of the first record. */
-type Write = (batch: BatchMessage) => Promise<bigint>
+type Write = (batch: ProduceBatch) => Promise<bigint>
 
 /** Maximum batch size, just below the default `max.message.bytes`. */
 const batchSize = 1_000_000
 /** The producer epoch is an int16 in the batch header. */
 const maxProducerEpoch = 32_767
-const defaultStart: StartMessage = {
+const defaultStart: ProduceStart = {
   acks: 0,
   compression: 0,
   producerId: undefined,
@@ -56,7 +40,7 @@ export function produceStream(
   clock: Clock,
   memory: MemoryPool,
   windowBytes: number,
-): DuplexHandler<ProduceFrame, object> {
+): DuplexHandler<ProduceStreamRequest, ProduceStreamResponse> {
   return (stream) => {
     const failure = Promise.withResolvers<never>()
     const ports = { client, clock, memory, windowBytes, fail: failure.reject }
@@ -77,11 +61,11 @@ interface WritePorts extends WriterPorts {
 }
 
 async function writeAll(
-  { frames, send, signal }: BidiStream<ProduceFrame, object>,
+  { frames, send, signal }: BidiStream<ProduceStreamRequest, ProduceStreamResponse>,
   { client, clock, memory, windowBytes, fail }: WritePorts,
 ): Promise<KafkaError | undefined> {
   const window = new ByteWindow(windowBytes, signal)
-  const acknowledge = async (writing: Promise<bigint>, { id }: BatchMessage, bytes: number) => {
+  const acknowledge = async (writing: Promise<bigint>, { id }: ProduceBatch, bytes: number) => {
     await send({ produced: { id: String(id), ...(await outcomeOf(writing)) } })
     window.release(bytes)
   }
@@ -112,13 +96,13 @@ async function writeAll(
 
 function validateFrame(
   writer: Result<Write>,
-  batch: BatchMessage | undefined,
+  batch: ProduceBatch | undefined,
 ): KafkaError | undefined {
   if (isError(writer)) return writer
   return batch && validateBatch(batch)
 }
 
-function validateBatch({ topic, records, baseSequence }: BatchMessage): KafkaError | undefined {
+function validateBatch({ topic, records, baseSequence }: ProduceBatch): KafkaError | undefined {
   if (topic === '') return invalidField('batch.topic', 'batch.topic is required')
   if (baseSequence < 0)
     return invalidField(
@@ -182,13 +166,16 @@ function idempotentWriter(
   }
 }
 
-async function outcomeOf(writing: Promise<bigint>): Promise<object> {
+async function outcomeOf(writing: Promise<bigint>): Promise<Omit<ProducedBatch, 'id'>> {
   try {
     return { baseOffset: String(await writing) }
   } catch (error) {
     if (!NaruError.is(error)) throw error
     const { name: reason, message } = toKafkaError(error)
     const isOutcomeUnknown = error.outcome === 'unknown'
-    return { error: { reason, message, isRetriable: error.isRetriable, isOutcomeUnknown } }
+    return {
+      baseOffset: '0',
+      error: { reason, message, isRetriable: error.isRetriable, isOutcomeUnknown },
+    }
   }
 }

@@ -13,17 +13,11 @@ import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { identityOfKey } from '@naru/partition'
 import type { Record } from '@naru/records'
 import { invalidField } from '../calls/rejection.ts'
+import type { ProduceRequest, ProduceResponse, WrittenRecord } from './codec-types.ts'
 import type { ProducerRecord } from './record-kind.ts'
 import { validateRecords, withTimestamps } from './record-message.ts'
 import type { SharedProducers } from './shared-producers.ts'
-import { parseWriteOptions, type WriteMessage, type WriteOptions } from './write-options.ts'
-
-export interface ProduceRequest extends WriteMessage {
-  readonly topic: string
-  readonly partition: number | undefined
-  readonly records: readonly ProducerRecord[]
-  readonly idempotencyKey: string
-}
+import { parseWriteOptions, type WriteOptions } from './write-options.ts'
 
 export interface ProducePorts {
   readonly client: Client
@@ -33,15 +27,10 @@ export interface ProducePorts {
 
 const maxKeyBytes = 128
 
-interface WrittenRecord {
-  readonly partition: number
-  readonly offset: bigint
-}
-
 export async function produce(
   request: ProduceRequest,
   { client, producers, clock }: ProducePorts,
-): Promise<Result<{ readonly records: readonly WrittenRecord[] }>> {
+): Promise<Result<ProduceResponse>> {
   const invalid = validateRequest(request)
   if (invalid !== undefined) return invalid
   const options = parseWriteOptions(request)

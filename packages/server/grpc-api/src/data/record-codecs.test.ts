@@ -1,11 +1,13 @@
-import { fileURLToPath } from 'node:url'
 import { Client, credentials, Server, ServerCredentials } from '@grpc/grpc-js'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
+import { protoDirectory } from '@naru/proto'
 import { afterAll, expect, it } from 'vitest'
 import { consumerCodecs } from './record-codecs.ts'
 
-const directory = fileURLToPath(new URL('../../../../../proto', import.meta.url))
-const definitions = loadSync('naru/v1/consumer.proto', { includeDirs: [directory], longs: String })
+const definitions = loadSync('naru/v1/consumer.proto', {
+  includeDirs: [protoDirectory],
+  longs: String,
+})
 const service = definitions['naru.v1.ConsumerService'] as ServiceDefinition
 const consume = service['Consume'] as MethodDefinition<object, object>
 const { request, response } = consumerCodecs['Consume']!

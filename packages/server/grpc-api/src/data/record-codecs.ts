@@ -5,22 +5,22 @@
  */
 import { BufferPool } from '@naru/base'
 import {
+  decoder,
+  encoder,
   int32,
   int32Kind,
   int64,
   int64Kind,
   type Message,
-  message,
   optional,
   repeated,
   text,
 } from '@naru/rpc'
-import type { Service } from '../calls/service.ts'
-import type { MemberFrame } from './consume.ts'
+import type * as types from './codec-types.ts'
 import { recordKind } from './record-kind.ts'
 import { releasingRecords } from './sent-records.ts'
 
-const produceRequest = message({
+const produceRequest = decoder<types.ProduceRequest>({
   topic: text(1),
   partition: optional(2, int32Kind),
   records: repeated(3, recordKind),
@@ -29,18 +29,18 @@ const produceRequest = message({
   compression: int32(6),
 })
 
-const produceResponse = message({
-  records: repeated(1, message({ partition: int32(1), offset: int64(2) })),
+const produceResponse = encoder<types.ProduceResponse>({
+  records: repeated(1, encoder<types.WrittenRecord>({ partition: int32(1), offset: int64(2) })),
 })
 
-const produceStart = message({
+const produceStart = decoder<types.ProduceStart>({
   acks: int32(1),
   compression: int32(2),
   producerId: optional(3, int64Kind),
   producerEpoch: int32(4),
 })
 
-const produceBatch = message({
+const produceBatch = decoder<types.ProduceBatch>({
   id: int64(1),
   topic: text(2),
   partition: int32(3),
@@ -48,33 +48,33 @@ const produceBatch = message({
   baseSequence: int32(5),
 })
 
-const produceStreamRequest = message({
+const produceStreamRequest = decoder<types.ProduceStreamRequest>({
   start: optional(1, produceStart),
   batch: optional(2, produceBatch),
 })
 
-const fetchResponse = message({
+const fetchResponse = encoder<types.FetchResponse>({
   records: repeated(1, recordKind),
   nextOffset: int64(2),
   highWatermark: int64(3),
   logStartOffset: int64(4),
 })
 
-const partitionRecords = message({
+const partitionRecords = encoder<types.PartitionRecords>({
   topic: text(1),
   partition: int32(2),
   records: repeated(3, recordKind),
 })
 
 /** A map entry. */
-const nextOffset = message({ key: int32(1), value: int64(2) })
+const nextOffset = encoder<types.NextOffset>({ key: int32(1), value: int64(2) })
 
-const tailResponse = message({
+const tailResponse = encoder<types.TailResponse>({
   batch: optional(1, partitionRecords),
   nextOffsets: repeated(2, nextOffset),
 })
 
-const consumedBatch = message({
+const consumedBatch = encoder<types.ConsumedBatch>({
   topic: text(1),
   partition: int32(2),
   records: repeated(3, recordKind),
@@ -82,45 +82,52 @@ const consumedBatch = message({
 })
 
 /** The `ConsumeResponse` variant that carries records. */
-const consumedFrame = message({ batch: optional(2, consumedBatch) })
+const consumedFrame = encoder<Pick<types.ConsumeResponse, 'batch'>>({
+  batch: optional(2, consumedBatch),
+})
 
-const partitionOffset = message({ topic: text(1), partition: int32(2), offset: int64(3) })
+const partitionOffset = decoder<types.ProcessedOffset>({
+  topic: text(1),
+  partition: int32(2),
+  offset: int64(3),
+})
 
-const processed = message({ offsets: repeated(1, partitionOffset) })
+const processed = decoder<types.Processed>({ offsets: repeated(1, partitionOffset) })
 
 /** The `ConsumeRequest` variant that acknowledges records. */
-const processedFrame = message({ processed: optional(2, processed) })
+const processedFrame = decoder<Pick<types.ConsumeRequest, 'processed'>>({
+  processed: optional(2, processed),
+})
 
-type Codecs = NonNullable<Service['codecs']>
-
-export const producerCodecs: Codecs = {
+export const producerCodecs = {
   Produce: {
     request: produceRequest.decode,
-    response: (response) => encodePooled(produceResponse, response),
+    response: (response: types.ProduceResponse) => encodePooled(produceResponse, response),
   },
   ProduceStream: { request: produceStreamRequest.decode },
 }
 
-export const consumerCodecs: Codecs = {
-  Fetch: { response: (response) => encodePooled(fetchResponse, response) },
-  Tail: releasingRecords({ response: (response) => encodePooled(tailResponse, response) }),
-  Consume: releasingRecords({
-    request: (bytes) => {
-      const frame: MemberFrame = processedFrame.decode(bytes)
+export const consumerCodecs = {
+  Fetch: { response: (response: types.FetchResponse) => encodePooled(fetchResponse, response) },
+  Tail: {
+    response: releasingRecords((frame: types.TailResponse) => encodePooled(tailResponse, frame)),
+  },
+  Consume: {
+    request: (bytes: Buffer): types.ConsumeRequest | undefined => {
+      const frame = processedFrame.decode(bytes)
       return frame.processed && frame
     },
-    response: (frame) => ('batch' in frame ? encodePooled(consumedFrame, frame) : undefined),
-  }),
+    response: releasingRecords(
+      (frame: types.ConsumeResponse) => frame.batch && encodePooled(consumedFrame, frame),
+    ),
+  },
 }
 
 const bufferPool = new BufferPool(2 << 20)
 
-/**
- * The handler's response must match the codec's input type. grpc-js copies the bytes synchronously,
- * so the buffer can return to the pool immediately.
- */
-function encodePooled<In, Out>(codec: Message<In, Out>, response: object): Buffer {
-  const bytes = codec.encode(response as In, (size) => bufferPool.allocate(size))
+/** grpc-js copies the bytes synchronously, so the buffer can return to the pool immediately. */
+function encodePooled<In, Out>(codec: Message<In, Out>, response: In): Buffer {
+  const bytes = codec.encode(response, (size) => bufferPool.allocate(size))
   bufferPool.release(bytes)
   return bytes
 }

@@ -2,16 +2,10 @@
 import type { GroupAdmin, OffsetReset } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
+import type { MovedOffset, SeekGroupRequest } from '@naru/proto/v1'
 import { lookupTopics } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
-import { type PositionMessage, parsePosition } from './position.ts'
-
-export interface SeekGroupRequest {
-  readonly group: string
-  readonly to?: PositionMessage | null
-  readonly topics: readonly string[]
-  readonly validateOnly: boolean
-}
+import { parsePosition } from './position.ts'
 
 export async function seekGroup(
   image: MetadataImage,
@@ -32,7 +26,7 @@ export async function seekGroup(
   return invalidField('topics', `Group ${group} has no committed offsets; specify topics`)
 }
 
-function resetMessage({ topic, partition, before, after }: OffsetReset) {
+function resetMessage({ topic, partition, before, after }: OffsetReset): MovedOffset {
   const offsetBefore = before?.toString()
   return { topic, partition, offsetBefore, offsetAfter: String(after) }
 }

@@ -19,7 +19,7 @@ import type { StoredRecord } from '@naru/records'
 import type { BidiStream } from '../calls/duplex-call.ts'
 import { timestampOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
-import type { MemberFrame, ProcessedOffset } from './consume.ts'
+import type { ConsumeRequest, ConsumeResponse, ProcessedOffset } from './codec-types.ts'
 import { Deliveries } from './deliveries.ts'
 import { parsePosition } from './position.ts'
 import { chunkRecords } from './record-chunks.ts'
@@ -41,7 +41,7 @@ export interface StreamMemberOptions extends GroupConsumerOptions {
 
 export class StreamMember {
   readonly #clock: Clock
-  readonly #stream: BidiStream<MemberFrame, object>
+  readonly #stream: BidiStream<ConsumeRequest, ConsumeResponse>
   readonly #consumer: GroupConsumer
   readonly #deliveries: Deliveries
   readonly #maxPollIntervalMs: number
@@ -61,7 +61,7 @@ export class StreamMember {
     client: Client,
     clock: Clock,
     config: {
-      readonly stream: BidiStream<MemberFrame, object>
+      readonly stream: BidiStream<ConsumeRequest, ConsumeResponse>
       readonly options: StreamMemberOptions
       readonly creditBytes: number
     },
@@ -98,7 +98,7 @@ export class StreamMember {
     try {
       const [rejection] = await Promise.all([
         Promise.race([this.#receiveFrames(), this.#timedOut.promise]).finally(leave),
-        this.#token(topics, autoOffsetReset).finally(leave),
+        this.#deliverBatches(topics, autoOffsetReset).finally(leave),
       ])
       return rejection
     } finally {
@@ -106,7 +106,7 @@ export class StreamMember {
     }
   }
 
-  async #token(topics: readonly string[], autoOffsetReset: Position): Promise<void> {
+  async #deliverBatches(topics: readonly string[], autoOffsetReset: Position): Promise<void> {
     const { signal } = this.#leaving
     for await (const batch of this.#consumer.batches(topics, { autoOffsetReset, signal })) {
       await this.#deliver(batch)
@@ -138,7 +138,7 @@ export class StreamMember {
     return undefined
   }
 
-  async #handleFrame(frame: MemberFrame): Promise<KafkaError | undefined> {
+  async #handleFrame(frame: ConsumeRequest): Promise<KafkaError | undefined> {
     const { processed, commit, pause, resume, seek, released } = frame
     if (processed !== undefined) this.#markProcessed(processed.offsets)
     else if (commit !== undefined) {
@@ -163,7 +163,7 @@ export class StreamMember {
   async #seek({
     partition,
     to,
-  }: NonNullable<MemberFrame['seek']>): Promise<KafkaError | undefined> {
+  }: NonNullable<ConsumeRequest['seek']>): Promise<KafkaError | undefined> {
     const position = parsePosition(to, 'seek.to')
     if (isError(position)) return position
     if (partition == null) return invalidField('seek.partition', 'seek.partition is required')
@@ -210,7 +210,7 @@ export class StreamMember {
     else await notified
   }
 
-  async #send(frame: object): Promise<void> {
+  async #send(frame: ConsumeResponse): Promise<void> {
     this.#hasSent = true
     this.#pendingWrites++
     await this.#stream.send(frame)

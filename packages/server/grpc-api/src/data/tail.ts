@@ -2,22 +2,14 @@
 
 import type { Client, ReadBudget } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import { isError } from '@naru/model'
+import { isError, type Result } from '@naru/model'
+import type { TailRequest } from '@naru/proto/v1'
 import type { StoredRecord } from '@naru/records'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
-import { type PositionMessage, parseIsolation, parsePosition } from './position.ts'
+import type { TailResponse } from './codec-types.ts'
+import { parseIsolation, parsePosition } from './position.ts'
 import { chunkRecords } from './record-chunks.ts'
-
-export interface TailRequest {
-  readonly topic: string
-  readonly partitions: readonly number[]
-  readonly position?: PositionMessage | null
-  readonly untilEnd: boolean
-  readonly limit: string
-  readonly isolation: string
-  readonly nextOffsets: Readonly<Record<string, string>>
-}
 
 export async function* tail(
   { client, image }: { readonly client: Client; readonly image: MetadataImage },
@@ -27,7 +19,7 @@ export async function* tail(
     fetchMaxBytes,
     budget,
   }: { readonly signal: AbortSignal; readonly fetchMaxBytes: number; readonly budget: ReadBudget },
-): AsyncGenerator<object> {
+): AsyncGenerator<Result<TailResponse>> {
   const { topic, untilEnd, isolation, nextOffsets } = request
   const from = parsePosition(request.position, 'position')
   let remaining = BigInt(request.limit)

@@ -1,21 +1,22 @@
 /** Builds `naru.v1.Topic` and `naru.v1.Broker` from the metadata image. */
 import type { BrokerImage, TopicImage } from '@naru/metadata'
 import { isInternalTopic, type NodeId } from '@naru/model'
+import type { Broker, Partition, Topic } from '@naru/proto/v1'
 import { grpcAddressOf, kafkaListenersOf } from '../broker-addresses.ts'
 
-export function topicMessage({ name, topicId, partitions }: TopicImage) {
+export function topicMessage({ name, topicId, partitions }: TopicImage): Topic {
   return {
     name,
     topicId,
     isInternal: isInternalTopic(name),
-    partitions: partitions.map(({ partition, leader, leaderEpoch, replicas, isr }) => {
+    partitions: partitions.map(({ partition, leader, leaderEpoch, replicas, isr }): Partition => {
       const fields = { partition, leaderEpoch, replicaIds: replicas, isrIds: isr }
       return { ...fields, leaderId: nodeIdOf(leader) }
     }),
   }
 }
 
-export function brokerMessage(broker: BrokerImage) {
+export function brokerMessage(broker: BrokerImage): Broker {
   const { nodeId, rack, isFenced } = broker
   return {
     nodeId,

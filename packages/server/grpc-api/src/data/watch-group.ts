@@ -2,6 +2,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, sleep } from '@naru/base'
 import type { GroupAdmin } from '@naru/client'
+import type { Result } from '@naru/model'
+import type { WatchGroupResponse } from '@naru/proto/v1'
 import { groupMessage, missingGroup, offsetMessage } from './group-message.ts'
 
 /** Coordinators do not push changes, so the group is polled. */
@@ -11,9 +13,9 @@ export async function* watchGroup(
   { groups, clock }: { readonly groups: Pick<GroupAdmin, 'describe' | 'lagOf'>; clock: Clock },
   group: string,
   signal: AbortSignal,
-): AsyncGenerator<object> {
+): AsyncGenerator<Result<WatchGroupResponse>> {
   if (group === '') return yield missingGroup
-  let lastSent: object | undefined
+  let lastSent: WatchGroupResponse | undefined
   while (!signal.aborted) {
     const view = await groups.describe(group)
     const { state, coordinatorId, members } = groupMessage(view)

@@ -1,6 +1,7 @@
 /** `WatchMetadata`: a snapshot of the brokers and topics, followed by deltas. */
 
-import { isError } from '@naru/model'
+import { isError, type Result } from '@naru/model'
+import type { WatchMetadataResponse } from '@naru/proto/v1'
 import type { MetadataWatcher } from '@naru/services'
 import { brokerMessage, topicMessage } from './topic-message.ts'
 
@@ -8,7 +9,7 @@ export async function* watchMetadata(
   watches: MetadataWatcher,
   topics: readonly string[],
   signal: AbortSignal,
-): AsyncGenerator<object> {
+): AsyncGenerator<Result<WatchMetadataResponse>> {
   for await (const update of watches.watch(topics.length > 0 ? topics : undefined, signal)) {
     if (isError(update)) yield update
     else {

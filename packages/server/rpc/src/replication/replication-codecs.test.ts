@@ -1,7 +1,6 @@
-// Checks the hand-written codec against protobufjs, using the same proto file.
-import { fileURLToPath } from 'node:url'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import { DecodeError } from '@naru/base'
+import { protoDirectory } from '@naru/proto'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { streamCodecs } from '../stream-codecs.ts'
@@ -10,7 +9,7 @@ import { replicationCodecs } from './replication-codecs.ts'
 
 const { request, response } = replicationCodecs
 const service = loadSync('naru/internal/v1/replication.proto', {
-  includeDirs: [fileURLToPath(new URL('../../../../../proto', import.meta.url))],
+  includeDirs: [protoDirectory],
   longs: String,
   defaults: true,
 })['naru.internal.v1.ReplicationService'] as ServiceDefinition

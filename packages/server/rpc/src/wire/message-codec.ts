@@ -41,6 +41,16 @@ export function message<In extends object, Out extends object>(
   }
 }
 
+/** A {@link message} that is only encoded. */
+export const encoder: <T extends object>(
+  fields: Fields<T, Record<keyof T, unknown>>,
+) => Message<T, unknown> = message
+
+/** A {@link message} that is only decoded. */
+export const decoder: <T extends object>(
+  fields: Fields<Record<keyof T, never>, T>,
+) => Message<never, T> = message
+
 function bodyOf<In extends object, Out extends object>(entries: readonly [string, AnyField][]) {
   const byNumber: ([string, AnyField] | undefined)[] = []
   for (const entry of entries) byNumber[entry[1].number] = entry

@@ -1,0 +1,257 @@
+// Generated from proto/ by `npm run docs`. Do not edit.
+
+export interface Accepted {
+  readonly id: number
+  readonly logStartOffset: string
+  readonly highWatermark: string
+}
+
+export interface Acknowledgement {
+  readonly id: number
+  readonly logEndOffset: string
+  readonly flushedOffset: string
+}
+
+export interface Append {
+  readonly prevIndex: string
+  readonly prevTerm: string
+  readonly entries: readonly Entry[]
+  readonly commitIndex: string
+}
+
+export interface AppendReply {
+  readonly matchIndex: string
+  readonly rejected?: Rejection | null | undefined
+  readonly isRecovering: boolean
+  readonly recoveries: number
+}
+
+export interface Batches {
+  readonly id: number
+  readonly logStartOffset: string
+  readonly highWatermark: string
+  readonly records: Buffer
+}
+
+export interface Call {
+  readonly id: number
+  readonly operation: string
+  readonly payload: Buffer
+}
+
+export interface CallResult {
+  readonly id: number
+  readonly metadataIndex: string
+  readonly payload?: Buffer | undefined
+  readonly failure?: string | undefined
+}
+
+export interface ConnectRequest {
+  readonly frame?: Frame | null | undefined
+}
+
+export interface ConnectResponse {
+  readonly frame?: Frame | null | undefined
+}
+
+export interface Credit {
+  readonly id: number
+  readonly bytes: number
+}
+
+export interface Divergence {
+  readonly id: number
+  readonly epoch: number
+  readonly endOffset: string
+}
+
+export interface Entry {
+  readonly index: string
+  readonly term: string
+  readonly data?: Buffer | undefined
+  readonly noop?: Noop | undefined
+  readonly voters?: Voters | undefined
+}
+
+export interface FollowerFrame {
+  readonly hello?: Greeting | null | undefined
+  readonly subscriptions: readonly Subscription[]
+  readonly acknowledgements: readonly Acknowledgement[]
+  readonly cancelled: readonly number[]
+  readonly credits: readonly Credit[]
+}
+
+export interface Frame {
+  readonly hello?: Hello | null | undefined
+  readonly raft: readonly RaftMessage[]
+  readonly heartbeat?: SessionHeartbeat | null | undefined
+  readonly session?: SessionState | null | undefined
+  readonly calls: readonly Call[]
+  readonly results: readonly CallResult[]
+  readonly goodbye?: Goodbye | null | undefined
+  readonly addresses: readonly NodeAddress[]
+}
+
+export interface Goodbye {
+}
+
+export interface Greeting {
+  readonly clusterId: string
+  readonly nodeId: number
+  readonly expectedNodeId: number
+  readonly brokerEpoch: string
+  readonly incarnationId: string
+}
+
+export interface Heartbeat {
+  readonly commitIndex: string
+  readonly round: string
+  readonly recoverTo?: RecoverTo | null | undefined
+}
+
+export interface HeartbeatReply {
+  readonly round: string
+}
+
+export interface Hello {
+  readonly clusterId: string
+  readonly nodeId: number
+  readonly directoryId: string
+  readonly incarnationId: string
+  readonly isEmpty: boolean
+  readonly host: string
+  readonly port: number
+}
+
+export interface LastEntry {
+  readonly lastIndex: string
+  readonly lastTerm: string
+}
+
+export interface LeaderFrame {
+  readonly hello?: Greeting | null | undefined
+  readonly accepted: readonly Accepted[]
+  readonly diverging: readonly Divergence[]
+  readonly refused: readonly Refusal[]
+  readonly batches: readonly Batches[]
+  readonly nextFrameBytes: number
+}
+
+export interface NodeAddress {
+  readonly nodeId: number
+  readonly host: string
+  readonly port: number
+}
+
+export interface Noop {
+}
+
+export interface Observe {
+}
+
+export interface RaftMessage {
+  readonly from: string
+  readonly to: string
+  readonly term: string
+  readonly preVote?: LastEntry | undefined
+  readonly preVoteReply?: Vote | undefined
+  readonly vote?: LastEntry | undefined
+  readonly voteReply?: Vote | undefined
+  readonly append?: Append | undefined
+  readonly appendReply?: AppendReply | undefined
+  readonly heartbeat?: Heartbeat | undefined
+  readonly heartbeatReply?: HeartbeatReply | undefined
+  readonly snapshot?: SnapshotPiece | undefined
+  readonly snapshotReply?: SnapshotReply | undefined
+  readonly timeoutNow?: TimeoutNow | undefined
+  readonly observe?: Observe | undefined
+  readonly redirect?: Redirect | undefined
+}
+
+export interface RecoverTo {
+  readonly recoveries: number
+  readonly index: string
+}
+
+export interface Redirect {
+  readonly leader: string
+}
+
+export interface Refusal {
+  readonly id: number
+  readonly errorCode: number
+  readonly logStartOffset: string
+}
+
+export interface Rejection {
+  readonly prevIndex: string
+  readonly hintIndex: string
+  readonly hintTerm: string
+}
+
+export interface ReplicateRequest {
+  readonly frame?: FollowerFrame | null | undefined
+}
+
+export interface ReplicateResponse {
+  readonly frame?: LeaderFrame | null | undefined
+}
+
+export interface SessionHeartbeat {
+  readonly brokerEpoch: string
+  readonly metadataOffset: string
+  readonly wantFence: boolean
+  readonly wantShutdown: boolean
+  readonly offlineDirectories: readonly string[]
+  readonly peersDown: readonly number[]
+  readonly sequence: string
+}
+
+export interface SessionState {
+  readonly brokerEpoch: string
+  readonly isFenced: boolean
+  readonly mayStop: boolean
+  readonly sequence: string
+  readonly isStale: boolean
+}
+
+export interface SnapshotPiece {
+  readonly snapshot?: SnapshotPosition | null | undefined
+  readonly offset: string
+  readonly data: Buffer
+  readonly crc: number
+  readonly isLast: boolean
+}
+
+export interface SnapshotPosition {
+  readonly index: string
+  readonly term: string
+  readonly voters?: Voters | null | undefined
+}
+
+export interface SnapshotReply {
+  readonly index: string
+  readonly nextOffset: string
+}
+
+export interface Subscription {
+  readonly id: number
+  readonly topicId: string
+  readonly partition: number
+  readonly leaderEpoch: number
+  readonly logEndOffset: string
+  readonly flushedOffset: string
+  readonly lastEpoch: number
+  readonly logStartOffset?: string | undefined
+}
+
+export interface TimeoutNow {
+}
+
+export interface Vote {
+  readonly granted: boolean
+}
+
+export interface Voters {
+  readonly keys: readonly string[]
+}

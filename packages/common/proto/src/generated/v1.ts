@@ -1,0 +1,463 @@
+// Generated from proto/ by `npm run docs`. Do not edit.
+import type * as google from './google.ts'
+
+export type Acks =
+  | 'ACKS_UNSPECIFIED'
+  | 'ACKS_ALL'
+  | 'ACKS_LEADER'
+
+export interface Assigned {
+  readonly partitions: readonly PartitionOffset[]
+}
+
+export interface Broker {
+  readonly nodeId: number
+  readonly rack: string
+  readonly isFenced: boolean
+  readonly grpcAddress: string
+  readonly kafkaListeners: readonly KafkaListener[]
+}
+
+export interface Commit {
+}
+
+export interface CommitOffsetsRequest {
+  readonly group: string
+  readonly offsets: readonly PartitionOffset[]
+}
+
+export interface CommitOffsetsResponse {
+}
+
+export interface Committed {
+}
+
+export type Compression =
+  | 'COMPRESSION_UNSPECIFIED'
+  | 'COMPRESSION_NONE'
+  | 'COMPRESSION_GZIP'
+  | 'COMPRESSION_SNAPPY'
+  | 'COMPRESSION_LZ4'
+  | 'COMPRESSION_ZSTD'
+
+export interface ConnectRequest {
+  readonly data: Buffer
+}
+
+export interface ConnectResponse {
+  readonly data: Buffer
+}
+
+export interface ConsumeRequest {
+  readonly start?: ConsumeStart | undefined
+  readonly processed?: Processed | undefined
+  readonly commit?: Commit | undefined
+  readonly pause?: Pause | undefined
+  readonly resume?: Resume | undefined
+  readonly seek?: Seek | undefined
+  readonly released?: Released | undefined
+}
+
+export interface ConsumeResponse {
+  readonly assigned?: Assigned | undefined
+  readonly batch?: ConsumedBatch | undefined
+  readonly revoking?: Revoking | undefined
+  readonly revoked?: Revoked | undefined
+  readonly committed?: Committed | undefined
+  readonly idle?: Idle | undefined
+}
+
+export interface ConsumeStart {
+  readonly group: string
+  readonly topics: readonly string[]
+  readonly autoOffsetReset?: Position | null | undefined
+  readonly creditBytes: string
+  readonly instanceId: string
+  readonly rack: string
+  readonly isolation: Isolation
+  readonly processingTimeout?: google.Duration | null | undefined
+  readonly manualCommit: boolean
+  readonly memberId: string
+}
+
+export interface ConsumedBatch {
+  readonly topic: string
+  readonly partition: number
+  readonly records: readonly Record[]
+  readonly creditBytes: string
+}
+
+export interface DeleteGroupOffsetsRequest {
+  readonly group: string
+  readonly partitions: readonly TopicPartition[]
+}
+
+export interface DeleteGroupOffsetsResponse {
+}
+
+export interface DeleteGroupRequest {
+  readonly group: string
+  readonly validateOnly: boolean
+}
+
+export interface DeleteGroupResponse {
+}
+
+export interface Earliest {
+}
+
+export interface FetchRequest {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: string
+  readonly maxBytes: number
+  readonly maxWait?: google.Duration | null | undefined
+  readonly isolation: Isolation
+}
+
+export interface FetchResponse {
+  readonly records: readonly Record[]
+  readonly nextOffset: string
+  readonly highWatermark: string
+  readonly logStartOffset: string
+}
+
+export interface GetClusterRequest {
+}
+
+export interface GetClusterResponse {
+  readonly clusterId: string
+  readonly nodeId: number
+  readonly controllerId?: number | undefined
+  readonly brokers: readonly Broker[]
+  readonly maxMessageBytes: number
+}
+
+export interface GetGroupOffsetsRequest {
+  readonly group: string
+}
+
+export interface GetGroupOffsetsResponse {
+  readonly offsets: readonly GroupOffset[]
+}
+
+export interface GetGroupRequest {
+  readonly group: string
+}
+
+export interface GetGroupResponse {
+  readonly group: string
+  readonly type: GroupType
+  readonly state: string
+  readonly assignor: string
+  readonly coordinatorId: number
+  readonly members: readonly GroupMember[]
+}
+
+export interface GetTopicRequest {
+  readonly name: string
+}
+
+export interface GetTopicResponse {
+  readonly topic?: Topic | null | undefined
+}
+
+export interface GroupMember {
+  readonly memberId: string
+  readonly instanceId: string
+  readonly clientId: string
+  readonly host: string
+  readonly partitions: readonly TopicPartition[]
+  readonly topics: readonly string[]
+}
+
+export interface GroupOffset {
+  readonly topic: string
+  readonly partition: number
+  readonly offset?: string | undefined
+  readonly endOffset?: string | undefined
+  readonly lag?: string | undefined
+}
+
+export interface GroupSummary {
+  readonly group: string
+  readonly type: GroupType
+  readonly state: string
+}
+
+export type GroupType =
+  | 'GROUP_TYPE_UNSPECIFIED'
+  | 'GROUP_TYPE_CLASSIC'
+  | 'GROUP_TYPE_CONSUMER'
+
+export interface Header {
+  readonly name: string
+  readonly value?: Buffer | undefined
+}
+
+export interface Idle {
+}
+
+export interface InitProducerRequest {
+}
+
+export interface InitProducerResponse {
+  readonly producerId: string
+  readonly producerEpoch: number
+}
+
+export type Isolation =
+  | 'ISOLATION_UNSPECIFIED'
+  | 'ISOLATION_READ_UNCOMMITTED'
+  | 'ISOLATION_READ_COMMITTED'
+
+export interface KafkaListener {
+  readonly name: string
+  readonly address: string
+}
+
+export interface Latest {
+}
+
+export interface ListGroupsRequest {
+  readonly pageSize: number
+  readonly pageToken: string
+}
+
+export interface ListGroupsResponse {
+  readonly groups: readonly GroupSummary[]
+  readonly nextPageToken: string
+}
+
+export interface ListOffsetsRequest {
+  readonly topic: string
+  readonly partitions: readonly number[]
+  readonly position?: Position | null | undefined
+}
+
+export interface ListOffsetsResponse {
+  readonly offsets: readonly PartitionOffset[]
+}
+
+export interface ListTopicsRequest {
+  readonly pageSize: number
+  readonly pageToken: string
+  readonly prefix: string
+  readonly includeInternal: boolean
+}
+
+export interface ListTopicsResponse {
+  readonly topics: readonly Topic[]
+  readonly nextPageToken: string
+}
+
+export interface LocatePartitionsRequest {
+  readonly topics: readonly string[]
+}
+
+export interface LocatePartitionsResponse {
+  readonly partitions: readonly PartitionLocation[]
+}
+
+export interface MovedOffset {
+  readonly topic: string
+  readonly partition: number
+  readonly offsetBefore?: string | undefined
+  readonly offsetAfter: string
+}
+
+export interface Partition {
+  readonly partition: number
+  readonly leaderId?: number | undefined
+  readonly leaderEpoch: number
+  readonly replicaIds: readonly number[]
+  readonly isrIds: readonly number[]
+}
+
+export interface PartitionLocation {
+  readonly topic: string
+  readonly partition: number
+  readonly leaderId?: number | undefined
+  readonly leaderEpoch: number
+  readonly grpcAddress: string
+}
+
+export interface PartitionOffset {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: string
+}
+
+export interface PartitionRecords {
+  readonly topic: string
+  readonly partition: number
+  readonly records: readonly Record[]
+}
+
+export interface Pause {
+  readonly partitions: readonly TopicPartition[]
+}
+
+export interface Position {
+  readonly earliest?: Earliest | undefined
+  readonly latest?: Latest | undefined
+  readonly offset?: string | undefined
+  readonly timestampMs?: string | undefined
+  readonly last?: string | undefined
+}
+
+export interface Processed {
+  readonly offsets: readonly PartitionOffset[]
+}
+
+export interface ProduceBatch {
+  readonly id: string
+  readonly topic: string
+  readonly partition: number
+  readonly records: readonly Record[]
+  readonly baseSequence: number
+}
+
+export interface ProduceError {
+  readonly reason: string
+  readonly message: string
+  readonly isRetriable: boolean
+  readonly isOutcomeUnknown: boolean
+}
+
+export interface ProduceRequest {
+  readonly topic: string
+  readonly partition?: number | undefined
+  readonly records: readonly Record[]
+  readonly idempotencyKey: string
+  readonly acks: Acks
+  readonly compression: Compression
+}
+
+export interface ProduceResponse {
+  readonly records: readonly WrittenRecord[]
+}
+
+export interface ProduceStart {
+  readonly acks: Acks
+  readonly compression: Compression
+  readonly producerId?: string | undefined
+  readonly producerEpoch: number
+}
+
+export interface ProduceStarted {
+  readonly windowBytes: string
+}
+
+export interface ProduceStreamRequest {
+  readonly start?: ProduceStart | undefined
+  readonly batch?: ProduceBatch | undefined
+}
+
+export interface ProduceStreamResponse {
+  readonly started?: ProduceStarted | undefined
+  readonly produced?: ProducedBatch | undefined
+}
+
+export interface ProducedBatch {
+  readonly id: string
+  readonly baseOffset: string
+  readonly error?: ProduceError | null | undefined
+}
+
+export interface Record {
+  readonly offset: string
+  readonly timestampMs?: string | undefined
+  readonly key?: Buffer | undefined
+  readonly value?: Buffer | undefined
+  readonly headers: readonly Header[]
+}
+
+export interface Released {
+  readonly partitions: readonly TopicPartition[]
+}
+
+export interface Resume {
+  readonly partitions: readonly TopicPartition[]
+}
+
+export interface Revoked {
+  readonly partitions: readonly TopicPartition[]
+  readonly isLost: boolean
+}
+
+export interface Revoking {
+  readonly partitions: readonly TopicPartition[]
+  readonly deadline?: google.Timestamp | null | undefined
+}
+
+export interface Seek {
+  readonly partition?: TopicPartition | null | undefined
+  readonly to?: Position | null | undefined
+}
+
+export interface SeekGroupRequest {
+  readonly group: string
+  readonly to?: Position | null | undefined
+  readonly topics: readonly string[]
+  readonly validateOnly: boolean
+}
+
+export interface SeekGroupResponse {
+  readonly offsets: readonly MovedOffset[]
+}
+
+export interface TailRequest {
+  readonly topic: string
+  readonly partitions: readonly number[]
+  readonly position?: Position | null | undefined
+  readonly untilEnd: boolean
+  readonly limit: string
+  readonly isolation: Isolation
+  readonly nextOffsets: {[key: number]: string}
+}
+
+export interface TailResponse {
+  readonly batch?: PartitionRecords | null | undefined
+  readonly nextOffsets: {[key: number]: string}
+}
+
+export interface Topic {
+  readonly name: string
+  readonly topicId: string
+  readonly isInternal: boolean
+  readonly partitions: readonly Partition[]
+}
+
+export interface TopicPartition {
+  readonly topic: string
+  readonly partition: number
+}
+
+export interface WatchGroupRequest {
+  readonly group: string
+}
+
+export interface WatchGroupResponse {
+  readonly state: string
+  readonly coordinatorId: number
+  readonly members: readonly GroupMember[]
+  readonly offsets: readonly GroupOffset[]
+}
+
+export interface WatchMetadataRequest {
+  readonly topics: readonly string[]
+}
+
+export interface WatchMetadataResponse {
+  readonly brokers: readonly Broker[]
+  readonly topics: readonly Topic[]
+  readonly deletedTopics: readonly string[]
+  readonly removedBrokerIds: readonly number[]
+  readonly isComplete: boolean
+}
+
+export interface WrittenRecord {
+  readonly partition: number
+  readonly offset: string
+}

@@ -1,0 +1,45 @@
+/**
+ * The `naru.v1` messages as the record codecs represent them: with internal records, and with
+ * 64-bit integers as bigints. All other fields have their generated types.
+ */
+import type * as v1 from '@naru/proto/v1'
+import type { StoredRecord } from '@naru/records'
+import type { ProducerRecord } from './record-kind.ts'
+import type { WriteMessage } from './write-options.ts'
+
+/** Replaces the types of some fields of a generated message. */
+type With<Message, Fields> = {
+  [Name in keyof Message]: Name extends keyof Fields ? Fields[Name] : Message[Name]
+}
+type Produced = { records: readonly ProducerRecord[] }
+type Stored = { records: readonly StoredRecord[] }
+
+export type ProduceRequest = With<v1.ProduceRequest, Produced & WriteMessage>
+export type WrittenRecord = With<v1.WrittenRecord, { offset: bigint }>
+export type ProduceResponse = With<v1.ProduceResponse, { records: readonly WrittenRecord[] }>
+
+export type ProduceStart = With<v1.ProduceStart, WriteMessage & { producerId: bigint | undefined }>
+export type ProduceBatch = With<v1.ProduceBatch, Produced & { id: bigint }>
+export type ProduceStreamRequest = With<
+  v1.ProduceStreamRequest,
+  { start: ProduceStart; batch: ProduceBatch }
+>
+
+export type FetchResponse = With<
+  v1.FetchResponse,
+  Stored & { nextOffset: bigint; highWatermark: bigint; logStartOffset: bigint }
+>
+
+export type PartitionRecords = With<v1.PartitionRecords, Stored>
+/** An entry of the `next_offsets` map. */
+export type NextOffset = { readonly key: number; readonly value: bigint }
+export type TailResponse = With<
+  v1.TailResponse,
+  { batch: PartitionRecords; nextOffsets: readonly NextOffset[] }
+>
+
+export type ProcessedOffset = With<v1.PartitionOffset, { offset: bigint }>
+export type Processed = With<v1.Processed, { offsets: readonly ProcessedOffset[] }>
+export type ConsumeRequest = With<v1.ConsumeRequest, { processed: Processed }>
+export type ConsumedBatch = With<v1.ConsumedBatch, Stored & { creditBytes: bigint }>
+export type ConsumeResponse = With<v1.ConsumeResponse, { batch: ConsumedBatch }>
