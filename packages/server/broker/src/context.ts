@@ -15,6 +15,7 @@ import type { BrokerConfig } from './config/config.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { Replication } from './replication.ts'
 import type { Resources } from './resources/resources.ts'
+import type { TestHooks } from './test-hooks.ts'
 
 export interface BrokerOptions extends PipelineOptions {
   readonly config: BrokerConfig
@@ -36,6 +37,7 @@ export interface BrokerOptions extends PipelineOptions {
   readonly openCompactor: () => Compactor
   /** Called after a fatal error. The process must exit. */
   readonly onFatal: (error: unknown) => void
+  readonly testHooks?: TestHooks
 }
 
 /** The options plus the resources shared by all broker components. */

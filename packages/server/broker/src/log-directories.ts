@@ -38,9 +38,10 @@ export async function openLogDirectories(
     else
       metadata.membership.directoriesFailed([...storage.offlineIds, ...offline.map(([id]) => id)])
   }
+  const openDirectory = options.testHooks?.openLogDirectory ?? LogDirectory.open
   const open = async (id: string, path: string) => {
     const otherDirectories = [...paths.keys()].filter((other) => other !== id)
-    const directory: LogDirectory = await LogDirectory.open({
+    const directory: LogDirectory = await openDirectory({
       ...options,
       path,
       openFiles,

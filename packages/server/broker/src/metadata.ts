@@ -40,7 +40,8 @@ export async function openMetadata(
   const directory = `${metadataDir}/${metadataLogName}`
   const self = `${nodeId}/${directoryId}`
   const ensureSpace = async () => options.diskReserves.get(metadataDir)?.ensureHeadroom()
-  return MetadataRuntime.open({
+  const open = options.testHooks?.openMetadata ?? MetadataRuntime.open
+  return open({
     nodeId,
     directoryId,
     openStorage: () => openMetadataStorage({ fileSystem, directory, self, logger, ensureSpace }),

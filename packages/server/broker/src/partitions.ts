@@ -75,6 +75,7 @@ export async function startPartitions(
   const groups = createGroups(options, { metadata, partitions, groupConfigs })
   disposables.defer(() => groups.stop())
   Object.assign(components, { dynamicConfig, partitions, replication, groups })
+  options.testHooks?.onPartitions(partitions)
   replication.serve(partitions)
   await metadata.follow(partitions)
   for (const { reserve } of directories.values()) {

@@ -72,6 +72,22 @@ export class SimulatedDisk implements FileSystem {
     parent.sync()
   }
 
+  /** Durably creates a file and its parent directories, without taking virtual time. */
+  install(path: string, content: string): void {
+    let directory = this.#root
+    for (const name of path.split('/').slice(1, -1)) {
+      const child = directory.names.get(name) ?? new SimulatedDirectory()
+      directory.change((names) => names.set(name, child))
+      directory.sync()
+      directory = child as SimulatedDirectory
+    }
+    const file = new SimulatedFile()
+    file.write(0, Buffer.from(content))
+    file.sync()
+    directory.change((names) => names.set(nameOf(path), file))
+    directory.sync()
+  }
+
   /** The paths of all files. */
   paths(): string[] {
     const paths: string[] = []

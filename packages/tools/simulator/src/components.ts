@@ -1,4 +1,5 @@
 /** The components that can be simulated, by name. */
+import { simulateClient } from './client/client-simulation.ts'
 import { simulateCluster } from './cluster/cluster-simulation.ts'
 import { simulateGroups } from './groups/group-simulation.ts'
 import { simulateLogFaults } from './log/log-faults-simulation.ts'
@@ -24,6 +25,7 @@ function withoutSummary(simulation: (seed: number) => Promise<void>): Simulation
 }
 
 export const components: ReadonlyMap<string, Simulation> = new Map([
+  ['client', simulateClient],
   ['cluster', simulateCluster],
   ['groups', simulateGroups],
   ['log', withoutSummary(simulateLog)],

@@ -4,6 +4,7 @@ import { readFileIfPresent, replaceFile } from '@naru/log'
 import type { BrokerImage } from '@naru/metadata'
 import { listOf } from '@naru/model'
 import type { BrokerConfig } from '../config/config.ts'
+import type { TestHooks } from '../test-hooks.ts'
 import {
   formatManifest,
   formatMetaProperties,
@@ -19,6 +20,7 @@ interface StorageOptions {
   readonly fileSystem: FileSystem
   readonly random: Random
   readonly logger: Logger
+  readonly testHooks?: TestHooks
 }
 
 /** Rejects if the directories are unsafe to use, or in use. Writes nothing. */
@@ -63,14 +65,15 @@ export class BrokerStorage implements AsyncDisposable {
   async lock(
     checked: readonly InspectedDirectory[],
   ): Promise<{ directoryId: string; clusterId: string | undefined }> {
-    const { config, fileSystem, random } = this.#options
+    const { config, fileSystem, random, testHooks } = this.#options
+    const lock = testHooks?.lockDirectory ?? lockDirectory
     const ordered = checked.toSorted((a, b) => Number(b.isMetadataDir) - Number(a.isMetadataDir))
     this.#metadataPath = (ordered[0] as InspectedDirectory).path
     for (const { path, error } of ordered) {
       await this.attempt(path, async () => {
         if (error) throw error
         await fileSystem.makeDirectory(path)
-        this.#locks.use(await lockDirectory(path))
+        this.#locks.use(await lock(path))
       })
     }
     // Again, because another process may have used the directories before they were locked.

@@ -117,6 +117,10 @@ export class LocalReplica {
     return this.#leading
   }
 
+  get following(): FollowerReplica | undefined {
+    return this.#following
+  }
+
   get isOnline(): boolean {
     return this.directory.offline === undefined
   }

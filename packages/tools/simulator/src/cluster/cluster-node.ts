@@ -1,25 +1,9 @@
 /** One broker of a simulated cluster: a disk, and a process that may be restarted. */
-import {
-  type Address,
-  FileSystemError,
-  type Logger,
-  type MessageNetwork,
-  type MessageStream,
-  randomId,
-} from '@naru/base'
-import { MetadataRuntime, SessionError } from '@naru/consensus'
+import { type Address, FileSystemError, type MessageNetwork, randomId } from '@naru/base'
+import { type MetadataRuntime, SessionError } from '@naru/consensus'
 import type { SeededRandom, SimulatedProcess } from '@naru/fakes'
-import {
-  type Candidate,
-  type ControllerSettings,
-  defaultTiming,
-  initialLevels,
-  type LogEndQuery,
-  type MetadataRecord,
-  type RegisteredDirectory,
-  type ShutdownKind,
-} from '@naru/metadata'
-import { topicConfigKey } from '@naru/model'
+import { LogDirectoryError } from '@naru/log'
+import type { ShutdownKind } from '@naru/metadata'
 import type { ClusterOptions } from './cluster-options.ts'
 import { withDurabilityChecks } from './durability-checks.ts'
 import { type LogArchive, LogView } from './log-archive.ts'
@@ -29,20 +13,12 @@ import { newerVersion, type SoftwareVersion } from './software-versions.ts'
 
 export const internalPort = 19_092
 
-/** The services that a broker process runs on top of the metadata runtime. */
-export interface NodeServices {
-  /** Accepts a replication stream from a follower. */
-  acceptReplication(stream: MessageStream): void
-  /** Starts the services and subscribes them to metadata updates. */
-  open(runtime: MetadataRuntime, network: MessageNetwork): Promise<void>
-  /** The log directories to report in the broker registration. */
-  directories(): Promise<RegisteredDirectory[]>
-  /** Called after each registration, before the broker epoch is used. */
-  onRegistered(brokerEpoch: bigint): Promise<void>
-  /** Resolves when startup is complete and the broker may be unfenced. */
-  ready(): Promise<void>
-  /** Called after controlled shutdown has transferred all leaderships. */
-  close(runtime: MetadataRuntime): Promise<void>
+/** The code that a node's process runs. */
+export interface NodeProgram {
+  /** Sets `Incarnation.runtime` as soon as the metadata is open. */
+  start(network: MessageNetwork): Promise<void>
+  /** Performs a controlled shutdown. May be called before `start` has resolved. */
+  stop(): Promise<void>
 }
 
 export interface NodeEnvironment {
@@ -53,7 +29,7 @@ export interface NodeEnvironment {
   diskLatencyMs(): number
   diskFails(): boolean
   onSnapshot(incarnation: Incarnation, index: bigint, state: Buffer): void
-  createServices(incarnation: Incarnation): NodeServices
+  createProgram(incarnation: Incarnation): NodeProgram
   /** Receives each event that the process logs. */
   onEvent(incarnation: Incarnation, event: string, fields: Readonly<Record<string, unknown>>): void
 }
@@ -62,7 +38,7 @@ export interface NodeEnvironment {
 export interface Incarnation {
   readonly node: ClusterNode
   readonly process: SimulatedProcess
-  services: NodeServices | undefined
+  program: NodeProgram | undefined
   runtime: MetadataRuntime | undefined
   view: LogView | undefined
   /** The replica's current voter set, which may not be durable yet. */
@@ -113,7 +89,7 @@ export class ClusterNode {
     const incarnation: Incarnation = {
       node: this,
       process,
-      services: undefined,
+      program: undefined,
       runtime: undefined,
       view: undefined,
       voters: [],
@@ -125,98 +101,28 @@ export class ClusterNode {
       unexpectedError: undefined,
     }
     this.incarnation = incarnation
-    this.#run(incarnation, network, env).catch((error: unknown) =>
-      recordFailure(incarnation, error),
-    )
+    incarnation.program = env.createProgram(incarnation)
+    incarnation.program
+      .start(withDurabilityChecks(network, this.disk))
+      .catch((error: unknown) => recordFailure(incarnation, error))
   }
 
   /** Starts a controlled shutdown, as on SIGTERM. */
   stop(): void {
     const { incarnation } = this
-    const runtime = incarnation?.runtime
-    if (incarnation === undefined || runtime === undefined || incarnation.isStopping) return
+    if (incarnation?.runtime === undefined || incarnation.isStopping) return
     incarnation.isStopping = true
-    runtime.membership
-      .leave()
-      .then(() => incarnation.services?.close(runtime))
-      .then(() => runtime[Symbol.asyncDispose]())
+    incarnation.program
+      ?.stop()
       .then(() => {
         incarnation.exitReason = 'stopped'
       })
       .catch((error: unknown) => recordFailure(incarnation, error))
   }
 
-  async #run(
-    incarnation: Incarnation,
-    network: MessageNetwork,
-    env: NodeEnvironment,
-  ): Promise<void> {
-    const services = env.createServices(incarnation)
-    incarnation.services = services
-    const runtime = await this.#open(incarnation, network, env)
-    incarnation.runtime = runtime
-    await services.open(runtime, network)
-    const { membership } = runtime
-    const { host, port } = runtime.internalAddress
-    const registration = async () => ({
-      rack: null,
-      endpoints: [{ listener: 'naru.internal', host, port }],
-      directories: await services.directories(),
-    })
-    await membership.register(registration, async (epoch) => {
-      await services.onRegistered(epoch)
-      this.brokerEpoch = epoch
-      this.cleanliness = 'process-crash'
-    })
-    await services.ready()
-    if (!incarnation.isStopping) await membership.requestUnfence()
-  }
-
-  #open(
-    incarnation: Incarnation,
-    network: MessageNetwork,
-    env: NodeEnvironment,
-  ): Promise<MetadataRuntime> {
-    const { id: nodeId, directoryId, disk, host } = this
-    const { options } = env
-    const { process } = incarnation
-    const random = this.random.split()
-    const logger = createEventLogger((event, fields) => env.onEvent(incarnation, event, fields))
-    const voters = Array.from({ length: options.voters }, (_, index) => {
-      return [index + 1, { host: `n${index + 1}`, port: internalPort }] as const
-    })
-    return MetadataRuntime.open({
-      nodeId,
-      directoryId,
-      openStorage: () => this.#openStorage(incarnation, disk, env),
-      quorum: {
-        voters: new Map(voters),
-        // List every node: a new node cannot yet reach a leader that is missing from its config.
-        bootstrapServers: env.addresses,
-        electionTimeoutMs: options.electionTimeoutMs,
-        listen: { host, port: internalPort },
-        advertised: { host, port: internalPort },
-        peerAddresses: new Map(),
-      },
-      logLimits: options.logLimits,
-      controller: controllerSettings(nodeId, options),
-      bootstrapRecords: (): MetadataRecord[] => [
-        { type: 'cluster', clusterId: randomId(random) },
-        ...initialLevels.map((feature) => ({ type: 'feature', ...feature }) as const),
-      ],
-      liveness: { ...defaultTiming, ...options.liveness },
-      features: this.softwareVersion.features,
-      network: withDurabilityChecks(network, disk),
-      acceptReplication: (stream) => incarnation.services?.acceptReplication(stream),
-      logEnds: async (partitions) => partitions.map((request) => fakeLogEnds(incarnation, request)),
-      clock: process,
-      random,
-      logger,
-      onFatal: (error) => recordFailure(incarnation, error),
-    })
-  }
-
-  async #openStorage(incarnation: Incarnation, disk: RaftDisk, env: NodeEnvironment) {
+  /** Opens the Raft storage on the node's disk, in place of LevelDB. */
+  async openStorage(incarnation: Incarnation, env: NodeEnvironment): Promise<SimulatedRaftStorage> {
+    const { disk } = this
     const storage = await SimulatedRaftStorage.open(disk, {
       process: incarnation.process,
       delayMs: () => env.diskLatencyMs(),
@@ -241,44 +147,10 @@ export class ClusterNode {
   }
 }
 
-export function controllerSettings(nodeId: number, options: ClusterOptions): ControllerSettings {
-  return {
-    nodeId,
-    defaults: { partitions: 1, replicationFactor: 1, isReplicationFactorSet: true },
-    isDeletionEnabled: true,
-    changesPerBatch: options.changesPerBatch,
-    configDefault: (name) => topicConfigKey(name)?.default ?? '',
-  }
-}
-
-/** These brokers have no partition logs, so only the elected leader's eligibility is checked. */
-function fakeLogEnds({ runtime }: Incarnation, { replicas }: LogEndQuery): Candidate[] {
-  return replicas.map((nodeId) => ({
-    nodeId,
-    brokerEpoch: runtime?.image.brokers.get(nodeId)?.brokerEpoch ?? -1n,
-    lastEpoch: 0,
-    logEndOffset: BigInt(nodeId),
-  }))
-}
-
 /** A disk or session error terminates the process; any other error is a bug. */
 export function recordFailure(incarnation: Incarnation, error: unknown): void {
-  if (error instanceof FileSystemError || error instanceof SessionError)
+  const cause = error instanceof LogDirectoryError ? error.cause : error
+  if (cause instanceof FileSystemError || cause instanceof SessionError)
     incarnation.exitReason ??= 'failed'
   else incarnation.unexpectedError ??= error
-}
-
-export function createEventLogger(
-  onEvent: (event: string, fields: Readonly<Record<string, unknown>>) => void,
-): Logger {
-  const log = (event: string, fields: Readonly<Record<string, unknown>> = {}) =>
-    onEvent(event, fields)
-  const error: Logger['error'] = (event, fields = {}) => {
-    // A broker catches and logs these bugs; a simulation must fail on them.
-    const isCoordinatorBug = event === 'coordinator-failed' && fields['phase'] === 'running'
-    if (isCoordinatorBug || event === 'command-failed') throw fields['err']
-    log(event, fields)
-  }
-  const logger: Logger = { debug: log, info: log, warn: log, error, child: () => logger }
-  return logger
 }

@@ -20,8 +20,8 @@ import {
   replaceLostVoters,
   voterChanges,
 } from './cluster-faults.ts'
-import { controllerSettings } from './cluster-node.ts'
 import { healthyDisk } from './cluster-options.ts'
+import { controllerSettings } from './metadata-only-broker.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 import { newerVersion, olderVersion } from './software-versions.ts'
 

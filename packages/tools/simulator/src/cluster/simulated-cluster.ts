@@ -8,12 +8,13 @@ import {
   type Incarnation,
   internalPort,
   type NodeEnvironment,
-  type NodeServices,
+  type NodeProgram,
 } from './cluster-node.ts'
 import { type ClusterOptions, type DiskFaults, randomClusterOptions } from './cluster-options.ts'
 import { CommittedMetadata } from './committed-metadata.ts'
 import { type ArchivedEntry, LogArchive } from './log-archive.ts'
-import { MetadataOnlyServices } from './metadata-only-services.ts'
+import { forbiddenEvents, logEvents } from './log-events.ts'
+import { MetadataOnlyBroker } from './metadata-only-broker.ts'
 import type { RaftDisk } from './raft-disk.ts'
 
 /** More events than this at a single virtual timestamp indicate a busy loop. */
@@ -114,8 +115,8 @@ export class SimulatedCluster implements NodeEnvironment {
     })
   }
 
-  createServices(incarnation: Incarnation): NodeServices {
-    return new MetadataOnlyServices(incarnation, () => this.diskLatencyMs())
+  createProgram(incarnation: Incarnation): NodeProgram {
+    return new MetadataOnlyBroker(incarnation, this)
   }
 
   start(node: ClusterNode): void {
@@ -186,11 +187,13 @@ export class SimulatedCluster implements NodeEnvironment {
     event: string,
     fields: Readonly<Record<string, unknown>>,
   ): void {
-    if (event === 'metadata-voters') {
+    if (forbiddenEvents.has(event))
+      incarnation.unexpectedError ??= new Violation(`${event}: ${String(Object.values(fields))}`)
+    if (event === logEvents.voters) {
       incarnation.voters = (fields as { voters: readonly string[] }).voters
       return
     }
-    if (event !== 'metadata-role') return
+    if (event !== logEvents.role) return
     const { role, term } = fields as { role: Role; term: bigint }
     incarnation.isLeader = role === 'leader'
     if (incarnation.isLeader) this.#checkLeader(incarnation, term)

@@ -1,20 +1,28 @@
 /** Sends requests to a group's last known coordinator, and rediscovers it after errors. */
 
 import type { SeededRandom } from '@naru/fakes'
-import type { ClockReading, GroupCoordinator, Responder } from '@naru/group-coordinator'
-import { isError, kafkaErrors, type Result } from '@naru/model'
+import { type KafkaError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
+import { type Api, apis } from '@naru/protocol'
 import { ClientConnection } from '../replication/client-connection.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 
-export type Command<T> = (
-  coordinator: GroupCoordinator,
-  respond: Responder<T>,
-  now: ClockReading,
-) => void
+export interface Call<Q, R> {
+  readonly api: Api<Q, R>
+  readonly request: NoInfer<Q>
+  readonly timeoutMs?: number
+  /** Extracts the error code, whose position depends on the API. */
+  readonly errorCode: (response: R) => number | undefined
+  readonly onSuccess: (response: R) => void
+  /** A timeout or disconnect is reported as COORDINATOR_NOT_AVAILABLE, without a response. */
+  readonly onError: (error: KafkaError, response: R | undefined) => void
+}
 
-const findCoordinatorTimeoutMs = 900
+const requestTimeoutMs = 900
 const retryBackoffMs = 30
-const rediscoveryErrors = [kafkaErrors.NOT_COORDINATOR, kafkaErrors.COORDINATOR_NOT_AVAILABLE]
+const rediscoveryErrors: ReadonlySet<unknown> = new Set([
+  kafkaErrors.NOT_COORDINATOR,
+  kafkaErrors.COORDINATOR_NOT_AVAILABLE,
+])
 
 export class CoordinatorClient {
   readonly #cluster: ReplicationCluster
@@ -34,21 +42,32 @@ export class CoordinatorClient {
     this.#connection?.close()
   }
 
-  /** A timeout or disconnect is reported as COORDINATOR_NOT_AVAILABLE. */
-  send<T>(timeoutMs: number, command: Command<T>, onResponse: (response: Result<T>) => void): void {
+  send<Q, R>(call: Call<Q, R>): void {
     this.#connect((connection) => {
-      connection.send<{ readonly value: Result<T> }>(
-        timeoutMs,
-        ({ groups }, _, respond) => {
-          void groups?.execute(this.#groupId, command).then((value) => respond({ value }))
-        },
-        (response) => {
-          const value =
-            response === undefined ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : response.value
-          if (rediscoveryErrors.some((expected) => isError(value, expected))) connection.close()
-          onResponse(value)
-        },
-      )
+      connection.send(call.api, call.request, call.timeoutMs ?? requestTimeoutMs, (response) => {
+        if (this.#isClosed) return
+        const code = response === undefined ? undefined : call.errorCode(response)
+        const error =
+          code === undefined ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : kafkaErrorByCode(code)
+        if (rediscoveryErrors.has(error)) connection.close()
+        if (error === kafkaErrors.NONE) call.onSuccess(response as R)
+        else call.onError(error, response)
+      })
+    })
+  }
+
+  /** Calls `done` with the committed offsets by partition, or with undefined on failure. */
+  fetchOffsets(done: (offsets: ReadonlyMap<number, bigint> | undefined) => void): void {
+    const group = { groupId: this.#groupId, memberId: null, memberEpoch: -1, topics: null }
+    this.send({
+      api: apis.offsetFetch,
+      request: { groupId: '', topics: null, groups: [group], requireStable: false },
+      errorCode: ({ groups }) => groups[0]?.errorCode,
+      onSuccess: ({ groups }) => {
+        const partitions = groups[0]?.topics[0]?.partitions ?? []
+        done(new Map(partitions.map((entry) => [entry.partitionIndex, entry.committedOffset])))
+      },
+      onError: () => done(undefined),
     })
   }
 
@@ -60,19 +79,16 @@ export class CoordinatorClient {
       return
     }
     const { nodes, clock } = this.#cluster
-    const bootstrap = new ClientConnection(this.#cluster, this.#random.pick(nodes), this.#random)
-    bootstrap.send<Result<number>>(
-      findCoordinatorTimeoutMs,
-      ({ groups }, _, respond) => void groups?.find(this.#groupId).then(respond),
-      (coordinatorId) => {
-        bootstrap.close()
-        const node = nodes.find(({ id }) => id === coordinatorId)
-        if (node === undefined) clock.setTimer(retryBackoffMs, () => this.#connect(onConnected))
-        else {
-          this.#connection = new ClientConnection(this.#cluster, node, this.#random)
-          onConnected(this.#connection)
-        }
-      },
-    )
+    const bootstrap = new ClientConnection(this.#cluster, this.#random.pick(nodes))
+    const request = { key: '', keyType: 0, coordinatorKeys: [this.#groupId] }
+    bootstrap.send(apis.findCoordinator, request, requestTimeoutMs, (response) => {
+      bootstrap.close()
+      const node = nodes.find(({ id }) => id === response?.coordinators[0]?.nodeId)
+      if (node === undefined) clock.setTimer(retryBackoffMs, () => this.#connect(onConnected))
+      else {
+        this.#connection = new ClientConnection(this.#cluster, node)
+        onConnected(this.#connection)
+      }
+    })
   }
 }

@@ -4,16 +4,15 @@
  */
 
 import type { SeededRandom } from '@naru/fakes'
-import type { GroupOffsets } from '@naru/group-coordinator'
-import { isError, offsetsTopic } from '@naru/model'
+import { offsetsTopic } from '@naru/model'
+import { ensureFixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Workload } from '../replication/workload.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
 import { GroupHistory } from './group-history.ts'
-import { partitionCount, SimulatedMember, topic } from './simulated-member.ts'
+import { partitionCount, SimulatedMember } from './simulated-member.ts'
 
 const maxMembers = 5
-const requestTimeoutMs = 900
 
 interface Group {
   readonly groupId: string
@@ -25,8 +24,8 @@ export class GroupWorkload implements Workload {
   readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
   readonly #groups: readonly Group[]
-  #lastId = 0
   #isDone = false
+  #hasShrunkSegments = false
 
   constructor(cluster: ReplicationCluster) {
     this.#cluster = cluster
@@ -39,12 +38,14 @@ export class GroupWorkload implements Workload {
   }
 
   step(): void {
+    ensureFixedTopic(this.#cluster, this.#random, partitionCount)
+    this.#shrinkOffsetsSegments()
     for (const group of this.#groups) {
       const { groupId, history, members } = group
       if (this.#random.chance(0.3)) this.#checkOffsets(group)
       const shouldAddMember = members.size === 0 || (!this.#isDone && this.#random.chance(0.02))
       if (shouldAddMember && members.size < maxMembers) {
-        const member = { name: `m${++this.#lastId}`, groupId, history }
+        const member = { groupId, history }
         members.add(new SimulatedMember(this.#cluster, this.#random.split(), member))
       } else if (!this.#isDone && members.size > 1 && this.#random.chance(0.01)) {
         const member = this.#random.pick([...members])
@@ -55,32 +56,40 @@ export class GroupWorkload implements Workload {
     }
   }
 
+  /** Reverts the offsets topic to the small default segments, so that coordinators load several. */
+  #shrinkOffsetsSegments(): void {
+    const { image } = this.#cluster.committedMetadata
+    if (this.#hasShrunkSegments || !image.topics.has(offsetsTopic)) return
+    this.#hasShrunkSegments = true
+    const changes = [{ name: 'segment.bytes', operation: 'delete', value: null }] as const
+    this.#cluster.submit(
+      { type: 'alterTopicConfig', topic: offsetsTopic, changes, validateOnly: false },
+      this.#random,
+    )
+  }
+
   /** Fetches the group's offsets as a non-member, like an admin client. */
   #checkOffsets({ groupId, history }: Group): void {
     const client = new CoordinatorClient(this.#cluster, this.#random, groupId)
     const partitions = Array.from({ length: partitionCount }, (_, partition) => partition)
     const ackedOffsets = partitions.map((partition) => history.ackedOffset(partition))
-    client.send<GroupOffsets>(
-      requestTimeoutMs,
-      (coordinator, respond) => coordinator.fetchOffsets(groupId, respond),
-      (offsets) => {
-        client.close()
-        if (isError(offsets)) return
-        for (const partition of partitions) {
-          const offset = offsets.get(topic)?.get(partition)?.offset ?? 0n
-          history.checkFetchedOffset(partition, {
-            offset,
-            ackedOffset: ackedOffsets[partition] ?? 0n,
-          })
-        }
-      },
-    )
+    client.fetchOffsets((offsets) => {
+      client.close()
+      if (offsets === undefined) return
+      for (const partition of partitions) {
+        const offset = offsets.get(partition) ?? 0n
+        history.checkFetchedOffset(partition, {
+          offset,
+          ackedOffset: ackedOffsets[partition] ?? 0n,
+        })
+      }
+    })
   }
 
   finish(): void {
     this.#isDone = true
     // Lost heartbeats evict members, which would keep the group from stabilizing.
-    this.#cluster.lossChance = 0
+    this.#cluster.transport.lossChance = 0
   }
 
   close(): void {

@@ -4,27 +4,32 @@
  */
 
 import type { SeededRandom } from '@naru/fakes'
-import type { GroupOffsets, JoinedGroup, Outcomes, SyncedGroup } from '@naru/group-coordinator'
-import { isError, type KafkaError, kafkaErrors, type Result, zeroTopicId } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
+import { apis } from '@naru/protocol'
+import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
-import { type Command, CoordinatorClient } from './coordinator-client.ts'
+import { type Call, CoordinatorClient } from './coordinator-client.ts'
 import type { GroupHistory, MemberIdentity } from './group-history.ts'
 
 /** The partition count of the subscribed topic. */
 export const partitionCount = 4
-export const topic = 'read'
 const sessionTimeoutMs = 1_000
 const rebalanceTimeoutMs = 1_500
 const heartbeatMs = 150
-const requestTimeoutMs = 900
 /** Covers waiting for the other members to join and for the leader's assignment. */
 const joinTimeoutMs = 5_000
 const retryBackoffMs = 30
 const slowAssignmentMs = 200
 const stallMs = 2_500
 
+interface Assignment {
+  readonly memberId: string
+  readonly assignment: Buffer
+}
+
+const errorCode = (response: { errorCode: number }) => response.errorCode
+
 export class SimulatedMember {
-  readonly name: string
   readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
   readonly #groupId: string
@@ -43,11 +48,10 @@ export class SimulatedMember {
   constructor(
     cluster: ReplicationCluster,
     random: SeededRandom,
-    member: { readonly name: string; readonly groupId: string; readonly history: GroupHistory },
+    member: { readonly groupId: string; readonly history: GroupHistory },
   ) {
     this.#cluster = cluster
     this.#random = random
-    this.name = member.name
     this.#groupId = member.groupId
     this.#history = member.history
     this.#coordinator = new CoordinatorClient(cluster, random, member.groupId)
@@ -70,12 +74,14 @@ export class SimulatedMember {
 
   leave(): void {
     this.#isClosed = true
-    this.#coordinator.send<Outcomes>(
-      requestTimeoutMs,
-      (coordinator, respond, now) =>
-        coordinator.leaveGroup(this.#groupId, [this.#identity], respond, now),
-      () => this.#coordinator.close(),
-    )
+    const members = [{ ...this.#identity, reason: null }]
+    this.#coordinator.send({
+      api: apis.leaveGroup,
+      request: { groupId: this.#groupId, memberId: '', members },
+      errorCode,
+      onSuccess: () => this.#coordinator.close(),
+      onError: () => this.#coordinator.close(),
+    })
   }
 
   get #identity(): MemberIdentity {
@@ -86,42 +92,39 @@ export class SimulatedMember {
     if (this.#positions !== undefined)
       this.#staleCommit = { identity: this.#identity, positions: this.#positions }
     this.#positions = undefined
-    const newMemberId = `${this.name}-${this.#random.bytes(4).toString('hex')}`
     const request = {
       groupId: this.#groupId,
       memberId: this.#memberId,
-      newMemberId,
       groupInstanceId: null,
-      clientId: this.name,
-      clientHost: '',
       sessionTimeoutMs,
       rebalanceTimeoutMs,
       protocolType: 'consumer',
       protocols: [{ name: 'even', metadata: Buffer.alloc(0) }],
-      requireKnownMemberId: true,
-      canSkipAssignment: true,
+      reason: null,
     }
-    this.#send<JoinedGroup>(
-      joinTimeoutMs,
-      (coordinator, respond, now) => coordinator.joinGroup(request, respond, now),
-      (response) => {
-        if (isError(response, kafkaErrors.MEMBER_ID_REQUIRED)) {
-          this.#memberId = newMemberId
-          this.#join()
-        } else if (isError(response)) this.#handleError(response)
-        else {
-          this.#memberId = response.memberId
-          this.#generationId = response.generationId
-          const assignments = assignRoundRobin(response.members.map(({ memberId }) => memberId))
-          this.#schedule(this.#random.chance(0.2) ? slowAssignmentMs : 0, () =>
-            this.#sync(assignments),
-          )
-        }
+    this.#send({
+      api: apis.joinGroup,
+      request,
+      timeoutMs: joinTimeoutMs,
+      errorCode,
+      onSuccess: (response) => {
+        this.#memberId = response.memberId
+        this.#generationId = response.generationId
+        const assignments = assignRoundRobin(response.members.map(({ memberId }) => memberId))
+        this.#schedule(this.#random.chance(0.2) ? slowAssignmentMs : 0, () =>
+          this.#sync(assignments),
+        )
       },
-    )
+      onError: (error, response) => {
+        if (isError(error, kafkaErrors.MEMBER_ID_REQUIRED) && response !== undefined) {
+          this.#memberId = response.memberId
+          this.#join()
+        } else this.#handleError(error)
+      },
+    })
   }
 
-  #sync(assignments: ReadonlyMap<string, Buffer>): void {
+  #sync(assignments: Assignment[]): void {
     const request = {
       ...this.#identity,
       groupId: this.#groupId,
@@ -129,42 +132,38 @@ export class SimulatedMember {
       protocolType: 'consumer',
       protocolName: 'even',
     }
-    this.#send<SyncedGroup>(
-      joinTimeoutMs,
-      (coordinator, respond, now) => coordinator.syncGroup(request, respond, now),
-      (response) => {
-        if (isError(response)) this.#handleError(response)
-        else {
-          const partitions = [...response.assignment]
-          this.#history.recordAssignment(this.#identity, partitions)
-          this.#fetch(partitions)
-        }
+    this.#send({
+      api: apis.syncGroup,
+      request,
+      timeoutMs: joinTimeoutMs,
+      errorCode,
+      onSuccess: (response) => {
+        const partitions = [...response.assignment]
+        this.#history.recordAssignment(this.#identity, partitions)
+        this.#fetch(partitions)
       },
-    )
+      onError: (error) => this.#handleError(error),
+    })
   }
 
   #fetch(partitions: readonly number[]): void {
     const ackedOffsets = partitions.map((partition) => this.#history.ackedOffset(partition))
-    this.#send<GroupOffsets>(
-      requestTimeoutMs,
-      (coordinator, respond) => coordinator.fetchOffsets(this.#groupId, respond),
-      (offsets) => {
-        if (isError(offsets)) {
-          this.#schedule(retryBackoffMs, () => this.#fetch(partitions))
-          return
-        }
-        this.#positions = new Map()
-        for (const [index, partition] of partitions.entries()) {
-          const offset = offsets.get(topic)?.get(partition)?.offset ?? 0n
-          this.#history.checkFetchedOffset(partition, {
-            offset,
-            ackedOffset: ackedOffsets[index] ?? 0n,
-          })
-          this.#positions.set(partition, offset)
-        }
-        this.#poll()
-      },
-    )
+    this.#coordinator.fetchOffsets((offsets) => {
+      if (offsets === undefined) {
+        this.#schedule(retryBackoffMs, () => this.#fetch(partitions))
+        return
+      }
+      this.#positions = new Map()
+      for (const [index, partition] of partitions.entries()) {
+        const offset = offsets.get(partition) ?? 0n
+        this.#history.checkFetchedOffset(partition, {
+          offset,
+          ackedOffset: ackedOffsets[index] ?? 0n,
+        })
+        this.#positions.set(partition, offset)
+      }
+      this.#poll()
+    })
   }
 
   /** Advances the positions, then commits or heartbeats. */
@@ -190,41 +189,46 @@ export class SimulatedMember {
   }
 
   #commit(positions: ReadonlyMap<number, bigint>, identity: MemberIdentity): void {
+    // OffsetCommit reports errors per partition, so an empty one could not reveal a rebalance.
+    if (positions.size === 0) {
+      this.#heartbeat()
+      return
+    }
     const { latestGeneration } = this.#history
     for (const [partition, offset] of positions)
       this.#history.recordCommitRequest(partition, offset)
-    const offsets = [...positions].map(([partition, offset]) => ({
-      topic,
-      topicId: zeroTopicId,
-      partition,
-      offset,
-      leaderEpoch: -1,
-      metadata: '',
+    const partitions = [...positions].map(([partitionIndex, committedOffset]) => ({
+      partitionIndex,
+      committedOffset,
+      committedLeaderEpoch: -1,
+      committedMetadata: '',
     }))
-    const request = { ...identity, groupId: this.#groupId, retentionMs: -1n, offsets }
-    this.#send<Outcomes>(
-      requestTimeoutMs,
-      (coordinator, respond, now) => coordinator.commitOffsets(request, respond, now),
-      (outcomes) => {
-        if (isError(outcomes)) this.#handleError(outcomes)
-        else {
-          this.#history.recordCommit(identity, positions, latestGeneration)
-          this.#poll()
-        }
+    this.#send({
+      api: apis.offsetCommit,
+      request: {
+        ...identity,
+        groupId: this.#groupId,
+        generationIdOrMemberEpoch: identity.generationId,
+        retentionTimeMs: -1n,
+        topics: [{ ...fixedTopic, partitions }],
       },
-    )
+      errorCode: ({ topics }) => topics[0]?.partitions[0]?.errorCode,
+      onSuccess: () => {
+        this.#history.recordCommit(identity, positions, latestGeneration)
+        this.#poll()
+      },
+      onError: (error) => this.#handleError(error),
+    })
   }
 
   #heartbeat(): void {
-    const request = { ...this.#identity, groupId: this.#groupId }
-    this.#send<undefined>(
-      requestTimeoutMs,
-      (coordinator, respond, now) => coordinator.heartbeat(request, respond, now),
-      (error) => {
-        if (error === undefined) this.#poll()
-        else this.#handleError(error)
-      },
-    )
+    this.#send({
+      api: apis.heartbeat,
+      request: { ...this.#identity, groupId: this.#groupId },
+      errorCode,
+      onSuccess: () => this.#poll(),
+      onError: (error) => this.#handleError(error),
+    })
   }
 
   /** Rejoins after a membership or rebalance error; otherwise keeps consuming. */
@@ -242,14 +246,8 @@ export class SimulatedMember {
     } else this.#poll()
   }
 
-  #send<T>(
-    timeoutMs: number,
-    command: Command<T>,
-    onResponse: (response: Result<T>) => void,
-  ): void {
-    this.#coordinator.send(timeoutMs, command, (response) => {
-      if (!this.#isClosed) onResponse(response)
-    })
+  #send<Q, R>(call: Call<Q, R>): void {
+    if (!this.#isClosed) this.#coordinator.send(call)
   }
 
   #schedule(delayMs: number, action: () => void): void {
@@ -260,12 +258,10 @@ export class SimulatedMember {
 }
 
 /** Assigns partitions round-robin, encoded as one byte per partition. */
-function assignRoundRobin(members: readonly string[]): Map<string, Buffer> {
+function assignRoundRobin(members: readonly string[]): Assignment[] {
   const partitions = Array.from({ length: partitionCount }, (_, partition) => partition)
-  return new Map(
-    members.map((member, index) => [
-      member,
-      Buffer.from(partitions.filter((partition) => partition % members.length === index)),
-    ]),
-  )
+  return members.map((memberId, index) => ({
+    memberId,
+    assignment: Buffer.from(partitions.filter((partition) => partition % members.length === index)),
+  }))
 }

@@ -47,4 +47,10 @@ export const groupMutations: readonly Mutation[] = [
     from: "  return group.state === 'PreparingRebalance' ? kafkaErrors.REBALANCE_IN_PROGRESS : member\n",
     to: '  return member\n',
   },
+  {
+    rule: 'the OffsetCommit handler returns the error of the coordinator',
+    file: 'packages/server/kafka-api/src/handlers/offset-commit.ts',
+    from: 'kafkaErrors.UNSUPPORTED_VERSION : outcomes',
+    to: 'kafkaErrors.UNSUPPORTED_VERSION : undefined',
+  },
 ]

@@ -170,6 +170,12 @@ const flushRules: readonly Mutation[] = [
 
 const clientRules: readonly Mutation[] = [
   {
+    rule: 'the Produce handler passes acks=all on to the replica',
+    file: 'packages/server/kafka-api/src/handlers/produce.ts',
+    from: 'request.acks as Acks',
+    to: 'Math.abs(request.acks) as Acks',
+  },
+  {
     rule: 'acks=all waits for all in-sync replicas',
     file: services('partitions/local-replica'),
     from: '    else leading.whenCommitted(endOffset, timeoutMs, done)\n',

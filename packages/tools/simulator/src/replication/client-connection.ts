@@ -1,38 +1,41 @@
 /**
- * A client's connection to one broker process. Requests and responses are delivered in order. If
- * one is lost, the client times out and closes the connection.
+ * A Kafka connection to one broker, using the latest version of each API. Unlike `@naru/client`, it
+ * never retries, supports acks=0, and checks that responses arrive in request order.
  */
-import type { Timer } from '@naru/base'
-import type { SeededRandom } from '@naru/fakes'
-import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
+import { ByteReader, type ByteSocket, ByteWriter, FrameSplitter, type Timer } from '@naru/base'
+import { type Api, hasResponseHeaderTags, readHeaderTags, writeRequestHeader } from '@naru/protocol'
+import type { ClusterNode } from '../cluster/cluster-node.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
+import { kafkaPort } from './broker-config.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
-import { SimulatedBroker } from './simulated-broker.ts'
 
-/** Runs on the broker and must call `done` exactly once. */
-export type RequestHandler<Response> = (
-  broker: SimulatedBroker,
-  incarnation: Incarnation,
-  done: (response: Response) => void,
-) => void
+const connectTimeoutMs = 1_000
+const maxResponseBytes = 1 << 20
+
+interface InFlightRequest {
+  readonly correlationId: number
+  readonly timer: Timer
+  readonly complete: (response: ByteReader | undefined) => void
+}
 
 export class ClientConnection {
   readonly node: ClusterNode
   readonly #cluster: ReplicationCluster
-  readonly #random: SeededRandom
-  #requestAtMs = 0
-  #responseAtMs = 0
+  #socket: ByteSocket | undefined
+  /** Requests written before the connection was established. */
+  readonly #unsent: Buffer[] = []
+  /** Oldest first. */
+  readonly #inFlight: InFlightRequest[] = []
+  #nextCorrelationId = 0
   #isClosed = false
-  /** Whether the connection is silently dropping all traffic. */
-  #isBroken = false
-  readonly #inFlight = new Set<() => void>()
-  #incarnation: Incarnation | undefined
-  /** Requests that the process has not read yet, oldest first. */
-  readonly #unread: (() => void)[] = []
 
-  constructor(cluster: ReplicationCluster, node: ClusterNode, random: SeededRandom) {
+  constructor(cluster: ReplicationCluster, node: ClusterNode) {
     this.#cluster = cluster
     this.node = node
-    this.#random = random
+    cluster.clientTransport.connect({ host: node.host, port: kafkaPort }, connectTimeoutMs).then(
+      (socket) => this.#onConnected(socket),
+      () => this.close(),
+    )
   }
 
   get isClosed(): boolean {
@@ -42,67 +45,68 @@ export class ClientConnection {
   /** Fails all in-flight requests. */
   close(): void {
     this.#isClosed = true
-    for (const abort of [...this.#inFlight]) abort()
-  }
-
-  /** Calls `done` with the response, or with undefined on failure, which closes the connection. */
-  send<Response>(
-    timeoutMs: number,
-    handler: RequestHandler<Response>,
-    done: (response: Response | undefined) => void,
-  ): void {
-    const { clock } = this.#cluster
-    const abort = () => finish(undefined)
-    const finish = (response: Response | undefined) => {
-      if (!this.#inFlight.delete(abort)) return
+    this.#socket?.reset()
+    for (const { timer, complete } of this.#inFlight.splice(0)) {
       timer.cancel()
-      if (response === undefined) this.close()
-      done(response)
+      complete(undefined)
     }
-    this.#inFlight.add(abort)
-    const timer: Timer = clock.setTimer(timeoutMs, abort)
-    if (this.#maybeBreak()) return
-    this.#requestAtMs = this.#nextArrivalMs(this.#requestAtMs)
-    clock.setTimer(this.#requestAtMs - clock.monotonic(), () => {
-      if (this.#isClosed || this.#isBroken) return
-      const { incarnation } = this.node
-      const broker = incarnation?.services
-      if (incarnation === undefined || !(broker instanceof SimulatedBroker))
-        return this.#failRequest(finish)
-      this.#incarnation ??= incarnation
-      // Connections do not survive a broker restart.
-      if (this.#incarnation !== incarnation) return this.#failRequest(finish)
-      this.#unread.push(() => {
-        if (broker.partitions === undefined) return this.#failRequest(finish)
-        handler(broker, incarnation, (response) => this.#respond(() => finish(response)))
-      })
-      incarnation.process.setTimer(0, () => this.#unread.shift()?.())
+  }
+
+  /** Calls `done` with the response, or with undefined after a timeout or disconnect. */
+  send<Q, R>(
+    api: Api<Q, R>,
+    request: NoInfer<Q>,
+    timeoutMs: number,
+    done: (response: R | undefined) => void,
+  ): void {
+    this.#inFlight.push({
+      correlationId: this.write(api, request),
+      timer: this.#cluster.clock.setTimer(timeoutMs, () => this.close()),
+      complete: (reader) => {
+        if (reader && hasResponseHeaderTags(api, api.maxVersion)) readHeaderTags(reader)
+        done(reader && api.decodeResponse(reader, api.maxVersion))
+      },
     })
   }
 
-  #respond(deliver: () => void): void {
-    const { clock } = this.#cluster
-    if (this.#maybeBreak()) return
-    this.#responseAtMs = this.#nextArrivalMs(this.#responseAtMs)
-    clock.setTimer(this.#responseAtMs - clock.monotonic(), () => {
-      if (!this.#isClosed) deliver()
+  /** Writes a request without expecting a response. Returns its correlation id. */
+  write<Q, R>(api: Api<Q, R>, request: NoInfer<Q>): number {
+    const correlationId = this.#nextCorrelationId++
+    const apiVersion = api.maxVersion
+    const writer = new ByteWriter(256)
+    writeRequestHeader(writer, api, { apiVersion, correlationId, clientId: 'simulator' })
+    api.encodeRequest(writer, apiVersion, request)
+    const length = Buffer.alloc(4)
+    length.writeInt32BE(writer.position)
+    this.#unsent.push(length, ...writer.finishChunks())
+    this.#socket?.write(this.#unsent.splice(0))
+    return correlationId
+  }
+
+  #onConnected(socket: ByteSocket): void {
+    const splitter = new FrameSplitter(maxResponseBytes)
+    this.#socket = socket
+    socket.handle({
+      data: (chunk) => {
+        for (const frame of splitter.push(chunk)) if (!this.#isClosed) this.#onResponse(frame)
+      },
+      drain() {},
+      close: () => this.close(),
     })
+    if (this.#isClosed) socket.reset()
+    else if (this.#unsent.length > 0) socket.write(this.#unsent.splice(0))
   }
 
-  #maybeBreak(): boolean {
-    this.#isBroken ||= this.#random.chance(this.#cluster.lossChance)
-    return this.#isBroken
-  }
-
-  /** Simulates a refused or reset connection. */
-  #failRequest(finish: (response: undefined) => void): void {
-    this.#cluster.clock.setTimer(this.#random.below(5), () => finish(undefined))
-  }
-
-  #nextArrivalMs(lastMs: number): number {
-    const { clock, dataOptions } = this.#cluster
-    const arrivalMs =
-      clock.monotonic() + 0.05 + (dataOptions.maxClientLatencyMs * this.#random.below(100)) / 100
-    return Math.max(lastMs, arrivalMs)
+  #onResponse(frame: Buffer): void {
+    const reader = new ByteReader(frame)
+    const correlationId = reader.int32()
+    const request = this.#inFlight.shift()
+    checkInvariant(
+      request?.correlationId === correlationId,
+      'responses arrive in request order',
+      () => `broker ${this.node.id} sent ${correlationId}, expected ${request?.correlationId}`,
+    )
+    request?.timer.cancel()
+    request?.complete(reader)
   }
 }

@@ -1,11 +1,22 @@
-/** A log directory of a simulated machine, which outlives processes. */
-import { randomId } from '@naru/base'
+/** A log or metadata directory of a simulated machine, which outlives processes. */
 import { type DiskClock, type SeededRandom, SimulatedDisk } from '@naru/fakes'
 
-export const dataPath = '/data'
+export interface DirectoryIdentity {
+  readonly path: string
+  /** `directory.id` */
+  readonly id: string
+}
+
+/** The parts of a broker's host that outlive its processes. */
+export interface Machine {
+  readonly metadataDisk: DataDisk
+  readonly disks: readonly DataDisk[]
+  bootId: string
+}
 
 export class DataDisk {
   readonly id: string
+  readonly path: string
   disk: SimulatedDisk
   /** When set, writes, syncs and renames fail with EIO. */
   isFailing = false
@@ -15,15 +26,21 @@ export class DataDisk {
   readonly #random: SeededRandom
   readonly #delay: () => number
 
-  constructor(clock: DiskClock, random: SeededRandom, delay: () => number) {
-    this.id = randomId(random)
+  constructor(
+    { path, id }: DirectoryIdentity,
+    clock: DiskClock,
+    random: SeededRandom,
+    delay: () => number,
+  ) {
+    this.id = id
+    this.path = path
     this.#clock = clock
     this.#random = random
     this.#delay = delay
     this.disk = this.#newDisk()
   }
 
-  /** Erases the disk. */
+  /** Erases everything but the directory id. */
   wipe(): void {
     this.disk.crash()
     this.disk = this.#newDisk()
@@ -31,10 +48,11 @@ export class DataDisk {
 
   #newDisk(): SimulatedDisk {
     const disk = new SimulatedDisk(this.#clock, this.#random.split())
+    disk.install(`${this.path}/meta.properties`, `version=1\ndirectory.id=${this.id}\n`)
     disk.delay = () => this.#delay()
     disk.fault = (operation, path) => {
       // Journal files are preallocated.
-      const isJournal = path.startsWith(`${dataPath}/.journal/`)
+      const isJournal = path.startsWith(`${this.path}/.journal/`)
       const isPreallocated = isJournal && (disk.file(path)?.sizeBytes ?? 0) > 0
       if (this.isFull && operation === 'write' && !isPreallocated) return 'ENOSPC'
       const isWrite = operation === 'write' || operation === 'sync' || operation === 'rename'

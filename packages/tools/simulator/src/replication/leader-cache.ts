@@ -34,9 +34,19 @@ export class LeaderCache {
   get connection(): ClientConnection | undefined {
     if (this.#connection?.isClosed === false) return this.#connection
     const node = this.#lookUp()
-    this.#connection =
-      node === undefined ? undefined : new ClientConnection(this.#cluster, node, this.#random)
+    this.#connection = node === undefined ? undefined : new ClientConnection(this.#cluster, node)
     return this.#connection
+  }
+
+  /**
+   * Guards a request that identifies the topic by name, which the workload reuses. Call it when
+   * sending; the result tells whether the response is certain to refer to this topic id.
+   */
+  watchTopicId(): () => boolean {
+    const { topicId } = this.name
+    const replicas = this.#cluster.brokerOf(this.#connection?.node.id ?? -1)?.partitions?.all()
+    const wasLoaded = [...(replicas ?? [])].some((replica) => replica.topicId === topicId)
+    return () => wasLoaded && this.#cluster.committedMetadata.image.topicsById.has(topicId)
   }
 
   #lookUp(): ClusterNode | undefined {

@@ -228,7 +228,8 @@ export class ReplicaInvariants {
       leading.set(replica, replica.leading)
       this.#checkLeading(broker, replica, replica.leading)
     }
-    for (const replica of broker.followers) this.#checkFollower(broker, replica)
+    for (const { following } of partitions.all())
+      if (following !== undefined) this.#checkFollower(broker, following)
   }
 
   #checkStart({ incarnation }: SimulatedBroker, { topicId, partition, log }: LocalReplica): void {

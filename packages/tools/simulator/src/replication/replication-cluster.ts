@@ -1,12 +1,12 @@
 /** A simulated cluster with replicated partitions, data disks and replica invariant checks. */
 
-import type { SeededRandom } from '@naru/fakes'
+import { type ByteTransport, randomId } from '@naru/base'
+import { type SeededRandom, SimulatedProcess, SimulatedTransport } from '@naru/fakes'
 import type { Log } from '@naru/log'
-import type { PartitionImage } from '@naru/metadata'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts'
-import { checkInvariant, Violation } from '../raft/raft-history.ts'
-import { DataDisk, dataPath } from './data-disk.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
+import { DataDisk, type Machine } from './data-disk.ts'
 import { LogShadow, shadowOf } from './log-shadow.ts'
 import { RecordHistory } from './record-history.ts'
 import { ReplicaInvariants } from './replica-invariants.ts'
@@ -17,19 +17,6 @@ import {
 } from './replication-options.ts'
 import { type BrokerEnvironment, type OpenedLog, SimulatedBroker } from './simulated-broker.ts'
 
-/** Log events that must never occur without disk corruption or an unclean election. */
-const forbiddenEvents = new Set([
-  'replica-diverged',
-  'replication-violation',
-  'replication-corrupt-batch',
-  'replication-wrong-broker',
-])
-
-interface Machine {
-  readonly disks: readonly DataDisk[]
-  bootId: string
-}
-
 export class ReplicationCluster extends SimulatedCluster implements BrokerEnvironment {
   readonly dataOptions: ReplicationOptions
   readonly invariants: ReplicaInvariants
@@ -37,8 +24,9 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   readonly #machines = new Map<ClusterNode, Machine>()
   readonly #dataRandom: SeededRandom
   isDiskSlow = true
-  /** Probability that a client request or response is lost. */
-  lossChance: number
+  /** Carries the Kafka protocol between clients and brokers. */
+  readonly transport: SimulatedTransport
+  readonly clientTransport: ByteTransport
   /** The number of times that a log directory lost data or could not prove otherwise. */
   suspectedLosses = 0
   powerLosses = 0
@@ -53,7 +41,14 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     super(seed, createOptions.cluster)
     this.#dataRandom = this.random.split()
     this.dataOptions = createOptions.data(this.random.split())
-    this.lossChance = this.dataOptions.lossChance
+    this.transport = new SimulatedTransport(
+      this.clock,
+      this.#dataRandom.split(),
+      this.network.trace,
+    )
+    this.transport.lossChance = this.dataOptions.lossChance
+    this.transport.maxLatencyMs = this.dataOptions.maxClientLatencyMs
+    this.clientTransport = this.transport.forProcess('clients', new SimulatedProcess(this.clock))
     this.invariants = new ReplicaInvariants(this)
     this.history = new RecordHistory((id, partition) => this.invariants.committedOf(id, partition))
     for (const node of this.nodes) this.#machines.set(node, this.#makeMachine(node))
@@ -63,23 +58,22 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   get brokers(): SimulatedBroker[] {
     const brokers: SimulatedBroker[] = []
     for (const { incarnation } of this.nodes) {
-      if (incarnation?.services instanceof SimulatedBroker) brokers.push(incarnation.services)
+      if (incarnation?.program instanceof SimulatedBroker) brokers.push(incarnation.program)
     }
     return brokers
   }
 
   brokerOf(nodeId: number): SimulatedBroker | undefined {
-    const services = this.nodes.find(({ id }) => id === nodeId)?.incarnation?.services
-    return services instanceof SimulatedBroker ? services : undefined
+    const program = this.nodes.find(({ id }) => id === nodeId)?.incarnation?.program
+    return program instanceof SimulatedBroker ? program : undefined
   }
 
   disksOf(node: ClusterNode): readonly DataDisk[] {
     return this.#machineOf(node).disks
   }
 
-  override createServices(incarnation: Incarnation): SimulatedBroker {
-    const { disks, bootId } = this.#machineOf(incarnation.node)
-    return new SimulatedBroker(incarnation, { cluster: this, disks, bootId })
+  override createProgram(incarnation: Incarnation): SimulatedBroker {
+    return new SimulatedBroker(incarnation, this.#machineOf(incarnation.node), this)
   }
 
   override kill(node: ClusterNode, { isPowerLost }: { isPowerLost: boolean }): void {
@@ -92,7 +86,7 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
       this.powerLosses++
       this.invariants.onPowerLoss(node.id)
     }
-    for (const { disk } of machine.disks) {
+    for (const { disk } of [machine.metadataDisk, ...machine.disks]) {
       if (isPowerLost) disk.losePower()
       else if (wasRunning) disk.crash()
     }
@@ -109,13 +103,21 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   /** Kills a node and deletes one partition directory. */
   loseLog(node: ClusterNode, dataDisk: DataDisk, name: string): void {
     this.kill(node, { isPowerLost: false })
-    dataDisk.disk.lose(`${dataPath}/${name}`)
+    dataDisk.disk.lose(`${dataDisk.path}/${name}`)
     this.suspectedLosses++
     this.invariants.onLogLost(node.id, { data: dataDisk, name })
   }
 
   /** Whether possible data loss has emptied the ISR and ELR, so that an operator must intervene. */
-  isOffline({ isr, elr, isFlushed }: Pick<PartitionImage, 'isr' | 'elr' | 'isFlushed'>): boolean {
+  isOffline({
+    isr,
+    elr,
+    isFlushed,
+  }: {
+    isr: readonly number[]
+    elr: readonly number[]
+    isFlushed: boolean
+  }): boolean {
     // A replica assigned between a power loss and the broker's restart is suspected of data loss
     // like the existing ones. So is an unflushed replica after a write failure.
     const isLossSuspected =
@@ -126,17 +128,6 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   override check(): void {
     super.check()
     this.invariants.check()
-  }
-
-  override onEvent(
-    incarnation: Incarnation,
-    event: string,
-    fields: Readonly<Record<string, unknown>>,
-  ): void {
-    super.onEvent(incarnation, event, fields)
-    const isForbidden = forbiddenEvents.has(event)
-    if (isForbidden)
-      incarnation.unexpectedError ??= new Violation(`${event}: ${String(Object.values(fields))}`)
   }
 
   onProcessStarted({ incarnation }: SimulatedBroker, incarnationId: string): void {
@@ -208,6 +199,19 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     this.invariants.onTruncated(log, endOffset)
   }
 
+  onDeletingRecords(
+    { topicId, partition }: { topicId: string; partition: number },
+    offset: bigint,
+  ): void {
+    const committed = this.invariants.committedOf(topicId, partition)
+    const targetOffset = offset < 0n ? committed.endOffset : offset
+    if (targetOffset > committed.deletedBefore) committed.deletedBefore = targetOffset
+  }
+
+  onRecordsDeleted(log: Log, logStartOffset: bigint): void {
+    this.invariants.onRecordsDeleted(log, logStartOffset)
+  }
+
   #machineOf(node: ClusterNode): Machine {
     const machine = this.#machines.get(node)
     checkInvariant(machine !== undefined, 'every node has a machine', () => String(node.id))
@@ -225,11 +229,15 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     const latencyRandom = this.#dataRandom.split()
     const delay = () =>
       this.isDiskSlow && latencyRandom.chance(slowDiskChance) ? latencyRandom.below(slowDiskMs) : 0
-    const disks = Array.from(
-      { length: directories },
-      () => new DataDisk(clock, this.#dataRandom.split(), delay),
-    )
-    return { disks, bootId: this.#newId() }
+    const disks = Array.from({ length: directories }, (_, index) => {
+      const identity = { path: `/data${index}`, id: randomId(this.#dataRandom) }
+      return new DataDisk(identity, clock, this.#dataRandom.split(), delay)
+    })
+    const identity = { path: '/metadata', id: node.directoryId }
+    const metadataDisk = new DataDisk(identity, clock, this.#dataRandom.split(), () => 0)
+    // Startup validation looks for the metadata log, whose contents are on the node's RaftDisk.
+    metadataDisk.disk.install('/metadata/__cluster_metadata/placeholder', '')
+    return { metadataDisk, disks, bootId: this.#newId() }
   }
 
   #newId(): string {

@@ -92,10 +92,7 @@ function failDisk(cluster: ReplicationCluster, random: SeededRandom): void {
   })
 }
 
-/**
- * Fills a disk temporarily. This also takes the log directory offline, but journal writes,
- * deletions and syncs still succeed.
- */
+/** Fills a disk temporarily. Journal writes, deletions and syncs still succeed. */
 function fillDisk(cluster: ReplicationCluster, random: SeededRandom): void {
   if (!canTolerateDataLoss(cluster)) return
   const node = random.chance(0.6) ? randomLeader(cluster, random) : random.pick(cluster.nodes)

@@ -1,37 +1,24 @@
-/** A broker process wired like `createBroker`, with simulated log disks and no client listeners. */
-import { type Logger, MemoryPool, type MessageNetwork, type MessageStream } from '@naru/base'
+/** Runs `createBroker` on a simulated machine, and reports its state changes to the invariants. */
+import type { MessageNetwork } from '@naru/base'
+import { type Broker, createBroker } from '@naru/broker'
+import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
+import { mount, type SimulatedTransport } from '@naru/fakes'
+import { type Log, LogCompactor, LogDirectory } from '@naru/log'
+import { LocalReplica, type Partitions } from '@naru/services'
 import {
-  createReplication,
-  type Replication,
-  recordRegistrationAttempt,
-  writeSession,
-} from '@naru/broker'
-import type { MetadataRuntime } from '@naru/consensus'
-import type { SeededRandom } from '@naru/fakes'
-import { defaultGroupSettings, groupRecordCodec } from '@naru/group-coordinator'
-import { type Log, LogDirectory, OpenFiles, topicPartitionOfDirectory } from '@naru/log'
-import type { RegisteredDirectory } from '@naru/metadata'
-import type { FollowerReplica } from '@naru/replication'
-import {
-  DeletionConfirmations,
-  GroupCoordinators,
-  OffsetsTopic,
-  Partitions,
-  type ReplicaDependencies,
-  TopicConfigs,
-} from '@naru/services'
-import {
-  createEventLogger,
   type Incarnation,
-  type NodeServices,
+  type NodeEnvironment,
+  type NodeProgram,
   recordFailure,
 } from '../cluster/cluster-node.ts'
-import { type DataDisk, dataPath } from './data-disk.ts'
+import { createEventLogger } from '../cluster/log-events.ts'
+import { brokerConfig } from './broker-config.ts'
+import type { DataDisk, Machine } from './data-disk.ts'
 import type { ReplicationOptions } from './replication-options.ts'
 
-export interface BrokerEnvironment {
+export interface BrokerEnvironment extends NodeEnvironment {
   readonly dataOptions: ReplicationOptions
-  onEvent(incarnation: Incarnation, event: string, fields: Readonly<Record<string, unknown>>): void
+  readonly transport: SimulatedTransport
   /** Called before a new process opens its log directories. */
   onProcessStarted(broker: SimulatedBroker, incarnationId: string): void
   /** Called with the broker epoch that the previous process left on a disk. */
@@ -44,6 +31,9 @@ export interface BrokerEnvironment {
   onReset(log: Log): void
   onStartOffsetAdvanced(log: Log): void
   onTruncated(log: Log, endOffset: bigint): void
+  /** Called when a leader executes DeleteRecords. An offset of -1 means the high watermark. */
+  onDeletingRecords(replica: LocalReplica, offset: bigint): void
+  onRecordsDeleted(log: Log, logStartOffset: bigint): void
 }
 
 export interface OpenedLog {
@@ -52,231 +42,131 @@ export interface OpenedLog {
   readonly isCreated: boolean
 }
 
-/**
- * Exceeds the retry window of a topic creation, during which the controller must remember deleted
- * topic ids.
- */
-const confirmAfterMs = 31_000
-
-export class SimulatedBroker implements NodeServices {
+export class SimulatedBroker implements NodeProgram {
   readonly incarnation: Incarnation
-  readonly followers = new Set<FollowerReplica>()
   partitions: Partitions | undefined
-  groups: GroupCoordinators | undefined
-  brokerEpoch = -1n
+  /** By directory id. */
   readonly logDirectories = new Map<string, LogDirectory>()
   readonly #cluster: BrokerEnvironment
-  readonly #disks: readonly DataDisk[]
-  readonly #bootId: string
-  readonly #random: SeededRandom
-  #incarnationId = ''
-  #runtime: MetadataRuntime | undefined
-  #replication: Replication | undefined
+  readonly #machine: Machine
+  #broker: Promise<Broker> | undefined
 
-  constructor(
-    incarnation: Incarnation,
-    machine: {
-      readonly cluster: BrokerEnvironment
-      readonly disks: readonly DataDisk[]
-      readonly bootId: string
-    },
-  ) {
+  constructor(incarnation: Incarnation, machine: Machine, cluster: BrokerEnvironment) {
     this.incarnation = incarnation
-    this.#cluster = machine.cluster
-    this.#disks = machine.disks
-    this.#bootId = machine.bootId
-    this.#random = incarnation.node.random.split()
+    this.#machine = machine
+    this.#cluster = cluster
   }
 
-  /** Whether the broker accepts client requests. */
-  get isServing(): boolean {
-    return this.partitions !== undefined && this.incarnation.process.state !== 'dead'
-  }
-
-  /** Whether any log directory is offline. */
+  /** Whether any log directory is offline or failed to open. */
   get hasFailed(): boolean {
-    return [...this.logDirectories.values()].some(({ offline }) => offline !== undefined)
+    return (
+      this.partitions !== undefined && this.#machine.disks.some(({ id }) => !this.#isOnline(id))
+    )
   }
 
-  acceptReplication(stream: MessageStream): void {
-    if (this.#replication === undefined) stream.reset()
-    else this.#replication.accept(stream)
-  }
-
-  async open(runtime: MetadataRuntime, network: MessageNetwork): Promise<void> {
+  async start(network: MessageNetwork): Promise<void> {
     const { incarnation } = this
     const { node, process } = incarnation
-    this.#incarnationId = runtime.incarnationId
-    this.#runtime = runtime
-    this.#cluster.onProcessStarted(this, runtime.incarnationId)
-    const logger = createEventLogger((event, fields) =>
-      this.#cluster.onEvent(incarnation, event, fields),
+    const cluster = this.#cluster
+    const { metadataDisk, disks, bootId } = this.#machine
+    const fileSystem = mount(
+      new Map([metadataDisk, ...disks].map(({ path, disk }) => [path, disk])),
     )
-    const { maxLagMs, segmentBytes } = this.#cluster.dataOptions
-    const defaults = new Map([
-      ['segment.bytes', String(segmentBytes)],
-      ['index.interval.bytes', '500'],
-      ['file.delete.delay.ms', '50'],
-    ])
-    const topicConfigs = new TopicConfigs(runtime.image, {
-      nodeId: node.id,
-      topicDefaults: defaults,
-    })
-    for (const dataDisk of this.#disks) await this.#openDirectory(dataDisk, runtime, topicConfigs)
-    const replication = createReplication(
-      {
-        nodeId: node.id,
-        network,
-        clock: process,
-        logger,
-        maxLagMs,
-        peerAddresses: new Map(),
-        memory: new MemoryPool(64 << 20, process),
-      },
-      runtime,
-    )
-    const confirmations = new DeletionConfirmations({
-      nodeId: node.id,
-      metadata: runtime,
+    this.#broker = createBroker({
+      config: brokerConfig(node, this.#machine, cluster),
       clock: process,
-      logger,
-    })
-    const partitions = new Partitions({
-      nodeId: node.id,
-      image: runtime.image,
-      directories: this.logDirectories,
-      logger,
-      deps: this.#instrumentDependencies(replication.deps),
-      configOf: (topic) => topicConfigs.of(topic),
-      isRegistered: () => runtime.isRegistered,
-      onDeleted: (deletions) => {
-        process.setTimer(confirmAfterMs, () => confirmations.add(deletions))
+      random: node.random.split(),
+      fileSystem,
+      transport: cluster.transport.forProcess(node.host, process),
+      network,
+      bootId,
+      maxDescriptors: 65_536,
+      features: node.softwareVersion.features,
+      logger: createEventLogger((event, fields) => cluster.onEvent(incarnation, event, fields)),
+      openCompactor: () => new LogCompactor(fileSystem, process),
+      onFatal: (error) => recordFailure(incarnation, error),
+      testHooks: {
+        // A simulated host runs one process at a time.
+        lockDirectory: async () => new AsyncDisposableStack(),
+        openMetadata: (options) => this.#openMetadata(options),
+        openLogDirectory: (options) => this.#openLogDirectory(options),
+        onPartitions: (partitions) => {
+          this.partitions = partitions
+          this.#instrumentLeaders(partitions)
+        },
       },
     })
-    this.partitions = partitions
-    this.groups = this.#createCoordinators(runtime, partitions, logger)
-    this.#replication = replication
-    replication.serve(partitions)
-    await runtime.follow(partitions)
+    await this.#broker
   }
 
-  async directories(): Promise<RegisteredDirectory[]> {
-    const directories: RegisteredDirectory[] = []
-    for (const { id, disk } of this.#disks) {
-      const registered = this.#runtime?.image.brokers.get(this.incarnation.node.id)
-      const pendingRegistration = {
-        bootId: this.#bootId,
-        incarnationId: this.#incarnationId,
-        registered,
-      }
-      const session = await recordRegistrationAttempt(disk, dataPath, pendingRegistration)
-      directories.push({ directoryId: id, ...session })
-      this.#cluster.onPreviousEpoch(this, session.brokerEpoch)
-    }
-    return directories
+  async stop(): Promise<void> {
+    const broker = await this.#broker
+    await broker?.[Symbol.asyncDispose]()
   }
 
-  async onRegistered(brokerEpoch: bigint): Promise<void> {
-    await this.#writeSessions({ brokerEpoch, isClean: false })
-    this.brokerEpoch = brokerEpoch
-    await this.#replication?.onRegistered(brokerEpoch)
+  #isOnline(directoryId: string): boolean {
+    const directory = this.logDirectories.get(directoryId)
+    return directory !== undefined && directory.offline === undefined
   }
 
-  async ready(): Promise<void> {
-    await this.groups?.start()
-  }
-
-  async close(runtime: MetadataRuntime): Promise<void> {
-    this.groups?.stop()
-    this.#replication?.[Symbol.dispose]()
-    for (const directory of this.logDirectories.values()) await directory.close()
-    const { brokerEpoch } = runtime.membership
-    if (brokerEpoch !== undefined) await this.#writeSessions({ brokerEpoch, isClean: true })
-  }
-
-  #createCoordinators(metadata: MetadataRuntime, partitions: Partitions, logger: Logger) {
-    const random = this.#random
-    const configs = [{ name: 'min.insync.replicas', value: '2' }]
-    return new GroupCoordinators({
-      metadata,
-      partitions,
-      random,
-      logger,
-      clock: this.incarnation.process,
-      topic: new OffsetsTopic({ metadata, random, partitions: 2, replicationFactor: 3, configs }),
-      codec: groupRecordCodec,
-      settings: {
-        ...defaultGroupSettings,
-        initialRebalanceDelayMs: 100,
-        minSessionTimeoutMs: 0,
-      },
-      commitTimeoutMs: 800,
-    })
-  }
-
-  async #writeSessions(state: { brokerEpoch: bigint; isClean: boolean }): Promise<void> {
-    const session = { ...state, bootId: this.#bootId, incarnationId: this.#incarnationId }
-    for (const { id, disk } of this.#disks) {
-      const isOffline = this.logDirectories.get(id)?.offline !== undefined
-      if (!isOffline || !state.isClean) await writeSession(disk, dataPath, session)
-    }
-  }
-
-  async #openDirectory(
-    dataDisk: DataDisk,
-    runtime: MetadataRuntime,
-    topicConfigs: TopicConfigs,
-  ): Promise<void> {
+  async #openMetadata(options: MetadataNodeOptions): Promise<MetadataRuntime> {
     const { incarnation } = this
-    const { journalBytes } = this.#cluster.dataOptions
-    await dataDisk.disk.makeDirectory(dataPath)
-    await dataDisk.disk.syncDirectory('/')
-    const directory = await LogDirectory.open({
-      path: dataPath,
-      fileSystem: dataDisk.disk,
-      clock: incarnation.process,
-      random: this.#random,
-      logger: createEventLogger((event, fields) =>
-        this.#cluster.onEvent(incarnation, event, fields),
-      ),
-      openFiles: new OpenFiles(dataDisk.disk, 50),
-      journal: {
-        fileCount: 3,
-        fileBytes: journalBytes,
-        maxFileBytes: 4 * journalBytes,
-        maxFileCount: 6,
-      },
-      configOf: (name) => topicConfigs.of(topicPartitionOfDirectory(name)?.topic ?? ''),
-      onOffline: (error) => this.#handleDirectoryFailure(runtime, error),
+    const { logLimits, changesPerBatch, liveness } = this.#cluster.options
+    const runtime = await MetadataRuntime.open({
+      ...options,
+      openStorage: () => incarnation.node.openStorage(incarnation, this.#cluster),
+      logLimits,
+      controller: { ...options.controller, changesPerBatch },
+      liveness: { ...options.liveness, ...liveness },
     })
+    incarnation.runtime = runtime
+    this.#cluster.onProcessStarted(this, runtime.incarnationId)
+    this.#instrumentRegistration(runtime)
+    return runtime
+  }
+
+  async #openLogDirectory(options: Parameters<typeof LogDirectory.open>[0]): Promise<LogDirectory> {
+    const dataDisk = this.#machine.disks.find(({ path }) => path === options.path) as DataDisk
+    // Below the configurable minimum, so that short runs reuse journal files.
+    const { journalBytes } = this.#cluster.dataOptions
+    const journal = { ...options.journal, fileBytes: journalBytes, maxFileBytes: 4 * journalBytes }
+    const directory = await LogDirectory.open({ ...options, journal })
     this.#instrumentDirectory(directory, dataDisk)
     this.logDirectories.set(dataDisk.id, directory)
+    return directory
   }
 
-  #handleDirectoryFailure(runtime: MetadataRuntime, error: Error): void {
-    const { incarnation, logDirectories } = this
-    const offline = [...logDirectories].filter(([, { offline }]) => offline !== undefined)
-    for (const [, directory] of offline) this.partitions?.onDirectoryFailure(directory)
-    const { cause } = error
-    if (offline.length === logDirectories.size) recordFailure(incarnation, cause)
-    else runtime.membership.directoriesFailed(offline.map(([id]) => id))
+  #instrumentRegistration({ membership }: MetadataRuntime): void {
+    const register = membership.register.bind(membership)
+    membership.register = (describe, onRegistered) =>
+      register(
+        async () => {
+          const registration = await describe()
+          for (const { brokerEpoch } of registration.directories)
+            this.#cluster.onPreviousEpoch(this, brokerEpoch)
+          return registration
+        },
+        async (brokerEpoch) => {
+          await onRegistered(brokerEpoch)
+          this.incarnation.node.brokerEpoch = brokerEpoch
+        },
+      )
   }
 
-  #instrumentDependencies(deps: ReplicaDependencies): ReplicaDependencies {
-    return {
-      ...deps,
-      follow: (replica) => {
-        this.followers.add(replica)
-        deps.follow(replica)
-      },
-      unfollow: (replica) => {
-        this.followers.delete(replica)
-        deps.unfollow(replica)
-      },
-      onLeadership: (replica) => {
-        deps.onLeadership(replica)
-        this.groups?.onElection(replica)
-      },
+  /** Only the broker knows which topic id and high watermark a DeleteRecords request applies to. */
+  #instrumentLeaders(partitions: Partitions): void {
+    const getLeader = partitions.getLeader.bind(partitions)
+    partitions.getLeader = (topic, partition) => {
+      const replica = getLeader(topic, partition)
+      if (replica instanceof LocalReplica) {
+        replica.deleteRecords = async (offset) => {
+          this.#cluster.onDeletingRecords(replica, offset)
+          const start = await LocalReplica.prototype.deleteRecords.call(replica, offset)
+          if (typeof start === 'bigint') this.#cluster.onRecordsDeleted(replica.log, start)
+          return start
+        }
+      }
+      return replica
     }
   }
 

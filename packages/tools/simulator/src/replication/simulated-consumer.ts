@@ -3,17 +3,18 @@
  * records against the committed log.
  */
 
-import { BufferPool, MemoryPool } from '@naru/base'
-import type { MetadataRuntime } from '@naru/consensus'
 import type { SeededRandom } from '@naru/fakes'
-import { isError, kafkaErrors } from '@naru/model'
+import { kafkaErrors, zeroTopicId } from '@naru/model'
+import { apis, type ResponseOf } from '@naru/protocol'
 import { batchesOf, readBatchHeader } from '@naru/records'
-import { type FetchedPartition, FetchMemory, fetch } from '@naru/services'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { ClientConnection } from './client-connection.ts'
 import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 
+type FetchedPartition = ResponseOf<typeof apis.fetch>['responses'][number]['partitions'][number]
+
+const earliestTimestamp = -2n
 const waitMs = 200
 const requestTimeoutMs = 900
 const retryBackoffMs = 20
@@ -66,34 +67,32 @@ export class SimulatedConsumer {
     }
     const { topic, topicId, partition } = this.name
     const currentLeaderEpoch = this.#random.chance(0.5) ? this.#leaderCache.leaderEpoch : -1
-    connection.send<FetchedPartition>(
-      requestTimeoutMs,
-      ({ partitions }, { process: clock, runtime }, done) => {
-        const lookup = partitions?.getReplica(topic, partition)
-        const replica = lookup !== undefined && !isError(lookup) ? lookup : undefined
-        const isSameTopic = replica?.topicId === topicId
-        const fetchPartition = {
-          replica: isSameTopic ? replica : undefined,
-          fetchOffset: this.#position,
-          maxBytes: 2_000,
-          currentLeaderEpoch,
-          lastFetchedEpoch: -1,
-        }
-        const request = {
-          partitions: [fetchPartition],
-          maxWaitMs: waitMs,
-          minBytes: 1,
-          maxBytes: 4_000,
-          isReadCommitted: false,
-          followers: { nearest: () => undefined },
-          onClose: () => {},
-          memory: new FetchMemory(new MemoryPool(256 << 20, clock), new BufferPool(0)),
-        }
-        void fetch({ clock, metadata: runtime as MetadataRuntime }, request).then(([result]) =>
-          done(result as FetchedPartition),
-        )
-      },
-      (result) => this.#handleFetchResponse(result),
+    const fetchPartition = {
+      partition,
+      currentLeaderEpoch,
+      fetchOffset: this.#position,
+      lastFetchedEpoch: -1,
+      logStartOffset: -1n,
+      partitionMaxBytes: 2_000,
+      replicaDirectoryId: zeroTopicId,
+      highWatermark: -1n,
+    }
+    const request = {
+      clusterId: null,
+      replicaState: null,
+      replicaId: -1,
+      maxWaitMs: waitMs,
+      minBytes: 1,
+      maxBytes: 4_000,
+      isolationLevel: 0,
+      sessionId: 0,
+      sessionEpoch: -1,
+      topics: [{ topic, topicId, partitions: [fetchPartition] }],
+      forgottenTopicsData: [],
+      rackId: '',
+    }
+    connection.send(apis.fetch, request, requestTimeoutMs, (response) =>
+      this.#handleFetchResponse(response?.responses[0]?.partitions[0]),
     )
   }
 
@@ -102,12 +101,12 @@ export class SimulatedConsumer {
       return this.#randomConnection
     this.#randomConnection?.close()
     const node = this.#random.pick(this.#cluster.nodes)
-    this.#randomConnection = new ClientConnection(this.#cluster, node, this.#random)
+    this.#randomConnection = new ClientConnection(this.#cluster, node)
     return this.#randomConnection
   }
 
   #handleFetchResponse(result: FetchedPartition | undefined): void {
-    if (isError(result?.error, kafkaErrors.OFFSET_OUT_OF_RANGE)) {
+    if (result?.errorCode === kafkaErrors.OFFSET_OUT_OF_RANGE.code) {
       // Some clients reset their position on this error, even if a follower returned it.
       checkInvariant(
         this.#isDeleted,
@@ -117,7 +116,7 @@ export class SimulatedConsumer {
       this.#seekToStart()
       return
     }
-    if (result === undefined || result.error !== kafkaErrors.NONE) {
+    if (result?.errorCode !== kafkaErrors.NONE.code) {
       this.#leaderCache.invalidate()
       this.#backOff()
       return
@@ -129,7 +128,8 @@ export class SimulatedConsumer {
       'fetched high watermark covers only committed records',
       () => `${this.id}: ${result.highWatermark} beyond ${committed.endOffset}`,
     )
-    for (const batch of batchesOf(result.records)) {
+    const records = result.records ?? Buffer.alloc(0)
+    for (const batch of batchesOf(records)) {
       const { baseOffset, lastOffset } = readBatchHeader(batch)
       checkInvariant(
         baseOffset === this.#position ||
@@ -140,7 +140,7 @@ export class SimulatedConsumer {
       committed.checkConsumed(`consumer ${this.id}`, batch, baseOffset)
       this.#position = lastOffset + 1n
     }
-    if (result.records.length === 0) this.#backOff()
+    if (records.length === 0) this.#backOff()
     else this.#poll()
   }
 
@@ -152,22 +152,23 @@ export class SimulatedConsumer {
 
   /** Implements `auto.offset.reset=earliest` with a ListOffsets request to the leader. */
   #seekToStart(): void {
-    const { topic, topicId, partition } = this.name
+    const { topic, partition } = this.name
     const { connection } = this.#leaderCache
     if (connection === undefined) {
       this.#backOff()
       return
     }
-    connection.send<bigint | undefined>(
-      requestTimeoutMs,
-      ({ partitions }, _, done) => {
-        const replica = partitions?.getLeader(topic, partition)
-        const isSameTopic =
-          replica !== undefined && !isError(replica) && replica.topicId === topicId
-        done(isSameTopic ? replica.leader?.logStartOffset : undefined)
-      },
-      (logStartOffset) => this.#handleStartOffset(logStartOffset),
-    )
+    const isSameTopic = this.#leaderCache.watchTopicId()
+    const partitions = [
+      { partitionIndex: partition, currentLeaderEpoch: -1, timestamp: earliestTimestamp },
+    ]
+    const topics = [{ name: topic, partitions }]
+    const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: requestTimeoutMs }
+    connection.send(apis.listOffsets, request, requestTimeoutMs, (response) => {
+      const result = response?.topics[0]?.partitions[0]
+      const isValid = result?.errorCode === kafkaErrors.NONE.code && isSameTopic()
+      this.#handleStartOffset(isValid ? result.offset : undefined)
+    })
   }
 
   #handleStartOffset(logStartOffset: bigint | undefined): void {

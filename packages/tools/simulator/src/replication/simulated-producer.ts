@@ -4,10 +4,12 @@
  */
 
 import type { SeededRandom } from '@naru/fakes'
-import { isError, type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
+import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
-import { type Acks, type ProduceResult, produce } from '@naru/services'
+import type { Acks } from '@naru/services'
 import { checkInvariant } from '../raft/raft-history.ts'
+import type { ClientConnection } from './client-connection.ts'
 import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 
@@ -18,6 +20,11 @@ interface Batch {
   wasRetried: boolean
 }
 
+interface ProduceResult {
+  readonly error: KafkaError
+  readonly baseOffset: bigint
+}
+
 export interface ProducerOptions {
   readonly id: number
   readonly acks: Acks
@@ -25,14 +32,15 @@ export interface ProducerOptions {
   readonly maxInFlight: number
 }
 
-const retriable = [
+const retriable: ReadonlySet<KafkaError> = new Set([
   kafkaErrors.NOT_LEADER_OR_FOLLOWER,
   kafkaErrors.NOT_ENOUGH_REPLICAS,
   kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
   kafkaErrors.REQUEST_TIMED_OUT,
   kafkaErrors.KAFKA_STORAGE_ERROR,
   kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
-]
+  kafkaErrors.UNKNOWN_TOPIC_ID,
+])
 const produceTimeoutMs = 500
 const requestTimeoutMs = 800
 const retryBackoffMs = 20
@@ -98,20 +106,32 @@ export class SimulatedProducer {
         return
       }
       batch.isSent = true
-      const { acks } = this.options
-      connection.send<ProduceResult>(
-        requestTimeoutMs,
-        ({ partitions }, _, done) => {
-          const { topic, topicId, partition } = this.name
-          const replica = partitions?.getLeader(topic, partition)
-          if (replica === undefined || isError(replica)) return done(failure(replica))
-          if (replica.topicId !== topicId) return done(failure(undefined))
-          const request = { produceVersion: 9, acks, timeoutMs: produceTimeoutMs }
-          produce(replica, { ...request, bytes: this.#encode(batch) }, done)
-        },
-        (result) => this.#handleResponse(batch, result),
-      )
+      this.#sendBatch(connection, batch)
     }
+  }
+
+  #sendBatch(connection: ClientConnection, batch: Batch): void {
+    const { acks } = this.options
+    const { topic, topicId, partition } = this.name
+    const partitionData = [{ index: partition, records: this.#encode(batch) }]
+    const topicData = [{ name: topic, topicId, partitionData }]
+    const request = { transactionalId: null, acks, timeoutMs: produceTimeoutMs, topicData }
+    if (acks === 0) {
+      connection.write(apis.produce, request)
+      // The response to a later request shows that the batch was processed, which fixes its order.
+      const software = { clientSoftwareName: 'simulator', clientSoftwareVersion: '1' }
+      connection.send(apis.apiVersions, software, requestTimeoutMs, (response) =>
+        this.#handleResponse(batch, response && { error: kafkaErrors.NONE, baseOffset: -1n }),
+      )
+      return
+    }
+    connection.send(apis.produce, request, requestTimeoutMs, (response) => {
+      const result = response?.responses[0]?.partitionResponses[0]
+      this.#handleResponse(
+        batch,
+        result && { ...result, error: kafkaErrorByCode(result.errorCode) },
+      )
+    })
   }
 
   #encode({ first, count }: Batch): Buffer {
@@ -187,7 +207,7 @@ export class SimulatedProducer {
     const followsPendingBatch =
       isError(error, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER) && !isOldest
     checkInvariant(
-      followsPendingBatch || retriable.some((expected) => isError(error, expected)),
+      followsPendingBatch || retriable.has(error),
       'valid produce requests never fail with a fatal error',
       () =>
         `producer ${id} (idempotent ${isIdempotent}) got ${error.name} for sequence ${batch.first} (oldest ${isOldest})`,
@@ -202,9 +222,4 @@ export class SimulatedProducer {
       this.#send()
     })
   }
-}
-
-function failure(lookup: object | undefined): ProduceResult {
-  const error = (lookup as KafkaError | undefined) ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
-  return { error, message: '', baseOffset: -1n, logAppendTimeMs: -1n, logStartOffset: -1n }
 }

@@ -1,0 +1,15 @@
+import type { lockDirectory, MetadataRuntime } from '@naru/consensus'
+import type { LogDirectory } from '@naru/log'
+import type { Partitions } from '@naru/services'
+
+/**
+ * Lets the simulator replace LevelDB, whose I/O bypasses the injected file system, and observe the
+ * components that its invariants cover.
+ */
+export interface TestHooks {
+  readonly lockDirectory: typeof lockDirectory
+  readonly openMetadata: typeof MetadataRuntime.open
+  readonly openLogDirectory: typeof LogDirectory.open
+  /** Called before the first replica is loaded. */
+  readonly onPartitions: (partitions: Partitions) => void
+}

@@ -1,0 +1,27 @@
+import type { FileSystem } from '@naru/base'
+
+/** Combines file systems by top-level directory, such as `/data`. Each receives the full path. */
+export function mount(mounts: ReadonlyMap<string, FileSystem>): FileSystem {
+  const at = (path: string) => {
+    const fileSystem = mounts.get(path.split('/', 2).join('/'))
+    if (fileSystem === undefined) throw new Error(`No file system is mounted for ${path}`)
+    return fileSystem
+  }
+  return {
+    open: (path, mode) => at(path).open(path, mode),
+    rename: (path, to) => at(path).rename(path, to),
+    setModifiedTime: (path, modifiedMs) => at(path).setModifiedTime(path, modifiedMs),
+    openDirect: (path) => at(path).openDirect(path),
+    list: (path) => at(path).list(path),
+    makeDirectory: (path) => at(path).makeDirectory(path),
+    remove: (path) => at(path).remove(path),
+    removeDirectoryIfEmpty: (path) => at(path).removeDirectoryIfEmpty(path),
+    syncDirectory: (path) => at(path).syncDirectory(path),
+    readFile: (path) => at(path).readFile(path),
+    stat: (path) => at(path).stat(path),
+    lstat: (path) => at(path).lstat(path),
+    realPath: (path) => at(path).realPath(path),
+    isLocked: (path) => at(path).isLocked(path),
+    diskSpace: (path) => at(path).diskSpace(path),
+  }
+}

@@ -1,0 +1,58 @@
+import { type BrokerConfig, resolveConfig } from '@naru/broker'
+import type { ClusterNode, NodeEnvironment } from '../cluster/cluster-node.ts'
+import type { Machine } from './data-disk.ts'
+import type { ReplicationOptions } from './replication-options.ts'
+
+export const kafkaPort = 9092
+
+export function brokerConfig(
+  { id, host }: ClusterNode,
+  { metadataDisk, disks }: Machine,
+  {
+    addresses,
+    options,
+    dataOptions,
+  }: NodeEnvironment & { readonly dataOptions: ReplicationOptions },
+): BrokerConfig {
+  const servers = addresses.map(({ host, port }) => `${host}:${port}`)
+  const voters = servers.slice(0, options.voters).map((server, index) => `${index + 1}@${server}`)
+  const settings = {
+    'node.id': id,
+    listeners: `PLAINTEXT://${host}:${kafkaPort}`,
+    'naru.internal.listeners': servers[id - 1],
+    'controller.quorum.voters': voters,
+    'controller.quorum.bootstrap.servers': servers,
+    'controller.quorum.election.timeout.ms': options.electionTimeoutMs,
+    'metadata.log.dir': metadataDisk.path,
+    'log.dirs': disks.map(({ path }) => path),
+    'log.index.interval.bytes': 500,
+    'log.segment.delete.delay.ms': 50,
+    // The invariants compare whole logs. The log simulation covers compaction.
+    'log.cleaner.enable': false,
+    // Writing megabytes of ballast would dominate a run.
+    'naru.log.dir.reserved.bytes': 0,
+    'naru.log.max.open.files': 50,
+    'naru.journal.files.max': 6,
+    'replica.lag.time.max.ms': dataOptions.maxLagMs,
+    'min.insync.replicas': 2,
+    'auto.create.topics.enable': false,
+    'offsets.topic.num.partitions': 2,
+    'offsets.topic.replication.factor': 3,
+    'offsets.commit.timeout.ms': 800,
+    'group.initial.rebalance.delay.ms': 100,
+    'group.min.session.timeout.ms': 1,
+  }
+  const config = resolveConfig(
+    Object.entries(settings).map(([name, value]) => ({
+      name,
+      value: String(value),
+      where: 'simulator',
+    })),
+  )
+  // Below the configurable minimum, so that short runs roll segments.
+  const topicDefaults = new Map(config.topicDefaults).set(
+    'segment.bytes',
+    String(dataOptions.segmentBytes),
+  )
+  return { ...config, topicDefaults }
+}
