@@ -9,6 +9,7 @@ import {
   type StreamClose,
   type Timer,
 } from '@naru/base'
+import type { Frame as WireFrame } from '@naru/proto/internal'
 import { type Frame, frameFromWire, frameToWire, type Hello } from './frame.ts'
 import { FrameOutbox } from './frame-outbox.ts'
 
@@ -160,7 +161,7 @@ export class PeerLink {
     if (this.#isStreamClosed) return
     this.#awaitingResponse.sinceMs = undefined
     try {
-      const frame = frameFromWire(message)
+      const frame = frameFromWire(message as WireFrame)
       if (this.#peer === undefined && !this.#handleHello(frame.hello)) return
       if (frame.isGoodbye === true) this.#receivedGoodbye = true
       this.#options.events.frame(this, frame)

@@ -1,39 +1,28 @@
 /** Raft messages in the shape of `naru.internal.v1.RaftMessage`: 64-bit integers as strings. */
 import { DecodeError } from '@naru/base'
+import type * as proto from '@naru/proto/internal'
 import type { Entry, Message, MessageBody, MessageType, Snapshot } from '@naru/raft'
-import {
-  bool,
-  bytes,
-  int,
-  int64,
-  list,
-  nested,
-  objectElement,
-  optional,
-  safeInt64,
-  text,
-  textElement,
-} from './wire-fields.ts'
 
 type Bodies = { [T in MessageType]: Omit<Extract<MessageBody, { type: T }>, 'type'> }
-interface Codec<Body> {
-  toWire(body: Body): object
-  fromWire(wire: object): Body
+type Codec<T extends MessageType> = Converter<Bodies[T], NonNullable<proto.RaftMessage[T]>>
+interface Converter<Body, Wire> {
+  toWire(body: Body): Wire
+  fromWire(wire: Wire): Body
 }
 
 const empty = { toWire: () => ({}), fromWire: () => ({}) }
 
-const lastEntry: Codec<Bodies['vote']> = {
+const lastEntry: Converter<Bodies['vote'], proto.LastEntry> = {
   toWire: ({ lastIndex, lastTerm }) => ({ lastIndex: `${lastIndex}`, lastTerm: `${lastTerm}` }),
-  fromWire: (wire) => ({ lastIndex: int64(wire, 'lastIndex'), lastTerm: int64(wire, 'lastTerm') }),
+  fromWire: (wire) => ({ lastIndex: BigInt(wire.lastIndex), lastTerm: BigInt(wire.lastTerm) }),
 }
 
-const vote: Codec<Bodies['voteReply']> = {
+const vote: Converter<Bodies['voteReply'], proto.Vote> = {
   toWire: ({ granted }) => ({ granted }),
-  fromWire: (wire) => ({ granted: bool(wire, 'granted') }),
+  fromWire: (wire) => ({ granted: wire.granted }),
 }
 
-const append: Codec<Bodies['append']> = {
+const append: Codec<'append'> = {
   toWire: ({ prevIndex, prevTerm, entries, commitIndex }) => ({
     prevIndex: `${prevIndex}`,
     prevTerm: `${prevTerm}`,
@@ -41,52 +30,50 @@ const append: Codec<Bodies['append']> = {
     commitIndex: `${commitIndex}`,
   }),
   fromWire: (wire) => ({
-    prevIndex: int64(wire, 'prevIndex'),
-    prevTerm: int64(wire, 'prevTerm'),
-    entries: list(wire, 'entries', (element) => entryFromWire(objectElement(element))),
-    commitIndex: int64(wire, 'commitIndex'),
+    prevIndex: BigInt(wire.prevIndex),
+    prevTerm: BigInt(wire.prevTerm),
+    entries: wire.entries.map(entryFromWire),
+    commitIndex: BigInt(wire.commitIndex),
   }),
 }
 
-const appendReply: Codec<Bodies['appendReply']> = {
+const appendReply: Codec<'appendReply'> = {
   toWire: ({ matchIndex, rejected, isRecovering, recoveries }) => ({
     matchIndex: `${matchIndex}`,
-    ...(rejected === undefined ? {} : { rejected: rejectionToWire(rejected) }),
+    ...(rejected && { rejected: rejectionToWire(rejected) }),
     isRecovering,
     recoveries,
   }),
   fromWire(wire) {
-    const rejected = optional(wire, 'rejected')
+    const rejected = wire.rejected
     return {
-      matchIndex: int64(wire, 'matchIndex'),
-      ...(rejected === undefined ? {} : { rejected: rejectionFromWire(rejected) }),
-      isRecovering: bool(wire, 'isRecovering'),
-      recoveries: int(wire, 'recoveries'),
+      matchIndex: BigInt(wire.matchIndex),
+      ...(rejected && { rejected: rejectionFromWire(rejected) }),
+      isRecovering: wire.isRecovering,
+      recoveries: wire.recoveries,
     }
   },
 }
 
-const heartbeat: Codec<Bodies['heartbeat']> = {
+const heartbeat: Codec<'heartbeat'> = {
   toWire: ({ commitIndex, round, recoverTo }) => ({
     commitIndex: `${commitIndex}`,
     round: `${round}`,
-    ...(recoverTo === undefined
-      ? {}
-      : { recoverTo: { recoveries: recoverTo.recoveries, index: `${recoverTo.index}` } }),
+    ...(recoverTo && {
+      recoverTo: { recoveries: recoverTo.recoveries, index: `${recoverTo.index}` },
+    }),
   }),
   fromWire(wire) {
-    const to = optional(wire, 'recoverTo')
+    const to = wire.recoverTo
     return {
-      commitIndex: int64(wire, 'commitIndex'),
-      round: safeInt64(wire, 'round'),
-      ...(to === undefined
-        ? {}
-        : { recoverTo: { recoveries: int(to, 'recoveries'), index: int64(to, 'index') } }),
+      commitIndex: BigInt(wire.commitIndex),
+      round: safeInteger(wire.round, 'round'),
+      ...(to && { recoverTo: { recoveries: to.recoveries, index: BigInt(to.index) } }),
     }
   },
 }
 
-const snapshot: Codec<Bodies['snapshot']> = {
+const snapshot: Codec<'snapshot'> = {
   toWire: ({ snapshot: position, offset, data, crc, isLast }) => ({
     snapshot: positionToWire(position),
     offset: `${offset}`,
@@ -95,15 +82,15 @@ const snapshot: Codec<Bodies['snapshot']> = {
     isLast,
   }),
   fromWire: (wire) => ({
-    snapshot: positionFromWire(nested(wire, 'snapshot')),
-    offset: safeInt64(wire, 'offset'),
-    data: bytes(wire, 'data'),
-    crc: int(wire, 'crc'),
-    isLast: bool(wire, 'isLast'),
+    snapshot: positionFromWire(required(wire.snapshot, 'snapshot')),
+    offset: safeInteger(wire.offset, 'offset'),
+    data: wire.data,
+    crc: wire.crc,
+    isLast: wire.isLast,
   }),
 }
 
-const codecs: { readonly [T in MessageType]: Codec<Bodies[T]> } = {
+const codecs: { readonly [T in MessageType]: Codec<T> } = {
   preVote: lastEntry,
   preVoteReply: vote,
   vote: lastEntry,
@@ -113,40 +100,41 @@ const codecs: { readonly [T in MessageType]: Codec<Bodies[T]> } = {
   heartbeat,
   heartbeatReply: {
     toWire: ({ round }) => ({ round: `${round}` }),
-    fromWire: (wire) => ({ round: safeInt64(wire, 'round') }),
+    fromWire: (wire) => ({ round: safeInteger(wire.round, 'round') }),
   },
   snapshot,
   snapshotReply: {
     toWire: ({ index, nextOffset }) => ({ index: `${index}`, nextOffset: `${nextOffset}` }),
     fromWire: (wire) => ({
-      index: int64(wire, 'index'),
-      nextOffset: safeInt64(wire, 'nextOffset'),
+      index: BigInt(wire.index),
+      nextOffset: safeInteger(wire.nextOffset, 'nextOffset'),
     }),
   },
   timeoutNow: empty,
   observe: empty,
   redirect: {
     toWire: ({ leader }) => ({ leader }),
-    fromWire: (wire) => ({ leader: text(wire, 'leader') }),
+    fromWire: (wire) => ({ leader: wire.leader }),
   },
 }
 const types = Object.keys(codecs) as MessageType[]
 
-export function raftToWire(message: Message): object {
+export function raftToWire(message: Message): proto.RaftMessage {
   const { from, to, term, type } = message
-  const codec = codecs[type] as Codec<Message>
+  const codec = codecs[type] as Codec<MessageType>
   return { from, to, term: `${term}`, [type]: codec.toWire(message) }
 }
 
 /** Throws DecodeError if the message is malformed. */
-export function raftFromWire(wire: object): Message {
-  const type = types.find((candidate) => optional(wire, candidate) !== undefined)
+export function raftFromWire(wire: proto.RaftMessage): Message {
+  const type = types.find((candidate) => wire[candidate] !== undefined)
   if (type === undefined) throw new DecodeError('Raft message has no body of a known type')
-  const envelope = { from: text(wire, 'from'), to: text(wire, 'to'), term: int64(wire, 'term') }
-  return { ...envelope, type, ...codecs[type].fromWire(nested(wire, type)) } as Message
+  const envelope = { from: wire.from, to: wire.to, term: BigInt(wire.term) }
+  const codec = codecs[type] as Codec<MessageType>
+  return { ...envelope, type, ...codec.fromWire(required(wire[type], type)) } as Message
 }
 
-function entryToWire(entry: Entry): object {
+function entryToWire(entry: Entry): proto.Entry {
   const position = { index: `${entry.index}`, term: `${entry.term}` }
   if (entry.kind === 'data') return { ...position, data: entry.payload }
   return entry.kind === 'noop'
@@ -154,37 +142,43 @@ function entryToWire(entry: Entry): object {
     : { ...position, voters: { keys: [...entry.voters] } }
 }
 
-function entryFromWire(wire: object): Entry {
-  const position = { index: int64(wire, 'index'), term: int64(wire, 'term') }
-  if (optional(wire, 'noop') !== undefined) return { ...position, kind: 'noop' }
-  const voters = optional(wire, 'voters')
-  if (voters !== undefined) return { ...position, kind: 'voters', voters: keysOf(voters) }
-  return { ...position, kind: 'data', payload: bytes(wire, 'data') }
+function entryFromWire(wire: proto.Entry): Entry {
+  const position = { index: BigInt(wire.index), term: BigInt(wire.term) }
+  if (wire.noop !== undefined) return { ...position, kind: 'noop' }
+  const voters = wire.voters
+  if (voters !== undefined) return { ...position, kind: 'voters', voters: voters.keys }
+  return { ...position, kind: 'data', payload: required(wire.data, 'data') }
 }
 
-function positionToWire({ index, term, voters }: Snapshot): object {
+function positionToWire({ index, term, voters }: Snapshot): proto.SnapshotPosition {
   return { index: `${index}`, term: `${term}`, voters: { keys: [...voters] } }
 }
 
-function positionFromWire(wire: object): Snapshot {
-  const voters = keysOf(nested(wire, 'voters'))
-  return { index: int64(wire, 'index'), term: int64(wire, 'term'), voters }
-}
-
-function keysOf(wire: object): string[] {
-  return list(wire, 'keys', textElement)
+function positionFromWire(wire: proto.SnapshotPosition): Snapshot {
+  const voters = required(wire.voters, 'voters').keys
+  return { index: BigInt(wire.index), term: BigInt(wire.term), voters }
 }
 
 type Rejection = NonNullable<Bodies['appendReply']['rejected']>
 
-function rejectionToWire({ prevIndex, hintIndex, hintTerm }: Rejection): object {
+function rejectionToWire({ prevIndex, hintIndex, hintTerm }: Rejection): proto.Rejection {
   return { prevIndex: `${prevIndex}`, hintIndex: `${hintIndex}`, hintTerm: `${hintTerm}` }
 }
 
-function rejectionFromWire(wire: object): Rejection {
+function rejectionFromWire(wire: proto.Rejection): Rejection {
   return {
-    prevIndex: int64(wire, 'prevIndex'),
-    hintIndex: int64(wire, 'hintIndex'),
-    hintTerm: int64(wire, 'hintTerm'),
+    prevIndex: BigInt(wire.prevIndex),
+    hintIndex: BigInt(wire.hintIndex),
+    hintTerm: BigInt(wire.hintTerm),
   }
+}
+
+function required<T>(value: T | null | undefined, field: string): T {
+  if (value == null) throw new DecodeError(`Raft message lacks the required field ${field}`)
+  return value
+}
+
+function safeInteger(value: string, field: string): number {
+  if (Number.isSafeInteger(Number(value))) return Number(value)
+  throw new DecodeError(`Raft message field ${field} must be a safe integer, got ${value}`)
 }
