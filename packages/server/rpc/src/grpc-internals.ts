@@ -1,4 +1,7 @@
+/** All access to private state of grpc-js. The test fails if an upgrade changes that state. */
+
 import type { ServerHttp2Stream } from 'node:http2'
+import type { Readable } from 'node:stream'
 import type { ServerInterceptingCallInterface } from '@grpc/grpc-js'
 
 /** Private call state of grpc-js. Only an unwrapped call has these fields. */
@@ -11,10 +14,34 @@ export function internalsOf(call: ServerInterceptingCallInterface): CallInternal
   return call as unknown as CallInternals
 }
 
+/** Whether a request message is incomplete. grpc-js pauses the stream when it has a whole one. */
+export function isReceivingMessage(stream: ServerHttp2Stream): boolean {
+  return !stream.isPaused() && !stream.readableEnded
+}
+
 /**
  * Ends a call with RST_STREAM. A status would queue behind the messages that are not being read.
  */
 export function resetStream(stream: ServerHttp2Stream, code: number): void {
   stream.on('error', () => {})
   stream.close(code)
+}
+
+/**
+ * Stops a paused call from reading ahead. By default grpc-js buffers 16 messages, regardless of
+ * their size.
+ */
+export function readWhenFlowing(call: Pick<Readable, '_read' | 'isPaused' | 'on'>): void {
+  const read = call._read.bind(call)
+  let isReadPending = false
+  call._read = (size) => {
+    if (call.isPaused()) isReadPending = true
+    else read(size)
+  }
+  call.on('resume', () => {
+    // The event is asynchronous, so the call may have been paused again.
+    if (!isReadPending || call.isPaused()) return
+    isReadPending = false
+    read(0)
+  })
 }

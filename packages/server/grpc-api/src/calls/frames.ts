@@ -1,6 +1,6 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js'
 import { isError, type Result } from '@naru/model'
-import { readWhenFlowing } from './read-when-flowing.ts'
+import { readWhenFlowing } from '@naru/rpc'
 
 type Next<T> = IteratorResult<T, undefined>
 const end = { done: true, value: undefined } as const

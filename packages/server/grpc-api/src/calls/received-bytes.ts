@@ -6,7 +6,7 @@ import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js'
 import type { MemoryHolder, MemoryKind, MemoryLease, MemoryPool, Random } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
-import { internalsOf, resetStream } from '@naru/rpc'
+import { internalsOf, isReceivingMessage, resetStream } from '@naru/rpc'
 import { statusWithDetails } from './call-status.ts'
 
 /** Smaller messages are not charged, so they always get through. */
@@ -99,10 +99,8 @@ class ReceivedMessage implements MemoryHolder<MemoryKind> {
     this.#unwatch = memory.watch(this)
   }
 
-  /** grpc-js pauses the stream when a message is complete. */
   get isIncomplete(): boolean {
-    const { stream } = this.#sender
-    return !stream.isPaused() && !stream.readableEnded
+    return isReceivingMessage(this.#sender.stream)
   }
 
   heldBytes(kind: MemoryKind): number {

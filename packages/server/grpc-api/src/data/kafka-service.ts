@@ -2,8 +2,8 @@
 import { status } from '@grpc/grpc-js'
 import type { Address, ByteSocket } from '@naru/base'
 import { MessageSocket } from '@naru/platform'
+import { readWhenFlowing } from '@naru/rpc'
 import { callMetadata } from '../calls/call-status.ts'
-import { readWhenFlowing } from '../calls/read-when-flowing.ts'
 import type { Service } from '../calls/service.ts'
 
 export function kafkaService(
