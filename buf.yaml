@@ -5,6 +5,8 @@ lint:
   use:
     - STANDARD
     - COMMENTS
+  ignore:
+    - proto/google
 breaking:
   use:
     - FILE

@@ -20,6 +20,6 @@ export function descriptors(): Buffer {
   return Buffer.concat([
     build('--path', 'proto/naru/admin', '--path', 'proto/naru/v1'),
     build('node_modules/grpc-health-check/proto', '--exclude-source-info'),
-    build('packages/server/grpc-api/proto', '--exclude-source-info'),
+    build('--path', 'proto/google/rpc/error_details.proto', '--exclude-source-info'),
   ])
 }

@@ -1,6 +1,12 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { loadSync, type MethodDefinition, type PackageDefinition } from '@grpc/proto-loader'
+import {
+  loadSync,
+  type MessageTypeDefinition,
+  type MethodDefinition,
+  type PackageDefinition,
+} from '@grpc/proto-loader'
+import type * as google from './generated/google.ts'
 import { type Services, serviceFiles } from './generated/services.ts'
 import type { RequestOf, ResponseOf, ServiceName } from './service-types.ts'
 
@@ -14,13 +20,17 @@ export const protoDirectory: string = fileURLToPath(
 /** Must match the generator flags in dev/proto-types.ts. */
 const options = { includeDirs: [protoDirectory], longs: String, enums: String, defaults: true }
 
-const cache = new Map<ServiceName, PackageDefinition>()
+const cache = new Map<string, PackageDefinition>()
+
+function load(file: string): PackageDefinition {
+  const definitions = cache.get(file) ?? loadSync(file, options)
+  cache.set(file, definitions)
+  return definitions
+}
 
 /** Returns everything that the file of a service defines or imports, by fully qualified name. */
 export function loadDefinitions(service: ServiceName): PackageDefinition {
-  const definitions = cache.get(service) ?? loadSync(serviceFiles[service], options)
-  cache.set(service, definitions)
-  return definitions
+  return load(serviceFiles[service])
 }
 
 type ServiceDefinition<S extends ServiceName> = {
@@ -30,4 +40,25 @@ type ServiceDefinition<S extends ServiceName> = {
 /** Returns the path and codecs of each method of a service. */
 export function loadService<S extends ServiceName>(service: S): ServiceDefinition<S> {
   return loadDefinitions(service)[service] as ServiceDefinition<S>
+}
+
+interface StatusMessages {
+  Status: google.Status
+  BadRequest: google.BadRequest
+  ErrorInfo: google.ErrorInfo
+  Help: google.Help
+  RequestInfo: google.RequestInfo
+  RetryInfo: google.RetryInfo
+}
+
+/** Returns the codec of `google.rpc.Status` or of one of its error details. */
+export function loadStatusCodec<Name extends keyof StatusMessages>(name: Name) {
+  type Message = StatusMessages[Name]
+  const definitions = load(`google/rpc/${name === 'Status' ? 'status' : 'error_details'}.proto`)
+  return definitions[`google.rpc.${name}`] as MessageTypeDefinition<Message, Message>
+}
+
+/** Returns the encoded `FileDescriptorSet` of the public services, for server reflection. */
+export function readDescriptorSet(): Buffer {
+  return readFileSync(`${protoDirectory}/descriptors.binpb`)
 }

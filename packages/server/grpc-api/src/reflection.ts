@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import type {
   Server,
   ServerDuplexStream,
@@ -6,13 +5,8 @@ import type {
   UntypedServiceImplementation,
 } from '@grpc/grpc-js'
 import { ReflectionService } from '@grpc/reflection'
-import { ByteReader } from '@naru/base'
-import { protoDirectory } from '@naru/proto'
-
-const descriptorSet = `${protoDirectory}/descriptors.binpb`
-
-/** Tag of the only field of `google.protobuf.FileDescriptorSet` (1, length-delimited). */
-const fileTag = 0x0a
+import { readDescriptorSet } from '@naru/proto'
+import protobuf from 'protobufjs/minimal.js'
 
 const method = 'ServerReflectionInfo'
 
@@ -48,12 +42,9 @@ function versionsOf(service: ReflectionService): Version[] {
 }
 
 function fullService(): ReflectionService {
-  const fileDescriptorProtos: Buffer[] = []
-  const reader = new ByteReader(readFileSync(descriptorSet))
-  while (reader.remaining > 0) {
-    if (reader.int8() !== fileTag)
-      throw new Error('proto/descriptors.binpb is not a FileDescriptorSet')
-    fileDescriptorProtos.push(reader.bytes(reader.unsignedVarint()))
-  }
+  const fileDescriptorProtos: Uint8Array[] = []
+  const reader = protobuf.Reader.create(readDescriptorSet())
+  // A FileDescriptorSet has a single repeated field, whose elements are needed still encoded.
+  while (reader.pos < reader.len) fileDescriptorProtos.push(reader.skip().bytes())
   return new ReflectionService({ '': { fileDescriptorProtos } as never })
 }

@@ -1,6 +1,6 @@
-import { fileURLToPath } from 'node:url'
 import { fromJSON, loadSync, type MessageTypeDefinition } from '@grpc/proto-loader'
 import { kafkaErrors } from '@naru/model'
+import { protoDirectory } from '@naru/proto'
 import { describe, expect, it } from 'vitest'
 import { statusOf } from './error-map.ts'
 import { type StatusCodeName, statusCodes } from './status-codes.ts'
@@ -91,7 +91,7 @@ describe('encoded status details', () => {
     // The definitions that clients get through reflection.
     ...loadSync('google/rpc/error_details.proto', {
       ...options,
-      includeDirs: [fileURLToPath(new URL('../../proto', import.meta.url))],
+      includeDirs: [protoDirectory],
     }),
   }
   const decode = (type: string, bytes: Buffer) =>

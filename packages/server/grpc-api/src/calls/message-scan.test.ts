@@ -26,11 +26,23 @@ it('counts strings, nested messages and packed numbers', () => {
   expect(elementsIn(Consume, { start: { processingTimeout: { seconds: 1 }, group: 'g' } })).toBe(3)
 })
 
-it('terminates on arbitrary bytes', () => {
-  const shape = shapeOf(definitions, 'naru.v1.ConsumeRequest')
+it('rejects elements that a wrong wire type would hide from the count', () => {
+  const { requestDeserialize } = withValidatingDecoder(Consume!, definitions)
+  // start { topics: '' }, with topics tagged as a varint.
+  expect(requestDeserialize(Buffer.from([0x0a, 2, 0x10, 0]))).toMatchObject({
+    name: 'INVALID_REQUEST',
+  })
+})
+
+it('scans maps with numeric keys and values', () => {
+  expect(elementsIn(Tail, { nextOffsets: { 1: 5, 2: 6 } })).toBe(2)
+})
+
+it('decodes or rejects arbitrary bytes', () => {
+  const { requestDeserialize } = withValidatingDecoder(Consume!, definitions)
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
-      expect(countElements(Buffer.from(bytes), shape)).toBeGreaterThanOrEqual(0)
+      expect(requestDeserialize(Buffer.from(bytes))).toBeTypeOf('object')
     }),
   )
 })

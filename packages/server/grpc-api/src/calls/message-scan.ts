@@ -1,6 +1,8 @@
 /** Inspects an encoded protobuf message without decoding it. */
 import { isUtf8 } from 'node:buffer'
 import type { MessageTypeDefinition, PackageDefinition } from '@grpc/proto-loader'
+import { DecodeError } from '@naru/base'
+import protobuf from 'protobufjs/minimal.js'
 
 /** A message's fields by number. Omits `bytes` fields, which decode to one value at any size. */
 export type Shape = ReadonlyMap<number, FieldShape>
@@ -34,7 +36,8 @@ export function shapeOf(definitions: PackageDefinition, typeName: string): Shape
   const { field: fields, nestedType: nested } = type as Descriptor
   const packagePrefix = typeName.slice(0, typeName.lastIndexOf('.') + 1)
   const inner = (name: string): Shape => {
-    if (nested.some((nestedType) => nestedType.name === name)) return mapEntry
+    const mapEntry = nested.find((nestedType) => nestedType.name === name)
+    if (mapEntry !== undefined) return shapeOfFields(mapEntry.field)
     return shapeOf(definitions, packagePrefix + name in definitions ? packagePrefix + name : name)
   }
   const fieldShapeOf = ({
@@ -46,82 +49,75 @@ export function shapeOf(definitions: PackageDefinition, typeName: string): Shape
       kind === 'TYPE_MESSAGE' ? inner(fieldTypeName) : kind === 'TYPE_STRING' ? 'text' : 'numbers'
     return { name: name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`), decodesTo }
   }
-  const elements = fields.filter(({ type: kind }) => kind !== 'TYPE_BYTES')
-  return new Map(elements.map((field) => [field.number, fieldShapeOf(field)]))
+  const shapeOfFields = (all: readonly FieldDescriptor[]): Shape => {
+    const elements = all.filter(({ type: kind }) => kind !== 'TYPE_BYTES')
+    return new Map(elements.map((field) => [field.number, fieldShapeOf(field)]))
+  }
+  return shapeOfFields(fields)
 }
-
-/** An entry of `map<string, string>`, the only map type in the API. */
-const mapEntry: Shape = new Map([
-  [1, { name: 'key', decodesTo: 'text' }],
-  [2, { name: 'value', decodesTo: 'text' }],
-])
 
 /**
  * Estimates the decoded size of a message by counting strings, nested messages and packed numbers.
  * An empty record is 2 bytes on the wire but about 200 on the heap, so decoding a 16 MB message
- * could block the broker for seconds and exhaust its memory. The count is arbitrary for malformed
- * input, which the decoder then rejects.
+ * could block the broker for seconds and exhaust its memory. Throws on malformed input.
  */
-export function countElements(bytes: Buffer, shape: Shape, from = 0, to = bytes.length): number {
+export function countElements(bytes: Buffer, shape: Shape): number {
   let elements = 0
-  forEachField(bytes, { shape, from, to }, ({ decodesTo }, start, end) => {
-    if (decodesTo === 'numbers') elements += end - start
-    else elements += decodesTo === 'text' ? 1 : 1 + countElements(bytes, decodesTo, start, end)
+  scan(protobuf.Reader.create(bytes), shape, '', ({ decodesTo }, start, end) => {
+    elements += decodesTo === 'numbers' ? end - start : 1
   })
   return elements
 }
 
-/** Returns the `google.rpc.BadRequest` field path of the first string that is not valid UTF-8. */
-export function findInvalidUtf8(
-  bytes: Buffer,
-  shape: Shape,
-  from = 0,
-  to = bytes.length,
-): string | undefined {
-  let invalidPath: string | undefined
-  forEachField(bytes, { shape, from, to }, ({ name, decodesTo }, start, end) => {
-    if (invalidPath !== undefined || decodesTo === 'numbers') return
-    if (decodesTo === 'text') invalidPath = isUtf8(bytes.subarray(start, end)) ? undefined : name
-    else {
-      const inner = findInvalidUtf8(bytes, decodesTo, start, end)
-      if (inner !== undefined) invalidPath = `${name}.${inner}`
-    }
+/**
+ * Returns the `google.rpc.BadRequest` field path of the first string that is not valid UTF-8.
+ * Throws on malformed input.
+ */
+export function findInvalidUtf8(bytes: Buffer, shape: Shape): string | undefined {
+  let path: string | undefined
+  scan(protobuf.Reader.create(bytes), shape, '', ({ name, decodesTo }, start, end, prefix) => {
+    if (decodesTo === 'text' && !isUtf8(bytes.subarray(start, end))) path ??= prefix + name
   })
-  return invalidPath
+  return path
 }
 
-interface Section {
-  readonly shape: Shape
-  readonly from: number
-  readonly to: number
-}
+const varint = 0
+const lengthDelimited = 2
 
-/** Visits each length-delimited field with the byte range of its payload. */
-function forEachField(
-  bytes: Buffer,
-  { shape, from, to }: Section,
-  visit: (field: FieldShape, start: number, end: number) => void,
+/** Visits each length-delimited field, at any depth, with the byte range of its payload. */
+function scan(
+  reader: protobuf.Reader,
+  shape: Shape,
+  prefix: string,
+  visit: (field: FieldShape, start: number, end: number, prefix: string) => void,
+  end = reader.len,
 ): void {
-  let position = from
-  const varint = () => {
-    let value = 0
-    for (let factor = 1; ; factor *= 0x80) {
-      const byte = bytes[position++] ?? 0
-      value += (byte & 0x7f) * factor
-      if (byte < 0x80) return value
+  while (reader.pos < end) {
+    const tag = readUint32(reader)
+    const wireType = tag & 7
+    const field = shape.get(tag >>> 3)
+    if (wireType !== lengthDelimited) {
+      // The decoder ignores the wire type of a known field, so it would read uncounted elements.
+      if (field !== undefined && (field.decodesTo !== 'numbers' || wireType !== varint)) {
+        throw new DecodeError(`Field ${prefix}${field.name} has unexpected wire type ${wireType}`)
+      }
+      reader.skipType(wireType)
+      continue
     }
-  }
-  while (position < to) {
-    const tag = varint()
-    const wireType = tag % 8
-    if (wireType === 0) varint()
-    else if (wireType === 1) position += 8
-    else if (wireType === 5) position += 4
-    else if (wireType === 2) {
-      const length = varint()
-      const field = shape.get(Math.floor(tag / 8))
-      if (field !== undefined) visit(field, position, Math.min(to, position + length))
-      position += length
+    const fieldEnd = readUint32(reader) + reader.pos
+    if (fieldEnd > end) throw new DecodeError(`Field ${tag >>> 3} extends past its message`)
+    if (field !== undefined) visit(field, reader.pos, fieldEnd, prefix)
+    if (typeof field?.decodesTo === 'object') {
+      scan(reader, field.decodesTo, `${prefix}${field.name}.`, visit, fieldEnd)
     }
+    reader.pos = fieldEnd
   }
+}
+
+/** Rejects overlong varints, because decoders disagree on where they end. */
+function readUint32(reader: protobuf.Reader): number {
+  const start = reader.pos
+  const value = reader.uint32()
+  if (reader.pos - start > 5) throw new DecodeError(`Varint at byte ${start} exceeds 5 bytes`)
+  return value
 }

@@ -20,6 +20,11 @@ export function withValidatingDecoder(
   const { requestDeserialize, requestType, path } = method
   const type = `${path.slice(1, path.lastIndexOf('.'))}.${(requestType.type as { name: string }).name}`
   const shape = shapeOf(definitions, type)
+  const malformed = () => malformedRequest(`The request is not a valid ${type}`)
+  const validateUtf8 = (bytes: Buffer) => {
+    const field = findInvalidUtf8(bytes, shape)
+    return field === undefined ? undefined : invalidField(field, `${field} is not valid UTF-8`)
+  }
   const read = (bytes: Buffer): object => {
     // Each element occupies at least two bytes.
     if (bytes.length > 2 * maxElements && countElements(bytes, shape) > maxElements) {
@@ -30,15 +35,22 @@ export function withValidatingDecoder(
     try {
       const decoded = decode?.(bytes)
       if (decoded !== undefined) return decoded
-      // protobufjs substitutes invalid UTF-8 sequences, which could silently change a topic name.
-      if (findInvalidUtf8(bytes, shape) === undefined) return requestDeserialize(bytes)
-    } catch {}
-    const field = findInvalidUtf8(bytes, shape)
-    return field === undefined
-      ? malformedRequest(`The request is not a valid ${type}`)
-      : invalidField(field, `${field} is not valid UTF-8`)
+    } catch {
+      return validateUtf8(bytes) ?? malformed()
+    }
+    // protobufjs substitutes invalid UTF-8 sequences, which could silently change a topic name.
+    return validateUtf8(bytes) ?? requestDeserialize(bytes)
   }
-  return { ...method, requestDeserialize: read }
+  return {
+    ...method,
+    requestDeserialize(bytes) {
+      try {
+        return read(bytes)
+      } catch {
+        return malformed()
+      }
+    },
+  }
 }
 
 function malformedRequest(message: string): KafkaError {
