@@ -73,3 +73,20 @@ it.each<[string, object, string]>([
   bytes.write('\xc3(', bytes.indexOf('text'), 'latin1')
   expect(read(bytes)).toMatchObject({ name: 'INVALID_REQUEST', details: { field } })
 })
+
+it('counts unpacked numbers', () => {
+  const shape = shapeOf(definitions, 'naru.v1.TailRequest')
+  expect(countElements(Buffer.from('100010001000', 'hex'), shape)).toBe(3)
+})
+
+it.each([
+  ['a number with the wire type of a message', '2a00'],
+  ['an overlong tag', '9a808080800000'],
+  ['a 32-bit varint of six bytes', '10808080808000'],
+  ['a packed varint that overruns its field', '120180'],
+  ['a field that overruns its message', '1a020a7f'],
+  ['a group', '7b7c'],
+])('does not let elements hide behind %s', (_, hex) => {
+  const shape = shapeOf(definitions, 'naru.v1.TailRequest')
+  expect(() => countElements(Buffer.from(hex, 'hex'), shape)).toThrow()
+})

@@ -4,14 +4,15 @@ import type { MessageTypeDefinition, PackageDefinition } from '@grpc/proto-loade
 import { DecodeError } from '@naru/base'
 import protobuf from 'protobufjs/minimal.js'
 
-/** A message's fields by number. Omits `bytes` fields, which decode to one value at any size. */
+/** A message's fields by number. */
 export type Shape = ReadonlyMap<number, FieldShape>
 
 interface FieldShape {
   /** The name in the .proto file. */
   readonly name: string
   /** Numeric fields may be packed. */
-  readonly decodesTo: 'text' | 'numbers' | Shape
+  readonly decodesTo: 'text' | 'bytes' | 'varint32' | 'varint64' | Shape
+  readonly isRepeated: boolean
 }
 
 interface Descriptor {
@@ -26,6 +27,7 @@ interface FieldDescriptor {
   readonly name: string
   readonly number: number
   readonly type: string
+  readonly label: string
   /** As written in the .proto file, so usually unqualified. */
   readonly typeName: string
 }
@@ -42,29 +44,42 @@ export function shapeOf(definitions: PackageDefinition, typeName: string): Shape
   }
   const fieldShapeOf = ({
     name,
+    label,
     type: kind,
     typeName: fieldTypeName,
   }: FieldDescriptor): FieldShape => {
-    const decodesTo =
-      kind === 'TYPE_MESSAGE' ? inner(fieldTypeName) : kind === 'TYPE_STRING' ? 'text' : 'numbers'
-    return { name: name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`), decodesTo }
+    const decodesTo = kind === 'TYPE_MESSAGE' ? inner(fieldTypeName) : scalarOf(kind)
+    return {
+      name: name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+      decodesTo,
+      isRepeated: label === 'LABEL_REPEATED',
+    }
   }
-  const shapeOfFields = (all: readonly FieldDescriptor[]): Shape => {
-    const elements = all.filter(({ type: kind }) => kind !== 'TYPE_BYTES')
-    return new Map(elements.map((field) => [field.number, fieldShapeOf(field)]))
-  }
+  const shapeOfFields = (all: readonly FieldDescriptor[]): Shape =>
+    new Map(all.map((field) => [field.number, fieldShapeOf(field)]))
   return shapeOfFields(fields)
 }
 
+/** Requests have no fixed-width numbers. */
+function scalarOf(type: string): FieldShape['decodesTo'] {
+  if (type === 'TYPE_STRING') return 'text'
+  if (type === 'TYPE_BYTES') return 'bytes'
+  return type.endsWith('64') ? 'varint64' : 'varint32'
+}
+
+function isNumeric(type: FieldShape['decodesTo']): boolean {
+  return type === 'varint32' || type === 'varint64'
+}
+
 /**
- * Estimates the decoded size of a message by counting strings, nested messages and packed numbers.
+ * Estimates the decoded size of a message by counting strings, nested messages and list items.
  * An empty record is 2 bytes on the wire but about 200 on the heap, so decoding a 16 MB message
  * could block the broker for seconds and exhaust its memory. Throws on malformed input.
  */
 export function countElements(bytes: Buffer, shape: Shape): number {
   let elements = 0
   scan(protobuf.Reader.create(bytes), shape, '', ({ decodesTo }, start, end) => {
-    elements += decodesTo === 'numbers' ? end - start : 1
+    elements += isNumeric(decodesTo) ? end - start : 1
   })
   return elements
 }
@@ -83,8 +98,9 @@ export function findInvalidUtf8(bytes: Buffer, shape: Shape): string | undefined
 
 const varint = 0
 const lengthDelimited = 2
+const startGroup = 3
 
-/** Visits each length-delimited field, at any depth, with the byte range of its payload. */
+/** Visits each string, message and repeated field, at any depth, with the range of its payload. */
 function scan(
   reader: protobuf.Reader,
   shape: Shape,
@@ -96,22 +112,52 @@ function scan(
     const tag = readUint32(reader)
     const wireType = tag & 7
     const field = shape.get(tag >>> 3)
-    if (wireType !== lengthDelimited) {
-      // The decoder ignores the wire type of a known field, so it would read uncounted elements.
-      if (field !== undefined && (field.decodesTo !== 'numbers' || wireType !== varint)) {
-        throw new DecodeError(`Field ${prefix}${field.name} has unexpected wire type ${wireType}`)
-      }
-      reader.skipType(wireType)
-      continue
-    }
-    const fieldEnd = readUint32(reader) + reader.pos
+    const start = skipPayload(reader, wireType)
+    const fieldEnd = reader.pos
     if (fieldEnd > end) throw new DecodeError(`Field ${tag >>> 3} extends past its message`)
-    if (field !== undefined) visit(field, reader.pos, fieldEnd, prefix)
-    if (typeof field?.decodesTo === 'object') {
-      scan(reader, field.decodesTo, `${prefix}${field.name}.`, visit, fieldEnd)
+    if (field === undefined) continue
+    const { name, decodesTo, isRepeated } = field
+    if (!isEncodingOf(field, wireType, reader, start)) {
+      throw new DecodeError(`Field ${prefix}${name} is malformed (wire type ${wireType})`)
     }
-    reader.pos = fieldEnd
+    if (typeof decodesTo === 'object') {
+      visit(field, start, fieldEnd, prefix)
+      reader.pos = start
+      scan(reader, decodesTo, `${prefix}${name}.`, visit, fieldEnd)
+    } else if (isRepeated || decodesTo === 'text') visit(field, start, fieldEnd, prefix)
   }
+}
+
+/** Returns where the payload starts. */
+function skipPayload(reader: protobuf.Reader, wireType: number): number {
+  if (wireType === startGroup) throw new DecodeError('proto3 has no groups')
+  const length = wireType === lengthDelimited ? readUint32(reader) : undefined
+  const start = reader.pos
+  if (length === undefined) reader.skipType(wireType)
+  else reader.pos += length
+  return start
+}
+
+/**
+ * The decoder ignores the wire type of a known field, and assumes that a 32-bit varint of more than
+ * five bytes has ten. Either would let it read uncounted elements.
+ */
+function isEncodingOf(
+  { decodesTo, isRepeated }: FieldShape,
+  wireType: number,
+  { buf, pos: end }: protobuf.Reader,
+  start: number,
+): boolean {
+  if (!isNumeric(decodesTo)) return wireType === lengthDelimited
+  if (wireType !== varint && !(isRepeated && wireType === lengthDelimited)) return false
+  let size = 0
+  for (let position = start; position < end; position++) {
+    size++
+    if ((buf[position] as number) >= 0x80) continue
+    if (decodesTo === 'varint32' && size > 5 && size !== 10) return false
+    size = 0
+  }
+  return size === 0
 }
 
 /** Rejects overlong varints, because decoders disagree on where they end. */
