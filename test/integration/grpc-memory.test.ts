@@ -1,4 +1,5 @@
 // gRPC readers of highly compressed records, against a broker with the smallest memory budget.
+import http2 from 'node:http2'
 import { connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
@@ -44,4 +45,23 @@ it.each(['Tail', 'Consume'])('unread %s streams are evicted and others proceed',
   using stub = new GrpcStub(broker.grpcAddress, 'ConsumerService')
   expect((await stub.call('Fetch', { topic }, 30_000))['records']).toHaveLength(1)
   for (const call of calls) call.cancel()
+})
+
+function openCall(session: http2.ClientHttp2Session, path: string) {
+  const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' }
+  return session.request(headers).on('error', () => {})
+}
+
+it('closes the connection with the most calls at the call limit', async () => {
+  const session = http2.connect(`http://${broker.grpcAddress}`, { maxSessionMemory: 100 })
+  session.on('error', () => {})
+  for (let count = 0; count <= 8_000; count++) openCall(session, '/naru.v1.ConsumerService/Tail')
+  await eventually('the limit is reached', () => /call-limit-reached/.test(broker.log) || undefined)
+  await eventually(
+    'the connection is closed',
+    () => session.closed || session.destroyed || undefined,
+  )
+  session.destroy()
+  using stub = new GrpcStub(broker.grpcAddress, 'ConsumerService')
+  expect((await stub.call('Fetch', { topic }))['records']).toHaveLength(1)
 })

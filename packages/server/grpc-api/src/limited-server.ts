@@ -3,11 +3,14 @@ import type { Socket } from 'node:net'
 import { Server, ServerCredentials } from '@grpc/grpc-js'
 import { type Clock, type Logger, type MemoryPool, type Random, TimeSlicer } from '@naru/base'
 import { withWindow } from '@naru/rpc'
+import { limitCalls } from './calls/call-limit.ts'
 import { chargeRequests } from './calls/received-bytes.ts'
 import { chargeResponses } from './calls/response-memory.ts'
 
 /** Maximum size of a request message. */
 export const maxMessageBytes = 16 << 20
+/** Open calls in addition to the consumer and producer streams. */
+const maxOtherCalls = 6_000
 /** HTTP/2 flow-control window per stream. */
 const windowBytes = 1 << 20
 
@@ -18,6 +21,8 @@ export interface LimitedServerOptions {
   readonly keepaliveMs: number
   /** `connections.max.idle.ms`: a connection without calls is closed after this time. */
   readonly maxIdleMs: number
+  /** `naru.grpc.max.streams` */
+  readonly maxStreams: number
   readonly clock: Clock
   readonly random: Random
   readonly memory: MemoryPool
@@ -33,6 +38,7 @@ export interface LimitedServer {
 export function limitedServer({
   keepaliveMs,
   maxIdleMs,
+  maxStreams,
   random,
   clock,
   memory,
@@ -46,6 +52,7 @@ export function limitedServer({
     'grpc.keepalive_timeout_ms': keepaliveMs,
     interceptors: [
       withWindow(windowBytes),
+      limitCalls(2 * maxStreams + maxOtherCalls, logger),
       chargeRequests({ memory, random, maxMessageBytes }),
       chargeResponses(memory, new TimeSlicer(clock), logger),
     ],

@@ -6,6 +6,7 @@ import type {
 } from '@grpc/grpc-js'
 import { ReflectionService } from '@grpc/reflection'
 import { readDescriptorSet } from '@naru/proto'
+import { readWhenFlowing } from '@naru/rpc'
 import protobuf from 'protobufjs/minimal.js'
 
 const method = 'ServerReflectionInfo'
@@ -20,9 +21,20 @@ export function addReflection(server: Server): void {
       [method]: (call: ServerDuplexStream<object, object>) => {
         prepared ??= versionsOf(fullService())
         const handler = prepared[index]?.implementation[method] as (stream: typeof call) => void
+        readInLockstep(call)
         handler(call)
       },
     })
+  }
+}
+
+/** The library ignores backpressure, so a request is read only once the last response is sent. */
+function readInLockstep(call: ServerDuplexStream<object, object>): void {
+  readWhenFlowing(call)
+  const write = call.write.bind(call)
+  call.write = (response: object) => {
+    call.pause()
+    return write(response, () => call.resume())
   }
 }
 
