@@ -4,6 +4,9 @@ import { maxBatchBytes } from '@naru/model'
 /** The largest message: the largest batch, plus other partitions' records and offsets. */
 export const maxReceivedBytes = maxBatchBytes + (32 << 20)
 
+/** The first message of an inbound stream, which is decoded before its sender is known. */
+export const maxHandshakeBytes = 512 << 10
+
 /** How long the peer may take to close the connection after its stream has ended. */
 export const lingerTimeoutMs = 200
 

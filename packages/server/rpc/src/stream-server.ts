@@ -18,6 +18,7 @@ import {
   TransportError,
 } from '@naru/base'
 import { GrpcStream } from './grpc-stream.ts'
+import { limitInbound } from './inbound-limits.ts'
 import { lingerTimeoutMs, maxReceivedBytes, streamLimits } from './limits.ts'
 import { withWindow } from './server-window.ts'
 import { SocketMonitor } from './socket-monitor.ts'
@@ -25,12 +26,12 @@ import type { StreamCodecs } from './stream-codecs.ts'
 
 type Call = ServerDuplexStream<Buffer, Buffer>
 
-/** A peer opens its stream as soon as it has connected. */
+/** A peer sends its first message as soon as it has connected. */
 const handshakeTimeoutMs = 10_000
 
 interface Connection {
   readonly monitor: SocketMonitor
-  hasStream: boolean
+  isEstablished: boolean
 }
 
 /**
@@ -49,7 +50,10 @@ export class StreamServer implements MessageServer {
     'grpc.max_receive_message_length': maxReceivedBytes,
     'grpc.max_concurrent_streams': 1,
     'grpc.enable_channelz': 0,
-    interceptors: [withWindow(streamLimits.peer.windowBytes)],
+    interceptors: [
+      withWindow(streamLimits.peer.windowBytes),
+      limitInbound(maxReceivedBytes, (peer) => this.#connections.get(peer)?.monitor.destroy()),
+    ],
   })
   readonly #injector: ConnectionInjector
   /** Keyed by remote address and port. */
@@ -95,12 +99,12 @@ export class StreamServer implements MessageServer {
   #handleConnection(socket: net.Socket): void {
     const peer = `${socket.remoteAddress}:${socket.remotePort}`
     const monitor = new SocketMonitor()
-    const connection = { monitor, hasStream: false }
-    if (!admitSocket(this.#quota, socket, () => connection.hasStream)) return
+    const connection = { monitor, isEstablished: false }
+    if (!admitSocket(this.#quota, socket, () => connection.isEstablished)) return
     monitor.watch(socket)
     this.#connections.set(peer, connection)
     const handshake = this.#clock.setTimer(handshakeTimeoutMs, () => {
-      if (!connection.hasStream) monitor.destroy()
+      if (!connection.isEstablished) monitor.destroy()
     })
     monitor.onClose(() => {
       handshake.cancel()
@@ -115,7 +119,6 @@ export class StreamServer implements MessageServer {
       call.emit('error', { code: status.UNAVAILABLE, details: 'stopping' })
       return
     }
-    connection.hasStream = true
     const { monitor } = connection
     call.sendMetadata(new Metadata())
     const stream = new GrpcStream({
@@ -136,6 +139,9 @@ export class StreamServer implements MessageServer {
     this.#streams.add(stream)
     call.on('cancelled', () => stream.close(monitor.isClosedByPeer ? 'refused' : 'lost'))
     this.#accept(stream, service)
+    call.once('data', () => {
+      connection.isEstablished = true
+    })
   }
 
   async close(): Promise<void> {
