@@ -214,3 +214,11 @@ it('accepts added and renamed directories', async () => {
   fs.renameSync(pathOf('b'), pathOf('renamed'))
   await withBroker(logDirs('a', 'added', 'renamed'), expectAllRecords)
 })
+
+it('rejects a log that was moved to another log directory, but ignores a copy', async () => {
+  const name = `orders-${partitionIn('a')}`
+  fs.renameSync(pathOf(`a/${name}`), pathOf(`b/${name}`))
+  await expectRejection({}, 'DIRECTORY_MISSING', `was moved to ${pathOf(`b/${name}`)}`)
+  fs.cpSync(pathOf(`b/${name}`), pathOf(`a/${name}`), { recursive: true })
+  await withBroker({}, expectAllRecords)
+})

@@ -1,6 +1,6 @@
 import { type FileSystem, type Logger, type Random, randomId } from '@naru/base'
 import { assertUnlocked, lockDirectory } from '@naru/consensus'
-import { readFileIfPresent, replaceFile } from '@naru/log'
+import { findMovedLogs, readFileIfPresent, replaceFile } from '@naru/log'
 import type { BrokerImage } from '@naru/metadata'
 import { listOf } from '@naru/model'
 import type { BrokerConfig } from '../config/config.ts'
@@ -13,7 +13,7 @@ import {
   metaPropertiesName,
 } from './directory-files.ts'
 import { type InspectedDirectory, inspectDirectories, isDiskFailure } from './inspection.ts'
-import { type Expectations, validateDirectories } from './validation.ts'
+import { DirectoryValidationError, type Expectations, validateDirectories } from './validation.ts'
 
 interface StorageOptions {
   readonly config: BrokerConfig
@@ -31,6 +31,14 @@ export async function checkStorage({
   const directories = await inspectDirectories(fileSystem, config)
   for (const { path } of directories) await assertUnlocked(fileSystem, path)
   validateDirectories(directories, expectationsOf(config))
+  const [moved] = await findMovedLogs(fileSystem, config.logDirs)
+  if (moved !== undefined) {
+    throw new DirectoryValidationError(
+      'DIRECTORY_MISSING',
+      `${moved.from} was moved to ${moved.to}`,
+      'Move it back: its latest records may be in the journal of the original log directory',
+    )
+  }
   return directories
 }
 
