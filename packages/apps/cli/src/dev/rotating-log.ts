@@ -1,4 +1,4 @@
-import { appendFileSync, renameSync, statSync } from 'node:fs'
+import { appendFileSync, lstatSync, renameSync } from 'node:fs'
 import { warn } from '../output/style.ts'
 
 /**
@@ -19,8 +19,10 @@ export class RotatingLog {
   write(text: string): void {
     const { path } = this
     try {
-      const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0
-      if (size >= this.#maxBytes) renameSync(path, `${path}.1`)
+      const entry = lstatSync(path, { throwIfNoEntry: false })
+      // Writing through a link would modify another file, so a link is rotated away.
+      const isLink = entry?.isSymbolicLink() || (entry?.isFile() && entry.nlink > 1)
+      if (isLink || (entry?.size ?? 0) >= this.#maxBytes) renameSync(path, `${path}.1`)
       appendFileSync(path, text)
     } catch (error) {
       if (!this.#hasWarned) warn(`Cannot write ${path}: ${(error as NodeJS.ErrnoException).code}`)

@@ -46,10 +46,10 @@ export class Ballast {
     return this.#shrinking
   }
 
-  /** A symbolic link at the ballast path points to data that the broker does not own. */
+  /** A link at the ballast path, symbolic or hard, shares data that the broker does not own. */
   async #isForeign(): Promise<boolean> {
     const status = await this.#fileSystem.lstat(this.#path)
-    return status !== undefined && status.kind !== 'file'
+    return status !== undefined && (status.kind !== 'file' || status.linkCount > 1)
   }
 
   async #shrink(): Promise<boolean> {
