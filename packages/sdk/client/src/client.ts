@@ -21,9 +21,14 @@ import type { TopicPartition } from './partition-views.ts'
 import { Producer, type ProducerOptions } from './producer.ts'
 import type { TopicView } from './topic-view.ts'
 
-/** A client of one cluster. `await using` closes its connections. */
+/** A client of one cluster. `await using` closes it. */
 export class Client implements AsyncDisposable {
   readonly #cluster: Cluster
+  /** Weak, because an idle producer need not be closed. */
+  readonly #producers = new Set<WeakRef<Producer>>()
+  readonly #finalizer = new FinalizationRegistry<WeakRef<Producer>>((reference) =>
+    this.#producers.delete(reference),
+  )
   #admin: Admin | undefined
 
   constructor(cluster: Cluster) {
@@ -36,7 +41,11 @@ export class Client implements AsyncDisposable {
   }
 
   producer(options: ProducerOptions = {}): Producer {
-    return new Producer(this.#cluster, options)
+    const producer = new Producer(this.#cluster, options)
+    const reference = new WeakRef(producer)
+    this.#producers.add(reference)
+    this.#finalizer.register(producer, reference)
+    return producer
   }
 
   /** Consumes a topic without a group, until the caller stops iterating. */
@@ -88,7 +97,18 @@ export class Client implements AsyncDisposable {
     return new Client(this.#cluster.withSignal(signal))
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#cluster.close()
+  /** Flushes and closes the producers of this client, then closes its connections. */
+  async close(): Promise<void> {
+    await Promise.all([...this.#producers].map((producer) => producer.deref()?.close()))
+    await this.destroy()
+  }
+
+  /** Closes the connections immediately. Unacknowledged sends fail. */
+  destroy(): Promise<void> {
+    return this.#cluster.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 }

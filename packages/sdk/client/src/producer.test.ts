@@ -4,6 +4,7 @@ import { SimulatedClock } from '@naru/fakes'
 import type { apis, RequestOf } from '@naru/protocol'
 import { readBatchHeader } from '@naru/records'
 import { expect, it } from 'vitest'
+import { Client } from './client.ts'
 import type { Cluster } from './cluster.ts'
 import { NaruError } from './errors.ts'
 import { Producer } from './producer.ts'
@@ -143,4 +144,16 @@ it('rejects sends after close', async () => {
   const producer = new Producer(cluster)
   await producer.close()
   await expect(producer.send(record)).rejects.toMatchObject({ code: 'NARU_CLOSED' })
+})
+
+it('closing the client sends lingering records first', async () => {
+  const events: string[] = []
+  const client = new Client({
+    ...cluster,
+    close: () => events.push('closed'),
+  } as unknown as Cluster)
+  const sent = client.producer({ lingerMs: 60_000 }).send({ topic: 't', partition: 1, value })
+  void sent.then(() => events.push('acknowledged'))
+  await client.close()
+  expect(events).toEqual(['acknowledged', 'closed'])
 })

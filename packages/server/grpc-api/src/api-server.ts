@@ -82,7 +82,7 @@ export async function createApiServer(ports: ApiPorts): Promise<ApiServer> {
     },
     close: async () => {
       server.forceShutdown()
-      await Promise.all([client, writer].map((kafkaClient) => kafkaClient[Symbol.asyncDispose]()))
+      await Promise.all([client, writer].map((kafkaClient) => kafkaClient.destroy()))
     },
   }
 }
