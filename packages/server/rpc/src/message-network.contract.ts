@@ -231,6 +231,10 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
 
   it('delivers an 8 MiB message in both directions', async () => {
     const { opener, acceptor, until } = await pair()
+    // The first message is the handshake, which must be small.
+    opener.stream.send({})
+    await until(() => acceptor.messages.length === 1)
+    acceptor.messages.length = 0
     const payload = Buffer.alloc(8 << 20, 'naru')
     opener.stream.send(call(1, payload))
     acceptor.stream.send(call(2, payload))
