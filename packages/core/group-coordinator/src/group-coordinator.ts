@@ -49,7 +49,10 @@ import {
   isJoinTooLarge,
   isSubscriptionTooLarge,
   isSyncTooLarge,
+  sum,
 } from './size-limits.ts'
+import type { StateQuota } from './state-quota.ts'
+import { commitGrowth, groupBytes, heartbeatGrowth, joinGrowth, syncGrowth } from './state-size.ts'
 
 /** `nowMs` is monotonic time; `timestampMs` is wall-clock time since the Unix epoch. */
 export type ClockReading = Pick<GroupContext, 'nowMs' | 'timestampMs'>
@@ -60,13 +63,15 @@ export type Outcomes = readonly (KafkaError | undefined)[]
 export class GroupCoordinator {
   readonly #settings: GroupSettings
   readonly #topics: consumer.GroupTopics
+  readonly #quota: StateQuota | undefined
   readonly #groups = new Groups()
   readonly #outbox = new Outbox()
   readonly #offsets = new CommittedOffsets(this.#outbox)
   #nextDeadlineMs = Number.POSITIVE_INFINITY
   #nextRetentionCheckMs = Number.POSITIVE_INFINITY
 
-  constructor(settings: GroupSettings, topics: consumer.GroupTopics) {
+  constructor(settings: GroupSettings, topics: consumer.GroupTopics, quota?: StateQuota) {
+    this.#quota = quota
     this.#settings = settings
     this.#topics = topics
   }
@@ -74,6 +79,11 @@ export class GroupCoordinator {
   /** A lower bound on the time at which `expire` must next be called. */
   get nextDeadlineMs(): number {
     return Math.min(this.#nextDeadlineMs, this.#nextRetentionCheckMs)
+  }
+
+  /** Estimates the memory of all groups and offsets, in linear time. */
+  measureBytes(): number {
+    return sum(this.#groups.all(), (group) => groupBytes(group, this.#offsets.get(group.groupId)))
   }
 
   /** Returns and clears the pending records and responses. */
@@ -97,6 +107,7 @@ export class GroupCoordinator {
       this.#outbox.respond(respond, kafkaErrors.GROUP_MAX_SIZE_REACHED)
       return
     }
+    if (!this.#admit(joinGrowth(this.#groups.get(groupId), request), respond, time)) return
     const group = this.#groups.resolveForJoin(groupId, context)
     if (group.kind === 'classic') {
       joinGroup(group, request, respond, context)
@@ -116,6 +127,7 @@ export class GroupCoordinator {
     } else if (isSyncTooLarge(request)) {
       this.#outbox.respond(respond, kafkaErrors.INVALID_REQUEST)
     } else if (group.kind === 'classic') {
+      if (!this.#admit(syncGrowth(request), respond, time)) return
       syncGroup(group, request, respond, context)
       this.#trackGroupDeadline(group)
     } else {
@@ -161,6 +173,8 @@ export class GroupCoordinator {
       this.#outbox.respond(respond, kafkaErrors.INVALID_REQUEST)
       return
     }
+    const growth = heartbeatGrowth(this.#groups.get(request.groupId), request)
+    if (!this.#admit(growth, respond, time)) return
     const context = this.#context(time)
     const group =
       consumer.validateHeartbeat(request, context) ??
@@ -192,6 +206,7 @@ export class GroupCoordinator {
       this.#outbox.respond(respond, error)
       return
     }
+    if (!this.#admit(commitGrowth(this.#offsets.get(groupId), request), respond, time)) return
     const outcomes = offsets.map((offset) => {
       const value = toCommittedOffset(offset, retentionMs, context)
       if (isError(value)) return value
@@ -328,6 +343,13 @@ export class GroupCoordinator {
   #deleteGroup(group: Group): void {
     this.#offsets.deleteIf(group.groupId, () => true)
     this.#groups.delete(group, { outbox: this.#outbox })
+  }
+
+  /** Responds with a retriable error if the state may not grow by `bytes`. */
+  #admit<T>(bytes: number, respond: Responder<T>, { nowMs }: ClockReading): boolean {
+    const isAdmitted = this.#quota?.admit(bytes, nowMs) ?? true
+    if (!isAdmitted) this.#outbox.respond(respond, kafkaErrors.COORDINATOR_NOT_AVAILABLE)
+    return isAdmitted
   }
 
   #context(time: ClockReading): GroupContext {

@@ -78,3 +78,25 @@ it.each([
 it('accepts a pattern with ordinary repetitions', () => {
   expect(validatePattern('\\w{1,200}-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}')).toBeUndefined()
 })
+
+it('bounds large members across groups, and admits them again once others expire', () => {
+  const harness = new CoordinatorHarness({ initialRebalanceDelayMs: 0, maxStateBytes: 2 << 20 })
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(1 << 20) }]
+  harness.join({ groupId: 'a', protocols })
+  expect(harness.join({ groupId: 'b', protocols }).result).toBe(
+    kafkaErrors.COORDINATOR_NOT_AVAILABLE,
+  )
+  expect(harness.join({ groupId: 'small' }).result).toHaveProperty('generationId')
+  harness.advance(600_000)
+  expect(harness.join({ groupId: 'b', protocols }).result).toHaveProperty('generationId')
+})
+
+it('at the state limit, updates existing offsets but adds no groups', () => {
+  const harness = new CoordinatorHarness({ maxStateBytes: 4_000 })
+  expect(harness.commit(1)).toBe('ok')
+  harness.failOver()
+  expect(harness.commit(1, { groupId: 'other' })).toBe('COORDINATOR_NOT_AVAILABLE')
+  new Consumer(harness, 'a').heartbeat()
+  expect(harness.records).toHaveLength(1)
+  expect(harness.commit(2)).toBe('ok')
+})

@@ -7,6 +7,8 @@ export interface GroupSettings {
   readonly maxSessionTimeoutMs: number
   /** `group.max.size` */
   readonly maxMembers: number
+  /** `naru.group.state.max.bytes`: for all coordinators of a broker together. */
+  readonly maxStateBytes: number
   /** `offset.metadata.max.bytes` */
   readonly maxOffsetMetadataBytes: number
   /** `offsets.retention.minutes`: how long unused offsets are kept. */
@@ -55,6 +57,7 @@ export const defaultGroupSettings: GroupSettings = {
   minSessionTimeoutMs: 6_000,
   maxSessionTimeoutMs: 1_800_000,
   maxMembers: 2_147_483_647,
+  maxStateBytes: 256 << 20,
   maxOffsetMetadataBytes: 4_096,
   offsetsRetentionMs: 7 * 24 * 60 * 60_000,
   retentionCheckMs: 600_000,

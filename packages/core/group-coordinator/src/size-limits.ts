@@ -65,7 +65,7 @@ function stringSize(value: string): number {
   return 2 + Buffer.byteLength(value)
 }
 
-function sum<T>(items: Iterable<T>, size: (item: T) => number): number {
+export function sum<T>(items: Iterable<T>, size: (item: T) => number): number {
   let total = 0
   for (const item of items) total += size(item)
   return total

@@ -45,6 +45,7 @@ function groupSettings(config: BrokerConfig, configs: GroupConfigs): GroupSettin
     minSessionTimeoutMs: config.number('group.min.session.timeout.ms'),
     maxSessionTimeoutMs: config.number('group.max.session.timeout.ms'),
     maxMembers: config.number('group.max.size'),
+    maxStateBytes: config.number('naru.group.state.max.bytes'),
     maxOffsetMetadataBytes: config.number('offset.metadata.max.bytes'),
     offsetsRetentionMs: config.number('offsets.retention.minutes') * 60_000,
     retentionCheckMs: config.number('offsets.retention.check.interval.ms'),

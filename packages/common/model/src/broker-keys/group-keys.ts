@@ -134,6 +134,14 @@ export const groupKeys: readonly ConfigKey[] = [
       'Heartbeat interval for a member that is waiting for other members to revoke partitions, if shorter than the regular interval. Limits how long those partitions go unconsumed.',
   },
   {
+    name: 'naru.group.state.max.bytes',
+    ...int,
+    default: '268435456',
+    min: 1,
+    documentation:
+      'Estimated memory for the groups, members and offsets that a broker coordinates. Requests that would add more fail with COORDINATOR_NOT_AVAILABLE.',
+  },
+  {
     name: 'offset.metadata.max.bytes',
     ...int,
     default: '4096',

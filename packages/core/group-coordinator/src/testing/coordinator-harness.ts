@@ -10,6 +10,7 @@ import type { Responder } from '../outbox.ts'
 import { groupRecordCodec } from '../record-codec.ts'
 import type { GroupRecord } from '../records.ts'
 import { defaultGroupSettings, type GroupSettings } from '../settings.ts'
+import { StateQuota } from '../state-quota.ts'
 
 /** Holds the response to a request once it completes. */
 export interface PendingResponse<T> {
@@ -193,7 +194,9 @@ export class CoordinatorHarness {
   }
 
   #load(): GroupCoordinator {
-    const coordinator = new GroupCoordinator(this.#settings, this.#groupTopics)
+    const measure = () => this.#coordinator.measureBytes()
+    const quota = new StateQuota(this.#settings.maxStateBytes, measure, () => {})
+    const coordinator = new GroupCoordinator(this.#settings, this.#groupTopics, quota)
     for (const record of this.records) {
       const { key, value } = groupRecordCodec.encode(record)
       const stored = groupRecordCodec.decode(key, value)

@@ -15,6 +15,7 @@ import {
   type GroupRecord,
   type GroupSettings,
   GroupTopics,
+  StateQuota,
 } from '@naru/group-coordinator'
 import type { MetadataRecord, TimelineEvent } from '@naru/metadata'
 import {
@@ -48,6 +49,7 @@ type Command<T> = (coordinator: GroupCoordinator, respond: Responder<T>, time: C
 
 /** One partition of `__consumer_offsets`, in one leader epoch of this broker. */
 interface CoordinatorShard {
+  readonly core: GroupCoordinator
   readonly runtime: CoordinatorRuntime<GroupCoordinator, GroupRecord>
   readonly leader: LocalReplica['leader']
   unwatch(): void
@@ -61,12 +63,18 @@ const maxMemberIdPrefixLength = 1_000
 export class GroupCoordinators {
   readonly #options: GroupCoordinatorsOptions
   readonly #topics: GroupTopics
+  readonly #quota: StateQuota
   readonly #shards = new Map<number, CoordinatorShard>()
   #isStopped = false
 
   constructor(options: GroupCoordinatorsOptions) {
     this.#options = options
     this.#topics = new GroupTopics(() => options.metadata.image.topics)
+    this.#quota = new StateQuota(
+      options.settings.maxStateBytes,
+      () => this.#shards.values().reduce((bytes, { core }) => bytes + core.measureBytes(), 0),
+      (usedBytes) => options.logger.warn('group-state-limit-reached', { usedBytes }),
+    )
   }
 
   /** Generates a member id prefixed with the client id, as Kafka does. */
@@ -134,8 +142,9 @@ export class GroupCoordinators {
     const unwatch = replica.watch(() => {
       if (replica.leader !== leader) this.#unload(partition)
     })
-    const runtime = this.#createRuntime(replica)
-    this.#shards.set(partition, { leader, unwatch, runtime })
+    const core = new GroupCoordinator(this.#options.settings, this.#topics, this.#quota)
+    const runtime = this.#createRuntime(replica, core)
+    this.#shards.set(partition, { core, leader, unwatch, runtime })
     // Topics may have been deleted while the partition had no leader.
     this.#deleteOrphanedOffsets(runtime)
   }
@@ -183,10 +192,10 @@ export class GroupCoordinators {
     })
   }
 
-  #createRuntime(replica: LocalReplica): CoordinatorShard['runtime'] {
-    const { settings, codec, clock, logger, commitTimeoutMs } = this.#options
+  #createRuntime(replica: LocalReplica, core: GroupCoordinator): CoordinatorShard['runtime'] {
+    const { codec, clock, logger, commitTimeoutMs } = this.#options
     const runtime = new CoordinatorRuntime({
-      core: new GroupCoordinator(settings, this.#topics),
+      core,
       codec,
       log: coordinatorLog(replica, commitTimeoutMs),
       clock,

@@ -1,0 +1,92 @@
+/** Estimates the memory that a group holds, and how much a request would add. */
+import type { JoinRequest, MemberProtocol, SyncRequest } from './classic/index.ts'
+import type { ConsumerHeartbeat } from './consumer/index.ts'
+import type { Group } from './group.ts'
+import type { CommitRequest, GroupOffsets } from './offsets/index.ts'
+import { sum } from './size-limits.ts'
+
+/** A group or member, without its variable-length fields. */
+const entityBytes = 2_048
+/** An offset, a protocol or an assigned partition. */
+const entryBytes = 200
+const stringBytes = 24
+/** An existing member may always hold this much, so that its group can rebalance at the limit. */
+const allowanceBytes = 1_024
+
+export function groupBytes(group: Group, offsets: GroupOffsets): number {
+  const pendingMembers = group.kind === 'classic' ? group.pendingMembers.size : 0
+  return (
+    entityBytes * (1 + pendingMembers) +
+    textBytes([group.groupId, group.protocolType]) +
+    sum(group.members.keys(), (memberId) => memberBytes(group, memberId)) +
+    sum(offsets.values(), (partitions) => entryBytes + sum(partitions.values(), offsetBytes))
+  )
+}
+
+export function joinGrowth(group: Group | undefined, request: JoinRequest): number {
+  const { groupId, memberId, clientId, groupInstanceId, protocols } = request
+  const bytes = textBytes([clientId, groupInstanceId]) + protocolBytes(protocols)
+  return memberGrowth(group, { groupId, memberId }, bytes)
+}
+
+export function heartbeatGrowth(group: Group | undefined, request: ConsumerHeartbeat): number {
+  const { memberEpoch, clientId, instanceId, rackId, topicPattern, topicNames } = request
+  // Leaving frees memory, and a fenced member must learn that it is fenced.
+  if (memberEpoch < 0 || (memberEpoch > 0 && !group?.members.has(request.memberId))) return 0
+  const bytes =
+    textBytes([clientId, instanceId, rackId, topicPattern]) + textBytes(topicNames ?? [])
+  return memberGrowth(group, request, bytes)
+}
+
+export function syncGrowth({ assignments }: SyncRequest): number {
+  return sum(assignments.values(), ({ length }) => Math.max(0, length - allowanceBytes))
+}
+
+export function commitGrowth(committed: GroupOffsets, { groupId, offsets }: CommitRequest): number {
+  const growth = sum(offsets, (offset) => {
+    const previous = committed.get(offset.topic)?.get(offset.partition)
+    return Math.max(0, offsetBytes(offset) - (previous ? offsetBytes(previous) : 0))
+  })
+  return growth + (committed.size === 0 ? entityBytes + groupId.length : 0)
+}
+
+function memberGrowth(
+  group: Group | undefined,
+  { groupId, memberId }: Pick<JoinRequest, 'groupId' | 'memberId'>,
+  fieldBytes: number,
+): number {
+  if (!group?.members.has(memberId))
+    return entityBytes + fieldBytes + textBytes([groupId, memberId])
+  return fieldBytes <= allowanceBytes ? 0 : entityBytes + fieldBytes - memberBytes(group, memberId)
+}
+
+function memberBytes(group: Group, memberId: string): number {
+  const member = group.members.get(memberId)
+  if (member === undefined) return 0
+  if ('protocols' in member) {
+    const { clientId, groupInstanceId, protocols, assignment } = member
+    const idBytes = textBytes([memberId, clientId, groupInstanceId])
+    return entityBytes + idBytes + protocolBytes(protocols) + assignment.length
+  }
+  const { clientId, instanceId, rackId, topicPattern, topicNames, classic } = member.subscription
+  return (
+    entityBytes +
+    textBytes([memberId, clientId, instanceId, rackId, topicPattern]) +
+    textBytes(topicNames) +
+    protocolBytes(classic?.protocols ?? []) +
+    entryBytes * member.assignmentEpochs.size
+  )
+}
+
+/** Short metadata has a flat size, so that it can vary between commits at the limit. */
+function offsetBytes({ metadata }: { readonly metadata: string }): number {
+  return entryBytes + Math.max(64, metadata.length)
+}
+
+function protocolBytes(protocols: readonly MemberProtocol[]): number {
+  return sum(protocols, ({ name, metadata }) => entryBytes + name.length + metadata.length)
+}
+
+function textBytes(strings: readonly (string | null | undefined)[]): number {
+  return sum(strings, (text) => stringBytes + (text?.length ?? 0))
+}
