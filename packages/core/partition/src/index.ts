@@ -16,4 +16,4 @@ export type {
 export { PartitionLeader } from './partition-leader.ts'
 export { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
 export type { AppendedBatch, ProducerEntry } from './producer-state.ts'
-export { ProducerState } from './producer-state.ts'
+export { ProducerState, trimProducerStates } from './producer-state.ts'

@@ -37,6 +37,10 @@ export class KeyedBatches {
   #newer = new Map<bigint, ProducerEntry>()
   #rotatedMs = 0n
 
+  get size(): number {
+    return this.#older.size + this.#newer.size
+  }
+
   get(producerId: bigint): ProducerEntry | undefined {
     return this.#newer.get(producerId) ?? this.#older.get(producerId)
   }
@@ -49,6 +53,11 @@ export class KeyedBatches {
   add(entry: ProducerEntry): void {
     if (this.#newer.size >= keysPerGeneration) this.#rotate()
     this.#newer.set(entry.producerId, entry)
+  }
+
+  delete(producerId: bigint): void {
+    this.#older.delete(producerId)
+    this.#newer.delete(producerId)
   }
 
   /** Drops the older generation when it is due. */

@@ -3,7 +3,7 @@ import { encodeBatch, readBatchHeader } from '@naru/records'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
-import { ProducerState } from './producer-state.ts'
+import { ProducerState, trimProducerStates } from './producer-state.ts'
 
 const empty = { key: null, value: null, headers: [], timestamp: 1n }
 
@@ -109,4 +109,16 @@ it('duplicate detection survives a snapshot round trip', () => {
   const corrupt = encodeProducerSnapshot(state.entries())
   corrupt[12] = (corrupt[12] as number) ^ 1
   expect(() => decodeProducerSnapshot(corrupt)).toThrow('checksum')
+})
+
+it('trimProducerStates() expires the idlest producers of the largest partitions', () => {
+  const states = [[1n, 1n << 62n, 2n, 3n, 4n, 1n], [9n]].map((producerIds) => {
+    const state = new ProducerState()
+    for (const [offset, producerId] of producerIds.entries())
+      state.append({ ...batch(0, { baseOffset: BigInt(offset) }), producerId })
+    return state
+  })
+  trimProducerStates(states, 4)
+  const retained = states.map((state) => [...state.entries()].map(({ producerId }) => producerId))
+  expect(retained).toEqual([[1n, 3n, 4n], [9n]])
 })

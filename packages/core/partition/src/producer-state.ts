@@ -41,6 +41,11 @@ export class ProducerState {
     return this.#producers.size
   }
 
+  /** Number of producers and idempotency keys. */
+  get entryCount(): number {
+    return this.#producers.size + this.#keyed.size
+  }
+
   *entries(): Generator<ProducerEntry> {
     yield* this.#producers.values()
     yield* this.#keyed.entries()
@@ -114,6 +119,18 @@ export class ProducerState {
     this.#keyed.expire(nowMs)
   }
 
+  /** Expires all entries but the `count` that appended last. */
+  retainLatest(count: number): void {
+    if (this.entryCount <= count) return
+    const offsetOf = ({ batches }: ProducerEntry) => Number(batches.at(-1)?.lastOffset ?? -1n)
+    const offsets = Float64Array.from(this.entries(), offsetOf).sort()
+    const lastExpired = offsets.at(-count - 1) as number
+    for (const entry of this.entries()) {
+      if (offsetOf(entry) > lastExpired) continue
+      if (!this.#producers.delete(entry.producerId)) this.#keyed.delete(entry.producerId)
+    }
+  }
+
   clear(): void {
     this.#producers.clear()
     this.#keyed.clear()
@@ -145,4 +162,16 @@ function lastSequenceOf(header: BatchHeader): number {
 
 function nextSequence(sequence: number): number {
   return sequence === 0x7fffffff ? 0 : sequence + 1
+}
+
+/**
+ * Reduces the partitions to `maxEntries` in total with max-min fairness, so that a flood of
+ * producer ids on some partitions does not affect the others.
+ */
+export function trimProducerStates(states: readonly ProducerState[], maxEntries: number): void {
+  let remaining = maxEntries
+  for (const [index, state] of states.toSorted((a, b) => a.entryCount - b.entryCount).entries()) {
+    state.retainLatest(Math.floor(remaining / (states.length - index)))
+    remaining -= state.entryCount
+  }
 }

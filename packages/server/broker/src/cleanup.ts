@@ -1,4 +1,4 @@
-import { CompactionTask, type Partitions, RetentionTask } from '@naru/services'
+import { CompactionTask, limitProducerState, type Partitions, RetentionTask } from '@naru/services'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { BrokerContext } from './context.ts'
 
@@ -22,6 +22,8 @@ export function createCleanupTasks(
   })
   dynamicConfig.watch(['log.cleaner.backoff.ms'], () => compaction.reschedule())
   for (const reserve of options.diskReserves.values()) reserve.watch(() => retention.expedite())
+  const maxProducers = config.number('naru.producer.state.max.entries')
+  disposables.use(limitProducerState(options, partitions, maxProducers))
   disposables.defer(() => retention.stop())
   disposables.defer(() => compaction.stop())
   return {

@@ -443,6 +443,14 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     min: 1,
     documentation: 'Time after which the state of an idle producer id expires.',
   },
+  {
+    name: 'naru.producer.state.max.entries',
+    ...int,
+    default: '400000',
+    min: 1000,
+    documentation:
+      'Producer ids and idempotency keys that a broker retains, summed over its partitions. Beyond it, the idlest ones of the partitions with the most expire early, and their retries are no longer deduplicated.',
+  },
   ...groupKeys,
   {
     name: 'naru.log.level',
