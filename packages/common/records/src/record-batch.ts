@@ -82,9 +82,13 @@ export function recordsOf(batch: Buffer, header = readBatchHeader(batch)): Store
 export function* recordChunksOf(
   batch: Buffer,
   header: BatchHeader,
-  { fromOffset, maxRecords }: { fromOffset: bigint; maxRecords: number },
+  {
+    fromOffset,
+    maxRecords,
+    maxBytes,
+  }: { fromOffset: bigint; maxRecords: number; maxBytes?: number | undefined },
 ): Generator<StoredRecord[]> {
-  const reader = new ByteReader(contentOf(batch, header))
+  const reader = new ByteReader(contentOf(batch, header, maxBytes))
   const skipped = new RecordReader(reader.buffer)
   const fromDelta = Number(fromOffset - header.baseOffset)
   let remaining = header.recordCount

@@ -2,7 +2,9 @@
 import { clamp } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import {
+  type BatchHeader,
   batchesOf,
+  DecompressionLimitError,
   isCrcValid,
   readBatchHeader,
   recordChunksOf,
@@ -107,7 +109,7 @@ async function* readAll(
     if (fetched === undefined) return
     for (const [cursor, bytes, aborted] of fetched) {
       const { topic, partition } = cursor
-      const batches = batchesFrom(cursor, bytes, aborted).map((records) => ({
+      const batches = batchesFrom(cursor, bytes, aborted, budget.maxBatchBytes).map((records) => ({
         topic,
         partition,
         records,
@@ -168,6 +170,7 @@ export function* batchesFrom(
   cursor: Cursor,
   bytes: Buffer,
   aborted: readonly AbortedTransaction[],
+  maxBatchBytes?: number,
 ): Generator<StoredRecord[]> {
   const transactions = new AbortedTransactions(aborted)
   for (const batch of batchesOf(bytes)) {
@@ -178,12 +181,28 @@ export function* batchesFrom(
       })
     }
     const header = readBatchHeader(batch)
-    const range = { fromOffset: cursor.offset, maxRecords: maxDecodedRecords }
-    for (const records of transactions.accept(header) ? recordChunksOf(batch, header, range) : []) {
+    if (transactions.accept(header)) yield* recordsFrom(cursor, batch, header, maxBatchBytes)
+    cursor.offset = header.lastOffset + 1n
+  }
+}
+
+function* recordsFrom(
+  cursor: Cursor,
+  batch: Buffer,
+  header: BatchHeader,
+  maxBytes: number | undefined,
+): Generator<StoredRecord[]> {
+  const range = { fromOffset: cursor.offset, maxRecords: maxDecodedRecords, maxBytes }
+  try {
+    for (const records of recordChunksOf(batch, header, range)) {
       const inRange = filterToRange(cursor, records)
       if (inRange.length > 0) yield inRange
     }
-    cursor.offset = header.lastOffset + 1n
+  } catch (error) {
+    if (!(error instanceof DecompressionLimitError)) throw error
+    const operation = `read ${formatPartition(cursor)} at offset ${cursor.offset}`
+    const message = `${error.message}; the next batch starts at offset ${header.lastOffset + 1n}`
+    throw brokerError(kafkaErrors.MESSAGE_TOO_LARGE, operation, { message })
   }
 }
 

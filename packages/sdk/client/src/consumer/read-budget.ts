@@ -8,6 +8,8 @@ export interface Budgeted<T> extends Disposable {
 /** Lets a process with many readers bound their memory together. Methods may wait, or reject. */
 export interface ReadBudget {
   readonly allowsPrefetch: boolean
+  /** Reading fails with MESSAGE_TOO_LARGE at a batch that decompresses to more. */
+  readonly maxBatchBytes?: number
   /** May discard the result of `run` and repeat it once memory is available. */
   fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>>
   /** Calls `run` once memory is available. The result holds memory until the next `decode`. */

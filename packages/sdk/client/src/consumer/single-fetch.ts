@@ -3,7 +3,7 @@ import { apis } from '@naru/protocol'
 import type { StoredRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
-import { checkErrorCode } from '../errors.ts'
+import { checkErrorCode, NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import type { AbortedTransaction } from './aborted-transactions.ts'
 import { batchesFrom } from './consumer.ts'
@@ -47,7 +47,7 @@ export async function fetchOnce(
   )
   const { batches, aborted, highWatermark, logStartOffset } = fetched.value
   const decoded = await budget.decode(
-    () => decodeUpTo(from, batches, aborted, maxBytes),
+    () => decodeUpTo(from, batches, aborted, { maxBytes, budget }),
     ({ records }) => batches.length + retainedBytes(records, batches),
   )
   return { ...decoded, highWatermark, logStartOffset }
@@ -57,17 +57,22 @@ function decodeUpTo(
   from: FetchFrom,
   batches: Buffer,
   aborted: readonly AbortedTransaction[],
-  maxBytes: number,
+  { maxBytes, budget }: { maxBytes: number; budget: ReadBudget },
 ) {
   const cursor = { ...from, end: undefined }
   const records: StoredRecord[] = []
   let bytes = 0
-  for (const batch of batchesFrom(cursor, batches, aborted)) {
-    for (const record of batch) {
-      bytes += sizeOf(record)
-      if (bytes > maxBytes && records.length > 0) return { records, nextOffset: record.offset }
-      records.push(record)
+  try {
+    for (const batch of batchesFrom(cursor, batches, aborted, budget.maxBatchBytes)) {
+      for (const record of batch) {
+        bytes += sizeOf(record)
+        if (bytes > maxBytes && records.length > 0) return { records, nextOffset: record.offset }
+        records.push(record)
+      }
     }
+  } catch (error) {
+    // Deliver the records before an unreadable batch. The next fetch reports it.
+    if (records.length === 0 || !NaruError.is(error)) throw error
   }
   return { records, nextOffset: cursor.offset }
 }

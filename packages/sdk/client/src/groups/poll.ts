@@ -44,7 +44,7 @@ export async function* pollBatches(
 ): AsyncGenerator<GroupBatch> {
   const { budget = unlimitedBudget } = options
   for await (const fetched of pollFetches(cluster, owned, options)) {
-    for await (const batch of decodeWithin(budget, fetched[1], batchesOf(fetched, owned))) {
+    for await (const batch of decodeWithin(budget, fetched[1], batchesOf(fetched, owned, budget))) {
       yield batch
       if (options.signal?.aborted === true) return
     }
@@ -70,9 +70,10 @@ function* recordsOf(
 function* batchesOf(
   [cursor, bytes, aborted]: Fetched,
   owned: OwnedPartitions,
+  { maxBatchBytes }: ReadBudget,
 ): Generator<GroupBatch> {
   const { topic, partition } = cursor
-  for (const records of batchesFrom(cursor, bytes, aborted)) {
+  for (const records of batchesFrom(cursor, bytes, aborted, maxBatchBytes)) {
     const next = (records.at(-1) as StoredRecord).offset + 1n
     const inFlight = owned.begin(cursor, (records[0] as StoredRecord).offset, next)
     if (inFlight === undefined) return

@@ -22,6 +22,9 @@ const estimatedBatchBytes = 1 << 20
 const smallBatchBytes = 256 << 10
 /** Responses up to this size are sent even while the pool is overdrawn. */
 const smallResponseBytes = 64 << 10
+/** The lowest limit on a decompressed batch. Covers whatever a gRPC client can produce. */
+const minBatchLimitBytes = 32 << 20
+const largeBufferBytes = 4 << 20
 
 /** The request metadata is the only object that both an interceptor and a handler see. */
 const budgets = new WeakMap<Metadata, ReadBudget>()
@@ -103,10 +106,15 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     return this.#pool.available('grpc-fetch') > this.#pool.capacityBytes / 2
   }
 
+  /** A batch is decompressed in one step, before its size is known. */
+  get maxBatchBytes(): number {
+    return Math.max(minBatchLimitBytes, Math.floor(this.#pool.capacityBytes / 8))
+  }
+
   /** Reserves after the fetch, so that an idle long poll holds nothing. */
   async fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>> {
     const keptOrBytes = await run().then((value) => {
-      const bytes = sizeOf(value)
+      const bytes = footprintOf(sizeOf(value))
       if (bytes === 0) return { value, [Symbol.dispose]() {} }
       const lease = this.#pool.tryAcquire('grpc-fetch', bytes)
       return lease === undefined ? bytes : this.#keep(value, lease)
@@ -115,7 +123,7 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     const lease = await this.#acquire('grpc-fetch', keptOrBytes)
     try {
       const value = await run()
-      lease.resize(sizeOf(value))
+      lease.resize(footprintOf(sizeOf(value)))
       return this.#keep(value, lease)
     } catch (error) {
       lease.release()
@@ -148,7 +156,7 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     const isUnreserved = this.transferredBytes === 0 && this.#decoded === undefined
     const isExcess = isUnreserved && bytes > smallResponseBytes
     if (isExcess && this.#pool.isOverdrawn('grpc-response')) this.evict()
-    else this.#unsent.resize(bytes)
+    else this.#unsent.resize(footprintOf(bytes))
   }
 
   sent(): void {
@@ -196,4 +204,9 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     this.#onDrained?.()
     for (const lease of [this.#unsent, this.#decoded, ...this.#fetched]) lease?.release()
   }
+}
+
+/** Fetching and sending each copy the records, and large copies linger until a full collection. */
+function footprintOf(bytes: number): number {
+  return bytes > largeBufferBytes ? 3 * bytes : bytes
 }
