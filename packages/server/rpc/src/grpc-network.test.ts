@@ -332,3 +332,13 @@ describe('malformed frames', () => {
     },
   )
 })
+
+it.each([
+  ['a\nb', 1],
+  ['a:\u2028', 1],
+  ['a\0b', 1],
+  ['127.0.0.1', 70_000],
+  ['::1', -1],
+])("the malformed address %j, %d closes the stream as 'lost'", async (host, port) => {
+  expect(await closeReason(network.open({ host, port }, 'peer'))).toBe('lost')
+})

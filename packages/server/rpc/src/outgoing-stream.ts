@@ -85,5 +85,7 @@ function connect(address: Address, path: string, windowBytes: number) {
 }
 
 function targetOf({ host, port }: Address): string {
-  return host.includes(':') ? `ipv6:[${host}]:${port}` : `dns:${host}:${port}`
+  // Hosts come from peers and clients. grpc-js throws on a line break instead of failing the call.
+  const name = host.replace(/[\s\0]/g, encodeURIComponent)
+  return name.includes(':') ? `ipv6:[${name}]:${port}` : `dns:${name}:${port}`
 }
