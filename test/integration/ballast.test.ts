@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { nodeFileSystem, systemRandom } from '@naru/platform'
 import { expect, it } from 'vitest'
-import { Ballast } from './ballast.ts'
+import { Ballast } from '../../packages/server/log/src/resources/ballast.ts'
 
 it.each(['linkSync', 'symlinkSync'] as const)('leaves the target of %s unchanged', async (link) => {
   using directory = fs.mkdtempDisposableSync(join(tmpdir(), 'naru-ballast-'))
