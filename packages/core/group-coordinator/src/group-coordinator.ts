@@ -35,6 +35,19 @@ import {
 import { type GroupSummary, type GroupView, toGroupSummary, toGroupView } from './group-view.ts'
 import { Groups } from './groups.ts'
 import {
+  commitGrowth,
+  groupBytes,
+  heartbeatGrowth,
+  isCommitTooLarge,
+  isJoinTooLarge,
+  isSubscriptionTooLarge,
+  isSyncTooLarge,
+  joinGrowth,
+  type StateQuota,
+  sum,
+  syncGrowth,
+} from './limits/index.ts'
+import {
   type CommitRequest,
   CommittedOffsets,
   type GroupOffsets,
@@ -44,15 +57,6 @@ import {
 import { type GroupOutput, Outbox, type Responder } from './outbox.ts'
 import type { GroupRecord } from './records.ts'
 import type { GroupSettings } from './settings.ts'
-import {
-  isCommitTooLarge,
-  isJoinTooLarge,
-  isSubscriptionTooLarge,
-  isSyncTooLarge,
-  sum,
-} from './size-limits.ts'
-import type { StateQuota } from './state-quota.ts'
-import { commitGrowth, groupBytes, heartbeatGrowth, joinGrowth, syncGrowth } from './state-size.ts'
 
 /** `nowMs` is monotonic time; `timestampMs` is wall-clock time since the Unix epoch. */
 export type ClockReading = Pick<GroupContext, 'nowMs' | 'timestampMs'>

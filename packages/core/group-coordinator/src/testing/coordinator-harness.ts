@@ -5,12 +5,12 @@ import type { JoinRequest } from '../classic/join-group.ts'
 import type { SyncRequest } from '../classic/sync-group.ts'
 import { type ConsumerGroupView, type GroupTopic, GroupTopics } from '../consumer/index.ts'
 import { GroupCoordinator, type Outcomes } from '../group-coordinator.ts'
+import { StateQuota } from '../limits/index.ts'
 import type { CommitRequest } from '../offsets/commit-offsets.ts'
 import type { Responder } from '../outbox.ts'
 import { groupRecordCodec } from '../record-codec.ts'
 import type { GroupRecord } from '../records.ts'
 import { defaultGroupSettings, type GroupSettings } from '../settings.ts'
-import { StateQuota } from '../state-quota.ts'
 
 /** Holds the response to a request once it completes. */
 export interface PendingResponse<T> {

@@ -1,8 +1,8 @@
 /** Estimates the memory that a group holds, and how much a request would add. */
-import type { JoinRequest, MemberProtocol, SyncRequest } from './classic/index.ts'
-import type { ConsumerHeartbeat } from './consumer/index.ts'
-import type { Group } from './group.ts'
-import type { CommitRequest, GroupOffsets } from './offsets/index.ts'
+import type { JoinRequest, MemberProtocol, SyncRequest } from '../classic/index.ts'
+import type { ConsumerHeartbeat } from '../consumer/index.ts'
+import type { Group } from '../group.ts'
+import type { CommitRequest, GroupOffsets } from '../offsets/index.ts'
 import { sum } from './size-limits.ts'
 
 /** A group or member, without its variable-length fields. */

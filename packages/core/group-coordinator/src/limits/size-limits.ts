@@ -2,10 +2,10 @@
  * Bounds the records that a request can cause, before it changes any state. A classic group is one
  * record with all subscriptions and assignments, and that record has to be replicated.
  */
-import type { JoinRequest, SyncRequest } from './classic/index.ts'
-import type { ConsumerHeartbeat } from './consumer/index.ts'
-import type { Group } from './group.ts'
-import type { CommitRequest } from './offsets/index.ts'
+import type { JoinRequest, SyncRequest } from '../classic/index.ts'
+import type { ConsumerHeartbeat } from '../consumer/index.ts'
+import type { Group } from '../group.ts'
+import type { CommitRequest } from '../offsets/index.ts'
 
 /** For each of: the subscriptions of a group, its assignments, and one offset commit. */
 const maxBytes = 16 << 20
