@@ -34,7 +34,8 @@ export {
   decompressionError,
   maxDecompressedBytes,
 } from './compression.ts'
-export type { BatchOptions, Record, RecordHeader, StoredRecord } from './record-batch.ts'
+export type { Record, RecordHeader } from './record.ts'
+export type { BatchOptions, StoredRecord } from './record-batch.ts'
 export {
   batchesOf,
   encodeBatch,

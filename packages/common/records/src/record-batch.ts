@@ -13,22 +13,9 @@ import {
   readBatchHeader,
 } from './batch-header.ts'
 import { type CompressionType, compress, compressionTypes } from './compression.ts'
+import type { Record, RecordHeader } from './record.ts'
 import { contentOf, RecordReader } from './record-reader.ts'
 import { sizeRecords, writeRecords } from './record-writer.ts'
-
-export interface RecordHeader {
-  readonly key: string
-  readonly value: Buffer | null
-}
-
-export interface Record {
-  readonly key: Buffer | null
-  /** Null is a tombstone. */
-  readonly value: Buffer | null
-  readonly headers: readonly RecordHeader[]
-  /** Milliseconds since the epoch. */
-  readonly timestamp: bigint
-}
 
 export interface StoredRecord extends Record {
   readonly offset: bigint

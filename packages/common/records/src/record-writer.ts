@@ -3,7 +3,7 @@
  * first so that data is copied only once.
  */
 import { unsignedVarintSize, zigzag, zigzag64 } from '@naru/base'
-import type { Record } from './record-batch.ts'
+import type { Record } from './record.ts'
 
 /** Deltas up to this magnitude are encoded without bigint arithmetic. */
 const maxSmallDelta = 0x3fffffff

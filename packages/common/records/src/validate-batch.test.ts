@@ -3,7 +3,8 @@ import { errorOf } from '@naru/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compressionTypes } from './compression.ts'
-import { encodeBatch, type Record } from './record-batch.ts'
+import type { Record } from './record.ts'
+import { encodeBatch } from './record-batch.ts'
 import { type ValidationRules, validateBatch } from './validate-batch.ts'
 
 const rules: ValidationRules = {

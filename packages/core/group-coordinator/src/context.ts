@@ -1,4 +1,4 @@
-import type { GroupTopics } from './consumer/index.ts'
+import type { GroupTopics } from './consumer/group-topics.ts'
 import type { Outbox } from './outbox.ts'
 import type { GroupSettings } from './settings.ts'
 

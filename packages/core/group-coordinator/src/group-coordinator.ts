@@ -34,6 +34,7 @@ import {
 } from './group.ts'
 import { type GroupSummary, type GroupView, toGroupSummary, toGroupView } from './group-view.ts'
 import { Groups } from './groups.ts'
+import { isOffsetExpired } from './offset-expiry.ts'
 import {
   commitGrowth,
   groupBytes,
@@ -51,7 +52,6 @@ import {
   type CommitRequest,
   CommittedOffsets,
   type GroupOffsets,
-  isOffsetExpired,
   toCommittedOffset,
 } from './offsets/index.ts'
 import { type GroupOutput, Outbox, type Responder } from './outbox.ts'

@@ -17,21 +17,16 @@ export { decodeTimelineEvents, encodeTimelineEvents } from './events/event-codec
 export type { TimelineEvent } from './events/events.ts'
 export { replayWithEvents } from './events/events.ts'
 export { leaderRecords } from './events/quorum-leader.ts'
-export type {
-  BrokerImage,
-  DeletedTopic,
-  MetadataImage,
-  PartitionImage,
-  TopicImage,
-} from './image.ts'
+export type { BrokerImage, DeletedTopic, MetadataImage, TopicImage } from './image.ts'
 export { cloneImage, configKey, emptyImage } from './image.ts'
+export type { PartitionImage } from './partition-image.ts'
 export type { AlteredPartition, ProposedIsr } from './partitions/alter-partition.ts'
-export type { Candidate, ElectionKind } from './partitions/elections.ts'
+export type { ElectionKind } from './partitions/elections.ts'
 export { minIsrOf } from './partitions/partition-change.ts'
 export type { PartitionResult } from './partitions/partition-results.ts'
 export { type ImbalancedPartition, imbalancedPartitions } from './partitions/preferred-leaders.ts'
 export { directoryOf, isActive, isDirectoryOnline } from './partitions/replicas.ts'
-export type { LogEndQuery, LogEnds } from './partitions/unclean-elections.ts'
+export type { Candidate, LogEndQuery, LogEnds } from './partitions/unclean-elections.ts'
 export {
   mayNeedUncleanElection,
   uncleanElectionCandidates,

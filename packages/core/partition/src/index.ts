@@ -1,3 +1,4 @@
+export type { BrokersView, PartitionRegistration } from './cluster-state.ts'
 export type { ReplicaOffsets } from './follower-progress.ts'
 export { FollowerProgress } from './follower-progress.ts'
 export type { IsrProposal } from './isr-state.ts'
@@ -7,13 +8,8 @@ export { decodeLeaderEpochs, encodeLeaderEpochs, LeaderEpochs } from './leader-e
 export type { ServingFollower } from './nearest-replica.ts'
 export { nearestReplica } from './nearest-replica.ts'
 export { PartitionFollower } from './partition-follower.ts'
-export type {
-  BrokersView,
-  PartitionRegistration,
-  SubscriptionRequest,
-  SubscriptionResult,
-} from './partition-leader.ts'
 export { PartitionLeader } from './partition-leader.ts'
+export type { AppendedBatch, ProducerEntry } from './producer-entry.ts'
 export { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
-export type { AppendedBatch, ProducerEntry } from './producer-state.ts'
 export { ProducerState, trimProducerStates } from './producer-state.ts'
+export type { SubscriptionRequest, SubscriptionResult } from './subscription.ts'

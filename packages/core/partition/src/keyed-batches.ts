@@ -3,7 +3,7 @@
  * the only one of a synthetic producer whose ID is derived from the key. These IDs occupy the upper
  * half of the ID space; allocated IDs start at 0. Retention is bounded by time and count.
  */
-import type { ProducerEntry } from './producer-state.ts'
+import type { ProducerEntry } from './producer-entry.ts'
 
 const firstKeyedId = 1n << 62n
 /** Measured on the broker's clock, because record timestamps are arbitrary. */

@@ -5,32 +5,11 @@
  */
 import { assert, max } from '@naru/base'
 import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
+import type { BrokersView, PartitionRegistration } from './cluster-state.ts'
 import { FollowerProgress, type LeaderEnd, type ReplicaOffsets } from './follower-progress.ts'
 import { type IsrProposal, IsrState } from './isr-state.ts'
 import { divergence, epochError, type LeaderEpochs } from './leader-epochs.ts'
-
-/** The partition's state in the cluster metadata. */
-export interface PartitionRegistration {
-  readonly replicas: readonly NodeId[]
-  readonly isr: readonly NodeId[]
-  readonly leaderEpoch: number
-  readonly partitionEpoch: number
-  readonly minIsr: number
-  /** Whether replicas must flush records before they are acknowledged. */
-  readonly isFlushed: boolean
-  /**
-   * Whether the leader was elected uncleanly, so followers may have to truncate committed records.
-   */
-  readonly isRecovering: boolean
-}
-
-/** Broker state from the cluster metadata. */
-export interface BrokersView {
-  /** The registered broker epoch. Undefined for an unknown broker. */
-  epochOf(nodeId: NodeId): bigint | undefined
-  /** Whether the broker is neither fenced nor in controlled shutdown. */
-  isActive(nodeId: NodeId): boolean
-}
+import type { SubscriptionRequest, SubscriptionResult } from './subscription.ts'
 
 export interface LeaderOffsets {
   readonly logStartOffset: bigint
@@ -47,24 +26,6 @@ export interface PartitionLeaderOptions {
   readonly maxLagMs: number
   readonly nowMs: number
 }
-
-/** A follower's request for all batches after the end of its log. */
-export interface SubscriptionRequest extends ReplicaOffsets {
-  readonly nodeId: NodeId
-  readonly brokerEpoch: bigint
-  readonly leaderEpoch: number
-  /** Leader epoch of the follower's last batch; -1 for an empty log. */
-  readonly lastEpoch: number
-  /** Undefined if the follower does not report it. */
-  readonly logStartOffset?: bigint | undefined
-}
-
-export type SubscriptionResult =
-  | { readonly kind: 'accepted'; readonly progress: FollowerProgress }
-  /** The follower's log diverges at or before `endOffset`, the leader's end offset for `epoch`. */
-  | { readonly kind: 'diverging'; readonly epoch: number; readonly endOffset: bigint }
-  /** The follower has newer metadata than this leader. */
-  | { readonly kind: 'early' }
 
 export class PartitionLeader {
   readonly leaderEpoch: number

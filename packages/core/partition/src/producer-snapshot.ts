@@ -8,7 +8,8 @@
  * recognize it as a duplicate.
  */
 import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
-import { type AppendedBatch, type ProducerEntry, retainedBatches } from './producer-state.ts'
+import type { AppendedBatch, ProducerEntry } from './producer-entry.ts'
+import { retainedBatches } from './producer-state.ts'
 
 const version = 1
 const headerBytes = 6

@@ -7,26 +7,10 @@ import { assert } from '@naru/base'
 import { kafkaErrors, type Result } from '@naru/model'
 import { type BatchHeader, noProducerId } from '@naru/records'
 import { isKeyed, KeyedBatches } from './keyed-batches.ts'
+import type { AppendedBatch, ProducerEntry } from './producer-entry.ts'
 
 /** Batches retained per producer: the maximum that a client may have in flight. */
 export const retainedBatches = 5
-
-export interface AppendedBatch {
-  readonly baseSequence: number
-  readonly lastSequence: number
-  readonly baseOffset: bigint
-  readonly lastOffset: bigint
-  readonly timestamp: bigint
-}
-
-export interface ProducerEntry {
-  readonly producerId: bigint
-  epoch: number
-  /** Oldest first. Empty after a new epoch until its first batch. */
-  batches: AppendedBatch[]
-  /** Maximum record timestamp of the latest batch. */
-  lastTimestamp: bigint
-}
 
 export type SequenceCheck = { kind: 'append' } | { kind: 'duplicate'; original: AppendedBatch }
 

@@ -1,7 +1,8 @@
 import { kafkaErrors } from '@naru/model'
 import { expect, it } from 'vitest'
-import { type LocalAppend, writeBatch } from './batch-write.ts'
+import { writeBatch } from './batch-write.ts'
 import type { Cluster } from './cluster.ts'
+import type { LocalAppend } from './encoded-batch.ts'
 import { NaruError } from './errors.ts'
 
 const target = { topic: 't', partition: 3 }

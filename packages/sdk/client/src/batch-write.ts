@@ -1,30 +1,10 @@
 /** Writes one encoded batch, with its own producer id and sequence. */
-import type { Address } from '@naru/base'
+
 import { apis } from '@naru/protocol'
 import type { Cluster } from './cluster.ts'
+import type { EncodedBatch, LocalAppend, WriteResult } from './encoded-batch.ts'
 import { checkErrorCode } from './errors.ts'
 import { formatPartition, type TopicPartition } from './partition-views.ts'
-
-export type Acks = 'all' | 'leader'
-
-export interface EncodedBatch {
-  readonly records: Buffer
-  readonly acks?: Acks
-}
-
-/** Lets an in-broker client append directly. Returns undefined if the broker is not the leader. */
-export type LocalAppend = (
-  target: TopicPartition,
-  batch: Required<EncodedBatch> & { readonly timeoutMs: number },
-) => Promise<WriteResult> | undefined
-
-interface WriteResult {
-  readonly errorCode: number
-  readonly errorMessage: string | null
-  readonly baseOffset: bigint
-  /** The broker that received the request. */
-  readonly address?: Address
-}
 
 /** Writes a batch, retrying across leader changes. Resolves with the base offset. */
 export function writeBatch(

@@ -1,5 +1,5 @@
 import { Admin } from './admin/admin.ts'
-import { type Acks, initProducerId, type ProducerIdentity, writeBatch } from './batch-write.ts'
+import { initProducerId, type ProducerIdentity, writeBatch } from './batch-write.ts'
 import type { Cluster } from './cluster.ts'
 import {
   type ConsumedBatch,
@@ -14,6 +14,7 @@ import {
   type FetchLimits,
   fetchOnce,
 } from './consumer/single-fetch.ts'
+import type { Acks } from './encoded-batch.ts'
 import { GroupConsumer } from './groups/group-consumer.ts'
 import type { GroupConsumerOptions } from './groups/group-member.ts'
 import { type Position, resolvePosition } from './offsets.ts'

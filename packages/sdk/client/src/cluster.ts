@@ -2,10 +2,10 @@
 import { type Address, type Clock, type Random, sleep } from '@naru/base'
 import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
 import { type Api, apis, type ResponseOf } from '@naru/protocol'
-import type { LocalAppend } from './batch-write.ts'
 import type { Connection, ConnectionOptions } from './connection/connection.ts'
 import { ConnectionPool } from './connection/connection-pool.ts'
 import { advertisedAddressError, formatAddress } from './connection/diagnosis.ts'
+import type { LocalAppend } from './encoded-batch.ts'
 import { brokerError, checkErrorCode, NaruError } from './errors.ts'
 import { mergeMetadata, requirePartition, type TopicView, topicViewOf } from './topic-view.ts'
 

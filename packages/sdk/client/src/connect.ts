@@ -1,9 +1,9 @@
 import type { Address, ByteTransport, Clock, Random } from '@naru/base'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
-import type { LocalAppend } from './batch-write.ts'
 import { Client } from './client.ts'
 import { Cluster, type ClusterOptions } from './cluster.ts'
 import { notKafkaError, probeOtherProtocols } from './connection/diagnosis.ts'
+import type { LocalAppend } from './encoded-batch.ts'
 import { NaruError } from './errors.ts'
 
 const defaultPorts = { kafka: 9092, grpc: 9192 } as const

@@ -1,6 +1,14 @@
 /** The follower's end of the replication stream to one leader broker. Reconnects on failure. */
-import type { Address, Clock, Logger, MessageNetwork, MessageStream, Timer } from '@naru/base'
-import { DecodeError, TransientSet } from '@naru/base'
+import {
+  type Address,
+  type Clock,
+  DecodeError,
+  type Logger,
+  type MessageNetwork,
+  type MessageStream,
+  type Timer,
+  TransientSet,
+} from '@naru/base'
 import type {
   Acknowledgement,
   Batches,
@@ -10,7 +18,7 @@ import type {
 } from '@naru/rpc/replication'
 import { CorruptBatchError, type FollowerReplica, type LeaderLink } from './follower-replica.ts'
 import { ReplicaCredits } from './replica-credits.ts'
-import type { BrokerIdentity } from './replication-server.ts'
+import type { BrokerIdentity } from './serving-stream.ts'
 import type { Throttle } from './throttle.ts'
 
 const minBackoffMs = 20

@@ -1,17 +1,7 @@
 /** Serves inbound replication streams from follower brokers. */
 import type { Clock, Logger, MessageStream } from '@naru/base'
-import type { TopicId } from '@naru/model'
-import type { Handshake } from '@naru/rpc/replication'
-import type { LeaderReplica } from './leader-replica.ts'
-import { ServingStream } from './serving-stream.ts'
+import { type BrokerIdentity, type LeaderLookup, ServingStream } from './serving-stream.ts'
 import type { Throttle } from './throttle.ts'
-
-export type BrokerIdentity = Omit<Handshake, 'expectedNodeId'>
-
-export interface LeaderLookup {
-  /** Undefined when this broker does not lead the partition, or not yet. */
-  leading(topicId: TopicId, partition: number): LeaderReplica | undefined
-}
 
 export interface ReplicationServerOptions {
   readonly clock: Clock

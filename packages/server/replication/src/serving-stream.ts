@@ -1,6 +1,6 @@
 /** The leader's end of a replication stream, which multiplexes all partitions for one follower. */
 import { type Clock, type MessageStream, type Timer, TransientSet } from '@naru/base'
-import { isError, type KafkaError } from '@naru/model'
+import { isError, type KafkaError, type TopicId } from '@naru/model'
 import type {
   Acknowledgement,
   Credit,
@@ -12,9 +12,16 @@ import type {
 } from '@naru/rpc/replication'
 import { FeedLimits } from './feed-limits.ts'
 import { type FeedEvents, FollowerFeed } from './follower-feed.ts'
+import type { LeaderReplica } from './leader-replica.ts'
 import { ReadScheduler } from './read-scheduler.ts'
-import type { BrokerIdentity, LeaderLookup } from './replication-server.ts'
 import type { Throttle } from './throttle.ts'
+
+export type BrokerIdentity = Omit<Handshake, 'expectedNodeId'>
+
+export interface LeaderLookup {
+  /** Undefined when this broker does not lead the partition, or not yet. */
+  leading(topicId: TopicId, partition: number): LeaderReplica | undefined
+}
 
 /** Record bytes per frame. Kept small to limit head-of-line blocking between partitions. */
 const frameBytes = 1 << 20

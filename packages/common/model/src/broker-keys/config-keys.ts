@@ -1,8 +1,8 @@
 /** The broker keys that take effect. The others are in accepted-keys.ts. */
 import type { ConfigKey } from '../config-key.ts'
 import { cleanerKeys } from './cleaner-keys.ts'
-import { parseConnectionOverrides } from './connection-overrides.ts'
 import { groupKeys } from './group-keys.ts'
+import { networkKeys } from './network-keys.ts'
 import { quorumKeys } from './quorum-keys.ts'
 
 const int = { type: 'int', effect: 'works' } as const
@@ -352,90 +352,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     documentation:
       'Maximum journal files per log directory. More than a few are needed only with thousands of active partitions.',
   },
-  {
-    name: 'socket.request.max.bytes',
-    ...int,
-    default: '104857600',
-    min: 1024,
-    documentation: 'Maximum request size.',
-  },
-  {
-    name: 'queued.max.request.bytes',
-    ...long,
-    default: '-1',
-    documentation:
-      'Memory for all clients together: requests, pending writes, decompressed records and unsent responses. Zero or less selects 256 MiB; other values are raised to at least 16 MiB.',
-  },
-  {
-    name: 'naru.connection.max.inflight.bytes',
-    ...int,
-    default: '33554432',
-    min: 1024,
-    documentation:
-      'Maximum bytes of in-flight requests per connection. Above the limit, the broker stops reading from the connection.',
-  },
-  {
-    name: 'connections.max.idle.ms',
-    ...long,
-    default: '600000',
-    format: { pattern: /[1-9]/, description: '-1 (unlimited) or at least 1' },
-    documentation: 'Idle connection timeout; -1 for no limit.',
-  },
-  {
-    name: 'max.connections',
-    ...int,
-    default: '2147483647',
-    min: 0,
-    documentation:
-      'Maximum client connections over all Kafka and gRPC listeners. The descriptor limit also bounds them.',
-  },
-  {
-    name: 'max.connections.per.ip',
-    ...int,
-    default: '2147483647',
-    min: 0,
-    documentation: 'Maximum client connections from one IP address.',
-  },
-  {
-    name: 'max.connections.per.ip.overrides',
-    ...string,
-    default: '',
-    supported: {
-      values: 'IP:count entries',
-      test: (value) => parseConnectionOverrides(value) !== undefined,
-    },
-    documentation:
-      'Overrides of `max.connections.per.ip`, such as `10.0.0.1:200,[::1]:50`. Host names other than localhost are not resolved.',
-  },
-  {
-    name: 'max.connection.creation.rate',
-    ...int,
-    default: '2147483647',
-    min: 0,
-    documentation: 'Maximum new client connections per second. Further ones are closed.',
-  },
-  {
-    name: 'max.incremental.fetch.session.cache.slots',
-    ...int,
-    default: '1000',
-    min: 0,
-    documentation: 'Maximum number of cached fetch sessions.',
-  },
-  {
-    name: 'fetch.max.bytes',
-    ...int,
-    default: '57671680',
-    min: 1024,
-    documentation:
-      'Maximum size of a fetch response. The first batch is returned even if it is larger.',
-  },
-  {
-    name: 'max.request.partition.size.limit',
-    ...int,
-    default: '2000',
-    min: 1,
-    documentation: 'Maximum partitions per DescribeTopicPartitions response.',
-  },
+  ...networkKeys,
   {
     name: 'producer.id.expiration.ms',
     ...int,

@@ -4,7 +4,8 @@
  */
 import { assert } from '@naru/base'
 import { kafkaErrors, type Result } from '@naru/model'
-import type { ClassicMember, MemberProtocol } from './classic-member.ts'
+import type { MemberProtocol } from '../member-protocol.ts'
+import type { ClassicMember } from './classic-member.ts'
 
 /**
  * State transitions:

@@ -1,10 +1,5 @@
+import type { MemberProtocol } from '../member-protocol.ts'
 import type { Responder } from '../outbox.ts'
-
-/** An assignment strategy of a member, with its metadata for the leader. */
-export interface MemberProtocol {
-  readonly name: string
-  readonly metadata: Buffer
-}
 
 export interface ClassicMember {
   readonly memberId: string

@@ -2,29 +2,9 @@
  * The persisted form of a generation. Members that are still joining are omitted and rejoin after a
  * failover.
  */
-import type { ClassicGroupRecord } from '../records.ts'
+import type { ClassicGroupRecord, ClassicGroupValue } from '../records.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { memberMetadata } from './classic-member.ts'
-
-export interface ClassicGroupValue {
-  readonly protocolType: string
-  readonly generation: number
-  readonly protocol: string | null
-  readonly leader: string | null
-  /** Milliseconds since the epoch; -1 in old records. */
-  readonly currentStateTimestamp: bigint
-  readonly members: {
-    readonly memberId: string
-    readonly groupInstanceId: string | null
-    readonly clientId: string
-    readonly clientHost: string
-    readonly rebalanceTimeout: number
-    readonly sessionTimeout: number
-    /** The member's metadata for the selected protocol. */
-    readonly subscription: Buffer
-    readonly assignment: Buffer
-  }[]
-}
 
 export function toGroupRecord(group: ClassicGroup): ClassicGroupRecord {
   const { groupId, protocolType, protocolName, generationId, leaderId, stateTimestampMs } = group

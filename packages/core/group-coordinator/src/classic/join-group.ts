@@ -1,12 +1,12 @@
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { GroupContext } from '../context.ts'
+import type { MemberProtocol } from '../member-protocol.ts'
 import type { Responder } from '../outbox.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import {
   type ClassicMember,
   emptyBuffer,
   type JoinedGroup,
-  type MemberProtocol,
   protocolsEqual,
 } from './classic-member.ts'
 import { toGroupRecord } from './classic-record.ts'

@@ -1,8 +1,6 @@
-/** Server-side partition assignors. */
+/** The contract of a server-side partition assignor. */
 import type { TopicId } from '@naru/model'
 import type { Partitions } from './partitions.ts'
-import { range } from './range-assignor.ts'
-import { uniform } from './uniform-assignor.ts'
 
 export interface AssignorMember {
   readonly memberId: string
@@ -18,11 +16,3 @@ export type Assignor = (
   members: readonly AssignorMember[],
   counts: ReadonlyMap<TopicId, number>,
 ) => ReadonlyMap<string, Partitions>
-
-export const assignors = { uniform, range } as const satisfies { readonly [name: string]: Assignor }
-
-export type AssignorName = keyof typeof assignors
-
-export function isAssignor(name: string): name is AssignorName {
-  return Object.hasOwn(assignors, name)
-}

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatPartitions } from '../testing/consumer.ts'
-import { type AssignorMember, type AssignorName, assignors } from './assignor.ts'
+import type { AssignorMember } from './assignor.ts'
+import { type AssignorName, assignors } from './assignors.ts'
 import { countPartitions, intersection, noPartitions, type Partitions } from './partitions.ts'
 
 type Topics = { readonly [topic: string]: number }

@@ -1,4 +1,4 @@
-import type { MemberProtocol } from '../classic/index.ts'
+import type { MemberProtocol } from '../member-protocol.ts'
 import { noPartitions, type Partitions } from './partitions.ts'
 
 /** The subscription and metadata that a member reports in its heartbeats. */

@@ -1,6 +1,6 @@
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { GroupContext } from '../context.ts'
-import { isAssignor } from './assignor.ts'
+import { isAssignor } from './assignors.ts'
 import { joinEpoch, staticLeaveEpoch } from './consumer-member.ts'
 import type { Partitions } from './partitions.ts'
 import { validatePattern } from './topic-pattern.ts'

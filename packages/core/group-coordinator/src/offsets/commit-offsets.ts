@@ -1,7 +1,7 @@
 import { min } from '@naru/base'
 import { kafkaErrors, type Result, type TopicId } from '@naru/model'
 import type { GroupContext } from '../context.ts'
-import type { CommittedOffset } from './committed-offsets.ts'
+import type { CommittedOffset } from '../records.ts'
 
 export interface OffsetToCommit {
   readonly topic: string

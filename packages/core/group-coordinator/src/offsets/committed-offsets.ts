@@ -1,20 +1,6 @@
-import type { TopicId, TopicPartition } from '@naru/model'
+import type { TopicPartition } from '@naru/model'
 import type { Outbox } from '../outbox.ts'
-import type { OffsetRecord } from '../records.ts'
-
-export interface CommittedOffset {
-  /** Offset of the next record to consume. */
-  readonly offset: bigint
-  /** Leader epoch of the last consumed record; -1 if unknown. */
-  readonly leaderEpoch: number
-  /** Opaque client metadata. */
-  readonly metadata: string
-  /** Milliseconds since the epoch. */
-  readonly commitTimestamp: bigint
-  /** Explicit expiration time from OffsetCommit v4 or earlier; otherwise -1. */
-  readonly expireTimestamp: bigint
-  readonly topicId: TopicId
-}
+import type { CommittedOffset, OffsetRecord } from '../records.ts'
 
 /** Keyed by topic, then partition. */
 export type GroupOffsets = ReadonlyMap<string, ReadonlyMap<number, CommittedOffset>>

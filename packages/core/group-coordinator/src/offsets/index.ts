@@ -1,5 +1,5 @@
+export type { CommittedOffset } from '../records.ts'
 export type { CommitRequest, OffsetToCommit } from './commit-offsets.ts'
 export { toCommittedOffset } from './commit-offsets.ts'
-export type { CommittedOffset, GroupOffsets } from './committed-offsets.ts'
+export type { GroupOffsets } from './committed-offsets.ts'
 export { CommittedOffsets } from './committed-offsets.ts'
-export { isOffsetExpired } from './offset-expiry.ts'

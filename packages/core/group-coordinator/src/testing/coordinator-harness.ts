@@ -1,11 +1,12 @@
 /** Test harness: a coordinator with a manual clock and a log that commits immediately. */
 import { isError, type Result, type TopicId } from '@naru/model'
-import type { JoinedGroup, MemberProtocol, SyncedGroup } from '../classic/classic-member.ts'
+import type { JoinedGroup, SyncedGroup } from '../classic/classic-member.ts'
 import type { JoinRequest } from '../classic/join-group.ts'
 import type { SyncRequest } from '../classic/sync-group.ts'
 import { type ConsumerGroupView, type GroupTopic, GroupTopics } from '../consumer/index.ts'
 import { GroupCoordinator, type Outcomes } from '../group-coordinator.ts'
 import { StateQuota } from '../limits/index.ts'
+import type { MemberProtocol } from '../member-protocol.ts'
 import type { CommitRequest } from '../offsets/commit-offsets.ts'
 import type { Responder } from '../outbox.ts'
 import { groupRecordCodec } from '../record-codec.ts'

@@ -7,7 +7,8 @@
 import { isError, kafkaErrors, type NodeId, type Result, zeroTopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
-import type { BrokerImage, MetadataImage, PartitionImage } from '../image.ts'
+import type { BrokerImage, MetadataImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 import {
   applyPartitionChange,
   type ChangeContext,

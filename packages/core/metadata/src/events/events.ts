@@ -1,6 +1,7 @@
 /** Derives cluster events from the metadata log, so every broker sees the same timeline. */
 import type { NodeId, TopicId } from '@naru/model'
-import type { MetadataImage, PartitionImage, PartitionState } from '../image.ts'
+import type { MetadataImage } from '../image.ts'
+import type { PartitionImage, PartitionState } from '../partition-image.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
 import { replay } from '../records/replay.ts'
 

@@ -2,7 +2,7 @@ import { kafkaErrors } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { replay } from '../records/replay.ts'
 import { idOf, TestCluster } from '../testing/cluster.ts'
-import type { Candidate } from './elections.ts'
+import type { Candidate } from './unclean-elections.ts'
 
 let cluster: TestCluster
 beforeEach(() => {

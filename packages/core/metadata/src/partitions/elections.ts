@@ -2,23 +2,16 @@
 import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
-import type { MetadataImage, PartitionImage } from '../image.ts'
+import type { MetadataImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { applyPartitionChange } from './partition-change.ts'
 import { decideEach, type PartitionResult } from './partition-results.ts'
 import { changeContext } from './replicas.ts'
-import { allowsUnclean } from './unclean-elections.ts'
+import { allowsUnclean, type Candidate } from './unclean-elections.ts'
 
 export const electionKinds = ['preferred', 'unclean'] as const
 export type ElectionKind = (typeof electionKinds)[number]
-
-/** A replica and the end of its log. */
-export interface Candidate {
-  readonly nodeId: NodeId
-  readonly brokerEpoch: bigint
-  readonly lastEpoch: number
-  readonly logEndOffset: bigint
-}
 
 export interface ElectionRequest {
   readonly kind: ElectionKind

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { PartitionImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 import { idOf } from '../testing/cluster.ts'
 import {
   applyPartitionChange,

@@ -1,6 +1,6 @@
 /** All changes to a partition's ISR, ELR (KIP-966) and leader go through this module. */
 import type { NodeId } from '@naru/model'
-import type { PartitionImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 
 /** Whether a broker's replica may lead. `stopping`: only while no other can. */
 export type ReplicaActivity = 'active' | 'stopping' | 'inactive'

@@ -1,7 +1,8 @@
 /** Evaluates each partition of a multi-partition request independently. */
 import { isError, kafkaErrors, type Result, type TopicId } from '@naru/model'
 import type { Decision } from '../decision.ts'
-import type { MetadataImage, PartitionImage } from '../image.ts'
+import type { MetadataImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 
 export interface PartitionResult {

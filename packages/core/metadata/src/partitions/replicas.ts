@@ -1,8 +1,8 @@
 /** Inputs to partition changes: broker states and topic configs. */
-import type { NodeId } from '@naru/model'
-import { resourceTypes } from '@naru/model'
+import { type NodeId, resourceTypes } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { type BrokerImage, configKey, type MetadataImage, type PartitionImage } from '../image.ts'
+import { type BrokerImage, configKey, type MetadataImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 import { topicDefault } from '../settings/broker-settings.ts'
 import type { ChangeContext, ReplicaActivity } from './partition-change.ts'
 

@@ -3,8 +3,15 @@ import type { NodeId, TopicId } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import type { Candidate } from './elections.ts'
 import { changeContext, topicSetting } from './replicas.ts'
+
+/** A replica and the end of its log. */
+export interface Candidate {
+  readonly nodeId: NodeId
+  readonly brokerEpoch: bigint
+  readonly lastEpoch: number
+  readonly logEndOffset: bigint
+}
 
 export const uncleanElectionKey = 'unclean.leader.election.enable'
 

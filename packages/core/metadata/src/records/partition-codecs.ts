@@ -5,7 +5,7 @@
 import { type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
 import type { NodeId, TopicId } from '@naru/model'
 import { type Codec, struct, type Type, type ValueOf } from '@naru/protocol'
-import { type PartitionImage, type PartitionState, partitionWith } from '../image.ts'
+import { type PartitionImage, type PartitionState, partitionWith } from '../partition-image.ts'
 import { readUuid, writeUuid } from './uuid-cache.ts'
 
 interface PartitionStates {

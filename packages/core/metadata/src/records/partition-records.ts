@@ -1,5 +1,6 @@
 /** Converts changed partitions to records. Uses the compact one if only the state has changed. */
-import type { MetadataImage, PartitionImage, PartitionState } from '../image.ts'
+import type { MetadataImage } from '../image.ts'
+import type { PartitionImage, PartitionState } from '../partition-image.ts'
 import { naruVersion } from '../settings/feature-levels.ts'
 import { type MetadataRecord, statesLevel } from './records.ts'
 

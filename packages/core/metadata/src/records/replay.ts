@@ -1,13 +1,7 @@
 import { assert } from '@naru/base'
-import type { NodeId, TopicId } from '@naru/model'
-import { resourceTypes } from '@naru/model'
-import {
-  configKey,
-  type DeletedTopic,
-  type MetadataImage,
-  partitionWith,
-  type TopicImage,
-} from '../image.ts'
+import { type NodeId, resourceTypes, type TopicId } from '@naru/model'
+import { configKey, type DeletedTopic, type MetadataImage, type TopicImage } from '../image.ts'
+import { partitionWith } from '../partition-image.ts'
 import type { MetadataRecord, RecordOf } from './records.ts'
 
 type ReplayHandlers = {

@@ -3,7 +3,8 @@ import { isError, type Result, topicConfigKey } from '@naru/model'
 import type { RegisteredDirectory, Registration } from '../brokers/registration.ts'
 import { type Command, type CommandType, decide, type ResponseOf } from '../commands/commands.ts'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { emptyImage, type MetadataImage, type PartitionImage } from '../image.ts'
+import { emptyImage, type MetadataImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 import {
   decodeMetadataRecords,
   encodeMetadataRecords,

@@ -1,14 +1,11 @@
 /** Test fixture: the leader of replicas 1, 2 and 3, with fake broker metadata and log offsets. */
 import { isError, type NodeId, type Result } from '@naru/model'
+import type { PartitionRegistration } from '../cluster-state.ts'
 import type { FollowerProgress, ReplicaOffsets } from '../follower-progress.ts'
 import type { IsrProposal } from '../isr-state.ts'
 import { LeaderEpochs } from '../leader-epochs.ts'
-import {
-  PartitionLeader,
-  type PartitionRegistration,
-  type SubscriptionRequest,
-  type SubscriptionResult,
-} from '../partition-leader.ts'
+import { PartitionLeader } from '../partition-leader.ts'
+import type { SubscriptionRequest, SubscriptionResult } from '../subscription.ts'
 
 export const maxLagMs = 5_000
 

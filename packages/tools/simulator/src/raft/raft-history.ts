@@ -2,9 +2,14 @@
  * The global history of leaders and committed entries, which no single replica has. Throws when an
  * invariant is violated.
  */
-import type { Entry, Message, ReplicaKey } from '@naru/raft'
-import { majority } from '@naru/raft'
-import type { SimulatedDisk } from './simulated-raft-disk.ts'
+import { type Entry, type HardState, type Message, majority, type ReplicaKey } from '@naru/raft'
+
+/** The part of a replica's disk that the invariants inspect. */
+interface DurableState {
+  readonly hardState: HardState
+  readonly lastIndex: bigint
+  contains(index: bigint, term: bigint): boolean
+}
 
 export class Violation extends Error {
   override readonly name = 'Violation'
@@ -108,7 +113,7 @@ export class RaftHistory {
     index: bigint,
     /** The voter set at the entry, and the current one. */
     voterSets: readonly (readonly ReplicaKey[])[],
-    diskOf: (replica: ReplicaKey) => SimulatedDisk | undefined,
+    diskOf: (replica: ReplicaKey) => DurableState | undefined,
     term: bigint,
   ): void {
     const isOnMajority = (voters: readonly ReplicaKey[]) => {
@@ -123,7 +128,7 @@ export class RaftHistory {
   }
 
   /** Votes and acknowledgements may be sent only after the state they report is durable. */
-  checkSent(message: Message, disk: SimulatedDisk): void {
+  checkSent(message: Message, disk: DurableState): void {
     const { term, vote } = disk.hardState
     const isDurable = (expectedVote: ReplicaKey | undefined) =>
       term > message.term ||

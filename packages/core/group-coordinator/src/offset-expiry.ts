@@ -1,6 +1,6 @@
-import type { GroupContext } from '../context.ts'
-import { type Group, subscribedTopics } from '../group.ts'
-import type { CommittedOffset } from './committed-offsets.ts'
+import type { GroupContext } from './context.ts'
+import { type Group, subscribedTopics } from './group.ts'
+import type { CommittedOffset } from './records.ts'
 
 /**
  * Retention runs from the time the group became empty, or from the commit time if no member

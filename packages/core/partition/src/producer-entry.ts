@@ -1,0 +1,16 @@
+export interface AppendedBatch {
+  readonly baseSequence: number
+  readonly lastSequence: number
+  readonly baseOffset: bigint
+  readonly lastOffset: bigint
+  readonly timestamp: bigint
+}
+
+export interface ProducerEntry {
+  readonly producerId: bigint
+  epoch: number
+  /** Oldest first. Empty after a new epoch until its first batch. */
+  batches: AppendedBatch[]
+  /** Maximum record timestamp of the latest batch. */
+  lastTimestamp: bigint
+}

@@ -1,0 +1,23 @@
+import type { Address } from '@naru/base'
+import type { TopicPartition } from './partition-views.ts'
+
+export type Acks = 'all' | 'leader'
+
+export interface EncodedBatch {
+  readonly records: Buffer
+  readonly acks?: Acks
+}
+
+/** Lets an in-broker client append directly. Returns undefined if the broker is not the leader. */
+export type LocalAppend = (
+  target: TopicPartition,
+  batch: Required<EncodedBatch> & { readonly timeoutMs: number },
+) => Promise<WriteResult> | undefined
+
+export interface WriteResult {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+  readonly baseOffset: bigint
+  /** The broker that received the request. */
+  readonly address?: Address
+}
