@@ -5,7 +5,7 @@
  */
 import { assert, TransientSet } from '@naru/base'
 import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
-import type { RoundRun } from './journal/group-commit.ts'
+import type { RoundRun } from './journal/round-run.ts'
 import type { Log } from './log.ts'
 import type { LogStorage } from './log-storage.ts'
 import { forEachParallel } from './parallel.ts'

@@ -1,7 +1,7 @@
 import type { Clock, FileSystem, Logger, Random } from '@naru/base'
 import type { LogDirectoryError } from './errors.ts'
 import type { MaxDirtyBytes } from './flusher.ts'
-import type { LogConfig } from './log.ts'
+import type { LogConfig } from './log-config.ts'
 import type { OpenFiles } from './open-files.ts'
 import type { RecoveryProgress } from './recovery/recovery.ts'
 import type { DiskReserve } from './resources/disk-reserve.ts'

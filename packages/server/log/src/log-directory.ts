@@ -8,27 +8,22 @@ import { Compaction, type CompactionJob, type CompactionOutcome } from './compac
 import type { Compactor } from './compaction/compactor.ts'
 import { DelayedRemovals } from './delayed-removals.ts'
 import type { DerivedState } from './derived-state.ts'
-import { makeLogDirectory, reserveName } from './directories/log-creation.ts'
-import {
-  excessCorruptLogs,
-  type QuarantineSuffix,
-  quarantinePath,
-} from './directories/quarantine.ts'
-import { directoryOffline, LogDirectoryError, logDeleted } from './errors.ts'
+import { createEmptyLog, type NewLog } from './directories/log-creation.ts'
+import type { QuarantineSuffix } from './directories/quarantine.ts'
+import { DirectoryHealth } from './directory-health.ts'
+import { LogDirectoryError, logDeleted } from './errors.ts'
 import type { UnflushedRounds } from './flusher.ts'
 import type { FlushMode } from './journal/checkpoint.ts'
 import type { Journal } from './journal/journal.ts'
-import { Log, type LogConfig } from './log.ts'
+import { Log } from './log.ts'
+import { LogDeletion } from './log-deletion.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
 import { loadLog } from './log-loader.ts'
+import type { LogOptions } from './log-options.ts'
 import { openDirectory } from './recovery/open-directory.ts'
 import type { RecoveredDirectory } from './recovery/recovery.ts'
 import type { DiskReserve } from './resources/disk-reserve.ts'
-import type { Segment } from './segment.ts'
 import { WritePipeline } from './write-pipeline.ts'
-
-/** A directory and its identity file take a block each. */
-const emptyLogBytes = 8 << 10
 
 interface LogState {
   readonly topicId: string
@@ -52,7 +47,8 @@ export class LogDirectory implements AsyncDisposable {
   readonly #compaction: Compaction
   readonly #logs = new Map<string, Log>()
   readonly #states = new Map<Log, LogState>()
-  #offline: LogDirectoryError | undefined
+  readonly #health: DirectoryHealth
+  readonly #deletion: LogDeletion
   readonly #removals: DelayedRemovals
   #isClosing = false
 
@@ -66,41 +62,45 @@ export class LogDirectory implements AsyncDisposable {
     this.hasMissingLogs = recovered.hasMissingLogs
     this.reserve = options.reserve
     this.#options = options
-    const onError = (error: unknown) => this.#markOffline(error)
+    this.#health = new DirectoryHealth(options.path, (error) => {
+      this.#pipeline.groupCommit.stop()
+      this.#pipeline.storage.stop()
+      options.onOffline(error)
+    })
+    const onError = (error: unknown) => this.#health.markOffline(error)
     const checkpoint = () => this.checkpoint()
     const { fileSystem, clock } = options
     this.#removals = new DelayedRemovals({ fileSystem, clock, checkpoint, onError })
     this.#pipeline = new WritePipeline(options, journal, {
       logs: this.#logs,
       hasMissingLogs: () => this.hasMissingLogs,
-      isOffline: () => this.#offline !== undefined,
-      checkpoint: () => this.checkpoint(),
+      isOffline: () => this.#health.offline !== undefined,
+      checkpoint,
       onError,
+    })
+    this.#deletion = new LogDeletion(options, {
+      pipeline: this.#pipeline,
+      health: this.#health,
+      removals: this.#removals,
+      checkpoint,
     })
     this.#compaction = new Compaction({
       storage: this.#pipeline.storage,
       flusher: this.#pipeline.flusher,
       removals: this.#removals,
       claimSpace: (bytes) => (this.reserve === undefined ? () => {} : this.reserve.claim(bytes)),
-      checkpoint: () => this.checkpoint(),
+      checkpoint,
       runExclusive: (log, task) =>
         this.#runExclusive(log, async () => {
           if (!this.#isClosing) await task()
         }),
-      guard: (operation) => this.#guard(operation),
+      guard: (operation) => this.#health.guard(operation),
     })
     for (const recoveredLog of recovered.logs) {
-      this.#add(
-        new Log({
-          ...recoveredLog,
-          logId: Buffer.from(recoveredLog.identity.logId, 'hex'),
-          config: options.configOf(recoveredLog.name),
-          storage: this.#pipeline.storage,
-          onPending: (log) => this.#onPending(log),
-        }),
-        recoveredLog.identity.topicId,
-        recoveredLog.unflushed,
-      )
+      const { name, identity, unflushed } = recoveredLog
+      const logId = Buffer.from(identity.logId, 'hex')
+      const config = options.configOf(name)
+      this.#add({ ...recoveredLog, logId, config }, identity.topicId, unflushed)
     }
     for (const path of recovered.deleted) this.#removals.add(0, path)
     this.#pipeline.checkpointer.start()
@@ -120,7 +120,7 @@ export class LogDirectory implements AsyncDisposable {
 
   /** The error that took the directory offline, or undefined while it is online. */
   get offline(): LogDirectoryError | undefined {
-    return this.#offline
+    return this.#health.offline
   }
 
   topicIdOf(log: Log): string {
@@ -133,15 +133,9 @@ export class LogDirectory implements AsyncDisposable {
   }
 
   /** Creates an empty log, durably. Throws LOG_DIRECTORY_FULL rather than use the disk reserve. */
-  async createLog(request: {
-    name: string
-    topicId: string
-    firstOffset: bigint
-    flushMode: FlushMode
-    config: LogConfig
-  }): Promise<Log> {
-    this.#assertOnline()
-    const { name, topicId, firstOffset, flushMode, config } = request
+  async createLog(request: NewLog): Promise<Log> {
+    this.#health.assertOnline()
+    const { name, topicId } = request
     if (this.#logs.has(name)) {
       throw new LogDirectoryError(
         'LOG_EXISTS',
@@ -149,38 +143,11 @@ export class LogDirectory implements AsyncDisposable {
         `Cannot create ${name}: the log already exists`,
       )
     }
-    if (this.reserve?.admit({ name, unwrittenBytes: 0 }, emptyLogBytes) === false) {
-      const message = `Cannot create ${name}: log directory ${this.path} is full`
-      throw new LogDirectoryError('LOG_DIRECTORY_FULL', this.path, message)
-    }
-    await reserveName(this.#options, name).catch((error: unknown) => {
-      throw this.#handleFailure(error)
-    })
     const runId = this.#pipeline.journal.runId.toString('hex')
-    const logId = this.#options.random.bytes(16)
-    const path = await this.#guard(
-      makeLogDirectory(this.#options.fileSystem, this.path, {
-        name,
-        identity: { topicId, logId: logId.toString('hex'), firstOffset, flushMode, name, runId },
-      }),
+    return this.#add(
+      await createEmptyLog(this.#options, this.#health, { ...request, runId }),
+      topicId,
     )
-    const log = new Log({
-      name,
-      path,
-      logId,
-      flushMode,
-      config,
-      logStartOffset: firstOffset,
-      cleanOffset: firstOffset,
-      compactedOffset: firstOffset,
-      end: { endOffset: firstOffset, segmentBaseOffset: firstOffset, position: 0 },
-      segments: [],
-      isCorrupt: false,
-      storage: this.#pipeline.storage,
-      onPending: (pending) => this.#onPending(pending),
-    })
-    this.#add(log, topicId)
-    return log
   }
 
   /**
@@ -188,7 +155,7 @@ export class LogDirectory implements AsyncDisposable {
    * LOG_UNREADABLE is retried. Throws LOG_DELETED for a deleted log.
    */
   async load(log: Log, derived: DerivedState): Promise<void> {
-    this.#assertOnline()
+    this.#health.assertOnline()
     const state = this.#states.get(log)
     if (state !== undefined) {
       state.loading ??= this.#runExclusive(log, () => this.#load(log, derived, state))
@@ -202,26 +169,12 @@ export class LogDirectory implements AsyncDisposable {
    * `suffix` other than `delete` quarantines the files instead.
    */
   deleteLog(log: Log, { suffix = 'delete' }: { suffix?: QuarantineSuffix } = {}): Promise<void> {
-    return this.#runExclusive(log, async () => {
-      log.isPaused = true
-      await this.#pipeline.groupCommit.waitForIdle(log)
-      const unique = this.#options.random.bytes(16).toString('hex')
-      const { fileSystem, openFiles, clock } = this.#options
-      const renamedPath = quarantinePath(log.path, { suffix, nowMs: clock.now(), unique })
-      await this.#pipeline.flusher.remove(log, async () => {
-        await this.#pipeline.storage.detach(log)
-        await this.#guard(fileSystem.rename(log.path, renamedPath))
-        await openFiles.evictDirectory(log.path)
-        await this.#guard(fileSystem.syncDirectory(this.path))
+    return this.#runExclusive(log, () =>
+      this.#deletion.deleteLog(log, suffix, () => {
         this.#logs.delete(log.name)
         this.#states.delete(log)
-      })
-      if (suffix === 'damaged') {
-        const excess = await this.#guard(excessCorruptLogs(fileSystem, this.path))
-        for (const path of excess) this.#removals.add(0, path)
-      }
-      if (suffix === 'delete') this.#removals.add(log.config.fileDeleteDelayMs, renamedPath)
-    })
+      }),
+    )
   }
 
   /**
@@ -249,19 +202,7 @@ export class LogDirectory implements AsyncDisposable {
       offset <= log.logEndOffset,
       `Log start offset of ${log.name} must be <= ${log.logEndOffset}, got ${offset}`,
     )
-    return this.#runExclusive(log, async () => {
-      // An earlier mutation may have advanced the start offset or truncated the log below `offset`.
-      const isDone = offset <= log.logStartOffset && !log.hasSegmentBelowStart
-      if (offset > log.logEndOffset || isDone) return
-      log.advanceStartOffset(offset)
-      await this.#pipeline.flusher.flush(log)
-      // The checkpoint refers to this segment or a later one, even after further appends.
-      const { segmentBaseOffset } = this.#pipeline.flusher.recoveryPointOf(log)
-      await this.checkpoint()
-      for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {
-        await this.#scheduleSegmentDeletion(log, segment)
-      }
-    })
+    return this.#runExclusive(log, () => this.#deletion.deleteRecords(log, offset))
   }
 
   /**
@@ -302,9 +243,9 @@ export class LogDirectory implements AsyncDisposable {
 
   /** Writes a durable checkpoint that reflects all changes made before the call. */
   async checkpoint(): Promise<void> {
-    this.#assertOnline()
+    this.#health.assertOnline()
     await this.#pipeline.checkpointer.write()
-    this.#assertOnline()
+    this.#health.assertOnline()
   }
 
   /** Flushes all logs and writes a clean checkpoint, so that the next startup skips replay. */
@@ -313,7 +254,7 @@ export class LogDirectory implements AsyncDisposable {
     this.#isClosing = true
     this.#pipeline.checkpointer.stop()
     this.#removals.cancel()
-    if (this.#offline === undefined) {
+    if (this.#health.offline === undefined) {
       for (const { mutationQueue } of this.#states.values()) await mutationQueue
       await this.#pipeline.drain({ storeDerived: this.reserve?.isFull !== true })
     }
@@ -332,14 +273,14 @@ export class LogDirectory implements AsyncDisposable {
    * deleted log are skipped.
    */
   async #runExclusive(log: Log, mutation: () => Promise<void>): Promise<void> {
-    this.#assertOnline()
+    this.#health.assertOnline()
     const state = this.#states.get(log)
     if (state === undefined) return
     const result = state.mutationQueue.then(async () => {
-      this.#assertOnline()
+      this.#health.assertOnline()
       if (this.#states.has(log)) await mutation()
       // A flush that the mutation depended on may have failed.
-      this.#assertOnline()
+      this.#health.assertOnline()
     })
     state.mutationQueue = result.catch(() => {})
     await result
@@ -355,10 +296,10 @@ export class LogDirectory implements AsyncDisposable {
     try {
       await this.#runExclusive(log, truncate)
     } catch (error) {
-      throw this.#handleFailure(error)
+      throw this.#health.handleFailure(error)
     } finally {
       // After a failure, memory and disk may disagree, so the log stays unavailable.
-      if (this.#offline === undefined) log.endTruncation()
+      if (this.#health.offline === undefined) log.endTruncation()
     }
   }
 
@@ -370,7 +311,7 @@ export class LogDirectory implements AsyncDisposable {
         delete state.loading
         throw this.#pipeline.storage.unreadable(log, error)
       }
-      throw this.#handleFailure(error)
+      throw this.#health.handleFailure(error)
     }
   }
 
@@ -379,64 +320,30 @@ export class LogDirectory implements AsyncDisposable {
     return this.#pipeline.truncation.resetLog(log, { offset, logId, topicId: this.topicIdOf(log) })
   }
 
-  #add(log: Log, topicId: string, unflushed?: UnflushedRounds): void {
+  #add(options: Omit<LogOptions, 'storage'>, topicId: string, unflushed?: UnflushedRounds): Log {
+    const { storage } = this.#pipeline
+    const log = new Log({ ...options, storage }, (pending) => this.#onPending(pending))
     this.#logs.set(log.name, log)
     this.#states.set(log, { topicId, mutationQueue: Promise.resolve() })
     this.#pipeline.flusher.add(log, unflushed)
+    return log
   }
 
   /** Frees the space of deleted records now, also in active segments that hold nothing else. */
   #reclaimSpace(): void {
-    if (this.#offline !== undefined || this.#isClosing) return
+    if (this.#health.offline !== undefined || this.#isClosing) return
     this.#removals.expedite()
     for (const log of this.#logs.values()) {
       if (!log.isLoaded || log.isTruncating) continue
       if (log.logStartOffset === log.logEndOffset) log.roll()
       if (!log.hasSegmentBelowStart) continue
       this.advanceStartOffset(log, log.logStartOffset).catch((error: unknown) =>
-        this.#markOffline(error),
+        this.#health.markOffline(error),
       )
     }
   }
 
   #onPending(log: Log): void {
-    if (this.#offline === undefined) this.#pipeline.groupCommit.add(log)
-  }
-
-  /**
-   * Renames the files of a segment at once, and removes them later, since readers may still use
-   * them.
-   */
-  async #scheduleSegmentDeletion(log: Log, segment: Segment): Promise<void> {
-    const renamedPaths = await this.#pipeline.storage.markSegmentDeleted(log, segment)
-    await this.#options.openFiles.evict(segment.path)
-    for (const path of renamedPaths) this.#removals.add(log.config.fileDeleteDelayMs, path)
-  }
-
-  async #guard<T>(operation: Promise<T>): Promise<T> {
-    try {
-      return await operation
-    } catch (error) {
-      this.#markOffline(error)
-      throw this.#offline ?? error
-    }
-  }
-
-  /** File system errors take the directory offline. Corruption affects only one log. */
-  #handleFailure(error: unknown): unknown {
-    if (error instanceof FileSystemError) this.#markOffline(error)
-    return this.#offline ?? error
-  }
-
-  #assertOnline(): void {
-    if (this.#offline !== undefined) throw this.#offline
-  }
-
-  #markOffline(cause: unknown): void {
-    if (this.#offline !== undefined) return
-    this.#offline = directoryOffline(this.path, cause)
-    this.#pipeline.groupCommit.stop()
-    this.#pipeline.storage.stop()
-    this.#options.onOffline(this.#offline)
+    if (this.#health.offline === undefined) this.#pipeline.groupCommit.add(log)
   }
 }

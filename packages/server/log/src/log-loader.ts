@@ -9,6 +9,7 @@ import { isCorruption, LogDirectoryError } from './errors.ts'
 import { leaderEpochCheckpointName, offsetOfFileName, segmentFileName } from './file-names.ts'
 import { scanHeaders } from './header-scan.ts'
 import type { Log } from './log.ts'
+import { readableBytes, readableRange, segmentOf } from './log-view.ts'
 import { OffsetIndex } from './offset-index.ts'
 import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
@@ -52,7 +53,7 @@ function headerScan(log: Log): Scan {
 async function load(log: Log, derived: DerivedState, scan: Scan): Promise<void> {
   derived.reset()
   const from = await restoreLatestSnapshot(log, derived)
-  const first = log.segmentOf(from)
+  const first = segmentOf(log, from)
   for (const segment of log.segments) {
     if (segment.baseOffset < first.baseOffset) continue
     await replaySegment(log, segment, { derived, from, scan })
@@ -96,7 +97,7 @@ async function replaySegment(
   segment: Segment,
   { derived, from, scan }: { derived: DerivedState; from: bigint; scan: Scan },
 ): Promise<void> {
-  const range = log.readableRange(segment)
+  const range = readableRange(log, segment)
   if (range.to === 0) {
     segment.indexes = { offset: new OffsetIndex(), time: new TimeIndex() }
     return
@@ -124,7 +125,7 @@ async function replaySegment(
 
 /** Restores the base time for `segment.ms` and `max.compaction.lag.ms`, which replay may skip. */
 async function restoreAge(log: Log, segment: Segment, file: File): Promise<void> {
-  await scanHeaders(file, log.readableRange(segment), ({ recordCount, maxTimestamp }) => {
+  await scanHeaders(file, readableRange(log, segment), ({ recordCount, maxTimestamp }) => {
     if (recordCount > 0) segment.firstTimestamp = maxTimestamp
     return recordCount === 0
   })
@@ -165,7 +166,7 @@ async function resumeIndexes(log: Log, segment: Segment, from: bigint): Promise<
 async function isLastEntryValid(log: Log, segment: Segment, index: OffsetIndex): Promise<boolean> {
   const last = index.floorOffset(Number.MAX_SAFE_INTEGER)
   if (last === undefined) return true
-  const range = { from: index.floorPosition(last), to: log.readableBytes(segment) }
+  const range = { from: index.floorPosition(last), to: readableBytes(log, segment) }
   let actualLastOffset: bigint | undefined
   const lease = await log.storage.openSegment(segment, { create: false })
   try {

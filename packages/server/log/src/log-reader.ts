@@ -15,7 +15,8 @@ import {
 import { isCorruption, LogDirectoryError } from './errors.ts'
 import { scanHeaders } from './header-scan.ts'
 import type { LogEnd } from './journal/checkpoint.ts'
-import type { Log } from './log.ts'
+import { nextSegment, readableBytes, readableRange, segmentOf } from './log-view.ts'
+import type { ReadableLog } from './readable-log.ts'
 import type { Segment } from './segment.ts'
 import { maxUnconfirmedBatchBytes, scanIntactBatches } from './verified-scan.ts'
 
@@ -38,7 +39,7 @@ export interface ReadRequest {
 }
 
 /** Returns the batches in `[offset, upTo)`, possibly none. The caller must range-check `offset`. */
-export async function readBatches(log: Log, request: ReadRequest): Promise<Buffer> {
+export async function readBatches(log: ReadableLog, request: ReadRequest): Promise<Buffer> {
   return (await readConsistently(log, () => readIntact(log, request))) ?? empty
 }
 
@@ -47,7 +48,7 @@ export async function readBatches(log: Log, request: ReadRequest): Promise<Buffe
  * the call. Returns undefined if the log was truncated or deleted concurrently.
  */
 export async function readConsistently<T>(
-  log: Log,
+  log: ReadableLog,
   read: () => Promise<T>,
 ): Promise<T | undefined> {
   for (;;) {
@@ -72,7 +73,7 @@ export async function readConsistently<T>(
  * A corrupt header hides later batches from the header scan, so a failed read falls back to a
  * byte-wise search.
  */
-async function readIntact(log: Log, request: ReadRequest): Promise<Buffer> {
+async function readIntact(log: ReadableLog, request: ReadRequest): Promise<Buffer> {
   const { truncationCount, replacementCount } = log
   try {
     return await readSegments(log, request)
@@ -83,16 +84,16 @@ async function readIntact(log: Log, request: ReadRequest): Promise<Buffer> {
       log.replacementCount !== replacementCount
     )
       throw error
-    const segment = log.segmentOf(request.offset)
+    const segment = segmentOf(log, request.offset)
     const location = await searchBatch(log, segment, request.offset)
     if (location === undefined) throw error
-    return readFrom(log, segment, { ...request, ...location, end: log.readableBytes(segment) })
+    return readFrom(log, segment, { ...request, ...location, end: readableBytes(log, segment) })
   }
 }
 
 /** Undefined if no intact batch holds `offset`. */
 async function searchBatch(
-  log: Log,
+  log: ReadableLog,
   segment: Segment,
   offset: bigint,
 ): Promise<BatchLocation | undefined> {
@@ -101,7 +102,7 @@ async function searchBatch(
   let location: BatchLocation | undefined
   const lease = await log.storage.openSegment(segment, { create: false })
   try {
-    const range = { ...log.readableRange(segment), from }
+    const range = { ...readableRange(log, segment), from }
     await scanIntactBatches(lease.file, range, ({ baseOffset, lastOffset }, position) => {
       if (baseOffset <= offset && offset <= lastOffset) location = { from: position, baseOffset }
       return lastOffset < offset
@@ -112,32 +113,32 @@ async function searchBatch(
   return location
 }
 
-async function readSegments(log: Log, request: ReadRequest): Promise<Buffer> {
+async function readSegments(log: ReadableLog, request: ReadRequest): Promise<Buffer> {
   const { offset } = request
   const isWritten = offset < log.confirmedOffset
-  let segment: Segment | undefined = log.segmentOf(offset)
+  let segment: Segment | undefined = segmentOf(log, offset)
   while (segment !== undefined) {
     const bytes: Buffer | undefined = await readSegment(log, segment, request)
     if (bytes !== undefined) return bytes
-    segment = log.nextSegment(segment)
+    segment = nextSegment(log, segment)
   }
   if (!isWritten || isDeleted(log, offset)) return empty
-  const position = log.readableBytes(log.activeSegment)
+  const position = readableBytes(log, log.activeSegment)
   throw corruptionError(log, log.activeSegment, { position, offset, reason: 'no valid batch' })
 }
 
 /** Whether the offset was deleted concurrently. Its file path may then belong to another log. */
-function isDeleted(log: Log, offset: bigint): boolean {
+function isDeleted(log: ReadableLog, offset: bigint): boolean {
   return offset < log.logStartOffset || log.storage.isDetached(log)
 }
 
 /** Returns undefined if the requested offset is in a later segment. */
 async function readSegment(
-  log: Log,
+  log: ReadableLog,
   segment: Segment,
   request: ReadRequest,
 ): Promise<Buffer | undefined> {
-  const end = log.readableBytes(segment)
+  const end = readableBytes(log, segment)
   try {
     const location = await locateBatch(log, segment, request.offset)
     if (location.from >= end) return undefined
@@ -150,7 +151,7 @@ async function readSegment(
 }
 
 async function readFrom(
-  log: Log,
+  log: ReadableLog,
   segment: Segment,
   request: ReadRequest & BatchLocation & { end: number },
 ): Promise<Buffer> {
@@ -199,11 +200,15 @@ interface BatchLocation {
 /**
  * Locates the batch that contains `offset`. Returns the readable end if it is in a later segment.
  */
-async function locateBatch(log: Log, segment: Segment, offset: bigint): Promise<BatchLocation> {
+async function locateBatch(
+  log: ReadableLog,
+  segment: Segment,
+  offset: bigint,
+): Promise<BatchLocation> {
   if (offset <= segment.baseOffset) return { from: 0, baseOffset: segment.baseOffset }
   const cachedPosition = segment.cachedPosition(offset)
   if (cachedPosition !== undefined) return { from: cachedPosition, baseOffset: offset }
-  const to = log.readableBytes(segment)
+  const to = readableBytes(log, segment)
   const written = log.writtenEnd
   const isEnd = offset >= written.endOffset && segment.baseOffset === written.segmentBaseOffset
   if (isEnd) return { from: to }
@@ -247,7 +252,7 @@ async function scanToOffset(
 }
 
 async function readAt(
-  log: Log,
+  log: ReadableLog,
   segment: Segment,
   {
     from,
@@ -286,7 +291,7 @@ function completeBatchBytes(bytes: Buffer, upTo: bigint): number {
  * Throws LOG_CORRUPT if there are none. Every read from a segment ends here.
  */
 function finishRead(
-  log: Log,
+  log: ReadableLog,
   segment: Segment,
   request: BatchLocation & { bytes: Buffer; offset: bigint },
 ): Buffer {
@@ -330,7 +335,7 @@ function matchesLocation(bytes: Buffer, expected: BatchLocation & { offset: bigi
  * the log is reported: the cache may have been rebuilt from a corrupt earlier header, and must
  * not make the rest of the last replica unreadable.
  */
-function isEpochPlausible(log: Log, offset: bigint, storedEpoch: number): boolean {
+function isEpochPlausible(log: ReadableLog, offset: bigint, storedEpoch: number): boolean {
   const cachedEpoch = log.derived?.epochOf(offset) ?? storedEpoch
   return (
     storedEpoch === cachedEpoch ||
@@ -339,7 +344,7 @@ function isEpochPlausible(log: Log, offset: bigint, storedEpoch: number): boolea
 }
 
 function corruptionError(
-  log: Log,
+  log: ReadableLog,
   segment: Segment,
   { position, offset, reason }: { position: number; offset: bigint; reason: string },
 ): LogDirectoryError {
@@ -349,25 +354,25 @@ function corruptionError(
 
 /** Returns the first batch in `[from, upTo)` with a record at or after `timestamp`, if any. */
 export async function batchForTimestamp(
-  log: Log,
+  log: ReadableLog,
   request: { timestamp: bigint; from: bigint; upTo: bigint },
 ): Promise<Buffer | undefined> {
   return readConsistently(log, () => searchByTimestamp(log, request))
 }
 
 async function searchByTimestamp(
-  log: Log,
+  log: ReadableLog,
   { timestamp, from: first, upTo }: { timestamp: bigint; from: bigint; upTo: bigint },
 ): Promise<Buffer | undefined> {
   for (const segment of [...log.segments]) {
     // A segment has no file until its first append is written.
-    if (log.readableBytes(segment) === 0) continue
+    if (readableBytes(log, segment) === 0) continue
     if ((await log.storage.maxTimestampOf(log, segment)) < timestamp) continue
     const { time } = await log.storage.indexesOf(log, segment)
     const older = time.lowerEntry(timestamp)?.relativeOffset ?? -1
     const result = await findBatch(log, timestamp, {
       from: max(first, segment.baseOffset + BigInt(older + 1)),
-      upTo: min(upTo, log.readableRange(segment).endOffset),
+      upTo: min(upTo, readableRange(log, segment).endOffset),
     })
     if (result !== undefined) return result
   }
@@ -378,11 +383,11 @@ async function searchByTimestamp(
  * Returns the last offset of the earliest batch with the largest timestamp, or undefined if the log
  * is empty.
  */
-export async function offsetOfMaxTimestamp(log: Log): Promise<bigint | undefined> {
+export async function offsetOfMaxTimestamp(log: ReadableLog): Promise<bigint | undefined> {
   return readConsistently(log, () => searchMaxTimestamp(log))
 }
 
-async function searchMaxTimestamp(log: Log): Promise<bigint | undefined> {
+async function searchMaxTimestamp(log: ReadableLog): Promise<bigint | undefined> {
   let newest: Segment | undefined
   for (const segment of [...log.segments]) {
     if (segment.sizeBytes === 0) continue
@@ -393,7 +398,7 @@ async function searchMaxTimestamp(log: Log): Promise<bigint | undefined> {
 }
 
 /** The batch that holds `offset`. Undefined if it is deleted or not written yet. */
-export async function batchAt(log: Log, offset: bigint): Promise<Buffer | undefined> {
+export async function batchAt(log: ReadableLog, offset: bigint): Promise<Buffer | undefined> {
   if (offset >= log.confirmedOffset) return undefined
   const request = { offset, maxBytes: batchHeaderBytes, upTo: offset + 1n, minOneBatch: true }
   const batch = await readBatches(log, request)
@@ -401,9 +406,9 @@ export async function batchAt(log: Log, offset: bigint): Promise<Buffer | undefi
 }
 
 /** Returns the last batch boundary at or below `endOffset`. No append may be in flight. */
-export async function batchBoundary(log: Log, endOffset: bigint): Promise<LogEnd> {
+export async function batchBoundary(log: ReadableLog, endOffset: bigint): Promise<LogEnd> {
   if (endOffset >= log.writtenEnd.endOffset) return log.writtenEnd
-  const segment = log.segmentOf(endOffset)
+  const segment = segmentOf(log, endOffset)
   const segmentBaseOffset = segment.baseOffset
   const { from, baseOffset } = await locateBatch(log, segment, endOffset)
   if (baseOffset !== undefined) return { endOffset: baseOffset, segmentBaseOffset, position: from }
@@ -422,7 +427,7 @@ export async function batchBoundary(log: Log, endOffset: bigint): Promise<LogEnd
 
 /** Reads whole batches, since only the CRC shows that a skipped timestamp is the real one. */
 async function findBatch(
-  log: Log,
+  log: ReadableLog,
   timestamp: bigint,
   { from, upTo }: { from: bigint; upTo: bigint },
 ): Promise<Buffer | undefined> {

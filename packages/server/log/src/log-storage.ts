@@ -13,7 +13,7 @@ import {
   segmentFileName,
 } from './file-names.ts'
 import type { LogEnd } from './journal/checkpoint.ts'
-import type { Log } from './log.ts'
+import { type LogView, readableRange } from './log-view.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { Lease, OpenFiles } from './open-files.ts'
 import { join } from './paths.ts'
@@ -31,8 +31,8 @@ export class LogStorage {
   readonly #logger: Logger
   readonly #onError: (error: unknown) => void
   /** Tail of each log's write queue, which serializes its writes. */
-  readonly #writeQueues = new Map<Log, Promise<void>>()
-  readonly #detached = new WeakSet<Log>()
+  readonly #writeQueues = new Map<LogView, Promise<void>>()
+  readonly #detached = new WeakSet<LogView>()
   /** Counter that makes the names of deleted files unique. */
   #deletedCount = 0
   #isStopped = false
@@ -58,7 +58,7 @@ export class LogStorage {
 
   /** Queues a background write of the current indexes of `segment` and the derived state. */
   persistDerived(
-    log: Log,
+    log: LogView,
     segment: Segment,
     captured: { producers: Buffer; epochs: Buffer },
   ): void {
@@ -72,7 +72,7 @@ export class LogStorage {
   }
 
   /** Queues a write of the indexes of a sealed segment, ahead of later snapshots. */
-  persistIndexes(log: Log, segment: Segment): void {
+  persistIndexes(log: LogView, segment: Segment): void {
     const { indexes } = segment
     if (indexes === undefined || this.#detached.has(log)) return
     const files = copyIndexBytes(indexes)
@@ -84,7 +84,7 @@ export class LogStorage {
    * Evicts the indexes of a sealed segment once they are written. They use up to 5 MB per GB of
    * log, and most are never read.
    */
-  unloadWhenStored(log: Log, segment: Segment): void {
+  unloadWhenStored(log: LogView, segment: Segment): void {
     const { indexes } = segment
     if (this.#detached.has(log)) return
     void this.#enqueue(log, async () => {
@@ -94,13 +94,13 @@ export class LogStorage {
   }
 
   /** Stores only the leader epochs, after a truncation. */
-  persistEpochs(log: Log, epochs: Buffer): void {
+  persistEpochs(log: LogView, epochs: Buffer): void {
     const path = join(log.path, leaderEpochCheckpointName)
     void this.#enqueue(log, () => replaceFile(this.fileSystem, path, epochs))
   }
 
   /** Deletes the files beyond `end`. The caller must fsync the directory before the next append. */
-  async removeAbove(log: Log, end: LogEnd): Promise<void> {
+  async removeAbove(log: LogView, end: LogEnd): Promise<void> {
     const isAbove = (name: string) => {
       const snapshot = offsetOfFileName(name, '.snapshot')
       if (snapshot !== undefined) return snapshot > end.endOffset
@@ -110,7 +110,7 @@ export class LogStorage {
   }
 
   /** Removes all files of a log except its identity, durably. */
-  async removeAll(log: Log): Promise<void> {
+  async removeAll(log: LogView): Promise<void> {
     const isDataFile = (name: string) =>
       baseOffsetOf(name) !== undefined ||
       offsetOfFileName(name, '.snapshot') !== undefined ||
@@ -131,7 +131,7 @@ export class LogStorage {
     }
   }
 
-  async #remove(log: Log, names: readonly string[]): Promise<void> {
+  async #remove(log: LogView, names: readonly string[]): Promise<void> {
     for (const name of names) {
       const path = join(log.path, name)
       await this.fileSystem.remove(path)
@@ -141,7 +141,7 @@ export class LogStorage {
   }
 
   /** Renames the files of a segment for removal. Returns the new names. */
-  async markSegmentDeleted(log: Log, segment: Segment): Promise<string[]> {
+  async markSegmentDeleted(log: LogView, segment: Segment): Promise<string[]> {
     const renamed: string[] = []
     await this.#enqueue(log, async () => {
       for (const suffix of ['.log', '.index', '.timeindex', '.snapshot'] as const) {
@@ -162,7 +162,7 @@ export class LogStorage {
   }
 
   /** Removes the indexes of segments that compaction replaces, after pending writes. */
-  removeIndexes(log: Log, segments: readonly Segment[]): Promise<void> {
+  removeIndexes(log: LogView, segments: readonly Segment[]): Promise<void> {
     return this.#enqueue(log, async () => {
       for (const { baseOffset } of segments) {
         for (const suffix of ['.index', '.timeindex'] as const) {
@@ -173,12 +173,12 @@ export class LogStorage {
   }
 
   /** Resolves when all pending writes for the log are done. */
-  async waitForIdle(log: Log): Promise<void> {
+  async waitForIdle(log: LogView): Promise<void> {
     await this.#writeQueues.get(log)
   }
 
   /** Prepares a log for deletion: waits for its pending writes and ignores later ones. */
-  async detach(log: Log): Promise<void> {
+  async detach(log: LogView): Promise<void> {
     this.#detached.add(log)
     await this.#writeQueues.get(log)
   }
@@ -188,18 +188,18 @@ export class LogStorage {
     this.#isStopped = true
   }
 
-  isDetached(log: Log): boolean {
+  isDetached(log: LogView): boolean {
     return this.#detached.has(log)
   }
 
   /** Logs a failed read and wraps it as LOG_UNREADABLE, which may be retried. */
-  unreadable(log: Log, error: FileSystemError): LogDirectoryError {
+  unreadable(log: LogView, error: FileSystemError): LogDirectoryError {
     this.#logger.error('log-unreadable', { log: log.name, err: error })
     return new LogDirectoryError('LOG_UNREADABLE', log.path, error.message, error)
   }
 
   /** Appends `task` to the log's write queue. Errors go to `onError`. */
-  #enqueue(log: Log, task: () => Promise<void>): Promise<void> {
+  #enqueue(log: LogView, task: () => Promise<void>): Promise<void> {
     const previous = this.#writeQueues.get(log) ?? Promise.resolve()
     const write = previous
       .then(() => (this.#isStopped ? undefined : task()))
@@ -212,7 +212,7 @@ export class LogStorage {
   }
 
   async #store(
-    log: Log,
+    log: LogView,
     segment: Segment,
     state: { producers: Buffer; epochs: Buffer; index: Buffer; timeIndex: Buffer; offset: bigint },
   ): Promise<void> {
@@ -224,7 +224,7 @@ export class LogStorage {
   }
 
   async #storeIndexes(
-    log: Log,
+    log: LogView,
     segment: Segment,
     { index, timeIndex }: { index: Buffer; timeIndex: Buffer },
   ): Promise<void> {
@@ -235,7 +235,7 @@ export class LogStorage {
   }
 
   /** Keeps the newest snapshot and those at segment starts, which truncations need. */
-  async #removeOldSnapshots(log: Log, newest: bigint): Promise<void> {
+  async #removeOldSnapshots(log: LogView, newest: bigint): Promise<void> {
     const bases = new Set(log.segments.map((segment) => segment.baseOffset))
     for (const name of await this.fileSystem.list(log.path)) {
       const offset = offsetOfFileName(name, '.snapshot')
@@ -245,7 +245,7 @@ export class LogStorage {
   }
 
   /** The indexes of a segment: from memory, from its files, or rebuilt. */
-  async indexesOf(log: Log, segment: Segment): Promise<NonNullable<Segment['indexes']>> {
+  async indexesOf(log: LogView, segment: Segment): Promise<NonNullable<Segment['indexes']>> {
     if (segment.indexes !== undefined) return segment.indexes
     const path = (suffix: '.index' | '.timeindex') =>
       join(log.path, segmentFileName(segment.baseOffset, suffix))
@@ -261,13 +261,13 @@ export class LogStorage {
   }
 
   /** The largest timestamp in a segment. Its indexes are read at most once for this. */
-  async maxTimestampOf(log: Log, segment: Segment): Promise<bigint> {
+  async maxTimestampOf(log: LogView, segment: Segment): Promise<bigint> {
     if (segment.maxTimestamp < 0n && !segment.wasLoaded) await this.indexesOf(log, segment)
     return segment.maxTimestamp
   }
 
   /** Builds the indexes on a scratch segment, because readers use the real one concurrently. */
-  async #rebuildIndexes(log: Log, segment: Segment): Promise<NonNullable<Segment['indexes']>> {
+  async #rebuildIndexes(log: LogView, segment: Segment): Promise<NonNullable<Segment['indexes']>> {
     this.#logger.info('index-rebuilt', { log: log.name, segment: segment.path })
     const { baseOffset } = segment
     const indexes = { offset: new OffsetIndex(), time: new TimeIndex() }
@@ -275,7 +275,7 @@ export class LogStorage {
     scanned.indexes = indexes
     const lease = await this.openSegment(segment, { create: false })
     try {
-      await scanIntactBatches(lease.file, log.readableRange(segment), (header, position) => {
+      await scanIntactBatches(lease.file, readableRange(log, segment), (header, position) => {
         scanned.sizeBytes = position
         scanned.append(header, log.config.indexIntervalBytes)
         return true
@@ -307,7 +307,7 @@ function copyIndexBytes(indexes: NonNullable<Segment['indexes']>): {
   }
 }
 
-function evictOtherIndexes(log: Log, keep: Segment): void {
+function evictOtherIndexes(log: LogView, keep: Segment): void {
   const loaded = log.segments.filter(
     (segment) => segment.indexes !== undefined && segment !== keep && segment !== log.activeSegment,
   )

@@ -3,43 +3,19 @@
  * memory and written by the next group-commit round. Records below `confirmedOffset` may be
  * acknowledged.
  */
-import { assert, min } from '@naru/base'
+import { assert } from '@naru/base'
 import type { BatchHeader } from '@naru/records'
 import type { DerivedState } from './derived-state.ts'
 import { isCorruption, type LogDirectoryError } from './errors.ts'
 import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
+import type { LogConfig } from './log-config.ts'
+import type { LogOptions } from './log-options.ts'
 import { type ReadRequest, readBatches } from './log-reader.ts'
 import type { LogStorage } from './log-storage.ts'
+import { segmentOf, unwrittenBytes } from './log-view.ts'
 import { type LogRun, PendingRuns } from './pending-runs.ts'
-import { type RollPolicy, shouldRoll } from './roll-policy.ts'
+import { shouldRoll } from './roll-policy.ts'
 import { Segment } from './segment.ts'
-import type { ScanRange } from './verified-scan.ts'
-
-export interface LogConfig extends RollPolicy {
-  readonly indexIntervalBytes: number
-  readonly retentionMs: number
-  readonly retentionBytes: number
-  readonly fileDeleteDelayMs: number
-}
-
-export interface LogOptions {
-  readonly name: string
-  readonly path: string
-  /** 16 random bytes that identify the log in the journal. */
-  readonly logId: Buffer
-  readonly flushMode: FlushMode
-  readonly config: LogConfig
-  readonly logStartOffset: bigint
-  readonly cleanOffset: bigint
-  readonly compactedOffset: bigint
-  readonly end: LogEnd
-  /** All segments in offset order. */
-  readonly segments: readonly { baseOffset: bigint; sizeBytes: number }[]
-  readonly isCorrupt: boolean
-  readonly storage: LogStorage
-  /** Called when a write is queued for the next round. */
-  readonly onPending: (log: Log) => void
-}
 
 export class Log {
   readonly name: string
@@ -77,7 +53,8 @@ export class Log {
   /** Group commit skips the log during a flush mode change or deletion. */
   isPaused = false
 
-  constructor(options: LogOptions) {
+  /** `onPending` is called when a write is queued for the next round. */
+  constructor(options: LogOptions, onPending: (log: Log) => void) {
     this.name = options.name
     this.path = options.path
     this.#logId = options.logId
@@ -85,7 +62,7 @@ export class Log {
     this.config = options.config
     this.flushMode = options.flushMode
     this.isCorrupt = options.isCorrupt
-    this.#onPending = options.onPending
+    this.#onPending = onPending
     this.#logStartOffset = options.logStartOffset
     this.cleanOffset = options.cleanOffset
     this.compactedOffset = options.compactedOffset
@@ -225,45 +202,9 @@ export class Log {
     }
   }
 
-  /** Bytes of `segment` that are written and may be read. */
-  readableBytes(segment: Segment): number {
-    const { segmentBaseOffset, position } = this.#written
-    if (segment.baseOffset < segmentBaseOffset) return segment.sizeBytes
-    return segment.baseOffset === segmentBaseOffset ? position : 0
-  }
-
   /** Appended bytes that have yet to reach the segment files. */
   get unwrittenBytes(): number {
-    if (this.storage.isDetached(this)) return 0
-    const { segmentBaseOffset } = this.#written
-    const first =
-      this.#segments.findLastIndex(({ baseOffset }) => baseOffset < segmentBaseOffset) + 1
-    return this.#segments
-      .slice(first)
-      .reduce((sum, segment) => sum + segment.sizeBytes - this.readableBytes(segment), 0)
-  }
-
-  /** The segment that holds `offset`: the last one that begins at or below it. */
-  segmentOf(offset: bigint): Segment {
-    let low = 0
-    let high = this.#segments.length - 1
-    while (low < high) {
-      const middle = (low + high + 1) >>> 1
-      if ((this.#segments[middle] as Segment).baseOffset <= offset) low = middle
-      else high = middle - 1
-    }
-    return this.#segments[low] as Segment
-  }
-
-  nextSegment(segment: Segment): Segment | undefined {
-    return this.#segments[this.#segments.indexOf(segment) + 1]
-  }
-
-  /** The positions and offsets of `segment` that are written and may be read. */
-  readableRange(segment: Segment): ScanRange {
-    const { confirmedOffset } = this
-    const endOffset = min(this.nextSegment(segment)?.baseOffset ?? confirmedOffset, confirmedOffset)
-    return { from: 0, to: this.readableBytes(segment), baseOffset: segment.baseOffset, endOffset }
+    return this.storage.isDetached(this) ? 0 : unwrittenBytes(this)
   }
 
   get activeSegment(): Segment {
@@ -341,7 +282,7 @@ export class Log {
   /** Queues a truncation for the next round. No append may be in flight. */
   enqueueTruncation(end: LogEnd): void {
     assert(this.pending.isEmpty, `Cannot truncate ${this.name} while appends are pending`)
-    this.pending.addTruncation(this.#logId, this.segmentOf(end.segmentBaseOffset), end)
+    this.pending.addTruncation(this.#logId, segmentOf(this, end.segmentBaseOffset), end)
     this.#onPending(this)
   }
 

@@ -1,5 +1,6 @@
 import type { Log } from './log.ts'
 import { readConsistently } from './log-reader.ts'
+import { readableBytes } from './log-view.ts'
 import type { RetainedSegment } from './retention.ts'
 import type { Segment } from './segment.ts'
 
@@ -38,7 +39,7 @@ interface WriteTime {
 }
 
 async function lastWrite(log: Log, segment: Segment): Promise<WriteTime | undefined> {
-  const sizeBytes = log.readableBytes(segment)
+  const sizeBytes = readableBytes(log, segment)
   const stat = sizeBytes === 0 ? undefined : await log.storage.fileSystem.stat(segment.path)
   return stat && { sizeBytes, modifiedMs: stat.modifiedMs }
 }

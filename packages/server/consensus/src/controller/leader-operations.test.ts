@@ -2,7 +2,7 @@
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { decodeResult, encodeCommand } from '@naru/metadata'
-import { kafkaErrors, zeroTopicId } from '@naru/model'
+import { zeroTopicId } from '@naru/model'
 import { expect, it } from 'vitest'
 import type { ActiveController } from '../../../../server/consensus/src/controller/active-controller.ts'
 import { LeaderOperations } from '../../../../server/consensus/src/controller/leader-operations.ts'
@@ -60,6 +60,6 @@ it('an exception in the controller fails only that command', async () => {
   const command = encodeCommand({ type: 'deleteTopic', name: 'orders', topicId: zeroTopicId })
   const outcome = await operations.handle('submit', command)
   expect('payload' in outcome && decodeResult('deleteTopic', outcome.payload)).toMatchObject({
-    error: kafkaErrors.UNKNOWN_SERVER_ERROR,
+    name: 'UNKNOWN_SERVER_ERROR',
   })
 })

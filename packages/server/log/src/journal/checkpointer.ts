@@ -8,8 +8,9 @@ import { replaceFile } from '../atomic-file.ts'
 import type { Flusher } from '../flusher.ts'
 import { join } from '../paths.ts'
 import { checkpointName, encodeCheckpoint, type LogCheckpoint } from './checkpoint.ts'
-import type { GroupCommit, RoundRun } from './group-commit.ts'
+import type { GroupCommit } from './group-commit.ts'
 import type { Journal } from './journal.ts'
+import type { RoundRun } from './round-run.ts'
 
 /** Journal bytes between two checkpoints. */
 export const defaultCheckpointBytes = 16 << 20

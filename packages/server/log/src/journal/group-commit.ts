@@ -11,6 +11,7 @@ import type { LogRun } from '../pending-runs.ts'
 import { InPlaceWrites, type InPlaceWritesOptions } from './in-place-writes.ts'
 import { type Journal, maxRoundsInFlight } from './journal.ts'
 import { maxRoundEntries } from './journal-round.ts'
+import type { RoundRun } from './round-run.ts'
 
 /**
  * Runs up to this size are written on the calling thread, which is faster than a hop to the thread
@@ -20,12 +21,6 @@ const maxSyncWriteBytes = 131_072
 /** Enough to keep a disk busy. The journal keeps two buffers of the size of its largest round. */
 const maxRoundBytes = 2 << 20
 const idleMs = 10
-
-/** The part of a round for one segment of one log. */
-export interface RoundRun {
-  readonly log: Log
-  readonly run: LogRun
-}
 
 interface Round {
   readonly runs: readonly RoundRun[]

@@ -8,7 +8,7 @@ import type { Log } from '../log.ts'
 import type { LogStorage } from '../log-storage.ts'
 import type { LogRun } from '../pending-runs.ts'
 import type { Segment } from '../segment.ts'
-import type { RoundRun } from './group-commit.ts'
+import type { RoundRun } from './round-run.ts'
 
 /**
  * Below this size, the journal is at least as fast for a single log. In a model of both paths, four

@@ -3,6 +3,7 @@ import { max } from '@naru/base'
 import { batchesOf, endOffsetOf, readBatchHeader, recordsOf } from '@naru/records'
 import { LogDirectoryError } from '../errors.ts'
 import type { Log } from '../log.ts'
+import { nextSegment } from '../log-view.ts'
 import type { LogModel } from './log-model.ts'
 import type { NewestBatches } from './newest-batches.ts'
 
@@ -97,7 +98,7 @@ export function inspectDerived(log: Log, model: LogModel, derived: NewestBatches
 
 /** Returns the midpoint of a segment's readable offsets, or undefined if it has none. */
 function middleOf(log: Log, segment: Log['segments'][number]): bigint | undefined {
-  const end = log.nextSegment(segment)?.baseOffset ?? log.confirmedOffset
+  const end = nextSegment(log, segment)?.baseOffset ?? log.confirmedOffset
   const start = max(segment.baseOffset, log.logStartOffset)
   return start < end ? (start + end) / 2n : undefined
 }

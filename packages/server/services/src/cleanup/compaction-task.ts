@@ -13,6 +13,7 @@ import {
   type Log,
   LogDirectoryError,
   type RetainedSegment,
+  segmentOf,
 } from '@naru/log'
 import { type CompactionConfig, isError } from '@naru/model'
 import { maxTimestampAt, noTimestamp } from '@naru/records'
@@ -188,7 +189,7 @@ async function oldestDirtyMs(
   if (batch === undefined) return undefined
   const timestamp = maxTimestampAt(batch, 0)
   if (timestamp >= 0n) return Number(timestamp)
-  const { baseOffset, firstAppendMs } = log.segmentOf(offset)
+  const { baseOffset, firstAppendMs } = segmentOf(log, offset)
   return (
     firstAppendMs ??
     segments.find((segment) => segment.baseOffset === baseOffset)?.largestTimestampMs

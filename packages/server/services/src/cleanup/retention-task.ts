@@ -8,6 +8,7 @@ import {
 } from '@naru/log'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
+import { advanceStartOffset } from '../partitions/record-deletion.ts'
 
 interface RetentionTaskOptions {
   readonly partitions: Partitions
@@ -88,7 +89,7 @@ export class RetentionTask {
     const count = expiredSegments(segments, config, { nowMs, highWatermark })
     const next = segments[count]
     if (count === 0 || next === undefined) return
-    await replica.advanceStartOffset(next.baseOffset)
+    await advanceStartOffset(replica, next.baseOffset)
     this.#options.logger.info('segments-deleted', { log: log.name, count, start: next.baseOffset })
   }
 }

@@ -2,49 +2,31 @@
  * The replica of one partition on this broker, and its transitions between leader, follower and
  * neither, as the metadata dictates. Writes are in `leader-append.ts`.
  */
-import { type Clock, clamp, type Logger } from '@naru/base'
+
 import type { Log, LogDirectory } from '@naru/log'
 import {
-  isError,
-  isInternalTopic,
   type KafkaError,
   kafkaErrors,
-  type NodeId,
   type Result,
   type TopicConfig,
   type TopicId,
 } from '@naru/model'
-import {
-  type BrokersView,
-  PartitionFollower,
-  PartitionLeader,
-  type PartitionRegistration,
-} from '@naru/partition'
-import {
-  type BatchCacheBudget,
-  FollowerReplica,
-  LeaderReplica,
-  type WaitCallback,
-} from '@naru/replication'
+import type { PartitionLeader } from '@naru/partition'
+import type { FollowerReplica, LeaderReplica, WaitCallback } from '@naru/replication'
 import { storageError } from '../storage-error.ts'
 import type { BatchStreamer } from './batch-streamer.ts'
 import { PartitionState } from './partition-state.ts'
 import { type ReadableReplica, readableFollower, readableLeader } from './readable-replica.ts'
-
-/** The partition's state in the metadata. */
-export interface PartitionAssignment extends PartitionRegistration {
-  readonly leader: NodeId
-}
+import {
+  createFollower,
+  createLeader,
+  type PartitionAssignment,
+  type RoleDependencies,
+  type RoleStart,
+} from './replica-roles.ts'
 
 /** Dependencies shared by all replicas on this broker. */
-export interface ReplicaDependencies {
-  readonly nodeId: NodeId
-  readonly clock: Clock
-  readonly logger: Logger
-  readonly brokers: BrokersView
-  /** `replica.lag.time.max.ms` */
-  readonly maxLagMs: number
-  readonly recentBytes: BatchCacheBudget
+export interface ReplicaDependencies extends RoleDependencies {
   readonly streamer: BatchStreamer
   /** False while this broker may have been fenced and replaced without knowing it. */
   isTrusted(): boolean
@@ -233,28 +215,6 @@ export class LocalReplica {
     return end ?? { epoch: -1, endOffset: -1n }
   }
 
-  /** Deletes records below `offset` (KIP-107). Resolves with the new log start offset. */
-  async deleteRecords(offset: bigint): Promise<Result<bigint>> {
-    if (isInternalTopic(this.topic)) return kafkaErrors.INVALID_TOPIC_EXCEPTION
-    if (!this.config.isDeletable) return kafkaErrors.POLICY_VIOLATION
-    const leader = await this.open()
-    if (leader === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    const target = leader.deletionTarget(offset)
-    if (isError(target)) return target
-    await this.advanceStartOffset(target)
-    return leader.logStartOffset
-  }
-
-  /** Leader only: followers adopt the leader's log start offset. */
-  async advanceStartOffset(offset: bigint): Promise<void> {
-    const leading = this.#leading
-    if (leading === undefined) return
-    // Needed even if the log already starts there: an earlier call may not be durable yet.
-    await this.directory.advanceStartOffset(this.log, offset)
-    leading.onStartOffsetChanged(offset)
-    this.state.epochs.truncateStart(offset)
-  }
-
   async producers(): Promise<PartitionState['producers']> {
     await this.open()
     return this.state.producers
@@ -340,56 +300,23 @@ export class LocalReplica {
       this.#highWatermark = previous.core.highWatermark
       this.#following = undefined
     }
-    if (this.isLeading) this.#makeLeader(assignment)
-    else if (assignment.leader >= 0) this.#makeFollower(assignment)
+    const onMoved = () => this.#wakeWatchers()
+    const start = { assignment, highWatermark: this.#highWatermark, onMoved }
+    if (this.isLeading) this.#makeLeader(start)
+    else if (assignment.leader >= 0) this.#makeFollower(start)
   }
 
-  #makeLeader(assignment: PartitionAssignment): void {
+  #makeLeader(start: RoleStart): void {
     if (this.#leading !== undefined) return
-    const { nodeId, brokers, maxLagMs, clock, recentBytes, onProposalDue, onLeadership } = this.deps
-    const { logStartOffset, logEndOffset } = this.log
-    const highWatermark = clamp(this.#highWatermark, logStartOffset, logEndOffset)
-    const core = new PartitionLeader({
-      nodeId,
-      registration: assignment,
-      offsets: { logStartOffset, highWatermark, logEndOffset },
-      brokers,
-      maxLagMs,
-      nowMs: clock.monotonic(),
-    })
-    this.#leading = new LeaderReplica({
-      core,
-      log: this.log,
-      epochs: this.state.epochs,
-      clock,
-      recentBytes,
-      onMoved: () => this.#wakeWatchers(),
-      onProposalDue: () => onProposalDue(this),
-    })
+    this.#leading = createLeader(this, start, () => this.deps.onProposalDue(this))
     this.onConfigChanged()
-    onLeadership(this)
+    this.deps.onLeadership(this)
   }
 
-  #makeFollower(assignment: PartitionAssignment): void {
-    const { clock, logger, follow } = this.deps
-    const { leader, leaderEpoch, isRecovering } = assignment
-    const { topicId, partition, log, directory } = this
-    const { logStartOffset, logEndOffset } = log
-    const highWatermark = clamp(this.#highWatermark, logStartOffset, logEndOffset)
-    this.#following = new FollowerReplica({
-      topicId,
-      partition,
-      core: new PartitionFollower({ leader, leaderEpoch, highWatermark, isRecovering }),
-      log,
-      directory,
-      derived: this.state,
-      clock,
-      onMoved: () => this.#wakeWatchers(),
-      onFatal: (endOffset) =>
-        logger.error('replica-diverged', { log: log.name, leader, endOffset, highWatermark }),
-    })
+  #makeFollower(start: RoleStart): void {
+    this.#following = createFollower(this, start)
     this.#throttle()
-    follow(this.#following)
+    this.deps.follow(this.#following)
   }
 
   /** Throttles the replicas listed in the topic config (KIP-73). In-sync followers are exempt. */

@@ -1,74 +1,38 @@
-/** Manages this broker's local replicas and reconciles them with the metadata. */
-import type { Logger } from '@naru/base'
-import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
-import {
-  directoryOf,
-  type MetadataImage,
-  type MetadataRecord,
-  type PartitionImage,
-  type TopicImage,
-} from '@naru/metadata'
-import {
-  kafkaErrors,
-  type NodeId,
-  type Result,
-  resourceTypes,
-  type TopicConfig,
-  type TopicId,
-  topicPartitionKey,
-} from '@naru/model'
+/** Looks up local replicas for requests, and applies metadata changes to them in order. */
+
+import type { Log, LogDirectory } from '@naru/log'
+import type { MetadataRecord } from '@naru/metadata'
+import { kafkaErrors, type Result, resourceTypes, type TopicId } from '@naru/model'
 import type { LeaderReplica } from '@naru/replication'
-import type { Deletion } from './deletion-confirmations.ts'
-import { LocalReplica, type ReplicaDependencies } from './local-replica.ts'
-import { ReplicaLoader } from './replica-loader.ts'
-import { getOrCreateLog, ignoreDirectoryFailure, removeUnclaimedLogs } from './replica-logs.ts'
+import type { LocalReplica } from './local-replica.ts'
+import { removeUnclaimedLogs } from './replica-logs.ts'
+import { type MissingReplica, type PartitionsOptions, ReplicaSet } from './replica-set.ts'
 
-export interface PartitionsOptions {
-  readonly nodeId: NodeId
-  readonly image: MetadataImage
-  /** By directory id. */
-  readonly directories: ReadonlyMap<string, LogDirectory>
-  readonly logger: Logger
-  readonly deps: ReplicaDependencies
-  readonly configOf: (topic: string) => TopicConfig
-  /**
-   * Until this process is registered, the metadata refers to the previous incarnation, which may
-   * have had more replicas.
-   */
-  readonly isRegistered: () => boolean
-  /** Deletions that this broker has carried out. */
-  readonly onDeleted: (deletions: readonly Deletion[]) => void
-}
-
-/** `unknown`: the previous incarnation did not have the log either. */
-export interface MissingReplica {
-  readonly topicId: TopicId
-  readonly partition: number
-  readonly lost: 'everything' | 'unknown'
-}
-
-const parallelCreations = 16
 /** Yield to the event loop after this many topics: a broker failure may change thousands. */
 const topicsPerTick = 500
 
 export class Partitions {
   readonly #options: PartitionsOptions
-  readonly #replicas = new Map<string, LocalReplica[]>()
-  /** Ids of the topics in `#replicas`, by name. */
-  readonly #topicIds = new Map<string, TopicId>()
-  readonly #loader: ReplicaLoader
+  readonly #replicas: ReplicaSet
   #topicsThisTick = 0
   #tail: Promise<void> = Promise.resolve()
-  /** Whether the replicas that were missing at startup have been reported to the controller. */
-  #isReported = false
 
   constructor(options: PartitionsOptions) {
     this.#options = options
-    this.#loader = new ReplicaLoader(options.deps.clock, options.logger)
+    this.#replicas = new ReplicaSet(options)
   }
 
   get(topic: string, partition: number): LocalReplica | undefined {
-    return this.#replicas.get(topic)?.[partition]
+    return this.#replicas.get(topic, partition)
+  }
+
+  all(): Generator<LocalReplica> {
+    return this.#replicas.all()
+  }
+
+  /** See {@link ReplicaSet.missingReplicas}. */
+  missingReplicas(): Generator<MissingReplica> {
+    return this.#replicas.missingReplicas()
   }
 
   /** Returns the local replica if it is the leader; otherwise a client error. */
@@ -118,11 +82,6 @@ export class Partitions {
     return this.#options.image.topicsById.get(topicId)?.name
   }
 
-  *all(): Generator<LocalReplica> {
-    for (const replicas of this.#replicas.values())
-      yield* replicas.filter((replica) => replica !== undefined)
-  }
-
   /** At startup, opens the replicas whose logs are on disk and quarantines stray logs. */
   async initialize(): Promise<void> {
     const { image, deps } = this.#options
@@ -130,11 +89,11 @@ export class Partitions {
     const claimed = new Set<Log>()
     for (const topic of [...image.topics.values()]) {
       await this.#maybeYield()
-      await this.#ensureReplicas(topic, claimed)
+      await this.#replicas.ensureReplicas(topic, claimed)
     }
     await removeUnclaimedLogs(this.#options, claimed)
-    this.#confirmDeletions(image.deletedTopics.keys())
-    for (const topic of image.topics.values()) this.#confirmRemovals(topic)
+    this.#replicas.confirmDeletions(image.deletedTopics.keys())
+    for (const topic of image.topics.values()) this.#replicas.confirmRemovals(topic)
   }
 
   /**
@@ -159,32 +118,32 @@ export class Partitions {
     for (const record of records) {
       if (record.type === 'removeTopic') removed.push(record.topicId)
       else if (record.type === 'partition' || record.type === 'partitionStates') {
-        changed.add(this.#nameOf(record.topicId))
+        changed.add(this.#replicas.nameOf(record.topicId))
       } else if (record.type === 'config' && record.resourceType === resourceTypes.topic) {
-        await this.#configure(record.resourceName)
+        await this.#replicas.configure(record.resourceName)
       } else if (record.type === 'broker' || record.type === 'brokerState')
         haveBrokersChanged = true
     }
-    for (const topicId of removed) changed.add(this.#nameOf(topicId))
+    for (const topicId of removed) changed.add(this.#replicas.nameOf(topicId))
     for (const name of changed) {
       await this.#maybeYield()
-      await this.#reconcile(name, image.topics.get(name))
+      await this.#replicas.reconcile(name, image.topics.get(name))
     }
     if (haveBrokersChanged) for (const leading of this.replicated()) leading.onBrokersChanged()
-    this.#confirmDeletions(removed)
+    this.#replicas.confirmDeletions(removed)
   }
 
   async #applySnapshot(): Promise<void> {
     const { image, deps } = this.#options
     deps.onBrokerSettings()
-    for (const name of new Set([...this.#replicas.keys(), ...image.topics.keys()])) {
+    for (const name of new Set([...this.#replicas.topicNames(), ...image.topics.keys()])) {
       await this.#maybeYield()
-      await this.#reconcile(name, image.topics.get(name))
-      await this.#configure(name)
+      await this.#replicas.reconcile(name, image.topics.get(name))
+      await this.#replicas.configure(name)
     }
     // A snapshot does not identify which brokers changed.
     for (const leading of this.replicated()) leading.onBrokersChanged()
-    this.#confirmDeletions(image.deletedTopics.keys())
+    this.#replicas.confirmDeletions(image.deletedTopics.keys())
   }
 
   /** Fails pending requests for the partitions of an offline log directory. */
@@ -194,54 +153,17 @@ export class Partitions {
     }
   }
 
-  /** Assigned replicas that were lost or never created. Empty once they have been reported. */
-  *missingReplicas(): Generator<MissingReplica> {
-    const { image, nodeId, directories } = this.#options
-    if (this.#isReported) return
-    for (const { name, partitions } of image.topics.values()) {
-      for (const partition of partitions) {
-        const isOpen = this.get(name, partition.partition)?.topicId === partition.topicId
-        if (isOpen || !partition.replicas.includes(nodeId)) continue
-        const directory = directories.get(directoryOf(partition, nodeId) ?? '')
-        // The registration has accounted for directories that are offline or replaced.
-        if (directory === undefined) continue
-        const lost = directory.hasMissingLogs ? 'everything' : 'unknown'
-        yield { topicId: partition.topicId, partition: partition.partition, lost }
-      }
-    }
-  }
-
   /**
    * Creates empty logs for the missing replicas after they have been reported. Returns the log
    * directories whose missing-logs flag was cleared; the caller must checkpoint them.
    */
   createMissingReplicas(): Promise<LogDirectory[]> {
-    return this.#serialize(async () => {
-      const { image, directories } = this.#options
-      const topicIds = new Set([...this.missingReplicas()].map(({ topicId }) => topicId))
-      this.#isReported = true
-      for (const topicId of topicIds) {
-        const topic = image.topicsById.get(topicId)
-        if (topic !== undefined) await this.#ensureReplicas(topic, new Set())
-      }
-      const incomplete = [...directories.values()].filter(({ hasMissingLogs }) => hasMissingLogs)
-      for (const directory of incomplete) directory.hasMissingLogs = false
-      return incomplete
-    })
+    return this.#serialize(() => this.#replicas.createMissing())
   }
 
   /** Quarantines the log of a corrupt replica and creates an empty one to replicate into. */
   recreate(replica: LocalReplica): Promise<void> {
-    return this.#serialize(async () => {
-      const { topic, partition, directory, log } = replica
-      const replicas = this.#replicas.get(topic) ?? []
-      if (replicas[partition] !== replica) return
-      replica.remove(kafkaErrors.KAFKA_STORAGE_ERROR)
-      delete replicas[partition]
-      await ignoreDirectoryFailure(() => directory.deleteLog(log, { suffix: 'damaged' }))
-      const existing = this.#options.image.topicsById.get(replica.topicId)
-      if (existing !== undefined) await this.#ensureReplicas(existing, new Set())
-    })
+    return this.#serialize(() => this.#replicas.recreate(replica))
   }
 
   /** Serializes changes to the set of local replicas. */
@@ -260,170 +182,12 @@ export class Partitions {
     await new Promise<void>((resolve) => this.#options.deps.clock.setImmediate(resolve))
   }
 
-  /** Reconciles a topic's replicas with its image, which is undefined if the topic was deleted. */
-  async #reconcile(name: string, topic: TopicImage | undefined): Promise<void> {
-    const topicId = this.#topicIds.get(name)
-    if (topicId !== undefined && topicId !== topic?.topicId) await this.#remove(name, topicId)
-    if (topic === undefined) return
-    await this.#ensureReplicas(topic, new Set())
-    this.#confirmRemovals(topic)
-  }
-
-  async #ensureReplicas(topic: TopicImage, claimed: Set<Log>): Promise<void> {
-    const { nodeId } = this.#options
-    const replicas = this.#replicas.get(topic.name) ?? []
-    this.#replicas.set(topic.name, replicas)
-    this.#topicIds.set(topic.name, topic.topicId)
-    const assigned = topic.partitions.filter((partition) => partition.replicas.includes(nodeId))
-    let next = 0
-    const runner = async () => {
-      while (next < assigned.length) {
-        const partition = assigned[next++] as PartitionImage
-        const { partition: number } = partition
-        if (this.#isInWrongDirectory(replicas[number], partition))
-          await this.#removeReplica(replicas, number)
-        const replica = replicas[number] ?? (await this.#create(topic, partition))
-        if (replica === undefined) continue
-        replica.applyAssignment(this.#assignmentOf(partition))
-        replicas[number] = replica
-        claimed.add(replica.log)
-        if (partition.replicas.length > 1) this.#loader.add(replica)
-      }
-    }
-    await Promise.all(Array.from({ length: Math.min(parallelCreations, assigned.length) }, runner))
-    for (const { partition, removedReplicas } of topic.partitions) {
-      if (removedReplicas.includes(nodeId)) await this.#removeReplica(replicas, partition)
-    }
-  }
-
-  /**
-   * Withholds leadership until this process is registered, since it was granted to the previous
-   * incarnation.
-   */
-  #assignmentOf(partition: PartitionImage): PartitionImage {
-    const { nodeId, isRegistered } = this.#options
-    const isApplicable = partition.leader !== nodeId || isRegistered()
-    return isApplicable ? partition : { ...partition, leader: -1 }
-  }
-
-  /**
-   * True if the replica was reassigned away and back, to a different log directory, before this
-   * broker applied the first change. The log must be recreated there, or it would appear lost at
-   * the next startup.
-   */
-  #isInWrongDirectory(replica: LocalReplica | undefined, partition: PartitionImage): boolean {
-    const directory = this.#directoryOf(partition)
-    return replica !== undefined && directory !== undefined && replica.directory !== directory
-  }
-
-  /** Undefined when this broker has no such directory. */
-  #directoryOf({ directories, replicas }: PartitionImage): LogDirectory | undefined {
-    const { nodeId } = this.#options
-    return this.#options.directories.get(directories[replicas.indexOf(nodeId)] ?? '')
-  }
-
-  /** Removes a replica that was reassigned away (KIP-455). */
-  async #removeReplica(replicas: LocalReplica[], partition: number): Promise<void> {
-    const replica = replicas[partition]
-    if (replica === undefined) return
-    delete replicas[partition]
-    replica.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    await ignoreDirectoryFailure(() => replica.directory.deleteLog(replica.log))
-  }
-
-  #confirmRemovals({ topicId, name, partitions }: TopicImage): void {
-    const { nodeId, onDeleted } = this.#options
-    const deleted = partitions.filter(
-      ({ partition, removedReplicas }) =>
-        removedReplicas.includes(nodeId) && this.get(name, partition) === undefined,
-    )
-    if (deleted.length > 0) onDeleted(deleted.map(({ partition }) => ({ topicId, partition })))
-  }
-
-  async #create(topic: TopicImage, partition: PartitionImage): Promise<LocalReplica | undefined> {
-    const { deps, configOf, logger } = this.#options
-    const offline = { topic: topic.name, partition: partition.partition }
-    const directory = this.#directoryOf(partition)
-    if (directory === undefined || directory.offline !== undefined) {
-      logger.error('partition-offline', { ...offline, reason: 'its log directory is offline' })
-      return undefined
-    }
-    const config = configOf(topic.name)
-    const name = topicPartitionKey(topic.name, partition.partition)
-    // The previous incarnation may have had this log. Do not replace it with an empty one while the
-    // controller considers the replica complete.
-    if (!this.#isReported && directory.logs.get(name) === undefined) return undefined
-    try {
-      const log = await getOrCreateLog(directory, { name, topicId: topic.topicId, config })
-      return new LocalReplica({
-        topic: topic.name,
-        topicId: topic.topicId,
-        partition: partition.partition,
-        log,
-        directory,
-        config,
-        deps,
-      })
-    } catch (error) {
-      if (!(error instanceof LogDirectoryError)) throw error
-      logger.error('partition-offline', { ...offline, reason: error.message })
-      return undefined
-    }
-  }
-
-  /**
-   * Deletes data only if the metadata marks the topic as deleted. Otherwise the logs are renamed as
-   * stray.
-   */
-  async #remove(name: string, topicId: TopicId): Promise<void> {
-    const replicas = this.#replicas.get(name) ?? []
-    this.#replicas.delete(name)
-    this.#topicIds.delete(name)
-    const suffix = this.#options.image.deletedTopics.has(topicId) ? 'delete' : 'stray'
-    for (const replica of replicas) {
-      if (replica === undefined) continue
-      replica.remove(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
-      await ignoreDirectoryFailure(() => replica.directory.deleteLog(replica.log, { suffix }))
-    }
-  }
-
-  /** Name of an existing or deleted topic; empty if this broker never hosted it. */
-  #nameOf(topicId: TopicId): string {
-    const { topicsById, deletedTopics } = this.#options.image
-    const existing = topicsById.get(topicId) ?? deletedTopics.get(topicId)
-    if (existing !== undefined) return existing.name
-    for (const [name, id] of this.#topicIds) if (id === topicId) return name
-    return ''
-  }
-
-  /** Confirms topic deletions, so that the controller can remove them from the metadata. */
-  #confirmDeletions(topicIds: Iterable<TopicId>): void {
-    const { image, nodeId, onDeleted } = this.#options
-    const hosted = new Set(this.#topicIds.values())
-    const deleted = [...topicIds].filter((topicId) => {
-      const isHolder = image.deletedTopics.get(topicId)?.holders.includes(nodeId) ?? false
-      return isHolder && !hosted.has(topicId)
-    })
-    if (deleted.length > 0) onDeleted(deleted.map((topicId) => ({ topicId, partition: -1 })))
-  }
-
   /** Broker configs are the defaults of every topic. */
   async #configureAll(): Promise<void> {
     this.#options.deps.onBrokerSettings()
-    for (const topic of [...this.#replicas.keys()]) {
+    for (const topic of this.#replicas.topicNames()) {
       await this.#maybeYield()
-      await this.#configure(topic)
-    }
-  }
-
-  async #configure(topic: string): Promise<void> {
-    const config = this.#options.configOf(topic)
-    for (const replica of this.#replicas.get(topic) ?? []) {
-      if (replica === undefined) continue
-      replica.config = config
-      replica.log.config = config
-      await ignoreDirectoryFailure(() => replica.directory.setFlushMode(replica.log, config.flush))
-      replica.onConfigChanged()
+      await this.#replicas.configure(topic)
     }
   }
 }

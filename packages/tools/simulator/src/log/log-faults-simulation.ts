@@ -5,6 +5,7 @@
  */
 
 import type { SeededRandom, SimulatedDisk, SimulatedFile } from '@naru/fakes'
+import { segmentOf } from '@naru/log'
 import { batchPositions, LogEnvironment, type LossTolerance } from '@naru/log/testing'
 import { batchHeaderBytes } from '@naru/records'
 import { interrupt, runWorkload } from './log-simulation.ts'
@@ -100,7 +101,7 @@ async function truncateSegmentFile(env: LogEnvironment): Promise<Corruption> {
   const name = env.random.pick(names)
   const log = env.log(name)
   const { segmentBaseOffset, position } = log.writtenEnd
-  const path = log.segmentOf(segmentBaseOffset).path
+  const path = segmentOf(log, segmentBaseOffset).path
   for (let count = env.random.below(4); count > 0; count--) env.append(name)
   await env.waitForConfirmation()
   interrupt(env, { isPowerLost: env.random.chance(0.5) })

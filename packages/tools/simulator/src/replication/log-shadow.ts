@@ -1,6 +1,6 @@
 /** An in-memory mirror of one replica's log, built by observing its appends and truncations. */
 import { crc32c } from '@naru/base'
-import type { Log } from '@naru/log'
+import { type Log, readableBytes } from '@naru/log'
 import { type BatchHeader, batchesOf, readBatchHeader } from '@naru/records'
 import { checkInvariant } from '../raft/raft-history.ts'
 
@@ -125,7 +125,7 @@ export function shadowOf(
 /** Skips batches below the log start offset. */
 function* batchesIn(log: Log, read: (path: string) => Buffer | undefined) {
   for (const segment of log.segments) {
-    const bytes = read(segment.path)?.subarray(0, log.readableBytes(segment))
+    const bytes = read(segment.path)?.subarray(0, readableBytes(log, segment))
     for (const batch of batchesOf(bytes ?? Buffer.alloc(0))) {
       const header = readBatchHeader(batch)
       if (header.lastOffset >= log.logStartOffset) yield { header, batch }

@@ -1,0 +1,81 @@
+import type { DelayedRemovals } from './delayed-removals.ts'
+import {
+  excessCorruptLogs,
+  type QuarantineSuffix,
+  quarantinePath,
+} from './directories/quarantine.ts'
+import type { DirectoryHealth } from './directory-health.ts'
+import type { Log } from './log.ts'
+import type { LogDirectoryOptions } from './log-directory-options.ts'
+import type { Segment } from './segment.ts'
+import type { WritePipeline } from './write-pipeline.ts'
+
+interface DeletionDependencies {
+  readonly pipeline: WritePipeline
+  readonly health: DirectoryHealth
+  readonly removals: DelayedRemovals
+  readonly checkpoint: () => Promise<void>
+}
+
+/** Crash-safe deletion of logs and their oldest segments. The caller serializes calls per log. */
+export class LogDeletion {
+  readonly #options: LogDirectoryOptions
+  readonly #pipeline: WritePipeline
+  readonly #health: DirectoryHealth
+  readonly #removals: DelayedRemovals
+  readonly #checkpoint: () => Promise<void>
+
+  constructor(options: LogDirectoryOptions, deps: DeletionDependencies) {
+    this.#options = options
+    this.#pipeline = deps.pipeline
+    this.#health = deps.health
+    this.#removals = deps.removals
+    this.#checkpoint = deps.checkpoint
+  }
+
+  /** Calls `onRenamed` once the rename is durable, so that checkpoints may omit the log. */
+  async deleteLog(log: Log, suffix: QuarantineSuffix, onRenamed: () => void): Promise<void> {
+    log.isPaused = true
+    await this.#pipeline.groupCommit.waitForIdle(log)
+    const unique = this.#options.random.bytes(16).toString('hex')
+    const { fileSystem, openFiles, clock } = this.#options
+    const renamedPath = quarantinePath(log.path, { suffix, nowMs: clock.now(), unique })
+    await this.#pipeline.flusher.remove(log, async () => {
+      await this.#pipeline.storage.detach(log)
+      await this.#health.guard(fileSystem.rename(log.path, renamedPath))
+      await openFiles.evictDirectory(log.path)
+      await this.#health.guard(fileSystem.syncDirectory(this.#options.path))
+      onRenamed()
+    })
+    if (suffix === 'damaged') {
+      const excess = await this.#health.guard(excessCorruptLogs(fileSystem, this.#options.path))
+      for (const path of excess) this.#removals.add(0, path)
+    }
+    if (suffix === 'delete') this.#removals.add(log.config.fileDeleteDelayMs, renamedPath)
+  }
+
+  /** Makes `offset` the durable log start offset before it deletes any segment. */
+  async deleteRecords(log: Log, offset: bigint): Promise<void> {
+    // An earlier mutation may have advanced the start offset or truncated the log below `offset`.
+    const isDone = offset <= log.logStartOffset && !log.hasSegmentBelowStart
+    if (offset > log.logEndOffset || isDone) return
+    log.advanceStartOffset(offset)
+    await this.#pipeline.flusher.flush(log)
+    // The checkpoint refers to this segment or a later one, even after further appends.
+    const { segmentBaseOffset } = this.#pipeline.flusher.recoveryPointOf(log)
+    await this.#checkpoint()
+    for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {
+      await this.#scheduleSegmentDeletion(log, segment)
+    }
+  }
+
+  /**
+   * Renames the files of a segment at once, and removes them later, since readers may still use
+   * them.
+   */
+  async #scheduleSegmentDeletion(log: Log, segment: Segment): Promise<void> {
+    const renamedPaths = await this.#pipeline.storage.markSegmentDeleted(log, segment)
+    await this.#options.openFiles.evict(segment.path)
+    for (const path of renamedPaths) this.#removals.add(log.config.fileDeleteDelayMs, path)
+  }
+}

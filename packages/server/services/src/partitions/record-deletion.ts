@@ -1,0 +1,28 @@
+/** Advances the log start offset of a partition that this broker leads. */
+import { isError, isInternalTopic, kafkaErrors, type Result } from '@naru/model'
+import type { LocalReplica } from './local-replica.ts'
+
+/** Deletes records below `offset` (KIP-107). Resolves with the new log start offset. */
+export async function deleteRecordsBefore(
+  replica: LocalReplica,
+  offset: bigint,
+): Promise<Result<bigint>> {
+  if (isInternalTopic(replica.topic)) return kafkaErrors.INVALID_TOPIC_EXCEPTION
+  if (!replica.config.isDeletable) return kafkaErrors.POLICY_VIOLATION
+  const leader = await replica.open()
+  if (leader === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+  const target = leader.deletionTarget(offset)
+  if (isError(target)) return target
+  await advanceStartOffset(replica, target)
+  return leader.logStartOffset
+}
+
+/** Leader only: followers adopt the leader's log start offset. */
+export async function advanceStartOffset(replica: LocalReplica, offset: bigint): Promise<void> {
+  const leading = replica.leading
+  if (leading === undefined) return
+  // Needed even if the log already starts there: an earlier call may not be durable yet.
+  await replica.directory.advanceStartOffset(replica.log, offset)
+  leading.onStartOffsetChanged(offset)
+  replica.state.epochs.truncateStart(offset)
+}

@@ -1,0 +1,91 @@
+/** Creates the leader or follower of a local replica for one leader epoch. */
+import { type Clock, clamp, type Logger } from '@naru/base'
+import type { Log, LogDirectory } from '@naru/log'
+import type { NodeId, TopicId } from '@naru/model'
+import {
+  type BrokersView,
+  PartitionFollower,
+  PartitionLeader,
+  type PartitionRegistration,
+} from '@naru/partition'
+import { type BatchCacheBudget, FollowerReplica, LeaderReplica } from '@naru/replication'
+import type { PartitionState } from './partition-state.ts'
+
+/** The partition's state in the metadata. */
+export interface PartitionAssignment extends PartitionRegistration {
+  readonly leader: NodeId
+}
+
+export interface RoleDependencies {
+  readonly nodeId: NodeId
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly brokers: BrokersView
+  /** `replica.lag.time.max.ms` */
+  readonly maxLagMs: number
+  readonly recentBytes: BatchCacheBudget
+}
+
+interface Replica {
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly log: Log
+  readonly directory: LogDirectory
+  readonly state: PartitionState
+  readonly deps: RoleDependencies
+}
+
+export interface RoleStart {
+  readonly assignment: PartitionAssignment
+  /** The previous role's high watermark. The log may have been truncated since. */
+  readonly highWatermark: bigint
+  /** Called when the readable end offset changes. */
+  readonly onMoved: () => void
+}
+
+export function createLeader(
+  replica: Replica,
+  start: RoleStart,
+  onProposalDue: () => void,
+): LeaderReplica {
+  const { nodeId, brokers, maxLagMs, clock, recentBytes } = replica.deps
+  const { logStartOffset, logEndOffset } = replica.log
+  const highWatermark = clamp(start.highWatermark, logStartOffset, logEndOffset)
+  const core = new PartitionLeader({
+    nodeId,
+    registration: start.assignment,
+    offsets: { logStartOffset, highWatermark, logEndOffset },
+    brokers,
+    maxLagMs,
+    nowMs: clock.monotonic(),
+  })
+  return new LeaderReplica({
+    core,
+    log: replica.log,
+    epochs: replica.state.epochs,
+    clock,
+    recentBytes,
+    onMoved: start.onMoved,
+    onProposalDue,
+  })
+}
+
+export function createFollower(replica: Replica, start: RoleStart): FollowerReplica {
+  const { clock, logger } = replica.deps
+  const { leader, leaderEpoch, isRecovering } = start.assignment
+  const { topicId, partition, log, directory } = replica
+  const { logStartOffset, logEndOffset } = log
+  const highWatermark = clamp(start.highWatermark, logStartOffset, logEndOffset)
+  return new FollowerReplica({
+    topicId,
+    partition,
+    core: new PartitionFollower({ leader, leaderEpoch, highWatermark, isRecovering }),
+    log,
+    directory,
+    derived: replica.state,
+    clock,
+    onMoved: start.onMoved,
+    onFatal: (endOffset) =>
+      logger.error('replica-diverged', { log: log.name, leader, endOffset, highWatermark }),
+  })
+}
