@@ -120,7 +120,7 @@ export const controllerMutations: readonly Mutation[] = [
     'cancelling a reassignment keeps a replica with all committed data',
     'partitions/reassignment',
     {
-      from: '  if (lossError !== undefined)\n    return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: lossError }\n',
+      from: '  if (lossError !== undefined) return kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(lossError)\n',
       to: '',
     },
   ),

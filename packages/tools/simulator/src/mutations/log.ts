@@ -119,14 +119,14 @@ export const logMutations: readonly Mutation[] = [
   },
   {
     rule: 'a segment is deleted only after a checkpoint excludes it',
-    file: log('log-directory'),
-    from: '      await this.checkpoint()\n      for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {\n',
+    file: log('log-deletion'),
+    from: '    await this.#checkpoint()\n    for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {\n',
     to: '      for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {\n',
   },
   {
     rule: 'a log is flushed before its flush mode changes',
     file: log('log-directory'),
-    from: '        await this.#requests.flusher.flush(log)\n        log.flushMode = mode\n',
+    from: '        await this.#pipeline.flusher.flush(log)\n        log.flushMode = mode\n',
     to: '        log.flushMode = mode\n',
   },
   {
@@ -225,8 +225,8 @@ export const logMutations: readonly Mutation[] = [
   },
   {
     rule: 'a disk error takes the directory offline',
-    file: log('log-directory'),
-    from: '    this.#requests.groupCommit.stop()\n    this.#requests.storage.stop()\n    this.#options.onOffline(this.#offline)\n',
+    file: log('directory-health'),
+    from: '    this.#onOffline(this.#offline)\n',
     to: '',
     detectedBy: 'packages/server/log/src/log-faults.test.ts',
   },

@@ -21,7 +21,7 @@ const cores: readonly Mutation[] = [
     to: '    if (last !== undefined && epoch < last.epoch) return\n',
   }),
   rule('D2: a subscription must have the current leader epoch', partition('partition-leader'), {
-    from: '    if (request.leaderEpoch < this.leaderEpoch) return rejected(kafkaErrors.FENCED_LEADER_EPOCH)\n    if (request.leaderEpoch > this.leaderEpoch) return',
+    from: '    if (request.leaderEpoch < this.leaderEpoch) return kafkaErrors.FENCED_LEADER_EPOCH\n    if (request.leaderEpoch > this.leaderEpoch) return',
     to: '    if (request.leaderEpoch < 0) return',
     detectedBy: 'packages/core/partition',
   }),
@@ -401,7 +401,7 @@ const controller: readonly Mutation[] = [
     'controller: a reassignment keeps a replica with all committed data',
     metadata('partitions/reassignment'),
     {
-      from: '  if (lossError !== undefined)\n    return { error: kafkaErrors.INVALID_REPLICA_ASSIGNMENT, message: lossError }\n',
+      from: '  if (lossError !== undefined) return kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(lossError)\n',
       to: '',
     },
   ),

@@ -139,7 +139,7 @@ const leaderRules: readonly Mutation[] = [
   },
   {
     rule: 'a process does not assume leaderships of its previous incarnation',
-    file: services('partitions/partitions'),
+    file: services('partitions/replica-set'),
     from: '    const isApplicable = partition.leader !== nodeId || isRegistered()\n',
     to: '    const isApplicable = true || partition.leader !== nodeId || isRegistered()\n',
     detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
@@ -183,7 +183,7 @@ const clientRules: readonly Mutation[] = [
   },
   {
     rule: 'a replica reassigned away and back uses its assigned directory',
-    file: services('partitions/partitions'),
+    file: services('partitions/replica-set'),
     from: '        if (this.#isInWrongDirectory(replicas[number], partition))\n          await this.#removeReplica(replicas, number)\n',
     to: '',
     detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
