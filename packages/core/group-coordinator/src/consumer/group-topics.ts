@@ -15,6 +15,8 @@ const minEntrySize = 50
 export class GroupTopics {
   readonly #getTopics: () => ReadonlyMap<string, GroupTopic>
   readonly #matching = new Map<string, { pattern: TopicPattern; names: Set<string> }>()
+  /** Names of the matched topics. A deletion carries only the id, which the metadata has dropped. */
+  readonly #matchedNames = new Map<TopicId, string>()
   #cacheSize = 0
   #version = 0
 
@@ -32,16 +34,24 @@ export class GroupTopics {
     return this.#getTopics().get(name)
   }
 
-  /** Called when topics are created, expanded or deleted. */
+  /** Called when topics are created or expanded. */
   onTopicsChanged(names: Iterable<string>): void {
     this.#version++
     for (const name of names) {
-      const exists = this.get(name) !== undefined
+      const topic = this.get(name)
       for (const { pattern, names: matching } of this.#matching.values()) {
-        if (exists && pattern.matches(name)) matching.add(name)
-        else matching.delete(name)
+        if (topic !== undefined && pattern.matches(name)) {
+          matching.add(name)
+          this.#matchedNames.set(topic.topicId, name)
+        } else matching.delete(name)
       }
     }
+  }
+
+  onTopicDeleted(topicId: TopicId): void {
+    const name = this.#matchedNames.get(topicId)
+    this.#matchedNames.delete(topicId)
+    this.onTopicsChanged(name === undefined ? [] : [name])
   }
 
   /** Topics that match a pattern, including internal ones as in Kafka. */
@@ -50,8 +60,10 @@ export class GroupTopics {
     if (cached !== undefined) return cached.names
     const pattern = compilePattern(text)
     const names = new Set<string>()
-    for (const name of this.#getTopics().keys()) {
-      if (pattern.matches(name)) names.add(name)
+    for (const [name, { topicId }] of this.#getTopics()) {
+      if (!pattern.matches(name)) continue
+      names.add(name)
+      this.#matchedNames.set(topicId, name)
     }
     if (this.#cacheSize >= maxCacheSize) {
       this.#matching.clear()

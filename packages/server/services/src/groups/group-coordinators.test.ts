@@ -1,9 +1,10 @@
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import { defaultGroupSettings, groupRecordCodec } from '@naru/group-coordinator'
+import { defaultGroupSettings, GroupTopics, groupRecordCodec } from '@naru/group-coordinator'
+import { type MetadataRecord, replay } from '@naru/metadata'
 import { TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors, offsetsTopic } from '@naru/model'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { GroupCoordinators } from './group-coordinators.ts'
 import { OffsetsTopic } from './offsets-topic.ts'
 
@@ -69,4 +70,27 @@ it('reloads a coordinator after an exception', async () => {
   expect(await list()).toBe(kafkaErrors.NOT_COORDINATOR)
   await clock.drive(clock.sleep(1_000))
   expect(await list()).toEqual([])
+})
+
+it('evicts deleted topics from cached regex matches', () => {
+  const cluster = new TestCluster(1)
+  const groups = createCoordinators(cluster, [1])
+  const apply = (...records: MetadataRecord[]) => {
+    for (const record of records) replay(cluster.image, record)
+    groups.onMetadataRecords(records)
+  }
+  const create = (name: string, topicId: string) => ({ type: 'topic', name, topicId }) as const
+  const remove = (topicId: string) => ({ type: 'removeTopic', topicId, holders: null }) as const
+  const onChanged = vi.spyOn(GroupTopics.prototype, 'onTopicsChanged')
+  onTestFinished(() => onChanged.mockRestore())
+  apply(create('orders-eu', 'a'))
+  const topics = onChanged.mock.contexts[0] as GroupTopics
+  const matches = () => [...topics.matching('orders-.*')]
+  expect(matches()).toEqual(['orders-eu'])
+  apply(create('orders-us', 'b'), remove('a'))
+  expect(matches()).toEqual(['orders-us'])
+  apply(remove('b'), create('orders-us', 'c'))
+  expect(matches()).toEqual(['orders-us'])
+  apply(remove('c'))
+  expect(matches()).toEqual([])
 })

@@ -158,12 +158,14 @@ export class GroupCoordinators {
   /** Tracks created, expanded and deleted topics, so that subscribed groups rebalance. */
   onMetadataRecords(records: readonly MetadataRecord[]): void {
     const { topicsById } = this.#options.metadata.image
-    const changed = records.flatMap((record) => {
-      if (record.type === 'topic') return [record.name]
-      if (record.type === 'partition') return [topicsById.get(record.topicId)?.name ?? '']
-      return record.type === 'removeTopic' ? [''] : []
-    })
-    if (changed.length > 0) this.#topics.onTopicsChanged(new Set(changed))
+    const changed = new Set<string>()
+    for (const record of records) {
+      if (record.type === 'removeTopic') this.#topics.onTopicDeleted(record.topicId)
+      if (record.type !== 'topic' && record.type !== 'partition') continue
+      const topic = topicsById.get(record.topicId)
+      if (topic !== undefined) changed.add(topic.name)
+    }
+    if (changed.size > 0) this.#topics.onTopicsChanged(changed)
   }
 
   stop(): void {
