@@ -113,8 +113,8 @@ describe.each(names)('%s', (name) => {
     fc.assert(
       fc.property(group, sizes, (members, counts) => {
         const all = new Map(Object.entries(counts))
-        let current: Subscriber[] = members.map((subscriber) => ({ ...subscriber, owned: [] }))
-        for (let generationId = 0; generationId < 3; generationId++) {
+        let current: Subscriber[] = members
+        for (let generationId = 3; generationId < 6; generationId++) {
           const assignments = assignors[name](current, all)
           current = current.map((subscriber) => {
             return {
@@ -131,7 +131,7 @@ describe.each(names)('%s', (name) => {
         )
         expect(current.flatMap(({ owned }) => owned)).toHaveLength(expected)
       }),
-      runOptions,
+      { numRuns: 1_000 },
     )
   })
 
