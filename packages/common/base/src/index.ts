@@ -1,4 +1,4 @@
-export { AssertionError, assert } from './assert.ts'
+export { AssertionError, assert, crashOnAssertion } from './assert.ts'
 export { clamp, max, min } from './bigints.ts'
 export { BufferPool } from './buffer-pool.ts'
 export { ByteReader, DecodeError } from './byte-reader.ts'

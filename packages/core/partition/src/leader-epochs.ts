@@ -28,7 +28,7 @@ export class LeaderEpochs {
     if (last !== undefined && epoch < last.epoch && last.startOffset < startOffset) return
     assert(
       startOffset >= 0n,
-      `Start offset of leader epoch ${epoch} must be >= 0, got ${startOffset}`,
+      () => `Start offset of leader epoch ${epoch} must be >= 0, got ${startOffset}`,
     )
     // Drop epochs without records. A follower may have led such an epoch and only now receive the
     // rest of an earlier one.

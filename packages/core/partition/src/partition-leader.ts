@@ -133,7 +133,7 @@ export class PartitionLeader {
   onAppend(endOffset: bigint): void {
     assert(
       endOffset > this.#logEndOffset,
-      `End offset of an append must be > ${this.#logEndOffset}, got ${endOffset}`,
+      () => `End offset of an append must be > ${this.#logEndOffset}, got ${endOffset}`,
     )
     this.#logEndOffset = endOffset
     if (this.#disconnected.size > 0) this.#isProposalDue = true
@@ -237,7 +237,7 @@ export class PartitionLeader {
   updateRegistration(registration: PartitionRegistration, nowMs: number): boolean {
     assert(
       registration.leaderEpoch === this.leaderEpoch,
-      `Expected leader epoch ${this.leaderEpoch}, got ${registration.leaderEpoch}`,
+      () => `Expected leader epoch ${this.leaderEpoch}, got ${registration.leaderEpoch}`,
     )
     if (!this.#isr.update(registration)) return false
     this.#registration = registration
@@ -443,7 +443,8 @@ export class PartitionLeader {
   #assertOrder(): void {
     assert(
       this.#logStartOffset <= this.#highWatermark && this.#highWatermark <= this.#logEndOffset,
-      `Offsets are out of order: expected logStartOffset ${this.#logStartOffset} <= highWatermark ${this.#highWatermark} <= logEndOffset ${this.#logEndOffset}`,
+      () =>
+        `Offsets are out of order: expected logStartOffset ${this.#logStartOffset} <= highWatermark ${this.#highWatermark} <= logEndOffset ${this.#logEndOffset}`,
     )
   }
 }

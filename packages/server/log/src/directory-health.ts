@@ -1,4 +1,4 @@
-import { FileSystemError } from '@naru/base'
+import { crashOnAssertion, FileSystemError } from '@naru/base'
 import { directoryOffline, type LogDirectoryError } from './errors.ts'
 
 /** Tracks whether a log directory is online. Once offline, it stays offline until a restart. */
@@ -28,6 +28,7 @@ export class DirectoryHealth {
 
   /** File system errors take the directory offline. Corruption affects only one log. */
   handleFailure(error: unknown): unknown {
+    crashOnAssertion(error)
     if (error instanceof FileSystemError) this.markOffline(error)
     return this.#offline ?? error
   }
@@ -37,6 +38,7 @@ export class DirectoryHealth {
   }
 
   markOffline(cause: unknown): void {
+    crashOnAssertion(cause)
     if (this.#offline !== undefined) return
     this.#offline = directoryOffline(this.#path, cause)
     this.#onOffline(this.#offline)

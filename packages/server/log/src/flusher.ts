@@ -316,7 +316,7 @@ export class Flusher {
 
   #stateOf(log: Log): FlushState {
     const state = this.#states.get(log)
-    assert(state !== undefined, `Log ${log.name} is not registered with the flusher`)
+    assert(state !== undefined, () => `Log ${log.name} is not registered with the flusher`)
     return state
   }
 

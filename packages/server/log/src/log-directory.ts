@@ -3,7 +3,7 @@
  * takes the whole directory offline, because the kernel may have discarded the dirty pages.
  */
 
-import { assert, FileSystemError } from '@naru/base'
+import { assert, crashOnAssertion, FileSystemError } from '@naru/base'
 import { Compaction, type CompactionJob, type CompactionOutcome } from './compaction/compaction.ts'
 import type { Compactor } from './compaction/compactor.ts'
 import { DelayedRemovals } from './delayed-removals.ts'
@@ -282,7 +282,7 @@ export class LogDirectory implements AsyncDisposable {
       // A flush that the mutation depended on may have failed.
       this.#health.assertOnline()
     })
-    state.mutationQueue = result.catch(() => {})
+    state.mutationQueue = result.catch(crashOnAssertion)
     await result
   }
 

@@ -3,7 +3,7 @@
  * memory and written by the next group-commit round. Records below `confirmedOffset` may be
  * acknowledged.
  */
-import { assert } from '@naru/base'
+import { assert, crashOnAssertion } from '@naru/base'
 import type { BatchHeader } from '@naru/records'
 import type { DerivedState } from './derived-state.ts'
 import { isCorruption, type LogDirectoryError } from './errors.ts'
@@ -91,6 +91,7 @@ export class Log {
 
   /** Records a failed read. Calls `onCorrupt` for the first corruption error. */
   recordFailure(error: unknown): void {
+    crashOnAssertion(error)
     if (!isCorruption(error) || this.#corruption !== undefined) return
     this.#corruption = error
     this.onCorrupt?.()
@@ -166,11 +167,12 @@ export class Log {
    * confirmed.
    */
   append(batch: Buffer, header: BatchHeader): void {
-    assert(this.#derived !== undefined, `Log ${this.name} is not loaded`)
-    assert(this.#truncationsInFlight === 0, `Log ${this.name} is being truncated`)
+    assert(this.#derived !== undefined, () => `Log ${this.name} is not loaded`)
+    assert(this.#truncationsInFlight === 0, () => `Log ${this.name} is being truncated`)
     assert(
       header.baseOffset === this.#logEndOffset,
-      `Non-contiguous append to ${this.name}: expected offset ${this.#logEndOffset}, got ${header.baseOffset}`,
+      () =>
+        `Non-contiguous append to ${this.name}: expected offset ${this.#logEndOffset}, got ${header.baseOffset}`,
     )
     const segment = this.#segmentFor(header)
     segment.firstAppendMs ??= this.storage.clock.now()
@@ -193,7 +195,17 @@ export class Log {
     }
     assert(
       run.baseOffset === this.#written.endOffset,
-      `Confirmed write to ${this.name} does not start at the confirmed offset`,
+      () => `Confirmed write to ${this.name} does not start at the confirmed offset`,
+    )
+    const { segmentBaseOffset, position } = this.#written
+    assert(
+      run.position === (run.segmentBaseOffset === segmentBaseOffset ? position : 0),
+      () => `Confirmed write to ${this.name} at position ${run.position} is not contiguous`,
+    )
+    assert(
+      run.nextOffset <= this.#logEndOffset,
+      () =>
+        `Confirmed offset of ${this.name} must be <= ${this.#logEndOffset}, got ${run.nextOffset}`,
     )
     this.#written = {
       endOffset: run.nextOffset,
@@ -217,7 +229,7 @@ export class Log {
   roll(): void {
     const sealed = this.activeSegment
     if (sealed.sizeBytes === 0 || this.isTruncating) return
-    assert(this.#derived !== undefined, `Log ${this.name} is not loaded`)
+    assert(this.#derived !== undefined, () => `Log ${this.name} is not loaded`)
     sealed.seal()
     this.storage.persistDerived(this, sealed, this.#derived.capture())
     this.storage.unloadWhenStored(this, sealed)
@@ -241,7 +253,7 @@ export class Log {
   advanceStartOffset(offset: bigint): void {
     assert(
       offset <= this.#logEndOffset,
-      `Log start offset of ${this.name} must be <= ${this.#logEndOffset}, got ${offset}`,
+      () => `Log start offset of ${this.name} must be <= ${this.#logEndOffset}, got ${offset}`,
     )
     if (offset > this.#logStartOffset) this.#logStartOffset = offset
   }
@@ -265,7 +277,8 @@ export class Log {
     const index = this.#segments.indexOf(oldSegments[0] as Segment)
     assert(
       index >= 0 && !oldSegments.includes(this.activeSegment),
-      `Cannot replace segments of ${this.name} from ${oldSegments[0]?.baseOffset}: not closed segments of the log`,
+      () =>
+        `Cannot replace segments of ${this.name} from ${oldSegments[0]?.baseOffset}: not closed segments of the log`,
     )
     this.#replacementCount++
     this.#segments = this.#segments.toSpliced(index, oldSegments.length, replacement)
@@ -281,7 +294,7 @@ export class Log {
 
   /** Queues a truncation for the next round. No append may be in flight. */
   enqueueTruncation(end: LogEnd): void {
-    assert(this.pending.isEmpty, `Cannot truncate ${this.name} while appends are pending`)
+    assert(this.pending.isEmpty, () => `Cannot truncate ${this.name} while appends are pending`)
     this.pending.addTruncation(this.#logId, segmentOf(this, end.segmentBaseOffset), end)
     this.#onPending(this)
   }
@@ -294,7 +307,7 @@ export class Log {
     const { endOffset, segmentBaseOffset, position } = end
     assert(
       endOffset <= this.#logEndOffset,
-      `Truncation offset of ${this.name} must be <= ${this.#logEndOffset}, got ${endOffset}`,
+      () => `Truncation offset of ${this.name} must be <= ${this.#logEndOffset}, got ${endOffset}`,
     )
     this.#truncationCount++
     this.#segments = this.#segments.filter((segment) => segment.baseOffset < segmentBaseOffset)

@@ -57,7 +57,7 @@ export class Segment {
   /** Indexes a batch at position `sizeBytes`. The caller writes the bytes. */
   append(header: BatchHeader, indexIntervalBytes: number): void {
     const { indexes } = this
-    assert(indexes !== undefined, `Segment ${this.path} has no indexes loaded`)
+    assert(indexes !== undefined, () => `Segment ${this.path} has no indexes loaded`)
     // Compaction leaves batches without records.
     if (header.recordCount > 0) {
       this.firstTimestamp ??= header.maxTimestamp

@@ -1,4 +1,6 @@
 /** The leader's send state for one follower's subscription to a partition. */
+
+import { assert } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { FollowerProgress } from '@naru/partition'
@@ -150,6 +152,11 @@ export class FollowerFeed implements Feed {
   }
 
   #recordSent({ batches, nextOffset }: Chunk): void {
+    const { log, core } = this.leading
+    assert(
+      nextOffset <= core.logEndOffset,
+      () => `Batches sent from ${log.name} must end by ${core.logEndOffset}, got ${nextOffset}`,
+    )
     let bytes = 0
     for (const batch of batches) bytes += batch.length
     this.#nextOffset = nextOffset

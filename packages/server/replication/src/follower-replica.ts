@@ -1,5 +1,5 @@
 /** A follower for one leader epoch. Appends the leader's batches and truncates divergent ones. */
-import type { Clock } from '@naru/base'
+import { assert, type Clock } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
 import { kafkaErrors, type TopicId } from '@naru/model'
 import type { LeaderEpochs, PartitionFollower } from '@naru/partition'
@@ -251,6 +251,8 @@ export class FollowerReplica {
         this.#link?.subscribe(this)
         return
       }
+      // Rules D3 and D6.
+      assert(this.isReconciled, () => `Append to ${this.#log.name} before epoch reconciliation`)
       this.#log.append(batch, header)
       this.#options.derived.replay(header)
     }
@@ -298,6 +300,10 @@ export class FollowerReplica {
 
   /** Rule D4: a truncation or reset must be durable before the follower resubscribes. */
   #mutateLog(work: () => Promise<unknown>): void {
+    assert(
+      this.#pendingChange === undefined && !this.core.isAccepted,
+      () => `Cannot truncate ${this.#log.name} during a subscription or another truncation`,
+    )
     const done = (succeeded: boolean) => {
       this.#pendingChange = undefined
       if (this.#isClosed) return
@@ -355,5 +361,9 @@ function readValidatedHeader(batch: Buffer): BatchHeader {
     throw new CorruptBatchError(
       `Replicated batch of ${batch.length} bytes has an invalid size, magic or CRC`,
     )
-  return readBatchHeader(batch)
+  const header = readBatchHeader(batch)
+  const { baseOffset, lastOffset } = header
+  if (baseOffset < 0n || lastOffset < baseOffset)
+    throw new CorruptBatchError(`Replicated batch has invalid offsets ${baseOffset}..${lastOffset}`)
+  return header
 }

@@ -2,7 +2,7 @@
  * A partition leader for one leader epoch. Feeds local and follower progress into the state
  * machine, and completes delayed requests.
  */
-import type { Clock } from '@naru/base'
+import { assert, type Clock } from '@naru/base'
 import type { Log } from '@naru/log'
 import { kafkaErrors, type Result } from '@naru/model'
 import type {
@@ -66,6 +66,7 @@ export class LeaderReplica {
     this.window = new AppendWindow(options.clock, options.core.maxLagMs)
     this.#commitWaiters = new OffsetWaiters(options.clock)
     this.#writeWaiters = new OffsetWaiters(options.clock)
+    assert(!this.log.isTruncating, () => `Cannot lead ${this.log.name} during a truncation`)
     // Rule D1: the epoch begins at the end of the log, even if nothing is written in it.
     options.epochs.assign(this.core.leaderEpoch, this.core.logEndOffset)
     this.onLogConfirmed()
@@ -83,6 +84,12 @@ export class LeaderReplica {
   /** Called after a batch is appended to the log. */
   onAppend(bytes: Buffer, header: BatchHeader): void {
     const nextOffset = header.lastOffset + 1n
+    const { leaderEpoch, logEndOffset } = this.core
+    assert(!this.#isClosed, () => `Append to ${this.log.name} after epoch ${leaderEpoch} ended`)
+    assert(
+      header.baseOffset === logEndOffset,
+      () => `Append to ${this.log.name} must start at ${logEndOffset}, got ${header.baseOffset}`,
+    )
     this.core.onAppend(nextOffset)
     if (this.core.isReplicated) this.window.onAppend(nextOffset, bytes.length)
     if (this.#feeds.size > 0) {
@@ -197,6 +204,12 @@ export class LeaderReplica {
 
   #afterUpdate(hasAdvanced: boolean): void {
     if (hasAdvanced) {
+      // Rule D9. The log of a former leader may have been truncated.
+      assert(
+        this.#isClosed || this.core.highWatermark <= this.log.confirmedOffset,
+        () =>
+          `High watermark of ${this.log.name} must be <= ${this.log.confirmedOffset}, got ${this.core.highWatermark}`,
+      )
       this.#commitWaiters.completeUpTo(this.core.highWatermark)
       this.window.onCommit(this.core.highWatermark)
       for (const feed of this.#feeds) feed.onOffsetsChanged()

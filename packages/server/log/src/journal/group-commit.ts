@@ -4,7 +4,7 @@
  * complete in order. When the journal goes idle, an empty witness round records that the last round
  * was durable. Large appends are written ahead of their round: see in-place-writes.ts.
  */
-import { type Clock, FileSystemError, type Timer, TransientSet } from '@naru/base'
+import { assert, type Clock, FileSystemError, type Timer, TransientSet } from '@naru/base'
 import type { Log } from '../log.ts'
 import type { LogStorage } from '../log-storage.ts'
 import type { LogRun } from '../pending-runs.ts'
@@ -235,6 +235,7 @@ export class GroupCommit {
     if (this.#isStopped) return
     while (this.#roundsInFlight[0]?.isWritten === true) {
       const round = this.#roundsInFlight.shift() as Round
+      if (round.lsn !== undefined) this.#assertCompletable(round.lsn)
       for (const { log, run } of round.runs) log.confirm(run)
       if (round.lsn !== undefined) this.#completedLsn = round.lsn
       if (round.runs.length > 0) this.#options.onWritten(round.runs, round.lsn)
@@ -244,6 +245,16 @@ export class GroupCommit {
     if (this.#pendingLogs.size > 0 || this.#prepared !== undefined) this.#schedule()
     else if (this.#idleTimer === undefined) this.#armIdleTimer()
     this.#notifyIdleWaiters()
+  }
+
+  /** A round is acknowledged only after all earlier ones, and only when it is durable. */
+  #assertCompletable(lsn: bigint): void {
+    const { durableLsn } = this.#options.journal
+    assert(
+      lsn === this.#completedLsn + 1n,
+      () => `Round ${lsn} completed out of order, after round ${this.#completedLsn}`,
+    )
+    assert(lsn <= durableLsn, () => `Round ${lsn} completed above durable LSN ${durableLsn}`)
   }
 
   #armIdleTimer(): void {

@@ -111,7 +111,7 @@ export class Journal {
   async write(entries: readonly PlannedEntry[]): Promise<bigint> {
     const lengthBytes = roundSize(entries)
     const cursor = this.#findSpace(lengthBytes)
-    assert(cursor !== undefined, `Journal has no space for a round of ${lengthBytes} bytes`)
+    assert(cursor !== undefined, () => `Journal has no space for a round of ${lengthBytes} bytes`)
     const buffer = this.#acquireBuffer(lengthBytes)
     const location = {
       lsn: this.nextLsn,
@@ -136,6 +136,10 @@ export class Journal {
    * Frees the files whose rounds are all below `lsn`. A durable checkpoint must already cover them.
    */
   release(lsn: bigint): void {
+    assert(
+      lsn <= this.#durableLsn + 1n,
+      () => `Cannot release rounds below ${lsn}: the durable LSN is ${this.#durableLsn}`,
+    )
     const { retained, files } = this.#options
     if (!retained.release(lsn)) return
     const free = this.#used.filter((file) => !retained.usesFile(file.number))
@@ -150,6 +154,7 @@ export class Journal {
   }
 
   #complete(lsn: bigint): void {
+    assert(lsn > this.#durableLsn, () => `Round ${lsn} became durable twice`)
     this.#completed.add(lsn)
     while (this.#completed.delete(this.#durableLsn + 1n)) this.#durableLsn++
   }
@@ -159,6 +164,10 @@ export class Journal {
     if (current !== undefined && current.position + bytes <= current.file.sizeBytes) return current
     const file = this.#options.files.acquire(bytes)
     if (file === undefined) return this.#tryRewind(bytes)
+    assert(
+      !this.#options.retained.usesFile(file.number),
+      () => `Cannot reuse journal file ${file.number}: recovery needs its rounds`,
+    )
     if (current !== undefined) this.#used.push(current.file)
     this.#current = { file, position: 0 }
     if (this.#options.files.freeCount === 0) this.#maybeGrow(0)
@@ -200,7 +209,7 @@ export class Journal {
 
   #acquireBuffer(bytes: number): Buffer {
     const buffer = this.#buffers.pop()
-    assert(buffer !== undefined, `More than ${maxRoundsInFlight} rounds in flight`)
+    assert(buffer !== undefined, () => `More than ${maxRoundsInFlight} rounds in flight`)
     return buffer.length >= bytes ? buffer : alignedBuffer(bytes)
   }
 }

@@ -34,7 +34,7 @@ export class RetainedRounds {
   }
 
   add({ lsn, fileNumber, position }: RoundLocation): void {
-    assert(lsn === this.nextLsn, `Round LSN must be ${this.nextLsn}, got ${lsn}`)
+    assert(lsn === this.nextLsn, () => `Round LSN must be ${this.nextLsn}, got ${lsn}`)
     this.#fileNumbers.push(fileNumber)
     this.#positions.push(position)
     this.#counts.set(fileNumber, (this.#counts.get(fileNumber) ?? 0) + 1)
@@ -49,7 +49,7 @@ export class RetainedRounds {
   locationOf(lsn: bigint): RoundLocation {
     assert(
       lsn >= this.#firstLsn && lsn < this.nextLsn,
-      `Round ${lsn} is outside the retained range [${this.#firstLsn}, ${this.nextLsn})`,
+      () => `Round ${lsn} is outside the retained range [${this.#firstLsn}, ${this.nextLsn})`,
     )
     const index = Number(lsn - this.#firstLsn)
     return {

@@ -1,4 +1,6 @@
 /** Appends to the log of a partition that this broker leads. */
+
+import { crashOnAssertion } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { assignLogAppendTime, assignOffset, readBatchHeader } from '@naru/records'
 import type { LeaderReplica } from '@naru/replication'
@@ -76,9 +78,14 @@ function write(
   assignOffset(batch, 0, { baseOffset, leaderEpoch })
   if (usesLogAppendTime) assignLogAppendTime(batch, 0, batch.length, BigInt(nowMs))
   const header = readBatchHeader(batch)
-  replica.log.append(batch, header)
-  replica.state.replay(header)
-  leading.onAppend(batch, header)
+  try {
+    replica.log.append(batch, header)
+    replica.state.replay(header)
+    leading.onAppend(batch, header)
+  } catch (error) {
+    crashOnAssertion(error)
+    throw error
+  }
   const endOffset = header.lastOffset + 1n
   return { baseOffset, endOffset, logAppendTimeMs: usesLogAppendTime ? BigInt(nowMs) : -1n }
 }

@@ -3,6 +3,7 @@
  * neither, as the metadata dictates. Writes are in `leader-append.ts`.
  */
 
+import { assert, crashOnAssertion } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
   type KafkaError,
@@ -248,13 +249,14 @@ export class LocalReplica {
   async #load(): Promise<void> {
     try {
       await this.directory.load(this.log, this.state)
+      this.#isLoaded = true
+      this.#transition()
     } catch (error) {
+      crashOnAssertion(error)
       // Allow another attempt; the log directory decides whether the failure is permanent.
       this.#opening = undefined
       throw error
     }
-    this.#isLoaded = true
-    this.#transition()
   }
 
   #stopLeading(error: KafkaError): void {
@@ -314,6 +316,7 @@ export class LocalReplica {
   }
 
   #makeFollower(start: RoleStart): void {
+    assert(this.#leading === undefined, () => `Cannot follow ${this.log.name} while leading it`)
     this.#following = createFollower(this, start)
     this.#throttle()
     this.deps.follow(this.#following)

@@ -1,4 +1,6 @@
 /** Advances the log start offset of a partition that this broker leads. */
+
+import { crashOnAssertion } from '@naru/base'
 import { isError, isInternalTopic, kafkaErrors, type Result } from '@naru/model'
 import type { LocalReplica } from './local-replica.ts'
 
@@ -21,8 +23,13 @@ export async function deleteRecordsBefore(
 export async function advanceStartOffset(replica: LocalReplica, offset: bigint): Promise<void> {
   const leading = replica.leading
   if (leading === undefined) return
-  // Needed even if the log already starts there: an earlier call may not be durable yet.
-  await replica.directory.advanceStartOffset(replica.log, offset)
-  leading.onStartOffsetChanged(offset)
-  replica.state.epochs.truncateStart(offset)
+  try {
+    // Needed even if the log already starts there: an earlier call may not be durable yet.
+    await replica.directory.advanceStartOffset(replica.log, offset)
+    leading.onStartOffsetChanged(offset)
+    replica.state.epochs.truncateStart(offset)
+  } catch (error) {
+    crashOnAssertion(error)
+    throw error
+  }
 }
