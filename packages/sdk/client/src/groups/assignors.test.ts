@@ -65,6 +65,19 @@ describe('cooperative sticky', () => {
     expect(format(second)).toEqual({ old: ['a:0', 'a:1'], new: ['a:2', 'a:3'] })
   })
 
+  it('revokes nothing from its own complete assignment when subscriptions differ', () => {
+    const sizes = new Map(Object.entries({ a: 5, b: 9, c: 1 }))
+    const members = [
+      member('1', ['a', 'c']),
+      member('2', ['b']),
+      member('3', ['a', 'b']),
+      member('4', ['c']),
+    ]
+    const first = assign(members, sizes)
+    const owners = members.map((entry) => ({ ...entry, owned: first.get(entry.memberId) ?? [] }))
+    expect(format(assign(owners, sizes))).toEqual(format(first))
+  })
+
   it('prefers the later generation when two members claim a partition', () => {
     const claim = (generationId: number) => ({ owned: [partition('a:0')], generationId })
     const members = [member('late', ['a'], claim(7)), member('early', ['a'], claim(6))]

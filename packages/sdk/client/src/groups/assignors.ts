@@ -82,7 +82,9 @@ function cooperativeSticky(
   const subscribers = subscribersByTopic(members)
   for (const partition of unassigned)
     leastLoaded(assignments, subscribers.get(partition.topic))?.push(partition)
-  balance(assignments, subscribers)
+  // One move can enable another, which would otherwise cost the group a further rebalance.
+  let hasMoved = true
+  while (hasMoved) hasMoved = balance(assignments, subscribers)
   for (const [memberId, assignment] of assignments) {
     const isAssignable = (partition: TopicPartition) => {
       const owner = owners.get(formatPartition(partition))
@@ -119,19 +121,22 @@ function ownersOf(
   )
 }
 
-/** Moves partitions to members that own at least two fewer. */
+/** Moves partitions to members that own at least two fewer. Returns whether any moved. */
 function balance(
   assignments: Assignments,
   subscribers: ReadonlyMap<string, readonly string[]>,
-): void {
+): boolean {
+  let hasMoved = false
   for (const [, assignment] of [...assignments].sort(([, a], [, b]) => b.length - a.length)) {
     for (const partition of assignment.toReversed()) {
       const other = leastLoaded(assignments, subscribers.get(partition.topic))
       if (other === undefined || other.length + 1 >= assignment.length) continue
       assignment.splice(assignment.indexOf(partition), 1)
       other.push(partition)
+      hasMoved = true
     }
   }
+  return hasMoved
 }
 
 function leastLoaded(
