@@ -1,7 +1,7 @@
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { deleteRecordsBefore, type LocalReplica, storageError } from '@naru/services'
+import { type LocalReplica, storageError } from '@naru/services'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
@@ -27,7 +27,7 @@ async function remove(
 ): Promise<Omit<PartitionResult, 'partitionIndex'>> {
   if (isError(replica)) return errorResult(replica)
   try {
-    const start = await deleteRecordsBefore(replica, offset)
+    const start = await replica.deleteRecords(offset)
     return !isError(start)
       ? { lowWatermark: start, errorCode: kafkaErrors.NONE.code }
       : errorResult(start)

@@ -18,6 +18,7 @@ import { storageError } from '../storage-error.ts'
 import type { BatchStreamer } from './batch-streamer.ts'
 import { PartitionState } from './partition-state.ts'
 import { type ReadableReplica, readableFollower, readableLeader } from './readable-replica.ts'
+import { deleteRecordsBefore } from './record-deletion.ts'
 import {
   createFollower,
   createLeader,
@@ -214,6 +215,11 @@ export class LocalReplica {
   endOfEpoch(leaderEpoch: number): { epoch: number; endOffset: bigint } {
     const end = this.state.epochs.endOffsetOf(leaderEpoch, this.log.logEndOffset)
     return end ?? { epoch: -1, endOffset: -1n }
+  }
+
+  /** See {@link deleteRecordsBefore}. */
+  deleteRecords(offset: bigint): Promise<Result<bigint>> {
+    return deleteRecordsBefore(this, offset)
   }
 
   async producers(): Promise<PartitionState['producers']> {

@@ -19,7 +19,6 @@ import { produce } from '../records/produce.ts'
 import { BatchStreamer } from './batch-streamer.ts'
 import type { LocalReplica } from './local-replica.ts'
 import { Partitions } from './partitions.ts'
-import { deleteRecordsBefore } from './record-deletion.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
 const directoryId = 'BBBBBBBBBBBBBBBBBBBBBA'
@@ -341,10 +340,10 @@ it('DeleteRecords reports only a durable log start offset, even across leader ep
   while (replica.leading?.core.highWatermark !== 1n) await env.clock.step()
   env.disk.delay = (operation, path) =>
     operation === 'rename' && path.endsWith('naru-checkpoint.tmp') ? 500 : 0
-  void deleteRecordsBefore(replica, 1n)
+  void replica.deleteRecords(1n)
   while (replica.log.logStartOffset === 0n) await env.clock.step()
   replica.applyAssignment({ ...state, leaderEpoch: 1, partitionEpoch: 1 })
-  expect(await env.clock.drive(deleteRecordsBefore(replica, 0n))).toBe(1n)
+  expect(await env.clock.drive(replica.deleteRecords(0n))).toBe(1n)
   env.disk.crash()
   expect((await env.start()).get('orders', 0)?.log.logStartOffset).toBe(1n)
 })
@@ -370,7 +369,7 @@ it('recovery ignores a producer snapshot below the first segment', async () => {
   const [oldest] = snapshots().sort()
   if (oldest === undefined) throw new Error('Expected a producer snapshot at each segment start')
   const old = await env.clock.drive(env.disk.readFile(oldest))
-  await env.clock.drive(deleteRecordsBefore(replica, 6n))
+  await env.clock.drive(replica.deleteRecords(6n))
   await env.clock.drive(pause())
   env.disk.crash()
   // Simulate a power loss: a deleted snapshot reappears, and the newer ones were not durable.

@@ -1,12 +1,25 @@
 /** Advances the log start offset of a partition that this broker leads. */
 
 import { crashOnAssertion } from '@naru/base'
-import { isError, isInternalTopic, kafkaErrors, type Result } from '@naru/model'
-import type { LocalReplica } from './local-replica.ts'
+import type { Log, LogDirectory } from '@naru/log'
+import { isError, isInternalTopic, kafkaErrors, type Result, type TopicConfig } from '@naru/model'
+import type { PartitionLeader } from '@naru/partition'
+import type { LeaderReplica } from '@naru/replication'
+import type { PartitionState } from './partition-state.ts'
+
+interface Replica {
+  readonly topic: string
+  readonly config: TopicConfig
+  readonly log: Log
+  readonly directory: LogDirectory
+  readonly state: PartitionState
+  readonly leading: LeaderReplica | undefined
+  open(): Promise<PartitionLeader | undefined>
+}
 
 /** Deletes records below `offset` (KIP-107). Resolves with the new log start offset. */
 export async function deleteRecordsBefore(
-  replica: LocalReplica,
+  replica: Replica,
   offset: bigint,
 ): Promise<Result<bigint>> {
   if (isInternalTopic(replica.topic)) return kafkaErrors.INVALID_TOPIC_EXCEPTION
@@ -20,7 +33,7 @@ export async function deleteRecordsBefore(
 }
 
 /** Leader only: followers adopt the leader's log start offset. */
-export async function advanceStartOffset(replica: LocalReplica, offset: bigint): Promise<void> {
+export async function advanceStartOffset(replica: Replica, offset: bigint): Promise<void> {
   const leading = replica.leading
   if (leading === undefined) return
   try {

@@ -4,6 +4,7 @@ import { type Broker, createBroker } from '@naru/broker'
 import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
 import { mount, type SimulatedTransport } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory } from '@naru/log'
+import { isError } from '@naru/model'
 import { LocalReplica, type Partitions } from '@naru/services'
 import {
   type Incarnation,
@@ -158,11 +159,11 @@ export class SimulatedBroker implements NodeProgram {
     const getLeader = partitions.getLeader.bind(partitions)
     partitions.getLeader = (topic, partition) => {
       const replica = getLeader(topic, partition)
-      if (replica instanceof LocalReplica) {
+      if (!isError(replica)) {
         replica.deleteRecords = async (offset) => {
           this.#cluster.onDeletingRecords(replica, offset)
           const start = await LocalReplica.prototype.deleteRecords.call(replica, offset)
-          if (typeof start === 'bigint') this.#cluster.onRecordsDeleted(replica.log, start)
+          if (!isError(start)) this.#cluster.onRecordsDeleted(replica.log, start)
           return start
         }
       }
