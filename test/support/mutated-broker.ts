@@ -1,6 +1,6 @@
 /**
- * `naru start` with a mutation from packages/tools/simulator/src/mutations applied, to verify that a test
- * detects it.
+ * `naru start` with a mutation from packages/tools/simulator/src/mutations applied, to verify that
+ * a test detects it.
  *
  * Usage: node mutated-broker.ts RULE -c FILE
  */

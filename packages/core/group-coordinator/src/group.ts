@@ -37,8 +37,8 @@ export function validateOffsetCommit(
   context: GroupContext,
 ): KafkaError | undefined {
   return group.kind === 'classic'
-    ? classic.commitRefusal(group, request, context)
-    : consumer.commitRefusal(group, request)
+    ? classic.validateOffsetCommit(group, request, context)
+    : consumer.validateOffsetCommit(group, request)
 }
 
 /** Returns undefined if the subscriptions cannot be determined. */

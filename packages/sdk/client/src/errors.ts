@@ -24,7 +24,9 @@ export class NaruError extends Error {
   readonly code: NaruErrorCode
   /** The Kafka error that the broker returned, if any. */
   readonly kafka: KafkaError | undefined
-  /** An entry of docs/reference/ERRORS.md, more specific than `code`. Undefined for broker errors. */
+  /**
+   * An entry of docs/reference/ERRORS.md, more specific than `code`. Undefined for broker errors.
+   */
   readonly reason: NaruErrorName | undefined
   /** The broker to which the request was sent. */
   readonly address: Address | undefined

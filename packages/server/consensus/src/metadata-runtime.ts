@@ -257,7 +257,7 @@ export class MetadataRuntime implements AsyncDisposable {
       return quorumCodecs.change.encode({ ...change, maxWaitMs })
     }
     const { payload } = await this.#send('quorumChange', request, limits)
-    const { refusal: reason } = quorumCodecs.response.decode(payload)
+    const { reason } = quorumCodecs.response.decode(payload)
     return reason === '' ? undefined : (reason as RaftRejection)
   }
 

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createRequire } from 'node:module'
 import { type Address, admitSocket, type ConnectionQuota, type Logger } from '@naru/base'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { type Denial, type RequestPipeline, throttleTimeHeader } from '@naru/pipeline'
 import { listenOn } from '@naru/platform'
 import { type Health, type HealthRoute, healthPaths } from './health-paths.ts'
@@ -108,7 +108,7 @@ async function serve(
 }
 
 function deny({ error, message }: Denial): Reply {
-  const statusCode = error === kafkaErrors.THROTTLING_QUOTA_EXCEEDED ? 429 : 403
+  const statusCode = isError(error, kafkaErrors.THROTTLING_QUOTA_EXCEEDED) ? 429 : 403
   return { statusCode, body: { error: error.name, message } }
 }
 

@@ -7,7 +7,13 @@ export { fromGroupRecord, toGroupRecord } from './classic-record.ts'
 export type { JoinRequest } from './join-group.ts'
 export { joinGroup } from './join-group.ts'
 export type { MemberIdentity } from './membership.ts'
-export { commitRefusal, expire, heartbeat, leaveGroup, nextDeadlineOf } from './membership.ts'
+export {
+  expire,
+  heartbeat,
+  leaveGroup,
+  nextDeadlineOf,
+  validateOffsetCommit,
+} from './membership.ts'
 export { failPendingRequests, rebalance } from './rebalance.ts'
 export { subscribedTopics } from './subscribed-topics.ts'
 export type { SyncRequest } from './sync-group.ts'

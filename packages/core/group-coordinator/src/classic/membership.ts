@@ -29,7 +29,7 @@ export function heartbeat(
  * Accepts commits from members of the current generation, and from non-members while the group is
  * empty.
  */
-export function commitRefusal(
+export function validateOffsetCommit(
   group: ClassicGroup,
   identity: MemberIdentity,
   context: GroupContext,

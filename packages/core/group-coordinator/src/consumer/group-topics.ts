@@ -15,7 +15,9 @@ const minEntrySize = 50
 export class GroupTopics {
   readonly #getTopics: () => ReadonlyMap<string, GroupTopic>
   readonly #matching = new Map<string, { pattern: TopicPattern; names: Set<string> }>()
-  /** Names of the matched topics. A deletion carries only the id, which the metadata has dropped. */
+  /**
+   * Names of the matched topics. A deletion carries only the id, which the metadata has dropped.
+   */
   readonly #matchedNames = new Map<TopicId, string>()
   #cacheSize = 0
   #version = 0

@@ -18,12 +18,12 @@ export { heartbeat } from './heartbeat.ts'
 export type { ConsumerHeartbeat } from './heartbeat-request.ts'
 export { validateHeartbeat } from './heartbeat-request.ts'
 export {
-  commitRefusal,
   expireMembers,
   memberDeadline,
   nextExpiryOf,
   resume,
   tombstonesOf,
+  validateOffsetCommit,
   validateOffsetFetch,
 } from './membership.ts'
 export type { Partitions } from './partitions.ts'

@@ -129,7 +129,7 @@ export function validateOffsetFetch(
  * Like {@link validateOffsetFetch}, but also accepts a stale epoch if the member has owned all
  * committed partitions since that epoch (KIP-1251).
  */
-export function commitRefusal(
+export function validateOffsetCommit(
   group: ConsumerGroup,
   request: CommitRequest,
 ): KafkaError | undefined {

@@ -89,6 +89,6 @@ export class LeaderOperations {
     const member = this.#options.member()
     const rejection = member === undefined ? 'notLeader' : await member.change(change)
     if (rejection === 'notLeader') return notLeader
-    return { index: 0n, payload: quorumCodecs.response.encode({ refusal: rejection ?? '' }) }
+    return { index: 0n, payload: quorumCodecs.response.encode({ reason: rejection ?? '' }) }
   }
 }

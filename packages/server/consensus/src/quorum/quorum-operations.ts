@@ -37,7 +37,7 @@ export type QuorumChangeRequest = ValueOf<typeof change> & {
 export type QuorumChange = Omit<QuorumChangeRequest, 'maxWaitMs'>
 
 /** The rejection reason; empty on success. */
-const response = struct({ refusal: string })
+const response = struct({ reason: string })
 
 export const quorumCodecs = {
   status: coder(status),

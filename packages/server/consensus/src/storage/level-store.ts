@@ -35,7 +35,7 @@ function directoryLocked(directory: string, cause?: unknown): MetadataStoreError
 
 function isLocked(error: unknown): boolean {
   const cause = error instanceof Error ? error.cause : undefined
-  return cause instanceof Error && 'code' in cause && cause.code === 'LEVEL_LOCKED'
+  return cause instanceof Error && (cause as NodeJS.ErrnoException).code === 'LEVEL_LOCKED'
 }
 
 /**

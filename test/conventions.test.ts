@@ -1,0 +1,113 @@
+// Import cycles, and conventions of code and prose that the linter cannot express.
+import { globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { findCycles } from './support/cycles.ts'
+import { importsOf, root, sourceFiles, workspaces } from './support/sources.ts'
+
+interface TextFile {
+  readonly path: string
+  readonly text: string
+}
+
+const sources = sourceFiles()
+const handwritten = sources.filter(
+  ({ path }) => !path.includes('/generated/') && path !== 'test/conventions.test.ts',
+)
+const protos = filesWith('proto')
+// The changelog lists former names.
+const pages = filesWith('md').filter(({ path }) => path !== 'CHANGELOG.md')
+
+function filesWith(extension: string): TextFile[] {
+  const exclude = (path: string) => /(^|\/)(node_modules|dist|google)$/.test(path)
+  const patterns = [
+    `*.${extension}`,
+    `{deploy,docs,examples,packages,proto,test}/**/*.${extension}`,
+  ]
+  return globSync(patterns, { cwd: root, exclude }).map((path) => ({
+    path,
+    text: readFileSync(join(root, path), 'utf8'),
+  }))
+}
+
+/** The matching lines, as `path:line: text`. */
+function linesOf(files: readonly TextFile[], matches: (line: string) => boolean): string[] {
+  return files.flatMap(({ path, text }) =>
+    text
+      .split('\n')
+      .flatMap((line, index) => (matches(line) ? `${path}:${index + 1}: ${line.trim()}` : [])),
+  )
+}
+
+describe('import cycles', () => {
+  it('are detected', () => {
+    const graph = new Map(Object.entries({ a: ['b', 'd'], b: ['c', 'd'], c: ['b'] }))
+    expect(findCycles(graph)).toEqual(['b -> c -> b'])
+  })
+
+  it('do not exist between files, type imports included', () => {
+    const edges = sources.map(({ path, text }) => {
+      const targets = importsOf(text).filter((target) => target.startsWith('.'))
+      return [path, targets.map((target) => join(dirname(path), target))] as const
+    })
+    expect(findCycles(new Map(edges))).toEqual([])
+  })
+
+  it('do not exist between packages', () => {
+    const edges = workspaces().map(
+      ({ name, dependencies }) => [`@naru/${name}`, dependencies] as const,
+    )
+    expect(findCycles(new Map(edges))).toEqual([])
+  })
+})
+
+describe('code', () => {
+  it('spreads no object literals, which would defeat excess-property checks', () => {
+    expect(linesOf(handwritten, (line) => line.includes('...{'))).toEqual([])
+  })
+
+  it('checks results only with isError', () => {
+    const adHoc =
+      /'(code|error|failure|rejection)' in \w|instanceof (KafkaError|LocalReplica|Rejection)\b/
+    // An error with a specific message is not identical to its entry in `kafkaErrors`.
+    const byIdentity = /[!=]== kafkaErrors\.(?!NONE\b)\w+\b(?!\.)/
+    const files = handwritten.filter(({ path }) => !path.endsWith('model/src/result.ts'))
+    expect(linesOf(files, (line) => adHoc.test(line) || byIdentity.test(line))).toEqual([])
+  })
+})
+
+describe('prose', () => {
+  it('wraps comments at 100 columns', () => {
+    const isTooLong = (line: string) => line.length > 100 && /^\s*(\/\/|\/\*|\* )/.test(line)
+    expect(linesOf([...handwritten, ...protos], isTooLong)).toEqual([])
+  })
+
+  it.each([
+    ['response', /\banswer(s|ed|ing)?\b/i],
+    // `Refusal` is a message of the released replication protocol.
+    ['rejection', /\brefusal|[a-z]Refusal/],
+    ['dependencies', /surroundings/i],
+    ['TopicPartition', /NamedPartition/],
+    ['LocalReplica', /PartitionHost/],
+    ['maxBytes or timeoutMs', /([bB]ytes|Ms|\bms)Max\b/],
+    ['autoOffsetReset', /\b(orElse|or_else)\b/],
+    ['the name of the actor', /\b(no|some|any|every)body\b/i],
+    ['in flight', /\b(in work|under way)\b/i],
+    ['again', /\banew\b/i],
+    ['outcome', /\bfates?\b/i],
+    ['unknown', /\bstrangers?\b/i],
+    ['timeout', /\bpatience\b/i],
+    ['stall', /\b(stands?|stood) still\b/i],
+    ['dry run', /\bfores(ight|ee)/i],
+    ['validate', /\bjudg(e[ds]?|ing)\b/i],
+    ['bidi stream', /\bconversations?\b/i],
+    ['snapshot', /\bpictures?\b/i],
+    ['partition queue', /\blanes?\b/i],
+    ['notify or receive', /\b(told|hears?|heard)\b/i],
+  ])('uses %s instead of %s', (_, term) => {
+    const matches = (text: string) =>
+      term.test(text) || (term.ignoreCase && term.test(text.replace(/(?<=[a-z])(?=[A-Z])|_/g, ' ')))
+    const files = [...handwritten, ...protos, ...pages].filter(({ text }) => matches(text))
+    expect(linesOf(files, matches)).toEqual([])
+  })
+})
