@@ -26,6 +26,7 @@ import {
   expire,
   type Group,
   heartbeat,
+  isOffsetExpired,
   leaveGroup,
   nextDeadline,
   restartTimeouts,
@@ -34,7 +35,6 @@ import {
 } from './group.ts'
 import { type GroupSummary, type GroupView, toGroupSummary, toGroupView } from './group-view.ts'
 import { Groups } from './groups.ts'
-import { isOffsetExpired } from './offset-expiry.ts'
 import {
   commitGrowth,
   groupBytes,

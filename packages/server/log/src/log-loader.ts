@@ -8,8 +8,9 @@ import type { DerivedState } from './derived-state.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
 import { leaderEpochCheckpointName, offsetOfFileName, segmentFileName } from './file-names.ts'
 import { scanHeaders } from './header-scan.ts'
+import { resumeIndexes } from './index-loader.ts'
 import type { Log } from './log.ts'
-import { readableBytes, readableRange, segmentOf } from './log-view.ts'
+import { readableRange, segmentOf } from './log-view.ts'
 import { OffsetIndex } from './offset-index.ts'
 import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
@@ -131,51 +132,4 @@ async function restoreAge(log: Log, segment: Segment, file: File): Promise<void>
   })
   if ((segment.firstTimestamp ?? -1n) >= 0n) return
   segment.firstAppendMs = (await log.storage.fileSystem.stat(segment.path))?.modifiedMs
-}
-
-/** Loads the stored index entries below `from`, and rewinds the segment to the replay position. */
-async function resumeIndexes(log: Log, segment: Segment, from: bigint): Promise<void> {
-  const { fileSystem } = log.storage
-  const read = async (suffix: '.index' | '.timeindex') =>
-    (from > segment.baseOffset
-      ? await readFileIfPresent(
-          fileSystem,
-          join(log.path, segmentFileName(segment.baseOffset, suffix)),
-        )
-      : undefined) ?? Buffer.alloc(0)
-  let offset = new OffsetIndex(await read('.index'))
-  const time = new TimeIndex(await read('.timeindex'))
-  const relative = Number(from - segment.baseOffset)
-  offset.truncate(relative)
-  if (!(await isLastEntryValid(log, segment, offset))) offset = new OffsetIndex()
-  segment.indexes = { offset, time }
-  segment.sizeBytes = offset.entries === 0 ? 0 : offset.floorPosition(relative)
-  // Replay re-adds the later timestamps.
-  time.truncate(offset.entries === 0 ? 0 : relative)
-  const last = time.last
-  if (last !== undefined) {
-    segment.maxTimestamp = last.timestamp
-    segment.maxTimestampOffset = segment.baseOffset + BigInt(last.relativeOffset)
-  }
-}
-
-/**
- * Whether the last index entry points to its batch. If not, the index is corrupt and must be
- * rebuilt.
- */
-async function isLastEntryValid(log: Log, segment: Segment, index: OffsetIndex): Promise<boolean> {
-  const last = index.floorOffset(Number.MAX_SAFE_INTEGER)
-  if (last === undefined) return true
-  const range = { from: index.floorPosition(last), to: readableBytes(log, segment) }
-  let actualLastOffset: bigint | undefined
-  const lease = await log.storage.openSegment(segment, { create: false })
-  try {
-    await scanHeaders(lease.file, range, (header) => {
-      actualLastOffset = header.lastOffset
-      return false
-    })
-  } finally {
-    lease.release()
-  }
-  return actualLastOffset === segment.baseOffset + BigInt(last)
 }

@@ -11,7 +11,6 @@ import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LogOptions } from './log-options.ts'
 import { type ReadRequest, readBatches } from './log-reader.ts'
-import type { LogStorage } from './log-storage.ts'
 import { segmentOf, unwrittenBytes } from './log-view.ts'
 import { type LogRun, PendingRuns } from './pending-runs.ts'
 import { shouldRoll } from './roll-policy.ts'
@@ -20,7 +19,7 @@ import { Segment } from './segment.ts'
 export class Log {
   readonly name: string
   readonly path: string
-  readonly storage: LogStorage
+  readonly storage: LogOptions['storage']
   readonly pending = new PendingRuns()
   config: LogConfig
   flushMode: FlushMode

@@ -144,7 +144,7 @@ describe.each(names)('%s', (name) => {
         )
         expect(current.flatMap(({ owned }) => owned)).toHaveLength(expected)
       }),
-      { numRuns: 1_000 },
+      { numRuns: 1_000, seed: -283_520_523 },
     )
   })
 

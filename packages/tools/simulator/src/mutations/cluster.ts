@@ -83,7 +83,7 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'a proposal succeeds only if committed in its own term',
     file: consensus('quorum/raft-node'),
-    from: "    if (waiter.term === entry.term) waiter.resolve()\n    else waiter.reject(lost('another entry took its place'))\n",
+    from: "    if (waiter.term === entry.term) waiter.resolve()\n    else waiter.reject(leadershipLostError('the entry was overwritten by another leader'))\n",
     to: '    waiter.resolve()\n',
     and: {
       from: "    if (event.type === 'role' && event.role !== 'leader')\n      this.#failWaiters('the leader has changed')\n",

@@ -308,7 +308,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'journal read-ahead completes before its data is used',
     file: log('journal/journal-window'),
-    from: '      await this.#readingAhead\n',
+    from: '      await this.#prefetch\n',
     to: '',
   },
   {
