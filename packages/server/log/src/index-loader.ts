@@ -9,6 +9,10 @@ import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
 import { TimeIndex } from './time-index.ts'
 
+export function resetIndexes(segment: Segment): void {
+  segment.indexes = { offset: new OffsetIndex(), time: new TimeIndex() }
+}
+
 /** Loads the stored index entries below `from`, and rewinds the segment to the replay position. */
 export async function resumeIndexes(log: Log, segment: Segment, from: bigint): Promise<void> {
   const { fileSystem } = log.storage

@@ -8,13 +8,11 @@ import type { DerivedState } from './derived-state.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
 import { leaderEpochCheckpointName, offsetOfFileName, segmentFileName } from './file-names.ts'
 import { scanHeaders } from './header-scan.ts'
-import { resumeIndexes } from './index-loader.ts'
+import { resetIndexes, resumeIndexes } from './index-loader.ts'
 import type { Log } from './log.ts'
 import { readableRange, segmentOf } from './log-view.ts'
-import { OffsetIndex } from './offset-index.ts'
 import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
-import { TimeIndex } from './time-index.ts'
 import { scanIntactBatches } from './verified-scan.ts'
 
 /**
@@ -100,7 +98,7 @@ async function replaySegment(
 ): Promise<void> {
   const range = readableRange(log, segment)
   if (range.to === 0) {
-    segment.indexes = { offset: new OffsetIndex(), time: new TimeIndex() }
+    resetIndexes(segment)
     return
   }
   const lease = await log.storage.openSegment(segment, { create: false })

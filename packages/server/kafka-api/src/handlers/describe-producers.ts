@@ -2,7 +2,7 @@ import { invalidTopicName, isError, type KafkaError, kafkaErrors, type Result } 
 import { defineHandler } from '@naru/network'
 import { isKeyed } from '@naru/partition'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { LocalReplica, storageError } from '@naru/services'
+import { type LocalReplica, storageError } from '@naru/services'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 

@@ -2,7 +2,7 @@ import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
-  LocalReplica,
+  type LocalReplica,
   offsetForMaxTimestamp,
   offsetForTimestamp,
   storageError,

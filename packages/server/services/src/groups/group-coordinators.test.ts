@@ -14,7 +14,7 @@ function createCoordinators(cluster: TestCluster, voterIds: readonly number[]): 
   const random = { bytes: (count: number) => Buffer.alloc(count, 1) } as never
   const placement = { partitions: 50, replicationFactor: undefined, configs: [] }
   const topic = new OffsetsTopic({ metadata, random, ...placement })
-  return new GroupCoordinators({ metadata, random, topic } as never)
+  return new GroupCoordinators({ metadata, random, topic, settings: defaultGroupSettings } as never)
 }
 
 it('creates __consumer_offsets on the first lookup once enough brokers are registered', async () => {
