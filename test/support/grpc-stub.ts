@@ -47,9 +47,10 @@ export interface CallStatus {
 export class GrpcStub implements Disposable {
   readonly #client: grpc.Client & Record<string, Method>
 
-  constructor(address: string, service: ServiceName) {
+  constructor(address: string, service: ServiceName, userAgent = '') {
     const Client = grpc.makeGenericClientConstructor(methodsOf(service), service)
     this.#client = new Client(address, grpc.credentials.createInsecure(), {
+      'grpc.primary_user_agent': userAgent,
       'grpc.use_local_subchannel_pool': 1,
       'grpc.max_receive_message_length': -1,
     }) as unknown as grpc.Client & Record<string, Method>

@@ -151,7 +151,8 @@ type ProduceRequest struct {
 	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	// A client-generated key of up to 128 bytes, such as a UUID. A retry with the same key and
 	// records within two minutes, on any broker, returns the original response without writing
-	// duplicates. Each partition retains at least the last 50,000 keys.
+	// duplicates. Keys are scoped to the principal and topic, and must not be reused with other
+	// records. Beyond 50,000 keys per partition or the broker's limit, the oldest may expire early.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// Acknowledgement level.
 	Acks Acks `protobuf:"varint,5,opt,name=acks,proto3,enum=naru.v1.Acks" json:"acks,omitempty"`

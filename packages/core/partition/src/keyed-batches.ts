@@ -15,10 +15,7 @@ export function isKeyed(producerId: bigint): boolean {
   return producerId >= firstKeyedId
 }
 
-/**
- * `digest`: at least 12 bytes of a cryptographic hash of the key. The sequence distinguishes keys
- * that happen to share an id.
- */
+/** `digest`: at least 12 bytes of a cryptographic hash of the key. */
 export function identityOfKey(digest: Buffer): {
   readonly producerId: bigint
   readonly producerEpoch: number

@@ -4,7 +4,6 @@ export type { Peer, Principal, PrincipalBuilder, RequestContext } from './reques
 export { anonymous } from './request-context.ts'
 export type {
   Completion,
-  Denial,
   Exchange,
   InterceptedRequest,
   Interceptor,

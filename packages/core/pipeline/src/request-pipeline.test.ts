@@ -1,10 +1,10 @@
-import { kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 import { expect, it } from 'vitest'
-import { type Denial, type InterceptedRequest, type Interceptor, RequestPipeline } from './index.ts'
+import { type InterceptedRequest, type Interceptor, RequestPipeline } from './index.ts'
 
 const request = {} as InterceptedRequest
 
-function recording(events: string[], name: string, denial?: Denial): Interceptor {
+function recording(events: string[], name: string, denial?: KafkaError): Interceptor {
   return (_, exchange) => {
     events.push(name)
     exchange.onComplete(({ status }) => events.push(`${name} ${status}`))
@@ -14,7 +14,7 @@ function recording(events: string[], name: string, denial?: Denial): Interceptor
 
 it('interceptors run up to the first denial, and complete once in reverse order', () => {
   const events: string[] = []
-  const denial = { error: kafkaErrors.TOPIC_AUTHORIZATION_FAILED, message: 'denied' }
+  const denial = kafkaErrors.TOPIC_AUTHORIZATION_FAILED.withMessage('denied')
   const interceptors = [
     recording(events, 'a'),
     recording(events, 'b', denial),

@@ -25,12 +25,6 @@ export interface InterceptedRequest {
   actions(): readonly Action[]
 }
 
-/** Rejects a request. Each transport maps the error to its own status. */
-export interface Denial {
-  readonly error: KafkaError
-  readonly message: string
-}
-
 export interface Completion {
   /** A Kafka response with error codes is `completed`; only a closed connection is `failed`. */
   readonly status: 'completed' | 'denied' | 'failed' | 'cancelled'
@@ -38,11 +32,14 @@ export interface Completion {
   readonly responseBytes?: number
 }
 
-/** Runs before the handler. Synchronous, because waiting would reorder pipelined writes. */
+/**
+ * Runs before the handler, and denies the request by returning an error. Synchronous, because
+ * waiting would reorder pipelined writes.
+ */
 export type Interceptor = (
   request: InterceptedRequest,
   exchange: Pick<Exchange, 'throttle' | 'onComplete'>,
-) => Denial | undefined
+) => KafkaError | undefined
 
 export interface PipelineOptions {
   /** Run in order, up to the first that denies the request. */
@@ -91,7 +88,7 @@ export class RequestPipeline {
 
 /** The state of one request, from its admission to its response. */
 export class Exchange {
-  denial: Denial | undefined
+  denial: KafkaError | undefined
   #throttleTimeMs = 0
   #callbacks: ((completion: Completion) => void)[] | undefined
 

@@ -18,7 +18,7 @@ export interface ClusterOptions extends ConnectionOptions {
   readonly unknownTopicTimeoutMs?: number
   /** Age at which topic metadata is refreshed in the background (`metadata.max.age.ms`). */
   readonly metadataMaxAgeMs: number
-  readonly appendLocal?: LocalAppend
+  readonly appendLocal?: LocalAppend | undefined
 }
 
 type MetadataResponse = ResponseOf<typeof apis.metadata>
@@ -38,7 +38,9 @@ class SharedState {
   readonly closing = new AbortController()
 
   constructor(options: ClusterOptions) {
-    this.connections = new ConnectionPool(options)
+    // A forwarding client serves independent calls, which must not wait for one another.
+    const isUnordered = options.forwardedFor !== undefined
+    this.connections = new ConnectionPool({ ...options, isUnordered })
   }
 }
 

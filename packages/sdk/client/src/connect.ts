@@ -3,7 +3,6 @@ import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import { Client } from './client.ts'
 import { Cluster, type ClusterOptions } from './cluster.ts'
 import { notKafkaError, probeOtherProtocols } from './connection/diagnosis.ts'
-import type { LocalAppend } from './encoded-batch.ts'
 import { NaruError } from './errors.ts'
 
 const defaultPorts = { kafka: 9092, grpc: 9192 } as const
@@ -23,7 +22,6 @@ export interface ConnectOptions {
   readonly clock?: Clock
   readonly random?: Random
   readonly transport?: Pick<ByteTransport, 'connect'>
-  readonly appendLocal?: LocalAppend | undefined
 }
 
 /**
@@ -48,13 +46,15 @@ export function createClient(bootstrap: readonly Address[], options: ConnectOpti
   return new Client(new Cluster(resolveOptions(bootstrap, options)))
 }
 
-function resolveOptions(bootstrap: readonly Address[], options: ConnectOptions): ClusterOptions {
-  const { clock = systemClock, protocol = 'kafka', unknownTopicTimeoutMs, appendLocal } = options
+export function resolveOptions(
+  bootstrap: readonly Address[],
+  options: ConnectOptions,
+): ClusterOptions {
+  const { clock = systemClock, protocol = 'kafka', unknownTopicTimeoutMs } = options
   return {
     bootstrap,
     clock,
     ...(unknownTopicTimeoutMs && { unknownTopicTimeoutMs }),
-    ...(appendLocal && { appendLocal }),
     clientId: options.clientId ?? 'naru',
     requestTimeoutMs: options.requestTimeoutMs ?? 10_000,
     retryTimeoutMs: options.retryTimeoutMs ?? 30_000,

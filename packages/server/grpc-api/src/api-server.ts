@@ -1,12 +1,12 @@
 /** Everything that depends on the gRPC library. Imported lazily, on the first connection. */
 import type { Socket } from 'node:net'
-import { type Address, type ByteTransport, sleep } from '@naru/base'
-import { createClient, type LocalAppend } from '@naru/client'
+import { sleep } from '@naru/base'
 import { HealthImplementation } from 'grpc-health-check'
 import { type AdminPorts, adminServices } from './admin/admin-services.ts'
+import { type CallerPorts, Callers } from './calls/callers.ts'
 import { InFlightCalls } from './calls/in-flight-calls.ts'
+import { type PipelinePorts, throughPipeline } from './calls/pipeline-call.ts'
 import { addService } from './calls/service.ts'
-import type { CallPorts } from './calls/unary-call.ts'
 import { type DataPorts, dataServices } from './data/data-services.ts'
 import { type LimitedServerOptions, limitedServer, maxMessageBytes } from './limited-server.ts'
 import { addReflection } from './reflection.ts'
@@ -14,23 +14,12 @@ import { addReflection } from './reflection.ts'
 /** Grace period for in-flight calls on shutdown. */
 const drainTimeoutMs = 5_000
 
-/** Metadata requests to the local broker are cheap, and its metadata is only briefly stale. */
-const metadataOptions = { unknownTopicTimeoutMs: 2_000, metadataMaxAgeMs: 1_000 }
-
 export interface ApiPorts
-  extends Omit<CallPorts, 'inFlight'>,
-    Omit<AdminPorts, 'client'>,
+  extends AdminPorts,
+    CallerPorts,
     LimitedServerOptions,
     Pick<DataPorts, 'known' | 'acceptKafka' | 'maxStreams'> {
-  /**
-   * The local broker's Kafka listener. Cluster-wide operations go through it like the requests of
-   * any other client.
-   */
-  readonly cluster: {
-    readonly address: Address
-    readonly transport: Pick<ByteTransport, 'connect'>
-    readonly appendLocal?: LocalAppend | undefined
-  }
+  readonly pipeline: PipelinePorts['pipeline']
 }
 
 export interface ApiServer {
@@ -47,19 +36,13 @@ export interface ApiServer {
 
 /** Yields to the event loop after loading each service, so the broker stays responsive. */
 export async function createApiServer(ports: ApiPorts): Promise<ApiServer> {
-  const { server, inject } = limitedServer(ports)
+  const callers = new Callers(ports)
+  const { server, inject } = limitedServer(ports, throughPipeline({ ...ports, callers }))
   const inFlight = new InFlightCalls()
   const stopping = new AbortController()
   const calls = { ...ports, inFlight, stopping: stopping.signal }
-  const { cluster, clock, random } = ports
-  const settings = { clientId: 'naru-grpc', ...metadataOptions }
-  const connect = () => createClient([cluster.address], { ...cluster, clock, random, ...settings })
-  // Separate clients keep reads from queueing behind produce requests.
-  const [client, writer] = [connect(), connect()]
-  const services = [
-    ...adminServices({ ...ports, client }),
-    ...dataServices({ ...ports, client, writer, maxMessageBytes }),
-  ]
+  const { clock } = ports
+  const services = [...adminServices(ports), ...dataServices({ ...ports, maxMessageBytes })]
   for (const service of services) {
     addService(server, calls, service)
     await new Promise<void>((next) => clock.setImmediate(next))
@@ -82,7 +65,7 @@ export async function createApiServer(ports: ApiPorts): Promise<ApiServer> {
     },
     close: async () => {
       server.forceShutdown()
-      await Promise.all([client, writer].map((kafkaClient) => kafkaClient.destroy()))
+      await callers.close()
     },
   }
 }

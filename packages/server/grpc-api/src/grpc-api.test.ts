@@ -17,6 +17,7 @@ import {
 import { NaruError } from '@naru/client'
 import { TcpProxy } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
+import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import type { EventWatcher } from '@naru/services'
 import { protoPath as healthProto } from 'grpc-health-check'
@@ -83,6 +84,7 @@ async function serve(
   } = {},
 ) {
   const api = await createGrpcApi({
+    pipeline: new RequestPipeline(),
     memory: new MemoryPool(256 << 20, systemClock),
     address: { host: '127.0.0.1', port: 0 },
     quota: unlimitedConnections,
@@ -611,6 +613,7 @@ describe('the server', () => {
   it('reports the cause of a bind failure', async () => {
     const { address } = await serve({})
     const conflicting = createGrpcApi({
+      pipeline: new RequestPipeline(),
       memory: new MemoryPool(256 << 20, systemClock),
       address,
       quota: unlimitedConnections,

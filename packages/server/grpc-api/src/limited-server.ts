@@ -1,6 +1,6 @@
 /** A grpc-js server with limits on the resources that clients can consume. */
 import type { Socket } from 'node:net'
-import { Server, ServerCredentials } from '@grpc/grpc-js'
+import { Server, ServerCredentials, type ServerInterceptor } from '@grpc/grpc-js'
 import { type Clock, type Logger, type MemoryPool, type Random, TimeSlicer } from '@naru/base'
 import { withWindow } from '@naru/rpc'
 import { limitCalls } from './calls/call-limit.ts'
@@ -35,15 +35,10 @@ export interface LimitedServer {
   readonly inject: (socket: Socket) => void
 }
 
-export function limitedServer({
-  keepaliveMs,
-  maxIdleMs,
-  maxStreams,
-  random,
-  clock,
-  memory,
-  logger,
-}: LimitedServerOptions): LimitedServer {
+export function limitedServer(
+  { keepaliveMs, maxIdleMs, maxStreams, random, clock, memory, logger }: LimitedServerOptions,
+  admission: ServerInterceptor,
+): LimitedServer {
   const server = new Server({
     'grpc.enable_channelz': 0,
     'grpc.max_receive_message_length': maxMessageBytes,
@@ -55,6 +50,7 @@ export function limitedServer({
       limitCalls(2 * maxStreams + maxOtherCalls, logger),
       chargeRequests({ memory, random, maxMessageBytes }),
       chargeResponses(memory, new TimeSlicer(clock), logger),
+      admission,
     ],
   })
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure())

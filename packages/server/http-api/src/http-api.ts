@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createRequire } from 'node:module'
 import { type Address, admitSocket, type ConnectionQuota, type Logger } from '@naru/base'
-import { isError, kafkaErrors } from '@naru/model'
-import { type Denial, type RequestPipeline, throttleTimeHeader } from '@naru/pipeline'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
+import { type RequestPipeline, throttleTimeHeader } from '@naru/pipeline'
 import { listenOn } from '@naru/platform'
 import { type Health, type HealthRoute, healthPaths } from './health-paths.ts'
 
@@ -107,9 +107,9 @@ async function serve(
   return { statusCode: isHealthy ? 200 : 503, body }
 }
 
-function deny({ error, message }: Denial): Reply {
+function deny(error: KafkaError): Reply {
   const statusCode = isError(error, kafkaErrors.THROTTLING_QUOTA_EXCEEDED) ? 429 : 403
-  return { statusCode, body: { error: error.name, message } }
+  return { statusCode, body: { error: error.name, message: error.message } }
 }
 
 function send(response: ServerResponse, { statusCode, body, headers }: Reply): void {

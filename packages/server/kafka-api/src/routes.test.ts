@@ -56,7 +56,7 @@ it.each(routes)('$api.name declares its actions and reports a denial in every ve
     const { response } = send(route, version, (request, exchange) => {
       actions = request.actions()
       exchange.throttle(7)
-      return { error, message: 'denied' }
+      return error
     })
     if (['ApiVersions', 'DescribeCluster'].includes(name)) expect(actions).toEqual([])
     else if (name === 'ListGroups')

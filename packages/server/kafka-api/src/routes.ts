@@ -12,10 +12,10 @@ export function createRoutes(ports: Ports): Route[] {
   return (Object.keys(handlers) as (keyof typeof apis)[]).map((name) => ({
     ...handlers[name],
     actions: actions[name],
-    deny(request, apiVersion, { error, message }) {
+    deny(request, apiVersion, { code, message }) {
       const outline = errorOutlines[name](request as never)
       if (outline === closeConnection) return closeConnection
-      const fields = { errorCode: error.code, errorMessage: message }
+      const fields = { errorCode: code, errorMessage: message }
       return errorResponse(handlers[name].api, apiVersion, outline, fields) as object
     },
   }))

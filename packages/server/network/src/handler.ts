@@ -1,5 +1,6 @@
 import type { MemoryLease } from '@naru/base'
-import type { Action, Denial, RequestContext } from '@naru/pipeline'
+import type { KafkaError } from '@naru/model'
+import type { Action, RequestContext } from '@naru/pipeline'
 import type { Api } from '@naru/protocol'
 
 /** The caller of a Kafka request. Responses advertise the endpoints of its `listener`. */
@@ -49,7 +50,7 @@ export interface Handler<Q = unknown, R = unknown> {
 export interface Route<Q = unknown, R = unknown> extends Handler<Q, R> {
   actions(request: Q, apiVersion: number): readonly Action[]
   /** Builds the response to a request that an interceptor denied. */
-  deny(request: Q, apiVersion: number, denial: Denial): HandlerResult<R>
+  deny(request: Q, apiVersion: number, denial: KafkaError): HandlerResult<R>
 }
 
 /** Handlers translate between the wire protocol and a service, and contain no business logic. */

@@ -20,6 +20,8 @@ export class ConnectionPool {
     if (existing !== undefined) {
       const connection = await existing
       if (connection.isOpen) return connection
+      // A concurrent caller has already reconnected.
+      if (this.#connections.get(key) !== existing) return this.get(address)
     }
     const opening = Connection.open(address, this.#options, this.#closing.signal)
     this.#connections.set(key, opening)

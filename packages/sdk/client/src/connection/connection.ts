@@ -15,6 +15,7 @@ import { kafkaErrors } from '@naru/model'
 import {
   type Api,
   apis,
+  type ForwardedIdentity,
   hasResponseHeaderTags,
   readHeaderTags,
   writeRequestHeader,
@@ -46,6 +47,10 @@ export interface ConnectionOptions {
   readonly clock: Clock
   readonly clientId: string
   readonly requestTimeoutMs: number
+  /** The caller on whose behalf a broker opens the connection. */
+  readonly forwardedFor?: ForwardedIdentity
+  /** The default of {@link RequestOptions.isUnordered}. */
+  readonly isUnordered?: boolean
 }
 
 export class Connection {
@@ -157,15 +162,22 @@ export class Connection {
     api: Api<Q, R>,
     apiVersion: number,
     request: Q,
-    { maxWaitMs = 0, isUnordered = false }: RequestOptions = {},
+    { maxWaitMs = 0, isUnordered = this.#options.isUnordered ?? false }: RequestOptions = {},
   ): Promise<R> {
     if (this.#closeError !== undefined) return Promise.reject(this.#closeError)
     const sequence = this.#nextSequence++
     const correlationId = sequence & 0x7fffffff
     const writer = new ByteWriter(256)
     const { clientId } = this.#options
+    const forwardedFor = this.#isNegotiated ? undefined : this.#options.forwardedFor
     try {
-      writeRequestHeader(writer, api, { apiVersion, correlationId, clientId, isUnordered })
+      writeRequestHeader(writer, api, {
+        apiVersion,
+        correlationId,
+        clientId,
+        isUnordered,
+        forwardedFor,
+      })
       api.encodeRequest(writer, apiVersion, request)
     } catch (error) {
       if (!(error instanceof RangeError)) throw error

@@ -5,7 +5,12 @@ import type { Position } from '../offsets.ts'
 import type { TopicPartition } from '../partition-views.ts'
 import type { MemberIdentity } from './committed-offsets.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
-import { createMember, type GroupConsumerOptions, groupDefaults } from './group-member.ts'
+import {
+  createMember,
+  type GroupConsumerOptions,
+  groupDefaults,
+  type RejoinHook,
+} from './group-member.ts'
 import type { GroupBatch, GroupRecord, SubscribeOptions } from './group-record.ts'
 import { OwnedPartitions } from './owned-partitions.ts'
 import { type PollOptions, pollBatches, pollRecords } from './poll.ts'
@@ -14,9 +19,11 @@ import { type ProcessOptions, RecordTasks } from './record-tasks.ts'
 export class GroupConsumer {
   readonly #cluster: Cluster
   readonly #options: GroupConsumerOptions
+  readonly #hook: RejoinHook
   #owned: OwnedPartitions | undefined
 
-  constructor(cluster: Cluster, options: GroupConsumerOptions) {
+  constructor(cluster: Cluster, options: GroupConsumerOptions, hook: RejoinHook = {}) {
+    this.#hook = hook
     this.#cluster = cluster
     this.#options = options
   }
@@ -116,7 +123,11 @@ export class GroupConsumer {
       autoOffsetReset,
     })
     const options = { ...this.#options, topics: typeof topics === 'string' ? [topics] : topics }
-    const member = createMember(this.#cluster, options, { coordinator, handler: owned })
+    const member = createMember(this.#cluster, options, {
+      ...this.#hook,
+      coordinator,
+      handler: owned,
+    })
     this.#owned = owned
     const membership = member.run()
     membership.catch((error: unknown) => owned.fail(error))

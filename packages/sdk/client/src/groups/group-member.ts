@@ -26,11 +26,6 @@ export interface GroupConsumerOptions {
    * protocol only. Default: a random id.
    */
   readonly memberId?: string
-  /**
-   * Called when the iteration ends. Return true if the member will rejoin with the same `memberId`;
-   * it then keeps its assignment until the session expires.
-   */
-  readonly willRejoin?: () => Promise<boolean>
   /** `group.instance.id`. A static member keeps its assignment across restarts (KIP-345). */
   readonly instanceId?: string
   /** `processed` (default) auto-commits periodically and on revocation; `manual` disables that. */
@@ -57,6 +52,15 @@ export interface GroupConsumerOptions {
   readonly onLost?: (partitions: readonly TopicPartition[]) => void | Promise<void>
 }
 
+/** For a broker, whose members outlive their gRPC streams. */
+export interface RejoinHook {
+  /**
+   * Called when the iteration ends. Return true if the member will rejoin with the same `memberId`;
+   * it then keeps its assignment until the session expires.
+   */
+  readonly willRejoin?: () => Promise<boolean>
+}
+
 /** The defaults of Kafka's Java consumer. */
 export const groupDefaults = {
   strategies: ['range', 'cooperative-sticky'],
@@ -70,14 +74,17 @@ export const groupDefaults = {
 export function createMember(
   cluster: Cluster,
   options: GroupConsumerOptions & { readonly topics: readonly string[] },
-  deps: { readonly coordinator: CoordinatorClient; readonly handler: AssignmentHandler },
+  deps: RejoinHook & {
+    readonly coordinator: CoordinatorClient
+    readonly handler: AssignmentHandler
+  },
 ): Membership {
   const { groupId, instanceId = null, rack = null, topics } = options
   const rebalanceTimeoutMs = options.maxPollIntervalMs ?? groupDefaults.maxPollIntervalMs
   const common = { groupId, topics, instanceId, rebalanceTimeoutMs }
   if (options.protocol === 'consumer') {
     const { memberId = randomId(cluster.random), serverAssignor: assignor = null } = options
-    const { willRejoin = async () => false } = options
+    const { willRejoin = async () => false } = deps
     const consumerOptions = { memberId, assignor, rack, willRejoin }
     return new ConsumerMember(cluster, { ...common, ...consumerOptions }, deps)
   }

@@ -1,23 +1,38 @@
-import type { MemoryPool } from '@naru/base'
-import type { GrpcApiOptions } from '@naru/grpc-api'
+import type { LocalAppend } from '@naru/client/internal'
 import { isError } from '@naru/model'
+import { onTopic, type RequestContext } from '@naru/pipeline'
 import { apis } from '@naru/protocol'
 import { type Partitions, type ProduceResult, produce } from '@naru/services'
+import type { BrokerContext } from '../context.ts'
 
 /**
  * Fast path for the embedded client: appends directly to partitions that this broker leads. Skipped
- * while the log is loading, which may outlast the client's timeout.
+ * while the log is loading, which may outlast the client's timeout. The request pipeline sees
+ * the write as a forwarded Produce request.
  */
 export function appendLocal(
+  { memory, pipeline }: Pick<BrokerContext, 'memory' | 'pipeline'>,
   partitions: Partitions,
-  memory: MemoryPool,
-): GrpcApiOptions['cluster']['appendLocal'] {
+  context: RequestContext,
+): LocalAppend {
   return ({ topic, partition }, { records, acks, timeoutMs }) => {
     const isAcksAll = acks === 'all'
     const replica = isAcksAll
       ? partitions.getLeader(topic, partition)
       : partitions.getTrustedLeader(topic, partition)
     if (isError(replica) || replica.leader === undefined) return undefined
+    const exchange = pipeline.begin({
+      protocol: 'kafka',
+      api: apis.produce.name,
+      context,
+      requestBytes: records.length,
+      actions: () => [onTopic('WRITE', topic)],
+    })
+    if (exchange.denial !== undefined) {
+      exchange.complete('denied')
+      const { code, message } = exchange.denial
+      return Promise.resolve({ errorCode: code, errorMessage: message, baseOffset: -1n })
+    }
     // Copy: the log assigns offsets in place, and the client may retry on another broker.
     const bytes = Buffer.from(records)
     const produceVersion = apis.produce.maxVersion
@@ -29,7 +44,10 @@ export function appendLocal(
     // The copy stays in the log's queue even if the call is cancelled.
     const release = retain()
     return new Promise<ProduceResult>((resolve) => produce(replica, request, resolve))
-      .finally(release)
+      .finally(() => {
+        release()
+        exchange.complete('completed')
+      })
       .then(({ error, message, baseOffset }) => ({
         errorCode: error.code,
         errorMessage: message,

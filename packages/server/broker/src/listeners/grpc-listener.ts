@@ -1,7 +1,7 @@
-import type { ByteSocket, ByteTransport, ConnectionQuota } from '@naru/base'
+import type { ByteTransport, ConnectionQuota } from '@naru/base'
 import { createGrpcApi, type GrpcApiOptions, grpcListener } from '@naru/grpc-api'
 import type { MetadataImage } from '@naru/metadata'
-import type { Dispatcher } from '@naru/network'
+import type { Dispatcher, Listener } from '@naru/network'
 import type {
   BrokerHealth,
   ClusterAdmin,
@@ -62,6 +62,7 @@ export async function startGrpcListener(
       partitions: services.partitionAdmin,
       cluster,
       acceptKafka,
+      pipeline: options.pipeline,
       clock,
       random,
       memory: options.memory,
@@ -104,7 +105,8 @@ async function connectToCluster(
   return {
     address,
     transport: loopbackTransport({ transport, clock, localAddresses, accept }),
-    appendLocal: appendLocal(services.partitions, options.memory),
+    appendLocal: (caller) =>
+      appendLocal(options, services.partitions, { ...caller, listener: name, isForwarded: true }),
   }
 }
 
@@ -117,17 +119,11 @@ async function listenInProcess(
     quota,
     disposables,
   }: Pick<ListenerSpec, 'name' | 'quota'> & { readonly disposables: AsyncDisposableStack },
-): Promise<(socket: ByteSocket) => void> {
+): Promise<Listener['accept']> {
   const address = { host: '', port: 0 }
-  const accepting = Promise.withResolvers<(socket: ByteSocket) => void>()
-  const transport: Pick<ByteTransport, 'listen'> = {
-    listen: async (_, accept) => {
-      accepting.resolve(accept)
-      return { address, close: async () => {} }
-    },
-  }
+  const transport = { listen: async () => ({ address, close: async () => {} }) }
   const listener = createListener(options, dispatcher, { name, address, quota, transport })
   await listener.start()
   disposables.defer(() => listener.stop())
-  return accepting.promise
+  return (socket, principal) => listener.accept(socket, principal)
 }

@@ -1,5 +1,4 @@
 /** The `naru.admin.v1` services, for cluster operators. */
-import type { Client } from '@naru/client'
 import type { BrokerHealth } from '@naru/services'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { AnyService } from '../calls/service.ts'
@@ -11,21 +10,20 @@ import { type PartitionExplainer, partitionService } from './partition-service.t
 import { topicService } from './topic-service.ts'
 
 export interface AdminPorts extends ClusterServices {
-  readonly client: Client
   readonly known: LocalMetadata
   readonly partitions: PartitionExplainer
   readonly health: Pick<BrokerHealth, 'stopSafety'>
 }
 
 export function adminServices(ports: AdminPorts): AnyService[] {
-  const { admin, events, partitions, known, client, health } = ports
+  const { admin, events, partitions, known, health } = ports
   const { image } = known
   return [
     clusterService({ admin, events }),
-    topicService(image, client),
-    configService(image, client),
-    brokerService({ image, client, health }),
-    partitionService({ partitions, image, client }),
-    operationService(known, client),
+    topicService(image),
+    configService(image),
+    brokerService({ image, health }),
+    partitionService({ partitions, image }),
+    operationService(known),
   ]
 }

@@ -9,13 +9,11 @@ import type { CallContext } from '../calls/unary-call.ts'
 
 export interface BrokerPorts {
   readonly image: MetadataImage
-  readonly client: Client
   readonly health: Pick<BrokerHealth, 'stopSafety'>
 }
 
 export function brokerService({
   image,
-  client,
   health,
 }: BrokerPorts): Service<'naru.admin.v1.BrokerService'> {
   /** Wraps a handler with the lookup of the broker that the request names. */
@@ -23,10 +21,10 @@ export function brokerService({
     <Q extends { readonly nodeId: NodeId }, R>(
       handle: (broker: BrokerImage, admin: Client['admin']['cluster'], request: Q) => Promise<R>,
     ) =>
-    async (request: Q, { signal }: CallContext) => {
+    async (request: Q, { caller, signal }: CallContext) => {
       const broker = lookupBroker(image, request.nodeId, 'node_id')
       if (isError(broker)) return broker
-      return handle(broker, client.withSignal(signal).admin.cluster, request)
+      return handle(broker, caller.client.withSignal(signal).admin.cluster, request)
     }
   return {
     name: 'naru.admin.v1.BrokerService',

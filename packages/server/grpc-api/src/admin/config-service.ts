@@ -16,18 +16,15 @@ import { resolveConfigChanges } from './config-changes.ts'
 type ResourceRequest = Pick<DescribeConfigsRequest, 'scope' | 'name'>
 type ConfigAdmin = Client['admin']['configs']
 
-export function configService(
-  image: MetadataImage,
-  client: Client,
-): Service<'naru.admin.v1.ConfigService'> {
+export function configService(image: MetadataImage): Service<'naru.admin.v1.ConfigService'> {
   const withResource =
     <Q extends ResourceRequest, R>(
       handle: (configs: ConfigAdmin, resource: ConfigResource, request: Q) => Promise<R>,
     ) =>
-    async (request: Q, { signal }: CallContext) => {
+    async (request: Q, { caller, signal }: CallContext) => {
       const resource = resolveResource(image, request)
       if (isError(resource)) return resource
-      return handle(client.withSignal(signal).admin.configs, resource, request)
+      return handle(caller.client.withSignal(signal).admin.configs, resource, request)
     }
   return {
     name: 'naru.admin.v1.ConfigService',

@@ -1,4 +1,4 @@
-import type { Client, TopicPartition } from '@naru/client'
+import type { TopicPartition } from '@naru/client'
 import { isError, type Result } from '@naru/model'
 import type { WatchOperationResponse } from '@naru/proto/admin'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
@@ -6,10 +6,7 @@ import { paginate } from '../calls/page.ts'
 import type { Service } from '../calls/service.ts'
 import { findOperation, listOperations, parseOperationName } from './operation.ts'
 
-export function operationService(
-  known: LocalMetadata,
-  client: Client,
-): Service<'naru.admin.v1.OperationService'> {
+export function operationService(known: LocalMetadata): Service<'naru.admin.v1.OperationService'> {
   const { image } = known
   return {
     name: 'naru.admin.v1.OperationService',
@@ -26,10 +23,10 @@ export function operationService(
           : findOperation(image, topicPartition)
         return isError(operation) ? operation : { operation }
       },
-      CancelOperation: async ({ name }, { signal }) => {
+      CancelOperation: async ({ name }, { caller, signal }) => {
         const topicPartition = parseOperationName(name)
         if (isError(topicPartition)) return topicPartition
-        await client.withSignal(signal).admin.partitions.reassign(topicPartition, undefined)
+        await caller.client.withSignal(signal).admin.partitions.reassign(topicPartition, undefined)
         return {}
       },
     },

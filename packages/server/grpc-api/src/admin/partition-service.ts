@@ -1,4 +1,3 @@
-import type { Client } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
 import type { ExplainPartitionResponse, ReplicaState } from '@naru/proto/admin'
@@ -11,6 +10,7 @@ import type {
 import { timestampOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
+import type { CallContext } from '../calls/unary-call.ts'
 import { nodeIdOf } from '../data/topic-message.ts'
 import { electLeaders, movePartition } from './partition-changes.ts'
 
@@ -19,16 +19,14 @@ export type PartitionExplainer = Pick<PartitionAdmin, 'explain' | 'progress' | '
 export interface PartitionPorts {
   readonly partitions: PartitionExplainer
   readonly image: MetadataImage
-  readonly client: Client
 }
 
 export function partitionService({
   partitions,
   image,
-  client,
 }: PartitionPorts): Service<'naru.admin.v1.PartitionService'> {
-  const portsWithSignal = (signal: AbortSignal) => {
-    return { image, client: client.withSignal(signal), dryRun: partitions.dryRun }
+  const portsOf = ({ caller, signal }: CallContext) => {
+    return { image, client: caller.client.withSignal(signal), dryRun: partitions.dryRun }
   }
   return {
     name: 'naru.admin.v1.PartitionService',
@@ -39,8 +37,8 @@ export function partitionService({
         return isError(result) ? result : explanationMessage(result)
       },
       GetProgress: async () => ({ partitions: partitions.progress().map(progressMessage) }),
-      ElectLeaders: (request, { signal }) => electLeaders(portsWithSignal(signal), request),
-      MovePartition: (request, { signal }) => movePartition(portsWithSignal(signal), request),
+      ElectLeaders: (request, call) => electLeaders(portsOf(call), request),
+      MovePartition: (request, call) => movePartition(portsOf(call), request),
     },
   }
 }

@@ -13,15 +13,12 @@ type Admin = Client['admin']
 /** The replication factor is an int16 in the Kafka protocol. */
 const maxReplicationFactor = 32_767
 
-export function topicService(
-  image: MetadataImage,
-  client: Client,
-): Service<'naru.admin.v1.TopicService'> {
+export function topicService(image: MetadataImage): Service<'naru.admin.v1.TopicService'> {
   const withTopic =
     <Q extends { readonly name: string }, R>(handle: (admin: Admin, request: Q) => Promise<R>) =>
-    async (request: Q, { signal }: CallContext) => {
+    async (request: Q, { caller, signal }: CallContext) => {
       if (request.name === '') return invalidField('name', 'name is required')
-      return handle(client.withSignal(signal).admin, request)
+      return handle(caller.client.withSignal(signal).admin, request)
     }
   return {
     name: 'naru.admin.v1.TopicService',

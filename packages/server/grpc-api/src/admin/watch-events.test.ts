@@ -2,6 +2,7 @@ import * as grpc from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
 import { type Clock, MemoryPool, silentLogger, unlimitedConnections } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
+import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import { protoDirectory } from '@naru/proto'
 import type { EventsPage, EventsRequest, EventWatcher } from '@naru/services'
@@ -32,6 +33,7 @@ afterEach(async () => {
 
 async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<GrpcApi> {
   const api = await createGrpcApi({
+    pipeline: new RequestPipeline(),
     memory: new MemoryPool(256 << 20, systemClock),
     address: { host: '127.0.0.1', port: 0 },
     quota: unlimitedConnections,

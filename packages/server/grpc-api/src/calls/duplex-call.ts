@@ -3,6 +3,7 @@ import { isError, type KafkaError } from '@naru/model'
 import { BoundedWriter } from './bounded-writer.ts'
 import { callMetadata, statusWithDetails } from './call-status.ts'
 import { Frames } from './frames.ts'
+import { callerOf } from './pipeline-call.ts'
 import { readBudgetOf } from './response-memory.ts'
 import { type StreamPorts, shutdownError } from './stream-call.ts'
 import { type CallContext, mapHandlerError } from './unary-call.ts'
@@ -55,6 +56,7 @@ export function duplexCall<Request extends object, Message extends object>(
     const stream: BidiStream<Request, Message> = {
       signal,
       requestId,
+      caller: callerOf(call),
       budget: readBudgetOf(call),
       frames: new Frames<Request>(call, abort),
       send: (message) => writer.send(message),

@@ -33,7 +33,7 @@ export function readBudgetOf(call: { readonly metadata: Metadata }): ReadBudget 
   return budgets.get(call.metadata) ?? unlimitedBudget
 }
 
-/** Charges response memory to the pool. Wraps the call, so it must be the last interceptor. */
+/** Charges response memory to the pool. Wraps the call, which hides its HTTP/2 stream. */
 export function chargeResponses(
   pool: MemoryPool,
   slicer: TimeSlicer,

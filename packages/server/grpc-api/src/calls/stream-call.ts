@@ -3,6 +3,7 @@ import type { Clock } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { BoundedWriter } from './bounded-writer.ts'
 import { callMetadata, statusWithDetails } from './call-status.ts'
+import { callerOf } from './pipeline-call.ts'
 import { readBudgetOf } from './response-memory.ts'
 import { type CallContext, type CallPorts, mapHandlerError } from './unary-call.ts'
 
@@ -57,7 +58,12 @@ export function streamCall<Request, Message extends object>(
     const { request } = call
     const messages = isError(request)
       ? [request]
-      : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
+      : handle(request, {
+          signal: abort.signal,
+          requestId,
+          caller: callerOf(call),
+          budget: readBudgetOf(call),
+        })
     send(call, messages, { clock, signal: abort.signal, allowsSlowClients }).then(
       finish,
       (error: unknown) =>

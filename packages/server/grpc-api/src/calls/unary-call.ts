@@ -3,8 +3,10 @@ import type { Clock, Logger, Random } from '@naru/base'
 import { NaruError, type ReadBudget } from '@naru/client'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { callMetadata, statusWithDetails } from './call-status.ts'
+import type { Caller } from './callers.ts'
 import { toKafkaError } from './client-error.ts'
 import type { InFlightCalls } from './in-flight-calls.ts'
+import { callerOf } from './pipeline-call.ts'
 import { readBudgetOf } from './response-memory.ts'
 
 /** Timeout for calls without a deadline. */
@@ -14,6 +16,8 @@ export interface CallContext {
   /** Aborted when the call is cancelled or times out. */
   readonly signal: AbortSignal
   readonly requestId: string
+  /** The caller's identity, and the clients that act on its behalf. */
+  readonly caller: Caller
   /** Memory budget for the records that the call reads. */
   readonly budget: ReadBudget
 }
@@ -72,7 +76,12 @@ export function unaryCall<Request, Response extends object>(
     const { request } = call
     const result = isError(request)
       ? Promise.resolve(request)
-      : handle(request, { signal: abort.signal, requestId, budget: readBudgetOf(call) })
+      : handle(request, {
+          signal: abort.signal,
+          requestId,
+          caller: callerOf(call),
+          budget: readBudgetOf(call),
+        })
     result.then(
       (response) => (isError(response) ? reject(response) : respond(response)),
       (error: unknown) =>

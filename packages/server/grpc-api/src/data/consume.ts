@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from '@naru/base'
-import type { Client } from '@naru/client'
+import type { ForwardingClient } from '@naru/client/internal'
 import { isError } from '@naru/model'
 import type { ConsumeStart } from '@naru/proto/v1'
 import type { DuplexHandler } from '../calls/duplex-call.ts'
@@ -21,7 +21,7 @@ const maxProcessingTimeoutMs = 24 * 60 * 60_000
 
 /** In addition to its credit, the member buffers about `fetchBytes` per broker. */
 export function consume(
-  client: Client,
+  client: ForwardingClient,
   clock: Clock,
   fetchMaxBytes: number,
 ): DuplexHandler<ConsumeRequest, ConsumeResponse> {

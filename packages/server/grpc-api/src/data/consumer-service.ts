@@ -1,5 +1,4 @@
 import type { Clock } from '@naru/base'
-import type { Client } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import type { Service } from '../calls/service.ts'
 import { commitOffsets } from './commit-offsets.ts'
@@ -13,7 +12,6 @@ import { tail } from './tail.ts'
 const readerBytes = { totalBytes: 64 << 20, maxBytes: 2 << 20 }
 
 export function consumerService(
-  client: Client,
   image: MetadataImage,
   clock: Clock,
   maxStreams: number,
@@ -22,14 +20,15 @@ export function consumerService(
   return {
     name: 'naru.v1.ConsumerService',
     unary: {
-      Fetch: (request, { signal, budget }) =>
-        fetch(client.withSignal(signal), image, request, budget),
-      CommitOffsets: (request, { signal }) => commitOffsets(client.withSignal(signal), request),
+      Fetch: (request, { caller, signal, budget }) =>
+        fetch(caller.reader.withSignal(signal), image, request, budget),
+      CommitOffsets: (request, { caller, signal }) =>
+        commitOffsets(caller.client.withSignal(signal), request),
     },
     streams: {
-      Tail: (request, { signal, budget }) =>
+      Tail: (request, { caller, signal, budget }) =>
         readers.runStream((fetchMaxBytes) =>
-          tail({ client: client.withSignal(signal), image }, request, {
+          tail({ client: caller.client.withSignal(signal), image }, request, {
             signal,
             fetchMaxBytes,
             budget,
@@ -37,7 +36,8 @@ export function consumerService(
         ),
     },
     duplex: {
-      Consume: (stream) => readers.run((fetchBytes) => consume(client, clock, fetchBytes)(stream)),
+      Consume: (stream) =>
+        readers.run((fetchBytes) => consume(stream.caller.client, clock, fetchBytes)(stream)),
     },
     codecs: consumerCodecs,
     // A slow consumer is not an error.

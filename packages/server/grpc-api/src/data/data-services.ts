@@ -1,6 +1,6 @@
 /** The `naru.v1` services, for producers and consumers. */
 import type { ByteSocket, Clock, MemoryPool } from '@naru/base'
-import type { Client } from '@naru/client'
+import type { Principal } from '@naru/pipeline'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { AnyService } from '../calls/service.ts'
 import { consumerService } from './consumer-service.ts'
@@ -10,9 +10,6 @@ import { metadataService } from './metadata-service.ts'
 import { producerService } from './producer-service.ts'
 
 export interface DataPorts {
-  readonly client: Client
-  /** A separate client for produce requests. */
-  readonly writer: Client
   readonly known: LocalMetadata
   readonly clock: Clock
   readonly memory: MemoryPool
@@ -22,16 +19,16 @@ export interface DataPorts {
    */
   readonly maxStreams: number
   /** Accepts a Kafka protocol connection tunneled over gRPC. */
-  readonly acceptKafka: (socket: ByteSocket) => void
+  readonly acceptKafka: (socket: ByteSocket, principal: Principal) => void
 }
 
 export function dataServices(ports: DataPorts): AnyService[] {
-  const { client, writer, known, clock, maxMessageBytes, maxStreams } = ports
+  const { known, clock, maxMessageBytes, maxStreams } = ports
   return [
-    producerService(writer, clock, ports.memory, maxStreams),
-    consumerService(client, known.image, clock, maxStreams),
-    metadataService(known, client, maxMessageBytes),
-    groupService(known.image, client, clock, maxStreams),
+    producerService(clock, ports.memory, maxStreams),
+    consumerService(known.image, clock, maxStreams),
+    metadataService(known, maxMessageBytes),
+    groupService(known.image, clock, maxStreams),
     kafkaService(ports.acceptKafka),
   ]
 }

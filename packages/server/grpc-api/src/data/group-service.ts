@@ -16,7 +16,6 @@ type Groups = Client['admin']['groups']
 
 export function groupService(
   image: MetadataImage,
-  client: Client,
   clock: Clock,
   maxStreams: number,
 ): Service<'naru.v1.GroupService'> {
@@ -25,15 +24,15 @@ export function groupService(
   /** Wraps a handler with validation of the group id. */
   const withGroup =
     <Q extends { readonly group: string }, R>(handle: (groups: Groups, request: Q) => Promise<R>) =>
-    async (request: Q, { signal }: CallContext) => {
+    async (request: Q, { caller, signal }: CallContext) => {
       if (request.group === '') return missingGroup
-      return handle(client.withSignal(signal).admin.groups, request)
+      return handle(caller.client.withSignal(signal).admin.groups, request)
     }
   return {
     name: 'naru.v1.GroupService',
     unary: {
-      ListGroups: async (request, { signal }) =>
-        paginateGroups(await client.withSignal(signal).admin.groups.list(), request),
+      ListGroups: async (request, { caller, signal }) =>
+        paginateGroups(await caller.client.withSignal(signal).admin.groups.list(), request),
       GetGroup: withGroup(async (groups, { group }) => groupMessage(await groups.describe(group))),
       GetGroupOffsets: withGroup(async (groups, { group }) => {
         return { offsets: (await groups.lag(group)).map(offsetMessage) }
@@ -46,9 +45,13 @@ export function groupService(
       DeleteGroupOffsets: withGroup(deleteOffsets),
     },
     streams: {
-      WatchGroup: ({ group }, { signal }) =>
+      WatchGroup: ({ group }, { caller, signal }) =>
         watchers.runStream(() =>
-          watchGroup({ groups: client.withSignal(signal).admin.groups, clock }, group, signal),
+          watchGroup(
+            { groups: caller.client.withSignal(signal).admin.groups, clock },
+            group,
+            signal,
+          ),
         ),
     },
   }

@@ -1,6 +1,9 @@
 import * as grpc from '@grpc/grpc-js'
 import type { ByteSocket } from '@naru/base'
+import { RequestPipeline } from '@naru/pipeline'
 import { afterEach, expect, it } from 'vitest'
+import { type CallerPorts, Callers } from '../calls/callers.ts'
+import { type PipelinePorts, throughPipeline } from '../calls/pipeline-call.ts'
 import { addService } from '../calls/service.ts'
 import type { StreamPorts } from '../calls/stream-call.ts'
 import { kafkaService } from './kafka-service.ts'
@@ -16,7 +19,12 @@ afterEach(() => {
 
 it('applies backpressure to the client while the connection is paused', async () => {
   const accepted = Promise.withResolvers<ByteSocket>()
-  const server = new grpc.Server({ 'grpc-node.flow_control_window': messageBytes })
+  const callers = new Callers({ cluster: {} } as CallerPorts)
+  const ports = { pipeline: new RequestPipeline(), callers } as PipelinePorts
+  const server = new grpc.Server({
+    interceptors: [throughPipeline(ports)],
+    'grpc-node.flow_control_window': messageBytes,
+  })
   cleanups.push(() => server.forceShutdown())
   addService(server, {} as StreamPorts, kafkaService(accepted.resolve))
   const port = await new Promise<number>((resolve) => {

@@ -1,13 +1,16 @@
 /** Tunnels the Kafka protocol over gRPC. Each call becomes a connection of the Kafka listener. */
 import { status } from '@grpc/grpc-js'
 import type { Address, ByteSocket } from '@naru/base'
+import type { Principal } from '@naru/pipeline'
 import { MessageSocket } from '@naru/platform'
 import { readWhenFlowing } from '@naru/rpc'
 import { callMetadata } from '../calls/call-status.ts'
+import { parsePeer } from '../calls/peer-address.ts'
+import { callerOf } from '../calls/pipeline-call.ts'
 import type { Service } from '../calls/service.ts'
 
 export function kafkaService(
-  accept: (socket: ByteSocket) => void,
+  accept: (socket: ByteSocket, principal: Principal) => void,
 ): Service<'naru.v1.KafkaService'> {
   return {
     name: 'naru.v1.KafkaService',
@@ -31,19 +34,10 @@ export function kafkaService(
         call.on('error', () => {})
         // The client waits for these headers as confirmation that the call was accepted.
         call.sendMetadata(callMetadata(''))
-        accept(socket)
+        accept(socket, callerOf(call).context.principal)
       },
     },
   }
 }
 
 const noAddress: Address = { host: '', port: 0 }
-
-/** Parses `host:port`. An IPv6 host may or may not be bracketed. */
-function parsePeer(peer: string): Address {
-  const separator = peer.lastIndexOf(':')
-  return {
-    host: peer.slice(0, separator).replace(/^\[|\]$/g, ''),
-    port: Number(peer.slice(separator + 1)),
-  }
-}

@@ -27,7 +27,6 @@ const maxPartitions = 10_000
 /** `maxMessageBytes` is the largest request that this server accepts. */
 export function metadataService(
   known: LocalMetadata,
-  client: Client,
   maxMessageBytes: number,
 ): Service<'naru.v1.MetadataService'> {
   return {
@@ -40,8 +39,8 @@ export function metadataService(
         return isError(topic) ? topic : { topic: topicMessage(topic) }
       },
       LocatePartitions: async ({ topics }) => locatePartitions(known.image, topics),
-      ListOffsets: (request, { signal }) =>
-        listOffsets(known.image, client.withSignal(signal), request),
+      ListOffsets: (request, { caller, signal }) =>
+        listOffsets(known.image, caller.client.withSignal(signal), request),
     },
     streams: {
       WatchMetadata: ({ topics }, { signal }) => watchMetadata(known.watches, topics, signal),

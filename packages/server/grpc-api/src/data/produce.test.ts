@@ -4,6 +4,7 @@ import { SimulatedClock } from '@naru/fakes'
 import { isError, kafkaErrors } from '@naru/model'
 import { readBatchHeader } from '@naru/records'
 import { beforeEach, expect, it } from 'vitest'
+import { RecentKeys } from './idempotency.ts'
 import { produce } from './produce.ts'
 import { SharedProducers } from './shared-producers.ts'
 
@@ -51,7 +52,10 @@ function send(keys: readonly (string | undefined)[], overrides: object = {}) {
   const options = { partition: undefined, acks: 1, compression: 1, idempotencyKey: '' }
   const producers = new SharedProducers(client)
   const clock = new SimulatedClock()
-  return produce({ topic: 't', records, ...options, ...overrides }, { client, producers, clock })
+  return produce(
+    { topic: 't', records, ...options, ...overrides },
+    { client, producers, clock, principal: 'User:a', recentKeys: new RecentKeys(clock) },
+  )
 }
 
 it('writes one batch per partition and returns offsets in request order', async () => {

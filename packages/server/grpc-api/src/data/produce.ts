@@ -1,27 +1,22 @@
 /** `Produce`: partitions the records and writes one batch per partition. */
 
-import { createHash } from 'node:crypto'
 import type { Clock } from '@naru/base'
-import {
-  buildBatch,
-  type Client,
-  NaruError,
-  partitionForKey,
-  type TopicPartition,
-} from '@naru/client'
-import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import { identityOfKey } from '@naru/partition'
-import type { Record } from '@naru/records'
+import { type Client, NaruError, partitionForKey } from '@naru/client'
+import { isError, type KafkaError, type Result } from '@naru/model'
+import type { Principal } from '@naru/pipeline'
 import { invalidField } from '../calls/rejection.ts'
 import type { ProduceRequest, ProduceResponse, WrittenRecord } from './codec-types.ts'
+import { KeyedWrite, type RecentKeys } from './idempotency.ts'
 import type { ProducerRecord } from './record-kind.ts'
 import { validateRecords, withTimestamps } from './record-message.ts'
 import type { SharedProducers } from './shared-producers.ts'
-import { parseWriteOptions, type WriteOptions } from './write-options.ts'
+import { parseWriteOptions } from './write-options.ts'
 
 export interface ProducePorts {
   readonly client: Client
   readonly producers: SharedProducers
+  readonly principal: Principal
+  readonly recentKeys: RecentKeys
   readonly clock: Clock
 }
 
@@ -29,7 +24,7 @@ const maxKeyBytes = 128
 
 export async function produce(
   request: ProduceRequest,
-  { client, producers, clock }: ProducePorts,
+  { client, producers, principal, recentKeys, clock }: ProducePorts,
 ): Promise<Result<ProduceResponse>> {
   const invalid = validateRequest(request)
   if (invalid !== undefined) return invalid
@@ -39,14 +34,11 @@ export async function produce(
   const { records } = request
   const { partitions } = await client.topic(topic)
   const partitionFor = createPartitioner(request, partitions.length, producers)
+  const keyed = idempotencyKey === '' ? undefined : new KeyedWrite(request, principal, recentKeys)
   const write = (partition: number, batch: readonly ProducerRecord[]) => {
     const topicPartition = { topic, partition }
-    if (idempotencyKey === '') return producers.with(options).sendBatch(topicPartition, batch)
-    return writeKeyed(client, topicPartition, {
-      options,
-      idempotencyKey,
-      batch: withTimestamps(batch, clock.now()),
-    })
+    if (keyed === undefined) return producers.with(options).sendBatch(topicPartition, batch)
+    return keyed.write(client, topicPartition, withTimestamps(batch, clock.now()), options)
   }
   const written = new Array<WrittenRecord>(records.length)
   const batches = Map.groupBy(records.keys(), (index) =>
@@ -104,28 +96,4 @@ function createPartitioner(
       ? producers.nextRoundRobin() % count
       : partitionForKey(Buffer.from(idempotencyKey), count)
   return ({ key }) => (key === null ? keyless : partitionForKey(key, count))
-}
-
-async function writeKeyed(
-  client: Client,
-  topicPartition: TopicPartition,
-  keyed: {
-    readonly batch: readonly Record[]
-    readonly options: WriteOptions
-    readonly idempotencyKey: string
-  },
-): Promise<bigint> {
-  const { batch, options, idempotencyKey } = keyed
-  const { compression, acks } = options
-  const identity = identityOfKey(createHash('sha256').update(idempotencyKey).digest())
-  const records = await buildBatch(batch, { compression, ...identity })
-  try {
-    return await client.writeBatch(topicPartition, { records, acks })
-  } catch (error) {
-    const isKeyReused =
-      NaruError.is(error) && isError(error.kafka, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER)
-    if (!isKeyReused) throw error
-    const message = `The idempotency key "${idempotencyKey}" was recently used with a different number of records`
-    throw new NaruError('NARU_INVALID', message, { cause: error })
-  }
 }

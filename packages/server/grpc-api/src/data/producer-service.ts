@@ -1,6 +1,7 @@
 import type { Clock, MemoryPool } from '@naru/base'
-import type { Client } from '@naru/client'
+import type { Caller } from '../calls/callers.ts'
 import type { Service } from '../calls/service.ts'
+import { RecentKeys } from './idempotency.ts'
 import { produce } from './produce.ts'
 import { produceStream } from './produce-stream.ts'
 import { producerCodecs } from './record-codecs.ts'
@@ -12,28 +13,41 @@ import { reserveWrite, writeBytesOf } from './write-memory.ts'
 const writerBytes = { totalBytes: 256 << 20, maxBytes: 8 << 20 }
 
 export function producerService(
-  client: Client,
   clock: Clock,
   memory: MemoryPool,
   maxStreams: number,
 ): Service<'naru.v1.ProducerService', typeof producerCodecs> {
   const writers = new StreamQuota({ maxStreams, ...writerBytes })
-  const producers = new SharedProducers(client)
+  const recentKeys = new RecentKeys(clock)
+  const producersByCaller = new WeakMap<Caller, SharedProducers>()
   return {
     name: 'naru.v1.ProducerService',
     unary: {
-      Produce: async (request, { signal }) => {
+      Produce: async (request, { caller, signal }) => {
         using _lease = await reserveWrite(memory, writeBytesOf(request.records), signal)
-        return await produce(request, { client: client.withSignal(signal), producers, clock })
+        const producers = producersByCaller.get(caller) ?? new SharedProducers(caller.writer)
+        producersByCaller.set(caller, producers)
+        const { principal } = caller.context
+        return await produce(request, {
+          client: caller.writer.withSignal(signal),
+          producers,
+          principal,
+          recentKeys,
+          clock,
+        })
       },
-      InitProducer: async (_, { signal }) => {
-        const { producerId, producerEpoch } = await client.withSignal(signal).initProducerId()
+      InitProducer: async (_, { caller, signal }) => {
+        const { producerId, producerEpoch } = await caller.writer
+          .withSignal(signal)
+          .initProducerId()
         return { producerId: String(producerId), producerEpoch }
       },
     },
     duplex: {
       ProduceStream: (stream) =>
-        writers.run((windowBytes) => produceStream(client, clock, memory, windowBytes)(stream)),
+        writers.run((windowBytes) =>
+          produceStream(stream.caller.writer, clock, memory, windowBytes)(stream),
+        ),
     },
     codecs: producerCodecs,
   }

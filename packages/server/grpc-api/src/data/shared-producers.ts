@@ -1,7 +1,7 @@
 import type { Client, Producer } from '@naru/client'
 import type { WriteOptions } from './write-options.ts'
 
-/** Producers shared between calls, so that records of concurrent calls are batched together. */
+/** The producers of one caller, which batch the records of its concurrent calls together. */
 export class SharedProducers {
   readonly #client: Client
   readonly #producers = new Map<string, Producer>()

@@ -6,7 +6,6 @@
 import { type Clock, sleep, type Timer } from '@naru/base'
 import {
   type AssignedPartition,
-  type Client,
   formatPartition,
   type GroupBatch,
   type GroupConsumer,
@@ -14,6 +13,7 @@ import {
   type Position,
   type TopicPartition,
 } from '@naru/client'
+import type { ForwardingClient } from '@naru/client/internal'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { StoredRecord } from '@naru/records'
 import type { BidiStream } from '../calls/duplex-call.ts'
@@ -58,7 +58,7 @@ export class StreamMember {
   #pendingWrites = 0
 
   constructor(
-    client: Client,
+    client: ForwardingClient,
     clock: Clock,
     config: {
       readonly stream: BidiStream<ConsumeRequest, ConsumeResponse>

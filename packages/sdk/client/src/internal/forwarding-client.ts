@@ -1,0 +1,28 @@
+import type { Address } from '@naru/base'
+import type { ForwardedIdentity } from '@naru/protocol'
+import { Client } from '../client.ts'
+import { Cluster } from '../cluster.ts'
+import { type ConnectOptions, resolveOptions } from '../connect.ts'
+import type { LocalAppend } from '../encoded-batch.ts'
+import { GroupConsumer } from '../groups/group-consumer.ts'
+import type { GroupConsumerOptions, RejoinHook } from '../groups/group-member.ts'
+
+export interface ForwardingOptions extends ConnectOptions {
+  readonly forwardedFor: ForwardedIdentity
+  readonly appendLocal?: LocalAppend | undefined
+}
+
+/** A client inside a broker that acts on behalf of one caller. Connects lazily. */
+export class ForwardingClient extends Client {
+  readonly #cluster: Cluster
+
+  constructor(broker: Address, { forwardedFor, appendLocal, ...options }: ForwardingOptions) {
+    const cluster = new Cluster({ ...resolveOptions([broker], options), forwardedFor, appendLocal })
+    super(cluster)
+    this.#cluster = cluster
+  }
+
+  override consumer({ willRejoin, ...options }: GroupConsumerOptions & RejoinHook): GroupConsumer {
+    return new GroupConsumer(this.#cluster, options, willRejoin && { willRejoin })
+  }
+}

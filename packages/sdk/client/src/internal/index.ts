@@ -1,0 +1,3 @@
+/** For the broker only. Not part of the public API. */
+export type { LocalAppend } from '../encoded-batch.ts'
+export { ForwardingClient } from './forwarding-client.ts'

@@ -1,0 +1,108 @@
+import type { Address, ByteTransport, Clock, Random } from '@naru/base'
+import { ForwardingClient, type LocalAppend } from '@naru/client/internal'
+import type { RequestContext } from '@naru/pipeline'
+
+/** Limits on distinct callers. Client ids are arbitrary, so each address gets only a share. */
+const callerLimits = { maxActive: 8_192, maxActivePerAddress: 256, maxIdle: 256 }
+
+/** Metadata requests to the local broker are cheap, and its metadata is only briefly stale. */
+const metadataOptions = { unknownTopicTimeoutMs: 2_000, metadataMaxAgeMs: 1_000 }
+
+export interface CallerPorts {
+  readonly clock: Clock
+  readonly random: Random
+  /** The inter-broker listener of the local broker. */
+  readonly cluster: {
+    readonly address: Address
+    readonly transport: Pick<ByteTransport, 'connect'>
+    readonly appendLocal?: (context: RequestContext) => LocalAppend
+  }
+}
+
+/**
+ * The Kafka clients that forward the requests of one principal, address and client id. They are
+ * separate so that neither small requests nor reads queue behind record data.
+ */
+export class Caller {
+  readonly context: RequestContext
+  readonly client: ForwardingClient
+  readonly reader: ForwardingClient
+  readonly writer: ForwardingClient
+
+  constructor(context: RequestContext, { cluster, clock, random }: CallerPorts) {
+    const options = {
+      ...metadataOptions,
+      clock,
+      random,
+      transport: cluster.transport,
+      clientId: context.clientId,
+      forwardedFor: context,
+      appendLocal: cluster.appendLocal?.(context),
+    }
+    this.context = context
+    this.client = new ForwardingClient(cluster.address, options)
+    this.reader = new ForwardingClient(cluster.address, options)
+    this.writer = new ForwardingClient(cluster.address, options)
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.client, this.reader, this.writer].map((client) => client.destroy()))
+  }
+}
+
+/** The callers with calls in flight, and the most recent idle ones. */
+export class Callers {
+  readonly #ports: CallerPorts
+  readonly #limits: typeof callerLimits
+  readonly #active = new Map<string, { readonly caller: Caller; calls: number }>()
+  readonly #activeByAddress = new Map<string, number>()
+  /** Least recently used first. */
+  readonly #idle = new Map<string, Caller>()
+
+  constructor(ports: CallerPorts, limits = callerLimits) {
+    this.#ports = ports
+    this.#limits = limits
+  }
+
+  /** Returns undefined if there are too many callers. Otherwise `release` must be called once. */
+  acquire(context: RequestContext): { readonly caller: Caller; release(): void } | undefined {
+    const key = JSON.stringify([context.principal, context.clientAddress, context.clientId])
+    const entry = this.#active.get(key) ?? this.#activate(key, context)
+    if (entry === undefined) return undefined
+    entry.calls++
+    const release = () => {
+      if (--entry.calls === 0) this.#deactivate(key, entry.caller)
+    }
+    return { caller: entry.caller, release }
+  }
+
+  async close(): Promise<void> {
+    const active = this.#active.values().map(({ caller }) => caller)
+    await Promise.all([...active, ...this.#idle.values()].map((caller) => caller.close()))
+  }
+
+  #activate(key: string, context: RequestContext) {
+    const { maxActive, maxActivePerAddress } = this.#limits
+    const count = this.#activeByAddress.get(context.clientAddress) ?? 0
+    if (this.#active.size >= maxActive || count >= maxActivePerAddress) return undefined
+    const entry = { caller: this.#idle.get(key) ?? new Caller(context, this.#ports), calls: 0 }
+    this.#idle.delete(key)
+    this.#active.set(key, entry)
+    this.#activeByAddress.set(context.clientAddress, count + 1)
+    return entry
+  }
+
+  #deactivate(key: string, caller: Caller): void {
+    const { clientAddress } = caller.context
+    const count = (this.#activeByAddress.get(clientAddress) ?? 1) - 1
+    if (count === 0) this.#activeByAddress.delete(clientAddress)
+    else this.#activeByAddress.set(clientAddress, count)
+    this.#active.delete(key)
+    this.#idle.set(key, caller)
+    for (const [oldestKey, oldest] of this.#idle) {
+      if (this.#idle.size <= this.#limits.maxIdle) break
+      this.#idle.delete(oldestKey)
+      void oldest.close()
+    }
+  }
+}

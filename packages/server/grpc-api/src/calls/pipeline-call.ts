@@ -1,0 +1,153 @@
+import {
+  Metadata,
+  ServerInterceptingCall,
+  type ServerInterceptingCallInterface,
+  type ServerInterceptor,
+  status,
+} from '@grpc/grpc-js'
+import type { Logger, Random } from '@naru/base'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
+import {
+  type Exchange,
+  type RequestContext,
+  type RequestPipeline,
+  throttleTimeHeader,
+} from '@naru/pipeline'
+import { grpcListener } from '../grpc-listener.ts'
+import { statusWithDetails } from './call-status.ts'
+import type { Caller, Callers } from './callers.ts'
+import { actionsOf } from './method-actions.ts'
+import { parsePeer } from './peer-address.ts'
+
+export interface PipelinePorts {
+  readonly pipeline: RequestPipeline
+  readonly callers: Callers
+  readonly random: Random
+  readonly logger: Logger
+}
+
+type Method = Parameters<ServerInterceptor>[0]
+type Call = ServerInterceptingCallInterface
+
+/** Its messages are fragments of Kafka requests, which pass the pipeline once they are decoded. */
+const tunnelPath = '/naru.v1.KafkaService/Connect'
+const tooManyCallers = kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(
+  'Too many distinct callers (principal, address and client id) have calls in flight',
+).withDetails({ retryAfterMs: 1_000 })
+
+/** The request metadata is the only object that both an interceptor and a handler see. */
+const callersByMetadata = new WeakMap<Metadata, Caller>()
+
+export function callerOf(call: { readonly metadata: Metadata }): Caller {
+  return callersByMetadata.get(call.metadata) as Caller
+}
+
+/** Passes every call through the request pipeline, including health checks and reflection. */
+export function throughPipeline(ports: PipelinePorts): ServerInterceptor {
+  return (method, call) => new PipelineCall(ports, method, call)
+}
+
+/**
+ * A call is admitted when its request arrives. A bidirectional stream is admitted when it opens,
+ * and again for each inbound message.
+ */
+class PipelineCall extends ServerInterceptingCall {
+  readonly #ports: PipelinePorts
+  readonly #method: Method
+  #context: RequestContext | undefined
+  #exchange: Exchange | undefined
+  #lease: ReturnType<Callers['acquire']>
+  #isEnded = false
+
+  constructor(ports: PipelinePorts, method: Method, call: Call) {
+    super(call)
+    this.#ports = ports
+    this.#method = method
+  }
+
+  override start(listener: Parameters<Call['start']>[0]): void {
+    const isTunnel = this.#method.path === tunnelPath
+    super.start({
+      onReceiveMetadata: (metadata) => {
+        if (this.#passes(() => this.#open(metadata))) listener.onReceiveMetadata(metadata)
+      },
+      onReceiveMessage: (message: object) => {
+        if (isTunnel || this.#passes(() => this.#admit(message))) listener.onReceiveMessage(message)
+      },
+      onReceiveHalfClose: () => {
+        if (!this.#isEnded) listener.onReceiveHalfClose()
+      },
+      // grpc-js calls this at the end of every call.
+      onCancel: () => {
+        this.#isEnded = true
+        this.#exchange?.complete('cancelled')
+        this.#lease?.release()
+        this.#lease = undefined
+        listener.onCancel()
+      },
+    })
+  }
+
+  /** After a denial, the handler of a stream runs until it sees the cancellation. */
+  override sendMessage(message: unknown, callback: () => void): void {
+    if (!this.#isEnded) super.sendMessage(message, callback)
+  }
+
+  override sendStatus(result: Parameters<Call['sendStatus']>[0]): void {
+    if (this.#isEnded) return
+    this.#isEnded = true
+    this.#exchange?.complete(result.code === status.OK ? 'completed' : 'failed')
+    const throttleTimeMs = this.#exchange?.throttleTimeMs ?? 0
+    const metadata = result.metadata ?? new Metadata()
+    if (throttleTimeMs > 0) metadata.set(throttleTimeHeader, String(throttleTimeMs))
+    super.sendStatus({ ...result, metadata })
+  }
+
+  #open(metadata: Metadata): KafkaError | undefined {
+    this.#context = this.#ports.pipeline.contextOf({
+      protocol: 'grpc',
+      listener: grpcListener,
+      clientAddress: parsePeer(this.getPeer()).host,
+      header: (name) => metadata.get(name)[0]?.toString(),
+    })
+    this.#lease = this.#ports.callers.acquire(this.#context)
+    if (this.#lease === undefined) return tooManyCallers
+    callersByMetadata.set(metadata, this.#lease.caller)
+    return this.#method.requestStream ? this.#admit(undefined) : undefined
+  }
+
+  #admit(message: object | undefined): KafkaError | undefined {
+    const { path } = this.#method
+    const exchange = this.#ports.pipeline.begin({
+      protocol: 'grpc',
+      api: path,
+      context: this.#context as RequestContext,
+      isStreamMessage: this.#exchange !== undefined,
+      // A malformed message decodes to an error, and never reaches the handler.
+      actions: () => (message === undefined || isError(message) ? [] : actionsOf(path, message)),
+    })
+    if (this.#exchange === undefined) this.#exchange = exchange
+    else {
+      exchange.complete('completed')
+      this.#exchange.throttle(exchange.throttleTimeMs)
+    }
+    return exchange.denial
+  }
+
+  /** Ends the call if `check` returns an error or throws. */
+  #passes(check: () => KafkaError | undefined): boolean {
+    if (this.#isEnded) return false
+    const { random, logger } = this.#ports
+    const newRequestId = () => random.bytes(8).toString('hex')
+    try {
+      const reason = check()
+      if (reason === undefined) return true
+      this.sendStatus(statusWithDetails(reason, newRequestId()))
+    } catch (error) {
+      const requestId = newRequestId()
+      logger.error('call-failed', { method: this.#method.path, requestId, err: error })
+      this.sendStatus(statusWithDetails(kafkaErrors.UNKNOWN_SERVER_ERROR, requestId))
+    }
+    return false
+  }
+}
