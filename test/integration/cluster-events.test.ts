@@ -86,7 +86,7 @@ it('lists fencing and leader elections in order after the controller is killed',
   await controller.start()
   const history = await eventually('the old controller rejoins every ISR', async () => {
     const events = await eventsAt(survivor.bootstrap)
-    const expansions = events.slice(fenced.length).filter(({ event }) => event === 'isrGrown')
+    const expansions = events.slice(fenced.length).filter(({ event }) => event === 'isrExpanded')
     return expansions.length === 3 ? events : undefined
   })
   expect(history.slice(0, fenced.length)).toEqual(fenced)
@@ -94,9 +94,9 @@ it('lists fencing and leader elections in order after the controller is killed',
   expect(later.map(({ event }) => event)).toEqual([
     'brokerRegistered',
     'brokerUnfenced',
-    'isrGrown',
-    'isrGrown',
-    'isrGrown',
+    'isrExpanded',
+    'isrExpanded',
+    'isrExpanded',
   ])
   const indexes = history.map(({ index }) => BigInt(index))
   expect(indexes).toEqual(indexes.toSorted((a, b) => (a < b ? -1 : 1)))

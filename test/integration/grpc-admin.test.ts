@@ -348,7 +348,7 @@ describe('ConfigService', () => {
 
   it('routes broker config requests to the target broker', async () => {
     const broker = { scope: 'CONFIG_SCOPE_BROKER', name: '3' }
-    const read = { key: 'node.id', value: '3', source: 'CONFIG_SOURCE_BROKER_FILE' }
+    const read = { key: 'node.id', value: '3', source: 'CONFIG_SOURCE_STATIC_BROKER' }
     expect(await describeOne(broker, 'node.id')).toMatchObject({ ...read, isReadOnly: true })
     const key = 'follower.replication.throttled.rate'
     await configs.call('UpdateConfigs', { ...broker, configs: { [key]: '1000000' } })
@@ -435,7 +435,7 @@ describe('reassignments and elections', () => {
   it('returns no outcomes when no election is needed', async () => {
     const elected = await partitions.call('ElectLeaders', { topic: 'moving' })
     expect(elected).toEqual({ outcomes: [] })
-    const unclean = { kind: 'ELECTION_KIND_UNCLEAN', topic: 'moving', partitions: [0] }
+    const unclean = { kind: 'ELECTION_TYPE_UNCLEAN', topic: 'moving', partitions: [0] }
     expect(await partitions.call('ElectLeaders', unclean)).toEqual({ outcomes: [] })
   })
 

@@ -8,7 +8,7 @@ export function raftBenchmarks(): Microbenchmark[] {
   const { raft, nowMs } = leader
   const [follower = ''] = leader.others()
   const entry = { kind: 'data', payload: Buffer.alloc(100, 'naru') } as const
-  const recovery = { isRecovering: false, recoveries: 0 }
+  const recovery = { isRecovering: false, recoveryEpoch: 0 }
   return [
     {
       name: 'raft: commit an entry',

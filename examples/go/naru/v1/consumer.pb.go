@@ -38,9 +38,9 @@ type FetchRequest struct {
 	// Maximum time to wait for records. If unset, the call returns immediately.
 	MaxWait *durationpb.Duration `protobuf:"bytes,5,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
 	// Isolation level.
-	Isolation     Isolation `protobuf:"varint,6,opt,name=isolation,proto3,enum=naru.v1.Isolation" json:"isolation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	IsolationLevel IsolationLevel `protobuf:"varint,6,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *FetchRequest) Reset() {
@@ -108,11 +108,11 @@ func (x *FetchRequest) GetMaxWait() *durationpb.Duration {
 	return nil
 }
 
-func (x *FetchRequest) GetIsolation() Isolation {
+func (x *FetchRequest) GetIsolationLevel() IsolationLevel {
 	if x != nil {
-		return x.Isolation
+		return x.IsolationLevel
 	}
-	return Isolation_ISOLATION_UNSPECIFIED
+	return IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED
 }
 
 // Response message for Fetch.
@@ -202,7 +202,7 @@ type TailRequest struct {
 	// Maximum number of records; 0 for no limit.
 	Limit int64 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Isolation level.
-	Isolation Isolation `protobuf:"varint,6,opt,name=isolation,proto3,enum=naru.v1.Isolation" json:"isolation,omitempty"`
+	IsolationLevel IsolationLevel `protobuf:"varint,6,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
 	// Resume offsets by partition. `position` applies to the remaining partitions.
 	NextOffsets   map[int32]int64 `protobuf:"bytes,7,rep,name=next_offsets,json=nextOffsets,proto3" json:"next_offsets,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
@@ -274,11 +274,11 @@ func (x *TailRequest) GetLimit() int64 {
 	return 0
 }
 
-func (x *TailRequest) GetIsolation() Isolation {
+func (x *TailRequest) GetIsolationLevel() IsolationLevel {
 	if x != nil {
-		return x.Isolation
+		return x.IsolationLevel
 	}
-	return Isolation_ISOLATION_UNSPECIFIED
+	return IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED
 }
 
 func (x *TailRequest) GetNextOffsets() map[int32]int64 {
@@ -534,7 +534,7 @@ type ConsumeStart struct {
 	// `client.rack`. Allows fetching from the closest replica if the cluster enables it (KIP-392).
 	Rack string `protobuf:"bytes,6,opt,name=rack,proto3" json:"rack,omitempty"`
 	// Isolation level.
-	Isolation Isolation `protobuf:"varint,7,opt,name=isolation,proto3,enum=naru.v1.Isolation" json:"isolation,omitempty"`
+	IsolationLevel IsolationLevel `protobuf:"varint,7,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
 	// Maximum processing time before partitions are reassigned (`max.poll.interval.ms`). Default: 5
 	// minutes.
 	ProcessingTimeout *durationpb.Duration `protobuf:"bytes,8,opt,name=processing_timeout,json=processingTimeout,proto3" json:"processing_timeout,omitempty"`
@@ -620,11 +620,11 @@ func (x *ConsumeStart) GetRack() string {
 	return ""
 }
 
-func (x *ConsumeStart) GetIsolation() Isolation {
+func (x *ConsumeStart) GetIsolationLevel() IsolationLevel {
 	if x != nil {
-		return x.Isolation
+		return x.IsolationLevel
 	}
-	return Isolation_ISOLATION_UNSPECIFIED
+	return IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED
 }
 
 func (x *ConsumeStart) GetProcessingTimeout() *durationpb.Duration {
@@ -1480,20 +1480,20 @@ var File_naru_v1_consumer_proto protoreflect.FileDescriptor
 
 const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\n" +
-	"\x16naru/v1/consumer.proto\x12\anaru.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14naru/v1/record.proto\"\xdf\x01\n" +
+	"\x16naru/v1/consumer.proto\x12\anaru.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14naru/v1/record.proto\"\xef\x01\n" +
 	"\fFetchRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x1b\n" +
 	"\tmax_bytes\x18\x04 \x01(\x05R\bmaxBytes\x124\n" +
-	"\bmax_wait\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amaxWait\x120\n" +
-	"\tisolation\x18\x06 \x01(\x0e2\x12.naru.v1.IsolationR\tisolation\"\xac\x01\n" +
+	"\bmax_wait\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amaxWait\x12@\n" +
+	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\"\xac\x01\n" +
 	"\rFetchResponse\x12)\n" +
 	"\arecords\x18\x01 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12\x1f\n" +
 	"\vnext_offset\x18\x02 \x01(\x03R\n" +
 	"nextOffset\x12%\n" +
 	"\x0ehigh_watermark\x18\x03 \x01(\x03R\rhighWatermark\x12(\n" +
-	"\x10log_start_offset\x18\x04 \x01(\x03R\x0elogStartOffset\"\xe1\x02\n" +
+	"\x10log_start_offset\x18\x04 \x01(\x03R\x0elogStartOffset\"\xf1\x02\n" +
 	"\vTailRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -1501,8 +1501,8 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"partitions\x12-\n" +
 	"\bposition\x18\x03 \x01(\v2\x11.naru.v1.PositionR\bposition\x12\x1b\n" +
 	"\tuntil_end\x18\x04 \x01(\bR\buntilEnd\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\x03R\x05limit\x120\n" +
-	"\tisolation\x18\x06 \x01(\x0e2\x12.naru.v1.IsolationR\tisolation\x12H\n" +
+	"\x05limit\x18\x05 \x01(\x03R\x05limit\x12@\n" +
+	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\x12H\n" +
 	"\fnext_offsets\x18\a \x03(\v2%.naru.v1.TailRequest.NextOffsetsEntryR\vnextOffsets\x1a>\n" +
 	"\x10NextOffsetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
@@ -1521,7 +1521,7 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x06resume\x18\x05 \x01(\v2\x0f.naru.v1.ResumeH\x00R\x06resume\x12#\n" +
 	"\x04seek\x18\x06 \x01(\v2\r.naru.v1.SeekH\x00R\x04seek\x12/\n" +
 	"\breleased\x18\a \x01(\v2\x11.naru.v1.ReleasedH\x00R\breleasedB\a\n" +
-	"\x05frame\"\x91\x03\n" +
+	"\x05frame\"\xa1\x03\n" +
 	"\fConsumeStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12=\n" +
@@ -1529,8 +1529,8 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\fcredit_bytes\x18\x04 \x01(\x03R\vcreditBytes\x12\x1f\n" +
 	"\vinstance_id\x18\x05 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
-	"\x04rack\x18\x06 \x01(\tR\x04rack\x120\n" +
-	"\tisolation\x18\a \x01(\x0e2\x12.naru.v1.IsolationR\tisolation\x12H\n" +
+	"\x04rack\x18\x06 \x01(\tR\x04rack\x12@\n" +
+	"\x0fisolation_level\x18\a \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\x12H\n" +
 	"\x12processing_timeout\x18\b \x01(\v2\x19.google.protobuf.DurationR\x11processingTimeout\x12#\n" +
 	"\rmanual_commit\x18\t \x01(\bR\fmanualCommit\x12\x1b\n" +
 	"\tmember_id\x18\n" +
@@ -1631,7 +1631,7 @@ var file_naru_v1_consumer_proto_goTypes = []any{
 	nil,                           // 21: naru.v1.TailRequest.NextOffsetsEntry
 	nil,                           // 22: naru.v1.TailResponse.NextOffsetsEntry
 	(*durationpb.Duration)(nil),   // 23: google.protobuf.Duration
-	(Isolation)(0),                // 24: naru.v1.Isolation
+	(IsolationLevel)(0),           // 24: naru.v1.IsolationLevel
 	(*Record)(nil),                // 25: naru.v1.Record
 	(*Position)(nil),              // 26: naru.v1.Position
 	(*PartitionRecords)(nil),      // 27: naru.v1.PartitionRecords
@@ -1641,10 +1641,10 @@ var file_naru_v1_consumer_proto_goTypes = []any{
 }
 var file_naru_v1_consumer_proto_depIdxs = []int32{
 	23, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
-	24, // 1: naru.v1.FetchRequest.isolation:type_name -> naru.v1.Isolation
+	24, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
 	25, // 2: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
 	26, // 3: naru.v1.TailRequest.position:type_name -> naru.v1.Position
-	24, // 4: naru.v1.TailRequest.isolation:type_name -> naru.v1.Isolation
+	24, // 4: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
 	21, // 5: naru.v1.TailRequest.next_offsets:type_name -> naru.v1.TailRequest.NextOffsetsEntry
 	27, // 6: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
 	22, // 7: naru.v1.TailResponse.next_offsets:type_name -> naru.v1.TailResponse.NextOffsetsEntry
@@ -1656,7 +1656,7 @@ var file_naru_v1_consumer_proto_depIdxs = []int32{
 	10, // 13: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
 	11, // 14: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
 	26, // 15: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
-	24, // 16: naru.v1.ConsumeStart.isolation:type_name -> naru.v1.Isolation
+	24, // 16: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
 	23, // 17: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
 	28, // 18: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
 	29, // 19: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition

@@ -846,7 +846,7 @@ func (x *SeekGroupRequest) GetValidateOnly() bool {
 type SeekGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The applied or planned changes.
-	Offsets       []*MovedOffset `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	Offsets       []*OffsetReset `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -881,7 +881,7 @@ func (*SeekGroupResponse) Descriptor() ([]byte, []int) {
 	return file_naru_v1_group_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *SeekGroupResponse) GetOffsets() []*MovedOffset {
+func (x *SeekGroupResponse) GetOffsets() []*OffsetReset {
 	if x != nil {
 		return x.Offsets
 	}
@@ -889,7 +889,7 @@ func (x *SeekGroupResponse) GetOffsets() []*MovedOffset {
 }
 
 // The offset reset of one partition.
-type MovedOffset struct {
+type OffsetReset struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -903,20 +903,20 @@ type MovedOffset struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *MovedOffset) Reset() {
-	*x = MovedOffset{}
+func (x *OffsetReset) Reset() {
+	*x = OffsetReset{}
 	mi := &file_naru_v1_group_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *MovedOffset) String() string {
+func (x *OffsetReset) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*MovedOffset) ProtoMessage() {}
+func (*OffsetReset) ProtoMessage() {}
 
-func (x *MovedOffset) ProtoReflect() protoreflect.Message {
+func (x *OffsetReset) ProtoReflect() protoreflect.Message {
 	mi := &file_naru_v1_group_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -928,33 +928,33 @@ func (x *MovedOffset) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use MovedOffset.ProtoReflect.Descriptor instead.
-func (*MovedOffset) Descriptor() ([]byte, []int) {
+// Deprecated: Use OffsetReset.ProtoReflect.Descriptor instead.
+func (*OffsetReset) Descriptor() ([]byte, []int) {
 	return file_naru_v1_group_proto_rawDescGZIP(), []int{13}
 }
 
-func (x *MovedOffset) GetTopic() string {
+func (x *OffsetReset) GetTopic() string {
 	if x != nil {
 		return x.Topic
 	}
 	return ""
 }
 
-func (x *MovedOffset) GetPartition() int32 {
+func (x *OffsetReset) GetPartition() int32 {
 	if x != nil {
 		return x.Partition
 	}
 	return 0
 }
 
-func (x *MovedOffset) GetOffsetBefore() int64 {
+func (x *OffsetReset) GetOffsetBefore() int64 {
 	if x != nil && x.OffsetBefore != nil {
 		return *x.OffsetBefore
 	}
 	return 0
 }
 
-func (x *MovedOffset) GetOffsetAfter() int64 {
+func (x *OffsetReset) GetOffsetAfter() int64 {
 	if x != nil {
 		return x.OffsetAfter
 	}
@@ -1207,8 +1207,8 @@ const file_naru_v1_group_proto_rawDesc = "" +
 	"\x06topics\x18\x03 \x03(\tR\x06topics\x12#\n" +
 	"\rvalidate_only\x18\x04 \x01(\bR\fvalidateOnly\"C\n" +
 	"\x11SeekGroupResponse\x12.\n" +
-	"\aoffsets\x18\x01 \x03(\v2\x14.naru.v1.MovedOffsetR\aoffsets\"\xa0\x01\n" +
-	"\vMovedOffset\x12\x14\n" +
+	"\aoffsets\x18\x01 \x03(\v2\x14.naru.v1.OffsetResetR\aoffsets\"\xa0\x01\n" +
+	"\vOffsetReset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12(\n" +
 	"\roffset_before\x18\x03 \x01(\x03H\x00R\foffsetBefore\x88\x01\x01\x12!\n" +
@@ -1270,7 +1270,7 @@ var file_naru_v1_group_proto_goTypes = []any{
 	(*GroupOffset)(nil),                // 11: naru.v1.GroupOffset
 	(*SeekGroupRequest)(nil),           // 12: naru.v1.SeekGroupRequest
 	(*SeekGroupResponse)(nil),          // 13: naru.v1.SeekGroupResponse
-	(*MovedOffset)(nil),                // 14: naru.v1.MovedOffset
+	(*OffsetReset)(nil),                // 14: naru.v1.OffsetReset
 	(*DeleteGroupRequest)(nil),         // 15: naru.v1.DeleteGroupRequest
 	(*DeleteGroupResponse)(nil),        // 16: naru.v1.DeleteGroupResponse
 	(*DeleteGroupOffsetsRequest)(nil),  // 17: naru.v1.DeleteGroupOffsetsRequest
@@ -1288,7 +1288,7 @@ var file_naru_v1_group_proto_depIdxs = []int32{
 	11, // 6: naru.v1.WatchGroupResponse.offsets:type_name -> naru.v1.GroupOffset
 	11, // 7: naru.v1.GetGroupOffsetsResponse.offsets:type_name -> naru.v1.GroupOffset
 	20, // 8: naru.v1.SeekGroupRequest.to:type_name -> naru.v1.Position
-	14, // 9: naru.v1.SeekGroupResponse.offsets:type_name -> naru.v1.MovedOffset
+	14, // 9: naru.v1.SeekGroupResponse.offsets:type_name -> naru.v1.OffsetReset
 	19, // 10: naru.v1.DeleteGroupOffsetsRequest.partitions:type_name -> naru.v1.TopicPartition
 	3,  // 11: naru.v1.GroupService.ListGroups:input_type -> naru.v1.ListGroupsRequest
 	5,  // 12: naru.v1.GroupService.GetGroup:input_type -> naru.v1.GetGroupRequest

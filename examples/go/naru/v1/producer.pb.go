@@ -238,7 +238,7 @@ func (x *ProduceRequest) GetCompression() Compression {
 type ProduceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partition and offset of each record, in request order.
-	Records       []*WrittenRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	Records       []*RecordMetadata `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -273,7 +273,7 @@ func (*ProduceResponse) Descriptor() ([]byte, []int) {
 	return file_naru_v1_producer_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *ProduceResponse) GetRecords() []*WrittenRecord {
+func (x *ProduceResponse) GetRecords() []*RecordMetadata {
 	if x != nil {
 		return x.Records
 	}
@@ -281,7 +281,7 @@ func (x *ProduceResponse) GetRecords() []*WrittenRecord {
 }
 
 // The location of a written record.
-type WrittenRecord struct {
+type RecordMetadata struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Partition index.
 	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
@@ -291,20 +291,20 @@ type WrittenRecord struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *WrittenRecord) Reset() {
-	*x = WrittenRecord{}
+func (x *RecordMetadata) Reset() {
+	*x = RecordMetadata{}
 	mi := &file_naru_v1_producer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *WrittenRecord) String() string {
+func (x *RecordMetadata) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*WrittenRecord) ProtoMessage() {}
+func (*RecordMetadata) ProtoMessage() {}
 
-func (x *WrittenRecord) ProtoReflect() protoreflect.Message {
+func (x *RecordMetadata) ProtoReflect() protoreflect.Message {
 	mi := &file_naru_v1_producer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -316,19 +316,19 @@ func (x *WrittenRecord) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use WrittenRecord.ProtoReflect.Descriptor instead.
-func (*WrittenRecord) Descriptor() ([]byte, []int) {
+// Deprecated: Use RecordMetadata.ProtoReflect.Descriptor instead.
+func (*RecordMetadata) Descriptor() ([]byte, []int) {
 	return file_naru_v1_producer_proto_rawDescGZIP(), []int{2}
 }
 
-func (x *WrittenRecord) GetPartition() int32 {
+func (x *RecordMetadata) GetPartition() int32 {
 	if x != nil {
 		return x.Partition
 	}
 	return 0
 }
 
-func (x *WrittenRecord) GetOffset() int64 {
+func (x *RecordMetadata) GetOffset() int64 {
 	if x != nil {
 		return x.Offset
 	}
@@ -955,10 +955,10 @@ const file_naru_v1_producer_proto_rawDesc = "" +
 	"\x04acks\x18\x05 \x01(\x0e2\r.naru.v1.AcksR\x04acks\x126\n" +
 	"\vcompression\x18\x06 \x01(\x0e2\x14.naru.v1.CompressionR\vcompressionB\f\n" +
 	"\n" +
-	"_partition\"C\n" +
-	"\x0fProduceResponse\x120\n" +
-	"\arecords\x18\x01 \x03(\v2\x16.naru.v1.WrittenRecordR\arecords\"E\n" +
-	"\rWrittenRecord\x12\x1c\n" +
+	"_partition\"D\n" +
+	"\x0fProduceResponse\x121\n" +
+	"\arecords\x18\x01 \x03(\v2\x17.naru.v1.RecordMetadataR\arecords\"F\n" +
+	"\x0eRecordMetadata\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\"}\n" +
 	"\x14ProduceStreamRequest\x12-\n" +
@@ -1035,7 +1035,7 @@ var file_naru_v1_producer_proto_goTypes = []any{
 	(Compression)(0),              // 1: naru.v1.Compression
 	(*ProduceRequest)(nil),        // 2: naru.v1.ProduceRequest
 	(*ProduceResponse)(nil),       // 3: naru.v1.ProduceResponse
-	(*WrittenRecord)(nil),         // 4: naru.v1.WrittenRecord
+	(*RecordMetadata)(nil),        // 4: naru.v1.RecordMetadata
 	(*ProduceStreamRequest)(nil),  // 5: naru.v1.ProduceStreamRequest
 	(*ProduceStart)(nil),          // 6: naru.v1.ProduceStart
 	(*ProduceBatch)(nil),          // 7: naru.v1.ProduceBatch
@@ -1051,7 +1051,7 @@ var file_naru_v1_producer_proto_depIdxs = []int32{
 	14, // 0: naru.v1.ProduceRequest.records:type_name -> naru.v1.Record
 	0,  // 1: naru.v1.ProduceRequest.acks:type_name -> naru.v1.Acks
 	1,  // 2: naru.v1.ProduceRequest.compression:type_name -> naru.v1.Compression
-	4,  // 3: naru.v1.ProduceResponse.records:type_name -> naru.v1.WrittenRecord
+	4,  // 3: naru.v1.ProduceResponse.records:type_name -> naru.v1.RecordMetadata
 	6,  // 4: naru.v1.ProduceStreamRequest.start:type_name -> naru.v1.ProduceStart
 	7,  // 5: naru.v1.ProduceStreamRequest.batch:type_name -> naru.v1.ProduceBatch
 	0,  // 6: naru.v1.ProduceStart.acks:type_name -> naru.v1.Acks

@@ -24,55 +24,55 @@ const (
 )
 
 // The consumer's `isolation.level`.
-type Isolation int32
+type IsolationLevel int32
 
 const (
-	// Defaults to ISOLATION_READ_UNCOMMITTED.
-	Isolation_ISOLATION_UNSPECIFIED Isolation = 0
+	// Defaults to ISOLATION_LEVEL_READ_UNCOMMITTED.
+	IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED IsolationLevel = 0
 	// Returns all records below the high watermark.
-	Isolation_ISOLATION_READ_UNCOMMITTED Isolation = 1
+	IsolationLevel_ISOLATION_LEVEL_READ_UNCOMMITTED IsolationLevel = 1
 	// Excludes records of open and aborted transactions.
-	Isolation_ISOLATION_READ_COMMITTED Isolation = 2
+	IsolationLevel_ISOLATION_LEVEL_READ_COMMITTED IsolationLevel = 2
 )
 
-// Enum value maps for Isolation.
+// Enum value maps for IsolationLevel.
 var (
-	Isolation_name = map[int32]string{
-		0: "ISOLATION_UNSPECIFIED",
-		1: "ISOLATION_READ_UNCOMMITTED",
-		2: "ISOLATION_READ_COMMITTED",
+	IsolationLevel_name = map[int32]string{
+		0: "ISOLATION_LEVEL_UNSPECIFIED",
+		1: "ISOLATION_LEVEL_READ_UNCOMMITTED",
+		2: "ISOLATION_LEVEL_READ_COMMITTED",
 	}
-	Isolation_value = map[string]int32{
-		"ISOLATION_UNSPECIFIED":      0,
-		"ISOLATION_READ_UNCOMMITTED": 1,
-		"ISOLATION_READ_COMMITTED":   2,
+	IsolationLevel_value = map[string]int32{
+		"ISOLATION_LEVEL_UNSPECIFIED":      0,
+		"ISOLATION_LEVEL_READ_UNCOMMITTED": 1,
+		"ISOLATION_LEVEL_READ_COMMITTED":   2,
 	}
 )
 
-func (x Isolation) Enum() *Isolation {
-	p := new(Isolation)
+func (x IsolationLevel) Enum() *IsolationLevel {
+	p := new(IsolationLevel)
 	*p = x
 	return p
 }
 
-func (x Isolation) String() string {
+func (x IsolationLevel) String() string {
 	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
 }
 
-func (Isolation) Descriptor() protoreflect.EnumDescriptor {
+func (IsolationLevel) Descriptor() protoreflect.EnumDescriptor {
 	return file_naru_v1_record_proto_enumTypes[0].Descriptor()
 }
 
-func (Isolation) Type() protoreflect.EnumType {
+func (IsolationLevel) Type() protoreflect.EnumType {
 	return &file_naru_v1_record_proto_enumTypes[0]
 }
 
-func (x Isolation) Number() protoreflect.EnumNumber {
+func (x IsolationLevel) Number() protoreflect.EnumNumber {
 	return protoreflect.EnumNumber(x)
 }
 
-// Deprecated: Use Isolation.Descriptor instead.
-func (Isolation) EnumDescriptor() ([]byte, []int) {
+// Deprecated: Use IsolationLevel.Descriptor instead.
+func (IsolationLevel) EnumDescriptor() ([]byte, []int) {
 	return file_naru_v1_record_proto_rawDescGZIP(), []int{0}
 }
 
@@ -647,11 +647,11 @@ const file_naru_v1_record_proto_rawDesc = "" +
 	"\bposition\"\n" +
 	"\n" +
 	"\bEarliest\"\b\n" +
-	"\x06Latest*d\n" +
-	"\tIsolation\x12\x19\n" +
-	"\x15ISOLATION_UNSPECIFIED\x10\x00\x12\x1e\n" +
-	"\x1aISOLATION_READ_UNCOMMITTED\x10\x01\x12\x1c\n" +
-	"\x18ISOLATION_READ_COMMITTED\x10\x02Bt\n" +
+	"\x06Latest*{\n" +
+	"\x0eIsolationLevel\x12\x1f\n" +
+	"\x1bISOLATION_LEVEL_UNSPECIFIED\x10\x00\x12$\n" +
+	" ISOLATION_LEVEL_READ_UNCOMMITTED\x10\x01\x12\"\n" +
+	"\x1eISOLATION_LEVEL_READ_COMMITTED\x10\x02Bt\n" +
 	"\vcom.naru.v1B\vRecordProtoP\x01Z\x1bnaru.example/naru/v1;naruv1\xa2\x02\x03NXX\xaa\x02\aNaru.V1\xca\x02\aNaru\\V1\xe2\x02\x13Naru\\V1\\GPBMetadata\xea\x02\bNaru::V1b\x06proto3"
 
 var (
@@ -669,7 +669,7 @@ func file_naru_v1_record_proto_rawDescGZIP() []byte {
 var file_naru_v1_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_naru_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_naru_v1_record_proto_goTypes = []any{
-	(Isolation)(0),           // 0: naru.v1.Isolation
+	(IsolationLevel)(0),      // 0: naru.v1.IsolationLevel
 	(*Record)(nil),           // 1: naru.v1.Record
 	(*Header)(nil),           // 2: naru.v1.Header
 	(*PartitionRecords)(nil), // 3: naru.v1.PartitionRecords

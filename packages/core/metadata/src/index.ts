@@ -21,7 +21,7 @@ export type { BrokerImage, DeletedTopic, MetadataImage, TopicImage } from './ima
 export { cloneImage, configKey, emptyImage } from './image.ts'
 export type { PartitionImage } from './partition-image.ts'
 export type { AlteredPartition, ProposedIsr } from './partitions/alter-partition.ts'
-export type { ElectionKind } from './partitions/elections.ts'
+export type { ElectionType } from './partitions/elections.ts'
 export { minIsrOf } from './partitions/partition-change.ts'
 export type { PartitionResult } from './partitions/partition-results.ts'
 export { type ImbalancedPartition, imbalancedPartitions } from './partitions/preferred-leaders.ts'

@@ -72,7 +72,7 @@ describe('adding a voter', () => {
           type: 'appendReply',
           matchIndex: 1n,
           isRecovering: true,
-          recoveries: 0,
+          recoveryEpoch: 0,
         })
       },
     ],

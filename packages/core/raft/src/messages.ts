@@ -46,7 +46,7 @@ interface Bodies {
      * Number of times the sender has lost entries. An increase invalidates earlier
      * acknowledgements.
      */
-    readonly recoveries: number
+    readonly recoveryEpoch: number
   }
   heartbeat: {
     /** Capped at the receiver's match index. */
@@ -54,7 +54,7 @@ interface Bodies {
     /** The heartbeat round, which confirms leadership for pending reads. */
     readonly round: number
     /** For a recovering replica: the lost entries lie at or below `index`. */
-    readonly recoverTo?: { readonly recoveries: number; readonly index: bigint }
+    readonly recoveryTarget?: { readonly recoveryEpoch: number; readonly index: bigint }
   }
   heartbeatReply: { readonly round: number }
   /** A snapshot chunk with its CRC-32C. */

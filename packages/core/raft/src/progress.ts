@@ -40,7 +40,7 @@ export class Progress {
   caughtUpMs: number | undefined
   isRecovering = false
   /** The highest recovery count that the peer has reported. */
-  recoveries = 0
+  recoveryEpoch = 0
   /** Whether a probe is awaiting its response. */
   isProbeInFlight = false
   /** Whether an append must be sent to detect lost messages. It is empty if the window is full. */

@@ -12,24 +12,24 @@ import {
 } from './testing/test-replica.ts'
 
 /** The append response of a recovering replica. */
-function recovering(matchIndex: bigint, recoveries = 1): MessageBody {
-  return { type: 'appendReply', matchIndex, isRecovering: true, recoveries }
+function recovering(matchIndex: bigint, recoveryEpoch = 1): MessageBody {
+  return { type: 'appendReply', matchIndex, isRecovering: true, recoveryEpoch }
 }
 
 function heartbeat(
   commitIndex: bigint,
-  recoverTo?: { recoveries: number; index: bigint },
+  recoveryTarget?: { recoveryEpoch: number; index: bigint },
 ): MessageBody {
   return {
     type: 'heartbeat',
     commitIndex,
     round: 0,
-    ...(recoverTo === undefined ? {} : { recoverTo }),
+    ...(recoveryTarget === undefined ? {} : { recoveryTarget }),
   }
 }
 
-function recoverToOf(messages: readonly MessageOf<'heartbeat'>[], to: string) {
-  return messages.find((message) => message.to === to)?.recoverTo
+function recoveryTargetOf(messages: readonly MessageOf<'heartbeat'>[], to: string) {
+  return messages.find((message) => message.to === to)?.recoveryTarget
 }
 
 describe('a leader', () => {
@@ -73,13 +73,13 @@ describe('a leader', () => {
     leader.becomeLeader()
     leader.receive('2', recovering(0n, 4))
     leader.timeOut()
-    expect(recoverToOf(ofType(leader.run(), 'heartbeat'), '2')).toBeUndefined()
+    expect(recoveryTargetOf(ofType(leader.run(), 'heartbeat'), '2')).toBeUndefined()
     leader.acknowledge('3')
     leader.run()
     leader.advance(heartbeatMs)
     const heartbeats = ofType(leader.run(), 'heartbeat')
-    expect(recoverToOf(heartbeats, '2')).toEqual({ recoveries: 4, index: 1n })
-    expect(recoverToOf(heartbeats, '3')).toBeUndefined()
+    expect(recoveryTargetOf(heartbeats, '2')).toEqual({ recoveryEpoch: 4, index: 1n })
+    expect(recoveryTargetOf(heartbeats, '3')).toBeUndefined()
   })
 
   it('replicates to a recovering replica without new proposals', () => {
@@ -95,10 +95,10 @@ describe('a recovering replica', () => {
     new TestReplica({ self: '2', term: 1n, log: [1n, 1n], isRecovering: true })
 
   it('reports its state and recovery count in every append response', () => {
-    const replica = new TestReplica({ self: '2', term: 1n, isRecovering: true, recoveries: 3 })
+    const replica = new TestReplica({ self: '2', term: 1n, isRecovering: true, recoveryEpoch: 3 })
     replica.receive('1', appendRequest([0n, 0n], [1n]))
     for (const reply of ofType(replica.run(), 'appendReply')) {
-      expect(reply).toMatchObject({ isRecovering: true, recoveries: 3 })
+      expect(reply).toMatchObject({ isRecovering: true, recoveryEpoch: 3 })
     }
   })
 
@@ -108,7 +108,7 @@ describe('a recovering replica', () => {
       replica.receive('1', heartbeat(0n))
       expect(ofType(replica.run(), 'appendReply')).toHaveLength(1)
     }
-    replica.receive('1', heartbeat(0n, { recoveries: 1, index: 9n }))
+    replica.receive('1', heartbeat(0n, { recoveryEpoch: 1, index: 9n }))
     expect(ofType(replica.run(), 'appendReply')).toEqual([])
   })
 
@@ -120,7 +120,7 @@ describe('a recovering replica', () => {
     'checks for completion when the recovery index %s',
     (_, commitIndex, isWritten, isRecovered) => {
       const replica = recoveringReplica()
-      replica.receive('1', heartbeat(0n, { recoveries: 1, index: 3n }))
+      replica.receive('1', heartbeat(0n, { recoveryEpoch: 1, index: 3n }))
       replica.run()
       replica.receive('1', appendRequest([2n, 1n], [1n], commitIndex))
       const { events } = isWritten ? replica.run() : replica.poll()
@@ -135,13 +135,13 @@ describe('a recovering replica', () => {
       term: 1n,
       log: [1n],
       isRecovering: true,
-      recoveries: 2,
+      recoveryEpoch: 2,
     })
     replica.receive('1', appendRequest([1n, 1n], [], 1n))
-    replica.receive('1', heartbeat(1n, { recoveries: 1, index: 1n }))
+    replica.receive('1', heartbeat(1n, { recoveryEpoch: 1, index: 1n }))
     replica.run()
     expect(replica.raft.isRecovering).toBe(true)
-    replica.receive('1', heartbeat(1n, { recoveries: 2, index: 1n }))
+    replica.receive('1', heartbeat(1n, { recoveryEpoch: 2, index: 1n }))
     replica.run()
     expect(replica.raft.isRecovering).toBe(false)
   })
@@ -150,15 +150,15 @@ describe('a recovering replica', () => {
     const replica = recoveringReplica()
     replica.receive('1', appendRequest([2n, 1n], [], 2n))
     replica.run()
-    replica.receive('1', heartbeat(2n, { recoveries: 1, index: 2n }))
+    replica.receive('1', heartbeat(2n, { recoveryEpoch: 1, index: 2n }))
     const replies = ofType(replica.run(), 'appendReply')
-    expect(replies.at(-1)).toMatchObject({ matchIndex: 2n, isRecovering: false, recoveries: 1 })
+    expect(replies.at(-1)).toMatchObject({ matchIndex: 2n, isRecovering: false, recoveryEpoch: 1 })
   })
 
   it('may campaign and vote after recovery', () => {
     const replica = recoveringReplica()
     replica.receive('1', appendRequest([2n, 1n], [], 2n))
-    replica.receive('1', heartbeat(2n, { recoveries: 1, index: 2n }))
+    replica.receive('1', heartbeat(2n, { recoveryEpoch: 1, index: 2n }))
     replica.run()
     replica.receive('3', { type: 'vote', lastIndex: 2n, lastTerm: 1n }, 2n)
     expect(ofType(replica.run(), 'voteReply').map(({ granted }) => granted)).toEqual([true])
@@ -180,7 +180,7 @@ it('a replica recovers lost entries in an idle cluster', () => {
   replica.restart({
     entries: replica.stored.entries.slice(0, 1),
     isRecovering: true,
-    recoveries: 1,
+    recoveryEpoch: 1,
   })
   for (let round = 0; round < 4; round++) {
     leader.advance(heartbeatMs)

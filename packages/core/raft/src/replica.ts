@@ -25,7 +25,7 @@ export interface StoredState {
   /**
    * Number of data losses, including the current one. Must be durable before the replica starts.
    */
-  readonly recoveries: number
+  readonly recoveryEpoch: number
 }
 
 export class Replica {
@@ -36,7 +36,7 @@ export class Replica {
   snapshot: Snapshot | undefined
   nowMs: number
   isRecovering: boolean
-  readonly recoveries: number
+  readonly recoveryEpoch: number
   chunks: ChunkRequest[] = []
   received: ReceivedChunk[] = []
   reads: { id: number; index: bigint }[] = []
@@ -60,7 +60,7 @@ export class Replica {
     this.#vote = stored.hardState.vote
     this.snapshot = stored.snapshot
     this.isRecovering = stored.isRecovering
-    this.recoveries = stored.recoveries
+    this.recoveryEpoch = stored.recoveryEpoch
     this.log = new RaftLog(stored.snapshot ?? { index: 0n, term: 0n }, stored.entries)
     const { index, voters } = stored.snapshot ?? { index: 0n, voters: [] }
     this.membership = new Membership({ index, voters })

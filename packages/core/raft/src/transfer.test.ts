@@ -61,7 +61,12 @@ describe('a transfer', () => {
 
   it('is rejected for a target that is recovering or receiving a snapshot', () => {
     const leader = createLeader()
-    leader.receive('2', { type: 'appendReply', matchIndex: 1n, isRecovering: true, recoveries: 0 })
+    leader.receive('2', {
+      type: 'appendReply',
+      matchIndex: 1n,
+      isRecovering: true,
+      recoveryEpoch: 0,
+    })
     expect(leader.raft.transferLeadership('2')).toBe('lagging')
     leader.propose('a')
     leader.run()

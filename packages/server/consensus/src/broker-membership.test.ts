@@ -75,7 +75,7 @@ it('re-registers with the current state of its directories', async () => {
   membership.handleSessionState({
     brokerEpoch,
     isFenced: true,
-    mayStop: false,
+    shouldShutDown: false,
     sequence: 1n,
     isStale: true,
   })
@@ -104,7 +104,7 @@ it('repeats its controlled shutdown request until it is granted', async () => {
   membership.handleSessionState({
     brokerEpoch,
     isFenced: false,
-    mayStop: true,
+    shouldShutDown: true,
     sequence: 1n,
     isStale: false,
   })
@@ -119,7 +119,13 @@ it('repeats its controlled shutdown request until it is granted', async () => {
 describe('leadership lease', () => {
   const receiveResponse = () => {
     const { brokerEpoch } = cluster.key(1)
-    const state = { brokerEpoch, isFenced: false, mayStop: false, sequence: 1n, isStale: false }
+    const state = {
+      brokerEpoch,
+      isFenced: false,
+      shouldShutDown: false,
+      sequence: 1n,
+      isStale: false,
+    }
     membership.handleSessionState(state)
   }
 
@@ -143,7 +149,7 @@ describe('leadership lease', () => {
   })
 
   it('is not renewed by a response for another broker epoch', () => {
-    const state = { isFenced: false, mayStop: false, sequence: 1n, isStale: false }
+    const state = { isFenced: false, shouldShutDown: false, sequence: 1n, isStale: false }
     membership.handleSessionState({ ...state, brokerEpoch: cluster.key(1).brokerEpoch + 1n })
     expect(membership.hasValidLease).toBe(false)
   })

@@ -114,7 +114,7 @@ export class BrokerSession {
   handleSessionState(state: SessionState): void {
     if (state.brokerEpoch !== this.#brokerEpoch) return
     this.#lastContactMs = this.#options.clock.monotonic()
-    if (state.mayStop) this.#onShutdownAllowed()
+    if (state.shouldShutDown) this.#onShutdownAllowed()
     if (state.isStale && !this.#isRegistering) {
       this.register().catch((error: unknown) => this.#options.onLost(error as SessionError))
     }

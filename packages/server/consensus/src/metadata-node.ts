@@ -10,7 +10,7 @@ import { LeaderOperations } from './controller/leader-operations.ts'
 import { internalAddressesIn, internalAddressOf } from './internal-addresses.ts'
 import type { MetadataNodeOptions } from './metadata-node-options.ts'
 import { MetadataStateMachine } from './metadata-state-machine.ts'
-import type { CallOutcome, Frame, Hello } from './peers/frame.ts'
+import type { CallOutcome, Frame, PeerHandshake } from './peers/frame.ts'
 import { QuorumMember } from './quorum/quorum-member.ts'
 import type { RaftNode } from './quorum/raft-node.ts'
 import { Timeline } from './timeline/timeline.ts'
@@ -80,7 +80,7 @@ export class MetadataNode implements AsyncDisposable {
         raft: (event) => node.#handleRaftEvent(event),
         call: (operation, payload) => node.#handlePeerRequest(operation, payload),
         frame: (peer, frame) => node.#handleFrame(peer, frame),
-        hello: (peer) => node.#controller?.sessions?.onPeerConnected(peer),
+        handshake: (peer) => node.#controller?.sessions?.onPeerConnected(peer),
         down: (peer, end) => node.#controller?.sessions?.onPeerDisconnected(peer, end),
         heartbeatPiggyback: () => events.nextHeartbeat(),
       },
@@ -206,7 +206,7 @@ export class MetadataNode implements AsyncDisposable {
     })
   }
 
-  #handleFrame({ nodeId }: Hello, { heartbeat, session }: Frame): void {
+  #handleFrame({ nodeId }: PeerHandshake, { heartbeat, session }: Frame): void {
     const sessions = this.#controller?.sessions
     if (heartbeat !== undefined && sessions !== undefined) {
       // A controlled shutdown waits until all other brokers have applied it. The controller's own

@@ -278,8 +278,8 @@ describe('PartitionService', () => {
     const replica = {
       nodeId: 2,
       isAvailable: false,
-      isAdded: true,
-      isRemoved: false,
+      isAdding: true,
+      isRemoving: false,
       reason: 'r',
       state: 'eligible' as const,
     }
@@ -312,7 +312,7 @@ describe('PartitionService', () => {
         isUnclean: false,
       },
       lastIsrChange: { leftIds: [2], joinedIds: [], time, cause: 'stopped' },
-      sentences,
+      explanation: sentences,
     })
   })
 

@@ -63,10 +63,10 @@ class Harness {
     const offsets = { logStartOffset: 0n, highWatermark: 0n }
     const batches = ids.map((id) => ({ id, ...offsets, records: Buffer.alloc(1) }))
     const frame: LeaderFrame = {
-      hello: undefined,
+      handshake: undefined,
       accepted: [],
       diverging: [],
-      refused: [],
+      rejected: [],
       batches,
       nextFrameBytes,
     }

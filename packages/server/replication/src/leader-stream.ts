@@ -150,8 +150,8 @@ export class LeaderStream implements LeaderLink {
       },
       close: () => this.#handleClose(stream),
     })
-    const hello = { ...self(), expectedNodeId: leader }
-    stream.send({ hello, subscriptions: [], acknowledgements: [], cancelled: [] })
+    const handshake = { ...self(), expectedNodeId: leader }
+    stream.send({ handshake, subscriptions: [], acknowledgements: [], cancelled: [] })
     for (const replica of this.#replicas) this.subscribe(replica)
     this.#pingsLeft = maxMissedPings
     this.#schedulePing(stream)
@@ -200,10 +200,10 @@ export class LeaderStream implements LeaderLink {
   #receive(stream: MessageStream, frame: LeaderFrame): void {
     if (stream !== this.#stream) return
     this.#pingsLeft = maxMissedPings + Math.ceil(frame.nextFrameBytes / bytesPerPing)
-    if (frame.hello !== undefined && !this.#verifyHandshake(frame.hello)) return
+    if (frame.handshake !== undefined && !this.#verifyHandshake(frame.handshake)) return
     for (const response of frame.accepted) this.#byId.get(response.id)?.handleAccepted(response)
     for (const response of frame.diverging) this.#byId.get(response.id)?.handleDiverging(response)
-    for (const response of frame.refused) this.#byId.get(response.id)?.handleRejected(response)
+    for (const response of frame.rejected) this.#byId.get(response.id)?.handleRejected(response)
     for (const batches of frame.batches) this.#handleBatches(batches)
   }
 
@@ -240,13 +240,13 @@ export class LeaderStream implements LeaderLink {
     this.subscribeLater(replica)
   }
 
-  #verifyHandshake(hello: { readonly clusterId: string; readonly nodeId: number }): boolean {
+  #verifyHandshake(handshake: { readonly clusterId: string; readonly nodeId: number }): boolean {
     const { leader, self, logger } = this.#options
-    if (hello.nodeId === leader && hello.clusterId === self().clusterId) {
+    if (handshake.nodeId === leader && handshake.clusterId === self().clusterId) {
       this.#backoffMs = minBackoffMs
       return true
     }
-    logger.error('replication-wrong-broker', { leader, actual: hello.nodeId })
+    logger.error('replication-wrong-broker', { leader, actual: handshake.nodeId })
     this.#stream?.reset()
     return false
   }

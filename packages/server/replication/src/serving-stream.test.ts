@@ -83,8 +83,8 @@ class Harness {
     const subscriptions = this.partitions.map((_, partition) => {
       return { id: 7 + partition, topicId: 't', partition, leaderEpoch: 0, ...log }
     })
-    const hello = { ...leader, nodeId: 2, expectedNodeId: 1 }
-    events.message({ hello, ...sections, subscriptions })
+    const handshake = { ...leader, nodeId: 2, expectedNodeId: 1 }
+    events.message({ handshake, ...sections, subscriptions })
     this.sent.length = 0
   }
 

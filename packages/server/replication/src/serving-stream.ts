@@ -50,7 +50,7 @@ export interface ServingStreamOptions {
 interface Outbox {
   accepted: LeaderFrame['accepted'][number][]
   diverging: LeaderFrame['diverging'][number][]
-  refused: LeaderFrame['refused'][number][]
+  rejected: LeaderFrame['refused'][number][]
 }
 
 export class ServingStream {
@@ -109,7 +109,7 @@ export class ServingStream {
 
   #receive(frame: FollowerFrame): void {
     if (this.#isClosed) return
-    if (this.#peer === undefined && !this.#handshake(frame.hello)) return
+    if (this.#peer === undefined && !this.#handshake(frame.handshake)) return
     const { cancelled, subscriptions, acknowledgements, credits } = frame
     const sections = [cancelled, subscriptions, acknowledgements, credits]
     if (sections.every(({ length }) => length === 0)) {
@@ -124,21 +124,21 @@ export class ServingStream {
     }
   }
 
-  #handshake(hello: Handshake | undefined): boolean {
+  #handshake(handshake: Handshake | undefined): boolean {
     const { self, stream, onHandshake, onViolation } = this.#options
     const { clusterId, nodeId, brokerEpoch, incarnationId } = self()
-    const isForThisNode = hello?.clusterId === clusterId && hello.expectedNodeId === nodeId
-    if (hello === undefined || !isForThisNode) {
+    const isForThisNode = handshake?.clusterId === clusterId && handshake.expectedNodeId === nodeId
+    if (handshake === undefined || !isForThisNode) {
       onViolation(
-        `Replication handshake targets node ${hello?.expectedNodeId} of cluster ${hello?.clusterId}, expected node ${nodeId} of cluster ${clusterId}`,
+        `Replication handshake targets node ${handshake?.expectedNodeId} of cluster ${handshake?.clusterId}, expected node ${nodeId} of cluster ${clusterId}`,
       )
       stream.reset()
       return false
     }
-    this.#peer = hello
+    this.#peer = handshake
     onHandshake(this)
     const identity = { clusterId, nodeId, brokerEpoch, incarnationId }
-    stream.send({ hello: { ...identity, expectedNodeId: hello.nodeId }, ...emptyFrame })
+    stream.send({ handshake: { ...identity, expectedNodeId: handshake.nodeId }, ...emptyFrame })
     return true
   }
 
@@ -157,7 +157,7 @@ export class ServingStream {
     }
     const { logStartOffset, highWatermark } = leading.core
     if (isError(response)) {
-      this.#outbox.refused.push({ id, errorCode: response.code, logStartOffset })
+      this.#outbox.rejected.push({ id, errorCode: response.code, logStartOffset })
     } else if (response.kind === 'diverging') {
       const { epoch, endOffset } = response
       this.#outbox.diverging.push({ id, epoch, endOffset })
@@ -241,7 +241,7 @@ export class ServingStream {
     // Use the log's start offset. The state machine sees a new one only once it is durable, but the
     // log stops serving lower offsets immediately.
     const { logStartOffset } = feed.leading.log
-    this.#outbox.refused.push({ id: feed.id, errorCode: error.code, logStartOffset })
+    this.#outbox.rejected.push({ id: feed.id, errorCode: error.code, logStartOffset })
     this.#schedule()
   }
 
@@ -257,13 +257,13 @@ export class ServingStream {
   #flush(): void {
     if (this.#isClosed || this.#isBlocked) return
     const { batches, bytes } = this.#takeBatches()
-    const { accepted, diverging, refused } = this.#outbox
-    const isEmpty = accepted.length + diverging.length + refused.length + batches.length === 0
+    const { accepted, diverging, rejected } = this.#outbox
+    const isEmpty = accepted.length + diverging.length + rejected.length + batches.length === 0
     if (isEmpty && !this.#isPingPending) return
     this.#isPingPending = false
     this.#outbox = emptyOutbox()
     if (bytes > 2 * frameBytes) this.#options.stream.send({ ...emptyFrame, nextFrameBytes: bytes })
-    this.#isBlocked = !this.#options.stream.send({ accepted, diverging, refused, batches })
+    this.#isBlocked = !this.#options.stream.send({ accepted, diverging, rejected, batches })
     if (this.#ready.size > 0) this.#schedule()
   }
 
@@ -311,8 +311,8 @@ export class ServingStream {
   }
 }
 
-const emptyFrame = { accepted: [], diverging: [], refused: [], batches: [] }
+const emptyFrame = { accepted: [], diverging: [], rejected: [], batches: [] }
 
 function emptyOutbox(): Outbox {
-  return { accepted: [], diverging: [], refused: [] }
+  return { accepted: [], diverging: [], rejected: [] }
 }

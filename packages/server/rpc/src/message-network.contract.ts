@@ -78,7 +78,7 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
     const { server, accepted } = await serve(fixture)
     const opener = new StreamRecorder(fixture.network.open(server.address, service))
     const [request, response] =
-      service === 'peer' ? [call(-1), call(-1)] : [{ cancelled: [-1] }, { refused: [] }]
+      service === 'peer' ? [call(-1), call(-1)] : [{ cancelled: [-1] }, { rejected: [] }]
     opener.stream.send(request)
     await fixture.until(() => accepted[0]?.messages.length === 1)
     const acceptor = accepted[0]!
@@ -113,7 +113,13 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
   it('round-trips every peer field type in both directions', async () => {
     const { opener, acceptor, until } = await pair()
     const frame = {
-      hello: { clusterId: 'ünï', nodeId: -1, directoryId: '', incarnationId: 'x', isEmpty: true },
+      handshake: {
+        clusterId: 'ünï',
+        nodeId: -1,
+        directoryId: '',
+        incarnationId: 'x',
+        isEmpty: true,
+      },
       raft: [
         {
           from: '1/a',
@@ -138,7 +144,7 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
         { id: 1, metadataIndex: '0', payload: Buffer.alloc(0) },
         { id: 2, metadataIndex: '5', failure: 'NOT_LEADER' },
       ],
-      goodbye: {},
+      shutdown: {},
     }
     opener.stream.send(frame)
     acceptor.stream.send(frame)
@@ -152,7 +158,7 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
 
   it('round-trips every replication field type and concatenates record buffers', async () => {
     const { opener, acceptor, until } = await pair('replication')
-    const hello = {
+    const handshake = {
       clusterId: 'ünï',
       nodeId: 1,
       expectedNodeId: 0,
@@ -171,7 +177,7 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
     const header = { id: 1, logStartOffset: 0n, highWatermark: 7n }
     const records = [Buffer.from([0, 255]), Buffer.alloc(0), Buffer.from('x')]
     const credits = [{ id: 1, bytes: -1 }]
-    opener.stream.send({ hello, subscriptions: [subscription], cancelled: [-5, 6], credits })
+    opener.stream.send({ handshake, subscriptions: [subscription], cancelled: [-5, 6], credits })
     acceptor.stream.send({
       batches: [
         { ...header, records },
@@ -181,17 +187,17 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
     records[0]?.fill(9)
     await until(() => opener.messages.length === 1 && acceptor.messages.length === 1)
     expect(acceptor.messages[0]).toEqual({
-      hello,
+      handshake,
       subscriptions: [subscription],
       acknowledgements: [],
       cancelled: [-5, 6],
       credits,
     })
     expect(opener.messages[0]).toEqual({
-      hello: undefined,
+      handshake: undefined,
       accepted: [],
       diverging: [],
-      refused: [],
+      rejected: [],
       batches: [
         { ...header, records: Buffer.from([0, 255, 120]) },
         { ...header, records: Buffer.alloc(0) },
@@ -206,20 +212,31 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
     await until(() => acceptor.messages.length === 1)
     const frame = acceptor.messages[0]!
     expect(frame).toEqual({
-      hello: undefined,
+      handshake: undefined,
       raft: [
         {
           from: '',
           to: '',
           term: '0',
-          appendReply: { matchIndex: '0', rejected: undefined, isRecovering: false, recoveries: 0 },
+          appendReply: {
+            matchIndex: '0',
+            rejected: undefined,
+            isRecovering: false,
+            recoveryEpoch: 0,
+          },
         },
       ],
       heartbeat: undefined,
-      session: { brokerEpoch: '0', isFenced: false, mayStop: false, sequence: '0', isStale: false },
+      session: {
+        brokerEpoch: '0',
+        isFenced: false,
+        shouldShutDown: false,
+        sequence: '0',
+        isStale: false,
+      },
       calls: [],
       results: [],
-      goodbye: undefined,
+      shutdown: undefined,
       addresses: [],
     })
     // Unset oneof members are omitted.
@@ -335,12 +352,12 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
     )
     const byService = new Map(accepted)
     byService.get('peer')!.stream.send(call(4))
-    byService.get('replication')!.stream.send({ refused: [{ id: 5, errorCode: 6 }] })
+    byService.get('replication')!.stream.send({ rejected: [{ id: 5, errorCode: 6 }] })
     await fixture.until(() => peer.messages.length + replication.messages.length === 2)
     expect(idsOf(byService.get('peer')!.messages)).toEqual([1])
     expect(byService.get('replication')!.messages).toMatchObject([{ cancelled: [2, 3] }])
     expect(idsOf(peer.messages)).toEqual([4])
-    expect(replication.messages).toMatchObject([{ refused: [{ id: 5, errorCode: 6 }] }])
+    expect(replication.messages).toMatchObject([{ rejected: [{ id: 5, errorCode: 6 }] }])
     replication.stream.reset()
     await fixture.until(() => byService.get('replication')!.closes.length > 0)
     expect([...peer.closes, ...byService.get('peer')!.closes]).toEqual([])

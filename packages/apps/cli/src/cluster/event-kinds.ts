@@ -6,7 +6,7 @@ type EventType = ClusterEvent['type']
 
 const kinds = {
   leader: ['leaderElected', 'uncleanElection'],
-  isr: ['isrShrunk', 'isrGrown'],
+  isr: ['isrShrunk', 'isrExpanded'],
   broker: [
     ...(['brokerRegistered', 'brokerFenced', 'brokerUnfenced', 'brokerShuttingDown'] as const),
     ...(['brokerUnregistered', 'directoriesFailed'] as const),

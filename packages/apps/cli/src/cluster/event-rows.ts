@@ -81,10 +81,10 @@ function formatText(event: ClusterEvent): string {
     }
     case 'isrShrunk':
       return `ISR shrank to ${nodesText(event.isrIds)}, removed ${nodesText(event.leftIds)}`
-    case 'isrGrown':
+    case 'isrExpanded':
       return `ISR expanded to ${nodesText(event.isrIds)}, added ${nodesText(event.joinedIds)}`
     case 'uncleanElection':
-      return `unclean election of ${event.leaderId}, ${event.commanded ? 'requested by an operator' : 'enabled by the topic config'}`
+      return `unclean election of ${event.leaderId}, ${event.isManual ? 'requested by an operator' : 'enabled by the topic config'}`
     case 'reassignmentStarted':
       return `reassignment started, replicas ${nodesText(event.replicaIds)}`
     case 'reassignmentEnded':

@@ -20,8 +20,8 @@ const replicaView: View<Row> = {
     { name: 'state', type: 'string', value: ({ state }) => state },
     { name: 'reason', type: 'string', value: ({ reason }) => reason },
     { name: 'available', type: 'boolean', in: 'wide', value: ({ isAvailable }) => isAvailable },
-    { name: 'adding', type: 'boolean', in: 'wide', value: ({ isAdded }) => isAdded },
-    { name: 'removing', type: 'boolean', in: 'wide', value: ({ isRemoved }) => isRemoved },
+    { name: 'adding', type: 'boolean', in: 'wide', value: ({ isAdding }) => isAdding },
+    { name: 'removing', type: 'boolean', in: 'wide', value: ({ isRemoving }) => isRemoving },
   ],
 }
 

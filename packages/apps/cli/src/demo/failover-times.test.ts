@@ -75,9 +75,9 @@ describe('recoveryTime()', () => {
     expect(recoveryTime(before, expected)).toBeUndefined()
     const unfenced = [...before, broker(1_500, 'brokerUnfenced')]
     expect(recoveryTime(unfenced, expected)).toBeUndefined()
-    const other = [...unfenced, isr(1_600, 'isrGrown', [1, 2, 3], 'other')]
+    const other = [...unfenced, isr(1_600, 'isrExpanded', [1, 2, 3], 'other')]
     expect(recoveryTime(other, expected)).toBeUndefined()
-    expect(recoveryTime([...other, isr(1_700, 'isrGrown', [1, 2, 3])], expected)).toBe(1_700)
+    expect(recoveryTime([...other, isr(1_700, 'isrExpanded', [1, 2, 3])], expected)).toBe(1_700)
   })
 
   it('requires only unfencing if the ISR never shrank', () => {

@@ -69,7 +69,7 @@ export function recoveryTime(
   let inSync = replicas
   for (const event of events) {
     if (event.type === 'brokerUnfenced') missing.delete(event.nodeId)
-    const isIsr = event.type === 'isrShrunk' || event.type === 'isrGrown'
+    const isIsr = event.type === 'isrShrunk' || event.type === 'isrExpanded'
     if (isIsr && event.topic === topic) inSync = event.isrIds.length
     if (missing.size === 0 && inSync === replicas) return event.timestampMs
   }

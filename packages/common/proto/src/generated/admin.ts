@@ -61,7 +61,7 @@ export interface ClusterEvent {
   readonly eventsMissing?: EventsMissing | undefined
   readonly leaderElected?: LeaderElected | undefined
   readonly isrShrunk?: IsrShrunk | undefined
-  readonly isrGrown?: IsrGrown | undefined
+  readonly isrExpanded?: IsrExpanded | undefined
   readonly uncleanElection?: UncleanElection | undefined
   readonly reassignmentStarted?: ReassignmentStarted | undefined
   readonly reassignmentEnded?: ReassignmentEnded | undefined
@@ -94,8 +94,8 @@ export type ConfigSource =
   | 'CONFIG_SOURCE_UNSPECIFIED'
   | 'CONFIG_SOURCE_TOPIC'
   | 'CONFIG_SOURCE_BROKER'
-  | 'CONFIG_SOURCE_ALL_BROKERS'
-  | 'CONFIG_SOURCE_BROKER_FILE'
+  | 'CONFIG_SOURCE_DEFAULT_BROKER'
+  | 'CONFIG_SOURCE_STATIC_BROKER'
   | 'CONFIG_SOURCE_DEFAULT'
 
 export interface CreateTopicRequest {
@@ -135,27 +135,27 @@ export interface DirectoriesFailed {
 }
 
 export interface ElectLeadersRequest {
-  readonly kind: ElectionKind
+  readonly kind: ElectionType
   readonly topic: string
   readonly partitions: readonly number[]
   readonly validateOnly: boolean
 }
 
 export interface ElectLeadersResponse {
-  readonly outcomes: readonly ElectionOutcome[]
+  readonly outcomes: readonly ElectionResult[]
 }
 
-export type ElectionKind =
-  | 'ELECTION_KIND_UNSPECIFIED'
-  | 'ELECTION_KIND_PREFERRED'
-  | 'ELECTION_KIND_UNCLEAN'
-
-export interface ElectionOutcome {
+export interface ElectionResult {
   readonly topic: string
   readonly partition: number
   readonly reason: string
   readonly message: string
 }
+
+export type ElectionType =
+  | 'ELECTION_TYPE_UNSPECIFIED'
+  | 'ELECTION_TYPE_PREFERRED'
+  | 'ELECTION_TYPE_UNCLEAN'
 
 export interface EventPartition {
   readonly topic: string
@@ -192,7 +192,7 @@ export interface ExplainPartitionResponse {
   readonly replicas: readonly ReplicaExplanation[]
   readonly lastElection?: LeaderElection | null | undefined
   readonly lastIsrChange?: IsrChange | null | undefined
-  readonly sentences: readonly string[]
+  readonly explanation: readonly string[]
 }
 
 export interface FeatureChanged {
@@ -259,7 +259,7 @@ export interface IsrChange {
   readonly cause: string
 }
 
-export interface IsrGrown {
+export interface IsrExpanded {
   readonly partition?: EventPartition | null | undefined
   readonly isrIds: readonly number[]
   readonly joinedIds: readonly number[]
@@ -375,8 +375,8 @@ export interface ReplicaExplanation {
   readonly nodeId: number
   readonly state: ReplicaState
   readonly isAvailable: boolean
-  readonly isAdded: boolean
-  readonly isRemoved: boolean
+  readonly isAdding: boolean
+  readonly isRemoving: boolean
   readonly reason: string
 }
 
@@ -428,7 +428,7 @@ export interface TrimmedPartition {
 export interface UncleanElection {
   readonly partition?: EventPartition | null | undefined
   readonly leaderId: number
-  readonly commanded: boolean
+  readonly isManual: boolean
 }
 
 export interface UnregisterBrokerRequest {

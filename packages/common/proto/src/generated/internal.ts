@@ -23,7 +23,7 @@ export interface AppendReply {
   readonly matchIndex: string
   readonly rejected?: Rejection | null | undefined
   readonly isRecovering: boolean
-  readonly recoveries: number
+  readonly recoveryEpoch: number
 }
 
 export interface Batches {
@@ -74,7 +74,7 @@ export interface Entry {
 }
 
 export interface FollowerFrame {
-  readonly hello?: Greeting | null | undefined
+  readonly handshake?: ReplicationHandshake | null | undefined
   readonly subscriptions: readonly Subscription[]
   readonly acknowledgements: readonly Acknowledgement[]
   readonly cancelled: readonly number[]
@@ -82,45 +82,24 @@ export interface FollowerFrame {
 }
 
 export interface Frame {
-  readonly hello?: Hello | null | undefined
+  readonly handshake?: PeerHandshake | null | undefined
   readonly raft: readonly RaftMessage[]
   readonly heartbeat?: SessionHeartbeat | null | undefined
   readonly session?: SessionState | null | undefined
   readonly calls: readonly Call[]
   readonly results: readonly CallResult[]
-  readonly goodbye?: Goodbye | null | undefined
+  readonly shutdown?: ShutdownNotice | null | undefined
   readonly addresses: readonly NodeAddress[]
-}
-
-export interface Goodbye {
-}
-
-export interface Greeting {
-  readonly clusterId: string
-  readonly nodeId: number
-  readonly expectedNodeId: number
-  readonly brokerEpoch: string
-  readonly incarnationId: string
 }
 
 export interface Heartbeat {
   readonly commitIndex: string
   readonly round: string
-  readonly recoverTo?: RecoverTo | null | undefined
+  readonly recoveryTarget?: RecoveryTarget | null | undefined
 }
 
 export interface HeartbeatReply {
   readonly round: string
-}
-
-export interface Hello {
-  readonly clusterId: string
-  readonly nodeId: number
-  readonly directoryId: string
-  readonly incarnationId: string
-  readonly isEmpty: boolean
-  readonly host: string
-  readonly port: number
 }
 
 export interface LastEntry {
@@ -129,10 +108,10 @@ export interface LastEntry {
 }
 
 export interface LeaderFrame {
-  readonly hello?: Greeting | null | undefined
+  readonly handshake?: ReplicationHandshake | null | undefined
   readonly accepted: readonly Accepted[]
   readonly diverging: readonly Divergence[]
-  readonly refused: readonly Refusal[]
+  readonly rejected: readonly SubscriptionError[]
   readonly batches: readonly Batches[]
   readonly nextFrameBytes: number
 }
@@ -149,6 +128,16 @@ export interface Noop {
 export interface Observe {
 }
 
+export interface PeerHandshake {
+  readonly clusterId: string
+  readonly nodeId: number
+  readonly directoryId: string
+  readonly incarnationId: string
+  readonly isEmpty: boolean
+  readonly host: string
+  readonly port: number
+}
+
 export interface RaftMessage {
   readonly from: string
   readonly to: string
@@ -161,26 +150,20 @@ export interface RaftMessage {
   readonly appendReply?: AppendReply | undefined
   readonly heartbeat?: Heartbeat | undefined
   readonly heartbeatReply?: HeartbeatReply | undefined
-  readonly snapshot?: SnapshotPiece | undefined
+  readonly snapshot?: SnapshotChunk | undefined
   readonly snapshotReply?: SnapshotReply | undefined
   readonly timeoutNow?: TimeoutNow | undefined
   readonly observe?: Observe | undefined
   readonly redirect?: Redirect | undefined
 }
 
-export interface RecoverTo {
-  readonly recoveries: number
+export interface RecoveryTarget {
+  readonly recoveryEpoch: number
   readonly index: string
 }
 
 export interface Redirect {
   readonly leader: string
-}
-
-export interface Refusal {
-  readonly id: number
-  readonly errorCode: number
-  readonly logStartOffset: string
 }
 
 export interface Rejection {
@@ -197,6 +180,14 @@ export interface ReplicateResponse {
   readonly frame?: LeaderFrame | null | undefined
 }
 
+export interface ReplicationHandshake {
+  readonly clusterId: string
+  readonly nodeId: number
+  readonly expectedNodeId: number
+  readonly brokerEpoch: string
+  readonly incarnationId: string
+}
+
 export interface SessionHeartbeat {
   readonly brokerEpoch: string
   readonly metadataOffset: string
@@ -210,12 +201,15 @@ export interface SessionHeartbeat {
 export interface SessionState {
   readonly brokerEpoch: string
   readonly isFenced: boolean
-  readonly mayStop: boolean
+  readonly shouldShutDown: boolean
   readonly sequence: string
   readonly isStale: boolean
 }
 
-export interface SnapshotPiece {
+export interface ShutdownNotice {
+}
+
+export interface SnapshotChunk {
   readonly snapshot?: SnapshotPosition | null | undefined
   readonly offset: string
   readonly data: Buffer
@@ -243,6 +237,12 @@ export interface Subscription {
   readonly flushedOffset: string
   readonly lastEpoch: number
   readonly logStartOffset?: string | undefined
+}
+
+export interface SubscriptionError {
+  readonly id: number
+  readonly errorCode: number
+  readonly logStartOffset: string
 }
 
 export interface TimeoutNow {

@@ -74,7 +74,7 @@ export interface ConsumeStart {
   readonly creditBytes: string
   readonly instanceId: string
   readonly rack: string
-  readonly isolation: Isolation
+  readonly isolationLevel: IsolationLevel
   readonly processingTimeout?: google.Duration | null | undefined
   readonly manualCommit: boolean
   readonly memberId: string
@@ -112,7 +112,7 @@ export interface FetchRequest {
   readonly offset: string
   readonly maxBytes: number
   readonly maxWait?: google.Duration | null | undefined
-  readonly isolation: Isolation
+  readonly isolationLevel: IsolationLevel
 }
 
 export interface FetchResponse {
@@ -206,10 +206,10 @@ export interface InitProducerResponse {
   readonly producerEpoch: number
 }
 
-export type Isolation =
-  | 'ISOLATION_UNSPECIFIED'
-  | 'ISOLATION_READ_UNCOMMITTED'
-  | 'ISOLATION_READ_COMMITTED'
+export type IsolationLevel =
+  | 'ISOLATION_LEVEL_UNSPECIFIED'
+  | 'ISOLATION_LEVEL_READ_UNCOMMITTED'
+  | 'ISOLATION_LEVEL_READ_COMMITTED'
 
 export interface KafkaListener {
   readonly name: string
@@ -259,7 +259,7 @@ export interface LocatePartitionsResponse {
   readonly partitions: readonly PartitionLocation[]
 }
 
-export interface MovedOffset {
+export interface OffsetReset {
   readonly topic: string
   readonly partition: number
   readonly offsetBefore?: string | undefined
@@ -335,7 +335,7 @@ export interface ProduceRequest {
 }
 
 export interface ProduceResponse {
-  readonly records: readonly WrittenRecord[]
+  readonly records: readonly RecordMetadata[]
 }
 
 export interface ProduceStart {
@@ -373,6 +373,11 @@ export interface Record {
   readonly headers: readonly Header[]
 }
 
+export interface RecordMetadata {
+  readonly partition: number
+  readonly offset: string
+}
+
 export interface Released {
   readonly partitions: readonly TopicPartition[]
 }
@@ -404,7 +409,7 @@ export interface SeekGroupRequest {
 }
 
 export interface SeekGroupResponse {
-  readonly offsets: readonly MovedOffset[]
+  readonly offsets: readonly OffsetReset[]
 }
 
 export interface TailRequest {
@@ -413,7 +418,7 @@ export interface TailRequest {
   readonly position?: Position | null | undefined
   readonly untilEnd: boolean
   readonly limit: string
-  readonly isolation: Isolation
+  readonly isolationLevel: IsolationLevel
   readonly nextOffsets: {[key: number]: string}
 }
 
@@ -455,9 +460,4 @@ export interface WatchMetadataResponse {
   readonly deletedTopics: readonly string[]
   readonly removedBrokerIds: readonly number[]
   readonly isComplete: boolean
-}
-
-export interface WrittenRecord {
-  readonly partition: number
-  readonly offset: string
 }

@@ -61,8 +61,8 @@ class Harness {
     this.#drain()
   }
 
-  hello(nodeId: number, incarnationId = this.incarnation(nodeId)): void {
-    this.liveness.onHello(nodeId, incarnationId, this.nowMs)
+  handshake(nodeId: number, incarnationId = this.incarnation(nodeId)): void {
+    this.liveness.onHandshake(nodeId, incarnationId, this.nowMs)
     this.#drain()
   }
 
@@ -126,7 +126,7 @@ describe('session timeout', () => {
 
   it('is not extended by a reconnect without a heartbeat', () => {
     harness.closeStream(2)
-    harness.hello(2)
+    harness.handshake(2)
     harness.advance(1_999, [1, 3])
     expect(harness.isFenced(2)).toBe(false)
     harness.advance(2, [1, 3])
@@ -164,7 +164,7 @@ describe('closed stream', () => {
   it('does not fence a broker that reconnects in time', () => {
     harness.closeStream(2)
     harness.advance(60)
-    harness.hello(2)
+    harness.handshake(2)
     harness.advance(1_000)
     expect(harness.commands).toEqual([])
   })
@@ -172,7 +172,7 @@ describe('closed stream', () => {
   it('fences immediately when a new incarnation connects', () => {
     harness.closeStream(2)
     harness.advance(20, [1, 3])
-    harness.hello(2, 'another')
+    harness.handshake(2, 'another')
     expect(harness.commands).toEqual(['fenceBroker 2 (connection lost)'])
   })
 
@@ -183,7 +183,7 @@ describe('closed stream', () => {
   })
 
   it('fences immediately after a graceful disconnect', () => {
-    harness.liveness.onGoodbye(2, harness.incarnation(2))
+    harness.liveness.onShutdownNotice(2, harness.incarnation(2))
     harness.advance(0)
     expect(harness.commands).toEqual(['fenceBroker 2 (stopped)'])
   })
@@ -241,7 +241,7 @@ describe('a new controller', () => {
   it('grants a full session timeout to a broker that responds', () => {
     harness.advance(1_900, [1, 3])
     failOver()
-    harness.hello(2)
+    harness.handshake(2)
     harness.advance(1_999, [1, 3])
     expect(harness.commands).toEqual([])
     harness.advance(1, [1, 3])
@@ -294,7 +294,7 @@ describe('a fenced broker', () => {
   })
 
   it('may shut down immediately', () => {
-    expect(harness.heartbeat(2, { wantShutdown: true })).toMatchObject({ mayStop: true })
+    expect(harness.heartbeat(2, { wantShutdown: true })).toMatchObject({ shouldShutDown: true })
     expect(harness.commands).toEqual([])
   })
 
@@ -313,9 +313,9 @@ describe('controlled shutdown', () => {
     const { index } = harness.cluster
     harness.heartbeat(1, { metadataOffset: index })
     harness.heartbeat(3, { metadataOffset: index - 1n })
-    expect(harness.heartbeat(2, { wantShutdown: true })?.mayStop).toBe(false)
+    expect(harness.heartbeat(2, { wantShutdown: true })?.shouldShutDown).toBe(false)
     harness.heartbeat(3, { metadataOffset: index })
-    expect(harness.heartbeat(2, { wantShutdown: true })?.mayStop).toBe(true)
+    expect(harness.heartbeat(2, { wantShutdown: true })?.shouldShutDown).toBe(true)
     expect(harness.commands).toEqual(['controlledShutdown 2'])
   })
 
@@ -325,7 +325,7 @@ describe('controlled shutdown', () => {
     const stop = () => {
       harness.heartbeat(2, { wantShutdown: true })
       for (const nodeId of [1, 3]) harness.heartbeat(nodeId)
-      return harness.heartbeat(2, { wantShutdown: true })?.mayStop
+      return harness.heartbeat(2, { wantShutdown: true })?.shouldShutDown
     }
     expect(stop()).toBe(false)
     expect(harness.cluster.partition.leader).toBe(2)
@@ -354,7 +354,7 @@ it('keeps one command in flight per broker and defers a concurrent graceful disc
   }
   liveness.heartbeat(2, stop, harness.nowMs)
   liveness.heartbeat(2, stop, harness.nowMs)
-  liveness.onGoodbye(2, harness.incarnation(2))
+  liveness.onShutdownNotice(2, harness.incarnation(2))
   expect(submitted()).toEqual(['controlledShutdown'])
   liveness.onCommandSettled(2, key.brokerEpoch)
   expect(submitted()).toEqual(['fenceBroker'])

@@ -35,7 +35,7 @@ export const defaultTiming: LivenessTiming = {
 
 export type LivenessOutput =
   | { readonly type: 'submit'; readonly nodeId: NodeId; readonly command: Command }
-  /** Requests a Hello on a new connection. A successful connect alone does not prove liveness. */
+  /** Requests a handshake on a new connection. A connect alone does not prove liveness. */
   | { readonly type: 'probe'; readonly nodeId: NodeId; readonly incarnationId: string }
   | { readonly type: 'response'; readonly nodeId: NodeId; readonly response: SessionState }
 
@@ -109,7 +109,7 @@ export class BrokerLiveness {
     const { brokerEpoch, sequence } = heartbeat
     const session = this.#sessions.get(nodeId)
     if (session?.broker.brokerEpoch !== brokerEpoch) {
-      const stale = { brokerEpoch, isFenced: true, mayStop: false, isStale: true, sequence }
+      const stale = { brokerEpoch, isFenced: true, shouldShutDown: false, isStale: true, sequence }
       this.#outputs.push({ type: 'response', nodeId, response: stale })
       return
     }
@@ -119,8 +119,8 @@ export class BrokerLiveness {
     this.#applyRequestedState(session, heartbeat)
     for (const peer of heartbeat.peersDown) this.#onPeerReport(peer, nowMs)
     const { isFenced } = session.broker
-    const mayStop = heartbeat.wantShutdown && this.#mayStop(session)
-    const response = { brokerEpoch, isFenced, mayStop, isStale: false, sequence }
+    const shouldShutDown = heartbeat.wantShutdown && this.#shouldShutDown(session)
+    const response = { brokerEpoch, isFenced, shouldShutDown, isStale: false, sequence }
     this.#outputs.push({ type: 'response', nodeId, response })
   }
 
@@ -132,7 +132,7 @@ export class BrokerLiveness {
     this.#suspect(session, { isClosed: true, nowMs })
   }
 
-  /** Called when a probe gets connection refused, or its stream closes before a Hello. */
+  /** Called when a probe gets connection refused, or its stream closes before a handshake. */
   onProbeFailed(nodeId: NodeId, incarnationId: string, nowMs: number): void {
     const session = this.#sessions.get(nodeId)
     // A process with another open stream is alive.
@@ -145,7 +145,7 @@ export class BrokerLiveness {
   /**
    * Handles a handshake. A different incarnation id proves that the suspected process has exited.
    */
-  onHello(nodeId: NodeId, incarnationId: string, nowMs: number): void {
+  onHandshake(nodeId: NodeId, incarnationId: string, nowMs: number): void {
     const session = this.#sessions.get(nodeId)
     if (session === undefined) return
     if (session.broker.incarnationId === incarnationId) this.#markAlive(session, nowMs)
@@ -153,7 +153,7 @@ export class BrokerLiveness {
   }
 
   /** Handles a graceful disconnect. */
-  onGoodbye(nodeId: NodeId, incarnationId: string): void {
+  onShutdownNotice(nodeId: NodeId, incarnationId: string): void {
     const session = this.#sessions.get(nodeId)
     if (session?.broker.incarnationId !== incarnationId) return
     session.stream = 'closed'
@@ -247,7 +247,7 @@ export class BrokerLiveness {
     }
   }
 
-  #mayStop({ broker, shutdown }: BrokerSession): boolean {
+  #shouldShutDown({ broker, shutdown }: BrokerSession): boolean {
     if (broker.isFenced) return true
     if (!broker.isShuttingDown || shutdown === undefined || shutdown.movable > 0) return false
     for (const other of this.#sessions.values()) {

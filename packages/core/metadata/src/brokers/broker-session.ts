@@ -21,7 +21,7 @@ export interface SessionState {
   /**
    * All transferable leaderships have been transferred, and every broker has applied the change.
    */
-  readonly mayStop: boolean
+  readonly shouldShutDown: boolean
   /** The broker epoch is stale, and the broker must re-register. */
   readonly isStale: boolean
   readonly sequence: bigint

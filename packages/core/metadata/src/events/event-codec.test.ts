@@ -18,7 +18,7 @@ const byType: { readonly [T in TimelineEvent['type']]: TimelineEvent & { readonl
     ...change,
   },
   isrShrunk: { type: 'isrShrunk', ...orders, isr: [], nodes: [1, 2], ...change },
-  isrGrown: { type: 'isrGrown', ...orders, isr: [1, 2], nodes: [2], ...change },
+  isrExpanded: { type: 'isrExpanded', ...orders, isr: [1, 2], nodes: [2], ...change },
   uncleanElection: { type: 'uncleanElection', ...orders, leader: 1, isManual: true, ...change },
   reassignmentStarted: { type: 'reassignmentStarted', ...orders, replicas: [1, 4], ...change },
   reassignmentEnded: { type: 'reassignmentEnded', ...orders, replicas: [4], ...change },

@@ -29,7 +29,7 @@ const topic = struct({ topic: string, topicId: uuid })
 const schemas: Readonly<Record<TimelineEvent['type'], object>> = {
   leaderElected: struct({ ...partition, leader: int32, previous: int32, leaderEpoch: int32 }),
   isrShrunk: isr,
-  isrGrown: isr,
+  isrExpanded: isr,
   uncleanElection: struct({ ...partition, leader: int32, isManual: boolean }),
   reassignmentStarted: reassignment,
   reassignmentEnded: reassignment,

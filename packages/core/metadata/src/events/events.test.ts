@@ -32,7 +32,7 @@ it('fencing emits broker, leader and ISR events with timestamp and cause', () =>
   ])
   expect(eventsOf(() => cluster.unfence(1))).toMatchObject([{ type: 'brokerUnfenced', nodeId: 1 }])
   expect(eventsOf(() => void cluster.propose([1, 2]))).toMatchObject([
-    { type: 'isrGrown', isr: [1, 2], nodes: [1] },
+    { type: 'isrExpanded', isr: [1, 2], nodes: [1] },
   ])
 })
 
@@ -69,7 +69,7 @@ it('an unclean election emits uncleanElection', () => {
   expect(elected).toMatchObject([
     { type: 'uncleanElection', ...orders, leader: 2, isManual: true },
     { type: 'leaderElected', ...orders, leader: 2, previous: -1 },
-    { type: 'isrGrown', isr: [2], nodes: [2] },
+    { type: 'isrExpanded', isr: [2], nodes: [2] },
   ])
 })
 
@@ -90,7 +90,7 @@ it('emits events for shutdowns, reassignments, feature changes and unregistratio
   expect(reassigned).toMatchObject([{ type: 'reassignmentStarted', replicas: [1, 3, 2] }])
   expect(eventsOf(() => void cluster.propose([1, 3]))).toMatchObject([
     { type: 'leaderElected', leader: 1, previous: 1 },
-    { type: 'isrGrown', nodes: [3] },
+    { type: 'isrExpanded', nodes: [3] },
     { type: 'reassignmentEnded', replicas: [1, 3] },
   ])
   const upgraded = eventsOf(() =>
@@ -170,7 +170,7 @@ describe('partitionStates records', () => {
     expect(new Set(compact.events.map(({ type }) => type))).toEqual(
       new Set([
         ...['brokerFenced', 'brokerRegistered', 'brokerUnfenced', 'brokerShuttingDown'],
-        ...['leaderElected', 'isrShrunk', 'isrGrown', 'reassignmentStarted'],
+        ...['leaderElected', 'isrShrunk', 'isrExpanded', 'reassignmentStarted'],
       ]),
     )
   })

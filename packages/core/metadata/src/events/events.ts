@@ -19,7 +19,7 @@ type EventPayload =
       leaderEpoch: number
     } & TopicIdPartition)
   | ({
-      type: 'isrShrunk' | 'isrGrown'
+      type: 'isrShrunk' | 'isrExpanded'
       isr: readonly NodeId[]
       /** The replicas that left or joined the ISR. */
       nodes: readonly NodeId[]
@@ -148,7 +148,8 @@ function emitStateChanges(
   const left = without(before.isr, isr)
   const joined = without(isr, before.isr)
   if (left.length > 0) emit({ type: 'isrShrunk', topic, topicId, partition, isr, nodes: left })
-  if (joined.length > 0) emit({ type: 'isrGrown', topic, topicId, partition, isr, nodes: joined })
+  if (joined.length > 0)
+    emit({ type: 'isrExpanded', topic, topicId, partition, isr, nodes: joined })
 }
 
 function without<T>(all: readonly T[], others: readonly T[]): readonly T[] {

@@ -11,10 +11,10 @@ import { changeContext } from './replicas.ts'
 import { allowsUnclean, type Candidate } from './unclean-elections.ts'
 
 export const electionKinds = ['preferred', 'unclean'] as const
-export type ElectionKind = (typeof electionKinds)[number]
+export type ElectionType = (typeof electionKinds)[number]
 
 export interface ElectionRequest {
-  readonly kind: ElectionKind
+  readonly kind: ElectionType
   /** Requested by an operator. Otherwise an unclean election must be enabled for the topic. */
   readonly isManual: boolean
   readonly partitions: readonly {

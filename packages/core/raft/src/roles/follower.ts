@@ -30,7 +30,7 @@ export class Follower implements RoleBehavior {
   #isReplyPending = false
   #incoming: IncomingSnapshot | undefined
   /** The index that a recovering replica must reach. Undefined until a leader sends it. */
-  #recoverTo: bigint | undefined
+  #recoveryTarget: bigint | undefined
 
   constructor(
     replica: Replica,
@@ -68,8 +68,8 @@ export class Follower implements RoleBehavior {
         this.#recordLeaderContact(message.from)
         this.#restoreMatchIndex(message.commitIndex)
         this.#commitTo(message.commitIndex)
-        if (message.recoverTo?.recoveries === this.#replica.recoveries) {
-          this.#recoverTo = message.recoverTo.index
+        if (message.recoveryTarget?.recoveryEpoch === this.#replica.recoveryEpoch) {
+          this.#recoveryTarget = message.recoveryTarget.index
         }
         this.#requestRecoveryIndex()
         this.#replica.send(message.from, { type: 'heartbeatReply', round: message.round })
@@ -270,8 +270,8 @@ export class Follower implements RoleBehavior {
   /** Ends recovery once all lost entries are committed and durable locally again (R12). */
   #endRecovery(): void {
     const { log, isRecovering, events } = this.#replica
-    if (!isRecovering || this.#recoverTo === undefined) return
-    if (min(log.commitIndex, log.durableIndex) < this.#recoverTo) return
+    if (!isRecovering || this.#recoveryTarget === undefined) return
+    if (min(log.commitIndex, log.durableIndex) < this.#recoveryTarget) return
     this.#replica.isRecovering = false
     events.push({ type: 'recovered' })
     this.#isReplyPending = true
@@ -280,15 +280,15 @@ export class Follower implements RoleBehavior {
 
   /** Sends an append response, which prompts the leader to send the recovery index. */
   #requestRecoveryIndex(): void {
-    if (!this.#replica.isRecovering || this.#recoverTo !== undefined) return
+    if (!this.#replica.isRecovering || this.#recoveryTarget !== undefined) return
     this.#isReplyPending = true
     this.#acknowledgedIndex = -1n
   }
 
   #reply(body: Pick<MessageOf<'appendReply'>, 'matchIndex' | 'rejected'>): void {
     if (this.#leader === undefined) return
-    const { isRecovering, recoveries } = this.#replica
-    this.#replica.send(this.#leader, { type: 'appendReply', ...body, isRecovering, recoveries })
+    const { isRecovering, recoveryEpoch } = this.#replica
+    this.#replica.send(this.#leader, { type: 'appendReply', ...body, isRecovering, recoveryEpoch })
   }
 
   #discoverLeader(): void {

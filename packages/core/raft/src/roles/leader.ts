@@ -270,12 +270,12 @@ export class Leader implements RoleBehavior {
     const { matchIndex } = progress
     const commitIndex = min(matchIndex, log.commitIndex)
     const { round } = this.#reads
-    const { isRecovering, recoveries } = progress
+    const { isRecovering, recoveryEpoch } = progress
     const includesRecoveryIndex = isRecovering && this.#hasCommittedInTerm
-    const recoverTo = includesRecoveryIndex
-      ? { recoverTo: { recoveries, index: log.commitIndex } }
+    const recoveryTarget = includesRecoveryIndex
+      ? { recoveryTarget: { recoveryEpoch, index: log.commitIndex } }
       : {}
-    this.#replica.send(replica, { type: 'heartbeat', commitIndex, round, ...recoverTo })
+    this.#replica.send(replica, { type: 'heartbeat', commitIndex, round, ...recoveryTarget })
   }
 
   #replicate(replica: ReplicaKey, progress: Progress): void {
@@ -306,9 +306,9 @@ export class Leader implements RoleBehavior {
 
   #handleAppendReply(progress: Progress, message: MessageOf<'appendReply'>): void {
     // Stale response from before the replica lost entries.
-    if (message.recoveries < progress.recoveries) return
-    const hasLostEntries = message.recoveries > progress.recoveries
-    progress.recoveries = message.recoveries
+    if (message.recoveryEpoch < progress.recoveryEpoch) return
+    const hasLostEntries = message.recoveryEpoch > progress.recoveryEpoch
+    progress.recoveryEpoch = message.recoveryEpoch
     progress.isRecovering = message.isRecovering
     const { rejected } = message
     const { log } = this.#replica

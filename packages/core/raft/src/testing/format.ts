@@ -34,8 +34,8 @@ export function formatEvent(event: RaftEvent): string {
   }
 }
 
-function recoveryOf({ recoverTo }: MessageOf<'heartbeat'>): string {
-  return recoverTo === undefined ? '' : ` recover to ${recoverTo.index}`
+function recoveryOf({ recoveryTarget }: MessageOf<'heartbeat'>): string {
+  return recoveryTarget === undefined ? '' : ` recover to ${recoveryTarget.index}`
 }
 
 function detailOf(message: Message): string {

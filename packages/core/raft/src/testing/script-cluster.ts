@@ -121,7 +121,7 @@ export class ScriptCluster {
       snapshot: undefined,
       entries: [entry],
       isRecovering: false,
-      recoveries: 0,
+      recoveryEpoch: 0,
     }
     const overrides = Object.fromEntries(
       limits.map((limit) => [limit.split('=')[0], Number(limit.split('=')[1])]),
@@ -161,8 +161,8 @@ export class ScriptCluster {
     const lost = Number(options.find((option) => option.startsWith('lose='))?.slice(5) ?? 0)
     const entries = node.stored.entries.slice(0, node.stored.entries.length - lost)
     const isRecovering = options.includes('recovering')
-    const recoveries = node.stored.recoveries + (isRecovering ? 1 : 0)
-    node.restart(this.#nowMs, { entries, isRecovering, recoveries })
+    const recoveryEpoch = node.stored.recoveryEpoch + (isRecovering ? 1 : 0)
+    node.restart(this.#nowMs, { entries, isRecovering, recoveryEpoch })
   }
 
   #advance(ms: number): void {
@@ -260,5 +260,5 @@ function matchesRoute(message: Message, route = '*->*', type?: string): boolean 
 
 function emptyState(): StoredState {
   const hardState = { term: 0n, vote: undefined }
-  return { hardState, snapshot: undefined, entries: [], isRecovering: false, recoveries: 0 }
+  return { hardState, snapshot: undefined, entries: [], isRecovering: false, recoveryEpoch: 0 }
 }

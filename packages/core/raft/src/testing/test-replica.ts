@@ -24,7 +24,7 @@ export interface TestReplicaOptions {
   /** The snapshot preceding the log. Defaults to one at index 0 that holds `voters`. */
   readonly snapshot?: Snapshot
   readonly isRecovering?: boolean
-  readonly recoveries?: number
+  readonly recoveryEpoch?: number
   readonly seed?: number
   readonly limits?: Partial<RaftLimits>
   readonly trailingEntries?: number
@@ -218,8 +218,8 @@ export function ofType<T extends MessageType>(
   return messages.filter((message): message is MessageOf<T> => message.type === type)
 }
 
-export function appendAccepted(matchIndex: bigint, recoveries = 0): MessageBody {
-  return { type: 'appendReply', matchIndex, isRecovering: false, recoveries }
+export function appendAccepted(matchIndex: bigint, recoveryEpoch = 0): MessageBody {
+  return { type: 'appendReply', matchIndex, isRecovering: false, recoveryEpoch }
 }
 
 export function appendRejected(
@@ -228,7 +228,7 @@ export function appendRejected(
   hintTerm: bigint,
 ): MessageBody {
   const rejected = { prevIndex, hintIndex, hintTerm }
-  return { type: 'appendReply', matchIndex: 0n, rejected, isRecovering: false, recoveries: 0 }
+  return { type: 'appendReply', matchIndex: 0n, rejected, isRecovering: false, recoveryEpoch: 0 }
 }
 
 /** An append of entries with the given terms after (prevIndex, prevTerm). */
@@ -266,10 +266,10 @@ function randomFrom(seed: number): Random {
 
 function initialState(options: TestReplicaOptions): StoredState {
   const { voters = ['1', '2', '3'], term = 0n, vote, log = [] } = options
-  const { isRecovering = false, recoveries = isRecovering ? 1 : 0 } = options
+  const { isRecovering = false, recoveryEpoch = isRecovering ? 1 : 0 } = options
   const snapshot = options.snapshot ?? { index: 0n, term: 0n, voters }
   const entries = entriesOf(log, snapshot.index)
-  return { hardState: { term, vote }, snapshot, entries, isRecovering, recoveries }
+  return { hardState: { term, vote }, snapshot, entries, isRecovering, recoveryEpoch }
 }
 
 function applyWrite(stored: StoredState, { hardState, reset, entries }: Persist): StoredState {

@@ -13,8 +13,8 @@ export interface ReplicaExplanation {
   readonly nodeId: number
   readonly state: ReplicaStateName | 'unknown'
   readonly isAvailable: boolean
-  readonly isAdded: boolean
-  readonly isRemoved: boolean
+  readonly isAdding: boolean
+  readonly isRemoving: boolean
   readonly reason: string
 }
 
@@ -61,7 +61,7 @@ const states: Partial<Record<ReplicaState, ReplicaStateName>> = {
 }
 
 export function toPartitionExplanation(response: ExplainPartitionResponse): PartitionExplanation {
-  const { topic, partition, leaderEpoch, partitionEpoch, sentences } = response
+  const { topic, partition, leaderEpoch, partitionEpoch, explanation: sentences } = response
   const { lastElection: election, lastIsrChange: isrChange } = response
   return {
     topic,

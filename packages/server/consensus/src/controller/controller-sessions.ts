@@ -15,7 +15,7 @@ import {
 } from '@naru/metadata'
 import { isError } from '@naru/model'
 import { ConsensusError } from '../errors.ts'
-import type { Frame, Hello } from '../peers/frame.ts'
+import type { Frame, PeerHandshake } from '../peers/frame.ts'
 import type { LinkCloseReason } from '../peers/peer-link.ts'
 
 export interface SessionPorts {
@@ -24,7 +24,7 @@ export interface SessionPorts {
   /** Queues a frame to be sent with the next message to the node. */
   readonly piggyback: (nodeId: number, frame: Frame) => void
   /** Connects to the node's address to identify the process listening there. */
-  readonly probe: (nodeId: number) => Promise<Hello | LinkCloseReason>
+  readonly probe: (nodeId: number) => Promise<PeerHandshake | LinkCloseReason>
   /** Delivers a heartbeat response to the broker in this process. */
   readonly respondLocally: (state: SessionState) => void
 }
@@ -63,13 +63,13 @@ export class ControllerSessions {
     this.#processOutputs()
   }
 
-  onPeerConnected({ nodeId, incarnationId }: Hello): void {
-    this.#liveness.onHello(nodeId, incarnationId, this.#nowMs)
+  onPeerConnected({ nodeId, incarnationId }: PeerHandshake): void {
+    this.#liveness.onHandshake(nodeId, incarnationId, this.#nowMs)
     this.#processOutputs()
   }
 
-  onPeerDisconnected({ nodeId, incarnationId }: Hello, end: LinkCloseReason): void {
-    if (end === 'goodbye') this.#liveness.onGoodbye(nodeId, incarnationId)
+  onPeerDisconnected({ nodeId, incarnationId }: PeerHandshake, end: LinkCloseReason): void {
+    if (end === 'shutdown') this.#liveness.onShutdownNotice(nodeId, incarnationId)
     // A network failure does not imply that the process has exited.
     else if (end !== 'lost') this.#liveness.onStreamClosed(nodeId, incarnationId, this.#nowMs)
     this.#processOutputs()
@@ -112,8 +112,8 @@ export class ControllerSessions {
     else {
       // Routine responses are piggybacked on the next Raft heartbeat, which halves the message
       // count of an idle cluster.
-      const { isFenced, mayStop, isStale } = output.response
-      const send = isFenced || mayStop || isStale ? post : piggyback
+      const { isFenced, shouldShutDown, isStale } = output.response
+      const send = isFenced || shouldShutDown || isStale ? post : piggyback
       send(output.nodeId, { session: output.response })
     }
   }

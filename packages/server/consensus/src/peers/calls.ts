@@ -1,6 +1,6 @@
 /** Inter-broker RPCs with deadlines, multiplexed over the peer links. */
 import { type Clock, DecodeError, type Timer } from '@naru/base'
-import type { Call, CallOutcome, Frame, Hello } from './frame.ts'
+import type { Call, CallOutcome, Frame, PeerHandshake } from './frame.ts'
 import type { PeerLink } from './peer-link.ts'
 
 /** Limits on in-flight calls: outgoing in total, incoming per peer. */
@@ -12,7 +12,11 @@ export interface CallsOptions {
   readonly post: (nodeId: number, frame: Frame) => void
   /** Sends the response to a call received on `link`. */
   readonly reply: (link: PeerLink, frame: Frame) => void
-  readonly handleCall: (operation: string, payload: Buffer, from: Hello) => Promise<CallOutcome>
+  readonly handleCall: (
+    operation: string,
+    payload: Buffer,
+    from: PeerHandshake,
+  ) => Promise<CallOutcome>
 }
 
 interface PendingCall {
@@ -50,7 +54,7 @@ export class Calls {
   }
 
   /** Handles the calls and results in a received frame. */
-  handleFrame(peer: Hello, { calls = [], results = [] }: Frame, link: PeerLink): void {
+  handleFrame(peer: PeerHandshake, { calls = [], results = [] }: Frame, link: PeerLink): void {
     for (const result of results) this.#settle(result.id, result)
     for (const call of calls) void this.#serve(peer, call, link)
   }
@@ -61,7 +65,7 @@ export class Calls {
   }
 
   /** Fails the calls in flight to a disconnected peer. */
-  onPeerDisconnected({ nodeId }: Hello): void {
+  onPeerDisconnected({ nodeId }: PeerHandshake): void {
     for (const [id, pending] of this.#pending) {
       if (pending.nodeId === nodeId) this.#settle(id, unknownOutcome)
     }
@@ -71,7 +75,11 @@ export class Calls {
     for (const id of [...this.#pending.keys()]) this.#settle(id, unknownOutcome)
   }
 
-  async #serve(peer: Hello, { id, operation, payload }: Call, link: PeerLink): Promise<void> {
+  async #serve(
+    peer: PeerHandshake,
+    { id, operation, payload }: Call,
+    link: PeerLink,
+  ): Promise<void> {
     const { nodeId } = peer
     const count = this.#incoming.get(nodeId) ?? 0
     if (count >= maxIncoming) {
@@ -84,7 +92,11 @@ export class Calls {
     this.#options.reply(link, { results: [{ id, ...outcome }] })
   }
 
-  async #invokeHandler(peer: Hello, operation: string, payload: Buffer): Promise<CallOutcome> {
+  async #invokeHandler(
+    peer: PeerHandshake,
+    operation: string,
+    payload: Buffer,
+  ): Promise<CallOutcome> {
     try {
       return await this.#options.handleCall(operation, payload, peer)
     } catch (error) {

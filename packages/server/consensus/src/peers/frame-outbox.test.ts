@@ -26,9 +26,9 @@ it('never drops calls or results, even when full', () => {
 it('keeps only the latest state and one address per node', () => {
   const outbox = new FrameOutbox(limits)
   const address = (port: number) => ({ nodeId: 3, host: 'h', port })
-  outbox.add({ isGoodbye: false, addresses: [address(1)] })
-  outbox.add({ isGoodbye: true, addresses: [address(2)] })
-  expect(outbox.take()).toMatchObject({ isGoodbye: true, addresses: [address(2)] })
+  outbox.add({ isShuttingDown: false, addresses: [address(1)] })
+  outbox.add({ isShuttingDown: true, addresses: [address(2)] })
+  expect(outbox.take()).toMatchObject({ isShuttingDown: true, addresses: [address(2)] })
 })
 
 it('splits a backlog of calls and results into bounded frames, in order', () => {

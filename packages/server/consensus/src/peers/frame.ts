@@ -8,7 +8,7 @@ import type { Message } from '@naru/raft'
 import { raftFromWire, raftToWire } from './raft-wire.ts'
 
 /** The first message in each direction of a stream, which identifies the sender. */
-export type Hello = proto.Hello
+export type PeerHandshake = proto.PeerHandshake
 export type Call = proto.Call
 export type NodeAddress = proto.NodeAddress
 
@@ -20,43 +20,51 @@ export type CallOutcome =
   | { readonly index: bigint; readonly failure: CallFailure }
 
 export interface Frame {
-  readonly hello?: Hello
+  readonly handshake?: PeerHandshake
   readonly raft?: readonly Message[]
   readonly heartbeat?: SessionHeartbeat
   readonly session?: SessionState
   readonly calls?: readonly Call[]
   readonly results?: readonly (CallOutcome & { readonly id: number })[]
-  readonly isGoodbye?: boolean
+  readonly isShuttingDown?: boolean
   /** Addresses of the nodes referenced by the messages. */
   readonly addresses?: readonly NodeAddress[]
 }
 
 export function frameToWire(frame: Frame): proto.Frame {
-  const { hello, raft = [], heartbeat, session, calls = [], results = [], isGoodbye } = frame
+  const {
+    handshake,
+    raft = [],
+    heartbeat,
+    session,
+    calls = [],
+    results = [],
+    isShuttingDown,
+  } = frame
   const { addresses = [] } = frame
   return {
-    ...(hello && { hello }),
+    ...(handshake && { handshake }),
     raft: raft.map(raftToWire),
     ...(heartbeat && { heartbeat: heartbeatToWire(heartbeat) }),
     ...(session && { session: sessionToWire(session) }),
     calls,
     results: results.map(({ index, ...result }) => ({ ...result, metadataIndex: `${index}` })),
-    ...(isGoodbye === true ? { goodbye: {} } : {}),
+    ...(isShuttingDown === true ? { shutdown: {} } : {}),
     addresses,
   }
 }
 
 /** Throws DecodeError if the frame is malformed. */
 export function frameFromWire(wire: proto.Frame): Frame {
-  const { hello, heartbeat, session } = wire
+  const { handshake, heartbeat, session } = wire
   return {
-    ...(hello && { hello }),
+    ...(handshake && { handshake }),
     raft: wire.raft.map(raftFromWire),
     ...(heartbeat && { heartbeat: heartbeatFromWire(heartbeat) }),
     ...(session && { session: sessionFromWire(session) }),
     calls: wire.calls,
     results: wire.results.map(resultFromWire),
-    isGoodbye: wire.goodbye != null,
+    isShuttingDown: wire.shutdown != null,
     addresses: wire.addresses,
   }
 }
@@ -98,7 +106,7 @@ function sessionFromWire(wire: proto.SessionState): SessionState {
   return {
     brokerEpoch: BigInt(wire.brokerEpoch),
     isFenced: wire.isFenced,
-    mayStop: wire.mayStop,
+    shouldShutDown: wire.shouldShutDown,
     sequence: BigInt(wire.sequence),
     isStale: wire.isStale,
   }

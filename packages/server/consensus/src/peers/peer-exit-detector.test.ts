@@ -2,11 +2,11 @@
 
 import { SimulatedClock } from '@naru/fakes'
 import { beforeEach, expect, it } from 'vitest'
-import type { Hello } from '../../../../server/consensus/src/peers/frame.ts'
+import type { PeerHandshake } from '../../../../server/consensus/src/peers/frame.ts'
 import { PeerExitDetector } from '../../../../server/consensus/src/peers/peer-exit-detector.ts'
 import type { LinkCloseReason } from '../../../../server/consensus/src/peers/peer-link.ts'
 
-const peer: Hello = {
+const peer: PeerHandshake = {
   clusterId: 'c',
   nodeId: 2,
   directoryId: 'd',
@@ -19,7 +19,7 @@ const peer: Hello = {
 let clock: SimulatedClock
 let deathCount: number
 let watch: PeerExitDetector
-let responses: (Hello | LinkCloseReason)[]
+let responses: (PeerHandshake | LinkCloseReason)[]
 
 beforeEach(() => {
   clock = new SimulatedClock()
@@ -36,7 +36,7 @@ beforeEach(() => {
 
 async function deathsAfterClose(
   end: LinkCloseReason,
-  ...probeResults: (Hello | LinkCloseReason)[]
+  ...probeResults: (PeerHandshake | LinkCloseReason)[]
 ): Promise<number> {
   responses.push(...probeResults)
   watch.onPeerDisconnected(peer, end)
@@ -45,7 +45,7 @@ async function deathsAfterClose(
 }
 
 it('reports a peer dead after its shutdown notice', async () => {
-  expect(await deathsAfterClose('goodbye')).toBe(1)
+  expect(await deathsAfterClose('shutdown')).toBe(1)
 })
 
 it('does not report a peer whose stream broke or whose probe timed out', async () => {

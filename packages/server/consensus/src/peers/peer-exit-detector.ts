@@ -4,7 +4,7 @@
  * A network failure or timeout proves nothing.
  */
 import type { Clock } from '@naru/base'
-import type { Hello } from './frame.ts'
+import type { PeerHandshake } from './frame.ts'
 import type { LinkCloseReason } from './peer-link.ts'
 
 /**
@@ -15,8 +15,8 @@ const probeDelaysMs = [5, 15] as const
 export interface PeerExitDetectorOptions {
   readonly clock: Clock
   /** Identifies the process now listening at the peer's address. */
-  readonly handshake: (peer: Hello) => Promise<Hello | LinkCloseReason>
-  readonly onExit: (peer: Hello) => void
+  readonly handshake: (peer: PeerHandshake) => Promise<PeerHandshake | LinkCloseReason>
+  readonly onExit: (peer: PeerHandshake) => void
 }
 
 export class PeerExitDetector {
@@ -27,12 +27,12 @@ export class PeerExitDetector {
   }
 
   /** Called when the last stream to the peer process closes. */
-  onPeerDisconnected(peer: Hello, reason: LinkCloseReason): void {
-    if (reason === 'goodbye') this.#options.onExit(peer)
+  onPeerDisconnected(peer: PeerHandshake, reason: LinkCloseReason): void {
+    if (reason === 'shutdown') this.#options.onExit(peer)
     else if (reason !== 'lost') this.#probe(peer, 0)
   }
 
-  #probe(peer: Hello, attempt: number): void {
+  #probe(peer: PeerHandshake, attempt: number): void {
     const { clock, handshake, onExit } = this.#options
     const delayMs = probeDelaysMs[attempt]
     if (delayMs === undefined) {

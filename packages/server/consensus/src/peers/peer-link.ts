@@ -1,5 +1,5 @@
 /**
- * One stream to another broker. After a Hello handshake, the messages of each event-loop tick are
+ * One stream to another broker. After the handshake, the messages of each event-loop tick are
  * sent as one frame.
  */
 import {
@@ -10,10 +10,10 @@ import {
   type Timer,
 } from '@naru/base'
 import type { Frame as WireFrame } from '@naru/proto/internal'
-import { type Frame, frameFromWire, frameToWire, type Hello } from './frame.ts'
+import { type Frame, frameFromWire, frameToWire, type PeerHandshake } from './frame.ts'
 import { FrameOutbox } from './frame-outbox.ts'
 
-/** A peer that sends no Hello within this time is considered down. */
+/** A peer that sends no handshake within this time is considered down. */
 const handshakeTimeoutMs = 2_000
 /**
  * The link is reset if the peer is unresponsive for this long. TCP alone would retry for 15
@@ -23,11 +23,11 @@ const responseTimeoutMs = 5_000
 /** A frame that reaches this size is flushed before the end of the tick. */
 const frameBytes = 4 << 20
 
-export type LinkCloseReason = StreamClose | 'goodbye'
+export type LinkCloseReason = StreamClose | 'shutdown'
 
 export interface LinkEvents {
-  /** Called with the peer's Hello. Return false to reject the peer. */
-  hello(link: PeerLink, hello: Hello): boolean
+  /** Called with the peer's handshake. Return false to reject the peer. */
+  handshake(link: PeerLink, handshake: PeerHandshake): boolean
   frame(link: PeerLink, frame: Frame): void
   close(link: PeerLink, reason: LinkCloseReason): void
 }
@@ -35,21 +35,21 @@ export interface LinkEvents {
 export interface LinkOptions {
   readonly stream: MessageStream
   readonly clock: Clock
-  readonly self: () => Hello
-  /** Whether this side opened the stream and therefore sends its Hello first. */
+  readonly self: () => PeerHandshake
+  /** Whether this side opened the stream and therefore sends its handshake first. */
   readonly isInitiator: boolean
   readonly events: LinkEvents
 }
 
 export class PeerLink {
   readonly #options: LinkOptions
-  #peer: Hello | undefined
+  #peer: PeerHandshake | undefined
   readonly #outbox = new FrameOutbox({ items: 4_096, bytes: 4 * frameBytes })
   #isScheduled = false
   #isBlocked = false
   #isStreamClosed = false
   #isRetired = false
-  #receivedGoodbye = false
+  #receivedShutdownNotice = false
   /** Time of the first send since the peer's last message. Shared by all links to that process. */
   #awaitingResponse: { sinceMs: number | undefined } = { sinceMs: undefined }
   readonly #handshakeTimer: Timer
@@ -66,11 +66,11 @@ export class PeerLink {
       },
       close: (reason) => this.#close(reason),
     })
-    if (isInitiator) stream.send(frameToWire({ hello: self() }))
+    if (isInitiator) stream.send(frameToWire({ handshake: self() }))
   }
 
   /** Undefined until the handshake completes. */
-  get peer(): Hello | undefined {
+  get peer(): PeerHandshake | undefined {
     return this.#peer
   }
 
@@ -118,7 +118,7 @@ export class PeerLink {
   /** Closes the link gracefully, so that the peer does not see a failure. */
   end(): void {
     if (this.isClosed) return
-    this.#outbox.add({ isGoodbye: true })
+    this.#outbox.add({ isShuttingDown: true })
     this.#isBlocked = false
     this.#flush()
     this.#options.stream.end()
@@ -162,8 +162,8 @@ export class PeerLink {
     this.#awaitingResponse.sinceMs = undefined
     try {
       const frame = frameFromWire(message as WireFrame)
-      if (this.#peer === undefined && !this.#handleHello(frame.hello)) return
-      if (frame.isGoodbye === true) this.#receivedGoodbye = true
+      if (this.#peer === undefined && !this.#handleHandshake(frame.handshake)) return
+      if (frame.isShuttingDown === true) this.#receivedShutdownNotice = true
       this.#options.events.frame(this, frame)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
@@ -171,15 +171,15 @@ export class PeerLink {
     }
   }
 
-  #handleHello(hello: Hello | undefined): boolean {
+  #handleHandshake(handshake: PeerHandshake | undefined): boolean {
     const { stream, self, isInitiator, events } = this.#options
-    if (hello === undefined)
-      throw new DecodeError('The first frame of a peer stream must contain a Hello')
+    if (handshake === undefined)
+      throw new DecodeError('The first frame of a peer stream must contain a handshake')
     // Sent even if the peer is then rejected, so that it learns this node's identity.
-    if (!isInitiator) stream.send(frameToWire({ hello: self() }))
+    if (!isInitiator) stream.send(frameToWire({ handshake: self() }))
     this.#handshakeTimer.cancel()
-    this.#peer = hello
-    if (!events.hello(this, hello)) {
+    this.#peer = handshake
+    if (!events.handshake(this, handshake)) {
       // A rejected peer counts as never connected.
       this.#peer = undefined
       stream.end()
@@ -192,6 +192,6 @@ export class PeerLink {
   #close(reason: StreamClose): void {
     this.#isStreamClosed = true
     this.#handshakeTimer.cancel()
-    this.#options.events.close(this, this.#receivedGoodbye ? 'goodbye' : reason)
+    this.#options.events.close(this, this.#receivedShutdownNotice ? 'shutdown' : reason)
   }
 }

@@ -2,7 +2,7 @@
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/fakes'
 import { expect, it } from 'vitest'
-import type { Frame, Hello } from '../../../../server/consensus/src/peers/frame.ts'
+import type { Frame, PeerHandshake } from '../../../../server/consensus/src/peers/frame.ts'
 import { Peers } from '../../../../server/consensus/src/peers/peers.ts'
 
 const address = (nodeId: number) => ({ host: `n${nodeId}`, port: 1 })
@@ -11,10 +11,10 @@ async function startPeers(
   hosts: SimulatedNetwork,
   nodeId: number,
   received: Frame[],
-  down: (peer: Hello) => void = () => {},
+  down: (peer: PeerHandshake) => void = () => {},
 ) {
   const { process, network } = hosts.start(`n${nodeId}`)
-  const self: Hello = {
+  const self: PeerHandshake = {
     clusterId: '',
     nodeId,
     directoryId: 'd',
@@ -29,7 +29,12 @@ async function startPeers(
     self: () => self,
     addressOf: address,
   })
-  peers.handle({ hello() {}, undelivered() {}, frame: (_, frame) => received.push(frame), down })
+  peers.handle({
+    handshake() {},
+    undelivered() {},
+    frame: (_, frame) => received.push(frame),
+    down,
+  })
   await peers.listen(address(nodeId))
   return peers
 }
@@ -52,7 +57,7 @@ it('responds on the link that it receives from, not on a newer half-open link', 
     receivedBy1.length = 0
     receivedBy2.length = 0
     broker2.post(1, {
-      isGoodbye: false,
+      isShuttingDown: false,
       calls: [{ id: 1, operation: 'a', payload: Buffer.alloc(0) }],
     })
     await clock.drive(clock.sleep(100))
@@ -86,7 +91,7 @@ it('reconnects when the existing link is unresponsive', async () => {
 it('does not monitor itself when its own address is a bootstrap server', async () => {
   const clock = new SimulatedClock()
   const hosts = new SimulatedNetwork(clock, new SeededRandom(1))
-  const downPeers: Hello[] = []
+  const downPeers: PeerHandshake[] = []
   const broker1 = await startPeers(hosts, 1, [], (peer) => downPeers.push(peer))
   await clock.drive(broker1.handshake(address(1)))
   await clock.drive(clock.sleep(1_000))

@@ -10,7 +10,13 @@ import { Peers } from './peers.ts'
 const payload = Buffer.from('request')
 const timeoutMs = 30_000
 const sessionFrame: Frame = {
-  session: { brokerEpoch: 1n, isFenced: false, mayStop: false, isStale: false, sequence: 1n },
+  session: {
+    brokerEpoch: 1n,
+    isFenced: false,
+    shouldShutDown: false,
+    isStale: false,
+    sequence: 1n,
+  },
 }
 const addresses = new Map<number, Address>([
   [1, { host: 'a', port: 9_291 }],
@@ -47,7 +53,7 @@ async function startNode(nodeId: number) {
   })
   const events: (LinkCloseReason | 'frame')[] = []
   peers.handle({
-    hello() {},
+    handshake() {},
     frame: (peer, frame, link) => {
       events.push('frame')
       calls.handleFrame(peer, frame, link)

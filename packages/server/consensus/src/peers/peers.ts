@@ -10,7 +10,7 @@ import type {
   MessageServer,
   MessageStream,
 } from '@naru/base'
-import type { Frame, Hello } from './frame.ts'
+import type { Frame, PeerHandshake } from './frame.ts'
 import { FrameOutbox } from './frame-outbox.ts'
 import { type LinkCloseReason, PeerLink } from './peer-link.ts'
 
@@ -21,17 +21,17 @@ export interface PeersOptions {
   /** Accepts replication streams from partition followers. If omitted, they are reset. */
   readonly acceptReplication?: (stream: MessageStream) => void
   /** This node's handshake message. */
-  readonly self: () => Hello
+  readonly self: () => PeerHandshake
   /** A known address of the node. `attempt` is the number of failed connection attempts. */
   addressOf(nodeId: number, attempt: number): Address | undefined
 }
 
 export interface PeersEvents {
   /** A peer completed the handshake. */
-  hello(peer: Hello): void
-  frame(peer: Hello, frame: Frame, link: PeerLink): void
+  handshake(peer: PeerHandshake): void
+  frame(peer: PeerHandshake, frame: Frame, link: PeerLink): void
   /** The last link to a peer process closed. */
-  down(peer: Hello, reason: LinkCloseReason): void
+  down(peer: PeerHandshake, reason: LinkCloseReason): void
   /** The frame was dropped without being sent. */
   undelivered(frame: Frame): void
 }
@@ -50,11 +50,11 @@ interface DialState {
 
 export class Peers implements AsyncDisposable {
   readonly #options: PeersOptions
-  #events: PeersEvents = { hello() {}, frame() {}, down() {}, undelivered() {} }
+  #events: PeersEvents = { handshake() {}, frame() {}, down() {}, undelivered() {} }
   /** All open links, including those still in the handshake, ordered by last receive time. */
   readonly #links = new Set<PeerLink>()
   readonly #dialing = new Map<number, DialState>()
-  readonly #attempts = new Map<PeerLink, (outcome: Hello | LinkCloseReason) => void>()
+  readonly #attempts = new Map<PeerLink, (outcome: PeerHandshake | LinkCloseReason) => void>()
   #server: MessageServer | undefined
   #isStopped = false
 
@@ -99,8 +99,8 @@ export class Peers implements AsyncDisposable {
     this.#linkTo(nodeId)?.piggyback(frame)
   }
 
-  /** Opens a new link and resolves with the peer's Hello or the close reason. Never rejects. */
-  handshake(address: Address): Promise<Hello | LinkCloseReason> {
+  /** Opens a new link and resolves with the peer's handshake or the close reason. Never rejects. */
+  handshake(address: Address): Promise<PeerHandshake | LinkCloseReason> {
     if (this.#isStopped) return Promise.resolve('lost')
     const link = this.#addLink(this.#options.network.open(address, 'peer'), true)
     return new Promise((resolve) => this.#attempts.set(link, resolve))
@@ -120,7 +120,7 @@ export class Peers implements AsyncDisposable {
       self,
       isInitiator,
       events: {
-        hello: (_, hello) => this.#handleHello(link, hello),
+        handshake: (_, handshake) => this.#handleHandshake(link, handshake),
         frame: (_, frame) => {
           if (link.peer === undefined || this.#isOrphaned(link)) return
           this.#markActive(link)
@@ -174,27 +174,30 @@ export class Peers implements AsyncDisposable {
     if (frame !== undefined) this.#events.undelivered(frame)
   }
 
-  #handleHello(link: PeerLink, hello: Hello): boolean {
+  #handleHandshake(link: PeerLink, handshake: PeerHandshake): boolean {
     // The node has connected to itself.
-    if (hello.incarnationId === this.#options.self().incarnationId) return false
-    const problem = this.#validatePeer(hello)
+    if (handshake.incarnationId === this.#options.self().incarnationId) return false
+    const problem = this.#validatePeer(handshake)
     if (problem !== undefined) {
-      this.#options.logger.error(problem, { peer: hello.nodeId, at: `${hello.host}:${hello.port}` })
+      this.#options.logger.error(problem, {
+        peer: handshake.nodeId,
+        at: `${handshake.host}:${handshake.port}`,
+      })
       return false
     }
-    if (this.#attempts.has(link)) this.#retireOlder(link, hello)
+    if (this.#attempts.has(link)) this.#retireOlder(link, handshake)
     const other = this.#otherLink(link)
     if (other !== undefined) link.shareLiveness(other)
-    this.#settle(link, hello)
-    const pending = this.#dialing.get(hello.nodeId)?.pending.take()
-    this.#dialing.delete(hello.nodeId)
-    this.#events.hello(hello)
+    this.#settle(link, handshake)
+    const pending = this.#dialing.get(handshake.nodeId)?.pending.take()
+    this.#dialing.delete(handshake.nodeId)
+    this.#events.handshake(handshake)
     if (pending !== undefined) link.post(pending)
     return true
   }
 
   /** Closes older, redundant links to the same process. */
-  #retireOlder(link: PeerLink, { incarnationId }: Hello): void {
+  #retireOlder(link: PeerLink, { incarnationId }: PeerHandshake): void {
     for (const other of this.#links) {
       if (other !== link && other.isInitiator && other.peer?.incarnationId === incarnationId) {
         other.retire()
@@ -219,11 +222,11 @@ export class Peers implements AsyncDisposable {
     return newest
   }
 
-  #validatePeer(hello: Hello): string | undefined {
+  #validatePeer(handshake: PeerHandshake): string | undefined {
     const { clusterId, nodeId } = this.#options.self()
-    if (hello.nodeId === nodeId) return 'peer-with-own-id'
+    if (handshake.nodeId === nodeId) return 'peer-with-own-id'
     const isOtherCluster =
-      clusterId !== '' && hello.clusterId !== '' && clusterId !== hello.clusterId
+      clusterId !== '' && handshake.clusterId !== '' && clusterId !== handshake.clusterId
     return isOtherCluster ? 'peer-of-another-cluster' : undefined
   }
 
@@ -246,7 +249,7 @@ export class Peers implements AsyncDisposable {
     return link.isRetired && this.#otherLink(link) === undefined
   }
 
-  #settle(link: PeerLink, outcome: Hello | LinkCloseReason): void {
+  #settle(link: PeerLink, outcome: PeerHandshake | LinkCloseReason): void {
     this.#attempts.get(link)?.(outcome)
     this.#attempts.delete(link)
   }

@@ -37,7 +37,7 @@ async function twoNodes() {
       events: {
         call: () => new Promise((resolve) => inFlight.push(resolve)),
         frame() {},
-        hello() {},
+        handshake() {},
         down() {},
         gone() {},
       },

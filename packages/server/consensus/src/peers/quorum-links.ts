@@ -4,7 +4,7 @@ import type { ReplicaKey } from '@naru/raft'
 import type { QuorumSettings } from '../quorum/quorum-settings.ts'
 import { nodeOf, replicaKey } from '../quorum/replica-key.ts'
 import { Calls } from './calls.ts'
-import type { CallOutcome, Frame, Hello, NodeAddress } from './frame.ts'
+import type { CallOutcome, Frame, NodeAddress, PeerHandshake } from './frame.ts'
 import { LeaderDiscovery } from './leader-discovery.ts'
 import { PeerExitDetector } from './peer-exit-detector.ts'
 import type { LinkCloseReason } from './peer-link.ts'
@@ -16,8 +16,8 @@ export interface QuorumLinksOptions {
   readonly network: MessageNetwork
   readonly clock: Clock
   readonly logger: Logger
-  /** The Hello of this node, without its address. */
-  readonly self: () => Omit<Hello, 'host' | 'port'>
+  /** The handshake of this node, without its address. */
+  readonly self: () => Omit<PeerHandshake, 'host' | 'port'>
   /** The node's address according to its broker registration. */
   readonly registeredAddress: (nodeId: number) => Address | undefined
   readonly hasLeader: () => boolean
@@ -28,13 +28,13 @@ export interface QuorumLinksOptions {
 
 export interface LinksEvents {
   /** Handles a request from a peer. */
-  call(operation: string, payload: Buffer, from: Hello): Promise<CallOutcome>
-  frame(peer: Hello, frame: Frame): void
+  call(operation: string, payload: Buffer, from: PeerHandshake): Promise<CallOutcome>
+  frame(peer: PeerHandshake, frame: Frame): void
   /** A peer completed the handshake. */
-  hello(peer: Hello): void
-  down(peer: Hello, reason: LinkCloseReason): void
+  handshake(peer: PeerHandshake): void
+  down(peer: PeerHandshake, reason: LinkCloseReason): void
   /** A peer process has definitely exited. */
-  gone(peer: Hello): void
+  gone(peer: PeerHandshake): void
 }
 
 export class QuorumLinks implements AsyncDisposable {
@@ -45,8 +45,8 @@ export class QuorumLinks implements AsyncDisposable {
   readonly #peers: Peers
   readonly #exitDetector: PeerExitDetector
   readonly #discovery: LeaderDiscovery
-  /** The latest Hello from each node. */
-  readonly #hellos = new Map<number, Hello>()
+  /** The latest handshake from each node. */
+  readonly #handshakes = new Map<number, PeerHandshake>()
   /** Node addresses reported by third parties. */
   readonly #hints = new Map<number, Address>()
   #advertised: Address
@@ -81,7 +81,7 @@ export class QuorumLinks implements AsyncDisposable {
       contactSeeds: () => this.#contactSeeds(),
     })
     this.#peers.handle({
-      hello: (peer) => this.#handleHello(peer),
+      handshake: (peer) => this.#handleHandshake(peer),
       frame: (peer, frame, link) => {
         for (const { nodeId, ...address } of frame.addresses ?? [])
           this.addAddressHint(nodeId, address)
@@ -128,9 +128,9 @@ export class QuorumLinks implements AsyncDisposable {
   }
 
   /**
-   * Opens a new link to the node and resolves with its Hello or the close reason. Never rejects.
+   * Opens a new link and resolves with the node's handshake or the close reason. Never rejects.
    */
-  handshake(nodeId: number): Promise<Hello | LinkCloseReason> {
+  handshake(nodeId: number): Promise<PeerHandshake | LinkCloseReason> {
     const address = this.#addressOf(nodeId)
     return address === undefined ? Promise.resolve('lost') : this.#peers.handshake(address)
   }
@@ -152,7 +152,7 @@ export class QuorumLinks implements AsyncDisposable {
     const override = settings.peerAddresses.get(nodeId)
     if (override !== undefined) return override
     const candidates = [
-      this.#hellos.get(nodeId),
+      this.#handshakes.get(nodeId),
       this.#hints.get(nodeId),
       registeredAddress(nodeId),
       settings.voters.get(nodeId),
@@ -166,14 +166,14 @@ export class QuorumLinks implements AsyncDisposable {
     for (const address of settings.bootstrapServers) void this.#peers.handshake(address)
   }
 
-  #handleHello(peer: Hello): void {
-    this.#hellos.set(peer.nodeId, peer)
+  #handleHandshake(peer: PeerHandshake): void {
+    this.#handshakes.set(peer.nodeId, peer)
     const others = this.contacts.filter((key) => nodeOf(key) !== peer.nodeId)
     this.contacts.splice(0, this.contacts.length, ...others, replicaKey(peer))
-    this.#options.events.hello(peer)
+    this.#options.events.handshake(peer)
   }
 
-  #handleDisconnect(peer: Hello, reason: LinkCloseReason): void {
+  #handleDisconnect(peer: PeerHandshake, reason: LinkCloseReason): void {
     this.calls.onPeerDisconnected(peer)
     this.#exitDetector.onPeerDisconnected(peer, reason)
     this.#options.events.down(peer, reason)

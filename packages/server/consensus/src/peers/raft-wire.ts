@@ -38,11 +38,11 @@ const append: Codec<'append'> = {
 }
 
 const appendReply: Codec<'appendReply'> = {
-  toWire: ({ matchIndex, rejected, isRecovering, recoveries }) => ({
+  toWire: ({ matchIndex, rejected, isRecovering, recoveryEpoch }) => ({
     matchIndex: `${matchIndex}`,
     ...(rejected && { rejected: rejectionToWire(rejected) }),
     isRecovering,
-    recoveries,
+    recoveryEpoch,
   }),
   fromWire(wire) {
     const rejected = wire.rejected
@@ -50,25 +50,28 @@ const appendReply: Codec<'appendReply'> = {
       matchIndex: BigInt(wire.matchIndex),
       ...(rejected && { rejected: rejectionFromWire(rejected) }),
       isRecovering: wire.isRecovering,
-      recoveries: wire.recoveries,
+      recoveryEpoch: wire.recoveryEpoch,
     }
   },
 }
 
 const heartbeat: Codec<'heartbeat'> = {
-  toWire: ({ commitIndex, round, recoverTo }) => ({
+  toWire: ({ commitIndex, round, recoveryTarget }) => ({
     commitIndex: `${commitIndex}`,
     round: `${round}`,
-    ...(recoverTo && {
-      recoverTo: { recoveries: recoverTo.recoveries, index: `${recoverTo.index}` },
+    ...(recoveryTarget && {
+      recoveryTarget: {
+        recoveryEpoch: recoveryTarget.recoveryEpoch,
+        index: `${recoveryTarget.index}`,
+      },
     }),
   }),
   fromWire(wire) {
-    const to = wire.recoverTo
+    const to = wire.recoveryTarget
     return {
       commitIndex: BigInt(wire.commitIndex),
       round: safeInteger(wire.round, 'round'),
-      ...(to && { recoverTo: { recoveries: to.recoveries, index: BigInt(to.index) } }),
+      ...(to && { recoveryTarget: { recoveryEpoch: to.recoveryEpoch, index: BigInt(to.index) } }),
     }
   },
 }

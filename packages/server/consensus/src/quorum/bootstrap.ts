@@ -6,7 +6,7 @@
  */
 import { type Clock, type Logger, max, sleep } from '@naru/base'
 import type { ReplicaKey } from '@naru/raft'
-import type { Hello } from '../peers/frame.ts'
+import type { PeerHandshake } from '../peers/frame.ts'
 import type { LinkCloseReason } from '../peers/peer-link.ts'
 import type { RaftStorage } from '../storage/raft-storage.ts'
 import type { QuorumSettings } from './quorum-settings.ts'
@@ -19,7 +19,7 @@ export interface BootstrapOptions {
   readonly openStorage: () => Promise<RaftStorage>
   /** Called before this node bootstraps a new cluster. Throws to prevent that. */
   readonly beforeNewCluster?: () => void
-  readonly handshake: (nodeId: number) => Promise<Hello | LinkCloseReason>
+  readonly handshake: (nodeId: number) => Promise<PeerHandshake | LinkCloseReason>
   /** Called before the first entry is written. */
   readonly onBootstrap: () => void
   readonly clock: Clock
@@ -66,12 +66,12 @@ async function initialVoters(
   const others = [...voters.keys()].filter((id) => id !== nodeId)
   for (let lastLoggedMs = Number.NEGATIVE_INFINITY; ; ) {
     const responses = await Promise.all(others.map((id) => probeVoter(options, id)))
-    const reachable = responses.filter((hello) => hello !== undefined)
+    const reachable = responses.filter((handshake) => handshake !== undefined)
     if (reachable.some(({ isEmpty }) => !isEmpty)) return undefined
     if (reachable.length === others.length) return [self, ...reachable.map(replicaKey)].sort()
     if (clock.monotonic() - lastLoggedMs >= logIntervalMs) {
       lastLoggedMs = clock.monotonic()
-      const missing = others.filter((id) => !reachable.some((hello) => hello.nodeId === id))
+      const missing = others.filter((id) => !reachable.some((handshake) => handshake.nodeId === id))
       logger.info('quorum-waits-for-nodes', { missing })
     }
     await sleep(clock, retryBackoffMs)
@@ -93,11 +93,11 @@ async function writeInitialVoters(
   })
 }
 
-/** The node's Hello, or undefined if it is unreachable or reports a different ID. */
+/** The node's handshake, or undefined if it is unreachable or reports a different ID. */
 async function probeVoter(
   { handshake, logger }: BootstrapOptions,
   nodeId: number,
-): Promise<Hello | undefined> {
+): Promise<PeerHandshake | undefined> {
   const response = await handshake(nodeId)
   if (typeof response !== 'object') return undefined
   if (response.nodeId === nodeId) return response

@@ -13,7 +13,7 @@ import {
 } from '@naru/base'
 import type { Entry, Message, RaftEvent, RejectionReason, ReplicaKey } from '@naru/raft'
 import { ConsensusError } from '../errors.ts'
-import type { Frame, Hello, NodeAddress } from '../peers/frame.ts'
+import type { Frame, NodeAddress, PeerHandshake } from '../peers/frame.ts'
 import { type LinksEvents, QuorumLinks } from '../peers/quorum-links.ts'
 import type { RaftStorage } from '../storage/raft-storage.ts'
 import { isEmptyLog, maybeBootstrap } from './bootstrap.ts'
@@ -84,7 +84,7 @@ export class QuorumMember implements AsyncDisposable {
     this.links = new QuorumLinks({
       ...options,
       settings: options.quorum,
-      self: () => this.#hello(),
+      self: () => this.#handshake(),
       hasLeader: () => this.leader !== undefined,
       events: {
         call: (operation, payload, from) => events.call(operation, payload, from),
@@ -92,7 +92,7 @@ export class QuorumMember implements AsyncDisposable {
           for (const message of frame.raft ?? []) this.#node?.receive(message)
           events.frame(peer, frame)
         },
-        hello: (peer) => events.hello(peer),
+        handshake: (peer) => events.handshake(peer),
         down: (peer, end) => events.down(peer, end),
         gone: (peer) => this.#node?.onPeerExit(replicaKey(peer)),
       },
@@ -251,7 +251,7 @@ export class QuorumMember implements AsyncDisposable {
     return { addresses: this.links.addressesOf(nodeOf(message.leader)) }
   }
 
-  #hello(): Omit<Hello, 'host' | 'port'> {
+  #handshake(): Omit<PeerHandshake, 'host' | 'port'> {
     const { nodeId, directoryId, incarnationId, clusterId } = this.#options
     const isEmpty = this.#isEmpty && (this.#node?.raft.log.lastIndex ?? 0n) === 0n
     return { clusterId: clusterId(), nodeId, directoryId, incarnationId, isEmpty }

@@ -15,7 +15,7 @@ export interface HardStateRecord {
   /** A lower bound on the last durable log index. */
   readonly flushedIndex: bigint
   /** Number of times this replica has lost acknowledged entries. */
-  readonly recoveries: number
+  readonly recoveryEpoch: number
   /** Whether lost entries are still being recovered. */
   readonly isRecovering: boolean
 }
@@ -23,7 +23,7 @@ export interface HardStateRecord {
 const emptyRecord: HardStateRecord = {
   hardState: { term: 0n, vote: undefined },
   flushedIndex: 0n,
-  recoveries: 0,
+  recoveryEpoch: 0,
   isRecovering: false,
 }
 
@@ -81,13 +81,14 @@ export class HardStateFile implements AsyncDisposable {
 
 function encodeSlot(sequence: bigint, record: HardStateRecord): Buffer {
   const slot = Buffer.alloc(slotBytes)
-  const { hardState, flushedIndex, recoveries, isRecovering } = record
+  const { hardState, flushedIndex, recoveryEpoch, isRecovering } = record
   const text = Buffer.from(
     JSON.stringify({
       term: String(hardState.term),
       vote: hardState.vote ?? null,
       flushedIndex: String(flushedIndex),
-      recoveries,
+      // The key is part of the on-disk format.
+      recoveries: recoveryEpoch,
       isRecovering,
     }),
   )
@@ -108,7 +109,7 @@ function decodeSlot(slot: Buffer): { sequence: bigint; record: HardStateRecord }
   const record = {
     hardState: { term: BigInt(text.term), vote: text.vote ?? undefined },
     flushedIndex: BigInt(text.flushedIndex),
-    recoveries: text.recoveries,
+    recoveryEpoch: text.recoveries,
     isRecovering: text.isRecovering,
   }
   return { sequence: slot.readBigUInt64BE(8), record }

@@ -64,13 +64,13 @@ export class LevelRaftStorage implements RaftStorage {
     this.#hashes = scanned.map(({ hash }) => hash)
     this.#unusable = unusable
     const entries = scanned.map(({ entry }) => entry)
-    const { hardState, recoveries, isRecovering } = parts.hardState.record
+    const { hardState, recoveryEpoch, isRecovering } = parts.hardState.record
     this.stored = {
       hardState,
       snapshot,
       entries: snapshot === undefined ? entries : entriesAfter(snapshot, entries),
       isRecovering,
-      recoveries,
+      recoveryEpoch,
     }
   }
 
@@ -91,8 +91,12 @@ export class LevelRaftStorage implements RaftStorage {
     if (isLogCorrupt || scanned.isCorrupt || hasLostTail) {
       logger.error('metadata-log-corrupt', { directory, usableTo: last })
       // Stored before anything is changed, so that a crash does not hide the loss.
-      const { recoveries } = hardState.record
-      await hardState.write({ recoveries: recoveries + 1, isRecovering: true, flushedIndex: last })
+      const { recoveryEpoch } = hardState.record
+      await hardState.write({
+        recoveryEpoch: recoveryEpoch + 1,
+        isRecovering: true,
+        flushedIndex: last,
+      })
     }
     return new LevelRaftStorage({ level, hardState, snapshots, scanned, ensureSpace })
   }

@@ -9,7 +9,7 @@ export class MemoryDisk {
     snapshot: undefined,
     entries: [],
     isRecovering: false,
-    recoveries: 0,
+    recoveryEpoch: 0,
   }
   /** Newest last. */
   readonly snapshots = new Map<bigint, { snapshot: Snapshot; data: Buffer }>()

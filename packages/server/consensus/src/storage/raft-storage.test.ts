@@ -79,7 +79,7 @@ describe('corruption on disk', () => {
       const log = levelLog(directory)
       flipBit(log, Math.floor(statSync(log).size / 2) + offset)
       const storage = await openLevelStorage(directory)
-      expect(storage.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
+      expect(storage.stored).toMatchObject({ isRecovering: true, recoveryEpoch: 1 })
       expect(storage.stored.hardState).toEqual({ term: 3n, vote: '1/a' })
       const { length } = storage.stored.entries
       expect(length).toBeLessThan(40)
@@ -87,11 +87,11 @@ describe('corruption on disk', () => {
       await storage[Symbol.asyncDispose]()
       // The recovering flag survives restarts until the lost entries are recovered.
       const reopened = await openLevelStorage(directory)
-      expect(reopened.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
+      expect(reopened.stored).toMatchObject({ isRecovering: true, recoveryEpoch: 1 })
       await reopened.markRecovered()
       await reopened[Symbol.asyncDispose]()
       const reopenedTwice = await openLevelStorage(directory)
-      expect(reopenedTwice.stored).toMatchObject({ isRecovering: false, recoveries: 1 })
+      expect(reopenedTwice.stored).toMatchObject({ isRecovering: false, recoveryEpoch: 1 })
       await reopenedTwice[Symbol.asyncDispose]()
     },
   )

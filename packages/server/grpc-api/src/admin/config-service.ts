@@ -62,8 +62,8 @@ function resolveResource(
 const sources: Readonly<Record<NonNullable<ConfigView['source']>, ConfigSource>> = {
   topic: 'CONFIG_SOURCE_TOPIC',
   broker: 'CONFIG_SOURCE_BROKER',
-  allBrokers: 'CONFIG_SOURCE_ALL_BROKERS',
-  brokerFile: 'CONFIG_SOURCE_BROKER_FILE',
+  allBrokers: 'CONFIG_SOURCE_DEFAULT_BROKER',
+  brokerFile: 'CONFIG_SOURCE_STATIC_BROKER',
   default: 'CONFIG_SOURCE_DEFAULT',
 }
 

@@ -4,7 +4,7 @@ import type { Client, PartitionOutcome } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors, type Result } from '@naru/model'
 import type {
-  ElectionKind,
+  ElectionType,
   ElectLeadersRequest,
   MovePartitionRequest,
   MovePartitionResponse,
@@ -23,10 +23,10 @@ export interface ChangePorts {
 
 type DryRunResult = Awaited<ReturnType<ChangePorts['dryRun']['elect']>>
 
-const kinds: Readonly<Record<ElectionKind, 'preferred' | 'unclean'>> = {
-  ELECTION_KIND_UNSPECIFIED: 'preferred',
-  ELECTION_KIND_PREFERRED: 'preferred',
-  ELECTION_KIND_UNCLEAN: 'unclean',
+const kinds: Readonly<Record<ElectionType, 'preferred' | 'unclean'>> = {
+  ELECTION_TYPE_UNSPECIFIED: 'preferred',
+  ELECTION_TYPE_PREFERRED: 'preferred',
+  ELECTION_TYPE_UNCLEAN: 'unclean',
 }
 
 /** Timeout for fetching log end offsets from the brokers. */
@@ -37,7 +37,7 @@ export async function electLeaders(
   request: ElectLeadersRequest,
 ) {
   const kind = kinds[request.kind]
-  if (kind === undefined) return invalidField('kind', `Unknown ElectionKind ${request.kind}`)
+  if (kind === undefined) return invalidField('kind', `Unknown ElectionType ${request.kind}`)
   const selected = selectPartitions(image, request)
   if (isError(selected)) return selected
   const outcomes = request.validateOnly

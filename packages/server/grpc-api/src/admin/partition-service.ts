@@ -92,7 +92,7 @@ function explanationMessage({
       time: timestampOf(isrChange.timestampMs),
       cause: isrChange.cause,
     },
-    sentences,
+    explanation: sentences,
   }
 }
 

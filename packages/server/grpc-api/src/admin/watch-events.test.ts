@@ -112,12 +112,12 @@ const cases: readonly [ClusterEvent, object][] = [
     { partition: topicPartition, isrIds: [], leftIds: [1, 2] },
   ],
   [
-    { type: 'isrGrown', ...topicPartition, isr: [1, 2], nodes: [2], ...change },
+    { type: 'isrExpanded', ...topicPartition, isr: [1, 2], nodes: [2], ...change },
     { partition: topicPartition, isrIds: [1, 2], joinedIds: [2] },
   ],
   [
     { type: 'uncleanElection', ...topicPartition, leader: 1, isManual: true, ...change },
-    { partition: topicPartition, leaderId: 1, commanded: true },
+    { partition: topicPartition, leaderId: 1, isManual: true },
   ],
   [
     { type: 'reassignmentStarted', ...topicPartition, replicas: [1, 4], ...change },

@@ -64,13 +64,13 @@ function detailsOf(event: ClusterEvent): Partial<EventMessage> {
       return {
         isrShrunk: { partition: partitionOf(event), isrIds: event.isr, leftIds: event.nodes },
       }
-    case 'isrGrown':
+    case 'isrExpanded':
       return {
-        isrGrown: { partition: partitionOf(event), isrIds: event.isr, joinedIds: event.nodes },
+        isrExpanded: { partition: partitionOf(event), isrIds: event.isr, joinedIds: event.nodes },
       }
     case 'uncleanElection': {
-      const { leader: leaderId, isManual: commanded } = event
-      return { uncleanElection: { partition: partitionOf(event), leaderId, commanded } }
+      const { leader: leaderId, isManual } = event
+      return { uncleanElection: { partition: partitionOf(event), leaderId, isManual } }
     }
     case 'reassignmentStarted':
       return { reassignmentStarted: { partition: partitionOf(event), replicaIds: event.replicas } }

@@ -15,8 +15,8 @@ type Produced = { records: readonly ProducerRecord[] }
 type Stored = { records: readonly StoredRecord[] }
 
 export type ProduceRequest = With<v1.ProduceRequest, Produced & WriteMessage>
-export type WrittenRecord = With<v1.WrittenRecord, { offset: bigint }>
-export type ProduceResponse = With<v1.ProduceResponse, { records: readonly WrittenRecord[] }>
+export type RecordMetadata = With<v1.RecordMetadata, { offset: bigint }>
+export type ProduceResponse = With<v1.ProduceResponse, { records: readonly RecordMetadata[] }>
 
 export type ProduceStart = With<v1.ProduceStart, WriteMessage & { producerId: bigint | undefined }>
 export type ProduceBatch = With<v1.ProduceBatch, Produced & { id: bigint }>

@@ -31,7 +31,7 @@ export function consume(
     if (start === undefined)
       return invalidField('start', 'The first message of the stream must be start')
     const autoOffsetReset = parsePosition(start.autoOffsetReset, 'start.auto_offset_reset')
-    const isReadCommitted = parseIsolation(start.isolation, 'start.isolation')
+    const isReadCommitted = parseIsolation(start.isolationLevel, 'start.isolation_level')
     const invalid = validateStart(start)
     if (invalid !== undefined) return invalid
     if (isError(autoOffsetReset)) return autoOffsetReset

@@ -36,7 +36,7 @@ export async function fetch(
       `max_wait must be between 0 and ${maxWaitMs} ms, got ${waitMs} ms`,
     )
   }
-  const isReadCommitted = parseIsolation(request.isolation)
+  const isReadCommitted = parseIsolation(request.isolationLevel)
   if (isError(isReadCommitted)) return isReadCommitted
   return client.fetch(
     { topic, partition, offset },

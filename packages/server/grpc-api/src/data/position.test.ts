@@ -25,7 +25,7 @@ it.each([
 })
 
 it('parses known isolation levels and rejects unknown ones', () => {
-  const names = ['ISOLATION_UNSPECIFIED', 'ISOLATION_READ_COMMITTED']
+  const names = ['ISOLATION_LEVEL_UNSPECIFIED', 'ISOLATION_LEVEL_READ_COMMITTED']
   expect(names.map((name) => parseIsolation(name))).toEqual([false, true])
-  expect(parseIsolation(7 as never)).toMatchObject({ details: { field: 'isolation' } })
+  expect(parseIsolation(7 as never)).toMatchObject({ details: { field: 'isolation_level' } })
 })

@@ -1,8 +1,8 @@
-/** Parses `naru.v1.Position` (start offset) and `naru.v1.Isolation` (isolation level). */
+/** Parses `naru.v1.Position` (start offset) and `naru.v1.IsolationLevel` (isolation level). */
 
 import type { Position } from '@naru/client'
 import type { Result } from '@naru/model'
-import type { Isolation, Position as PositionMessage } from '@naru/proto/v1'
+import type { IsolationLevel, Position as PositionMessage } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
 
 /** `field` is the request field that holds the message. An absent position means latest. */
@@ -24,12 +24,12 @@ export function parsePosition(
 }
 
 const isReadCommittedByName: Readonly<Record<string, boolean>> = {
-  ISOLATION_UNSPECIFIED: false,
-  ISOLATION_READ_UNCOMMITTED: false,
-  ISOLATION_READ_COMMITTED: true,
-} satisfies Record<Isolation, boolean>
+  ISOLATION_LEVEL_UNSPECIFIED: false,
+  ISOLATION_LEVEL_READ_UNCOMMITTED: false,
+  ISOLATION_LEVEL_READ_COMMITTED: true,
+} satisfies Record<IsolationLevel, boolean>
 
 /** Returns true for read_committed. */
-export function parseIsolation(name: string, field = 'isolation'): Result<boolean> {
-  return isReadCommittedByName[name] ?? invalidField(field, `Unknown Isolation ${name}`)
+export function parseIsolation(name: string, field = 'isolation_level'): Result<boolean> {
+  return isReadCommittedByName[name] ?? invalidField(field, `Unknown IsolationLevel ${name}`)
 }

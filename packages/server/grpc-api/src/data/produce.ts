@@ -5,7 +5,7 @@ import { type Client, NaruError, partitionForKey } from '@naru/client'
 import { isError, type KafkaError, type Result } from '@naru/model'
 import type { Principal } from '@naru/pipeline'
 import { invalidField } from '../calls/rejection.ts'
-import type { ProduceRequest, ProduceResponse, WrittenRecord } from './codec-types.ts'
+import type { ProduceRequest, ProduceResponse, RecordMetadata } from './codec-types.ts'
 import { KeyedWrite, type RecentKeys } from './idempotency.ts'
 import type { ProducerRecord } from './record-kind.ts'
 import { validateRecords, withTimestamps } from './record-message.ts'
@@ -40,7 +40,7 @@ export async function produce(
     if (keyed === undefined) return producers.with(options).sendBatch(topicPartition, batch)
     return keyed.write(client, topicPartition, withTimestamps(batch, clock.now()), options)
   }
-  const written = new Array<WrittenRecord>(records.length)
+  const written = new Array<RecordMetadata>(records.length)
   const batches = Map.groupBy(records.keys(), (index) =>
     partitionFor(records[index] as ProducerRecord),
   )

@@ -30,7 +30,7 @@ const produceRequest = decoder<types.ProduceRequest>({
 })
 
 const produceResponse = encoder<types.ProduceResponse>({
-  records: repeated(1, encoder<types.WrittenRecord>({ partition: int32(1), offset: int64(2) })),
+  records: repeated(1, encoder<types.RecordMetadata>({ partition: int32(1), offset: int64(2) })),
 })
 
 const produceStart = decoder<types.ProduceStart>({

@@ -2,7 +2,7 @@
 import type { GroupAdmin, OffsetReset } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
-import type { MovedOffset, SeekGroupRequest } from '@naru/proto/v1'
+import type { OffsetReset as OffsetResetMessage, SeekGroupRequest } from '@naru/proto/v1'
 import { lookupTopics } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import { parsePosition } from './position.ts'
@@ -26,7 +26,7 @@ export async function seekGroup(
   return invalidField('topics', `Group ${group} has no committed offsets; specify topics`)
 }
 
-function resetMessage({ topic, partition, before, after }: OffsetReset): MovedOffset {
+function resetMessage({ topic, partition, before, after }: OffsetReset): OffsetResetMessage {
   const offsetBefore = before?.toString()
   return { topic, partition, offsetBefore, offsetAfter: String(after) }
 }

@@ -20,7 +20,7 @@ export async function* tail(
     budget,
   }: { readonly signal: AbortSignal; readonly fetchMaxBytes: number; readonly budget: ReadBudget },
 ): AsyncGenerator<Result<TailResponse>> {
-  const { topic, untilEnd, isolation, nextOffsets } = request
+  const { topic, untilEnd, isolationLevel, nextOffsets } = request
   const from = parsePosition(request.position, 'position')
   let remaining = BigInt(request.limit)
   const topicImage = lookupTopic(image, topic, 'topic')
@@ -30,7 +30,7 @@ export async function* tail(
   if (rejection !== undefined) return yield rejection
   if (remaining < 0n) return yield invalidField('limit', `limit must be >= 0, got ${remaining}`)
   if (isError(from)) return yield from
-  const isReadCommitted = parseIsolation(isolation)
+  const isReadCommitted = parseIsolation(isolationLevel)
   if (isError(isReadCommitted)) return yield isReadCommitted
   const negative = Object.values(nextOffsets).find((offset) => offset.startsWith('-'))
   if (negative !== undefined) {

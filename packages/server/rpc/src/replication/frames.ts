@@ -5,7 +5,7 @@
 
 /** All messages from a broker's follower replicas in one event-loop tick. */
 export interface FollowerFrame {
-  readonly hello: Handshake | undefined
+  readonly handshake: Handshake | undefined
   readonly subscriptions: readonly Subscription[]
   readonly acknowledgements: readonly Acknowledgement[]
   /** Ids of cancelled subscriptions. */
@@ -15,10 +15,10 @@ export interface FollowerFrame {
 
 /** All messages from a broker's leader replicas in one event-loop tick. */
 export interface LeaderFrame {
-  readonly hello: Handshake | undefined
+  readonly handshake: Handshake | undefined
   readonly accepted: readonly Accepted[]
   readonly diverging: readonly Divergence[]
-  readonly refused: readonly Rejection[]
+  readonly rejected: readonly Rejection[]
   readonly batches: readonly Batches[]
   /** Record bytes of the next frame if it is unusually large, else 0. */
   readonly nextFrameBytes: number

@@ -37,7 +37,7 @@ const handshake = fc.record({
 })
 const followerFrames: fc.Arbitrary<OutgoingFollowerFrame> = fc.record(
   {
-    hello: handshake,
+    handshake: handshake,
     subscriptions: listOf(
       fc.record({
         id: int32,
@@ -58,10 +58,10 @@ const followerFrames: fc.Arbitrary<OutgoingFollowerFrame> = fc.record(
 )
 const leaderFrames: fc.Arbitrary<OutgoingLeaderFrame> = fc.record(
   {
-    hello: handshake,
+    handshake: handshake,
     accepted: listOf(fc.record({ id: int32, logStartOffset: int64, highWatermark: int64 })),
     diverging: listOf(fc.record({ id: int32, epoch: int32, endOffset: int64 })),
-    refused: listOf(fc.record({ id: int32, errorCode: int32, logStartOffset: int64 })),
+    rejected: listOf(fc.record({ id: int32, errorCode: int32, logStartOffset: int64 })),
     nextFrameBytes: int32,
     batches: listOf(
       fc.record({ id: int32, logStartOffset: int64, highWatermark: int64, records: listOf(bytes) }),
@@ -85,17 +85,17 @@ function toProtobufjs(value: unknown): unknown {
 }
 
 const emptyFollower = {
-  hello: null,
+  handshake: null,
   subscriptions: [],
   acknowledgements: [],
   cancelled: [],
   credits: [],
 }
 const emptyLeader = {
-  hello: null,
+  handshake: null,
   accepted: [],
   diverging: [],
-  refused: [],
+  rejected: [],
   batches: [],
   nextFrameBytes: 0,
 }
@@ -105,8 +105,8 @@ const complete = (frame: object, empty: object) => ({
 })
 /** Normalizes a decoded frame, with null for an absent message. */
 const received = (frame: object | undefined) => {
-  const { hello = null, ...rest } = frame as { hello?: object }
-  return toProtobufjs({ hello, ...rest })
+  const { handshake = null, ...rest } = frame as { handshake?: object }
+  return toProtobufjs({ handshake, ...rest })
 }
 
 describe('follower frames', () => {
@@ -188,7 +188,7 @@ describe('decoder', () => {
     ]
     for (const field of unknown) {
       const frame = request.decode(wrapped(...field, 0x20, 5, ...field))
-      expect(frame).toEqual({ ...emptyFollower, hello: undefined, cancelled: [5] })
+      expect(frame).toEqual({ ...emptyFollower, handshake: undefined, cancelled: [5] })
     }
   })
 

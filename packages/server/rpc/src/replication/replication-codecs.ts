@@ -84,7 +84,7 @@ const batches = message<OutgoingBatches, Batches>({
 })
 
 const followerFrame = message<OutgoingFollowerFrame, FollowerFrame>({
-  hello: optional(1, handshake),
+  handshake: optional(1, handshake),
   subscriptions: repeated(2, subscription),
   acknowledgements: repeated(3, acknowledgement),
   cancelled: int32s(4),
@@ -92,10 +92,10 @@ const followerFrame = message<OutgoingFollowerFrame, FollowerFrame>({
 })
 
 const leaderFrame = message<OutgoingLeaderFrame, LeaderFrame>({
-  hello: optional(1, handshake),
+  handshake: optional(1, handshake),
   accepted: repeated(2, accepted),
   diverging: repeated(3, divergence),
-  refused: repeated(4, rejection),
+  rejected: repeated(4, rejection),
   batches: repeated(5, batches),
   nextFrameBytes: int32(6),
 })

@@ -4,7 +4,7 @@
  */
 import type { MetadataRuntime } from '@naru/consensus'
 import {
-  type ElectionKind,
+  type ElectionType,
   type LogEnds,
   type PartitionImage,
   type PartitionResult,
@@ -75,7 +75,7 @@ export class PartitionAdmin {
    * Resolves with an outcome per partition, or a top-level error if the controller is unavailable.
    */
   async elect(
-    kind: ElectionKind,
+    kind: ElectionType,
     requested: readonly TopicPartition[] | null,
     remainingMs: () => number,
   ): Promise<Result<PartitionOutcome[]>> {
@@ -181,7 +181,7 @@ export class PartitionAdmin {
     })
   }
 
-  #needingElection(kind: ElectionKind): ResolvedPartition[] {
+  #needingElection(kind: ElectionType): ResolvedPartition[] {
     const needsElection = ({ image }: ResolvedPartition) =>
       kind === 'preferred' ? image.leader !== image.replicas[0] : image.leader === -1
     return [...this.#all()].filter(needsElection)

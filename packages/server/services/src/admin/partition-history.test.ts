@@ -46,15 +46,15 @@ it('does not record an epoch bump with the same leader as an election', () => {
 it('merges a simultaneous ISR shrink and expansion, and keeps only the last change', () => {
   const history = new PartitionHistory()
   const isr = (
-    type: 'isrShrunk' | 'isrGrown',
+    type: 'isrShrunk' | 'isrExpanded',
     nodes: number[],
     eventOrigin = origin,
   ): TimelineEvent => {
     return { type, ...topicPartition(0), isr: [], nodes, ...eventOrigin }
   }
-  history.record([isr('isrShrunk', [1]), isr('isrGrown', [2])])
+  history.record([isr('isrShrunk', [1]), isr('isrExpanded', [2])])
   expect(history.of(topicId, 0).isrChange).toEqual({ left: [1], joined: [2], ...origin })
-  history.record([isr('isrGrown', [3], { timestampMs: 8, cause: 'alterPartition' })])
+  history.record([isr('isrExpanded', [3], { timestampMs: 8, cause: 'alterPartition' })])
   expect(history.of(topicId, 0).isrChange).toMatchObject({ left: [], joined: [3] })
 })
 

@@ -52,7 +52,7 @@ export class PartitionHistory {
       else if (event.type === 'leaderElected') this.#recordElection(event)
       else if (event.type === 'isrShrunk')
         this.#recordIsrChange(event, { left: event.nodes, joined: [] })
-      else if (event.type === 'isrGrown')
+      else if (event.type === 'isrExpanded')
         this.#recordIsrChange(event, { left: [], joined: event.nodes })
     }
     this.#unclean = undefined
@@ -77,7 +77,7 @@ export class PartitionHistory {
     const changes = this.#getOrCreate(event)
     const before = changes.isrChange
     const isSameDecision =
-      type === 'isrGrown' && before?.timestampMs === timestampMs && before.cause === cause
+      type === 'isrExpanded' && before?.timestampMs === timestampMs && before.cause === cause
     changes.isrChange = { left: isSameDecision ? before.left : left, joined, timestampMs, cause }
   }
 

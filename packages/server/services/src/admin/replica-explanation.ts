@@ -19,8 +19,8 @@ export interface ReplicaExplanation {
   readonly state: ReplicaState
   /** Whether its broker and directory are online. */
   readonly isAvailable: boolean
-  readonly isAdded: boolean
-  readonly isRemoved: boolean
+  readonly isAdding: boolean
+  readonly isRemoving: boolean
   /** Human-readable description of the state. */
   readonly reason: string
 }
@@ -32,10 +32,17 @@ export function explainReplica(
 ): ReplicaExplanation {
   const state = stateOf(partition, nodeId)
   const unavailableReason = findUnavailableReason(image.brokers.get(nodeId), partition, nodeId)
-  const isAdded = partition.addingReplicas.includes(nodeId)
-  const isRemoved = partition.removingReplicas.includes(nodeId)
-  const reason = reasonOf(state, { unavailableReason, isAdded, isRemoved })
-  return { nodeId, state, isAvailable: unavailableReason === undefined, isAdded, isRemoved, reason }
+  const isAdding = partition.addingReplicas.includes(nodeId)
+  const isRemoving = partition.removingReplicas.includes(nodeId)
+  const reason = reasonOf(state, { unavailableReason, isAdding, isRemoving })
+  return {
+    nodeId,
+    state,
+    isAvailable: unavailableReason === undefined,
+    isAdding,
+    isRemoving,
+    reason,
+  }
 }
 
 function stateOf(partition: PartitionImage, nodeId: NodeId): ReplicaState {
@@ -75,15 +82,15 @@ function reasonOf(
   state: ReplicaState,
   {
     unavailableReason,
-    isAdded,
-    isRemoved,
-  }: { unavailableReason: string | undefined; isAdded: boolean; isRemoved: boolean },
+    isAdding,
+    isRemoving,
+  }: { unavailableReason: string | undefined; isAdding: boolean; isRemoving: boolean },
 ): string {
   const parts: string[] = [stateDescriptions[state]]
   const isBehind = state !== 'leader' && state !== 'inSync'
   if (unavailableReason !== undefined) parts.push(unavailableReason)
   else if (isBehind) parts.push('it has not caught up with the leader')
-  if (isAdded) parts.push('it is being added')
-  if (isRemoved) parts.push('it will be removed once the added replicas are in sync')
+  if (isAdding) parts.push('it is being added')
+  if (isRemoving) parts.push('it will be removed once the added replicas are in sync')
   return parts.join('; ')
 }

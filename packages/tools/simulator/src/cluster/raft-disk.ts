@@ -32,7 +32,7 @@ export class RaftDisk {
   hardState: HardState = { term: 0n, vote: undefined }
   entries: readonly Entry[] = []
   isRecovering = false
-  recoveries = 0
+  recoveryEpoch = 0
   /** Whether a process has the storage open. */
   isLocked = false
   received = Buffer.alloc(0)
@@ -110,7 +110,7 @@ export class RaftDisk {
       readable = readable.filter(({ index }) => index < corruptIndex)
       for (const { index, term } of this.entries.slice(readable.length)) this.#lost.set(index, term)
       this.isRecovering = true
-      this.recoveries++
+      this.recoveryEpoch++
     }
     const isGap = (readable[0]?.index ?? 0n) > (snapshot?.index ?? 0n) + 1n
     checkInvariant(
@@ -119,8 +119,8 @@ export class RaftDisk {
       () => `log of ${this.key} starts at index ${readable[0]?.index}`,
     )
     this.entries = snapshot === undefined ? readable : entriesAfter(snapshot, readable)
-    const { hardState, entries, isRecovering, recoveries } = this
-    return { hardState, snapshot, entries, isRecovering, recoveries }
+    const { hardState, entries, isRecovering, recoveryEpoch } = this
+    return { hardState, snapshot, entries, isRecovering, recoveryEpoch }
   }
 
   stagesOf({ hardState, reset, entries }: Persist): (() => void)[] {

@@ -77,13 +77,13 @@ it('reports corruption across restarts until recovery completes', async () => {
   machine.crash(false)
   machine.disk.corrupt(3)
   const second = await machine.clock.drive(machine.open())
-  expect(second.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
+  expect(second.stored).toMatchObject({ isRecovering: true, recoveryEpoch: 1 })
   expect(second.stored.entries).toEqual(entries(1, 5, 1))
   const third = await machine.restart()
-  expect(third.stored).toMatchObject({ isRecovering: true, recoveries: 1 })
+  expect(third.stored).toMatchObject({ isRecovering: true, recoveryEpoch: 1 })
   await machine.clock.drive(third.markRecovered())
   const fourth = await machine.restart()
-  expect(fourth.stored).toMatchObject({ isRecovering: false, recoveries: 1 })
+  expect(fourth.stored).toMatchObject({ isRecovering: false, recoveryEpoch: 1 })
 })
 
 it('power loss can undo a compaction', async () => {

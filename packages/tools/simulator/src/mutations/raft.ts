@@ -196,16 +196,16 @@ export const raftMutations: readonly Mutation[] = [
   {
     rule: 'R12: recovery ends only at the index set by the leader',
     file: raft('roles/follower'),
-    from: '    if (min(log.commitIndex, log.durableIndex) < this.#recoverTo) return\n',
+    from: '    if (min(log.commitIndex, log.durableIndex) < this.#recoveryTarget) return\n',
     to: '',
   },
   {
     rule: 'R12: acknowledgements from before a data loss are discarded',
     file: raft('roles/leader'),
-    from: '    if (message.recoveries < progress.recoveries) return\n',
+    from: '    if (message.recoveryEpoch < progress.recoveryEpoch) return\n',
     to: '',
     and: {
-      from: '    const hasLostEntries = message.recoveries > progress.recoveries\n',
+      from: '    const hasLostEntries = message.recoveryEpoch > progress.recoveryEpoch\n',
       to: '    const hasLostEntries = false as boolean\n',
     },
   },

@@ -12,7 +12,7 @@ export class SimulatedDisk {
   /** The prefix hash of each entry, parallel to `entries`. */
   #hashes: number[] = []
   isRecovering = false
-  recoveries = 0
+  recoveryEpoch = 0
   /** Terms of the entries lost to corruption, by index, until recovery completes. */
   readonly #lost = new Map<bigint, bigint>()
   readonly #key: string
@@ -64,12 +64,12 @@ export class SimulatedDisk {
 
   /** Returns the state recovered at startup: the snapshot and the entries that extend it. */
   load() {
-    const { hardState, snapshot, isRecovering, recoveries } = this
+    const { hardState, snapshot, isRecovering, recoveryEpoch } = this
     if (snapshot !== undefined) {
       if (entriesAfter(snapshot, this.entries).length === 0) this.#startAt(snapshot.index)
       else this.compact(snapshot.index)
     }
-    return { hardState, snapshot, entries: [...this.entries], isRecovering, recoveries }
+    return { hardState, snapshot, entries: [...this.entries], isRecovering, recoveryEpoch }
   }
 
   /** Corrupts the last `count` entries, so that the replica restarts in recovery. */
@@ -79,7 +79,7 @@ export class SimulatedDisk {
     for (const { index, term } of this.entries.slice(retained)) this.#lost.set(index, term)
     this.#truncate(retained)
     this.isRecovering = true
-    this.recoveries++
+    this.recoveryEpoch++
   }
 
   markRecovered(): void {
