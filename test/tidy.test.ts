@@ -118,7 +118,7 @@ describe('layers', () => {
         files
           .filter((file) => file.packageName === name)
           .flatMap((file) => importsOf(file.text))
-          .map((target) => target.replace(/^(@[^/]+\/[^/]+)\/.*/, '$1')),
+          .map((target) => target.replace(/^(@[^/]+\/[^/]+|[^@/]+)\/.*/, '$1')),
       )
       return dependencies
         .filter((dependency) => !used.has(dependency))

@@ -1,12 +1,11 @@
 import type { Clock } from '@naru/base'
 import type { Client, GroupListing } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
-import { isError, kafkaErrorByCode } from '@naru/model'
-import type { DeleteGroupOffsetsRequest } from '@naru/proto/v1'
+import { isError } from '@naru/model'
 import { type PageRequest, paginate } from '../calls/page.ts'
-import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
+import { deleteOffsets } from './delete-offsets.ts'
 import { groupMessage, groupTypeOf, missingGroup, offsetMessage } from './group-message.ts'
 import { seekGroup } from './seek-group.ts'
 import { StreamQuota } from './stream-quota.ts'
@@ -68,17 +67,4 @@ function paginateGroups(listings: readonly GroupListing[], request: PageRequest)
     }),
     nextPageToken: page.nextPageToken,
   }
-}
-
-async function deleteOffsets(groups: Groups, { group, partitions }: DeleteGroupOffsetsRequest) {
-  if (partitions.length === 0) return invalidField('partitions', 'partitions must not be empty')
-  const outcomes = await groups.deleteOffsets(group, partitions)
-  const failed = outcomes.find(({ errorCode }) => errorCode !== 0)
-  if (failed === undefined) return {}
-  const { topic, partition } = failed
-  const error = kafkaErrorByCode(failed.errorCode)
-  const message = `Cannot delete the committed offset of ${topic}/${partition}: ${error.message}`
-  return error
-    .withMessage(message)
-    .withDetails({ metadata: { topic, partition: String(partition) } })
 }
