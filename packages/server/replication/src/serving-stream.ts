@@ -50,7 +50,7 @@ export interface ServingStreamOptions {
 interface Outbox {
   accepted: LeaderFrame['accepted'][number][]
   diverging: LeaderFrame['diverging'][number][]
-  rejected: LeaderFrame['refused'][number][]
+  rejected: LeaderFrame['rejected'][number][]
 }
 
 export class ServingStream {
