@@ -58,6 +58,14 @@ export default defineConfig({
           hookTimeout: 120_000,
         },
       },
+      {
+        test: {
+          name: 'packaging',
+          include: ['test/packaging/*.test.ts'],
+          testTimeout: 120_000,
+          hookTimeout: 240_000,
+        },
+      },
       { test: { name: 'fuzz', include: ['test/fuzz/*.test.ts'] } },
       {
         test: {

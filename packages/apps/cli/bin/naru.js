@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// CLI entry point. Plain JavaScript, so that an old Node version can parse it and delegate to the
-// Node binary of this checkout, which runs TypeScript directly.
+// CLI entry point. Plain JavaScript, so that an old Node version can parse it. A checkout then
+// delegates to its own Node binary; an installed package reports the version it requires.
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import module from 'node:module'
@@ -9,8 +9,17 @@ import { fileURLToPath } from 'node:url'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..', '..')
 const node24 = join(root, 'node_modules', '.bin', 'node')
+const isCheckout = existsSync(new URL('../src/main.ts', import.meta.url))
+const isSupportedNode = Number(process.versions.node.split('.')[0]) >= 24
 
-if (Number(process.versions.node.split('.')[0]) >= 24 && existsSync(join(root, 'node_modules'))) {
+if (!isCheckout) {
+  if (!isSupportedNode) {
+    console.error(`✗ naru requires Node.js 24 or later, got ${process.versions.node}`)
+    process.exit(1)
+  }
+  // The release build rewrites the extension.
+  await import('../src/main.ts')
+} else if (isSupportedNode && existsSync(join(root, 'node_modules'))) {
   module.enableCompileCache(join(root, 'node_modules', '.cache', 'node'))
   await import('../src/main.ts')
 } else {

@@ -8,7 +8,7 @@ import { type Codec, struct, type Type, type ValueOf } from '@naru/protocol'
 import { type PartitionImage, type PartitionState, partitionWith } from '../partition-image.ts'
 import { readUuid, writeUuid } from './uuid-cache.ts'
 
-interface PartitionStates {
+export interface PartitionStates {
   readonly topicId: TopicId
   readonly partitions: readonly PartitionState[]
 }
