@@ -90,7 +90,7 @@ describe('layers', () => {
     const declared = [...source.dependencies, ...source.devDependencies]
     const isAllowed = (path: string, target: string) =>
       target.startsWith('.')
-        ? join(dirname(path), target).startsWith(`${source.path}/`)
+        ? !join(dirname(path.slice(source.path.length + 1)), target).startsWith('..')
         : !target.startsWith('@naru/') || declared.includes(target.split('/', 2).join('/'))
     const violations = files
       .filter((file) => file.packageName === source.name)

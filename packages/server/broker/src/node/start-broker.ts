@@ -8,10 +8,10 @@ import {
   systemRandom,
   tcpTransport,
 } from '@naru/platform'
-import { CompactionThread } from '../../../../server/broker/src/node/compaction-thread.ts'
 import { type Broker, createBroker } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { BrokerOptions } from '../context.ts'
+import { CompactionThread } from './compaction-thread.ts'
 import { toStartupError } from './startup-error.ts'
 
 export interface NodeBrokerOptions

@@ -13,8 +13,8 @@ import {
 } from '@naru/metadata'
 import { idOf, TestCluster } from '@naru/metadata/testing'
 import { expect, it } from 'vitest'
-import { ActiveController } from '../../../../server/consensus/src/controller/active-controller.ts'
-import type { RaftNode } from '../../../../server/consensus/src/quorum/raft-node.ts'
+import type { RaftNode } from '../quorum/raft-node.ts'
+import { ActiveController } from './active-controller.ts'
 
 const changesPerBatch = 2
 const partitions = 5

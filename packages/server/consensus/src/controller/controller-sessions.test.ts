@@ -4,8 +4,8 @@ import { SimulatedClock } from '@naru/fakes'
 import { defaultTiming } from '@naru/metadata'
 import { TestCluster } from '@naru/metadata/testing'
 import { expect, it } from 'vitest'
-import { ControllerSessions } from '../../../../server/consensus/src/controller/controller-sessions.ts'
 import { ConsensusError } from '../errors.ts'
+import { ControllerSessions } from './controller-sessions.ts'
 
 it('retries rejected commands with backoff during a leadership transfer', async () => {
   const clock = new SimulatedClock()

@@ -4,10 +4,10 @@ import { SimulatedClock } from '@naru/fakes'
 import { decodeResult, encodeCommand } from '@naru/metadata'
 import { zeroTopicId } from '@naru/model'
 import { expect, it } from 'vitest'
-import type { ActiveController } from '../../../../server/consensus/src/controller/active-controller.ts'
-import { LeaderOperations } from '../../../../server/consensus/src/controller/leader-operations.ts'
-import type { QuorumMember } from '../../../../server/consensus/src/quorum/quorum-member.ts'
-import { quorumCodecs } from '../../../../server/consensus/src/quorum/quorum-operations.ts'
+import type { QuorumMember } from '../quorum/quorum-member.ts'
+import { quorumCodecs } from '../quorum/quorum-operations.ts'
+import type { ActiveController } from './active-controller.ts'
+import { LeaderOperations } from './leader-operations.ts'
 
 it('a node that is still starting responds to every operation with NOT_LEADER', async () => {
   const operations = new LeaderOperations({

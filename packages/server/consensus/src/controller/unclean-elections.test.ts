@@ -4,8 +4,8 @@ import { SimulatedClock } from '@naru/fakes'
 import type { Candidate, Command, LogEndQuery } from '@naru/metadata'
 import { idOf, TestCluster } from '@naru/metadata/testing'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { UncleanElections } from '../../../../server/consensus/src/controller/unclean-elections.ts'
-import { ConsensusError } from '../../../../server/consensus/src/errors.ts'
+import { ConsensusError } from '../errors.ts'
+import { UncleanElections } from './unclean-elections.ts'
 
 const setting = 'unclean.leader.election.enable'
 const electionWaitMs = 500

@@ -2,9 +2,9 @@
 
 import { SimulatedClock } from '@naru/fakes'
 import { beforeEach, expect, it } from 'vitest'
-import type { PeerHandshake } from '../../../../server/consensus/src/peers/frame.ts'
-import { PeerExitDetector } from '../../../../server/consensus/src/peers/peer-exit-detector.ts'
-import type { LinkCloseReason } from '../../../../server/consensus/src/peers/peer-link.ts'
+import type { PeerHandshake } from './frame.ts'
+import { PeerExitDetector } from './peer-exit-detector.ts'
+import type { LinkCloseReason } from './peer-link.ts'
 
 const peer: PeerHandshake = {
   clusterId: 'c',

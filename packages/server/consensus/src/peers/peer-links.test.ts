@@ -2,8 +2,8 @@
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/fakes'
 import { expect, it } from 'vitest'
-import type { Frame, PeerHandshake } from '../../../../server/consensus/src/peers/frame.ts'
-import { Peers } from '../../../../server/consensus/src/peers/peers.ts'
+import type { Frame, PeerHandshake } from './frame.ts'
+import { Peers } from './peers.ts'
 
 const address = (nodeId: number) => ({ host: `n${nodeId}`, port: 1 })
 

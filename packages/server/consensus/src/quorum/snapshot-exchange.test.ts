@@ -2,8 +2,8 @@
 
 import type { Raft } from '@naru/raft'
 import { beforeEach, expect, it } from 'vitest'
-import { SnapshotExchange } from '../../../../server/consensus/src/quorum/snapshot-exchange.ts'
 import { MemoryDisk, MemoryRaftStorage } from '../storage/memory-raft-storage.ts'
+import { SnapshotExchange } from './snapshot-exchange.ts'
 
 /** The subset of the Raft core that snapshot transfer uses. */
 class FakeRaft {

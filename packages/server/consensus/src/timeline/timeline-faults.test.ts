@@ -8,7 +8,7 @@ import {
   type TimelineEnvironment,
   TimelineHarness,
   timelineContract,
-} from '../../../../server/consensus/src/timeline/timeline.contract.ts'
+} from './timeline.contract.ts'
 
 function simulatedEnvironment(random = new SeededRandom(7)) {
   const clock = new SimulatedClock()
