@@ -48,7 +48,12 @@ export function releasedPackages(): Workspace[] {
 
 /** Returns the package directories. They mirror the sources, so relative paths stay valid. */
 export function buildPackages(packages: readonly Workspace[], staging: string): string[] {
-  compile(packages.flatMap(entryPointsOf), staging)
+  // The compiler may skip a module that it first reaches through a workspace link in node_modules,
+  // so every module has to be a root file.
+  const modules = tsc(packages.flatMap(entryPointsOf), staging, ['--listFilesOnly'])
+    .split('\n')
+    .filter((file) => packages.some(({ path }) => file.startsWith(join(root, path, '/'))))
+  tsc(modules, staging)
   return packages.map((workspace) => {
     const directory = join(staging, workspace.path)
     cpSync(join(root, workspace.path, 'README.md'), join(directory, 'README.md'))
@@ -72,7 +77,7 @@ function entryPointsOf(workspace: Workspace): string[] {
   ].map((file) => join(cwd, file))
 }
 
-function compile(files: readonly string[], outDir: string): void {
+function tsc(files: readonly string[], outDir: string, flags: readonly string[] = []): string {
   writeJson(join(outDir, 'tsconfig.json'), {
     extends: join(root, 'tsconfig.json'),
     files,
@@ -88,8 +93,8 @@ function compile(files: readonly string[], outDir: string): void {
       rewriteRelativeImportExtensions: true,
     },
   })
-  const tsc = join(root, 'node_modules/.bin/tsc')
-  execFileSync(tsc, ['--project', outDir], { stdio: ['ignore', process.stderr, process.stderr] })
+  const program = join(root, 'node_modules/.bin/tsc')
+  return execFileSync(program, ['--project', outDir, ...flags], { encoding: 'utf8' })
 }
 
 function releaseManifest(workspace: Workspace, files: readonly string[]): object {
