@@ -11,3 +11,7 @@ const sources = globSync('*/src/**/*.ts', { cwd })
 it.each([...Object.values(logEvents), ...forbiddenEvents])('the broker logs %s', (event) => {
   expect(sources.some((text) => text.includes(`('${event}',`))).toBe(true)
 })
+
+it('the broker logs Raft events by their type', () => {
+  expect(sources.some((text) => /\(`metadata-\$\{type\}`,/.test(text))).toBe(true)
+})

@@ -1,9 +1,14 @@
 /** The broker log events that the simulator reacts to. A test checks that each one exists. */
 import type { Logger } from '@naru/base'
+import type { RaftEvent } from '@naru/raft'
 
-export const logEvents = {
+/** The broker derives these names from the type of a Raft event. */
+export const raftEvents = {
   voters: 'metadata-voters',
   role: 'metadata-role',
+} as const satisfies Record<string, `metadata-${RaftEvent['type']}`>
+
+export const logEvents = {
   coordinatorFailed: 'coordinator-failed',
   commandFailed: 'command-failed',
 } as const

@@ -13,7 +13,7 @@ import {
 import { type ClusterOptions, type DiskFaults, randomClusterOptions } from './cluster-options.ts'
 import { CommittedMetadata } from './committed-metadata.ts'
 import { type ArchivedEntry, LogArchive } from './log-archive.ts'
-import { forbiddenEvents, logEvents } from './log-events.ts'
+import { forbiddenEvents, raftEvents } from './log-events.ts'
 import { MetadataOnlyBroker } from './metadata-only-broker.ts'
 import type { RaftDisk } from './raft-disk.ts'
 
@@ -189,11 +189,11 @@ export class SimulatedCluster implements NodeEnvironment {
   ): void {
     if (forbiddenEvents.has(event))
       incarnation.unexpectedError ??= new Violation(`${event}: ${String(Object.values(fields))}`)
-    if (event === logEvents.voters) {
+    if (event === raftEvents.voters) {
       incarnation.voters = (fields as { voters: readonly string[] }).voters
       return
     }
-    if (event !== logEvents.role) return
+    if (event !== raftEvents.role) return
     const { role, term } = fields as { role: Role; term: bigint }
     incarnation.isLeader = role === 'leader'
     if (incarnation.isLeader) this.#checkLeader(incarnation, term)
