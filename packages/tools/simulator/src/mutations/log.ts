@@ -253,7 +253,7 @@ export const logMutations: readonly Mutation[] = [
     rule: 'truncation is durable in the journal before the file is truncated',
     file: log('truncation'),
     from: '      log.enqueueTruncation(end)\n',
-    to: '      await this.#options.storage.truncateSegment({ path: segmentOf(log, end.endOffset).path, sizeBytes: end.position } as Segment)\n      log.enqueueTruncation(end)\n',
+    to: '      await this.#options.storage.truncateSegment({ path: log.segments.findLast(({ baseOffset }) => baseOffset <= end.endOffset).path, sizeBytes: end.position } as Segment)\n      log.enqueueTruncation(end)\n',
   },
   {
     rule: 'appends are blocked during truncation',
