@@ -165,7 +165,7 @@ describe('hygiene', () => {
 
   it('has no unimported files', () => {
     const entryPoints =
-      /\/(index|main|mutation-runner|mutations\/apply)\.ts$|\.(test|contract)\.ts$|^(dev\/(generate-docs|pack)|packages\/server\/broker\/src\/node\/compaction-worker|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
+      /\/(index|main|mutation-runner|mutations\/apply)\.ts$|\.(test|contract)\.ts$|^(dev\/(generate-docs|pack)|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
     const imported = new Set(
       files.flatMap((file) =>
         importsOf(file.text)

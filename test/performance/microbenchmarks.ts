@@ -2,7 +2,7 @@
  * Hot-path microbenchmarks: nanoseconds and allocated bytes per batch of 16 records of 1 KB. With a
  * commit, runs alternate between that commit and the working tree, each in its own process, so a
  * regression shows as a ratio that is independent of the machine and its load.
- * Usage: node test/performance/microbenchmarks.ts [--against COMMIT]
+ * Usage: node --expose-gc test/performance/microbenchmarks.ts [--against COMMIT]
  */
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
@@ -80,7 +80,11 @@ function checkOut(commit: string, directory: string): void {
 
 function measureIn(directory: string): Costs {
   return JSON.parse(
-    run(process.execPath, [join(directory, benchmarkDirectory, 'microbenchmarks.ts'), '--json']),
+    run(process.execPath, [
+      '--expose-gc',
+      join(directory, benchmarkDirectory, 'microbenchmarks.ts'),
+      '--json',
+    ]),
   )
 }
 

@@ -1,6 +1,7 @@
 /** One incarnation of a broker process, from spawn to exit. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { join } from 'node:path'
+import { throughputFlags } from '@naru/platform/v8-flags'
 import { eventually } from './eventually.ts'
 import { root } from './sources.ts'
 
@@ -32,7 +33,7 @@ export class ServerProcess {
   /** `args` are appended to `program`, which defaults to `naru start`. */
   constructor(args: readonly string[], program: readonly string[] = defaultEntryPoint) {
     const startedAt = performance.now()
-    this.#child = spawn(process.execPath, [...program, ...args], {
+    this.#child = spawn(process.execPath, [...throughputFlags, ...program, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       env: brokerEnvironment(),
     })

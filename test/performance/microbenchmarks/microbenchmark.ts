@@ -1,7 +1,3 @@
-/** Measures one stage of the hot path in isolation. */
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
-
 export interface Microbenchmark {
   readonly name: string
   /** Processes the given number of batches. */
@@ -25,8 +21,10 @@ const timedBatches = 100
 const allocationBatches = 20
 const allocationSamples = 15
 
-setFlagsFromString('--expose-gc')
-const collect: () => void = runInNewContext('gc')
+function collect(): void {
+  if (globalThis.gc === undefined) throw new Error('Microbenchmarks require node --expose-gc')
+  globalThis.gc()
+}
 
 /** Returns the minimum time, since noise only adds to it, and the median allocation. */
 export async function costOf(benchmark: Microbenchmark): Promise<Cost> {

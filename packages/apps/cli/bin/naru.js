@@ -20,7 +20,9 @@ if (!isCheckout) {
   // The release build rewrites the extension.
   await import('../src/main.ts')
 } else if (isSupportedNode && existsSync(join(root, 'node_modules'))) {
-  module.enableCompileCache(join(root, 'node_modules', '.cache', 'node'))
+  // Worker threads find the cache only through the environment.
+  process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules', '.cache', 'node')
+  module.enableCompileCache()
   await import('../src/main.ts')
 } else {
   if (!existsSync(node24)) {

@@ -1,5 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
+import { BufferCollector } from './garbage-collection.ts'
+import { throughputFlags } from './v8-flags.ts'
 
 /**
  * Runs `work` in a child process and returns the number it prints. `end()` prints the count of full
@@ -9,8 +11,8 @@ function outputOf(work: string, isTuned: boolean): number {
   const program = `
     import { createConnection, createServer } from 'node:net'
     import { PerformanceObserver, constants } from 'node:perf_hooks'
-    import { collectForThroughput } from '${new URL('garbage-collection.ts', import.meta.url).href}'
-    if (${isTuned}) collectForThroughput()
+    import { startBufferCollector } from '${new URL('garbage-collection.ts', import.meta.url).href}'
+    startBufferCollector()
     let full = 0
     const observer = new PerformanceObserver((list) => {
       for (const { detail } of list.getEntries()) full += Number(detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR)
@@ -19,7 +21,12 @@ function outputOf(work: string, isTuned: boolean): number {
     const end = () => setImmediate(() => console.log(full))
     ${work}
   `
-  const output = execFileSync(process.execPath, ['--input-type=module', '-e', program])
+  const output = execFileSync(process.execPath, [
+    ...(isTuned ? throughputFlags : []),
+    '--input-type=module',
+    '-e',
+    program,
+  ])
   return Number(output.toString())
 }
 
@@ -42,10 +49,7 @@ test('short-lived buffers trigger fewer full GCs', () => {
   expect(outputOf(receiving, true)).toBeLessThan(outputOf(receiving, false))
 }, 60_000)
 
-/**
- * Retains 200 MB, then allocates 800 MB of medium-lived objects. The growth factor chosen for the
- * small initial heap must no longer apply.
- */
+/** Retains 200 MB, then allocates 800 MB of medium-lived objects. */
 const aging = `
   const megabyte = () => new Array(1 << 17).fill(0.5)
   const kept = Array.from({ length: 200 }, megabyte)
@@ -64,26 +68,38 @@ test('a large heap is collected before it reaches a multiple of its live size', 
   expect(outputOf(aging, true)).toBeGreaterThan(0)
 }, 60_000)
 
-/** Releases 40 MB of promoted buffers while short-lived allocation continues. */
-const released = `
-  const megabyte = () => {
-    for (let k = 0; k < 1_000; k++) new Array(128).fill(0.5)
+/** Cycles 600 MB through a queue of 100 MB, like a slow disk, and prints peak external memory. */
+const queued = `
+  const queue = []
+  let peak = 0
+  for (let i = 0; i < 600; i++) {
+    queue[i % 100] = Buffer.allocUnsafeSlow(1 << 20)
+    await new Promise((resolve) => setTimeout(resolve, 10))
+    peak = Math.max(peak, process.memoryUsage().external)
   }
-  let waiting = Array.from({ length: 40 }, () => Buffer.alloc(1 << 20))
-  for (let i = 0; i < 40; i++) megabyte()
-  waiting = []
-  begin()
-  for (let i = 0; i < 1_000; i++) {
-    megabyte()
-    await new Promise(setImmediate)
-  }
-  end(waiting)
+  console.log(Math.round(peak / 2 ** 20))
 `
 
 test('buffers that have outlived young collections are collected', () => {
-  expect(outputOf(released, false)).toBe(0)
-  expect(outputOf(released, true)).toBeGreaterThan(0)
+  expect(outputOf(queued, true)).toBeLessThan(300)
 }, 60_000)
+
+test('forced full GCs take at most a tenth of the time', () => {
+  let nowMs = 0
+  let pausedMs = 0
+  const collector = new BufferCollector({
+    usage: () => ({ objects: 0, buffers: nowMs * 2 ** 20 }),
+    collect: (type) => {
+      if (type === 'minor') return
+      nowMs += 50
+      pausedMs += 50
+    },
+    nowMs: () => nowMs,
+  })
+  for (; nowMs < 10_000; nowMs += 10) collector.collectIfDue()
+  expect(pausedMs).toBeGreaterThan(0)
+  expect(pausedMs).toBeLessThanOrEqual(1_000)
+})
 
 /** Keeps a 20 MB working set alive across young GCs and prints the peak young generation size. */
 const workingSet = `

@@ -1,5 +1,5 @@
 export { bootId } from './boot-id.ts'
-export { collectForThroughput } from './garbage-collection.ts'
+export { startBufferCollector } from './garbage-collection.ts'
 export { listenOn } from './listening.ts'
 export { maxDescriptors } from './max-descriptors.ts'
 export { MessageSocket } from './message-socket.ts'

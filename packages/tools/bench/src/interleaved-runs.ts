@@ -2,7 +2,6 @@
 
 import { interruptSignal, printHint, printRows, table, withClient } from '@naru/cli/toolkit'
 import type { Client } from '@naru/client'
-import { collectForThroughput } from '@naru/platform'
 import { type BenchOptions, type BenchTarget, benchTargets, roundsOf } from './bench-options.ts'
 import { benchView, formatComparison, withRatios } from './bench-report.ts'
 import { type BenchStats, medianOf } from './bench-stats.ts'
@@ -21,7 +20,6 @@ export async function runInterleaved(
   measure: (trial: Trial) => Promise<BenchStats>,
   counts: readonly number[] = [options.partitions],
 ): Promise<void> {
-  collectForThroughput()
   const signal = interruptSignal()
   const cases = benchTargets(options).flatMap((target) =>
     counts.map((partitions) => ({ target, partitions, rounds: [] as BenchStats[] })),

@@ -1,4 +1,8 @@
-import { runProgram } from '@naru/cli/toolkit'
-import { program } from './program.ts'
+import { relaunchWithFlags, throughputFlags } from '@naru/platform/v8-flags'
 
+relaunchWithFlags(throughputFlags)
+
+// Imported late, so that a relaunch does not load them twice.
+const { runProgram } = await import('@naru/cli/toolkit')
+const { program } = await import('./program.ts')
 await runProgram(program(), process.argv.slice(2))

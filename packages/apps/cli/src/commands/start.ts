@@ -3,7 +3,7 @@ import type { Logger } from '@naru/base'
 import type { BrokerConfig } from '@naru/broker'
 import { type NodeBrokerOptions, StartupError, startBroker } from '@naru/broker/node'
 import { ConfigError } from '@naru/model'
-import { collectForThroughput, createPinoLogger } from '@naru/platform'
+import { createPinoLogger, startBufferCollector } from '@naru/platform'
 import { readConfig, type StartOptions } from '../broker/read-config.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { configFailure, Failure } from '../failure.ts'
@@ -24,8 +24,8 @@ export async function start(
   }
   // Install signal handlers first: without a quorum, startup can block indefinitely.
   using stop = stopRequested()
-  // Tune the GC before startup, which may replay hundreds of megabytes of journal.
-  collectForThroughput()
+  // Startup may replay hundreds of megabytes of journal.
+  startBufferCollector()
   const running = run({ config, logger, features })
   const broker = await Promise.race([running, stop.reason.then(() => undefined)])
   if (broker === undefined) {

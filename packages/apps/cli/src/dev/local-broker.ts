@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { dirname, join } from 'node:path'
 import type { Writable } from 'node:stream'
+import { throughputFlags } from '@naru/platform/v8-flags'
 import { entryPoint as defaultEntryPoint } from '../entry-point.ts'
 import type { BrokerExit } from './broker-exit.ts'
 import type { BrokerSpec } from './broker-specs.ts'
@@ -58,7 +59,7 @@ export class LocalBroker {
     this.#log = new RotatingLog(join(dirname(file), logFileName))
     const flags = settings.flatMap((setting) => ['--set', setting])
     const child = fork(entryPoint, ['start', '-c', file, ...flags], {
-      execArgv: [],
+      execArgv: [...throughputFlags],
       env,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc', reaperPipe ?? 'ignore'],
     })

@@ -1,7 +1,3 @@
-/**
- * Runs compaction in a worker thread, because it can take minutes and must not delay heartbeats.
- */
-import { extname } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { FileSystemError } from '@naru/base'
 import {
@@ -12,26 +8,7 @@ import {
   type RewrittenSegment,
   type SegmentFile,
 } from '@naru/log'
-
-/** `.ts` in development, `.js` in a release build. */
-const workerUrl = new URL(`./compaction-worker${extname(import.meta.filename)}`, import.meta.url)
-
-export type CompactionCall =
-  | { readonly name: 'begin'; readonly request: CompactionRequest }
-  | { readonly name: 'rewrite'; readonly sources: readonly SegmentFile[]; readonly target: string }
-
-export interface CompactionResponse {
-  readonly value?: bigint | RewrittenSegment
-  readonly failure?:
-    | {
-        readonly kind: 'log'
-        readonly code: LogDirectoryError['code']
-        readonly directory: string
-        readonly message: string
-      }
-    | { readonly kind: 'disk'; readonly code: string; readonly path: string }
-    | { readonly kind: 'other'; readonly error: unknown }
-}
+import { type CompactionCall, type CompactionResponse, workerUrl } from './compaction-worker.ts'
 
 export class CompactionThread implements Compactor {
   /** Undefined before first use and after the thread exits, for example when out of memory. */
@@ -64,7 +41,7 @@ export class CompactionThread implements Compactor {
   }
 
   #start(): Worker {
-    const worker = new Worker(workerUrl)
+    const worker = new Worker(new URL(workerUrl), { workerData: workerUrl })
     worker.on('message', (response: CompactionResponse) => this.#handleResponse(response))
     worker.on('error', (error) => {
       this.#handleResponse({ failure: { kind: 'other', error: asResourceError(error) ?? error } })

@@ -3,18 +3,47 @@
  * handling takes precedence.
  */
 import { platform, setPriority } from 'node:os'
-import { parentPort } from 'node:worker_threads'
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { FileSystemError } from '@naru/base'
-import { LogCompactor, LogDirectoryError } from '@naru/log'
+import {
+  type CompactionRequest,
+  LogCompactor,
+  LogDirectoryError,
+  type RewrittenSegment,
+  type SegmentFile,
+} from '@naru/log'
 import { nodeFileSystem, systemClock } from '@naru/platform'
-import type { CompactionCall, CompactionResponse } from './compaction-thread.ts'
+
+/**
+ * The main thread imports this module too, which puts it into Node's compile cache. A worker that
+ * misses the cache has to strip types, which is slow and can crash the process (nodejs/node#64500).
+ */
+export const workerUrl = import.meta.url
+
+export type CompactionCall =
+  | { readonly name: 'begin'; readonly request: CompactionRequest }
+  | { readonly name: 'rewrite'; readonly sources: readonly SegmentFile[]; readonly target: string }
+
+export interface CompactionResponse {
+  readonly value?: bigint | RewrittenSegment
+  readonly failure?:
+    | {
+        readonly kind: 'log'
+        readonly code: LogDirectoryError['code']
+        readonly directory: string
+        readonly message: string
+      }
+    | { readonly kind: 'disk'; readonly code: string; readonly path: string }
+    | { readonly kind: 'other'; readonly error: unknown }
+}
 
 /** Nice value. Only Linux applies it per thread; elsewhere it would slow the whole broker. */
 const priority = 10
 
-const compactor = new LogCompactor(nodeFileSystem, systemClock)
-
-async function handleCall(call: CompactionCall): Promise<CompactionResponse> {
+async function handleCall(
+  compactor: LogCompactor,
+  call: CompactionCall,
+): Promise<CompactionResponse> {
   try {
     const value =
       call.name === 'begin'
@@ -39,11 +68,16 @@ function serializeError(error: unknown): NonNullable<CompactionResponse['failure
   return { kind: 'other', error }
 }
 
-try {
-  if (platform() === 'linux') setPriority(priority)
-} catch {
-  // Some systems do not permit changing the priority.
+function serve(port: MessagePort): void {
+  try {
+    if (platform() === 'linux') setPriority(priority)
+  } catch {
+    // Some systems do not permit changing the priority.
+  }
+  const compactor = new LogCompactor(nodeFileSystem, systemClock)
+  port.on('message', (call: CompactionCall) => {
+    void handleCall(compactor, call).then((response) => port.postMessage(response))
+  })
 }
-parentPort?.on('message', (call: CompactionCall) => {
-  void handleCall(call).then((response) => parentPort?.postMessage(response))
-})
+
+if (parentPort !== null && workerData === workerUrl) serve(parentPort)

@@ -1,0 +1,37 @@
+/**
+ * Node command-line flags for processes that allocate many short-lived buffers (decision 0007).
+ * Node exits on a flag that its V8 does not know, so other major versions keep their defaults.
+ */
+export const throughputFlags: readonly string[] = process.versions.node.startsWith('24.')
+  ? [
+      // By default, every 32 MB of buffer allocation starts a full GC, even if all of it is dead.
+      '--external-memory-accounted-in-global-limit',
+      // Otherwise dead buffers count as live until a background thread has freed them.
+      '--no-concurrent-array-buffer-sweeping',
+      // Dead buffers wait for the next young GC, so a larger young generation retains more of them.
+      '--max-semi-space-size=8',
+      // Heap and buffers may double between full GCs. Left to V8, the factor varies from 1.1 to 4.
+      '--heap-growing-percent=100',
+      // For `startBufferCollector`.
+      '--expose-gc',
+    ]
+  : []
+
+/**
+ * Replaces this process with the same command plus any missing `flags`, keeping the pid, the
+ * environment and the standard streams. Flags that the user has set keep their values.
+ *
+ * Returns if none is missing, if the platform has no execve(2), or if the process has an IPC
+ * channel, which would be closed: a parent that forks must pass the flags itself.
+ */
+export function relaunchWithFlags(flags: readonly string[]): void {
+  const { argv, argv0, env, execArgv, execPath, platform } = process
+  const given = [...execArgv, ...(env['NODE_OPTIONS']?.split(/\s+/) ?? [])].map(flagName)
+  const missing = flags.filter((flag) => !given.includes(flagName(flag)))
+  if (missing.length === 0 || process.send !== undefined || platform === 'win32') return
+  process.execve?.(execPath, [argv0, ...missing, ...execArgv, ...argv.slice(1)], env)
+}
+
+function flagName(flag: string): string {
+  return flag.replaceAll('_', '-').replace(/^--(no-)?|=.*/g, '')
+}
