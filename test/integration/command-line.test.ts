@@ -188,7 +188,7 @@ describe('usage', () => {
     [['topic', 'list', '--timeout', '5'], '--timeout must be a duration such as 500ms, 10s', ''],
     [['topic', 'list', '--color', 'red'], 'Allowed choices are auto, always, never', ''],
     [['topic', 'list', '-b', 'localhost:99999'], 'invalid address "localhost:99999"', 'host:port'],
-    [['topic', 'list', '-b', 'PLAINTEXT://localhost:9092'], 'cannot read the address', 'host:port'],
+    [['topic', 'list', '-b', 'PLAINTEXT://localhost:9092'], 'invalid address', 'host:port'],
     [['consume', 'sales', '-o', 'soon'], 'Invalid offset "soon"', '@TIME'],
     [['consume', 'sales', '-n', 'x'], '--number must be an integer', ''],
     [['consume', 'sales', '-f', '%q'], 'Invalid sequence "%q" in the template', '%k key'],

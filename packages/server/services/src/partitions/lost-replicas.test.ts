@@ -12,7 +12,7 @@ class TestEnvironment {
   /** Observed events, in order. */
   readonly events: string[] = []
   rejections: KafkaError[] = []
-  isGivenUp = true
+  isDiscarded = true
   readonly membership: { brokerEpoch: bigint | undefined } = { brokerEpoch: 5n }
   readonly corruptReplica = this.createReplica(0, { isCorrupt: true })
   readonly lost = new LostReplicas({
@@ -24,10 +24,10 @@ class TestEnvironment {
       submit: async ({ isStarting, brokerEpoch, replicas }: Parameters<Submit>[0]) => {
         const summary = replicas.map(({ partition, lost }) => `${partition} ${lost}`).join()
         this.events.push(`${isStarting ? 'start' : 'run'} ${brokerEpoch}: ${summary}`)
-        const { isGivenUp } = this
+        const { isDiscarded } = this
         return (
           this.rejections.shift() ?? {
-            replicas: replicas.map((entry) => ({ ...entry, isGivenUp })),
+            replicas: replicas.map((entry) => ({ ...entry, isDiscarded })),
           }
         )
       },
@@ -91,7 +91,7 @@ it('a live replica is withdrawn before the report, and recreated once the contro
 })
 
 it('the last complete replica is retained', async () => {
-  env.isGivenUp = false
+  env.isDiscarded = false
   env.lost.add(env.createReplica(3))
   await env.clock.settle()
   expect(env.events.slice(2)).toEqual(['kept 3'])
