@@ -240,6 +240,8 @@ export const configScenarios: Scenarios = {
       ),
       'delete the override': await send(topic, 'c.inherits', operations.delete, null),
       'delete on this broker': await send(broker, '1', operations.delete, null),
+      // Kafka applies changes asynchronously, so each wait must observe a change of value.
+      'only the cluster-wide override left': await described('true'),
       'delete cluster-wide': await send(broker, '', operations.delete, null),
       'no overrides left': await described('false'),
     }
