@@ -21,6 +21,8 @@ const globalSetup = 'test/support/java-tools-ready.ts'
 /** Checks that every mutation still matches the source text. */
 const mutationTests = 'packages/tools/simulator/src/mutations/*.test.ts'
 
+const simulatorTests = 'packages/tools/simulator/src/**/*.test.ts'
+
 const plugins = mutationName === undefined ? [] : [mutationPlugin(mutationName)]
 
 export default defineConfig({
@@ -35,8 +37,12 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['packages/*/*/src/**/*.test.ts'],
-          exclude: [mutationTests],
+          exclude: [simulatorTests],
         },
+      },
+      {
+        plugins,
+        test: { name: 'simulation', include: [simulatorTests], exclude: [mutationTests] },
       },
       // Run by `npm run check`.
       { test: { name: 'tidy', include: ['test/*.test.ts', mutationTests] } },
