@@ -131,11 +131,15 @@ function changeOnRestart(
   const targetIsr = partition.isr.filter((other) => other !== nodeId)
   const directoryId = directoryOf(partition, nodeId)
   const directory = request.directories.find((entry) => entry.directoryId === directoryId)
-  // A sole replica is always the best copy, so it stays eligible while its disk exists.
-  if (partition.replicas.length === 1 && directory !== undefined) return { targetIsr }
   const cleanliness = trustedShutdownKind(directory, stored)
   if (cleanliness === 'unknown') {
-    return { targetIsr, ...relocation, unclean: { nodeId, lost: 'everything' } }
+    // A sole replica is the best copy, so it stays a candidate while its disk exists.
+    const isOnlyCopy = partition.replicas.length === 1 && directory !== undefined
+    return {
+      targetIsr,
+      ...relocation,
+      unclean: { nodeId, lost: isOnlyCopy ? 'end' : 'everything' },
+    }
   }
   const mayHaveLostTail = cleanliness === 'os-crash' && !partition.isFlushed
   return mayHaveLostTail ? { targetIsr, unclean: { nodeId, lost: 'end' } } : { targetIsr }
