@@ -55,7 +55,7 @@ function openCall(session: http2.ClientHttp2Session, path: string) {
 it('closes the connection with the most calls at the call limit', async () => {
   const session = http2.connect(`http://${broker.grpcAddress}`, { maxSessionMemory: 100 })
   session.on('error', () => {})
-  for (let count = 0; count <= 8_000; count++) openCall(session, '/naru.v1.ConsumerService/Tail')
+  for (let count = 0; count <= 12_000; count++) openCall(session, '/naru.v1.ConsumerService/Tail')
   await eventually('the limit is reached', () => /call-limit-reached/.test(broker.log) || undefined)
   await eventually(
     'the connection is closed',

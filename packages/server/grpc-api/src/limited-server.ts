@@ -10,7 +10,7 @@ import { chargeResponses } from './calls/response-memory.ts'
 /** Maximum size of a request message. */
 export const maxMessageBytes = 16 << 20
 /** Open calls in addition to the consumer and producer streams. */
-const maxOtherCalls = 6_000
+const maxOtherCalls = 10_000
 /** HTTP/2 flow-control window per stream. */
 const windowBytes = 1 << 20
 
