@@ -255,7 +255,7 @@ it('rejects a command whose log entry or response is too large, and changes noth
   ]
   for (const command of commands) {
     const { result } = await env.clock.drive(controller.submit(command))
-    expect(result).toMatchObject({ error: { name: 'POLICY_VIOLATION' } })
+    expect(result).toMatchObject({ name: 'POLICY_VIOLATION' })
   }
   expect(env.types).toEqual([])
   controller.stop()
