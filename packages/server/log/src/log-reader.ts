@@ -34,6 +34,8 @@ export interface ReadRequest {
   readonly upTo: bigint
   /** The first batch is returned even when it is larger than `maxBytes` (KIP-74). */
   readonly minOneBatch: boolean
+  /** Also reads below the log start offset, as long as the segment exists. */
+  readonly ignoreStartOffset?: boolean
   /** Supplies the read buffer. Defaults to a fresh allocation. */
   readonly allocate?: (size: number) => Buffer
 }
@@ -122,14 +124,15 @@ async function readSegments(log: ReadableLog, request: ReadRequest): Promise<Buf
     if (bytes !== undefined) return bytes
     segment = nextSegment(log, segment)
   }
-  if (!isWritten || isDeleted(log, offset)) return empty
+  if (!isWritten || isDeleted(log, request)) return empty
   const position = readableBytes(log, log.activeSegment)
   throw corruptionError(log, log.activeSegment, { position, offset, reason: 'no valid batch' })
 }
 
 /** Whether the offset was deleted concurrently. Its file path may then belong to another log. */
-function isDeleted(log: ReadableLog, offset: bigint): boolean {
-  return offset < log.logStartOffset || log.storage.isDetached(log)
+function isDeleted(log: ReadableLog, { offset, ignoreStartOffset }: ReadRequest): boolean {
+  const startOffset = ignoreStartOffset ? segmentOf(log, offset).baseOffset : log.logStartOffset
+  return offset < startOffset || log.storage.isDetached(log)
 }
 
 /** Returns undefined if the requested offset is in a later segment. */
@@ -143,9 +146,9 @@ async function readSegment(
     const location = await locateBatch(log, segment, request.offset)
     if (location.from >= end) return undefined
     const bytes = await readFrom(log, segment, { ...request, ...location, end })
-    return isDeleted(log, request.offset) ? empty : bytes
+    return isDeleted(log, request) ? empty : bytes
   } catch (error) {
-    if (isDeleted(log, request.offset)) return empty
+    if (isDeleted(log, request)) return empty
     throw error
   }
 }
@@ -397,11 +400,11 @@ async function searchMaxTimestamp(log: ReadableLog): Promise<bigint | undefined>
   return newest?.maxTimestampOffset
 }
 
-/** The batch that holds `offset`. Undefined if it is deleted or not written yet. */
+/** The batch that holds `offset`. Undefined if its segment is deleted or it is not written yet. */
 export async function batchAt(log: ReadableLog, offset: bigint): Promise<Buffer | undefined> {
   if (offset >= log.confirmedOffset) return undefined
   const request = { offset, maxBytes: batchHeaderBytes, upTo: offset + 1n, minOneBatch: true }
-  const batch = await readBatches(log, request)
+  const batch = await readBatches(log, { ...request, ignoreStartOffset: true })
   return batch.length === 0 ? undefined : batch
 }
 
