@@ -131,6 +131,7 @@ function changeOnRestart(
   const targetIsr = partition.isr.filter((other) => other !== nodeId)
   const directoryId = directoryOf(partition, nodeId)
   const directory = request.directories.find((entry) => entry.directoryId === directoryId)
+  if (isSoleReplicaIntact(partition, directory, stored)) return { targetIsr }
   const cleanliness = trustedShutdownKind(directory, stored)
   if (cleanliness === 'unknown') {
     // A sole replica is the best copy, so it stays a candidate while its disk exists.
@@ -143,6 +144,23 @@ function changeOnRestart(
   }
   const mayHaveLostTail = cleanliness === 'os-crash' && !partition.isFlushed
   return mayHaveLostTail ? { targetIsr, unclean: { nodeId, lost: 'end' } } : { targetIsr }
+}
+
+/**
+ * Nothing is written to a sole replica while its disk is absent, so a stale broker epoch does not
+ * imply lost records. Its eligibility is decided by its shutdown kind once the disk returns.
+ */
+function isSoleReplicaIntact(
+  { replicas, isFlushed }: PartitionImage,
+  directory: RegisteredDirectory | undefined,
+  stored: BrokerImage | undefined,
+): boolean {
+  if (replicas.length > 1 || directory === undefined) return false
+  const { directoryId, cleanliness, brokerEpoch } = directory
+  // An offline directory is registered without a broker epoch.
+  if (cleanliness === 'unknown') return brokerEpoch === -1n
+  const wasOffline = stored?.offlineDirectories.includes(directoryId) === true
+  return wasOffline && (cleanliness === 'clean' || isFlushed)
 }
 
 /**
