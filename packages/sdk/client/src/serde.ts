@@ -1,0 +1,85 @@
+import type { RecordHeader } from '@naru/records'
+
+export interface SerdeContext {
+  readonly topic: string
+  readonly isKey: boolean
+  readonly headers?: readonly RecordHeader[] | undefined
+}
+
+/** Encodes keys or values. A null key or value bypasses it. */
+export interface Serializer<T> {
+  /** Return a promise only when necessary, such as on a schema cache miss. */
+  serialize(value: T, context: SerdeContext): Buffer | Promise<Buffer>
+}
+
+/** Decodes keys or values. A null key or value bypasses it. */
+export interface Deserializer<T> {
+  /** Return a promise only when necessary, such as on a schema cache miss. */
+  deserialize(data: Buffer, context: SerdeContext): T | Promise<T>
+}
+
+export type Serde<T> = Serializer<T> & Deserializer<T>
+
+/** A serde that never returns a promise and needs no context. */
+export interface SyncSerde<T> {
+  serialize(value: T): Buffer
+  deserialize(data: Buffer): T
+}
+
+function fixedSize<T>(
+  name: string,
+  size: number,
+  write: (data: Buffer, value: T) => void,
+  read: (data: Buffer) => T,
+): SyncSerde<T> {
+  return {
+    serialize(value) {
+      const data = Buffer.allocUnsafe(size)
+      write(data, value)
+      return data
+    },
+    deserialize(data) {
+      if (data.length === size) return read(data)
+      throw new RangeError(`${name} data must have ${size} bytes, got ${data.length}`)
+    },
+  }
+}
+
+const string: SyncSerde<string> = {
+  serialize: (value) => Buffer.from(value),
+  deserialize: (data) => data.toString(),
+}
+
+const bytes: SyncSerde<Buffer> = { serialize: (value) => value, deserialize: (data) => data }
+
+/** Built-in serdes with the Java client's encodings: UTF-8 text and big-endian numbers. */
+export const serdes = {
+  string,
+  bytes,
+  /** The parsed value is not validated against `T`. */
+  json: <T>(): SyncSerde<T> => ({
+    serialize: (value) => Buffer.from(JSON.stringify(value)),
+    deserialize: (data) => JSON.parse(data.toString()),
+  }),
+  int32: fixedSize<number>(
+    'int32',
+    4,
+    (data, value) => {
+      if (!Number.isInteger(value)) throw new RangeError(`int32 must be an integer, got ${value}`)
+      data.writeInt32BE(value)
+    },
+    (data) => data.readInt32BE(),
+  ),
+  int64: fixedSize<bigint>(
+    'int64',
+    8,
+    (data, value) => data.writeBigInt64BE(value),
+    (data) => data.readBigInt64BE(),
+  ),
+  double: fixedSize<number>(
+    'double',
+    8,
+    (data, value) => data.writeDoubleBE(value),
+    (data) => data.readDoubleBE(),
+  ),
+} as const
