@@ -7,6 +7,7 @@ import type { Clock, Timer } from '@naru/base'
 
 interface PendingTimer {
   readonly run: () => void
+  readonly isImmediate: boolean
   timer: Timer | undefined
 }
 
@@ -52,20 +53,11 @@ export class SimulatedProcess implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    const pending: PendingTimer = { run: callback, timer: undefined }
-    if (this.#state === 'dead') return { cancel() {} }
-    this.#pending.add(pending)
-    pending.timer = this.#clock.setTimer(delayMs, () => this.#expire(pending))
-    return {
-      cancel: () => {
-        this.#pending.delete(pending)
-        pending.timer?.cancel()
-      },
-    }
+    return this.#schedule(delayMs, { run: callback, isImmediate: false, timer: undefined })
   }
 
   setImmediate(callback: () => void): void {
-    this.setTimer(0, callback)
+    this.#schedule(0, { run: callback, isImmediate: true, timer: undefined })
   }
 
   /** Resolves after a delay: later if the process is stopped, never if it is dead. */
@@ -82,7 +74,9 @@ export class SimulatedProcess implements Clock {
     if (this.#state !== 'stopped') return
     this.#state = 'running'
     for (const pending of this.#due.splice(0)) {
-      pending.timer = this.#clock.setTimer(afterMs, () => this.#expire(pending))
+      // Node runs immediates in FIFO order, so later ones must not overtake these.
+      const delayMs = pending.isImmediate ? 0 : afterMs
+      pending.timer = this.#clock.setTimer(delayMs, () => this.#expire(pending))
     }
   }
 
@@ -91,6 +85,18 @@ export class SimulatedProcess implements Clock {
     for (const { timer } of this.#pending) timer?.cancel()
     this.#pending.clear()
     this.#due = []
+  }
+
+  #schedule(delayMs: number, pending: PendingTimer): Timer {
+    if (this.#state === 'dead') return { cancel() {} }
+    this.#pending.add(pending)
+    pending.timer = this.#clock.setTimer(delayMs, () => this.#expire(pending))
+    return {
+      cancel: () => {
+        this.#pending.delete(pending)
+        pending.timer?.cancel()
+      },
+    }
   }
 
   #expire(pending: PendingTimer): void {
