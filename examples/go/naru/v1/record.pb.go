@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: naru/v1/record.proto
 
-// The data plane: records, producers and consumers. See docs/GRPC.md.
+// The data plane: records, producers and consumers. See docs/guides/GRPC.md.
 
 package naruv1
 

@@ -19,7 +19,7 @@ interface Reassignment extends TopicPartition {
 }
 
 export const view: View<Reassignment> = {
-  kind: 'ReassignmentTarget',
+  kind: 'PartitionMove',
   name: formatPartition,
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },

@@ -92,7 +92,7 @@ export async function fetch(
       const slicer = partition.replica?.deps.streamer.slicer
       if (slicer?.shouldYield()) await slicer.yield()
       const maxBytes = Math.min(partition.maxBytes, request.maxBytes - bytes)
-      const limits = { maxBytes, atLeastOne: bytes === 0 }
+      const limits = { maxBytes, minOneBatch: bytes === 0 }
       const result = await readPartition(partition, request, limits)
       if (hasRecords(result.records)) bytes += result.records.length
       mustComplete ||= !canWait(result)
@@ -157,7 +157,7 @@ async function tryOpen(replica: LocalReplica | undefined): Promise<void> {
 async function readPartition(
   partition: FetchPartition,
   request: FetchRequest,
-  limits: { maxBytes: number; atLeastOne: boolean },
+  limits: { maxBytes: number; minOneBatch: boolean },
 ): Promise<FetchedPartition> {
   const { replica, fetchOffset } = partition
   const { followers, memory } = request
@@ -177,7 +177,7 @@ async function readPartition(
     const preferredReplica = followers?.nearest(replica.leader, fetchOffset)
     if (preferredReplica !== undefined) return { ...base, preferredReplica }
   }
-  if (fetchOffset >= highWatermark || (limits.maxBytes <= 0 && !limits.atLeastOne)) return base
+  if (fetchOffset >= highWatermark || (limits.maxBytes <= 0 && !limits.minOneBatch)) return base
   const firstBatchBytes = Math.min(replica.config.maxMessageBytes, maxFirstBatchBytes)
   if (!memory.tryAcquire(firstBatchBytes)) {
     // The replica may change during the wait.
@@ -192,7 +192,7 @@ async function readPartition(
       offset: fetchOffset,
       maxBytes,
       upTo: highWatermark,
-      minOneBatch: limits.atLeastOne,
+      minOneBatch: limits.minOneBatch,
       allocate: memory.allocate,
     })
     return { ...base, records }

@@ -198,8 +198,8 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'consumers read only below the high watermark',
     file: services('records/fetch'),
-    from: '  if (fetchOffset >= highWatermark || (limits.maxBytes <= 0 && !limits.atLeastOne)) return base\n',
-    to: '  if (limits.maxBytes <= 0 && !limits.atLeastOne) return base\n',
+    from: '  if (fetchOffset >= highWatermark || (limits.maxBytes <= 0 && !limits.minOneBatch)) return base\n',
+    to: '  if (limits.maxBytes <= 0 && !limits.minOneBatch) return base\n',
     and: { from: '      upTo: highWatermark,\n', to: '      upTo: view.logEndOffset,\n' },
   },
   {
