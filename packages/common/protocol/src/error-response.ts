@@ -35,7 +35,9 @@ export function errorResponse<Q, R>(
   error: { readonly errorCode: number; readonly errorMessage: string },
 ): R {
   const codec = api.definition.response.resolve({ version, isFlexible: api.isFlexible(version) })
-  return fill(codec as Codec<unknown>, outline, error) as R
+  // AddPartitionsToTxn has its own name for the field.
+  const fields = { ...error, partitionErrorCode: error.errorCode }
+  return fill(codec as Codec<unknown>, outline, fields) as R
 }
 
 function fill({ shape }: Codec<unknown>, value: unknown, error: Fields): unknown {

@@ -29,3 +29,4 @@ export {
   tagged,
   uuid,
 } from './schema.ts'
+export { transactionLogKey, transactionLogValue } from './transaction-records.ts'

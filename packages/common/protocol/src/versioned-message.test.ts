@@ -8,6 +8,7 @@ import {
   groupRecordMessages,
   type StoredGroupRecord,
 } from './group-records/index.ts'
+import { transactionLogKey, transactionLogValue } from './transaction-records.ts'
 import type { VersionedMessage } from './versioned-message.ts'
 
 const directory = new URL('../testdata/versioned/', import.meta.url)
@@ -15,6 +16,8 @@ const messages = [
   consumerSubscription,
   consumerAssignment,
   ...groupRecordMessages,
+  transactionLogKey,
+  transactionLogValue,
 ] as readonly VersionedMessage<unknown>[]
 
 function vectorsOf(message: VersionedMessage<unknown>) {

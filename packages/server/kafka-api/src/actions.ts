@@ -39,7 +39,12 @@ export function declareActions(
       : topics.flatMap(namesOf).flatMap((name) => (name ? [onTopic(operation, name)] : []))
   const isAutoCreated = (name: string | null) =>
     ports.autoCreateTopics && name !== null && !ports.metadata.image.topics.has(name)
-  return { ...topicActions(onTopics, isAutoCreated), ...groupActions(onTopics), ...clusterActions }
+  return {
+    ...topicActions(onTopics, isAutoCreated),
+    ...groupActions(onTopics),
+    ...transactionActions(onTopics),
+    ...clusterActions,
+  }
 }
 
 function topicActions(onTopics: OnTopics, isAutoCreated: (name: string | null) => boolean) {
@@ -111,6 +116,34 @@ function groupActions(onTopics: OnTopics) {
       onEach('DESCRIBE', 'TOPIC'),
     ],
     deleteGroups: ({ groupsNames }) => groupsNames.map((id) => onGroup('DELETE', id)),
+  } satisfies Partial<ActionTable>
+}
+
+function transactionActions(onTopics: OnTopics) {
+  return {
+    addPartitionsToTxn: (request, apiVersion) =>
+      apiVersion >= 4
+        ? [onCluster('CLUSTER_ACTION')]
+        : [
+            onTransactionalId('WRITE', request.v3AndBelowTransactionalId),
+            ...onTopics('WRITE', request.v3AndBelowTopics),
+          ],
+    addOffsetsToTxn: ({ transactionalId, groupId }) => [
+      onTransactionalId('WRITE', transactionalId),
+      onGroup('READ', groupId),
+    ],
+    txnOffsetCommit: ({ transactionalId, groupId, topics }) => [
+      onTransactionalId('WRITE', transactionalId),
+      onGroup('READ', groupId),
+      ...onTopics('READ', topics),
+    ],
+    endTxn: ({ transactionalId }) => [onTransactionalId('WRITE', transactionalId)],
+    writeTxnMarkers: () => [onCluster('CLUSTER_ACTION')],
+    describeTransactions: ({ transactionalIds }) => [
+      ...transactionalIds.map((id) => onTransactionalId('DESCRIBE', id)),
+      onEach('DESCRIBE', 'TOPIC'),
+    ],
+    listTransactions: () => [onEach('DESCRIBE', 'TRANSACTIONAL_ID')],
   } satisfies Partial<ActionTable>
 }
 

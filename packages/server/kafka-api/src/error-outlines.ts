@@ -66,6 +66,25 @@ export const errorOutlines: OutlineTable = {
   describeConfigs: ({ resources }) => ({ results: resources }),
   alterConfigs: ({ resources }) => ({ responses: resources }),
   incrementalAlterConfigs: ({ resources }) => ({ responses: resources }),
+  addPartitionsToTxn: ({ v3AndBelowTopics }) => ({
+    resultsByTopicV3AndBelow: v3AndBelowTopics.map(({ name, partitions }) => ({
+      name,
+      resultsByPartition: partitions.map((partitionIndex) => ({ partitionIndex })),
+    })),
+  }),
+  txnOffsetCommit: sameTopics,
+  writeTxnMarkers: ({ markers }) => ({
+    markers: markers.map(({ producerId, topics }) => ({
+      producerId,
+      topics: topics.map(withPartitions),
+    })),
+  }),
+  describeTransactions: ({ transactionalIds }) => ({
+    transactionStates: transactionalIds.map((transactionalId) => ({ transactionalId })),
+  }),
+  addOffsetsToTxn: topLevel,
+  endTxn: topLevel,
+  listTransactions: topLevel,
   apiVersions: topLevel,
   initProducerId: topLevel,
   joinGroup: topLevel,

@@ -45,6 +45,7 @@ function send({ api }: Route, version: number, interceptor: Interceptor) {
 function hasError(value: unknown, code: number): boolean {
   if (typeof value !== 'object' || value === null) return false
   if ('errorCode' in value && value.errorCode === code) return true
+  if ('partitionErrorCode' in value && value.partitionErrorCode === code) return true
   return Object.values(value).some((field) => hasError(field, code))
 }
 
@@ -61,11 +62,13 @@ it.each(routes)('$api.name declares its actions and reports a denial in every ve
     if (['ApiVersions', 'DescribeCluster'].includes(name)) expect(actions).toEqual([])
     else if (name === 'ListGroups')
       expect(actions).toEqual([{ operation: 'DESCRIBE', resourceType: 'GROUP' }])
+    else if (name === 'ListTransactions')
+      expect(actions).toEqual([{ operation: 'DESCRIBE', resourceType: 'TRANSACTIONAL_ID' }])
     else expect(actions[0]?.resourceName, `v${version}`).toMatch(/^(x|kafka-cluster)$/)
     // Before v3 it has no top-level error code, and Kafka too responds with an empty list.
     const hasErrorCode = name !== 'DescribeLogDirs' || version >= 3
     expect(hasError(response, error.code), `v${version}`).toBe(hasErrorCode)
-    if (version === maxVersion && name !== 'DescribeQuorum') {
+    if (version === maxVersion && !['DescribeQuorum', 'WriteTxnMarkers'].includes(name)) {
       expect(response).toMatchObject({ throttleTimeMs: 7 })
     }
   }

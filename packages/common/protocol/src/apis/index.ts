@@ -1,3 +1,5 @@
+import { addOffsetsToTxnApi } from './add-offsets-to-txn.ts'
+import { addPartitionsToTxnApi } from './add-partitions-to-txn.ts'
 import { addRaftVoterApi } from './add-raft-voter.ts'
 import { alterConfigsApi } from './alter-configs.ts'
 import { alterPartitionReassignmentsApi } from './alter-partition-reassignments.ts'
@@ -16,7 +18,9 @@ import { describeLogDirsApi } from './describe-log-dirs.ts'
 import { describeProducersApi } from './describe-producers.ts'
 import { describeQuorumApi } from './describe-quorum.ts'
 import { describeTopicPartitionsApi } from './describe-topic-partitions.ts'
+import { describeTransactionsApi } from './describe-transactions.ts'
 import { electLeadersApi } from './elect-leaders.ts'
+import { endTxnApi } from './end-txn.ts'
 import { fetchApi } from './fetch.ts'
 import { findCoordinatorApi } from './find-coordinator.ts'
 import { heartbeatApi } from './heartbeat.ts'
@@ -28,6 +32,7 @@ import { listConfigResourcesApi } from './list-config-resources.ts'
 import { listGroupsApi } from './list-groups.ts'
 import { listOffsetsApi } from './list-offsets.ts'
 import { listPartitionReassignmentsApi } from './list-partition-reassignments.ts'
+import { listTransactionsApi } from './list-transactions.ts'
 import { metadataApi } from './metadata.ts'
 import { offsetCommitApi } from './offset-commit.ts'
 import { offsetDeleteApi } from './offset-delete.ts'
@@ -36,8 +41,10 @@ import { offsetForLeaderEpochApi } from './offset-for-leader-epoch.ts'
 import { produceApi } from './produce.ts'
 import { removeRaftVoterApi } from './remove-raft-voter.ts'
 import { syncGroupApi } from './sync-group.ts'
+import { txnOffsetCommitApi } from './txn-offset-commit.ts'
 import { unregisterBrokerApi } from './unregister-broker.ts'
 import { updateFeaturesApi } from './update-features.ts'
+import { writeTxnMarkersApi } from './write-txn-markers.ts'
 
 /** Every API, by key. */
 export const apis = {
@@ -62,6 +69,11 @@ export const apis = {
   offsetDelete: offsetDeleteApi,
   initProducerId: initProducerIdApi,
   offsetForLeaderEpoch: offsetForLeaderEpochApi,
+  addPartitionsToTxn: addPartitionsToTxnApi,
+  addOffsetsToTxn: addOffsetsToTxnApi,
+  endTxn: endTxnApi,
+  writeTxnMarkers: writeTxnMarkersApi,
+  txnOffsetCommit: txnOffsetCommitApi,
   describeConfigs: describeConfigsApi,
   alterConfigs: alterConfigsApi,
   describeLogDirs: describeLogDirsApi,
@@ -74,6 +86,8 @@ export const apis = {
   updateFeatures: updateFeaturesApi,
   describeCluster: describeClusterApi,
   describeProducers: describeProducersApi,
+  describeTransactions: describeTransactionsApi,
+  listTransactions: listTransactionsApi,
   unregisterBroker: unregisterBrokerApi,
   consumerGroupHeartbeat: consumerGroupHeartbeatApi,
   consumerGroupDescribe: consumerGroupDescribeApi,

@@ -41,15 +41,14 @@ import { syncGroup } from './sync-group.ts'
 import { unregisterBroker } from './unregister-broker.ts'
 import { updateFeatures } from './update-features.ts'
 
-/** Creates a handler for each API. A missing handler is a compile error. */
-export function createHandlers(ports: Ports): Record<keyof typeof apis, Handler> {
-  return {
+/** Creates a handler for each served API. */
+export function createHandlers(ports: Ports): Partial<Record<keyof typeof apis, Handler>> {
+  const handlers = {
     produce: produce(ports),
     fetch: fetch(ports),
     listOffsets: listOffsets(ports),
     metadata: metadata(ports),
     findCoordinator: findCoordinator(ports),
-    apiVersions: apiVersions(ports),
     createTopics: createTopics(ports),
     deleteTopics: deleteTopics(ports),
     deleteRecords: deleteRecords(ports),
@@ -85,4 +84,5 @@ export function createHandlers(ports: Ports): Record<keyof typeof apis, Handler>
     addRaftVoter: addRaftVoter(ports),
     removeRaftVoter: removeRaftVoter(ports),
   }
+  return { ...handlers, apiVersions: apiVersions(ports, Object.values(handlers)) }
 }
