@@ -1,0 +1,71 @@
+export const schemaTypes = ['AVRO', 'JSON', 'PROTOBUF'] as const
+export type SchemaType = (typeof schemaTypes)[number]
+
+export const compatibilityLevels = [
+  'NONE',
+  'BACKWARD',
+  'BACKWARD_TRANSITIVE',
+  'FORWARD',
+  'FORWARD_TRANSITIVE',
+  'FULL',
+  'FULL_TRANSITIVE',
+] as const
+export type CompatibilityLevel = (typeof compatibilityLevels)[number]
+
+export const compatibilityPolicies = ['STRICT', 'LENIENT'] as const
+export type CompatibilityPolicy = (typeof compatibilityPolicies)[number]
+
+/** A referenced schema with its text. The same object may appear under several parents. */
+export interface ResolvedReference {
+  /** An Avro full name, a JSON Schema `$ref` URL, or a Protobuf import path. */
+  readonly name: string
+  readonly schema: string
+  readonly references?: readonly ResolvedReference[] | undefined
+}
+
+export interface SchemaSource {
+  /** Defaults to `AVRO`. */
+  readonly schemaType?: SchemaType | undefined
+  /** For Protobuf, either .proto text or a base64 `FileDescriptorProto`. */
+  readonly schema: string
+  readonly references?: readonly ResolvedReference[] | undefined
+  /** Whether Avro defaults must match their types. Defaults to true; disable for stored schemas. */
+  readonly validateDefaults?: boolean | undefined
+}
+
+export interface SchemaText {
+  /** The Avro full name, the JSON Schema title, or the full name of the first Protobuf message. */
+  readonly name: string | undefined
+  /** The text that a registry stores and returns. */
+  readonly canonical: string
+  /** The text that a registry stores with `normalize=true`. */
+  readonly normalized: string
+}
+
+export interface CompatibilityConfig {
+  readonly level: CompatibilityLevel
+  /** Applies to JSON Schema only. Defaults to `STRICT`. */
+  readonly policy?: CompatibilityPolicy | undefined
+}
+
+/** One change between two schemas, breaking or not. */
+export interface Difference {
+  /** Confluent's name for the change from the writer to the reader, such as `TYPE_NARROWED`. */
+  readonly kind: string
+  readonly path: string
+}
+
+export interface Incompatibility extends Difference {
+  readonly reason: string
+  /** What to change in the candidate. */
+  readonly fix: string
+  /** `BACKWARD` if the candidate is the reader, `FORWARD` if it is the writer. */
+  readonly direction: 'BACKWARD' | 'FORWARD'
+  /** The position in `previous` of the schema that the candidate conflicts with. */
+  readonly previousIndex: number
+}
+
+/** A schema is malformed, or exceeds a limit on size, nesting or work. */
+export class InvalidSchemaError extends Error {
+  override readonly name = 'InvalidSchemaError'
+}
