@@ -10,6 +10,7 @@ export {
   dynamicBrokerConfigKeys,
   parseThrottleRate,
 } from './dynamic-broker-config.ts'
+export { isServiceLink, keyOfVariable } from './environment.ts'
 export type { ErrorDetails, KafkaError, RecordError } from './errors.ts'
 export { kafkaErrorByCode, kafkaErrors } from './errors.ts'
 export { errorsPage } from './errors-page.ts'

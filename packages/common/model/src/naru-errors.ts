@@ -69,6 +69,11 @@ const table = {
     'A broker did not shut down in time and was killed by `naru dev`',
     'Acknowledged records are on disk and are recovered at the next startup',
   ],
+  SERVICE_EXITED: [
+    'NARU-DEV-005',
+    'A service of `naru dev --with` exited during startup',
+    'Check the end of the service log for the cause',
+  ],
   GUARANTEE_VIOLATED: [
     'NARU-DEM-001',
     'A demo detected a lost, duplicated, reordered or rejected record',

@@ -1,5 +1,5 @@
 /** Settings from environment variables, named as in the Apache, Confluent and Bitnami images. */
-import type { Setting } from '@naru/model'
+import { isServiceLink, keyOfVariable, type Setting } from '@naru/model'
 import { isBrokerKey, nearestBrokerKey } from './config.ts'
 
 export interface EnvironmentSettings {
@@ -34,22 +34,13 @@ export function environmentSettings(
     const prefix = prefixes.findLast((candidate) => variable.startsWith(`${candidate}_`))
     if (reason !== undefined) ignored[variable] = reason
     else if (prefix !== undefined) {
-      const key = keyOf(variable.slice(prefix.length + 1))
+      const key = keyOfVariable(variable.slice(prefix.length + 1))
       const name = [...(prefix === 'NARU' ? [`naru.${key}`] : []), key].find(isBrokerKey)
       if (name === undefined) ignored[variable] = suggestion(prefix, key)
       else settings.get(prefix)?.push({ name, value, where: `environment variable ${variable}` })
     }
   }
   return { settings: [...settings.values()].flat(), ignored }
-}
-
-/** Kubernetes sets these in every pod for each service of the namespace, such as `kafka-ssl`. */
-function isServiceLink(variable: string, value: string): boolean {
-  return (
-    /_SERVICE_(HOST|PORT(_\w+)?)$/.test(variable) ||
-    /_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(variable) ||
-    (variable.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value))
-  )
 }
 
 function suggestion(prefix: string, key: string): string {
@@ -59,11 +50,6 @@ function suggestion(prefix: string, key: string): string {
     : nearestBrokerKey(key)
   if (nearest === undefined) return 'no such key'
   return `no such key; did you mean ${prefix}_${variableOf(nearest)}?`
-}
-
-function keyOf(variable: string): string {
-  const characters = ['.', '_', '-']
-  return variable.toLowerCase().replace(/_{1,3}/g, ({ length }) => characters[length - 1] as string)
 }
 
 function variableOf(key: string): string {

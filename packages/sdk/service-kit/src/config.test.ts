@@ -1,0 +1,36 @@
+import { expect, it } from 'vitest'
+import { environmentSettings, resolveConfig } from './config.ts'
+
+const definition = {
+  environmentPrefix: 'ECHO',
+  aliases: { brokers: 'bootstrap.servers' },
+  keys: { loud: { type: 'boolean', default: 'false', documentation: '' } },
+} as const
+
+const resolve = (environment: Record<string, string>) =>
+  resolveConfig(definition, environmentSettings(definition, environment))
+
+it('parses values by type, with units, aliases and defaults', () => {
+  expect(
+    resolve({ ECHO_LOUD: 'TRUE', ECHO_IDLE_TIMEOUT_MS: '2s', ECHO_BROKERS: 'a:1' }),
+  ).toMatchObject({
+    loud: true,
+    'idle.timeout.ms': 2000,
+    'bootstrap.servers': 'a:1',
+    listeners: 'http://127.0.0.1:0',
+  })
+})
+
+it('ignores variables that are meant for clients', () => {
+  expect(resolve({ ECHO_URL: 'x', ECHO_PORT: 'tcp://10.0.0.1:80', HOME: '/' })).toEqual(resolve({}))
+})
+
+it.each([
+  [{ ECHO_LOUT: 'true' }, 'Unknown key lout (environment variable ECHO_LOUT)'],
+  [{ ECHO_CONSTRUCTOR: '1' }, 'Unknown key constructor'],
+  [{ ECHO_MAX_CONNECTIONS: '0' }, 'must be at least 1'],
+  [{ ECHO_LISTENERS: 'https://a:1' }, 'TLS is not supported'],
+  [{ ECHO_LISTENERS: 'http://a:99999' }, 'http://host:port'],
+])('rejects %o', (environment, message) => {
+  expect(() => resolve(environment)).toThrow(message)
+})

@@ -1,0 +1,155 @@
+import {
+  ConfigError,
+  type ConfigKey,
+  isServiceLink,
+  keyOfVariable,
+  listOf,
+  nearestName,
+  type Setting,
+  validateConfigValue,
+} from '@naru/model'
+
+export type ServiceKeys = Readonly<Record<string, Omit<ConfigKey, 'name' | 'effect'>>>
+
+export interface ConfigDefinition<Keys extends ServiceKeys = ServiceKeys> {
+  /** With `ECHO`, the variable `ECHO_LOG_LEVEL` sets `log.level`. */
+  readonly environmentPrefix: string
+  /** Added to the common keys. Repeat a common key to change its default. */
+  readonly keys: Keys
+  /** Maps alternative names to keys. */
+  readonly aliases?: Readonly<Record<string, string>>
+}
+
+type ValueOf<Key> = Key extends { type: 'boolean' }
+  ? boolean
+  : Key extends { type: 'list' }
+    ? readonly string[]
+    : Key extends { type: 'string' }
+      ? Key extends { oneOf: readonly (infer Choice)[] }
+        ? Choice
+        : string
+      : Key extends { type: 'short' | 'int' | 'long' | 'double' }
+        ? number
+        : unknown
+
+type ValuesOf<Keys> = { readonly [Name in keyof Keys]: ValueOf<Keys[Name]> }
+
+export type ServiceConfig<Keys = unknown> = ValuesOf<typeof commonKeys> & ValuesOf<Keys>
+
+export const commonKeys = {
+  'bootstrap.servers': {
+    type: 'string',
+    default: 'localhost:9092',
+    documentation: 'Brokers to connect to, as `host:port,host:port`.',
+  },
+  listeners: {
+    type: 'string',
+    default: 'http://127.0.0.1:0',
+    supported: {
+      values: 'one URL of the form http://host:port',
+      test: (value) => /^http:\/\/[^/,@?#]+:\d+\/?$/.test(value) && URL.canParse(value),
+    },
+    documentation: 'The address to listen on. Port 0 picks a free port. TLS is not supported.',
+  },
+  'host.name': {
+    type: 'string',
+    default: '',
+    format: { pattern: /^([\w.-]*|\[[\da-f:]+\])$/i, description: 'a host name or IP address' },
+    documentation:
+      "The advertised host. Defaults to the listener's, or the machine's name for a wildcard.",
+  },
+  'max.connections': {
+    type: 'int',
+    default: '1000',
+    min: 1,
+    documentation: 'Further connections are closed.',
+  },
+  'max.request.bytes': {
+    type: 'int',
+    default: '8MiB',
+    min: 1,
+    documentation: 'Larger request bodies get status 413.',
+  },
+  'max.buffered.bytes': {
+    type: 'long',
+    default: '64MiB',
+    min: 1,
+    documentation:
+      'Budget for the bodies of all connections. Beyond it, large ones get status 429.',
+  },
+  'request.timeout.ms': {
+    type: 'int',
+    default: '30s',
+    min: 1,
+    documentation: 'Time for a client to send the headers of a request, and again for its body.',
+  },
+  'idle.timeout.ms': {
+    type: 'int',
+    default: '75s',
+    min: 1,
+    documentation: 'A connection without traffic is closed after this time.',
+  },
+  'shutdown.graceful.ms': {
+    type: 'int',
+    default: '5s',
+    min: 0,
+    documentation: 'Time for requests in flight to complete at shutdown, and again for cleanup.',
+  },
+  'log.level': {
+    type: 'string',
+    default: 'info',
+    oneOf: ['debug', 'info', 'warn', 'error'],
+    documentation: 'Minimum log level.',
+  },
+  'log.format': {
+    type: 'string',
+    default: 'auto',
+    oneOf: ['auto', 'json', 'pretty'],
+    documentation: 'Log output format; `auto` selects `pretty` on a terminal.',
+  },
+} as const satisfies ServiceKeys
+
+/** Later settings win. Throws `ConfigError` for an unknown key or an invalid value. */
+export function resolveConfig<Keys extends ServiceKeys>(
+  definition: ConfigDefinition<Keys>,
+  settings: readonly Setting[],
+): ServiceConfig<Keys> {
+  const keys = new Map(Object.entries<ServiceKeys[string]>({ ...commonKeys, ...definition.keys }))
+  const aliases = new Map(Object.entries(definition.aliases ?? {}))
+  const defaults = [...keys].map(([name, key]) => ({ name, value: key.default, where: 'default' }))
+  const entries = [...defaults, ...settings].map((setting) => {
+    const name = aliases.get(setting.name) ?? setting.name
+    const key = keys.get(name)
+    if (key === undefined) throw unknownKey(setting, [...keys.keys(), ...aliases.keys()])
+    return [name, parseValue({ ...key, name, effect: 'works' }, setting)]
+  })
+  return Object.fromEntries(entries)
+}
+
+export function environmentSettings(
+  { environmentPrefix }: ConfigDefinition,
+  environment: Readonly<Record<string, string | undefined>>,
+): Setting[] {
+  return Object.entries(environment).flatMap(([variable, value = '']) => {
+    if (!variable.startsWith(`${environmentPrefix}_`) || isServiceLink(variable, value)) return []
+    const name = keyOfVariable(variable.slice(environmentPrefix.length + 1))
+    // PREFIX_URL conventionally configures the clients of a service.
+    return name === 'url' ? [] : { name, value, where: `environment variable ${variable}` }
+  })
+}
+
+function parseValue(key: ConfigKey, { value: text, where }: Setting): unknown {
+  const { value, problem } = validateConfigValue(key, text)
+  if (value === undefined) {
+    throw new ConfigError('NARU-CFG-003', { message: problem, where, hint: key.documentation })
+  }
+  if (key.type === 'boolean') return value === 'true'
+  if (key.type === 'list') return listOf(value)
+  return key.type === 'string' ? value : Number(value)
+}
+
+function unknownKey({ name, where }: Setting, names: readonly string[]): ConfigError {
+  const nearest = nearestName(name, names)
+  const hint = nearest ? `Did you mean ${nearest}?` : `Valid keys: ${names.toSorted().join(', ')}`
+  return new ConfigError('NARU-CFG-001', { message: `Unknown key ${name}`, where, hint })
+}

@@ -1,0 +1,96 @@
+import { maxHeaderSize } from 'node:http'
+import { fastifySwagger } from '@fastify/swagger'
+import { assert, type Clock, type Logger } from '@naru/base'
+import { fastify } from 'fastify'
+import { collectDefaultMetrics, Histogram, Registry } from 'prom-client'
+import type { ServiceConfig } from './config.ts'
+import { errorResponse, HttpError, toHttpError } from './http-error.ts'
+import { limitRequests } from './request-limits.ts'
+import {
+  compileValidator,
+  type HttpApp,
+  type HttpReply,
+  type HttpRequest,
+  type TypeBoxProvider,
+} from './routes.ts'
+
+export interface HttpServerOptions {
+  readonly title: string
+  readonly config: ServiceConfig
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly isReady: () => boolean
+}
+
+const operational = { config: { access: 'public' }, schema: { hide: true } } as const
+
+/** Creates a server with the operational endpoints. It is not listening yet. */
+export async function createHttpServer(
+  options: HttpServerOptions,
+): Promise<{ app: HttpApp; metrics: Registry }> {
+  const { title, config, clock, logger, isReady } = options
+  const sendError = (error: Error, { method, url }: HttpRequest, reply: HttpReply) => {
+    const { statusCode, errorCode, message } = toHttpError(error)
+    if (statusCode >= 500) logger.error('request-failed', { method, url, err: error })
+    if (statusCode === 429 || statusCode === 503) void reply.header('retry-after', 1)
+    void reply.code(statusCode).send({ error_code: errorCode, message })
+  }
+  const app = fastify({
+    bodyLimit: config['max.request.bytes'],
+    connectionTimeout: config['idle.timeout.ms'],
+    keepAliveTimeout: config['idle.timeout.ms'],
+    http: { connectionsCheckingInterval: Math.ceil(config['request.timeout.ms'] / 4) },
+    exposeHeadRoutes: false,
+    frameworkErrors: sendError,
+    routerOptions: {
+      ignoreTrailingSlash: true,
+      ignoreDuplicateSlashes: true,
+      maxParamLength: maxHeaderSize,
+    },
+  }).withTypeProvider<TypeBoxProvider>()
+  app.setValidatorCompiler(compileValidator)
+  app.setSerializerCompiler(() => (value) => JSON.stringify(value))
+  app.setErrorHandler(sendError)
+  app.setNotFoundHandler(() => {
+    throw new HttpError(404, 'HTTP 404 Not Found')
+  })
+  // Any web page may post text/plain to a loopback address without a CORS preflight.
+  app.removeContentTypeParser('text/plain')
+  app.addHook('onRoute', (route) => {
+    assert(route.config?.access !== undefined, `${route.method} ${route.url} must declare access`)
+    const response = { default: errorResponse, ...(route.schema?.response as object) }
+    route.schema = { ...route.schema, response }
+  })
+  limitRequests(app, config, clock)
+  await app.register(fastifySwagger, {
+    openapi: { openapi: '3.1.0', info: { title, version: '1' } },
+  })
+  app.get('/openapi.json', operational, () => app.swagger())
+  app.get('/healthz/live', operational, () => ({ status: 'live' }))
+  app.get('/healthz/ready', operational, (_, reply) => {
+    void (isReady() ? reply.send({ status: 'ready' }) : reply.code(503).send({ status: 'unready' }))
+  })
+  return { app, metrics: addMetrics(app) }
+}
+
+function addMetrics(app: HttpApp): Registry {
+  const metrics = new Registry()
+  collectDefaultMetrics({ register: metrics, eventLoopMonitoringPrecision: 100 })
+  const durations = new Histogram({
+    name: 'naru_http_request_duration_seconds',
+    help: 'Time from the start of a request to the end of its response.',
+    labelNames: ['method', 'route', 'status'],
+    buckets: [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5],
+    registers: [metrics],
+  })
+  app.addHook('onResponse', ({ method, routeOptions }, reply, done) => {
+    const labels = { method, route: routeOptions.url ?? '', status: reply.statusCode }
+    durations.observe(labels, reply.elapsedTime / 1000)
+    done()
+  })
+  app.get('/metrics', operational, (_, reply) => {
+    void reply.type(metrics.contentType)
+    return metrics.metrics()
+  })
+  return metrics
+}

@@ -1,0 +1,8 @@
+export { type Static, type TSchema, Type } from '@sinclair/typebox'
+export type { ServiceConfig, ServiceKeys } from './config.ts'
+export { commonKeys, environmentSettings, resolveConfig } from './config.ts'
+export { errorResponse, HttpError } from './http-error.ts'
+export { createHttpServer } from './http-server.ts'
+export type { Access, HttpApp, HttpReply, HttpRequest } from './routes.ts'
+export type { RunningService, ServiceContext, ServiceDefinition, ServiceHooks } from './service.ts'
+export { defineService, startService } from './service.ts'

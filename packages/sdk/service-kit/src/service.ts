@@ -1,0 +1,117 @@
+import type { AddressInfo } from 'node:net'
+import { hostname } from 'node:os'
+import { type Clock, type Logger, type Random, silentLogger } from '@naru/base'
+import { type Client, connect } from '@naru/client'
+import { systemClock, systemRandom } from '@naru/platform'
+import type { Registry } from 'prom-client'
+import {
+  type ConfigDefinition,
+  resolveConfig,
+  type ServiceConfig,
+  type ServiceKeys,
+} from './config.ts'
+import { createHttpServer } from './http-server.ts'
+import type { HttpApp } from './routes.ts'
+
+export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
+  extends ConfigDefinition<Keys> {
+  readonly name: string
+  /** The title of the OpenAPI document. */
+  readonly title: string
+  /** Loads state and adds routes. The port stays closed until this resolves. */
+  start(context: ServiceContext<Keys>): Promise<ServiceHooks>
+}
+
+export interface ServiceContext<Keys = unknown> {
+  readonly app: HttpApp
+  readonly config: ServiceConfig<Keys>
+  readonly client: Client
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  readonly metrics: Registry
+  /** Aborted when shutdown begins. Long polls and streams must end then. */
+  readonly signal: AbortSignal
+  /** Disposed of after the last request and before the client, or when startup fails. */
+  readonly resources: AsyncDisposableStack
+}
+
+export interface ServiceHooks {
+  /** Completes startup. `url` is the advertised address. */
+  onListening?(url: string): Promise<void>
+  /** Reported at `/healthz/ready`. */
+  isReady?(): boolean
+}
+
+export interface ServiceOptions<Keys> {
+  /** Omitted keys have their defaults. */
+  readonly config: Partial<ServiceConfig<Keys>>
+  readonly logger?: Logger
+  readonly clock?: Clock
+  readonly random?: Random
+}
+
+/** Disposal shuts the service down gracefully. */
+export interface RunningService extends AsyncDisposable {
+  /** The advertised address, as `http://host:port`. */
+  readonly url: string
+}
+
+/** Infers the types of the config values from `keys`. */
+export function defineService<const Keys extends ServiceKeys>(
+  definition: ServiceDefinition<Keys>,
+): ServiceDefinition<Keys> {
+  return definition
+}
+
+/** Resolves when the service is ready. A failed startup releases everything that it acquired. */
+export async function startService<Keys extends ServiceKeys>(
+  definition: ServiceDefinition<Keys>,
+  options: ServiceOptions<NoInfer<Keys>>,
+): Promise<RunningService> {
+  const { logger = silentLogger, clock = systemClock, random = systemRandom } = options
+  const { name, title } = definition
+  const config = { ...resolveConfig(definition, []), ...options.config }
+  const withDeadline = async (closing: PromiseLike<unknown>, force: () => void) => {
+    const timer = clock.setTimer(config['shutdown.graceful.ms'], force)
+    await closing
+    timer.cancel()
+  }
+  await using stack = new AsyncDisposableStack()
+  const resources = new AsyncDisposableStack()
+  const bootstrap = config['bootstrap.servers'].replaceAll('PLAINTEXT://', '')
+  const client = resources.use(
+    await connect(bootstrap, { clientId: `naru-${name}`, clock, random }),
+  )
+  stack.defer(() => withDeadline(resources.disposeAsync(), () => void client.destroy()))
+
+  let started: ServiceHooks | undefined
+  const isReady = () => started !== undefined && (started.isReady?.() ?? true)
+  const { app, metrics } = await createHttpServer({ title, config, clock, logger, isReady })
+  stack.defer(() => withDeadline(drain(app), () => app.server.closeAllConnections()))
+  const { signal } = stack.adopt(new AbortController(), (shutdown) => shutdown.abort())
+
+  const context = { app, config, client, clock, random, logger, metrics, signal, resources }
+  const hooks = await definition.start(context)
+  const url = await listen(app, config)
+  await hooks.onListening?.(url)
+  started = hooks
+  return Object.assign(stack.move(), { url })
+}
+
+/** Returns the advertised URL. */
+async function listen(app: HttpApp, config: ServiceConfig): Promise<string> {
+  const listener = new URL(config.listeners)
+  // For `localhost` Fastify would start a second server, which the limits do not cover.
+  const host = listener.hostname.replace(/^localhost$/, '127.0.0.1').replace(/^\[|\]$/g, '')
+  await app.listen({ host, port: Number(listener.port || 80) })
+  const { port } = app.server.address() as AddressInfo
+  const isWildcard = host === '0.0.0.0' || host === '::'
+  return `http://${config['host.name'] || (isWildcard ? hostname() : listener.hostname)}:${port}`
+}
+
+function drain(app: HttpApp): Promise<unknown> {
+  // Otherwise a connection that is busy now would be kept alive after its response.
+  Object.assign(app.server, { keepAliveTimeout: 1, keepAliveTimeoutBuffer: 0 })
+  return app.close()
+}
