@@ -1,24 +1,27 @@
 /** The exit status of a broker process and the corresponding user-facing failure. */
 import { Failure } from '../failure.ts'
 
-export interface BrokerExit {
+export interface BrokerExit extends ProcessExit {
   readonly nodeId: number
+}
+
+export interface ProcessExit {
   /** Null if the process was terminated by a signal. */
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
   /** The last lines of stdout and stderr. */
   readonly lastLines: readonly string[]
-  /** Set if the launcher killed the broker because it did not become ready in time. */
+  /** Set if the launcher killed the process because it did not become ready in time. */
   readonly timedOutAfterMs?: number | undefined
 }
 
 /** Returns `with code 1` or `on SIGKILL`, for example. */
-export function describeExit({ code, signal }: BrokerExit): string {
+export function describeExit({ code, signal }: ProcessExit): string {
   return code === null ? `on ${signal ?? 'a signal'}` : `with code ${code}`
 }
 
-/** Extracts the broker's error message from its last lines, or returns all of them. */
-export function errorOutput({ lastLines }: BrokerExit): string {
+/** Extracts the error message from the last lines, or returns all of them. */
+export function errorOutput({ lastLines }: ProcessExit): string {
   const from = lastLines.findLastIndex((line) => line.startsWith('✗'))
   return lastLines.slice(Math.max(0, from)).join('\n')
 }
@@ -35,4 +38,27 @@ export function brokerExitFailure(exit: BrokerExit, name = `Broker ${exit.nodeId
   }
   const hint = exit.signal === 'SIGKILL' ? sigkillHint : output
   return new Failure('BROKER_EXITED', `${name} exited ${describeExit(exit)}`, { hint })
+}
+
+export const shutdownTimeoutMs = 30_000
+
+/**
+ * Ctrl-C also reaches the brokers and terminates any that are still starting, so an exit by signal
+ * is not a failure.
+ */
+export function checkExits(
+  exits: readonly BrokerExit[],
+  killed: readonly number[],
+  count: number,
+): void {
+  if (killed.length > 0) {
+    const message = `Broker ${killed.join(', ')} did not stop in ${shutdownTimeoutMs / 1000} s and was killed`
+    throw new Failure('BROKER_KILLED', message)
+  }
+  const failed = exits.find(({ code }) => code !== 0 && code !== null)
+  if (failed !== undefined) throw brokerExitFailure(failed, nameOf(failed, count))
+}
+
+export function nameOf({ nodeId }: BrokerExit, count: number): string {
+  return count === 1 ? 'The broker' : `Broker ${nodeId}`
 }

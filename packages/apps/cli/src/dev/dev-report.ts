@@ -4,8 +4,9 @@ import { join } from 'node:path'
 import { styled, successLine, warn } from '../output/style.ts'
 import { isInteractiveTerminal } from '../terminal/terminal-keys.ts'
 import { version } from '../version.ts'
-import { type BrokerExit, describeExit, errorOutput } from './broker-exit.ts'
+import { type BrokerExit, describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'
 import { logFileName, type ReadyBroker } from './local-broker.ts'
+import type { ReadyService } from './local-services.ts'
 import { defaultPort } from './port-layout.ts'
 
 export interface DevReport {
@@ -14,11 +15,16 @@ export interface DevReport {
   onStarting(): void
   /** Also called after a restart. */
   onBrokerReady(ready: ReadyBroker, readyMs: number): void
-  onClusterReady(brokers: readonly ReadyBroker[], readyMs: number): void
+  onClusterReady(
+    brokers: readonly ReadyBroker[],
+    readyMs: number,
+    services: readonly ReadyService[],
+  ): void
   /** Called with the brokers that are slow to start. */
   onSlowStartup(nodeIds: readonly number[]): void
   /** `running` is the number of brokers still running. */
   onBrokerExit(exit: BrokerExit, running: number): void
+  onServiceExit(name: string, exit: ProcessExit): void
   onStopped(): void
 }
 
@@ -36,9 +42,9 @@ export function textReport(directory: string): DevReport {
     onBrokerReady({ nodeId }) {
       if (areReady) process.stdout.write(successLine(`broker ${nodeId} is ready again`))
     },
-    onClusterReady(brokers, readyMs) {
+    onClusterReady(brokers, readyMs, services) {
       areReady = true
-      console.log(readyText(brokers, readyMs))
+      console.log(readyText(brokers, readyMs, services))
       console.log(isInteractive ? keysText : 'Press Ctrl-C to stop; data is preserved.')
     },
     onSlowStartup(nodeIds) {
@@ -58,6 +64,13 @@ export function textReport(directory: string): DevReport {
         `broker ${exit.nodeId} exited ${describeExit(exit)}; other brokers are still running. Last output:`,
       )
       process.stderr.write(`${indented(errorOutput(exit))}\n`)
+    },
+    onServiceExit(name, exit) {
+      warn(
+        exit.code === 0
+          ? `${name} has stopped`
+          : `${name} exited ${describeExit(exit)}; restarting it`,
+      )
     },
     onStopped() {
       console.log('\nstopped; data is preserved')
@@ -79,12 +92,13 @@ export function jsonReport(directory: string): DevReport {
         readyMs: Math.round(readyMs),
       })
     },
-    onClusterReady(brokers, readyMs) {
+    onClusterReady(brokers, readyMs, services) {
       print({
         event: 'cluster-ready',
         brokers: brokers.map(({ nodeId }) => nodeId),
         bootstrap: brokers.map(bootstrapOf).join(','),
         quorum: newestQuorum(brokers),
+        ...(services.length > 0 && { services }),
         directory,
         readyMs: Math.round(readyMs),
       })
@@ -95,6 +109,9 @@ export function jsonReport(directory: string): DevReport {
     onBrokerExit(exit) {
       print({ event: 'ended', ...exit })
     },
+    onServiceExit(name, exit) {
+      print({ event: 'service-ended', name, ...exit })
+    },
     onStopped() {
       print({ event: 'stopped' })
     },
@@ -102,7 +119,11 @@ export function jsonReport(directory: string): DevReport {
 }
 
 /** Formats the banner shown once all brokers are ready. */
-export function readyText(brokers: readonly ReadyBroker[], readyMs: number): string {
+export function readyText(
+  brokers: readonly ReadyBroker[],
+  readyMs: number,
+  services: readonly ReadyService[] = [],
+): string {
   const check = styled('green', '✓')
   const lines = brokers.map((ready) => {
     const grpc = ready.grpc === undefined ? '' : `   grpc :${ready.grpc.port}`
@@ -115,6 +136,7 @@ export function readyText(brokers: readonly ReadyBroker[], readyMs: number): str
     const state = `leader ${leaderId} · epoch ${leaderEpoch} · ${readyVoters}/${voters.length} voters`
     lines.push(`  ${check} quorum     ${state}`)
   }
+  for (const { name, url } of services) lines.push(`  ${check} ${name.padEnd(10)} ${url}`)
   const bootstrap = bootstrapOf(brokers[0])
   const bootstrapFlag = bootstrap === `localhost:${defaultPort}` ? '' : ` -b ${bootstrap}`
   return `${lines.join('\n')}        ready in ${(readyMs / 1000).toFixed(1)} s

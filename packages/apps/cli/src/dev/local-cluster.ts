@@ -2,7 +2,8 @@
 import type { BrokerControl } from './broker-control.ts'
 import { type BrokerExit, brokerExitFailure } from './broker-exit.ts'
 import type { BrokerSpec } from './broker-specs.ts'
-import { type LaunchOptions, LocalBroker, type ReadyBroker } from './local-broker.ts'
+import type { LaunchOptions } from './forked-server.ts'
+import { LocalBroker, type ReadyBroker } from './local-broker.ts'
 
 interface AllReady {
   readonly state: 'ready'

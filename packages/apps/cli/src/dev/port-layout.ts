@@ -24,3 +24,8 @@ export function portsOf(nodeId: number, basePort: number): Ports {
 export function hasPorts(nodeId: number, basePort: number): boolean {
   return portsOf(nodeId, basePort).http <= 65_535
 }
+
+/** Services move with the brokers: with base port 19092, port 8081 becomes 18081. */
+export function servicePort(port: number, basePort: number): number {
+  return port + basePort - defaultPort
+}

@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
 import { maxBrokers, maxPort } from '../dev/port-layout.ts'
 import { examples } from './command-views.ts'
-import { integer } from './options.ts'
+import { collect, integer } from './options.ts'
+import { serviceChoices, serviceList } from './service-commands.ts'
 
 export function addBrokerCommands(naru: Command): void {
   naru
@@ -18,6 +19,7 @@ export function addBrokerCommands(naru: Command): void {
       integer('--port', 1, maxPort),
     )
     .option('--directory <path>', 'data directory', '.naru')
+    .option('--with <services>', `also run services: ${serviceChoices.join(', ')}`, serviceList)
     .option('--json', 'print a line of JSON for each event (the default without a terminal)')
     .option('--no-json', 'print text')
     .addHelpText(
@@ -38,8 +40,4 @@ export function addBrokerCommands(naru: Command): void {
       ),
     )
     .action(async (options) => (await import('../commands/start.ts')).start(options))
-}
-
-function collect(value: string, previous: string[]): string[] {
-  return [...previous, value]
 }

@@ -105,3 +105,8 @@ export function template(text: string): (record: ConsumedRecord) => Buffer {
     `Valid sequences:\n${templateGrammar}`,
   )
 }
+
+/** Accumulating parser for a repeatable option. */
+export function collect(value: string, previous: string[]): string[] {
+  return [...previous, value]
+}

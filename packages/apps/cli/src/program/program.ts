@@ -11,6 +11,7 @@ import { addQuorumCommands } from './quorum-commands.ts'
 import { addConsume, addProduce } from './record-commands.ts'
 import { addReference } from './reference-commands.ts'
 import { createProgram } from './run-program.ts'
+import { addServiceCommands } from './service-commands.ts'
 import { addTopicCommands } from './topic-commands.ts'
 
 /** Declares all commands. Implementations are loaded lazily to keep `--help` fast. */
@@ -21,6 +22,8 @@ export function program(): Command {
   naru.commandsGroup('Run brokers:')
   addBrokerCommands(naru)
   addDemos(naru)
+  naru.commandsGroup('Run services:')
+  addServiceCommands(naru)
   naru.commandsGroup('Produce and consume:')
   addProduce(naru)
   addConsume(naru)

@@ -1,0 +1,56 @@
+import module from 'node:module'
+import { ConfigError } from '@naru/model'
+import { type ServiceConfig, startService } from '@naru/service-kit'
+import { clientFailure } from '../client-failure.ts'
+import { exitCodes } from '../exit-codes.ts'
+import { configFailure, Failure, messageOf } from '../failure.ts'
+import { createLogger, stopRequested } from '../server-process.ts'
+import { readServiceConfig, type ServiceStartOptions } from '../services/service-config.ts'
+import type { ServiceEntry } from '../services/service-table.ts'
+
+/** Runs one service until SIGTERM or SIGINT, or until the launcher that forked it is gone. */
+export async function serviceStart(
+  entry: ServiceEntry,
+  options: ServiceStartOptions,
+): Promise<void> {
+  try {
+    await run(entry, options)
+  } catch (error) {
+    throw error instanceof ConfigError ? configFailure(error) : error
+  }
+  process.exit(exitCodes.ok)
+}
+
+async function run(entry: ServiceEntry, options: ServiceStartOptions): Promise<void> {
+  using stop = stopRequested()
+  const definition = await entry.load()
+  const config = readServiceConfig(definition, entry.defaultPort, options)
+  const logger = (await createLogger(config['log.level'], config['log.format'])).child(entry.name)
+  const starting = startService(definition, { config, logger }).catch((error) => {
+    throw startupFailure(error, entry, config)
+  })
+  await using service = await Promise.race([starting, stop.reason.then(() => undefined)])
+  if (service !== undefined) {
+    logger.info('service-ready', { url: service.url, startMs: Math.round(performance.now()) })
+    if (process.connected) process.send?.({ event: 'ready', url: service.url })
+    module.flushCompileCache()
+  }
+  logger.info('service-stopping', { reason: await stop.reason })
+}
+
+function startupFailure(
+  error: unknown,
+  { description }: ServiceEntry,
+  config: ServiceConfig,
+): unknown {
+  const { code, syscall } = error as NodeJS.ErrnoException
+  if (syscall === 'listen' || syscall === 'getaddrinfo') {
+    return new Failure(
+      code === 'EADDRINUSE' ? 'ADDRESS_IN_USE' : 'INVALID_SETTING',
+      `Cannot start the ${description}: ${messageOf(error)}`,
+      { hint: 'Choose another address with --host and --port' },
+    )
+  }
+  const bootstrap = { text: config['bootstrap.servers'], source: 'from bootstrap.servers' }
+  return clientFailure(error, { operation: `start the ${description}`, bootstrap })
+}

@@ -1,0 +1,22 @@
+/** The parts of `naru dev` that most runs do not need. */
+import type { DevKeys } from './dev-keys.ts'
+import { bootstrapOf } from './dev-report.ts'
+import type { ReadyBroker } from './local-broker.ts'
+import type { LocalCluster } from './local-cluster.ts'
+
+/** Imported lazily because it loads the client. */
+export async function expandQuorum(
+  brokers: readonly ReadyBroker[],
+): Promise<readonly ReadyBroker[]> {
+  const { promoteObservers } = await import('./promote-observers.ts')
+  return promoteObservers(brokers)
+}
+
+/** Imported lazily because only terminals need key bindings. */
+export async function bindKeys(
+  cluster: LocalCluster,
+  brokers: readonly ReadyBroker[],
+): Promise<DevKeys> {
+  const { DevKeys: Keys } = await import('./dev-keys.ts')
+  return new Keys(cluster, brokers.map(bootstrapOf).join())
+}

@@ -1,0 +1,109 @@
+/** Runs the services of `naru dev --with` as child processes. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { Failure, failureText } from '../failure.ts'
+import type { ServiceEntry } from '../services/service-table.ts'
+import { describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'
+import { ForkedServer } from './forked-server.ts'
+import type { ReadyBroker } from './local-broker.ts'
+import { servicePort } from './port-layout.ts'
+
+export interface ReadyService {
+  readonly name: string
+  readonly url: string
+  readonly pid: number
+  readonly logFile: string
+}
+
+type StartupOutcome =
+  | { readonly state: 'serving'; readonly services: readonly ReadyService[] }
+  | { readonly state: 'failed'; readonly failure: unknown }
+
+interface ClusterAddress {
+  readonly bootstrap: string
+  /** Kafka port of broker 1. */
+  readonly basePort: number
+}
+
+interface LocalServicesOptions {
+  /** Holds NAME.log and the optional NAME.properties. */
+  readonly directory: string
+  /** Called when a service that was ready exits unexpectedly. */
+  readonly onExit: (name: string, exit: ProcessExit) => void
+}
+
+export class LocalServices {
+  readonly #entries: readonly ServiceEntry[]
+  readonly #options: LocalServicesOptions
+  readonly #servers = new Map<string, ForkedServer<unknown>>()
+  #isStopping = false
+
+  constructor(entries: readonly ServiceEntry[], options: LocalServicesOptions) {
+    this.#entries = entries
+    this.#options = options
+  }
+
+  /** Resolves when all services are ready, or as soon as one exits. */
+  start(brokers: readonly ReadyBroker[]): Promise<StartupOutcome> {
+    const ports = brokers.map(({ listeners }) => listeners[0]?.port ?? 0)
+    const cluster = {
+      bootstrap: ports.map((port) => `localhost:${port}`).join(),
+      basePort: ports[0] ?? 0,
+    }
+    return Promise.all(this.#entries.map((entry) => this.#launch(entry, cluster))).then(
+      (services) => ({ state: 'serving', services }),
+      (failure) => ({ state: 'failed', failure }),
+    )
+  }
+
+  /** Kills any service that is still running after `timeoutMs`. */
+  async stopAll(timeoutMs: number): Promise<void> {
+    this.#isStopping = true
+    await Promise.all(
+      this.#servers.values().map(async (server) => {
+        const timer = setTimeout(() => server.kill(), timeoutMs)
+        server.stop()
+        await server.exited
+        clearTimeout(timer)
+      }),
+    )
+  }
+
+  async #launch(entry: ServiceEntry, cluster: ClusterAddress): Promise<ReadyService> {
+    const { name, description } = entry
+    const logFile = join(this.#options.directory, `${name}.log`)
+    const command = { args: this.#argumentsOf(entry, cluster), execArgv: [], logFile }
+    const server = new ForkedServer<{ url: string }>(command, {}, {})
+    this.#servers.set(name, server)
+    const exited = server.exited.then((exit) => {
+      if (server.isReady) this.#restart(entry, cluster, exit)
+      throw new Failure('SERVICE_EXITED', `The ${description} exited ${describeExit(exit)}`, {
+        hint: `Last output:\n${errorOutput(exit)}`,
+      })
+    })
+    const { url, pid } = await Promise.race([server.ready, exited])
+    return { name, url, pid, logFile }
+  }
+
+  /** A restart that fails is reported and not repeated. */
+  #restart(entry: ServiceEntry, cluster: ClusterAddress, exit: ProcessExit): void {
+    if (this.#isStopping) return
+    this.#options.onExit(entry.name, exit)
+    if (exit.code === 0) return
+    this.#launch(entry, cluster).catch((failure: Failure) => {
+      if (!this.#isStopping) process.stderr.write(failureText(failure))
+    })
+  }
+
+  #argumentsOf(entry: ServiceEntry, { bootstrap, basePort }: ClusterAddress): string[] {
+    const portOf = ({ defaultPort }: ServiceEntry) => servicePort(defaultPort, basePort)
+    const args = [entry.name, 'start', `--bootstrap=${bootstrap}`, `--port=${portOf(entry)}`]
+    const file = join(this.#options.directory, `${entry.name}.properties`)
+    if (existsSync(file)) args.push(`--config=${file}`)
+    for (const other of this.#entries) {
+      const key = entry.links?.[other.name]
+      if (key !== undefined) args.push(`--set=${key}=http://127.0.0.1:${portOf(other)}`)
+    }
+    return args
+  }
+}

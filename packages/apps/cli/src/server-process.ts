@@ -1,0 +1,40 @@
+/** Logging and signal handling of a process that runs a broker or a service. */
+import type { Logger } from '@naru/base'
+import { createPinoLogger } from '@naru/platform'
+import { keepAlive } from './keep-alive.ts'
+
+/** Ends a shutdown that hangs with no launcher left to kill it. Above the launcher's timeout. */
+const orphanTimeoutMs = 35_000
+
+export function createLogger(level: string, format: string): Promise<Logger> {
+  const isPretty = format === 'auto' ? process.stdout.isTTY === true : format === 'pretty'
+  return createPinoLogger({ level, isPretty })
+}
+
+/**
+ * Keeps the process alive until disposed. On a terminal, SIGINT reaches both the launcher and its
+ * children, so a forked server ignores it and lets the launcher coordinate shutdown.
+ */
+export function stopRequested(): Disposable & { readonly reason: Promise<string> } {
+  const { promise: reason, resolve } = Promise.withResolvers<string>()
+  const onLauncherExit = () => {
+    resolve('launcher gone')
+    setTimeout(() => process.kill(process.pid, 'SIGKILL'), orphanTimeoutMs).unref()
+  }
+  process.on('SIGTERM', () => resolve('SIGTERM'))
+  process.on('SIGHUP', () => resolve('SIGHUP'))
+  if (process.send === undefined) process.on('SIGINT', () => resolve('SIGINT'))
+  else {
+    process.on('SIGINT', () => {})
+    process.on('disconnect', onLauncherExit)
+    if (!process.connected) onLauncherExit()
+  }
+  const alive = keepAlive()
+  return {
+    reason,
+    [Symbol.dispose]() {
+      alive[Symbol.dispose]()
+      process.off('disconnect', onLauncherExit)
+    },
+  }
+}

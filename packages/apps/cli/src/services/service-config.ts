@@ -1,0 +1,34 @@
+/** Loads the configuration of a service. Precedence: flags, then environment, then file. */
+import { isIPv6 } from 'node:net'
+import type { Setting } from '@naru/model'
+import { environmentSettings, resolveConfig, type ServiceDefinition } from '@naru/service-kit'
+import { bootstrapOf } from '../connection.ts'
+import { flagSetting, readProperties, type StartOptions } from '../settings.ts'
+
+export interface ServiceStartOptions extends StartOptions {
+  readonly bootstrap?: string
+  readonly host?: string
+  readonly port?: number
+}
+
+export function readServiceConfig(
+  definition: ServiceDefinition,
+  defaultPort: number,
+  options: ServiceStartOptions,
+) {
+  const settings: Setting[] = [
+    { name: 'bootstrap.servers', value: bootstrapOf({}).addresses, where: 'default' },
+    { name: 'listeners', value: `http://127.0.0.1:${defaultPort}`, where: 'default' },
+    ...(options.config === undefined ? [] : readProperties(options.config)),
+    ...environmentSettings(definition, process.env),
+    ...options.set.map(flagSetting),
+  ]
+  const listener = new URL(resolveConfig(definition, settings).listeners)
+  const { bootstrap, host = listener.hostname, port = listener.port || 80 } = options
+  const value = `http://${isIPv6(host) ? `[${host}]` : host}:${port}`
+  settings.push({ name: 'listeners', value, where: '--host' })
+  if (bootstrap !== undefined) {
+    settings.push({ name: 'bootstrap.servers', value: bootstrap, where: '--bootstrap' })
+  }
+  return resolveConfig(definition, settings)
+}

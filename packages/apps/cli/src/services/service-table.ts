@@ -1,0 +1,14 @@
+/** The services that run beside a cluster. Only the process of a service loads its code. */
+import type { ServiceDefinition } from '@naru/service-kit'
+
+export interface ServiceEntry {
+  readonly name: string
+  /** Completes "run the ...". */
+  readonly description: string
+  readonly defaultPort: number
+  /** By service name, the config key that `naru dev` sets to the URL of that service. */
+  readonly links?: Readonly<Record<string, string>>
+  load(): Promise<ServiceDefinition>
+}
+
+export const services: readonly ServiceEntry[] = []

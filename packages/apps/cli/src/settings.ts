@@ -1,0 +1,35 @@
+/** The settings that `--config` and `--set` give to a broker or a service. */
+import { readFileSync } from 'node:fs'
+import { ConfigError, parseProperties, type Setting } from '@naru/model'
+import { exitCodes } from './exit-codes.ts'
+import { Failure } from './failure.ts'
+import { resolveUserPath } from './working-directory.ts'
+
+export interface StartOptions {
+  readonly config?: string
+  readonly set: readonly string[]
+}
+
+export function readProperties(name: string): Setting[] {
+  const path = resolveUserPath(name)
+  try {
+    return parseProperties(readFileSync(path, 'utf8'), path)
+  } catch (error) {
+    if (error instanceof ConfigError) throw error
+    const { code } = error as NodeJS.ErrnoException
+    const message = `Cannot read the configuration ${path}: ${code}`
+    const options = { exitCode: exitCodes.usage, cause: error }
+    throw new Failure('UNREADABLE_CONFIGURATION', message, options)
+  }
+}
+
+export function flagSetting(text: string, index: number): Setting {
+  const separator = text.indexOf('=')
+  const where = `--set number ${index + 1}`
+  if (separator > 0)
+    return { name: text.slice(0, separator), value: text.slice(separator + 1), where }
+  throw new ConfigError('NARU-CFG-003', {
+    message: `Invalid setting "${text}": expected key=value`,
+    where,
+  })
+}
