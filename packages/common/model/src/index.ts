@@ -39,6 +39,7 @@ export {
   isReservedTopic,
   offsetsTopic,
   topicNamesCollide,
+  transactionStateTopic,
 } from './topic-name.ts'
 export { parseDuration } from './units.ts'
 export { isCaughtUp } from './voter-health.ts'

@@ -25,8 +25,10 @@ function isSeparator(character: string | undefined): boolean {
 
 /** Stores group metadata and committed offsets. */
 export const offsetsTopic = '__consumer_offsets'
+/** Stores the state of transactional ids. */
+export const transactionStateTopic = '__transaction_state'
 
-const internalTopics = new Set([offsetsTopic, '__transaction_state', '__share_group_state'])
+const internalTopics = new Set([offsetsTopic, transactionStateTopic, '__share_group_state'])
 
 /** Internal topics store group and transaction state, and are read-only for clients. */
 export function isInternalTopic(name: string): boolean {

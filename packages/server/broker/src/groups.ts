@@ -1,7 +1,12 @@
 import type { MetadataRuntime } from '@naru/consensus'
 import { type GroupSettings, groupRecordCodec } from '@naru/group-coordinator'
-import { listOf } from '@naru/model'
-import { type GroupConfigs, GroupCoordinators, OffsetsTopic, type Partitions } from '@naru/services'
+import { listOf, offsetsTopic } from '@naru/model'
+import {
+  CoordinatorTopic,
+  type GroupConfigs,
+  GroupCoordinators,
+  type Partitions,
+} from '@naru/services'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerOptions } from './context.ts'
 
@@ -15,7 +20,8 @@ export function createGroups(
 ): GroupCoordinators {
   const { metadata, partitions, groupConfigs } = components
   const factor = 'offsets.topic.replication.factor'
-  const topic = new OffsetsTopic({
+  const topic = new CoordinatorTopic({
+    name: offsetsTopic,
     metadata,
     random,
     partitions: config.number('offsets.topic.num.partitions'),

@@ -1,2 +1,8 @@
-export type { ClockReading, CoordinatorLog, RecordCodec, Responder } from './coordinator-core.ts'
+export type {
+  ClockReading,
+  CoordinatorCore,
+  CoordinatorLog,
+  RecordCodec,
+  Responder,
+} from './coordinator-core.ts'
 export { CoordinatorRuntime } from './coordinator-runtime.ts'

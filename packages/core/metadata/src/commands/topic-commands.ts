@@ -12,7 +12,7 @@ import {
 } from '@naru/protocol'
 import type { ControllerSettings } from '../controller-settings.ts'
 import type { TopicImage } from '../image.ts'
-import { validateDeletion } from '../topics/offsets-topic.ts'
+import { validateDeletion } from '../topics/coordinator-topics.ts'
 import {
   decideCreatePartitions,
   decideCreateTopic,

@@ -12,7 +12,7 @@ import { configKey, type MetadataImage } from '../image.ts'
 import { applyPartitionChange } from '../partitions/partition-change.ts'
 import { changeContext, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
-import { validateRequiredConfig } from '../topics/offsets-topic.ts'
+import { validateRequiredConfig } from '../topics/coordinator-topics.ts'
 import { topicDefault } from './broker-settings.ts'
 import { applyOperation, type ConfigChange } from './setting-changes.ts'
 

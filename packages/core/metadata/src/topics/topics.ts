@@ -18,7 +18,7 @@ import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { topicDefault } from '../settings/broker-settings.ts'
-import { requiredConfigs, validateGrowth, validateRequiredConfig } from './offsets-topic.ts'
+import { requiredConfigs, validateGrowth, validateRequiredConfig } from './coordinator-topics.ts'
 import { placeReplicas } from './placement.ts'
 
 export const maxPartitionsPerRequest = 10_000

@@ -1,7 +1,7 @@
 /** Divides descriptors and disk space among the parts of a broker. See docs/guides/RESOURCES.md. */
 import type { Clock, FileSystem, Logger, MessageNetwork, Random } from '@naru/base'
 import { DiskReserve, retryingFileSystem, topicPartitionOfDirectory } from '@naru/log'
-import { offsetsTopic, parseConnectionOverrides } from '@naru/model'
+import { isInternalTopic, parseConnectionOverrides } from '@naru/model'
 import { ConnectionQuotas } from '@naru/network'
 import type { BrokerConfig } from '../config/config.ts'
 import { type DescriptorPlan, planDescriptors } from './descriptor-plan.ts'
@@ -86,7 +86,8 @@ function createConnectionQuotas(
 function createDiskReserves(options: ResourceOptions): DiskReserve[] {
   const { config } = options
   const reservedBytes = config.number('naru.log.dir.reserved.bytes')
-  const isPrivileged = (name: string) => topicPartitionOfDirectory(name)?.topic === offsetsTopic
+  const isPrivileged = (name: string) =>
+    isInternalTopic(topicPartitionOfDirectory(name)?.topic ?? '')
   const paths = new Set([config.metadataDir, ...config.logDirs])
   return [...paths].map(
     (path) => new DiskReserve({ ...options, path, reservedBytes, isPrivileged }),

@@ -5,15 +5,15 @@ import { type MetadataRecord, replay } from '@naru/metadata'
 import { TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors, offsetsTopic } from '@naru/model'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { CoordinatorTopic } from '../coordinators/coordinator-topic.ts'
 import { GroupCoordinators } from './group-coordinators.ts'
-import { OffsetsTopic } from './offsets-topic.ts'
 
 function createCoordinators(cluster: TestCluster, voterIds: readonly number[]): GroupCoordinators {
   const submit = async (command: Parameters<TestCluster['run']>[0]) => cluster.run(command)
   const metadata = { image: cluster.image, voterIds, submit } as never
   const random = { bytes: (count: number) => Buffer.alloc(count, 1) } as never
   const placement = { partitions: 50, replicationFactor: undefined, configs: [] }
-  const topic = new OffsetsTopic({ metadata, random, ...placement })
+  const topic = new CoordinatorTopic({ name: offsetsTopic, metadata, random, ...placement })
   return new GroupCoordinators({ metadata, random, topic, settings: defaultGroupSettings } as never)
 }
 
@@ -55,7 +55,7 @@ it('reloads a coordinator after an exception', async () => {
   const groups = new GroupCoordinators({
     metadata: new TestCluster(1),
     partitions: { getTrustedLeader: () => replica },
-    topic: { image: { partitions: [replica] } },
+    topic: { name: offsetsTopic, partitionFor: () => 0 },
     codec: groupRecordCodec,
     settings: defaultGroupSettings,
     clock,

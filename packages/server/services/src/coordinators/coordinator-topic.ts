@@ -1,17 +1,14 @@
 import { type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { placeReplicas, type TopicImage } from '@naru/metadata'
-import { isError, type KafkaError, kafkaErrors, offsetsTopic, type Result } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 
-export interface OffsetsTopicOptions {
+export interface CoordinatorTopicOptions {
   readonly metadata: MetadataRuntime
   readonly random: Random
-  /** `offsets.topic.num.partitions` */
+  readonly name: string
   readonly partitions: number
-  /**
-   * `offsets.topic.replication.factor`. Undefined: three, or the number of brokers if that is
-   * lower.
-   */
+  /** Undefined: three, or the number of brokers if that is lower. */
   readonly replicationFactor: number | undefined
   readonly configs: readonly { readonly name: string; readonly value: string }[]
 }
@@ -19,17 +16,41 @@ export interface OffsetsTopicOptions {
 const defaultReplicationFactor = 3
 const createTimeoutMs = 5_000
 
-/** Creates `__consumer_offsets` when a group is first used. */
-export class OffsetsTopic {
-  readonly #options: OffsetsTopicOptions
+/** An internal topic whose partition leaders are coordinators. It is created on first use. */
+export class CoordinatorTopic {
+  readonly #options: CoordinatorTopicOptions
   #creating: Promise<KafkaError | undefined> | undefined
 
-  constructor(options: OffsetsTopicOptions) {
+  constructor(options: CoordinatorTopicOptions) {
     this.#options = options
   }
 
+  get name(): string {
+    return this.#options.name
+  }
+
   get image(): TopicImage | undefined {
-    return this.#options.metadata.image.topics.get(offsetsTopic)
+    return this.#options.metadata.image.topics.get(this.name)
+  }
+
+  /** The partition of a group or transactional id, as in Kafka: by Java's `hashCode`. */
+  partitionFor(key: string): number {
+    let hash = 0
+    for (let i = 0; i < key.length; i++) hash = (Math.imul(31, hash) + key.charCodeAt(i)) | 0
+    // Like Kafka's `Utils.abs`, maps Integer.MIN_VALUE to 0.
+    return hash === -(2 ** 31) ? 0 : Math.abs(hash) % (this.image?.partitions.length || 1)
+  }
+
+  /** The broker that coordinates `key`. */
+  leaderOf(key: string): Result<NodeId> {
+    const leader = this.image?.partitions[this.partitionFor(key)]?.leader ?? -1
+    return leader < 0 ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : leader
+  }
+
+  /** Like `leaderOf`, but creates the topic if necessary. */
+  async findLeader(key: string): Promise<Result<NodeId>> {
+    const topic = await this.ensure()
+    return isError(topic) ? topic : this.leaderOf(key)
   }
 
   async ensure(): Promise<Result<TopicImage>> {
@@ -62,7 +83,7 @@ export class OffsetsTopic {
         topicId: randomId(random),
         validateOnly: false,
         topic: {
-          name: offsetsTopic,
+          name: this.name,
           partitions: -1,
           replicationFactor: -1,
           configs: [...configs],

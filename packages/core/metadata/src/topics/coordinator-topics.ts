@@ -1,11 +1,16 @@
-/** Rejects changes to `__consumer_offsets` that would lose committed offsets. Kafka allows them. */
-import { type KafkaError, kafkaErrors, offsetsTopic } from '@naru/model'
+/** Rejects changes to the coordinators' topics that would lose their state. Kafka allows them. */
+import { type KafkaError, kafkaErrors, offsetsTopic, transactionStateTopic } from '@naru/model'
 
 const { INVALID_CONFIG, INVALID_TOPIC_EXCEPTION } = kafkaErrors
 
+const coordinatorTopics = new Map([
+  [offsetsTopic, { keys: 'groups', contents: 'the offsets of all groups; delete groups instead' }],
+  [transactionStateTopic, { keys: 'transactional ids', contents: 'the state of all transactions' }],
+])
+
 /** Configs that are always set when the topic is created. */
 export function requiredConfigs(topic: string): Map<string, string> {
-  return new Map(topic === offsetsTopic ? [['cleanup.policy', 'compact']] : [])
+  return new Map(coordinatorTopics.has(topic) ? [['cleanup.policy', 'compact']] : [])
 }
 
 /** A null `value` stands for the broker's default. */
@@ -21,13 +26,15 @@ export function validateRequiredConfig(
 }
 
 export function validateDeletion(topic: string): KafkaError | undefined {
-  if (topic !== offsetsTopic) return undefined
-  const message = `Cannot delete ${topic}: it holds the offsets of all groups; delete groups instead`
+  const contents = coordinatorTopics.get(topic)?.contents
+  if (contents === undefined) return undefined
+  const message = `Cannot delete ${topic}: it holds ${contents}`
   return INVALID_TOPIC_EXCEPTION.withMessage(message)
 }
 
 export function validateGrowth(topic: string): KafkaError | undefined {
-  if (topic !== offsetsTopic) return undefined
-  const message = `Cannot add partitions to ${topic}: groups are located by its partition count`
+  const keys = coordinatorTopics.get(topic)?.keys
+  if (keys === undefined) return undefined
+  const message = `Cannot add partitions to ${topic}: ${keys} are located by its partition count`
   return INVALID_TOPIC_EXCEPTION.withMessage(message)
 }
