@@ -17,6 +17,8 @@ import {
 import type { Acks } from './encoded-batch.ts'
 import { GroupConsumer } from './groups/group-consumer.ts'
 import type { GroupConsumerOptions } from './groups/group-member.ts'
+import { GroupMembership, type GroupMembershipOptions } from './groups/group-membership.ts'
+import type { GroupProtocol } from './groups/group-protocol.ts'
 import { type Position, resolvePosition } from './offsets.ts'
 import type { TopicPartition } from './partition-views.ts'
 import { Producer, type ProducerOptions } from './producer.ts'
@@ -78,6 +80,11 @@ export class Client implements AsyncDisposable {
   /** Creates a group consumer. */
   consumer(options: GroupConsumerOptions): GroupConsumer {
     return new GroupConsumer(this.#cluster, options)
+  }
+
+  /** Creates a member of a group with an application-defined protocol. It joins on `run`. */
+  groupMembership(options: GroupMembershipOptions, protocol: GroupProtocol): GroupMembership {
+    return new GroupMembership(this.#cluster, options, protocol)
   }
 
   /** Allocates a producer id for callers that assign sequence numbers themselves (KIP-98). */

@@ -39,11 +39,24 @@ export { brokerError, checkErrorCode, NaruError } from './errors.ts'
 export type { ClusterEvent } from './events/cluster-events.ts'
 export type { EventsRequest } from './events/event-watch.ts'
 export type { ConsumerGroupMetadata } from './group-metadata.ts'
-export type { AssignorName } from './groups/assignors.ts'
+export type { AssignorName, Subscriber } from './groups/assignors.ts'
 export type { CommittedOffset } from './groups/committed-offsets.ts'
 export { GroupConsumer } from './groups/group-consumer.ts'
 export type { AssignedPartition, GroupConsumerOptions } from './groups/group-member.ts'
+export { GroupMembership, type GroupMembershipOptions } from './groups/group-membership.ts'
+export type {
+  AssignedGeneration,
+  Generation,
+  GroupProtocol,
+  JoinedGroup,
+  JoinedMember,
+} from './groups/group-protocol.ts'
 export type { GroupBatch, GroupRecord, SubscribeOptions } from './groups/group-record.ts'
+export type {
+  GroupAssignment,
+  MemberAssignment,
+  PartitionAssignor,
+} from './groups/partition-assignor.ts'
 export type { ProcessOptions } from './groups/record-tasks.ts'
 export type { Position } from './offsets.ts'
 export type { PartitionOutcome, PartitionView, TopicPartition } from './partition-views.ts'

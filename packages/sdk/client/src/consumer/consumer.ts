@@ -1,4 +1,5 @@
 /** Consumes partitions as an async iterator, with fetching driven by the caller. */
+
 import { clamp } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import {
@@ -14,6 +15,7 @@ import type { Cluster } from '../cluster.ts'
 import { brokerError } from '../errors.ts'
 import { offsetBounds, type Position, resolvePosition } from '../offsets.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
+import { unlessAborted } from '../unless-aborted.ts'
 import { type AbortedTransaction, AbortedTransactions } from './aborted-transactions.ts'
 import { Fetcher } from './fetcher.ts'
 import type { Cursor } from './fetches.ts'
@@ -117,20 +119,6 @@ async function* readAll(
       yield* decodeWithin(budget, bytes, batches)
     }
   }
-}
-
-/** Resolves with the result of `work`, or with undefined as soon as `signal` aborts. */
-export function unlessAborted<T>(
-  work: Promise<T>,
-  signal: AbortSignal | undefined,
-): Promise<T | undefined> {
-  if (signal === undefined) return work
-  return new Promise((resolve, reject) => {
-    const stop = () => resolve(undefined)
-    if (signal.aborted) stop()
-    signal.addEventListener('abort', stop, { once: true })
-    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', stop))
-  })
 }
 
 async function createCursors(

@@ -17,6 +17,8 @@ function member(
     topics: subscribed,
     owned: [],
     generationId: -1,
+    rack: null,
+    userData: null,
     ...overrides,
   }
 }

@@ -8,6 +8,8 @@ export interface Subscriber {
   /** The partitions owned as of `generationId`. Empty under the eager protocol. */
   readonly owned: readonly TopicPartition[]
   readonly generationId: number
+  readonly rack: string | null
+  readonly userData: Buffer | null
 }
 
 /** Assigned partitions by member id. */
@@ -99,7 +101,7 @@ function cooperativeSticky(
  * Returns the current owner of each partition. Conflicting claims go to the later generation; a tie
  * leaves the partition unowned.
  */
-function ownersOf(
+export function ownersOf(
   members: readonly Subscriber[],
   partitionCounts: ReadonlyMap<string, number>,
 ): Map<string, string> {

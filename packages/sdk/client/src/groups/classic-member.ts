@@ -1,48 +1,41 @@
-/** Group membership under the classic protocol: JoinGroup, client-side assignment, SyncGroup. */
+/** A consumer under the classic protocol: protocol type `consumer`, with client-side assignment. */
 import { sleep } from '@naru/base'
-import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
-import { apis, consumerAssignment, consumerSubscription, type ResponseOf } from '@naru/protocol'
+import { consumerAssignment, consumerSubscription } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
-import { checkErrorCode } from '../errors.ts'
 import { byTopic, flattenPartitions, type TopicPartition } from '../partition-views.ts'
-import { type AssignorName, assignors, type Subscriber } from './assignors.ts'
-import type { MemberIdentity } from './committed-offsets.ts'
+import type { AssignorName, Subscriber } from './assignors.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
+import { GroupMembership, type GroupMembershipOptions } from './group-membership.ts'
+import type {
+  AssignedGeneration,
+  GroupProtocol,
+  JoinedGroup,
+  JoinedMember,
+} from './group-protocol.ts'
 import { type AssignmentHandler, difference, type Membership } from './membership.ts'
-import { PartitionCounts } from './partition-counts.ts'
+import { assignorOf, type PartitionAssignor, runAssignor } from './partition-assignor.ts'
+import { type Subscription, TopicWatch } from './topic-watch.ts'
 
-export interface ClassicMemberOptions {
-  readonly groupId: string
-  readonly topics: readonly string[]
-  readonly instanceId: string | null
-  readonly strategies: readonly AssignorName[]
+export interface ClassicMemberOptions extends GroupMembershipOptions {
+  readonly topics: Subscription
+  readonly strategies: readonly (AssignorName | PartitionAssignor)[]
   readonly heartbeatIntervalMs: number
-  readonly sessionTimeoutMs: number
-  /** How long the coordinator waits for this member to rejoin. */
-  readonly rebalanceTimeoutMs: number
+  readonly topicRefreshIntervalMs: number
+  readonly rack?: string
 }
 
-const protocolType = 'consumer'
 const consumerProtocolVersion = 3
-const { UNKNOWN_MEMBER_ID, ILLEGAL_GENERATION, MEMBER_ID_REQUIRED } = kafkaErrors
-const { REBALANCE_IN_PROGRESS } = kafkaErrors
 
-type JoinGroupResponse = ResponseOf<typeof apis.joinGroup>
-
-/** The reason why a generation ends for this member. */
-type RejoinReason = 'rebalance' | 'stalled' | KafkaError
-
-export class ClassicMember implements Membership {
+export class ClassicMember implements Membership, GroupProtocol {
+  readonly protocolType = 'consumer'
   readonly #cluster: Cluster
   readonly #options: ClassicMemberOptions
-  readonly #coordinator: CoordinatorClient
   readonly #handler: AssignmentHandler
-  readonly #stopped = Promise.withResolvers<undefined>()
-  #isStopped = false
-  #memberId = ''
-  #generationId = -1
-  /** The metadata on which this member based its assignment. Undefined unless it is the leader. */
-  #topics: PartitionCounts | undefined
+  readonly #membership: GroupMembership
+  readonly #assignors: readonly PartitionAssignor[]
+  readonly #subscription: TopicWatch
+  /** The topics of all members. Undefined unless this member is the leader. */
+  #groupTopics: TopicWatch | undefined
 
   constructor(
     cluster: Cluster,
@@ -51,222 +44,138 @@ export class ClassicMember implements Membership {
   ) {
     this.#cluster = cluster
     this.#options = options
-    this.#coordinator = coordinator
     this.#handler = handler
+    this.#membership = new GroupMembership(cluster, options, this, coordinator)
+    this.#assignors = options.strategies.map(assignorOf)
+    this.#subscription = new TopicWatch(cluster, options.topics, options.topicRefreshIntervalMs)
   }
 
-  get identity(): MemberIdentity {
-    const { instanceId } = this.#options
-    return { memberId: this.#memberId, generationId: this.#generationId, instanceId }
+  get groupMetadata() {
+    return this.#membership.groupMetadata
   }
 
-  async run(): Promise<void> {
-    while (!this.#isStopped) {
-      if (this.#handler.isStalled) await this.#leaveWhileStalled()
-      const assigned = await Promise.race([this.#joinAndSync(), this.#stopped.promise])
-      if (assigned !== undefined) await this.#runGeneration(assigned)
-    }
-    await this.#handler.revoke(this.#handler.partitions)
-    await this.#leave()
+  run(): Promise<void> {
+    const ended = new AbortController()
+    void this.#watchTopics(ended.signal)
+    return this.#membership.run().finally(() => ended.abort())
+  }
+
+  requestRejoin(): void {
+    this.#membership.requestRejoin()
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#stopped.resolve(undefined)
+    this.#membership.stop()
   }
 
-  /** Consumes the assignment until the next rebalance, heartbeating until ready to rejoin. */
-  async #runGeneration(assigned: readonly TopicPartition[]): Promise<void> {
-    const heartbeats = new AbortController()
-    const rejoin = Promise.withResolvers<RejoinReason>()
-    rejoin.promise.catch(() => {})
-    this.#heartbeat(heartbeats.signal, rejoin.resolve).catch(rejoin.reject)
-    try {
-      const revoked = difference(this.#handler.partitions, assigned)
-      await this.#handler.revoke(revoked)
-      await this.#handler.add(difference(assigned, this.#handler.partitions))
-      // Rejoin so that the revoked partitions can be assigned to other members (KIP-429).
-      if (revoked.length > 0) rejoin.resolve('rebalance')
-      await this.#prepareRejoin(await Promise.race([rejoin.promise, this.#stopped.promise]))
-    } finally {
-      heartbeats.abort()
-    }
-  }
-
-  async #prepareRejoin(reason: RejoinReason | undefined): Promise<void> {
-    if (reason === 'rebalance') {
-      if (!this.#isCooperative) await this.#handler.revoke(this.#handler.partitions)
-    } else if (reason !== undefined && reason !== 'stalled') await this.#resetIfFenced(reason)
-  }
-
-  /** Leaves the group until the slow record is processed. */
-  async #leaveWhileStalled(): Promise<void> {
-    await this.#handler.lose()
-    await this.#leave()
-    await Promise.race([this.#handler.idle(), this.#stopped.promise])
-  }
-
-  /** The group may select any listed strategy, so one eager strategy forces eager revocation. */
-  get #isCooperative(): boolean {
-    return this.#options.strategies.every((name) => name === 'cooperative-sticky')
-  }
-
-  /** Returns the assignment, or undefined if the member must rejoin. */
-  async #joinAndSync(): Promise<TopicPartition[] | undefined> {
-    try {
-      const joined = await this.#join()
-      return joined && (await this.#sync(joined))
-    } catch (error) {
-      if (!this.#isStopped) await this.#coordinator.backOff(error)
-      return undefined
-    }
-  }
-
-  async #join(): Promise<JoinGroupResponse | undefined> {
-    const { groupId, sessionTimeoutMs, rebalanceTimeoutMs, instanceId, strategies } = this.#options
-    const subscription = {
-      topics: [...this.#options.topics],
-      userData: null,
-      ownedPartitions: byTopic(this.#handler.partitions).map(([topic, owned]) => {
-        return { topic, partitions: owned.map(({ partition }) => partition) }
+  async protocols() {
+    this.#groupTopics = undefined
+    await this.#subscription.refreshPattern()
+    const { topics } = this.#subscription
+    const protocols = this.#assignors.map(async (assignor) => ({
+      name: assignor.name,
+      metadata: consumerSubscription.encode(consumerProtocolVersion, {
+        topics,
+        userData: (await assignor.userData?.(topics)) ?? null,
+        ownedPartitions: partitionsByTopic(this.#handler.partitions),
+        generationId: this.groupMetadata.generationId,
+        rackId: this.#options.rack ?? null,
       }),
-      generationId: this.#generationId,
-      rackId: null,
-    }
-    const metadata = consumerSubscription.encode(consumerProtocolVersion, subscription)
-    const request = {
-      groupId,
-      sessionTimeoutMs,
-      rebalanceTimeoutMs,
-      protocolType,
-      reason: null,
-      memberId: this.#memberId,
-      groupInstanceId: instanceId,
-      protocols: strategies.map((name) => ({ name, metadata })),
-    }
-    const joined = await this.#coordinator.requestBlocking(
-      apis.joinGroup,
-      request,
-      rebalanceTimeoutMs,
+    }))
+    return Promise.all(protocols)
+  }
+
+  async assign({ members, protocolName }: JoinedGroup): Promise<Map<string, Buffer>> {
+    const subscribers = members.map(subscriberOf)
+    const { partitionCounts } = await this.#watchGroupTopics(subscribers)
+    const assignments = await runAssignor(
+      this.#assignor(protocolName),
+      subscribers,
+      partitionCounts,
     )
-    const error = kafkaErrorByCode(joined.errorCode)
-    if (isError(error, MEMBER_ID_REQUIRED)) this.#memberId = joined.memberId
-    if (isError(error, MEMBER_ID_REQUIRED) || (await this.#resetIfFenced(error))) return undefined
-    checkErrorCode(joined.errorCode, `join group ${groupId}`)
-    this.#memberId = joined.memberId
-    this.#generationId = joined.generationId
-    return joined
-  }
-
-  async #sync(joined: JoinGroupResponse): Promise<TopicPartition[] | undefined> {
-    const { groupId, instanceId: groupInstanceId, rebalanceTimeoutMs } = this.#options
-    const { protocolName, generationId, memberId } = joined
-    const isLeader = joined.leader === memberId
-    const request = {
-      groupId,
-      generationId,
-      memberId,
-      groupInstanceId,
-      protocolType,
-      protocolName,
-      assignments: isLeader ? await this.#performAssignment(joined) : [],
-    }
-    if (!isLeader) this.#topics = undefined
-    const response = await this.#coordinator.requestBlocking(
-      apis.syncGroup,
-      request,
-      rebalanceTimeoutMs,
+    return new Map(
+      [...assignments].map(([memberId, { partitions, userData }]) => {
+        const assignment = { assignedPartitions: partitionsByTopic(partitions), userData }
+        return [memberId, consumerAssignment.encode(consumerProtocolVersion, assignment)]
+      }),
     )
-    const error = kafkaErrorByCode(response.errorCode)
-    if (isError(error, REBALANCE_IN_PROGRESS) || (await this.#resetIfFenced(error)))
-      return undefined
-    checkErrorCode(response.errorCode, `sync group ${groupId}`)
-    this.#coordinator.resetBackoff()
-    if (response.assignment.length === 0) return []
-    return flattenPartitions(consumerAssignment.decode(response.assignment).assignedPartitions)
   }
 
-  async #performAssignment({ members, protocolName, skipAssignment }: JoinGroupResponse) {
-    const subscribers = members.map(({ memberId, groupInstanceId, metadata }): Subscriber => {
-      // A member with a malformed subscription gets nothing, and the others carry on.
-      const {
-        topics = [],
-        ownedPartitions = [],
-        generationId = -1,
-      } = consumerSubscription.tryDecode(metadata) ?? {}
-      const owned = flattenPartitions(ownedPartitions)
-      return { memberId, instanceId: groupInstanceId, topics, owned, generationId }
-    })
-    const names = new Set(subscribers.flatMap(({ topics }) => topics))
-    this.#topics = await PartitionCounts.read(this.#cluster, [...names])
-    // A rejoining static leader keeps the existing assignment (KIP-814).
-    if (skipAssignment) return []
-    const assign = assignors[protocolName as AssignorName]
-    return [...assign(subscribers, this.#topics.counts)].map(([memberId, assigned]) => {
-      const assignedPartitions = byTopic(assigned).map(([topic, entries]) => {
-        return { topic, partitions: entries.map(({ partition }) => partition) }
-      })
-      const assignment = { assignedPartitions, userData: null }
-      return {
-        memberId,
-        assignment: consumerAssignment.encode(consumerProtocolVersion, assignment),
-      }
-    })
+  async onAssignmentSkipped({ members }: JoinedGroup): Promise<void> {
+    await this.#watchGroupTopics(members.map(subscriberOf))
   }
 
-  /** If `error` means that the member was fenced, resets its generation and returns true. */
-  async #resetIfFenced(error: KafkaError): Promise<boolean> {
-    if (!isError(error, UNKNOWN_MEMBER_ID) && !isError(error, ILLEGAL_GENERATION)) return false
-    if (isError(error, UNKNOWN_MEMBER_ID)) this.#memberId = ''
-    this.#generationId = -1
-    await this.#handler.lose()
-    return true
+  async onAssigned({ assignment, protocolName }: AssignedGeneration): Promise<void> {
+    const { assignedPartitions = [], userData = null } =
+      assignment.length === 0 ? {} : consumerAssignment.decode(assignment)
+    const partitions = flattenPartitions(assignedPartitions)
+    const revoked = difference(this.#handler.partitions, partitions)
+    await this.#handler.revoke(revoked)
+    await this.#assignor(protocolName).onAssignment?.({ partitions, userData }, this.groupMetadata)
+    await this.#handler.add(difference(partitions, this.#handler.partitions))
+    // Rejoin so that the revoked partitions can be assigned to other members (KIP-429).
+    if (revoked.length > 0) this.requestRejoin()
   }
 
-  /** Sends heartbeats, and calls `requestRejoin` when the generation ends. */
-  async #heartbeat(
-    signal: AbortSignal,
-    requestRejoin: (reason: RejoinReason) => void,
-  ): Promise<void> {
-    const { groupId, instanceId: groupInstanceId, heartbeatIntervalMs } = this.#options
-    while (!signal.aborted) {
-      await sleep(this.#cluster.clock, heartbeatIntervalMs, signal)
+  onRevoked(reason: 'rebalance' | 'leave'): Promise<void> {
+    // The group may select any listed strategy, so one eager strategy forces eager revocation.
+    const isCooperative = this.#assignors.every((assignor) => assignor.isCooperative)
+    const kept = new Set(reason === 'rebalance' && isCooperative ? this.#subscription.topics : [])
+    return this.#handler.revoke(this.#handler.partitions.filter(({ topic }) => !kept.has(topic)))
+  }
+
+  onLost(): Promise<void> {
+    return this.#handler.lose()
+  }
+
+  stalledUntil(): Promise<void> | undefined {
+    return this.#handler.isStalled ? this.#handler.idle() : undefined
+  }
+
+  /** The coordinator selects only a protocol that this member listed. */
+  #assignor(protocolName: string): PartitionAssignor {
+    return this.#assignors.find(({ name }) => name === protocolName) as PartitionAssignor
+  }
+
+  async #watchGroupTopics(subscribers: readonly Subscriber[]): Promise<TopicWatch> {
+    const names = [...new Set(subscribers.flatMap(({ topics }) => topics))]
+    const watch = new TopicWatch(this.#cluster, names, this.#options.topicRefreshIntervalMs)
+    await watch.refresh()
+    this.#groupTopics = watch
+    return watch
+  }
+
+  async #watchTopics(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await sleep(this.#cluster.clock, this.#options.heartbeatIntervalMs, signal)
       if (signal.aborted) return
-      if (this.#handler.isStalled) return requestRejoin('stalled')
-      try {
-        const connection = await this.#coordinator.connection()
-        const { memberId, generationId } = this.identity
-        const request = { groupId, groupInstanceId, memberId, generationId }
-        const { errorCode } = await connection.request(apis.heartbeat, request)
-        const error = kafkaErrorByCode(errorCode)
-        if (isError(error, UNKNOWN_MEMBER_ID) || isError(error, ILLEGAL_GENERATION))
-          return requestRejoin(error)
-        if (isError(error, REBALANCE_IN_PROGRESS)) requestRejoin('rebalance')
-        else
-          checkErrorCode(errorCode, `heartbeat to group ${groupId}`, {
-            address: connection.address,
-          })
-        this.#coordinator.resetBackoff()
-        if (await this.#topics?.haveChanged()) requestRejoin('rebalance')
-      } catch (error) {
-        if (!signal.aborted) await this.#coordinator.backOff(error)
-      }
+      // A failed refresh is repeated in the next round.
+      const results = await Promise.allSettled([
+        this.#subscription.refreshPattern(),
+        this.#groupTopics?.refresh(),
+      ])
+      if (results.some((result) => result.status === 'fulfilled' && result.value))
+        this.requestRejoin()
     }
   }
+}
 
-  /** Static members send no LeaveGroup; they keep their assignment until the session expires. */
-  async #leave(): Promise<void> {
-    const { groupId, instanceId: groupInstanceId } = this.#options
-    const { memberId } = this.identity
-    if (memberId !== '' && groupInstanceId === null) {
-      const members = [{ memberId, groupInstanceId, reason: 'the consumer is closing' }]
-      await this.#coordinator
-        .connection()
-        .then((connection) => connection.request(apis.leaveGroup, { groupId, memberId, members }))
-        // Best effort: otherwise the session timeout removes the member.
-        .catch(() => {})
-      this.#memberId = ''
-    }
-    this.#generationId = -1
+/** A member with a malformed subscription gets nothing, and the others carry on. */
+function subscriberOf({ memberId, groupInstanceId, metadata }: JoinedMember): Subscriber {
+  const subscription = consumerSubscription.tryDecode(metadata)
+  return {
+    memberId,
+    instanceId: groupInstanceId,
+    topics: subscription?.topics ?? [],
+    owned: flattenPartitions(subscription?.ownedPartitions ?? []),
+    generationId: subscription?.generationId ?? -1,
+    rack: subscription?.rackId ?? null,
+    userData: subscription?.userData ?? null,
   }
+}
+
+function partitionsByTopic(partitions: readonly TopicPartition[]) {
+  return byTopic(partitions).map(([topic, entries]) => {
+    return { topic, partitions: entries.map(({ partition }) => partition) }
+  })
 }

@@ -1,8 +1,10 @@
 /** Reads and commits offsets of a group at its coordinator. */
+
 import { zeroTopicId } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Connection } from '../connection/connection.ts'
 import { checkErrorCode } from '../errors.ts'
+import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { byTopic, type TopicPartition } from '../partition-views.ts'
 
 export interface CommittedOffset extends TopicPartition {
@@ -13,15 +15,12 @@ export interface CommittedOffset extends TopicPartition {
   readonly metadata: string
 }
 
-/** Identifies the group member in offset requests. */
-export interface MemberIdentity {
-  readonly memberId: string
-  /** The generation id, or the member epoch under KIP-848. */
-  readonly generationId: number
-  readonly instanceId: string | null
+const nonMember: ConsumerGroupMetadata = {
+  groupId: '',
+  memberId: '',
+  generationId: -1,
+  groupInstanceId: null,
 }
-
-const nonMember: MemberIdentity = { memberId: '', generationId: -1, instanceId: null }
 
 /** Later versions have topic ids instead of names. */
 const maxVersionWithTopicNames = 9
@@ -35,7 +34,7 @@ export async function fetchOffsets(
   {
     partitions = null,
     member = nonMember,
-  }: { partitions?: readonly TopicPartition[] | null; member?: MemberIdentity } = {},
+  }: { partitions?: readonly TopicPartition[] | null; member?: ConsumerGroupMetadata } = {},
 ): Promise<CommittedOffset[]> {
   const topics =
     partitions &&
@@ -72,7 +71,10 @@ export async function fetchOffsets(
 export async function commitOffsets(
   connection: Connection,
   groupId: string,
-  { offsets, member = nonMember }: { offsets: readonly CommittedOffset[]; member?: MemberIdentity },
+  {
+    offsets,
+    member = nonMember,
+  }: { offsets: readonly CommittedOffset[]; member?: ConsumerGroupMetadata },
 ): Promise<void> {
   const response = await connection.request(
     apis.offsetCommit,
@@ -80,7 +82,7 @@ export async function commitOffsets(
       groupId,
       memberId: member.memberId,
       generationIdOrMemberEpoch: member.generationId,
-      groupInstanceId: member.instanceId,
+      groupInstanceId: member.groupInstanceId,
       retentionTimeMs: -1n,
       topics: byTopic(offsets).map(([name, committed]) => ({
         name,

@@ -1,20 +1,23 @@
 /**
  * Group membership under the consumer protocol (KIP-848): server-side assignment over heartbeats.
  */
+
 import { sleep } from '@naru/base'
 import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { brokerError, checkErrorCode } from '../errors.ts'
+import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { byTopic, flattenPartitions, type TopicPartition } from '../partition-views.ts'
-import type { MemberIdentity } from './committed-offsets.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
 import { type AssignmentHandler, difference, type Membership } from './membership.ts'
+import { type Subscription, TopicWatch } from './topic-watch.ts'
 
 export interface ConsumerMemberOptions {
   readonly groupId: string
   readonly memberId: string
-  readonly topics: readonly string[]
+  readonly topics: Subscription
+  readonly topicRefreshIntervalMs: number
   readonly instanceId: string | null
   /** Null selects the broker's default. */
   readonly assignor: string | null
@@ -39,6 +42,8 @@ export class ConsumerMember implements Membership {
   readonly #options: ConsumerMemberOptions
   readonly #coordinator: CoordinatorClient
   readonly #handler: AssignmentHandler
+  /** Patterns are matched here, since the coordinator's RE2 differs from JavaScript's syntax. */
+  readonly #subscription: TopicWatch
   readonly #topicIds = new Map<string, string>()
   #epoch = joinEpoch
   /**
@@ -63,11 +68,12 @@ export class ConsumerMember implements Membership {
     this.#options = options
     this.#coordinator = coordinator
     this.#handler = handler
+    this.#subscription = new TopicWatch(cluster, options.topics, options.topicRefreshIntervalMs)
   }
 
-  get identity(): MemberIdentity {
-    const { memberId, instanceId } = this.#options
-    return { memberId, generationId: this.#epoch, instanceId }
+  get groupMetadata(): ConsumerGroupMetadata {
+    const { groupId, memberId, instanceId } = this.#options
+    return { groupId, generationId: this.#epoch, memberId, groupInstanceId: instanceId }
   }
 
   async run(): Promise<void> {
@@ -90,6 +96,12 @@ export class ConsumerMember implements Membership {
       await this.#leave()
   }
 
+  /** The coordinator assigns continuously, so this only sends the full state again. */
+  requestRejoin(): void {
+    this.#hasSentFullState = false
+    this.#wakeup.abort()
+  }
+
   stop(): void {
     this.#isStopped = true
     this.#wakeup.abort()
@@ -97,6 +109,7 @@ export class ConsumerMember implements Membership {
 
   /** Sends one heartbeat. Returns the time until the next. */
   async #sendHeartbeat(): Promise<number> {
+    if (await this.#subscription.refreshPattern()) this.#hasSentFullState = false
     const connection = await this.#coordinator.connection()
     const needsAck = this.#needsAck
     this.#needsAck = false
@@ -183,14 +196,14 @@ export class ConsumerMember implements Membership {
   }
 
   #fullRequest(memberEpoch: number): HeartbeatRequest {
-    const { rack: rackId, rebalanceTimeoutMs, topics, assignor: serverAssignor } = this.#options
+    const { rack: rackId, rebalanceTimeoutMs, assignor: serverAssignor } = this.#options
     return {
       ...this.#incrementalRequest(true),
       memberEpoch,
       rackId,
       rebalanceTimeoutMs,
       serverAssignor,
-      subscribedTopicNames: [...topics],
+      subscribedTopicNames: this.#subscription.topics,
     }
   }
 
@@ -203,7 +216,7 @@ export class ConsumerMember implements Membership {
 
   /** Resolves topic ids to names. Throws a retriable error if the metadata is missing a topic. */
   async #resolveTopicNames({ topicPartitions }: Assignment): Promise<TopicPartition[]> {
-    const { topics } = await this.#cluster.metadata(this.#options.topics)
+    const { topics } = await this.#cluster.metadata(this.#subscription.topics)
     for (const { name, topicId } of topics) this.#topicIds.set(name ?? '', topicId)
     const resolved = topicPartitions.map(({ topicId, partitions }) => {
       const topic = topics.find((entry) => entry.topicId === topicId)?.name ?? undefined

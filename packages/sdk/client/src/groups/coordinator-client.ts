@@ -13,6 +13,7 @@ export class CoordinatorClient {
   readonly #cluster: Cluster
   readonly #groupId: string
   readonly #connections: ConnectionPool
+  readonly #blockingConnections: ConnectionPool
   /** Node id; undefined until discovered. */
   #coordinatorId: number | undefined
   /** Start of the current run of failures. */
@@ -23,6 +24,7 @@ export class CoordinatorClient {
     this.#cluster = cluster
     this.#groupId = groupId
     this.#connections = cluster.dedicatedConnections()
+    this.#blockingConnections = cluster.dedicatedConnections()
   }
 
   async connection(connections = this.#connections): Promise<Connection> {
@@ -34,13 +36,8 @@ export class CoordinatorClient {
    * Sends JoinGroup or SyncGroup on a dedicated connection, so that it does not block heartbeats.
    */
   async requestBlocking<Q, R>(api: Api<Q, R>, request: Q, maxWaitMs: number): Promise<R> {
-    const connections = this.#cluster.dedicatedConnections()
-    try {
-      const connection = await this.connection(connections)
-      return await connection.request(api, request, { maxWaitMs })
-    } finally {
-      await connections.close()
-    }
+    const connection = await this.connection(this.#blockingConnections)
+    return connection.request(api, request, { maxWaitMs })
   }
 
   /** Retries `attempt` until it succeeds or `backOff` throws. */
@@ -73,7 +70,7 @@ export class CoordinatorClient {
     await this.#cluster.backOff(this.#failures++)
   }
 
-  close(): Promise<void> {
-    return this.#connections.close()
+  async close(): Promise<void> {
+    await Promise.all([this.#connections.close(), this.#blockingConnections.close()])
   }
 }

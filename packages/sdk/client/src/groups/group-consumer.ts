@@ -1,17 +1,14 @@
 /** A group consumer. It is a member of the group while its records are being iterated. */
+
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
+import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import type { Position } from '../offsets.ts'
 import type { TopicPartition } from '../partition-views.ts'
-import type { MemberIdentity } from './committed-offsets.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
-import {
-  createMember,
-  type GroupConsumerOptions,
-  groupDefaults,
-  type RejoinHook,
-} from './group-member.ts'
+import { createMember, type GroupConsumerOptions, type RejoinHook } from './group-member.ts'
 import type { GroupBatch, GroupRecord, SubscribeOptions } from './group-record.ts'
+import { groupDefaults } from './membership.ts'
 import { OwnedPartitions } from './owned-partitions.ts'
 import { type PollOptions, pollBatches, pollRecords } from './poll.ts'
 import { type ProcessOptions, RecordTasks } from './record-tasks.ts'
@@ -38,7 +35,7 @@ export class GroupConsumer {
    * requested. Ending the iteration commits the processed offsets and leaves the group.
    */
   async *subscribe(
-    topics: string | readonly string[],
+    topics: string | readonly string[] | RegExp,
     options: SubscribeOptions = {},
   ): AsyncGenerator<GroupRecord> {
     for await (const { record, end } of this.#consume(topics, options, pollRecords)) {
@@ -51,7 +48,7 @@ export class GroupConsumer {
    * Like `subscribe`, but yields batches, which are acknowledged independently with `processed`.
    */
   batches(
-    topics: string | readonly string[],
+    topics: string | readonly string[] | RegExp,
     options: SubscribeOptions = {},
   ): AsyncGenerator<GroupBatch> {
     return this.#consume(topics, options, pollBatches)
@@ -62,7 +59,7 @@ export class GroupConsumer {
    * unprocessed record. Resolves when the signal aborts; rejects if a record fails permanently.
    */
   async process(
-    topics: string | readonly string[],
+    topics: string | readonly string[] | RegExp,
     handle: (record: GroupRecord) => unknown,
     options: ProcessOptions = {},
   ): Promise<void> {
@@ -110,7 +107,7 @@ export class GroupConsumer {
 
   /** Holds group membership during the iteration. Awaits `drain` before leaving. */
   async *#consume<T>(
-    topics: string | readonly string[],
+    topics: string | readonly string[] | RegExp,
     { autoOffsetReset = 'latest', signal }: SubscribeOptions,
     poll: (cluster: Cluster, owned: OwnedPartitions, options: PollOptions) => AsyncGenerator<T>,
     drain?: () => Promise<void>,
@@ -118,7 +115,7 @@ export class GroupConsumer {
     if (this.#owned !== undefined)
       throw invalid(`the consumer of group ${this.#options.groupId} is already subscribed`)
     const coordinator = new CoordinatorClient(this.#cluster, this.#options.groupId)
-    const owned = this.#createOwnedPartitions(() => member.identity, {
+    const owned = this.#createOwnedPartitions(() => member.groupMetadata, {
       coordinator,
       autoOffsetReset,
     })
@@ -143,12 +140,12 @@ export class GroupConsumer {
   }
 
   #createOwnedPartitions(
-    identity: () => MemberIdentity,
+    groupMetadata: () => ConsumerGroupMetadata,
     { coordinator, autoOffsetReset }: { coordinator: CoordinatorClient; autoOffsetReset: Position },
   ): OwnedPartitions {
     const enableAutoCommit = this.#options.commit !== 'manual'
     const options = { ...groupDefaults, ...this.#options, autoOffsetReset, enableAutoCommit }
-    return new OwnedPartitions(this.#cluster, options, { coordinator, identity })
+    return new OwnedPartitions(this.#cluster, options, { coordinator, groupMetadata })
   }
 }
 

@@ -6,7 +6,9 @@ import type { AssignorName } from './assignors.ts'
 import { ClassicMember } from './classic-member.ts'
 import { ConsumerMember } from './consumer-member.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
-import type { AssignmentHandler, Membership } from './membership.ts'
+import { type AssignmentHandler, groupDefaults, type Membership } from './membership.ts'
+import type { PartitionAssignor } from './partition-assignor.ts'
+import type { Subscription } from './topic-watch.ts'
 
 export interface AssignedPartition extends TopicPartition {
   /** The offset at which consumption starts. */
@@ -18,7 +20,7 @@ export interface GroupConsumerOptions {
   /** `group.protocol`. `consumer` (KIP-848) requires Kafka 4.0 or later. Default: `classic`. */
   readonly protocol?: 'classic' | 'consumer'
   /** `partition.assignment.strategy`, in order of preference. Classic protocol only. */
-  readonly strategies?: readonly AssignorName[]
+  readonly strategies?: readonly (AssignorName | PartitionAssignor)[]
   /** `group.remote.assignor`: `uniform` or `range`. Consumer protocol only. */
   readonly serverAssignor?: string
   /**
@@ -33,6 +35,8 @@ export interface GroupConsumerOptions {
   readonly autoCommitIntervalMs?: number
   readonly heartbeatIntervalMs?: number
   readonly sessionTimeoutMs?: number
+  /** How often to check for new partitions, and for topics that match a pattern. Default: 30 s. */
+  readonly topicRefreshIntervalMs?: number
   /**
    * `max.poll.interval.ms`: how long a record may be processed before the member leaves the group.
    */
@@ -61,19 +65,10 @@ export interface RejoinHook {
   readonly willRejoin?: () => Promise<boolean>
 }
 
-/** The defaults of Kafka's Java consumer. */
-export const groupDefaults = {
-  strategies: ['range', 'cooperative-sticky'],
-  autoCommitIntervalMs: 5_000,
-  heartbeatIntervalMs: 3_000,
-  sessionTimeoutMs: 45_000,
-  maxPollIntervalMs: 300_000,
-} as const
-
 /** Creates a member, which joins the group on `run`. */
 export function createMember(
   cluster: Cluster,
-  options: GroupConsumerOptions & { readonly topics: readonly string[] },
+  options: GroupConsumerOptions & { readonly topics: Subscription },
   deps: RejoinHook & {
     readonly coordinator: CoordinatorClient
     readonly handler: AssignmentHandler
@@ -81,7 +76,8 @@ export function createMember(
 ): Membership {
   const { groupId, instanceId = null, rack = null, topics } = options
   const rebalanceTimeoutMs = options.maxPollIntervalMs ?? groupDefaults.maxPollIntervalMs
-  const common = { groupId, topics, instanceId, rebalanceTimeoutMs }
+  const { topicRefreshIntervalMs = groupDefaults.topicRefreshIntervalMs } = options
+  const common = { topicRefreshIntervalMs, groupId, topics, instanceId, rebalanceTimeoutMs }
   if (options.protocol === 'consumer') {
     const { memberId = randomId(cluster.random), serverAssignor: assignor = null } = options
     const { willRejoin = async () => false } = deps

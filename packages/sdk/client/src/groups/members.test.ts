@@ -73,6 +73,7 @@ const coordinator = {
   },
   backOff: (error: unknown) => Promise.reject(error),
   resetBackoff() {},
+  close() {},
 } as unknown as CoordinatorClient
 
 function cluster(): Cluster {
@@ -104,6 +105,7 @@ describe('classic', () => {
       heartbeatIntervalMs: 100,
       sessionTimeoutMs: 10_000,
       rebalanceTimeoutMs: 60_000,
+      topicRefreshIntervalMs: 30_000,
     }
     const { instanceId = null } = options
     return new ClassicMember(
@@ -113,8 +115,8 @@ describe('classic', () => {
     )
   }
 
-  const joined = (generationId: number) => {
-    return { errorCode: 0, generationId, memberId: 'm', leader: 'other', protocolName: 'range' }
+  const joined = (generationId: number, protocolName = 'range') => {
+    return { errorCode: 0, generationId, memberId: 'm', leader: 'other', protocolName }
   }
   const synced = (...partitions: number[]) => {
     const assignedPartitions = [{ topic: 't', partitions }]
@@ -151,7 +153,10 @@ describe('classic', () => {
   })
 
   it('revokes only migrating partitions under a cooperative strategy, then rejoins (KIP-429)', async () => {
-    script.set('JoinGroup', [joined(1), joined(2), joined(3)])
+    script.set(
+      'JoinGroup',
+      [1, 2, 3].map((id) => joined(id, 'cooperative-sticky')),
+    )
     script.set('SyncGroup', [synced(0, 1), synced(1), synced(1)])
     script.set('Heartbeat', [{ errorCode: REBALANCE_IN_PROGRESS.code }, { errorCode: 0 }])
     expect((await runFor(member({ isCooperative: true }), 150)).slice(2, -2)).toEqual([
@@ -213,7 +218,12 @@ describe('consumer (KIP-848)', () => {
 
   function member(instanceId: string | null = null, willRejoin = async () => false) {
     const options = { groupId: 'g', topics: ['t'], instanceId, assignor: null, rack: null }
-    const memberOptions = { memberId: JSON.parse(id), rebalanceTimeoutMs: 60_000, willRejoin }
+    const memberOptions = {
+      memberId: JSON.parse(id),
+      rebalanceTimeoutMs: 60_000,
+      topicRefreshIntervalMs: 30_000,
+      willRejoin,
+    }
     return new ConsumerMember(cluster(), { ...options, ...memberOptions }, { coordinator, handler })
   }
 

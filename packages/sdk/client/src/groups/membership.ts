@@ -1,12 +1,23 @@
+import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import type { TopicPartition } from '../partition-views.ts'
-import type { MemberIdentity } from './committed-offsets.ts'
+
+/** The defaults of Kafka's Java consumer, which refreshes topics less often. */
+export const groupDefaults = {
+  strategies: ['range', 'cooperative-sticky'],
+  autoCommitIntervalMs: 5_000,
+  heartbeatIntervalMs: 3_000,
+  sessionTimeoutMs: 45_000,
+  maxPollIntervalMs: 300_000,
+  topicRefreshIntervalMs: 30_000,
+} as const
 
 /** A member of a group, of either protocol. */
 export interface Membership {
   /** The identity used in offset commits. */
-  readonly identity: MemberIdentity
+  readonly groupMetadata: ConsumerGroupMetadata
   /** Participates in the group until stopped, then leaves. Rejects on a fatal error. */
   run(): Promise<void>
+  requestRejoin(): void
   stop(): void
 }
 

@@ -54,7 +54,12 @@ beforeEach(async () => {
     },
     {
       coordinator: coordinator as unknown as CoordinatorClient,
-      identity: () => ({ memberId: 'm', generationId: 1, instanceId: null }),
+      groupMetadata: () => ({
+        groupId: 'g',
+        memberId: 'm',
+        generationId: 1,
+        groupInstanceId: null,
+      }),
     },
   )
   await owned.add([target])

@@ -1,17 +1,14 @@
 /** Tracks the position, in-flight records and committed offset of each assigned partition. */
+
 import { sleep } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import type { Cursor } from '../consumer/fetches.ts'
 import { brokerError, NaruError } from '../errors.ts'
+import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { type Position, resolvePosition } from '../offsets.ts'
 import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
-import {
-  type CommittedOffset,
-  commitOffsets,
-  fetchOffsets,
-  type MemberIdentity,
-} from './committed-offsets.ts'
+import { type CommittedOffset, commitOffsets, fetchOffsets } from './committed-offsets.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
 import type { AssignedPartition } from './group-member.ts'
 import type { AssignmentHandler } from './membership.ts'
@@ -58,7 +55,7 @@ export class OwnedPartitions implements AssignmentHandler {
   readonly #cluster: Cluster
   readonly #options: OwnedPartitionsOptions
   readonly #coordinator: CoordinatorClient
-  readonly #identity: () => MemberIdentity
+  readonly #groupMetadata: () => ConsumerGroupMetadata
   readonly #owned = new Map<string, PartitionState>()
   /** In delivery order, including abandoned deliveries. */
   readonly #inFlight = new Set<InFlightRecords>()
@@ -72,12 +69,15 @@ export class OwnedPartitions implements AssignmentHandler {
   constructor(
     cluster: Cluster,
     options: OwnedPartitionsOptions,
-    { coordinator, identity }: { coordinator: CoordinatorClient; identity: () => MemberIdentity },
+    {
+      coordinator,
+      groupMetadata,
+    }: { coordinator: CoordinatorClient; groupMetadata: () => ConsumerGroupMetadata },
   ) {
     this.#cluster = cluster
     this.#options = options
     this.#coordinator = coordinator
-    this.#identity = identity
+    this.#groupMetadata = groupMetadata
     if (options.enableAutoCommit) this.#runAutoCommit().catch((error: unknown) => this.fail(error))
   }
 
@@ -145,7 +145,10 @@ export class OwnedPartitions implements AssignmentHandler {
   async add(partitions: readonly TopicPartition[]): Promise<void> {
     if (partitions.length === 0) return
     const fetched = await this.#coordinator.withRetries((connection) =>
-      fetchOffsets(connection, this.#options.groupId, { partitions, member: this.#identity() }),
+      fetchOffsets(connection, this.#options.groupId, {
+        partitions,
+        member: this.#groupMetadata(),
+      }),
     )
     const committed = new Map(fetched.map((entry) => [formatPartition(entry), entry.offset]))
     const uncommitted = partitions.filter((entry) => !committed.has(formatPartition(entry)))
@@ -327,7 +330,7 @@ export class OwnedPartitions implements AssignmentHandler {
           const { topic, partition } = cursor
           return { topic, partition, offset, leaderEpoch: -1, metadata: '' }
         })
-        await commitOffsets(connection, groupId, { offsets, member: this.#identity() })
+        await commitOffsets(connection, groupId, { offsets, member: this.#groupMetadata() })
         for (const [state, offset] of advanced) state.committed = offset
       }),
     )

@@ -1,11 +1,12 @@
 import type { StoredRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
-import { batchesFrom, unlessAborted } from '../consumer/consumer.ts'
+import { batchesFrom } from '../consumer/consumer.ts'
 import { Fetcher } from '../consumer/fetcher.ts'
 import type { Fetched } from '../consumer/fetches.ts'
 import { decodeWithin, type ReadBudget, unlimitedBudget } from '../consumer/read-budget.ts'
 import { ReadReplicas } from '../consumer/read-replicas.ts'
 import { NaruError } from '../errors.ts'
+import { unlessAborted } from '../unless-aborted.ts'
 import type { GroupBatch, GroupRecord } from './group-record.ts'
 import type { OwnedPartitions } from './owned-partitions.ts'
 
