@@ -59,7 +59,11 @@ export default defineConfig({
         test: {
           name: 'compatibility',
           include: ['test/compatibility/**/*.test.ts'],
-          globalSetup: [globalSetup, 'test/support/examples-ready.ts'],
+          globalSetup: [
+            globalSetup,
+            'test/support/examples-ready.ts',
+            'test/support/shared-kafka.ts',
+          ],
           testTimeout: 120_000,
           hookTimeout: 120_000,
         },

@@ -7,56 +7,25 @@ import {
   type GroupRecord,
   type TopicPartition,
 } from '@naru/client'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ApacheKafka } from '../support/apache-kafka.ts'
-import { BrokerProcess } from '../support/broker-process.ts'
+import { beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { GroupReader } from '../support/group-reader.ts'
-import { hasJavaTools } from '../support/java-tools.ts'
+import {
+  type BrokerUnderTest,
+  describeOnNaruAndKafka,
+  uniqueName,
+} from '../support/naru-and-kafka.ts'
 
-/** Short timeouts, for fast rebalances. */
-const settings = [
-  'group.initial.rebalance.delay.ms=0',
-  'group.min.session.timeout.ms=1000',
-  'group.consumer.min.session.timeout.ms=1000',
-  'group.consumer.session.timeout.ms=3000',
-  'group.consumer.min.heartbeat.interval.ms=100',
-  'group.consumer.heartbeat.interval.ms=200',
-]
 const partitions = 4
-
-interface Cluster extends AsyncDisposable {
-  readonly bootstrap: string
-}
 
 const protocols: readonly [string, Pick<GroupConsumerOptions, 'protocol' | 'strategies'>][] = [
   ['classic groups', {}],
   ['classic groups, cooperative', { strategies: ['cooperative-sticky'] }],
   ['consumer groups', { protocol: 'consumer' }],
 ]
-let count = 0
-
-function suite(start: () => Promise<Cluster>): void {
-  let cluster: Cluster
-  let client: Client
-
-  beforeAll(async () => {
-    cluster = await start()
-    client = await connect(cluster.bootstrap)
-  })
-
-  afterAll(async () => {
-    await client?.[Symbol.asyncDispose]()
-    await cluster?.[Symbol.asyncDispose]()
-  })
-
-  describe.each(protocols)('%s', (_, protocol) => {
-    groupSuite(() => ({ client, bootstrap: cluster.bootstrap }), protocol)
-  })
-}
 
 function groupSuite(
-  getContext: () => { client: Client; bootstrap: string },
+  broker: BrokerUnderTest,
   protocol: Pick<GroupConsumerOptions, 'protocol' | 'strategies'>,
 ): void {
   let client: Client
@@ -64,14 +33,13 @@ function groupSuite(
   let topic: string
 
   beforeAll(() => {
-    client = getContext().client
+    client = broker.client
   })
 
   /** Uses a fresh topic and group, and produces `records` records round-robin. */
   async function prepare(records: number): Promise<void> {
-    count++
-    group = `group-${count}`
-    topic = `topic-${count}`
+    group = uniqueName('group')
+    topic = uniqueName('topic')
     await client.admin.createTopic(topic, { partitions })
     await write(0, records)
   }
@@ -249,7 +217,7 @@ function groupSuite(
 
   it('evicts a crashed member after its session timeout', async () => {
     await prepare(4)
-    const crashingClient = await connect(getContext().bootstrap)
+    const crashingClient = await connect(broker.bootstrap)
     const dead = new GroupReader(
       crashingClient,
       { groupId: group, ...protocol, heartbeatIntervalMs: 100, sessionTimeoutMs: 1_000 },
@@ -326,7 +294,7 @@ function groupSuite(
 
   it('consumes a topic that is created after the member joined', async () => {
     await prepare(0)
-    topic = `later-${count}`
+    topic = uniqueName('later')
     await using reader = join()
     await eventually('the member', async () => {
       const view = await client.admin.groups.describe(group).catch(() => undefined)
@@ -338,7 +306,6 @@ function groupSuite(
   })
 }
 
-describe.skipIf(!hasJavaTools())('against Apache Kafka', () => {
-  suite(() => ApacheKafka.start(settings))
+describeOnNaruAndKafka((broker) => {
+  describe.each(protocols)('%s', (_, protocol) => groupSuite(broker, protocol))
 })
-describe('against our broker', () => suite(() => BrokerProcess.start(settings)))

@@ -3,9 +3,9 @@
 
 import { type Client, type ConsumeOptions, connect, NaruError } from '@naru/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ApacheKafka } from '../support/apache-kafka.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { hasJavaTools } from '../support/java-tools.ts'
+import { sharedKafka } from '../support/shared-kafka.ts'
 
 function suite<Cluster extends AsyncDisposable>(
   start: () => Promise<Cluster>,
@@ -134,10 +134,7 @@ function suite<Cluster extends AsyncDisposable>(
 }
 
 describe.skipIf(!hasJavaTools())('against Apache Kafka', () => {
-  suite(
-    () => ApacheKafka.start(),
-    ({ bootstrap }) => connect(bootstrap),
-  )
+  suite(sharedKafka, ({ bootstrap }) => connect(bootstrap))
 })
 describe('against our broker', () => {
   suite(

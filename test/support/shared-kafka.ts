@@ -1,0 +1,40 @@
+/** One Apache Kafka JVM for all client-side suites, started by vitest's global setup. */
+import { ApacheKafka } from './apache-kafka.ts'
+import { hasJavaTools } from './java-tools.ts'
+
+export interface RunningBroker extends AsyncDisposable {
+  readonly bootstrap: string
+}
+
+/** Holds the address of a running Kafka with `suiteSettings`. Workers inherit it. */
+const variable = 'NARU_TEST_KAFKA'
+
+/** Short timeouts, for fast rebalances. */
+export const suiteSettings = [
+  'group.initial.rebalance.delay.ms=0',
+  'group.min.session.timeout.ms=1000',
+  'group.consumer.min.session.timeout.ms=1000',
+  'group.consumer.session.timeout.ms=3000',
+  'group.consumer.min.heartbeat.interval.ms=100',
+  'group.consumer.heartbeat.interval.ms=200',
+]
+
+/** Without the global setup, starts a Kafka of the caller's own. */
+export async function sharedKafka(): Promise<RunningBroker> {
+  const bootstrap = process.env[variable]
+  if (bootstrap !== undefined) return { bootstrap, async [Symbol.asyncDispose]() {} }
+  return ApacheKafka.start([
+    ...suiteSettings,
+    'offsets.topic.num.partitions=2',
+    'transaction.state.log.num.partitions=2',
+    'transaction.state.log.replication.factor=1',
+    'transaction.state.log.min.isr=1',
+  ])
+}
+
+export async function setup(): Promise<(() => PromiseLike<void>) | undefined> {
+  if (!hasJavaTools()) return undefined
+  const kafka = await sharedKafka()
+  process.env[variable] = kafka.bootstrap
+  return () => kafka[Symbol.asyncDispose]()
+}
