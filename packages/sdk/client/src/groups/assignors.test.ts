@@ -99,6 +99,8 @@ const group = fc
             topics.flatMap((t) => [0, 1, 2, 9].map((n) => partition(`${t}/${n}`))),
           ),
           generationId: fc.integer({ min: -1, max: 2 }),
+          rack: fc.constant(null),
+          userData: fc.constant(null),
           instanceId: fc.constantFrom(null, `static-${id}`),
           memberId: fc.constant(`m${id}`),
         }),
