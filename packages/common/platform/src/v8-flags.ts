@@ -10,8 +10,8 @@ export const throughputFlags: readonly string[] = process.versions.node.startsWi
       '--no-concurrent-array-buffer-sweeping',
       // Dead buffers wait for the next young GC, so a larger young generation retains more of them.
       '--max-semi-space-size=8',
-      // Heap and buffers may double between full GCs. Left to V8, the factor varies from 1.1 to 4.
-      '--heap-growing-percent=100',
+      // Heap and buffers may triple between full GCs. Left to V8, the factor varies from 1.1 to 4.
+      '--heap-growing-percent=200',
       // For `startBufferCollector`.
       '--expose-gc',
     ]
