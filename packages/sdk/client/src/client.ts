@@ -1,5 +1,4 @@
 import { Admin } from './admin/admin.ts'
-import { initProducerId, type ProducerIdentity, writeBatch } from './batch-write.ts'
 import type { Cluster } from './cluster.ts'
 import {
   type ConsumedBatch,
@@ -21,15 +20,22 @@ import { GroupMembership, type GroupMembershipOptions } from './groups/group-mem
 import type { GroupProtocol } from './groups/group-protocol.ts'
 import { type Position, resolvePosition } from './offsets.ts'
 import type { TopicPartition } from './partition-views.ts'
-import { Producer, type ProducerOptions } from './producer.ts'
+import {
+  type Bytes,
+  initProducerId,
+  Producer,
+  type ProducerIdentity,
+  type ProducerOptions,
+  writeBatch,
+} from './producer/index.ts'
 import type { TopicView } from './topic-view.ts'
 
 /** A client of one cluster. `await using` closes it. */
 export class Client implements AsyncDisposable {
   readonly #cluster: Cluster
   /** Weak, because an idle producer need not be closed. */
-  readonly #producers = new Set<WeakRef<Producer>>()
-  readonly #finalizer = new FinalizationRegistry<WeakRef<Producer>>((reference) =>
+  readonly #producers = new Set<WeakRef<Pick<Producer, 'close'>>>()
+  readonly #finalizer = new FinalizationRegistry<WeakRef<Pick<Producer, 'close'>>>((reference) =>
     this.#producers.delete(reference),
   )
   #admin: Admin | undefined
@@ -43,7 +49,7 @@ export class Client implements AsyncDisposable {
     return this.#admin
   }
 
-  producer(options: ProducerOptions = {}): Producer {
+  producer<K = Bytes, V = Bytes>(options: ProducerOptions<K, V> = {}): Producer<K, V> {
     const producer = new Producer(this.#cluster, options)
     const reference = new WeakRef(producer)
     this.#producers.add(reference)

@@ -1,5 +1,5 @@
 /** The client's metadata cache, broker connections and retry loop. */
-import { type Address, type Clock, type Random, sleep } from '@naru/base'
+import { type Address, type Clock, type Logger, type Random, silentLogger, sleep } from '@naru/base'
 import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
 import { type Api, apis, type ResponseOf } from '@naru/protocol'
 import type { Connection, ConnectionOptions } from './connection/connection.ts'
@@ -19,14 +19,18 @@ export interface ClusterOptions extends ConnectionOptions {
   /** Age at which topic metadata is refreshed in the background (`metadata.max.age.ms`). */
   readonly metadataMaxAgeMs: number
   readonly appendLocal?: LocalAppend | undefined
+  readonly logger?: Logger | undefined
 }
 
 type MetadataResponse = ResponseOf<typeof apis.metadata>
 
 const initialBackoffMs = 20
 const maxBackoffMs = 1_000
-/** Key type of FindCoordinator. */
-const groupKeyType = 0
+const initialEagerBackoffMs = 2
+/** Key types of FindCoordinator. */
+const keyTypes = { group: 0, transaction: 1 }
+
+export type CoordinatorType = keyof typeof keyTypes
 
 /** State shared by all `Cluster` views of one client. */
 class SharedState {
@@ -90,6 +94,19 @@ export class Cluster {
     return this.#options.appendLocal
   }
 
+  /** Whether this client runs inside a broker, on behalf of a caller. */
+  get isForwarding(): boolean {
+    return this.#options.forwardedFor !== undefined
+  }
+
+  get logger(): Logger {
+    return this.#options.logger ?? silentLogger
+  }
+
+  get observe(): ClusterOptions['observe'] {
+    return this.#options.observe
+  }
+
   /** Sends a request to any reachable broker. */
   async sendToAnyBroker<Q, R>(api: Api<Q, R>, request: Q): Promise<R> {
     const connection = await this.anyBroker()
@@ -139,9 +156,9 @@ export class Cluster {
     return connections
   }
 
-  /** Returns the node id of the group coordinator. Rejects if none is available. */
-  async coordinatorOf(groupId: string): Promise<number> {
-    const request = { key: groupId, keyType: groupKeyType, coordinatorKeys: [groupId] }
+  /** Returns the node id of the coordinator of a group or transactional id. */
+  async coordinatorOf(key: string, type: CoordinatorType = 'group'): Promise<number> {
+    const request = { key, keyType: keyTypes[type], coordinatorKeys: [key] }
     const response = await this.sendToAnyBroker(apis.findCoordinator, request)
     const {
       errorCode,
@@ -150,7 +167,7 @@ export class Cluster {
       host,
       port,
     } = response.coordinators[0] ?? response
-    checkErrorCode(errorCode, `find the coordinator of group ${groupId}`, { message })
+    checkErrorCode(errorCode, `find the coordinator of ${type} ${key}`, { message })
     this.#state.addresses.set(nodeId, { host, port })
     return nodeId
   }
@@ -193,12 +210,17 @@ export class Cluster {
    * Returns topic metadata, cached unless `forceRefresh`. Waits for a topic that is being created.
    */
   topic(name: string, { create = false, forceRefresh = false } = {}): Promise<TopicView> {
+    const cached = forceRefresh ? undefined : this.cachedTopic(name, { create })
+    return cached === undefined ? this.#sharedLookup(name, create) : Promise.resolve(cached)
+  }
+
+  /** Returns cached topic metadata, and refreshes it in the background if it is too old. */
+  cachedTopic(name: string, { create = false } = {}): TopicView | undefined {
     const cached = this.#state.topics.get(name)
-    if (cached === undefined || forceRefresh) return this.#sharedLookup(name, create)
+    if (cached === undefined) return undefined
     const ageMs = this.clock.monotonic() - cached.fetchedAtMs
-    // Serve the cached metadata and refresh it in the background.
     if (ageMs > this.#options.metadataMaxAgeMs) this.#sharedLookup(name, create).catch(() => {})
-    return Promise.resolve(cached.view)
+    return cached.view
   }
 
   #sharedLookup(name: string, create: boolean): Promise<TopicView> {
@@ -236,8 +258,11 @@ export class Cluster {
     )
   }
 
-  /** Retries `attempt` on retriable errors, with exponential backoff, for `retryTimeoutMs`. */
-  async retry<T>(attempt: (retries: number) => Promise<T>): Promise<T> {
+  /**
+   * Retries `attempt` on retriable errors, with exponential backoff, for `retryTimeoutMs`. An eager
+   * call waits at most a fifth of the elapsed time, so it resumes soon after a failover.
+   */
+  async retry<T>(attempt: (retries: number) => Promise<T>, { isEager = false } = {}): Promise<T> {
     const { retryTimeoutMs, unknownTopicTimeoutMs = retryTimeoutMs } = this.#options
     const startMs = this.clock.monotonic()
     let isUnknown = false
@@ -253,7 +278,8 @@ export class Cluster {
         const isExpired =
           this.#isAborted || elapsedMs >= (isMissing ? unknownTopicTimeoutMs : retryTimeoutMs)
         if (!error.isRetriable || isExpired) throw isUnknown ? error.withUnknownOutcome() : error
-        await this.backOff(retries)
+        this.observe?.({ type: 'retry', retries, error })
+        await (isEager ? this.#wait(eagerBackoffMs(retries, elapsedMs)) : this.backOff(retries))
       }
     }
   }
@@ -280,8 +306,11 @@ export class Cluster {
 
   /** Waits with exponential backoff and jitter. */
   backOff(retries: number): Promise<void> {
-    const limit = Math.min(maxBackoffMs, initialBackoffMs * 2 ** retries)
-    const delayMs = limit * (0.5 + this.random.uint32() / 2 ** 33)
+    return this.#wait(initialBackoffMs * 2 ** retries)
+  }
+
+  #wait(backoffMs: number): Promise<void> {
+    const delayMs = Math.min(maxBackoffMs, backoffMs) * (0.5 + this.random.uint32() / 2 ** 33)
     const closing = this.#state.closing.signal
     const signal = this.#signal === undefined ? closing : AbortSignal.any([closing, this.#signal])
     return sleep(this.clock, delayMs, signal)
@@ -305,6 +334,10 @@ export class Cluster {
     this.#state.topics.set(name, { view, fetchedAtMs: this.clock.monotonic() })
     return view
   }
+}
+
+function eagerBackoffMs(retries: number, elapsedMs: number): number {
+  return Math.min(initialEagerBackoffMs * 2 ** retries, Math.max(initialBackoffMs, elapsedMs / 5))
 }
 
 function isSameAddress(a: Address, b: Address): boolean {

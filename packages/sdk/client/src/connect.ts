@@ -4,10 +4,11 @@ import { Client } from './client.ts'
 import { Cluster, type ClusterOptions } from './cluster.ts'
 import { notKafkaError, probeOtherProtocols } from './connection/diagnosis.ts'
 import { NaruError } from './errors.ts'
+import { createObserver, type InstrumentationOptions } from './instrumentation.ts'
 
 const defaultPorts = { kafka: 9092, grpc: 9192 } as const
 
-export interface ConnectOptions {
+export interface ConnectOptions extends InstrumentationOptions {
   /** The transport. `grpc` needs only the gRPC ports of Naru brokers. Default: `kafka`. */
   readonly protocol?: 'kafka' | 'grpc'
   readonly clientId?: string
@@ -55,6 +56,8 @@ export function resolveOptions(
     bootstrap,
     clock,
     ...(unknownTopicTimeoutMs && { unknownTopicTimeoutMs }),
+    logger: options.logger,
+    observe: createObserver(options),
     clientId: options.clientId ?? 'naru',
     requestTimeoutMs: options.requestTimeoutMs ?? 10_000,
     retryTimeoutMs: options.retryTimeoutMs ?? 30_000,

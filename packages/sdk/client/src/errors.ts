@@ -38,11 +38,11 @@ export class NaruError extends Error {
     code: NaruErrorCode,
     message: string,
     options: {
-      kafka?: KafkaError
-      reason?: NaruErrorName
-      address?: Address
+      kafka?: KafkaError | undefined
+      reason?: NaruErrorName | undefined
+      address?: Address | undefined
       outcome?: NaruError['outcome']
-      hint?: string
+      hint?: string | undefined
       cause?: unknown
     } = {},
   ) {
@@ -64,12 +64,7 @@ export class NaruError extends Error {
   /** Returns a copy of this error with the outcome `unknown`. */
   withUnknownOutcome(): NaruError {
     const { kafka, reason, address, hint } = this
-    const details = {
-      ...(kafka && { kafka }),
-      ...(reason && { reason }),
-      ...(address && { address }),
-    }
-    const options = { ...details, ...(hint && { hint }), outcome: 'unknown', cause: this } as const
+    const options = { kafka, reason, address, hint, outcome: 'unknown', cause: this } as const
     return new NaruError(this.code, this.message, options)
   }
 

@@ -24,8 +24,13 @@ export type {
   ReplicaExplanation,
 } from './admin/partition-explanation.ts'
 export type { PartitionProgress } from './admin/partition-progress.ts'
-export type { ProducerIdentity } from './batch-write.ts'
-export { buildBatch } from './build-batch.ts'
+export type {
+  ProducerView,
+  TransactionAdmin,
+  TransactionFilter,
+  TransactionListing,
+  TransactionView,
+} from './admin/transaction-admin.ts'
 export { Client } from './client.ts'
 export type { ConnectOptions } from './connect.ts'
 export { connect, createClient } from './connect.ts'
@@ -58,12 +63,20 @@ export type {
   PartitionAssignor,
 } from './groups/partition-assignor.ts'
 export type { ProcessOptions } from './groups/record-tasks.ts'
+export type { ClientEvent } from './instrumentation.ts'
 export type { Position } from './offsets.ts'
 export type { PartitionOutcome, PartitionView, TopicPartition } from './partition-views.ts'
 export { formatPartition } from './partition-views.ts'
-export { partitionForKey } from './partitioner.ts'
-export type { ProducerOptions, ProducerRecord, RecordContent, RecordMetadata } from './producer.ts'
-export { Producer } from './producer.ts'
+export { buildBatch } from './producer/build-batch.ts'
+export { type Partitioner, partitionForKey } from './producer/partitioner.ts'
+export { Producer } from './producer/producer.ts'
+export type { ProducerOptions } from './producer/producer-options.ts'
+export type { ProducerRecord, RecordContent, RecordMetadata } from './producer/producer-record.ts'
+export type { ProducerIdentity } from './producer/producer-session.ts'
+export type { RecordSink } from './producer/record-intake.ts'
+export type { Transaction } from './producer/transaction.ts'
+export { TransactionError } from './producer/transaction-error.ts'
+export type { TransactionOffset } from './producer/transaction-requests.ts'
 export type { Deserializer, Serde, SerdeContext, Serializer, SyncSerde } from './serde.ts'
 export { serdes } from './serde.ts'
 export type { TopicView } from './topic-view.ts'

@@ -9,6 +9,7 @@ import { ConfigAdmin } from './config-admin.ts'
 import { deleteRecords, dryRunDeleteRecords } from './delete-records.ts'
 import { GroupAdmin } from './group-admin.ts'
 import { PartitionAdmin } from './partition-admin.ts'
+import { TransactionAdmin } from './transaction-admin.ts'
 
 export interface TopicConfigEntry {
   readonly name: string
@@ -26,6 +27,7 @@ export class Admin {
   readonly partitions: PartitionAdmin
   readonly groups: GroupAdmin
   readonly configs: ConfigAdmin
+  readonly transactions: TransactionAdmin
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster
@@ -33,6 +35,7 @@ export class Admin {
     this.partitions = new PartitionAdmin(cluster)
     this.groups = new GroupAdmin(cluster)
     this.configs = new ConfigAdmin(cluster)
+    this.transactions = new TransactionAdmin(cluster)
   }
 
   listTopics(): Promise<TopicView[]> {

@@ -20,6 +20,7 @@ import {
   type PartitionOutcome,
   type TopicPartition,
 } from '../partition-views.ts'
+import { listFromAllBrokers } from './all-brokers.ts'
 import {
   classicGroupView,
   consumerGroupView,
@@ -55,28 +56,15 @@ export class GroupAdmin {
 
   /** Lists the groups of all brokers, sorted by id. */
   async list(): Promise<GroupListing[]> {
-    const { brokers } = await this.#cluster.metadata([])
-    const lists = await Promise.all(
-      brokers.map(({ nodeId }) =>
-        this.#cluster.retry(async (retries) => {
-          // A broker that has left the cluster no longer coordinates any group.
-          if (retries > 0 && !(await this.#isBrokerAlive(nodeId))) return []
-          const connection = await this.#cluster.broker(nodeId)
-          const request = { statesFilter: [], typesFilter: [] }
-          const response = await connection.request(apis.listGroups, request)
-          checkErrorCode(response.errorCode, 'list groups', { address: connection.address })
-          return response.groups.map(({ groupId, groupType, protocolType, groupState }) => {
-            return { groupId, type: groupType.toLowerCase(), protocolType, state: groupState }
-          })
-        }),
-      ),
-    )
-    return lists.flat().sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
-  }
-
-  async #isBrokerAlive(nodeId: number): Promise<boolean> {
-    const { brokers } = await this.#cluster.metadata([])
-    return brokers.some((broker) => broker.nodeId === nodeId)
+    const groups = await listFromAllBrokers(this.#cluster, async (connection) => {
+      const request = { statesFilter: [], typesFilter: [] }
+      const response = await connection.request(apis.listGroups, request)
+      checkErrorCode(response.errorCode, 'list groups', { address: connection.address })
+      return response.groups.map(({ groupId, groupType, protocolType, groupState }) => {
+        return { groupId, type: groupType.toLowerCase(), protocolType, state: groupState }
+      })
+    })
+    return groups.sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
   }
 
   /** Rejects with GROUP_ID_NOT_FOUND for an unknown group. */

@@ -21,7 +21,9 @@ import {
   writeRequestHeader,
 } from '@naru/protocol'
 import { NaruError } from '../errors.ts'
+import type { Observer } from '../instrumentation.ts'
 import { formatAddress, notKafkaError, unreachableError } from './diagnosis.ts'
+import { Throttle } from './throttle.ts'
 
 const maxResponseBytes = 256 << 20
 /** Identifies this client in ApiVersions requests (KIP-511). */
@@ -51,6 +53,7 @@ export interface ConnectionOptions {
   readonly forwardedFor?: ForwardedIdentity
   /** The default of {@link RequestOptions.isUnordered}. */
   readonly isUnordered?: boolean
+  readonly observe?: Observer | undefined
 }
 
 export class Connection {
@@ -60,6 +63,8 @@ export class Connection {
   readonly #splitter = new FrameSplitter(maxResponseBytes)
   readonly #inFlight = new Map<number, InFlightRequest>()
   readonly #versions = new Map<number, { min: number; max: number }>()
+  readonly #features = new Map<string, number>()
+  readonly #throttle: Throttle
   #nextSequence = 1
   /** Highest request sequence that has received a response. */
   #lastCompletedSequence = 0
@@ -71,6 +76,7 @@ export class Connection {
     this.address = address
     this.#socket = socket
     this.#options = options
+    this.#throttle = new Throttle(options.clock)
     socket.handle({
       data: (chunk) => this.#receive(chunk),
       drain() {},
@@ -102,6 +108,7 @@ export class Connection {
     } finally {
       signal.removeEventListener('abort', abort)
     }
+    options.observe?.({ type: 'connect', broker: connection.#name })
     return connection
   }
 
@@ -121,13 +128,18 @@ export class Connection {
     })
   }
 
+  /** The finalized level of a cluster feature when the connection was opened (KIP-584), or 0. */
+  featureLevel(name: string): number {
+    return this.#features.get(name) ?? 0
+  }
+
   request<Q, R>(
     api: Api<Q, R>,
     request: Q,
     { maxVersion = api.maxVersion, ...options }: RequestOptions & { maxVersion?: number } = {},
   ): Promise<R> {
     const apiVersion = this.versionOf(api, maxVersion)
-    return this.#send(api, apiVersion, request, options)
+    return this.#throttle.run(() => this.#send(api, apiVersion, request, options))
   }
 
   close(): void {
@@ -155,6 +167,8 @@ export class Connection {
     for (const { apiKey, minVersion, maxVersion } of response.apiKeys) {
       this.#versions.set(apiKey, { min: minVersion, max: maxVersion })
     }
+    for (const { name, maxVersionLevel } of response.finalizedFeatures)
+      this.#features.set(name, maxVersionLevel)
     this.#firstBytes = undefined
   }
 
@@ -186,7 +200,12 @@ export class Connection {
     }
     const length = Buffer.alloc(4)
     length.writeInt32BE(writer.position)
+    const report = this.#startReport(api.name, apiVersion, writer.position)
     return new Promise((resolve, reject) => {
+      const fail = (error: NaruError) => {
+        report?.(0, error)
+        reject(error)
+      }
       const timeoutMs = this.#options.requestTimeoutMs + maxWaitMs
       const timer = this.#options.clock.setTimer(timeoutMs, () => {
         const message = `${this.#name} did not respond to ${api.name} in ${timeoutMs} ms`
@@ -198,18 +217,48 @@ export class Connection {
         const timeoutError = new NaruError('NARU_TIMEOUT', message, options)
         if (this.#lastCompletedSequence < sequence) return this.#abort(timeoutError)
         this.#inFlight.delete(correlationId)
-        reject(timeoutError)
+        fail(timeoutError)
       })
       const deliver = (frame: Buffer) => {
         try {
-          resolve(decode(api, apiVersion, frame))
+          const response = decode(api, apiVersion, frame)
+          this.#applyThrottle(response as { throttleTimeMs?: number })
+          report?.(frame.length)
+          resolve(response)
         } catch (error) {
-          reject(this.#malformedResponseError(error))
+          fail(this.#malformedResponseError(error))
         }
       }
-      this.#inFlight.set(correlationId, { sequence, deliver, fail: reject, timer })
+      this.#inFlight.set(correlationId, { sequence, deliver, fail, timer })
       this.#socket.write([length, ...writer.finishChunks()])
     })
+  }
+
+  /** Returns a function that reports the end of a request, if there is an observer. */
+  #startReport(api: string, apiVersion: number, requestBytes: number) {
+    const { observe, clock } = this.#options
+    if (observe === undefined) return undefined
+    const startMs = clock.monotonic()
+    return (responseBytes: number, error?: NaruError) => {
+      const durationMs = clock.monotonic() - startMs
+      observe({
+        type: 'request',
+        broker: this.#name,
+        api,
+        apiVersion,
+        durationMs,
+        requestBytes,
+        responseBytes,
+        error,
+      })
+    }
+  }
+
+  #applyThrottle({ throttleTimeMs = 0 }): void {
+    // A forwarded call is throttled once, where it entered the cluster.
+    if (throttleTimeMs <= 0 || this.#options.forwardedFor !== undefined) return
+    this.#throttle.extend(throttleTimeMs)
+    this.#options.observe?.({ type: 'throttle', broker: this.#name, throttleTimeMs })
   }
 
   #receive(chunk: Buffer): void {
@@ -249,6 +298,9 @@ export class Connection {
       fail(error)
     }
     this.#inFlight.clear()
+    this.#throttle.release()
+    if (error.code !== 'NARU_CLOSED')
+      this.#options.observe?.({ type: 'disconnect', broker: this.#name, error })
   }
 
   #disconnectError(cause: TransportError | undefined): NaruError {

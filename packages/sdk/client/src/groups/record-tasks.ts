@@ -1,7 +1,7 @@
 /** Processes records concurrently, preserving order per partition or key. */
 import type { Cluster } from '../cluster.ts'
 import { formatPartition } from '../partition-views.ts'
-import { Producer, type ProducerRecord } from '../producer.ts'
+import { Producer, type ProducerRecord } from '../producer/index.ts'
 import type { GroupRecord, SubscribeOptions } from './group-record.ts'
 
 export interface ProcessOptions extends SubscribeOptions {

@@ -15,7 +15,8 @@ export class SharedProducers {
     const key = `${options.acks} ${options.compression}`
     let producer = this.#producers.get(key)
     if (producer === undefined) {
-      producer = this.#client.producer(options)
+      // Blocked writes to a stalled partition would hold the memory that other calls need.
+      producer = this.#client.producer({ ...options, maxBlockMs: 0 })
       this.#producers.set(key, producer)
     }
     return producer

@@ -4,9 +4,9 @@ import { SimulatedClock } from '@naru/fakes'
 import type { apis, RequestOf } from '@naru/protocol'
 import { readBatchHeader } from '@naru/records'
 import { expect, it } from 'vitest'
-import { Client } from './client.ts'
-import type { Cluster } from './cluster.ts'
-import { NaruError } from './errors.ts'
+import { Client } from '../client.ts'
+import type { Cluster } from '../cluster.ts'
+import { NaruError } from '../errors.ts'
 import { Producer } from './producer.ts'
 
 const stalledPartition = 0
@@ -14,17 +14,21 @@ const value = Buffer.alloc(10_000)
 
 const connection = {
   request: (_: unknown, { topicData }: RequestOf<typeof apis.produce>) => {
-    const index = topicData[0]?.partitionData[0]?.index
-    const partitionResponses = [{ index, errorCode: 0, baseOffset: 5n }]
-    return index === stalledPartition
+    const partitionResponses = topicData[0]!.partitionData.map(({ index }) => ({
+      index,
+      errorCode: 0,
+      baseOffset: 5n,
+    }))
+    return partitionResponses.some(({ index }) => index === stalledPartition)
       ? new Promise(() => {})
-      : { responses: [{ partitionResponses }] }
+      : { responses: [{ name: 't', partitionResponses }] }
   },
 }
 
 const clock = new SimulatedClock()
 const cluster = {
   clock,
+  cachedTopic: () => undefined,
   topic: async () => ({ name: 't', topicId: 'AAAAAAAAAAAAAAAAAAAAEA', partitions: [{}, {}, {}] }),
   sendToAnyBroker: async () => ({ errorCode: 0, producerId: 1n, producerEpoch: 0 }),
   leader: async () => connection,
@@ -68,7 +72,7 @@ async function sequencesAroundFailure(ticks: number): Promise<string[]> {
   } as unknown as Cluster)
   const acknowledge = () =>
     responses[1]?.resolve({
-      responses: [{ partitionResponses: [{ errorCode: 0, baseOffset: 0n }] }],
+      responses: [{ name: 't', partitionResponses: [{ index: 1, errorCode: 0, baseOffset: 0n }] }],
     })
   const send = async (partition: number) => {
     const sending = producer.send({ topic: 't', partition, value: 'v' })
@@ -84,6 +88,7 @@ async function sequencesAroundFailure(ticks: number): Promise<string[]> {
   for (let tick = 0; tick < ticks; tick++) await undefined
   responses[0]?.reject(failure)
   await expect(failing).rejects.toBe(failure)
+  await clock.drive(clock.sleep(1))
   return sent
 }
 
@@ -98,18 +103,21 @@ it('never reuses a sequence number when another partition fails concurrently', a
 it('preserves send order when a concurrent lookup caches the topic first', async () => {
   const view = await cluster.topic('t')
   const lookup = Promise.withResolvers<typeof view>()
-  const responses = [lookup.promise]
-  const topic = async () => responses.shift() ?? view
+  const topic = () => lookup.promise
+  const cache = [undefined, view]
+  const cachedTopic = () => cache.shift()
   let written = 0n
   const request = (_: unknown, { topicData }: RequestOf<typeof apis.produce>) => {
     const baseOffset = written
     written += BigInt(
       readBatchHeader(topicData[0]?.partitionData[0]?.records as Buffer).recordCount,
     )
-    return { responses: [{ partitionResponses: [{ errorCode: 0, baseOffset }] }] }
+    return {
+      responses: [{ name: 't', partitionResponses: [{ index: 1, errorCode: 0, baseOffset }] }],
+    }
   }
   const leader = async () => ({ request })
-  const producer = new Producer({ ...cluster, topic, leader } as unknown as Cluster)
+  const producer = new Producer({ ...cluster, topic, cachedTopic, leader } as unknown as Cluster)
   const first = producer.send({ topic: 't', partition: 1, value: 'first' })
   const second = producer.send({ topic: 't', partition: 1, value: 'second' })
   await clock.drive(clock.sleep(1))
@@ -154,6 +162,6 @@ it('closing the client sends lingering records first', async () => {
   } as unknown as Cluster)
   const sent = client.producer({ lingerMs: 60_000 }).send({ topic: 't', partition: 1, value })
   void sent.then(() => events.push('acknowledged'))
-  await client.close()
+  await clock.drive(client.close())
   expect(events).toEqual(['acknowledged', 'closed'])
 })

@@ -1,9 +1,9 @@
 import { kafkaErrors } from '@naru/model'
 import { expect, it } from 'vitest'
+import type { Cluster } from '../cluster.ts'
+import type { LocalAppend } from '../encoded-batch.ts'
+import { NaruError } from '../errors.ts'
 import { writeBatch } from './batch-write.ts'
-import type { Cluster } from './cluster.ts'
-import type { LocalAppend } from './encoded-batch.ts'
-import { NaruError } from './errors.ts'
 
 const target = { topic: 't', partition: 3 }
 const records = Buffer.from('a batch')
@@ -14,7 +14,11 @@ async function write(appendLocal: LocalAppend): Promise<readonly [bigint, string
   const leader = {
     request: () => {
       calls.push('leader')
-      return { responses: [{ partitionResponses: [{ errorCode: 0, baseOffset: 7n }] }] }
+      return {
+        responses: [
+          { name: 't', partitionResponses: [{ index: 3, errorCode: 0, baseOffset: 7n }] },
+        ],
+      }
     },
   }
   const cluster = {

@@ -26,3 +26,15 @@ export function murmur2(bytes: Uint8Array): number {
 export function partitionForKey(key: Uint8Array, partitions: number): number {
   return (murmur2(key) & 0x7fffffff) % partitions
 }
+
+/**
+ * Chooses the partition of a record that names none. Returning undefined selects the default: the
+ * hash of the key, or for a record without a key one partition per batch (KIP-480).
+ */
+export type Partitioner<K, V> = (record: {
+  readonly topic: string
+  readonly key: K | null
+  readonly value: V | null
+  readonly keyBytes: Buffer | null
+  readonly partitionCount: number
+}) => number | undefined

@@ -1,0 +1,176 @@
+import { apis } from '@naru/protocol'
+import type { Cluster } from '../cluster.ts'
+import type { Connection } from '../connection/connection.ts'
+import { checkErrorCode, NaruError } from '../errors.ts'
+import { flattenPartitions, formatPartition, type TopicPartition } from '../partition-views.ts'
+import { noIdentity, type ProducerIdentity } from '../producer/producer-session.ts'
+import { TransactionRequests } from '../producer/transaction-requests.ts'
+import { listFromAllBrokers } from './all-brokers.ts'
+
+export interface TransactionListing {
+  readonly transactionalId: string
+  /** Kafka's name, such as `Ongoing` or `CompleteCommit`. */
+  readonly state: string
+  readonly producerId: bigint
+  /** Node id. */
+  readonly coordinator: number
+}
+
+export interface TransactionView extends TransactionListing, ProducerIdentity {
+  readonly timeoutMs: number
+  /** Epoch milliseconds; undefined if no transaction has started. */
+  readonly startTimeMs: number | undefined
+  readonly partitions: readonly TopicPartition[]
+}
+
+export interface TransactionFilter {
+  readonly states?: readonly string[] | undefined
+  readonly producerIds?: readonly bigint[] | undefined
+}
+
+/** A producer as a partition leader knows it. */
+export interface ProducerView extends ProducerIdentity {
+  readonly lastSequence: number
+  /** Epoch milliseconds. */
+  readonly lastTimestamp: bigint
+  readonly coordinatorEpoch: number
+  /** First offset of the open transaction, if there is one. */
+  readonly transactionStartOffset: bigint | undefined
+}
+
+/** Inspects and ends transactions (KIP-664). */
+export class TransactionAdmin {
+  readonly #cluster: Cluster
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** Lists the transactional ids of all coordinators, sorted. */
+  async list({
+    states = [],
+    producerIds = [],
+  }: TransactionFilter = {}): Promise<TransactionListing[]> {
+    const request = {
+      stateFilters: [...states],
+      producerIdFilters: [...producerIds],
+      durationFilter: -1n,
+      transactionalIdPattern: null,
+    }
+    const listings = await listFromAllBrokers(this.#cluster, async (connection, coordinator) => {
+      const response = await connection.request(apis.listTransactions, request)
+      checkErrorCode(response.errorCode, 'list transactions', { address: connection.address })
+      const [unknown] = response.unknownStateFilters
+      if (unknown !== undefined)
+        throw new NaruError('NARU_INVALID', `Unknown transaction state ${unknown}`)
+      return response.transactionStates.map(({ transactionalId, transactionState, producerId }) => {
+        return { transactionalId, state: transactionState, producerId, coordinator }
+      })
+    })
+    return listings.sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
+  }
+
+  /** Rejects with TRANSACTIONAL_ID_NOT_FOUND for an unknown id. */
+  describe(transactionalId: string): Promise<TransactionView> {
+    const requests = new TransactionRequests(this.#cluster, transactionalId)
+    return requests.withCoordinator(async (connection, coordinator) => {
+      const response = await connection.request(apis.describeTransactions, {
+        transactionalIds: [transactionalId],
+      })
+      const result = checked(
+        response.transactionStates[0],
+        `describe transaction ${transactionalId}`,
+        connection,
+      )
+      const startTimeMs = Number(result.transactionStartTimeMs)
+      return {
+        transactionalId,
+        state: result.transactionState,
+        producerId: result.producerId,
+        producerEpoch: result.producerEpoch,
+        coordinator,
+        timeoutMs: result.transactionTimeoutMs,
+        startTimeMs: startTimeMs < 0 ? undefined : startTimeMs,
+        partitions: flattenPartitions(result.topics),
+      }
+    })
+  }
+
+  /** Lists the idempotent and transactional producers that have recently written to a partition. */
+  describeProducers(target: TopicPartition): Promise<ProducerView[]> {
+    return this.#withLeader(target, async (connection) => {
+      const response = await connection.request(apis.describeProducers, {
+        topics: topicsOf(target),
+      })
+      const operation = `describe the producers of ${formatPartition(target)}`
+      const { activeProducers } = checked(response.topics[0]?.partitions[0], operation, connection)
+      return activeProducers.map(({ currentTxnStartOffset: start, ...producer }) => {
+        return { ...producer, transactionStartOffset: start < 0n ? undefined : start }
+      })
+    })
+  }
+
+  /**
+   * Writes an abort marker to one partition, bypassing the coordinator. Use it only for a hanging
+   * transaction: aborting part of one that later commits breaks atomicity. See `fenceProducers`.
+   */
+  abort(
+    target: TopicPartition,
+    {
+      producerId,
+      producerEpoch,
+      coordinatorEpoch,
+    }: ProducerIdentity & Pick<ProducerView, 'coordinatorEpoch'>,
+  ): Promise<void> {
+    const marker = {
+      producerId,
+      producerEpoch,
+      // The epoch is -1 until the producer's first marker.
+      coordinatorEpoch: Math.max(0, coordinatorEpoch),
+      transactionResult: false,
+      transactionVersion: 0,
+      topics: topicsOf(target),
+    }
+    return this.#withLeader(target, async (connection) => {
+      const { markers } = await connection.request(apis.writeTxnMarkers, { markers: [marker] })
+      const operation = `abort the transaction of producer ${producerId} in ${formatPartition(target)}`
+      checked(markers[0]?.topics[0]?.partitions[0], operation, connection)
+    })
+  }
+
+  /** Fences the producers with these ids and aborts their open transactions. */
+  async fenceProducers(transactionalIds: readonly string[]): Promise<void> {
+    const settings = {
+      transactionTimeoutMs: this.#cluster.requestTimeoutMs,
+      maxTransactionVersion: 2,
+    } as const
+    await Promise.all(
+      transactionalIds.map((id) =>
+        new TransactionRequests(this.#cluster, id).initProducerId(noIdentity, settings),
+      ),
+    )
+  }
+
+  #withLeader<T>(
+    { topic, partition }: TopicPartition,
+    attempt: (connection: Connection) => Promise<T>,
+  ): Promise<T> {
+    return this.#cluster.retry(async (retries) =>
+      attempt(await this.#cluster.leader(topic, partition, { forceRefresh: retries > 0 })),
+    )
+  }
+}
+
+function topicsOf({ topic, partition }: TopicPartition) {
+  return [{ name: topic, partitionIndexes: [partition] }]
+}
+
+/** Throws if the result is missing from the response or has an error. */
+function checked<T extends { readonly errorCode: number }>(
+  result: T | undefined,
+  operation: string,
+  { address }: Connection,
+): T {
+  checkErrorCode(result?.errorCode ?? -1, operation, { address })
+  return result as T
+}

@@ -1,0 +1,57 @@
+import type { Logger } from '@naru/base'
+
+/** What the client reports to `onEvent`. `broker` is `host:port`; `error` is set on failure. */
+export type ClientEvent =
+  | { readonly type: 'connect'; readonly broker: string }
+  /** A connection was lost. Not reported when the client closes it. */
+  | { readonly type: 'disconnect'; readonly broker: string; readonly error: Error }
+  | {
+      readonly type: 'request'
+      readonly broker: string
+      /** Kafka's name, such as `Produce`. */
+      readonly api: string
+      readonly apiVersion: number
+      readonly durationMs: number
+      readonly requestBytes: number
+      readonly responseBytes: number
+      /** Set if no response arrived. Error codes within a response are not reported here. */
+      readonly error: Error | undefined
+    }
+  | { readonly type: 'throttle'; readonly broker: string; readonly throttleTimeMs: number }
+  | { readonly type: 'retry'; readonly retries: number; readonly error: Error }
+  /** A producer batch was acknowledged or has finally failed. */
+  | {
+      readonly type: 'batch'
+      readonly topic: string
+      readonly partition: number
+      readonly recordCount: number
+      readonly error?: unknown
+    }
+  | { readonly type: 'transaction'; readonly transactionalId: string; readonly state: string }
+
+export type Observer = (event: ClientEvent) => void
+
+export interface InstrumentationOptions {
+  /** Receives failures and throttling at `warn`, retries and other events at `debug`. */
+  readonly logger?: Logger | undefined
+  /** Called synchronously, for metrics and tracing. Exceptions are logged and ignored. */
+  readonly onEvent?: Observer | undefined
+}
+
+/** Returns undefined if there is no listener, so that `observe?.(...)` allocates nothing. */
+export function createObserver({ logger, onEvent }: InstrumentationOptions): Observer | undefined {
+  if (logger === undefined && onEvent === undefined) return undefined
+  return (event) => {
+    if (logger !== undefined) log(logger, event)
+    try {
+      onEvent?.(event)
+    } catch (err) {
+      logger?.error('client-hook-failed', { err })
+    }
+  }
+}
+
+function log(logger: Logger, { type, error, ...fields }: ClientEvent & { error?: unknown }): void {
+  const isWarning = type === 'throttle' || (error !== undefined && type !== 'retry')
+  logger[isWarning ? 'warn' : 'debug'](`client-${type}`, { ...fields, err: error })
+}

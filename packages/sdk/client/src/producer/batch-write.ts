@@ -1,0 +1,50 @@
+import { kafkaErrors } from '@naru/model'
+import type { Cluster } from '../cluster.ts'
+import type { EncodedBatch } from '../encoded-batch.ts'
+import { checkErrorCode } from '../errors.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
+import { type ProduceRequests, sendProduce } from './produce-requests.ts'
+import type { TransactionScope } from './producer-session.ts'
+
+export interface WriteContext {
+  /** Lets the batch share a request with others. */
+  readonly requests?: ProduceRequests | undefined
+  readonly transaction?: TransactionScope | undefined
+}
+
+/** Writes an encoded batch, retrying across leader changes. Resolves with the base offset. */
+export function writeBatch(
+  cluster: Cluster,
+  target: TopicPartition,
+  { records, acks = 'all' }: EncodedBatch,
+  { requests, transaction }: WriteContext = {},
+): Promise<bigint> {
+  const { topic, partition } = target
+  const timeoutMs = cluster.brokerTimeoutMs
+  const settings = { acks, timeoutMs, transaction }
+  const appendLocal = transaction === undefined ? cluster.appendLocal : undefined
+  let isStalled = false
+
+  const writeToLeader = async (forceRefresh: boolean) => {
+    const connection = await cluster.leader(topic, partition, { forceRefresh })
+    const { topicId } = await cluster.topic(topic)
+    const batch = { topic, topicId, partition, records }
+    // A response waits for all of its partitions, so a stalled one is retried alone.
+    const results = await (requests === undefined || isStalled
+      ? sendProduce(connection, [batch], settings)
+      : requests.add(connection, batch, settings))
+    return results(batch)
+  }
+
+  const attempt = async (retries: number) => {
+    transaction?.requireWritable()
+    const { errorCode, errorMessage, baseOffset, address } =
+      (await appendLocal?.(target, { records, acks, timeoutMs })) ??
+      (await writeToLeader(retries > 0))
+    isStalled ||= errorCode === kafkaErrors.REQUEST_TIMED_OUT.code
+    const operation = `write to ${formatPartition(target)}`
+    checkErrorCode(errorCode, operation, { message: errorMessage, ...(address && { address }) })
+    return baseOffset
+  }
+  return cluster.retry(attempt, { isEager: transaction !== undefined })
+}

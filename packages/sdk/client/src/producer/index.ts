@@ -1,0 +1,5 @@
+export { writeBatch } from './batch-write.ts'
+export { Producer } from './producer.ts'
+export type { ProducerOptions } from './producer-options.ts'
+export type { Bytes, ProducerRecord } from './producer-record.ts'
+export { initProducerId, type ProducerIdentity } from './producer-session.ts'

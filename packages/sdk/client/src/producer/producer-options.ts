@@ -1,0 +1,57 @@
+import type { CompressionType } from '@naru/records'
+import type { Acks } from '../encoded-batch.ts'
+import { NaruError } from '../errors.ts'
+import type { Partitioner } from './partitioner.ts'
+import type { Bytes, Serializers } from './producer-record.ts'
+
+export interface ProducerSettings {
+  readonly compression: CompressionType
+  /** Default: `all`, which transactions require. */
+  readonly acks: Acks
+  /** Maximum batching delay (`linger.ms`). Default: 0. */
+  readonly lingerMs: number
+  /** Bytes at which a batch is sent without lingering (`batch.size`). Default: 256 KiB. */
+  readonly batchSize: number
+  /**
+   * Maximum buffered bytes (`buffer.memory`), of which one partition may use most but not all.
+   * Further sends block; see `Producer.ready`. Default: 32 MiB.
+   */
+  readonly bufferMemory: number
+  /** Time after which a blocked send rejects with NARU_OVERLOADED. Default: 60 s. */
+  readonly maxBlockMs: number
+  /** Time after which the coordinator aborts an open transaction. Default: 60 s. */
+  readonly transactionTimeoutMs: number
+  /** 1 keeps the protocol before KIP-890 even if the cluster supports version 2. Default: 2. */
+  readonly maxTransactionVersion: 1 | 2
+}
+
+export interface ProducerOptions<K = Bytes, V = Bytes>
+  extends Partial<ProducerSettings>,
+    Serializers<K, V> {
+  /** Enables transactions. A newer producer with the same id fences this one. */
+  readonly transactionalId?: string | undefined
+  readonly partitioner?: Partitioner<K, V> | undefined
+}
+
+/** Applies the defaults. Throws NARU_INVALID for an invalid option. */
+export function resolveSettings<K, V>(options: ProducerOptions<K, V>): ProducerSettings {
+  const settings: ProducerSettings = {
+    compression: options.compression ?? 'none',
+    acks: options.acks ?? 'all',
+    lingerMs: options.lingerMs ?? 0,
+    batchSize: options.batchSize ?? 256 << 10,
+    bufferMemory: options.bufferMemory ?? 32 << 20,
+    maxBlockMs: options.maxBlockMs ?? 60_000,
+    transactionTimeoutMs: options.transactionTimeoutMs ?? 60_000,
+    maxTransactionVersion: options.maxTransactionVersion ?? 2,
+  }
+  for (const [name, value] of Object.entries(settings)) {
+    if (typeof value === 'number' && !(value >= 0))
+      throw new NaruError('NARU_INVALID', `${name} must be >= 0, got ${value}`)
+  }
+  if (options.transactionalId === '')
+    throw new NaruError('NARU_INVALID', 'transactionalId must not be empty')
+  if (options.transactionalId !== undefined && settings.acks !== 'all')
+    throw new NaruError('NARU_INVALID', `acks must be all for transactions, got ${settings.acks}`)
+  return settings
+}

@@ -1,0 +1,85 @@
+import { apis } from '@naru/protocol'
+import type { Cluster } from '../cluster.ts'
+import { checkErrorCode } from '../errors.ts'
+import type { TopicPartition } from '../partition-views.ts'
+
+export interface ProducerIdentity {
+  readonly producerId: bigint
+  readonly producerEpoch: number
+}
+
+export const noIdentity: ProducerIdentity = { producerId: -1n, producerEpoch: -1 }
+
+/** A producer id and epoch with the next sequence per partition. Each epoch starts them at 0. */
+export interface Epoch {
+  readonly identity: ProducerIdentity
+  readonly nextSequences: Map<TopicPartition, number>
+}
+
+export function startEpoch({ producerId, producerEpoch }: ProducerIdentity): Epoch {
+  return { identity: { producerId, producerEpoch }, nextSequences: new Map() }
+}
+
+/** What a Produce request needs to know about its transaction. */
+export interface TransactionScope {
+  readonly transactionalId: string
+  readonly maxProduceVersion: number
+  /** Throws if the transaction can no longer commit, so that its batches are not retried. */
+  requireWritable(): void
+}
+
+/** Provides the identity under which batches are written. */
+export interface ProducerSession {
+  /** Resolves when a batch may be written to the partition. */
+  epochFor(target: TopicPartition): Promise<Epoch>
+  /** Reports a failed batch, whose sequence numbers the broker may or may not have consumed. */
+  invalidate(epoch: Epoch, error: unknown): void
+}
+
+/** The session of a producer without transactions. It takes a new id after a failure. */
+export class IdempotentSession implements ProducerSession {
+  readonly #cluster: Cluster
+  #current: Epoch | undefined
+  #allocation: Promise<Epoch> | undefined
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  epochFor(): Promise<Epoch> {
+    this.#allocation ??= this.#allocate()
+    return this.#allocation
+  }
+
+  /** In-flight batches of other partitions keep the old id. */
+  invalidate(epoch: Epoch): void {
+    if (this.#current !== epoch) return
+    this.#current = undefined
+    this.#allocation = undefined
+  }
+
+  async #allocate(): Promise<Epoch> {
+    try {
+      this.#current = startEpoch(await initProducerId(this.#cluster))
+      return this.#current
+    } catch (error) {
+      this.#allocation = undefined
+      throw error
+    }
+  }
+}
+
+/** Allocates a producer id (KIP-98). */
+export function initProducerId(cluster: Cluster): Promise<ProducerIdentity> {
+  return cluster.retry(async () => {
+    const response = await cluster.sendToAnyBroker(apis.initProducerId, {
+      transactionalId: null,
+      transactionTimeoutMs: 60_000,
+      producerId: -1n,
+      producerEpoch: -1,
+    })
+    checkErrorCode(response.errorCode, 'get a producer id')
+    const { producerId, producerEpoch } = response
+    return { producerId, producerEpoch }
+  })
+}

@@ -1,0 +1,224 @@
+/** Serializes and partitions records, and appends them to the accumulator in call order. */
+import type { Record as KafkaRecord } from '@naru/records'
+import type { Cluster } from '../cluster.ts'
+import { NaruError } from '../errors.ts'
+import { byPartition, type TopicPartition } from '../partition-views.ts'
+import { requirePartition, type TopicView } from '../topic-view.ts'
+import type { Accumulator, Delivery } from './accumulator.ts'
+import { partitionForKey } from './partitioner.ts'
+import type { ProducerOptions } from './producer-options.ts'
+import {
+  type ProducerRecord,
+  type RecordContent,
+  type RecordMetadata,
+  serializeRecord,
+} from './producer-record.ts'
+import { WaitGroup } from './wait-group.ts'
+
+export interface RecordSink<K, V> {
+  /** Resolves when the record is acknowledged. Records of a partition are stored in call order. */
+  send(record: ProducerRecord<K, V>): Promise<RecordMetadata>
+  /**
+   * Sends records of any topics, with one promise for all. Resolves with the last record written to
+   * each partition. Rejects with the first failure, once the other records have settled too.
+   */
+  sendAll(records: readonly ProducerRecord<K, V>[]): Promise<RecordMetadata[]>
+  /** Writes records atomically to one partition as a single batch. Resolves with its offset. */
+  sendBatch(target: TopicPartition, records: readonly RecordContent<K, V>[]): Promise<bigint>
+}
+
+interface Submission<K, V> {
+  readonly partition: number | undefined
+  /** For the partitioner. */
+  readonly key: K | null
+  readonly value: V | null
+  readonly records: KafkaRecord[] | Promise<KafkaRecord[]>
+  readonly delivery: Delivery
+}
+
+export class RecordIntake<K, V> implements RecordSink<K, V> {
+  readonly #cluster: Cluster
+  readonly #accumulator: Accumulator
+  readonly #options: ProducerOptions<K, V>
+  /** By topic, the sends that wait for metadata, for a serializer or for an earlier such send. */
+  readonly #backlogs = new Map<string, Submission<K, V>[]>()
+  readonly #backlogged = new WaitGroup()
+  /** The unsettled calls since the last flush. */
+  #unflushed = new WaitGroup()
+  #lastFlush: Promise<void> = Promise.resolve()
+
+  constructor(cluster: Cluster, accumulator: Accumulator, options: ProducerOptions<K, V>) {
+    this.#cluster = cluster
+    this.#accumulator = accumulator
+    this.#options = options
+  }
+
+  send(record: ProducerRecord<K, V>): Promise<RecordMetadata> {
+    return this.#track((resolve, fail) =>
+      this.#submitRecord(record, this.#now(), {
+        acknowledge: ({ topic, partition }, offset) => resolve({ topic, partition, offset }),
+        fail,
+      }),
+    )
+  }
+
+  sendAll(records: readonly ProducerRecord<K, V>[]): Promise<RecordMetadata[]> {
+    if (records.length === 0) return Promise.resolve([])
+    return this.#track((resolve, reject) => {
+      const delivery = combinedDelivery(records.length, resolve, reject)
+      const now = this.#now()
+      for (const record of records) this.#submitRecord(record, now, delivery)
+    })
+  }
+
+  sendBatch(
+    { topic, partition }: TopicPartition,
+    contents: readonly RecordContent<K, V>[],
+  ): Promise<bigint> {
+    return this.#track((resolve, fail) => {
+      if (contents.length === 0) throw new NaruError('NARU_INVALID', 'A batch must not be empty')
+      const now = this.#now()
+      const records = allOf(
+        contents.map((content) => serializeRecord(topic, content, this.#options, now)),
+      )
+      const delivery: Delivery = { acknowledge: (_, offset) => resolve(offset), fail }
+      this.#submit(topic, { partition, key: null, value: null, records, delivery })
+    })
+  }
+
+  async ready(): Promise<void> {
+    const { blockedSends } = this.#accumulator
+    if (!this.#backlogged.isIdle) await this.#backlogged.wait()
+    if (!blockedSends.isIdle) await blockedSends.wait()
+  }
+
+  flush(): Promise<void> {
+    const earlier = Promise.all([this.#lastFlush, this.#unflushed.wait()])
+    this.#unflushed = new WaitGroup()
+    this.#lastFlush = this.#accumulator.flushUntil(earlier)
+    return this.#lastFlush
+  }
+
+  #now(): bigint {
+    return BigInt(this.#cluster.clock.now())
+  }
+
+  /** Like `new Promise`, for a call that the next flush must wait for. */
+  #track<T>(start: (resolve: (value: T) => void, reject: Delivery['fail']) => void): Promise<T> {
+    const calls = this.#unflushed
+    calls.add()
+    return new Promise((resolve, reject) => {
+      const succeed = (value: T) => {
+        resolve(value)
+        calls.done()
+      }
+      const fail = (error: unknown) => {
+        reject(error)
+        calls.done()
+      }
+      try {
+        start(succeed, fail)
+      } catch (error) {
+        fail(error)
+      }
+    })
+  }
+
+  #submitRecord(record: ProducerRecord<K, V>, now: bigint, delivery: Delivery): void {
+    const { topic, partition, key = null, value } = record
+    const records = allOf([serializeRecord(topic, record, this.#options, now)])
+    this.#submit(topic, { partition, key, value, records, delivery })
+  }
+
+  #submit(topic: string, submission: Submission<K, V>): void {
+    const { records } = submission
+    const backlog = this.#backlogs.get(topic)
+    const view = this.#cluster.cachedTopic(topic, autoCreate)
+    // The rejection is reported when the submission's turn comes.
+    if (records instanceof Promise) records.catch(() => {})
+    if (backlog !== undefined) backlog.push(submission)
+    else if (view === undefined || records instanceof Promise) void this.#drain(topic, [submission])
+    else this.#append(view, submission, records)
+  }
+
+  async #drain(topic: string, backlog: Submission<K, V>[]): Promise<void> {
+    this.#backlogs.set(topic, backlog)
+    this.#backlogged.add()
+    try {
+      while (backlog.length > 0) {
+        const view = await this.#cluster.topic(topic, autoCreate)
+        for (const submission of backlog.splice(0)) {
+          const { records, delivery } = submission
+          if (Array.isArray(records)) this.#append(view, submission, records)
+          else await records.then((ready) => this.#append(view, submission, ready), delivery.fail)
+        }
+      }
+    } catch (error) {
+      for (const { delivery } of backlog) delivery.fail(error)
+    }
+    this.#backlogs.delete(topic)
+    this.#backlogged.done()
+  }
+
+  #append(view: TopicView, submission: Submission<K, V>, records: KafkaRecord[]): void {
+    try {
+      const partition =
+        submission.partition ?? this.#partition(view, submission, records[0] as KafkaRecord)
+      requirePartition(view, partition)
+      this.#accumulator.append(view.name, partition, records, submission.delivery)
+    } catch (error) {
+      submission.delivery.fail(error)
+    }
+  }
+
+  #partition(
+    { name: topic, partitions }: TopicView,
+    { key, value }: Submission<K, V>,
+    record: KafkaRecord,
+  ): number {
+    const partitionCount = partitions.length
+    const keyBytes = record.key
+    const custom = this.#options.partitioner?.({ topic, key, value, keyBytes, partitionCount })
+    if (custom !== undefined) return custom
+    if (keyBytes !== null) return partitionForKey(keyBytes, partitionCount)
+    return this.#accumulator.stickyPartition(topic, partitionCount, record)
+  }
+}
+
+const autoCreate = { create: true }
+
+/** Like `Promise.all`, but synchronous if no element is a promise. */
+function allOf<T>(values: (T | Promise<T>)[]): T[] | Promise<T[]> {
+  return values.some((value) => value instanceof Promise) ? Promise.all(values) : (values as T[])
+}
+
+/** A delivery shared by `count` records, which settles after the last of them. */
+function combinedDelivery(
+  count: number,
+  resolve: (last: RecordMetadata[]) => void,
+  reject: Delivery['fail'],
+): Delivery {
+  const lastOffsets = new Map<TopicPartition, bigint>()
+  let failure: { readonly error: unknown } | undefined
+  let remaining = count
+  const settle = () => {
+    if (--remaining > 0) return
+    if (failure !== undefined) reject(failure.error)
+    else
+      resolve(
+        [...lastOffsets]
+          .map(([{ topic, partition }, offset]) => ({ topic, partition, offset }))
+          .sort(byPartition),
+      )
+  }
+  return {
+    acknowledge(target, offset) {
+      lastOffsets.set(target, offset)
+      settle()
+    },
+    fail(error) {
+      failure ??= { error }
+      settle()
+    },
+  }
+}

@@ -1,0 +1,116 @@
+import { NaruError } from '../errors.ts'
+import type { ConsumerGroupMetadata } from '../group-metadata.ts'
+import type { TopicPartition } from '../partition-views.ts'
+import type { Bytes, ProducerRecord, RecordContent, RecordMetadata } from './producer-record.ts'
+import type { RecordIntake, RecordSink } from './record-intake.ts'
+import type { TransactionOffset } from './transaction-requests.ts'
+import type { TransactionalSession } from './transactional-session.ts'
+import { WaitGroup } from './wait-group.ts'
+
+/**
+ * One transaction. Its sends need not be awaited: `commit` waits for them and fails if any has
+ * failed, even if the caller caught the error. `await using` aborts it unless it has ended.
+ */
+export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDisposable {
+  readonly #session: TransactionalSession
+  readonly #intake: RecordIntake<K, V>
+  readonly #writes = new WaitGroup()
+  #lastOffsets: Promise<void> = Promise.resolve()
+  /** Resolves when the latest `commit` or `abort` call has settled. */
+  #ending: Promise<unknown> | undefined
+  #result: 'committed' | 'aborted' | undefined
+
+  constructor(session: TransactionalSession, intake: RecordIntake<K, V>) {
+    session.state.transition('open')
+    this.#session = session
+    this.#intake = intake
+  }
+
+  send(record: ProducerRecord<K, V>): Promise<RecordMetadata> {
+    return this.#write(() => this.#intake.send(record))
+  }
+
+  sendAll(records: readonly ProducerRecord<K, V>[]): Promise<RecordMetadata[]> {
+    return this.#write(() => this.#intake.sendAll(records))
+  }
+
+  sendBatch(target: TopicPartition, records: readonly RecordContent<K, V>[]): Promise<bigint> {
+    return this.#write(() => this.#intake.sendBatch(target, records))
+  }
+
+  /**
+   * Commits consumer offsets with the transaction. Pass `consumer.groupMetadata`, so that a member
+   * that has lost its partitions cannot commit (KIP-447), or the id of a group without members.
+   */
+  sendOffsets(
+    offsets: readonly TransactionOffset[],
+    group: ConsumerGroupMetadata | string,
+  ): Promise<void> {
+    const member =
+      typeof group === 'string'
+        ? { groupId: group, generationId: -1, memberId: '', groupInstanceId: null }
+        : group
+    const copy = [...offsets]
+    return this.#write(() => {
+      // One at a time, so that a retry cannot overwrite later offsets.
+      this.#lastOffsets = this.#lastOffsets.then(() => this.#session.sendOffsets(copy, member))
+      return this.#lastOffsets
+    })
+  }
+
+  /** Resolves when the commit is durable. Rejects with a `TransactionError`. */
+  commit(): Promise<void> {
+    return this.#end('committed', async () => {
+      await this.#settleWrites()
+      await this.#session.commit()
+    })
+  }
+
+  /** Unsent records fail. If the abort times out, the next transaction repeats it first. */
+  abort(): Promise<void> {
+    return this.#end('aborted', () => this.#session.abort(() => this.#settleWrites()))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#ending
+    const { name } = this.#session.state
+    if (this.#result === undefined && (name === 'open' || name === 'abortable')) await this.abort()
+  }
+
+  #write<T>(start: () => Promise<T>): Promise<T> {
+    if (this.#ending !== undefined)
+      return Promise.reject(
+        new NaruError('NARU_CLOSED', 'Cannot write to a transaction after commit() or abort()'),
+      )
+    this.#writes.add()
+    const write = start()
+    write.then(this.#onWritten, this.#onFailed)
+    return write
+  }
+
+  readonly #onWritten = () => this.#writes.done()
+
+  readonly #onFailed = (error: unknown) => {
+    this.#session.writeFailed(error)
+    this.#writes.done()
+  }
+
+  async #settleWrites(): Promise<void> {
+    await this.#intake.flush()
+    await this.#writes.wait()
+  }
+
+  /** Runs one call at a time. After a success, the session belongs to the next transaction. */
+  #end(result: 'committed' | 'aborted', end: () => Promise<void>): Promise<void> {
+    const run = async () => {
+      if (this.#result === result) return
+      if (this.#result !== undefined)
+        throw new NaruError('NARU_INVALID', `The transaction is already ${this.#result}`)
+      await end()
+      this.#result = result
+    }
+    const ended = this.#ending?.then(run) ?? run()
+    this.#ending = ended.catch(() => {})
+    return ended
+  }
+}
