@@ -1,5 +1,6 @@
 export { AssertionError, assert, crashOnAssertion } from './assert.ts'
 export { clamp, max, min } from './bigints.ts'
+export { firstIndexWhere } from './binary-search.ts'
 export { BufferPool } from './buffer-pool.ts'
 export { ByteReader, DecodeError } from './byte-reader.ts'
 export type { Address, ByteServer, ByteSocket, ByteTransport } from './byte-transport.ts'

@@ -1,6 +1,12 @@
 /** Rewrites batches for compaction, preserving record offsets and producer fields. */
 import { ByteWriter } from '@naru/base'
-import { attributeBits, compressionOf, hasDeleteHorizon, hasLogAppendTime } from './attributes.ts'
+import {
+  attributeBits,
+  compressionOf,
+  hasDeleteHorizon,
+  hasLogAppendTime,
+  isControl,
+} from './attributes.ts'
 import {
   assembleBatch,
   type BatchHeader,
@@ -15,7 +21,7 @@ import { contentOf, RecordReader, type RecordView } from './record-reader.ts'
 
 export interface RecordFilter {
   readonly shouldRetain: (record: RecordView) => boolean
-  /** Delete horizon for newly seen tombstones, in epoch milliseconds (KIP-534). */
+  /** Delete horizon for newly seen tombstones and markers, in epoch milliseconds (KIP-534). */
   readonly deleteHorizonMs: bigint
 }
 
@@ -31,7 +37,8 @@ export function retainRecords(
   const content = contentOf(batch, header)
   const retained = selectRecords(new RecordReader(content), header, shouldRetain)
   if (retained.count === 0) return undefined
-  const setsDeleteHorizon = retained.hasTombstone && !hasDeleteHorizon(header.attributes)
+  const isExpiring = retained.hasTombstone || isControl(header.attributes)
+  const setsDeleteHorizon = isExpiring && !hasDeleteHorizon(header.attributes)
   if (retained.count === header.recordCount && !setsDeleteHorizon) return batch
   const fields = {
     ...header,

@@ -34,6 +34,13 @@ export {
   decompressionError,
   maxDecompressedBytes,
 } from './compression.ts'
+export type {
+  ControlRecord,
+  ProducerIdAndEpoch,
+  TransactionMarker,
+  TransactionRange,
+} from './control-batch.ts'
+export { decodeMarker, encodeMarker } from './control-batch.ts'
 export type { Record, RecordHeader } from './record.ts'
 export type { BatchOptions, StoredRecord } from './record-batch.ts'
 export {

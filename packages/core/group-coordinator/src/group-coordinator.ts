@@ -87,7 +87,7 @@ export class GroupCoordinator {
 
   /** Estimates the memory of all groups and offsets, in linear time. */
   measureBytes(): number {
-    return sum(this.#groups.all(), (group) => groupBytes(group, this.#offsets.get(group.groupId)))
+    return sum(this.#groups.all(), (group) => groupBytes(group, this.#offsets))
   }
 
   /** Returns and clears the pending records and responses. */
@@ -215,7 +215,7 @@ export class GroupCoordinator {
       const value = toCommittedOffset(offset, retentionMs, context)
       if (isError(value)) return value
       const { topic, partition } = offset
-      this.#offsets.commit({ groupId, topic, partition }, value)
+      this.#offsets.commit({ groupId, topic, partition }, value, request.producerId)
       return undefined
     })
     if (group === undefined) this.#groups.add(new ClassicGroup(groupId, time.timestampMs))
@@ -230,6 +230,15 @@ export class GroupCoordinator {
         ? consumer.validateOffsetFetch(group, member)
         : undefined
     this.#outbox.respond(respond, error ?? this.#offsets.get(groupId))
+  }
+
+  /** The partitions for which an open transaction has committed an offset. */
+  unstablePartitions(groupId: string): readonly TopicPartition[] {
+    return this.#offsets.pending.ofGroup(groupId)
+  }
+
+  completeTransaction(producerId: bigint, isCommit: boolean): void {
+    this.#offsets.completeTransaction(producerId, isCommit)
   }
 
   deleteOffsets(
@@ -304,8 +313,8 @@ export class GroupCoordinator {
     }
   }
 
-  replay(record: GroupRecord): void {
-    if (record.type === 'offset') this.#offsets.replay(record)
+  replay(record: GroupRecord, producerId?: bigint): void {
+    if (record.type === 'offset') this.#offsets.replay(record, producerId)
     this.#groups.replay(record)
   }
 
@@ -338,9 +347,13 @@ export class GroupCoordinator {
 
   #expireOffsets(group: Group, context: GroupContext): void {
     const { groupId } = group
-    this.#offsets.deleteIf(groupId, (offset) => isOffsetExpired(group, offset, context))
+    const { pending } = this.#offsets
+    this.#offsets.deleteIf(
+      groupId,
+      (offset) => !pending.has({ ...offset, groupId }) && isOffsetExpired(group, offset, context),
+    )
     const hasPending = group.kind === 'classic' && group.pendingMembers.size > 0
-    const isUsed = group.state !== 'Empty' || hasPending
+    const isUsed = group.state !== 'Empty' || hasPending || pending.ofGroup(groupId).length > 0
     if (!isUsed && this.#offsets.get(groupId).size === 0) this.#deleteGroup(group)
   }
 

@@ -1,5 +1,5 @@
 /** Operations on groups of both protocols. */
-import type { KafkaError } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import * as classic from './classic/index.ts'
 import * as consumer from './consumer/index.ts'
 import type { GroupContext } from './context.ts'
@@ -36,9 +36,24 @@ export function validateOffsetCommit(
   request: CommitRequest,
   context: GroupContext,
 ): KafkaError | undefined {
+  if (request.producerId !== undefined) return validateTransactionalCommit(group, request)
   return group.kind === 'classic'
     ? classic.validateOffsetCommit(group, request, context)
     : consumer.validateOffsetCommit(group, request)
+}
+
+/** Fences zombies by their group metadata (KIP-447), which older producers do not send. */
+function validateTransactionalCommit(group: Group, request: CommitRequest): KafkaError | undefined {
+  const { memberId, groupInstanceId, generationId } = request
+  const isAnonymous = memberId === '' && groupInstanceId === null
+  if (generationId < 0 && (isAnonymous || group.state === 'Empty')) return undefined
+  if (group.kind === 'consumer') {
+    const error = consumer.validateOffsetCommit(group, request)
+    return isError(error, kafkaErrors.STALE_MEMBER_EPOCH) ? kafkaErrors.ILLEGAL_GENERATION : error
+  }
+  const member = group.validateMember(memberId, groupInstanceId)
+  if (isError(member)) return member
+  return generationId === group.generationId ? undefined : kafkaErrors.ILLEGAL_GENERATION
 }
 
 /** Returns undefined if the subscriptions cannot be determined. */

@@ -5,7 +5,12 @@ export type { ClockReading, Outcomes } from './group-coordinator.ts'
 export { GroupCoordinator } from './group-coordinator.ts'
 export type { GroupSummary, GroupView } from './group-view.ts'
 export { StateQuota } from './limits/index.ts'
-export type { CommittedOffset, GroupOffsets, OffsetToCommit } from './offsets/index.ts'
+export type {
+  CommitRequest,
+  CommittedOffset,
+  GroupOffsets,
+  OffsetToCommit,
+} from './offsets/index.ts'
 export type { Responder } from './outbox.ts'
 export { groupRecordCodec } from './record-codec.ts'
 export type { GroupRecord } from './records.ts'

@@ -10,6 +10,11 @@ export { nearestReplica } from './nearest-replica.ts'
 export { PartitionFollower } from './partition-follower.ts'
 export { PartitionLeader } from './partition-leader.ts'
 export type { AppendedBatch, ProducerEntry } from './producer-entry.ts'
-export { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
+export {
+  decodeProducerSnapshot,
+  emptySnapshot,
+  encodeProducerSnapshot,
+} from './producer-snapshot.ts'
 export { ProducerState, trimProducerStates } from './producer-state.ts'
 export type { SubscriptionRequest, SubscriptionResult } from './subscription.ts'
+export { Verifications } from './verifications.ts'

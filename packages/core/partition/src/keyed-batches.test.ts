@@ -65,9 +65,7 @@ it('keys are restored from a snapshot', () => {
   const state = new ProducerState()
   for (const key of ['a', 'b']) state.append(batch(key, { count: 3 }))
   const restored = new ProducerState()
-  for (const entry of decodeProducerSnapshot(encodeProducerSnapshot(state.entries()))) {
-    restored.restore(entry)
-  }
+  restored.restore(decodeProducerSnapshot(encodeProducerSnapshot(state.entries())).entries)
   for (const key of ['a', 'b'])
     expect(restored.check(batch(key, { count: 3 }))).toMatchObject({ kind: 'duplicate' })
   expect(kindOf(restored, 'c')).toBe('append')

@@ -1,7 +1,7 @@
 /**
  * Leader state for one leader epoch: the high watermark and ISR changes. Each epoch gets a new
  * instance with no follower state (rule D14).
- * Invariant: logStartOffset <= lastStableOffset <= highWatermark <= logEndOffset.
+ * Invariant: logStartOffset <= highWatermark <= logEndOffset.
  */
 import { assert, max } from '@naru/base'
 import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
@@ -76,11 +76,6 @@ export class PartitionLeader {
 
   /** Exclusive end of the records that the whole ISR has replicated and consumers can read. */
   get highWatermark(): bigint {
-    return this.#highWatermark
-  }
-
-  /** Exclusive end for read_committed. Without transactions it is the high watermark. */
-  get lastStableOffset(): bigint {
     return this.#highWatermark
   }
 

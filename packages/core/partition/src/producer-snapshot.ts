@@ -5,9 +5,10 @@
  *
  * That covers only each producer's last batch. Earlier batches follow in a trailer that Kafka
  * ignores: a producer may retry any in-flight batch against a restarted leader, which must
- * recognize it as a duplicate.
+ * recognize it as a duplicate. A second trailer exists only in partitions with transactions.
  */
 import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
+import type { TransactionRange } from '@naru/records'
 import type { AppendedBatch, ProducerEntry } from './producer-entry.ts'
 import { retainedBatches } from './producer-state.ts'
 
@@ -15,7 +16,27 @@ const version = 1
 const headerBytes = 6
 const entryBytes = 46
 
-export function encodeProducerSnapshot(producers: Iterable<ProducerEntry>): Buffer {
+export interface CompletedTransactions {
+  /** Those whose markers were not known to be below the high watermark. */
+  readonly unreplicated: readonly TransactionRange[]
+  /** The serialized index of aborted transactions. Empty if there are none. */
+  readonly abortIndex: Buffer
+}
+
+export interface ProducerSnapshot extends CompletedTransactions {
+  readonly entries: readonly ProducerEntry[]
+}
+
+export const emptySnapshot: ProducerSnapshot = {
+  entries: [],
+  unreplicated: [],
+  abortIndex: Buffer.alloc(0),
+}
+
+export function encodeProducerSnapshot(
+  producers: Iterable<ProducerEntry>,
+  completed: CompletedTransactions = emptySnapshot,
+): Buffer {
   const body = new ByteWriter(64)
   const trailer = new ByteWriter(64)
   let count = 0
@@ -28,10 +49,11 @@ export function encodeProducerSnapshot(producers: Iterable<ProducerEntry>): Buff
     body.int64(last?.lastOffset ?? -1n)
     body.int32(last === undefined ? 0 : Number(last.lastOffset - last.baseOffset))
     body.int64(entry.lastTimestamp)
-    body.int32(-1)
-    body.int64(-1n)
+    body.int32(entry.coordinatorEpoch)
+    body.int64(entry.transactionFirstOffset ?? -1n)
     writeBatches(trailer, entry.batches.slice(0, -1))
   }
+  writeCompleted(trailer, completed)
   const header = Buffer.alloc(headerBytes + 4)
   header.writeInt16BE(version, 0)
   header.writeInt32BE(count, headerBytes)
@@ -41,7 +63,7 @@ export function encodeProducerSnapshot(producers: Iterable<ProducerEntry>): Buff
 }
 
 /** Throws DecodeError if the snapshot is corrupt. */
-export function decodeProducerSnapshot(bytes: Buffer): ProducerEntry[] {
+export function decodeProducerSnapshot(bytes: Buffer): ProducerSnapshot {
   const reader = new ByteReader(bytes)
   const storedVersion = reader.int16()
   if (storedVersion !== version)
@@ -58,11 +80,39 @@ export function decodeProducerSnapshot(bytes: Buffer): ProducerEntry[] {
   const entries: ProducerEntry[] = []
   for (let i = 0; i < count; i++) entries.push(readEntry(reader))
   // Snapshots written by Kafka or by older versions have no trailer.
-  if (reader.remaining === 0) return entries
+  if (reader.remaining === 0) return { ...emptySnapshot, entries }
   for (const entry of entries) entry.batches.unshift(...readBatches(reader))
+  const completed = reader.remaining === 0 ? emptySnapshot : readCompleted(reader)
   if (reader.remaining > 0)
     throw new DecodeError(`Producer snapshot has ${reader.remaining} unexpected trailing bytes`)
-  return entries
+  return { ...completed, entries }
+}
+
+function writeCompleted(
+  writer: ByteWriter,
+  { unreplicated, abortIndex }: CompletedTransactions,
+): void {
+  if (unreplicated.length + abortIndex.length === 0) return
+  writer.int32(unreplicated.length)
+  for (const { producerId, firstOffset, lastOffset } of unreplicated) {
+    writer.int64(producerId)
+    writer.int64(firstOffset)
+    writer.int64(lastOffset)
+  }
+  writer.int32(abortIndex.length)
+  writer.bytes(abortIndex)
+}
+
+function readCompleted(reader: ByteReader): CompletedTransactions {
+  const unreplicated: TransactionRange[] = []
+  for (let count = reader.int32(); count > 0; count--) {
+    unreplicated.push({
+      producerId: reader.int64(),
+      firstOffset: reader.int64(),
+      lastOffset: reader.int64(),
+    })
+  }
+  return { unreplicated, abortIndex: reader.bytes(reader.int32()) }
 }
 
 function writeBatches(writer: ByteWriter, batches: readonly AppendedBatch[]): void {
@@ -99,8 +149,8 @@ function readEntry(reader: ByteReader): ProducerEntry {
   const lastOffset = reader.int64()
   const offsetDelta = reader.int32()
   const timestamp = reader.int64()
-  reader.int32()
-  reader.int64()
+  const coordinatorEpoch = reader.int32()
+  const firstOffset = reader.int64()
   const batches: AppendedBatch[] = []
   if (lastOffset >= 0n) {
     const first = lastSequence - offsetDelta
@@ -112,5 +162,12 @@ function readEntry(reader: ByteReader): ProducerEntry {
       timestamp,
     })
   }
-  return { producerId, epoch, batches, lastTimestamp: timestamp }
+  return {
+    producerId,
+    epoch,
+    batches,
+    lastTimestamp: timestamp,
+    coordinatorEpoch,
+    transactionFirstOffset: firstOffset < 0n ? undefined : firstOffset,
+  }
 }

@@ -98,9 +98,7 @@ it('a log written through check() has each sequence once and in order, whatever 
 it('duplicate detection survives a snapshot round trip', () => {
   const state = stateAfter(0, 1, 2)
   const restored = new ProducerState()
-  for (const entry of decodeProducerSnapshot(encodeProducerSnapshot(state.entries()))) {
-    restored.restore(entry)
-  }
+  restored.restore(decodeProducerSnapshot(encodeProducerSnapshot(state.entries())).entries)
   for (const sequence of [0, 1, 2]) {
     expect(restored.check(batch(sequence))).toEqual(state.check(batch(sequence)))
     expect(restored.check(batch(sequence))).toMatchObject({ kind: 'duplicate' })

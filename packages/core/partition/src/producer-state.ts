@@ -1,24 +1,35 @@
 /**
- * The most recent batches of each idempotent producer of a partition (KIP-98). A duplicate gets its
- * original offset; a sequence gap or stale epoch is rejected. The state is derived entirely from
- * the log.
+ * The most recent batches and the open transaction of each producer of a partition (KIP-98). A
+ * duplicate gets its original offset; a sequence gap or stale epoch is rejected. The state is
+ * derived entirely from the log.
  */
 import { assert } from '@naru/base'
-import { kafkaErrors, type Result } from '@naru/model'
-import { type BatchHeader, noProducerId } from '@naru/records'
+import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import {
+  type BatchHeader,
+  type ControlRecord,
+  isTransactional,
+  noProducerId,
+  type ProducerIdAndEpoch,
+  type TransactionMarker,
+  type TransactionRange,
+} from '@naru/records'
 import { isKeyed, KeyedBatches } from './keyed-batches.ts'
 import type { AppendedBatch, ProducerEntry } from './producer-entry.ts'
+import { UnstableTransactions } from './unstable-transactions.ts'
 
 /** Batches retained per producer: the maximum that a client may have in flight. */
 export const retainedBatches = 5
 
 export type SequenceCheck = { kind: 'append' } | { kind: 'duplicate'; original: AppendedBatch }
 
+const maxEpoch = 0x7fff
 const append: SequenceCheck = { kind: 'append' }
 
 export class ProducerState {
   readonly #producers = new Map<bigint, ProducerEntry>()
   readonly #keyed = new KeyedBatches()
+  #unstable = new UnstableTransactions([], [])
 
   /** Number of idempotent producers, excluding idempotency keys. */
   get size(): number {
@@ -35,16 +46,48 @@ export class ProducerState {
     yield* this.#keyed.entries()
   }
 
+  get unstable(): Pick<UnstableTransactions, 'advance' | 'unreplicated'> {
+    return this.#unstable
+  }
+
+  has(producerId: bigint): boolean {
+    return this.#producers.has(producerId)
+  }
+
+  hasOpenTransaction({ producerId, producerEpoch }: ProducerIdAndEpoch): boolean {
+    const entry = this.#producers.get(producerId)
+    return entry?.transactionFirstOffset !== undefined && entry.epoch === producerEpoch
+  }
+
+  checkEpoch({ producerId, producerEpoch }: ProducerIdAndEpoch): KafkaError | undefined {
+    const epoch = this.#producers.get(producerId)?.epoch ?? 0
+    return producerEpoch < epoch ? staleEpoch({ producerId, producerEpoch }, epoch) : undefined
+  }
+
+  /** Rejects the marker of an earlier transaction or of a deposed coordinator. */
+  checkMarker(marker: TransactionMarker): KafkaError | undefined {
+    const entry = this.#producers.get(marker.producerId)
+    if (entry === undefined) return undefined
+    // Without an open transaction, an equal epoch is a harmless retry (KAFKA-19999).
+    const mustBump = marker.transactionVersion >= 2 && entry.transactionFirstOffset !== undefined
+    const minEpoch = mustBump ? Math.min(entry.epoch + 1, maxEpoch) : entry.epoch
+    if (marker.producerEpoch < minEpoch) return staleEpoch(marker, minEpoch)
+    if (marker.coordinatorEpoch >= entry.coordinatorEpoch) return undefined
+    return kafkaErrors.TRANSACTION_COORDINATOR_FENCED.withMessage(
+      `Coordinator epoch of producer ${entry.producerId} must be >= ${entry.coordinatorEpoch}, got ${marker.coordinatorEpoch}`,
+    )
+  }
+
   /** Validates a batch's producer epoch, then its sequence (KIP-360). */
   check(header: BatchHeader): Result<SequenceCheck> {
     if (header.producerId === noProducerId) return append
     const entry = this.#lookup(header.producerId)
     // An unknown producer may begin with any sequence, as its older batches may have expired.
     if (entry === undefined) return append
-    if (header.producerEpoch < entry.epoch) {
-      const epochs = `epoch ${header.producerEpoch}, expected >= ${entry.epoch}`
-      return kafkaErrors.INVALID_PRODUCER_EPOCH.withMessage(
-        `Producer ${entry.producerId} has ${epochs}`,
+    if (header.producerEpoch < entry.epoch) return staleEpoch(header, entry.epoch)
+    if (entry.transactionFirstOffset !== undefined && !isTransactional(header.attributes)) {
+      return kafkaErrors.INVALID_TXN_STATE.withMessage(
+        `Producer ${entry.producerId} has an open transaction, but the batch is not transactional`,
       )
     }
     if (header.producerEpoch > entry.epoch) return checkFirst(header)
@@ -65,17 +108,8 @@ export class ProducerState {
   /** Records a batch after it is appended or replayed. */
   append(header: BatchHeader): void {
     if (header.producerId === noProducerId) return
-    let entry = this.#lookup(header.producerId)
-    if (entry === undefined) {
-      const { producerId, producerEpoch: epoch } = header
-      entry = { producerId, epoch, batches: [], lastTimestamp: header.maxTimestamp }
-      this.#add(entry)
-    }
-    if (header.producerEpoch > entry.epoch) {
-      entry.epoch = header.producerEpoch
-      entry.batches = []
-    }
-    entry.lastTimestamp = header.maxTimestamp
+    const entry = this.#update(header)
+    if (isTransactional(header.attributes)) this.#unstable.open(entry, header.baseOffset)
     entry.batches.push({
       baseSequence: header.baseSequence,
       lastSequence: lastSequenceOf(header),
@@ -86,38 +120,67 @@ export class ProducerState {
     if (entry.batches.length > retainedBatches) entry.batches.shift()
   }
 
-  /** Restores an entry from a snapshot. */
-  restore(entry: ProducerEntry): void {
-    assert(
-      this.#lookup(entry.producerId) === undefined,
-      `Duplicate producer ${entry.producerId} in snapshot`,
-    )
-    this.#add(entry)
+  /** Records a marker, and returns the transaction that it completes, if any. */
+  appendMarker(header: BatchHeader, marker: ControlRecord): TransactionRange | undefined {
+    const entry = this.#update(header)
+    entry.coordinatorEpoch = marker.coordinatorEpoch
+    return this.#unstable.complete(entry, header.baseOffset)
+  }
+
+  /** Replaces the state with that of a snapshot. */
+  restore(entries: readonly ProducerEntry[], unreplicated: readonly TransactionRange[] = []): void {
+    this.#producers.clear()
+    this.#keyed.clear()
+    this.#unstable = new UnstableTransactions(entries, unreplicated)
+    for (const entry of entries) {
+      assert(
+        this.#lookup(entry.producerId) === undefined,
+        () => `Duplicate producer ${entry.producerId} in snapshot`,
+      )
+      this.#add(entry)
+    }
   }
 
   /** Removes producers that have been idle for `expirationMs` (`producer.id.expiration.ms`). */
   expire(nowMs: bigint, expirationMs: bigint): void {
     for (const [producerId, entry] of this.#producers) {
+      if (entry.transactionFirstOffset !== undefined) continue
       if (nowMs - entry.lastTimestamp > expirationMs) this.#producers.delete(producerId)
     }
     this.#keyed.expire(nowMs)
   }
 
-  /** Expires all entries but the `count` that appended last. */
+  /** Expires all entries but the `count` that appended last, and open transactions. */
   retainLatest(count: number): void {
     if (this.entryCount <= count) return
     const offsetOf = ({ batches }: ProducerEntry) => Number(batches.at(-1)?.lastOffset ?? -1n)
     const offsets = Float64Array.from(this.entries(), offsetOf).sort()
     const lastExpired = offsets.at(-count - 1) as number
     for (const entry of this.entries()) {
-      if (offsetOf(entry) > lastExpired) continue
+      if (offsetOf(entry) > lastExpired || entry.transactionFirstOffset !== undefined) continue
       if (!this.#producers.delete(entry.producerId)) this.#keyed.delete(entry.producerId)
     }
   }
 
-  clear(): void {
-    this.#producers.clear()
-    this.#keyed.clear()
+  #update(header: BatchHeader): ProducerEntry {
+    let entry = this.#lookup(header.producerId)
+    if (entry === undefined) {
+      entry = {
+        producerId: header.producerId,
+        epoch: header.producerEpoch,
+        batches: [],
+        lastTimestamp: header.maxTimestamp,
+        coordinatorEpoch: -1,
+        transactionFirstOffset: undefined,
+      }
+      this.#add(entry)
+    }
+    if (header.producerEpoch > entry.epoch) {
+      entry.epoch = header.producerEpoch
+      entry.batches = []
+    }
+    entry.lastTimestamp = header.maxTimestamp
+    return entry
   }
 
   #lookup(producerId: bigint): ProducerEntry | undefined {
@@ -128,6 +191,15 @@ export class ProducerState {
     if (isKeyed(entry.producerId)) this.#keyed.add(entry)
     else this.#producers.set(entry.producerId, entry)
   }
+}
+
+function staleEpoch(
+  { producerId, producerEpoch }: ProducerIdAndEpoch,
+  minEpoch: number,
+): KafkaError {
+  return kafkaErrors.INVALID_PRODUCER_EPOCH.withMessage(
+    `Producer ${producerId} has epoch ${producerEpoch}, expected >= ${minEpoch}`,
+  )
 }
 
 /** A new epoch begins with sequence 0. */
@@ -156,6 +228,6 @@ export function trimProducerStates(states: readonly ProducerState[], maxEntries:
   let remaining = maxEntries
   for (const [index, state] of states.toSorted((a, b) => a.entryCount - b.entryCount).entries()) {
     state.retainLatest(Math.floor(remaining / (states.length - index)))
-    remaining -= state.entryCount
+    remaining = Math.max(0, remaining - state.entryCount)
   }
 }

@@ -1,5 +1,5 @@
 import { BatchExecutor, createRoutes } from '@naru/kafka-api'
-import { replicaSelectors } from '@naru/model'
+import { kafkaErrors, replicaSelectors } from '@naru/model'
 import { Dispatcher, type RequestGate } from '@naru/network'
 import {
   BrokerConfigs,
@@ -35,6 +35,7 @@ export function createDispatcher(
     replicaSelector: isRackAware
       ? rackAwareSelector(config.nodeId, metadata.image)
       : leaderSelector,
+    transactionVerifier: { verify: async () => kafkaErrors.UNSUPPORTED_VERSION },
     producerIds: new ProducerIds(metadata),
     directories: [...services.directories.values()],
     failedLogDirs: services.storage.failedPaths,

@@ -1,4 +1,5 @@
 import type { KafkaError, Result } from '@naru/model'
+import type { ProducerIdAndEpoch, TransactionMarker } from '@naru/records'
 
 /** `nowMs` is monotonic time; `timestampMs` is wall-clock time since the Unix epoch. */
 export interface ClockReading {
@@ -24,10 +25,19 @@ export interface CoordinatorCore<R> {
     readonly records: readonly R[]
     readonly responses: readonly ((commitError?: KafkaError) => void)[]
   }
-  replay(record: R): void
+  /** `producerId` is set for a record of a transaction, which is pending until its marker. */
+  replay(record: R, producerId?: bigint): void
+  /** Applies a marker. Required only of cores that take part in transactions. */
+  completeTransaction?(producerId: bigint, isCommit: boolean): void
   /** Called after all records have been replayed. */
   onLoaded(time: ClockReading): void
   expire(time: ClockReading): void
+}
+
+/** Makes the records of a command part of a producer's transaction. */
+export interface TransactionalWrite extends ProducerIdAndEpoch {
+  /** Called right before the command, which does not run after an error. */
+  validate(): KafkaError | undefined
 }
 
 /** The format of the records in the topic. */
@@ -45,6 +55,8 @@ export interface CoordinatorLog {
   read(offset: bigint): Promise<Buffer>
   /** Returns the new log end offset, or undefined if this broker is no longer the leader. */
   append(batch: Buffer): bigint | undefined
+  /** Returns the new log end offset. After an error, nothing was appended. */
+  appendMarker(marker: TransactionMarker): Result<bigint>
   /**
    * Calls `done` once the high watermark reaches `endOffset`, or with an error if the outcome is
    * unknown.

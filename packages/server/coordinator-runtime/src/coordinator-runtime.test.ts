@@ -2,7 +2,7 @@
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import { assignOffset, readBatchHeader } from '@naru/records'
+import { assignOffset, encodeMarker, readBatchHeader, type TransactionMarker } from '@naru/records'
 import { describe, expect, it } from 'vitest'
 import type { CoordinatorLog } from './coordinator-core.ts'
 import { CoordinatorRuntime } from './coordinator-runtime.ts'
@@ -93,6 +93,10 @@ class TestEnvironment implements CoordinatorLog {
     this.batches.push(batch)
     this.logEndOffset = readBatchHeader(batch).lastOffset + 1n
     return this.logEndOffset
+  }
+
+  appendMarker(marker: TransactionMarker): Result<bigint> {
+    return this.append(encodeMarker(marker, 0n)) ?? kafkaErrors.NOT_LEADER_OR_FOLLOWER
   }
 
   whenCommitted(endOffset: bigint, done: (error: KafkaError | undefined) => void): void {
@@ -266,4 +270,26 @@ describe('an exception', () => {
     await env.run()
     expect(failures).toEqual([expect.any(RangeError)])
   })
+})
+
+it('writes plain records, transactional records and markers in command order', async () => {
+  const env = new TestEnvironment()
+  const producer = { producerId: 7n, producerEpoch: 0 }
+  const addInTransaction = (error?: KafkaError) =>
+    env.coordination.executeTransactional<number>(
+      { ...producer, validate: () => error },
+      (core, respond) => core.add(10, respond),
+    )
+  env.add(1)
+  void addInTransaction()
+  env.add(2)
+  const rejected = addInTransaction(kafkaErrors.INVALID_TXN_STATE)
+  env.add(3)
+  const marker = { ...producer, isCommit: true, coordinatorEpoch: 0, transactionVersion: 1 }
+  const completed = env.coordination.completeTransaction(marker)
+  expect(env.batches.map((batch) => readBatchHeader(batch).attributes)).toEqual([0, 16, 0, 0, 48])
+  expect(await rejected).toBe(kafkaErrors.INVALID_TXN_STATE)
+  expect(env.core.total).toBe(16)
+  env.commit(kafkaErrors.REQUEST_TIMED_OUT)
+  expect(await completed).toBe(kafkaErrors.COORDINATOR_NOT_AVAILABLE)
 })

@@ -4,14 +4,25 @@
  * one event-loop tick are batched together.
  */
 import type { Clock, Logger, Timer } from '@naru/base'
-import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import { batchesOf, isControl, readBatchHeader, recordsOf } from '@naru/records'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import {
+  type BatchHeader,
+  batchesOf,
+  decodeMarker,
+  isControl,
+  isTransactional,
+  type ProducerIdAndEpoch,
+  readBatchHeader,
+  recordsOf,
+  type TransactionMarker,
+} from '@naru/records'
 import type {
   ClockReading,
   CoordinatorCore,
   CoordinatorLog,
   RecordCodec,
   Responder,
+  TransactionalWrite,
 } from './coordinator-core.ts'
 import { type EncodedRecord, encodeBatches } from './record-batches.ts'
 
@@ -76,6 +87,30 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
     })
   }
 
+  /** Like `execute`, but writes the records of `command` in transactional batches of their own. */
+  executeTransactional<T>(write: TransactionalWrite, command: Command<C, T>): Promise<Result<T>> {
+    return this.execute((core, respond, time) => {
+      this.#write()
+      const error = write.validate()
+      if (error !== undefined) return respond(error)
+      command(core, respond, time)
+      this.#drainOutput()
+      this.#write(write)
+    })
+  }
+
+  /** Appends a marker after all earlier records, and resolves once it is committed. */
+  completeTransaction(marker: TransactionMarker): Promise<Result<undefined>> {
+    return this.execute((core, respond) => {
+      this.#write()
+      const endOffset = this.#options.log.appendMarker(marker)
+      if (isError(endOffset)) return respond(endOffset)
+      this.#endOffset = endOffset
+      core.completeTransaction?.(marker.producerId, marker.isCommit)
+      this.#responses.push(respond)
+    })
+  }
+
   /** Called on loss of leadership. Fails in-flight requests with NOT_COORDINATOR. */
   close(): void {
     if (this.#isClosed) return
@@ -85,7 +120,7 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
   }
 
   async #load(): Promise<void> {
-    const { core, codec, log, clock, logger } = this.#options
+    const { core, log, clock, logger } = this.#options
     const startMs = clock.monotonic()
     const endOffset = this.#endOffset
     let count = 0
@@ -97,13 +132,8 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
       if (bytes.length === 0) break
       for (const batch of batchesOf(bytes)) {
         const header = readBatchHeader(batch)
-        if (!isControl(header.attributes)) {
-          for (const { key, value } of recordsOf(batch, header)) {
-            const record = key === null ? undefined : codec.decode(key, value)
-            if (record !== undefined) core.replay(record)
-            count++
-          }
-        }
+        this.#replay(batch, header)
+        count += header.recordCount
         offset = header.lastOffset + 1n
       }
     }
@@ -116,6 +146,20 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
       records: count,
       ms: Math.round(clock.monotonic() - startMs),
     })
+  }
+
+  #replay(batch: Buffer, header: BatchHeader): void {
+    const { core, codec } = this.#options
+    if (isControl(header.attributes)) {
+      const marker = decodeMarker(batch, header)
+      if (marker !== undefined) core.completeTransaction?.(header.producerId, marker.isCommit)
+      return
+    }
+    const producerId = isTransactional(header.attributes) ? header.producerId : undefined
+    for (const { key, value } of recordsOf(batch, header)) {
+      const record = key === null ? undefined : codec.decode(key, value)
+      if (record !== undefined) core.replay(record, producerId)
+    }
   }
 
   #rejectQueued(): void {
@@ -161,14 +205,14 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
     }
   }
 
-  #write(): void {
+  #write(producer?: ProducerIdAndEpoch): void {
     const responses = this.#responses
     const records = this.#records
     this.#responses = []
     this.#records = []
     if (this.#isClosed || responses.length + records.length === 0) return
     const { log, clock } = this.#options
-    for (const batch of encodeBatches(records, clock.now())) {
+    for (const batch of encodeBatches(records, clock.now(), producer)) {
       const endOffset = log.append(batch)
       if (endOffset === undefined) {
         // The in-memory state is now ahead of the log and must be discarded. The next coordinator

@@ -1,4 +1,4 @@
-import { encodeBatch } from '@naru/records'
+import { encodeBatch, type ProducerIdAndEpoch } from '@naru/records'
 
 export interface EncodedRecord {
   readonly key: Buffer
@@ -8,11 +8,13 @@ export interface EncodedRecord {
 /** Size at which a batch is closed. */
 const batchBytes = 512 * 1024
 
-/** Encodes records into as few batches as possible. */
+/** Encodes records into as few batches as possible, transactional ones for a `producer`. */
 export function* encodeBatches(
   records: readonly EncodedRecord[],
   timestampMs: number,
+  producer?: ProducerIdAndEpoch,
 ): Generator<Buffer> {
+  const options = producer && { ...producer, baseSequence: 0, isTransactional: true }
   let from = 0
   let bytes = 0
   for (const [index, { key, value }] of records.entries()) {
@@ -24,6 +26,7 @@ export function* encodeBatches(
         headers: [],
         timestamp: BigInt(timestampMs),
       })),
+      options,
     )
     from = index + 1
     bytes = 0

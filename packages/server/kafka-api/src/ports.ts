@@ -14,6 +14,7 @@ import type {
   ReplicaSelector,
   TopicConfigs,
   Topics,
+  TransactionVerifier,
 } from '@naru/services'
 import type { BatchExecutor } from './batch-executor.ts'
 
@@ -40,8 +41,9 @@ export interface Ports {
   readonly replicaSelector: ReplicaSelector
   readonly groups: Pick<
     GroupCoordinators,
-    'execute' | 'executeAll' | 'commit' | 'find' | 'newMemberId'
+    'execute' | 'executeAll' | 'commit' | 'find' | 'newMemberId' | 'partitionOf' | 'runtimeOf'
   >
+  readonly transactionVerifier: TransactionVerifier
   readonly producerIds: ProducerIds
   readonly directories: readonly LogDirectory[]
   /** Paths of the log directories that could not be opened at startup. */

@@ -1,10 +1,12 @@
 import type { BatchHeader } from '@naru/records'
+import type { AbortIndex } from './transactions/abort-index.ts'
 
 /**
  * State derived from a log (producer state, leader epochs). Recovered by loading a snapshot and
  * replaying later batches.
  */
 export interface DerivedState {
+  readonly aborted: AbortIndex
   /**
    * Restores the snapshot taken at `offset`, or empty producer state if `producers` is undefined.
    * Returns false if the snapshot is invalid.
@@ -14,7 +16,8 @@ export interface DerivedState {
     epochs: Buffer | undefined
     offset: bigint
   }): boolean
-  replay(header: BatchHeader): void
+  /** `batch` is required only for a control batch. */
+  replay(header: BatchHeader, batch?: Buffer): void
   /** The leader epoch in which `offset` was appended, if known. */
   epochOf(offset: bigint): number | undefined
   /** Clears all state. */

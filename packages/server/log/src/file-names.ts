@@ -1,11 +1,12 @@
 /** Kafka's file naming: the base offset padded to 20 digits, plus a suffix for the file type. */
-export type SegmentSuffix = '.log' | '.index' | '.timeindex' | '.snapshot'
+export type SegmentSuffix = '.log' | '.index' | '.timeindex' | '.snapshot' | '.aborted'
 
 export const leaderEpochCheckpointName = 'leader-epoch-checkpoint'
 export const identityName = 'partition.metadata'
 export const deletedSuffix = '.deleted'
 
-const offsetFile = /^\d{20}\.(log|index|timeindex|snapshot)(\.tmp|\.cleaned|(\.\d+)?\.deleted)?$/
+const offsetFile =
+  /^\d{20}\.(log|index|timeindex|snapshot|aborted)(\.tmp|\.cleaned|(\.\d+)?\.deleted)?$/
 const stateFile = /^(partition\.metadata|leader-epoch-checkpoint)(\.tmp)?$/
 export const swapFile = /^(\d{20})-(\d{20})\.swap$/
 

@@ -3,6 +3,7 @@ export type {
   CompactionLimits,
   CompactionRequest,
   Compactor,
+  MarkerExpiry,
   RewrittenSegment,
   SegmentFile,
 } from './compaction/compactor.ts'
@@ -21,7 +22,7 @@ export type { Log } from './log.ts'
 export { LogDirectory } from './log-directory.ts'
 export type { JournalSize } from './log-directory-options.ts'
 export type { ReadRequest } from './log-reader.ts'
-export { batchAt, batchForTimestamp, offsetOfMaxTimestamp } from './log-reader.ts'
+export { batchAt, batchForTimestamp, offsetOfMaxTimestamp, readConsistently } from './log-reader.ts'
 export { readableBytes, segmentOf } from './log-view.ts'
 export { OpenFiles } from './open-files.ts'
 export type { RecoveryProgress } from './recovery/recovery.ts'
@@ -30,3 +31,5 @@ export { retryingFileSystem } from './resources/retrying-file-system.ts'
 export type { RetainedSegment } from './retention.ts'
 export { expiredSegments, isActiveSegmentExpired } from './retention.ts'
 export { describeSegments } from './segment-metadata.ts'
+export { AbortIndex } from './transactions/abort-index.ts'
+export { AbortedBatches } from './transactions/aborted-batches.ts'

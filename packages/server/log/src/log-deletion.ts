@@ -67,6 +67,7 @@ export class LogDeletion {
     for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {
       await this.#scheduleSegmentDeletion(log, segment)
     }
+    log.derived?.aborted.truncateStart(log.logStartOffset)
   }
 
   /**

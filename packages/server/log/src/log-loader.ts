@@ -3,16 +3,15 @@
  * it. A clean shutdown leaves a snapshot at the log end offset.
  */
 import type { File } from '@naru/base'
-import { readFileIfPresent } from './atomic-file.ts'
+import { type BatchHeader, isControl, isCrcValid } from '@naru/records'
 import type { DerivedState } from './derived-state.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
-import { leaderEpochCheckpointName, offsetOfFileName, segmentFileName } from './file-names.ts'
 import { scanHeaders } from './header-scan.ts'
 import { resetIndexes, resumeIndexes } from './index-loader.ts'
 import type { Log } from './log.ts'
 import { readableRange, segmentOf } from './log-view.ts'
-import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
+import { restoreLatestSnapshot } from './snapshot-loader.ts'
 import { scanIntactBatches } from './verified-scan.ts'
 
 /**
@@ -43,7 +42,7 @@ function headerScan(log: Log): Scan {
       return visit(header, position)
     })
     if (result.position === range.to) return
-    const path = join(log.path, segmentFileName(range.baseOffset, '.log'))
+    const { path } = segmentOf(log, range.baseOffset)
     const message = `Corrupt batch header at position ${result.position} of ${path}`
     throw new LogDirectoryError('LOG_CORRUPT', log.path, message)
   }
@@ -71,26 +70,6 @@ export async function reloadLog(log: Log): Promise<void> {
   log.storage.persistEpochs(log, derived.capture().epochs)
 }
 
-/** Returns the offset of the restored snapshot, where replay must begin. */
-async function restoreLatestSnapshot(log: Log, derived: DerivedState): Promise<bigint> {
-  const { fileSystem } = log.storage
-  const start = (log.segments[0] as Segment).baseOffset
-  const names = await fileSystem.list(log.path)
-  const offsets = names
-    .map((name) => offsetOfFileName(name, '.snapshot'))
-    // Older snapshots are useless: the batches after them are deleted.
-    .filter((offset) => offset !== undefined && offset >= start && offset <= log.logEndOffset)
-    .sort((a, b) => Number((b as bigint) - (a as bigint))) as bigint[]
-  const epochs = await readFileIfPresent(fileSystem, join(log.path, leaderEpochCheckpointName))
-  for (const offset of offsets) {
-    const path = join(log.path, segmentFileName(offset, '.snapshot'))
-    const producers = await fileSystem.readFile(path)
-    if (derived.restore({ producers, epochs, offset })) return offset
-  }
-  derived.restore({ producers: undefined, epochs, offset: start })
-  return start
-}
-
 async function replaySegment(
   log: Log,
   segment: Segment,
@@ -106,9 +85,11 @@ async function replaySegment(
     if (segment === log.activeSegment) await restoreAge(log, segment, lease.file)
     await resumeIndexes(log, segment, from)
     await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position) => {
+      const control = readControlBatch(lease.file, header, position)
+      if (control !== undefined && !isCrcValid(control, 0, control.length)) return false
       segment.sizeBytes = position
       segment.append(header, log.config.indexIntervalBytes)
-      if (header.baseOffset >= from) derived.replay(header)
+      if (header.baseOffset >= from) derived.replay(header, control)
       return true
     })
   } finally {
@@ -120,6 +101,14 @@ async function replaySegment(
   segment.seal()
   // Overwrite the stored indexes: they may cover a tail that was lost in a crash.
   log.storage.persistIndexes(log, segment)
+}
+
+/** The header of a marker does not say whether it commits or aborts. */
+function readControlBatch(file: File, header: BatchHeader, position: number): Buffer | undefined {
+  if (!isControl(header.attributes)) return undefined
+  const batch = Buffer.allocUnsafe(header.sizeBytes)
+  file.readSync(batch, position)
+  return batch
 }
 
 /** Restores the base time for `segment.ms` and `max.compaction.lag.ms`, which replay may skip. */

@@ -99,6 +99,14 @@ export class LogStorage {
     void this.#enqueue(log, () => replaceFile(this.fileSystem, path, epochs))
   }
 
+  /** Queues a write of a file, or its removal if `content` is undefined. */
+  async persistFile(log: LogView, path: string, content: Buffer | undefined): Promise<void> {
+    if (this.#detached.has(log)) return
+    await this.#enqueue(log, () =>
+      content ? replaceFile(this.fileSystem, path, content) : this.fileSystem.remove(path),
+    )
+  }
+
   /** Deletes the files beyond `end`. The caller must fsync the directory before the next append. */
   async removeAbove(log: LogView, end: LogEnd): Promise<void> {
     const isAbove = (name: string) => {
@@ -114,6 +122,7 @@ export class LogStorage {
     const isDataFile = (name: string) =>
       baseOffsetOf(name) !== undefined ||
       offsetOfFileName(name, '.snapshot') !== undefined ||
+      offsetOfFileName(name, '.aborted') !== undefined ||
       name === leaderEpochCheckpointName
     await this.#remove(log, (await this.fileSystem.list(log.path)).filter(isDataFile))
     await this.fileSystem.syncDirectory(log.path)

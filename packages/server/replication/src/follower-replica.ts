@@ -42,7 +42,10 @@ export interface FollowerReplicaOptions {
   readonly core: PartitionFollower
   readonly log: Log
   readonly directory: LogDirectory
-  readonly derived: { readonly epochs: LeaderEpochs; replay(header: BatchHeader): void }
+  readonly derived: {
+    readonly epochs: LeaderEpochs
+    replay(header: BatchHeader, batch: Buffer): void
+  }
   readonly clock: Clock
   /** Called when the readable end offset changes. */
   readonly onMoved: () => void
@@ -254,7 +257,7 @@ export class FollowerReplica {
       // Rules D3 and D6.
       assert(this.isReconciled, () => `Append to ${this.#log.name} before epoch reconciliation`)
       this.#log.append(batch, header)
-      this.#options.derived.replay(header)
+      this.#options.derived.replay(header, batch)
     }
     this.#updateLeaderOffsets(batches)
   }
@@ -294,7 +297,7 @@ export class FollowerReplica {
       await this.#options.directory.truncateFullyAndStartAt(this.#log, header.baseOffset)
       if (this.#isClosed) return
       this.#log.append(batch, header)
-      this.#options.derived.replay(header)
+      this.#options.derived.replay(header, batch)
     })
   }
 

@@ -2,7 +2,7 @@
 import type { JoinRequest, MemberProtocol, SyncRequest } from '../classic/index.ts'
 import type { ConsumerHeartbeat } from '../consumer/index.ts'
 import type { Group } from '../group.ts'
-import type { CommitRequest, GroupOffsets } from '../offsets/index.ts'
+import type { CommitRequest, CommittedOffsets, GroupOffsets } from '../offsets/index.ts'
 import { sum } from './size-limits.ts'
 
 /** A group or member, without its variable-length fields. */
@@ -13,12 +13,14 @@ const stringBytes = 24
 /** An existing member may always hold this much, so that its group can rebalance at the limit. */
 const allowanceBytes = 1_024
 
-export function groupBytes(group: Group, offsets: GroupOffsets): number {
+export function groupBytes(group: Group, allOffsets: CommittedOffsets): number {
+  const offsets = allOffsets.get(group.groupId)
   const pendingMembers = group.kind === 'classic' ? group.pendingMembers.size : 0
   return (
     entityBytes * (1 + pendingMembers) +
     textBytes([group.groupId, group.protocolType]) +
     sum(group.members.keys(), (memberId) => memberBytes(group, memberId)) +
+    sum(allOffsets.pending.ofGroup(group.groupId), ({ value }) => entryBytes + offsetBytes(value)) +
     sum(offsets.values(), (partitions) => entryBytes + sum(partitions.values(), offsetBytes))
   )
 }
@@ -42,8 +44,13 @@ export function syncGrowth({ assignments }: SyncRequest): number {
   return sum(assignments.values(), ({ length }) => Math.max(0, length - allowanceBytes))
 }
 
-export function commitGrowth(committed: GroupOffsets, { groupId, offsets }: CommitRequest): number {
+export function commitGrowth(
+  committed: GroupOffsets,
+  { groupId, offsets, producerId }: CommitRequest,
+): number {
   const growth = sum(offsets, (offset) => {
+    // A pending offset is held in addition to the committed one.
+    if (producerId !== undefined) return entryBytes + offsetBytes(offset)
     const previous = committed.get(offset.topic)?.get(offset.partition)
     return Math.max(0, offsetBytes(offset) - (previous ? offsetBytes(previous) : 0))
   })

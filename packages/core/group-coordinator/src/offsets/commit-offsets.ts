@@ -23,6 +23,8 @@ export interface CommitRequest {
   /** Sent up to OffsetCommit v4. -1 selects the broker default. */
   readonly retentionMs: bigint
   readonly offsets: readonly OffsetToCommit[]
+  /** Set for a transactional commit. */
+  readonly producerId?: bigint
 }
 
 const maxInt64 = 2n ** 63n - 1n

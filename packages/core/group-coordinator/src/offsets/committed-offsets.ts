@@ -1,13 +1,10 @@
 import type { TopicPartition } from '@naru/model'
 import type { Outbox } from '../outbox.ts'
 import type { CommittedOffset, OffsetRecord } from '../records.ts'
+import { type OffsetKey, PendingOffsets } from './pending-offsets.ts'
 
 /** Keyed by topic, then partition. */
 export type GroupOffsets = ReadonlyMap<string, ReadonlyMap<number, CommittedOffset>>
-
-interface OffsetKey extends TopicPartition {
-  readonly groupId: string
-}
 
 const noOffsets: GroupOffsets = new Map()
 
@@ -15,9 +12,14 @@ const noOffsets: GroupOffsets = new Map()
 export class CommittedOffsets {
   readonly #outbox: Outbox
   readonly #groups = new Map<string, Map<string, Map<number, CommittedOffset>>>()
+  readonly #pending = new PendingOffsets()
 
   constructor(outbox: Outbox) {
     this.#outbox = outbox
+  }
+
+  get pending(): Pick<PendingOffsets, 'has' | 'ofGroup'> {
+    return this.#pending
   }
 
   get(groupId: string): GroupOffsets {
@@ -25,14 +27,20 @@ export class CommittedOffsets {
   }
 
   groupIds(): string[] {
-    return [...this.#groups.keys()]
+    return [...new Set([...this.#groups.keys(), ...this.#pending.groupIds()])]
   }
 
-  commit(key: OffsetKey, value: CommittedOffset): void {
-    this.#append({ type: 'offset', ...key, value })
+  /** With a `producerId`, the offset is pending until `completeTransaction`. */
+  commit(key: OffsetKey, value: CommittedOffset, producerId?: bigint): void {
+    this.#append({ type: 'offset', ...key, value }, producerId)
   }
 
-  /** Deletes the group's offsets that match `predicate`. */
+  completeTransaction(producerId: bigint, isCommit: boolean): void {
+    for (const offset of this.#pending.complete(producerId, isCommit))
+      this.#set(offset, offset.value)
+  }
+
+  /** Deletes the group's committed and pending offsets that match `predicate`. */
   deleteIf(
     groupId: string,
     predicate: (offset: TopicPartition & { value: CommittedOffset }) => boolean,
@@ -43,20 +51,31 @@ export class CommittedOffsets {
         this.#append({ type: 'offset', groupId, topic, partition, value: null })
       }
     }
-  }
-
-  replay({ groupId, topic, partition, value }: OffsetRecord): void {
-    if (value === null) {
-      this.#delete({ groupId, topic, partition })
-      return
+    for (const offset of this.#pending.ofGroup(groupId)) {
+      const { topic, partition, isSuperseded } = offset
+      if (isSuperseded || !predicate(offset)) continue
+      this.#append({ type: 'offset', groupId, topic, partition, value: null })
     }
-    const topics = getOrCreate(this.#groups, groupId)
-    getOrCreate(topics, topic).set(partition, value)
   }
 
-  #append(record: OffsetRecord): void {
+  replay(record: OffsetRecord, producerId?: bigint): void {
+    const { value } = record
+    if (value === null) {
+      this.#pending.delete(record)
+      this.#delete(record)
+    } else if (producerId === undefined) {
+      this.#pending.supersede(record)
+      this.#set(record, value)
+    } else this.#pending.add(producerId, record, value)
+  }
+
+  #append(record: OffsetRecord, producerId?: bigint): void {
     this.#outbox.write(record)
-    this.replay(record)
+    this.replay(record, producerId)
+  }
+
+  #set({ groupId, topic, partition }: OffsetKey, value: CommittedOffset): void {
+    getOrCreate(getOrCreate(this.#groups, groupId), topic).set(partition, value)
   }
 
   #delete({ groupId, topic, partition }: OffsetKey): void {

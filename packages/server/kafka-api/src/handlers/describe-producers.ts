@@ -43,8 +43,8 @@ async function describe(
       producerEpoch: entry.epoch,
       lastSequence: entry.batches.at(-1)?.lastSequence ?? -1,
       lastTimestamp: entry.lastTimestamp,
-      coordinatorEpoch: -1,
-      currentTxnStartOffset: -1n,
+      coordinatorEpoch: entry.coordinatorEpoch,
+      currentTxnStartOffset: entry.transactionFirstOffset ?? -1n,
     }))
     return {
       partitionIndex,

@@ -132,7 +132,9 @@ function groupByTopic(
       divergingEpoch: result.divergingEpoch,
       currentLeader: null,
       snapshotId: null,
-      abortedTransactions: hasEmptyAbortedList(result, isReadCommitted) ? [] : null,
+      abortedTransactions: hasAbortedList(result, isReadCommitted)
+        ? [...(result.abortedTransactions ?? [])]
+        : null,
       preferredReadReplica: result.preferredReplica ?? -1,
       records: result.records,
     })
@@ -141,7 +143,7 @@ function groupByTopic(
 }
 
 /** Aborted transactions are null where they were not looked up. */
-function hasEmptyAbortedList(
+function hasAbortedList(
   { error, preferredReplica }: FetchedPartition,
   isReadCommitted: boolean,
 ): boolean {

@@ -37,6 +37,9 @@ class LocalGroups implements Groups {
     this.#coordinator.onLoaded({ nowMs: 0, timestampMs: 0 })
   }
 
+  readonly partitionOf = () => 0
+  readonly runtimeOf = async () => undefined
+
   newMemberId(client: string): string {
     return `${client}-${++this.#ids}`
   }

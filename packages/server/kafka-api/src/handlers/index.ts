@@ -31,7 +31,7 @@ import { listGroups } from './list-groups.ts'
 import { listOffsets } from './list-offsets.ts'
 import { listPartitionReassignments } from './list-partition-reassignments.ts'
 import { metadata } from './metadata.ts'
-import { offsetCommit } from './offset-commit.ts'
+import { offsetCommit, txnOffsetCommit } from './offset-commit.ts'
 import { offsetDelete } from './offset-delete.ts'
 import { offsetFetch } from './offset-fetch.ts'
 import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
@@ -40,6 +40,7 @@ import { removeRaftVoter } from './remove-raft-voter.ts'
 import { syncGroup } from './sync-group.ts'
 import { unregisterBroker } from './unregister-broker.ts'
 import { updateFeatures } from './update-features.ts'
+import { writeTxnMarkers } from './write-txn-markers.ts'
 
 /** Creates a handler for each served API. */
 export function createHandlers(ports: Ports): Partial<Record<keyof typeof apis, Handler>> {
@@ -64,6 +65,8 @@ export function createHandlers(ports: Ports): Partial<Record<keyof typeof apis, 
     offsetDelete: offsetDelete(ports),
     initProducerId: initProducerId(ports),
     offsetForLeaderEpoch: offsetForLeaderEpoch(ports),
+    writeTxnMarkers: writeTxnMarkers(ports),
+    txnOffsetCommit: txnOffsetCommit(ports),
     describeConfigs: describeConfigs(ports),
     alterConfigs: alterConfigs(ports),
     describeLogDirs: describeLogDirs(ports),

@@ -92,7 +92,7 @@ async function find(
   leader: NonNullable<LocalReplica['leader']>,
   { timestamp, isolation, timeoutMs }: { timestamp: bigint; isolation: number; timeoutMs: number },
 ): Promise<TimestampAndOffset> {
-  const end = isolation === 1 ? leader.lastStableOffset : leader.highWatermark
+  const end = isolation === 1 ? replica.lastStableOffset : leader.highWatermark
   switch (timestamp) {
     case latest:
       return { offset: end, timestamp: -1n, leaderEpoch: leader.leaderEpoch }
@@ -101,8 +101,10 @@ async function find(
       const offset = leader.logStartOffset
       return { offset, timestamp: -1n, leaderEpoch: replica.epochOf(offset) }
     }
-    case maxTimestamp:
-      return offsetForMaxTimestamp(replica, timeoutMs)
+    case maxTimestamp: {
+      const found = await offsetForMaxTimestamp(replica, timeoutMs)
+      return isolation === 1 && found.offset >= replica.lastStableOffset ? notFound : found
+    }
     case latestTiered:
     case earliestPendingUpload:
       return notFound

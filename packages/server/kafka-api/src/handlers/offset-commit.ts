@@ -1,43 +1,80 @@
 import type { OffsetToCommit, Outcomes } from '@naru/group-coordinator'
 import type { MetadataImage } from '@naru/metadata'
-import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result, zeroTopicId } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
+import { commitTransactionalOffsets } from '@naru/services'
 import { toErrorCode } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 
 type Topic = RequestOf<typeof apis.offsetCommit>['topics'][number]
 
 export function offsetCommit({ groups, metadata }: Pick<Ports, 'groups' | 'metadata'>) {
-  return defineHandler(apis.offsetCommit, async (request, { apiVersion }) => {
-    const byId = apiVersion >= 10
-    const requested = request.topics.flatMap((topic) => offsetsOf(topic, byId, metadata.image))
-    const offsets = requested.filter((entry): entry is OffsetToCommit => !isError(entry))
-    const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generationId } = request
-    const identity = { groupId, memberId, groupInstanceId, generationId }
-    const commit = { ...identity, retentionMs: request.retentionTimeMs, offsets }
-    const outcomes = await groups.commit<Outcomes>(groupId, (coordinator, respond, time) =>
-      coordinator.commitOffsets(commit, respond, time),
-    )
-    let next = 0
-    let nextCommitted = 0
-    const nextOutcome = (): KafkaError | undefined => {
-      const entry = requested[next++]
-      if (entry !== undefined && isError(entry)) return entry
-      if (!isError(outcomes)) return outcomes[nextCommitted++]
+  return defineHandler(apis.offsetCommit, (request, { apiVersion }) =>
+    commitTopics(request.topics, apiVersion >= 10, metadata.image, async (offsets) => {
+      const {
+        groupId,
+        memberId,
+        groupInstanceId,
+        generationIdOrMemberEpoch: generationId,
+      } = request
+      const identity = { groupId, memberId, groupInstanceId, generationId }
+      const commit = { ...identity, retentionMs: request.retentionTimeMs, offsets }
+      const outcomes = await groups.commit<Outcomes>(groupId, (coordinator, respond, time) =>
+        coordinator.commitOffsets(commit, respond, time),
+      )
       // Older versions do not have this error (KIP-848).
       const isTooOld = isError(outcomes, kafkaErrors.STALE_MEMBER_EPOCH) && apiVersion < 9
       return isTooOld ? kafkaErrors.UNSUPPORTED_VERSION : outcomes
+    }),
+  )
+}
+
+export function txnOffsetCommit(
+  ports: Pick<Ports, 'groups' | 'metadata' | 'partitions' | 'transactionVerifier'>,
+) {
+  return defineHandler(apis.txnOffsetCommit, (request, { apiVersion }) => {
+    const topics = request.topics.map((topic) => ({ ...topic, topicId: zeroTopicId }))
+    const transaction = {
+      verifier: ports.transactionVerifier,
+      transactionalId: request.transactionalId,
+      verifyOnly: apiVersion < 5,
+      supportsAbortable: apiVersion >= 4,
     }
-    const topics = request.topics.map(({ name, topicId, partitions }) => ({
-      name,
-      topicId,
-      partitions: partitions.map(({ partitionIndex }) => {
-        return { partitionIndex, errorCode: toErrorCode(nextOutcome()) }
-      }),
-    }))
-    return { topics }
+    return commitTopics(topics, false, ports.metadata.image, async (offsets) =>
+      offsets.length === 0
+        ? []
+        : commitTransactionalOffsets(ports, { ...request, retentionMs: -1n, offsets }, transaction),
+    )
   })
+}
+
+/** Commits the offsets of the partitions that exist, and returns the response. */
+async function commitTopics(
+  requestedTopics: readonly Topic[],
+  byId: boolean,
+  image: MetadataImage,
+  commit: (offsets: OffsetToCommit[]) => Promise<Result<Outcomes>>,
+) {
+  const requested = requestedTopics.flatMap((topic) => offsetsOf(topic, byId, image))
+  const outcomes = await commit(
+    requested.filter((entry): entry is OffsetToCommit => !isError(entry)),
+  )
+  let next = 0
+  let nextCommitted = 0
+  const nextOutcome = (): KafkaError | undefined => {
+    const entry = requested[next++]
+    if (isError(entry)) return entry
+    return isError(outcomes) ? outcomes : outcomes[nextCommitted++]
+  }
+  const topics = requestedTopics.map(({ name, topicId, partitions }) => ({
+    name,
+    topicId,
+    partitions: partitions.map(({ partitionIndex }) => {
+      return { partitionIndex, errorCode: toErrorCode(nextOutcome()) }
+    }),
+  }))
+  return { topics }
 }
 
 /** The offsets to commit in a topic, or an error for each unknown partition. */

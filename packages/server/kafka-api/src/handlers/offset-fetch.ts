@@ -1,6 +1,12 @@
 import type { CommittedOffset, GroupOffsets } from '@naru/group-coordinator'
 import type { MetadataImage } from '@naru/metadata'
-import { isError, type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
+import {
+  isError,
+  type KafkaError,
+  kafkaErrors,
+  type TopicPartition,
+  zeroTopicId,
+} from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
@@ -10,12 +16,13 @@ type RequestedTopic = NonNullable<RequestedGroup['topics']>[number]
 type FetchedGroup = ResponseOf<typeof apis.offsetFetch>['groups'][number]
 type FetchedTopic = FetchedGroup['topics'][number]
 
-/** Ignores `requireStable`: without transactions every committed offset is stable. */
 export function offsetFetch(ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>) {
   return defineHandler(apis.offsetFetch, async (request, { apiVersion }) => {
     const success = { errorCode: kafkaErrors.NONE.code }
     const fetchAll = (all: RequestedGroup[]) =>
-      ports.executor.query(all, (group) => fetchGroup(group, apiVersion, ports))
+      ports.executor.query(all, (group) =>
+        fetchGroup(group, { apiVersion, requireStable: request.requireStable }, ports),
+      )
     if (apiVersion < 8) {
       const { groupId } = request
       const topics = request.topics?.map((topic) => ({ ...topic, topicId: zeroTopicId })) ?? null
@@ -30,13 +37,15 @@ export function offsetFetch(ports: Pick<Ports, 'executor' | 'groups' | 'metadata
 
 async function fetchGroup(
   { groupId, memberId, memberEpoch: generationId, topics }: RequestedGroup,
-  apiVersion: number,
+  { apiVersion, requireStable }: { apiVersion: number; requireStable: boolean },
   { groups, metadata }: Pick<Ports, 'groups' | 'metadata'>,
 ): Promise<FetchedGroup> {
   const member = memberId === null ? undefined : { memberId, generationId, groupInstanceId: null }
-  const offsets = await groups.execute<GroupOffsets>(groupId, (coordinator, respond) =>
-    coordinator.fetchOffsets(groupId, respond, member),
-  )
+  let unstable: readonly TopicPartition[] = []
+  const offsets = await groups.execute<GroupOffsets>(groupId, (coordinator, respond) => {
+    if (requireStable) unstable = coordinator.unstablePartitions(groupId)
+    coordinator.fetchOffsets(groupId, respond, member)
+  })
   if (isError(offsets)) {
     // Version 1 has no top-level error code.
     const errorTopics =
@@ -47,8 +56,26 @@ async function fetchGroup(
   return {
     groupId,
     errorCode: kafkaErrors.NONE.code,
-    topics: fetched ?? allTopics(offsets, metadata.image),
+    topics: withoutUnstable(fetched ?? allTopics(offsets, metadata.image), unstable),
   }
+}
+
+/** Makes the consumer retry the partitions whose offsets a transaction may yet change (KIP-447). */
+function withoutUnstable(
+  topics: FetchedTopic[],
+  unstable: readonly TopicPartition[],
+): FetchedTopic[] {
+  if (unstable.length === 0) return topics
+  const names = new Set(unstable.map(({ topic, partition }) => `${topic}-${partition}`))
+  const errorCode = kafkaErrors.UNSTABLE_OFFSET_COMMIT.code
+  return topics.map((topic) => ({
+    ...topic,
+    partitions: topic.partitions.map((fetched) =>
+      names.has(`${topic.name}-${fetched.partitionIndex}`)
+        ? { ...fetchedPartition(fetched.partitionIndex, undefined), errorCode }
+        : fetched,
+    ),
+  }))
 }
 
 function fetchedTopic(

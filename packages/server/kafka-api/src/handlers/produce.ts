@@ -11,6 +11,7 @@ import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { type Acks, produce as append, type ProduceResult, produceError } from '@naru/services'
 import type { Ports } from '../ports.ts'
 
+type ProducePorts = Pick<Ports, 'partitions' | 'transactionVerifier'>
 type Request = RequestOf<typeof apis.produce>
 type Response = ResponseBody<ResponseOf<typeof apis.produce>>
 type Topic = Response['responses'][number]
@@ -18,12 +19,12 @@ type Topic = Response['responses'][number]
 /** Per response. A batch of a few kilobytes can have a thousand invalid records. */
 const maxRecordErrors = 10_000
 
-export function produce({ partitions }: Pick<Ports, 'partitions'>) {
+export function produce(ports: ProducePorts) {
   return defineHandler(
     apis.produce,
     (request, context) =>
       new Promise<HandlerResult<Response>>((resolve) => {
-        appendAll(partitions, request, context, resolve)
+        appendAll(ports, request, context, resolve)
       }),
     { isPipelined: true },
   )
@@ -31,11 +32,21 @@ export function produce({ partitions }: Pick<Ports, 'partitions'>) {
 
 /** Starts all appends in request order and responds once all are acknowledged. */
 function appendAll(
-  partitions: Ports['partitions'],
+  { partitions, transactionVerifier: verifier }: ProducePorts,
   request: Request,
   { apiVersion, retainRequest: retain }: HandlerContext,
   resolve: (response: HandlerResult<Response>) => void,
 ): void {
+  const { transactionalId } = request
+  const transaction =
+    transactionalId === null
+      ? undefined
+      : {
+          verifier,
+          transactionalId,
+          verifyOnly: apiVersion < 12,
+          supportsAbortable: apiVersion >= 11,
+        }
   let pendingCount = 1
   let hasError = false
   let recordErrorCount = 0
@@ -77,7 +88,11 @@ function appendAll(
         const bytes = partition.records ?? Buffer.alloc(0)
         const { timeoutMs } = request
         const acks = request.acks as Acks
-        append(replica, { bytes, produceVersion: apiVersion, acks, timeoutMs, retain }, done)
+        append(
+          replica,
+          { bytes, produceVersion: apiVersion, acks, timeoutMs, retain, transaction },
+          done,
+        )
       }
     }
   }

@@ -43,7 +43,7 @@ it.each([
   const partitionData = [{ index: 0, records: Buffer.alloc(0) }]
   const topicData = [{ name: 'orders', topicId, partitionData }]
   const request = { transactionalId: null, acks, timeoutMs: 1, topicData }
-  const response = await send(produce({ partitions }), request)
+  const response = await send(produce({ partitions } as Ports), request)
   // With acks=0, an error is signaled by closing the connection.
   if (acks === 0) expect(response).toBe(closeConnection)
   else expect(firstErrorCode(response)).toBe(error.code)

@@ -42,9 +42,9 @@ export interface CompactionOptions {
 export interface CompactionJob
   extends Pick<
     CompactionRequest,
-    'limits' | 'seed' | 'producerBatchOffsets' | 'nowMs' | 'deleteRetentionMs'
+    'limits' | 'seed' | 'producerBatchOffsets' | 'markerExpiry' | 'nowMs' | 'deleteRetentionMs'
   > {
-  /** Exclusive end of the committed records. Only segments entirely below it are compacted. */
+  /** Exclusive end of the stable records. Only segments entirely below it are compacted. */
   readonly endOffset: bigint
 }
 
@@ -57,6 +57,9 @@ export type CompactionOutcome = 'done' | 'changed' | 'full' | 'stopped'
 interface ClosedSegment extends SizedSegment {
   readonly segment: Segment
 }
+
+/** Bounds the memory of a pass. The records after that many aborts wait for the next one. */
+const maxAbortsPerPass = 100_000
 
 export class Compaction {
   readonly #options: CompactionOptions
@@ -88,9 +91,16 @@ export class Compaction {
     const closed = closedSegments(log, job.endOffset)
     const dirty = closed.filter(({ endOffset }) => endOffset > cleanOffset)
     const request = { ...job, cleanOffset, indexIntervalBytes: config.indexIntervalBytes }
-    const end = await this.#withLiveSegments(log, dirty, () =>
-      compactor.begin({ ...request, dirty: dirty.map(fileOf) }),
-    )
+    const end = await this.#withLiveSegments(log, dirty, async () => {
+      const found = await log.derived?.aborted.overlapping(
+        cleanOffset,
+        job.endOffset,
+        maxAbortsPerPass,
+      )
+      if (found === undefined) return undefined
+      const { aborted, to: endOffset } = found
+      return compactor.begin({ ...request, aborted, endOffset, dirty: dirty.map(fileOf) })
+    })
     if (end === undefined) return 'changed'
     const cleanable = closed.filter(({ baseOffset }) => baseOffset < end)
     // Compact in offset order: a tombstone must outlive the records it deletes.
@@ -99,7 +109,17 @@ export class Compaction {
       if (outcome !== 'done') return outcome
     }
     if (end > log.cleanOffset) log.cleanOffset = end
+    await this.#trimAbortIndex(log)
     return 'done'
+  }
+
+  /** No aborted records remain below the clean offset. */
+  async #trimAbortIndex(log: Log): Promise<void> {
+    if (log.derived === undefined || log.derived.aborted.isEmpty) return
+    await this.#options.runExclusive(log, async () => {
+      await this.#options.checkpoint()
+      log.derived?.aborted.truncateStart(log.cleanOffset)
+    })
   }
 
   async #compact(

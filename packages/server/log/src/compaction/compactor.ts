@@ -1,4 +1,5 @@
 /** The compactor interface. Requests and results are plain data, so they can cross threads. */
+import type { TransactionRange } from '@naru/records'
 
 /** The file of a closed segment. */
 export interface SegmentFile {
@@ -21,6 +22,11 @@ export interface CompactionLimits {
   readonly maxBytesPerSecond: number
 }
 
+export interface MarkerExpiry {
+  /** By producer id, the current epochs that only a marker records. Such markers are retained. */
+  readonly markerEpochs: ReadonlyMap<bigint, number>
+}
+
 export interface CompactionRequest {
   readonly limits: CompactionLimits
   /** Eight random bytes. */
@@ -31,6 +37,12 @@ export interface CompactionRequest {
   readonly cleanOffset: bigint
   /** Base offsets of batches that a producer may retry. They are retained even when empty. */
   readonly producerBatchOffsets: readonly bigint[]
+  /** Exclusive end of the records to compact. */
+  readonly endOffset: bigint
+  /** The aborted transactions that overlap the dirty records, in marker order. */
+  readonly aborted: readonly TransactionRange[]
+  /** Undefined to retain all markers. */
+  readonly markerExpiry?: MarkerExpiry | undefined
   /** Milliseconds since the Unix epoch. */
   readonly nowMs: number
   /** `delete.retention.ms` */

@@ -16,10 +16,12 @@ import {
   emptiedBatch,
   hasDeleteHorizon,
   isControl,
+  isTransactional,
   type RecordView,
   retainRecords,
   visitRecords,
 } from '@naru/records'
+import { AbortedBatches } from '../transactions/aborted-batches.ts'
 import {
   type CompactionRequest,
   type Compactor,
@@ -40,6 +42,9 @@ interface CompactionState {
   /** Ordinal in `dedupeMap` of the next dirty record that the rewrite pass visits. */
   nextOrdinal: number
   readonly producerBatchOffsets: ReadonlySet<bigint>
+  readonly aborted: AbortedBatches
+  /** Producers of which the rewrite pass has seen a transactional batch, but not yet its marker. */
+  readonly openTransactions: Set<bigint>
 }
 
 export class LogCompactor implements Compactor {
@@ -63,6 +68,8 @@ export class LogCompactor implements Compactor {
       end: 0,
       nextOrdinal: 0,
       producerBatchOffsets: new Set(request.producerBatchOffsets),
+      aborted: new AbortedBatches(request.aborted),
+      openTransactions: new Set<bigint>(),
     }
     this.#log = log
     for (const segment of request.dirty) {
@@ -148,6 +155,7 @@ export class LogCompactor implements Compactor {
  * Returns false when the dedupe map is full; the remaining records wait for the next compaction.
  */
 function indexKeys(log: CompactionState, batch: Buffer, header: BatchHeader): boolean {
+  if (header.baseOffset >= log.request.endOffset) return false
   const base = Number(header.baseOffset)
   let hasCapacity = true
   const indexRecord = ({ bytes, offsetDelta, keyStart, keyEnd }: RecordView) => {
@@ -155,10 +163,19 @@ function indexKeys(log: CompactionState, batch: Buffer, header: BatchHeader): bo
     hasCapacity = log.dedupeMap.add(bytes, { from: keyStart, to: keyEnd })
     if (!hasCapacity) log.end = base + offsetDelta
   }
-  const shouldIndex = !isClean(log, header) && !isControl(header.attributes)
+  const shouldIndex =
+    !isClean(log, header) && !isControl(header.attributes) && !isAborted(log, header)
   if (shouldIndex) tryDecode(() => visitRecords(batch, header, indexRecord))
   if (hasCapacity) log.end = Number(header.lastOffset) + 1
   return hasCapacity
+}
+
+function isAborted({ aborted }: CompactionState, header: BatchHeader): boolean {
+  return isTransactional(header.attributes) && aborted.transactionOf(header) !== undefined
+}
+
+function isPastDeleteHorizon({ request }: CompactionState, header: BatchHeader): boolean {
+  return hasDeleteHorizon(header.attributes) && header.baseTimestamp <= BigInt(request.nowMs)
 }
 
 function isClean({ request }: CompactionState, { lastOffset }: BatchHeader): boolean {
@@ -170,29 +187,40 @@ function compactBatch(
   writer: SegmentWriter,
   { batch, header }: { batch: Buffer; header: BatchHeader },
 ): void {
-  if (isControl(header.attributes) || Number(header.baseOffset) >= log.end) {
-    writer.retain(batch)
-    return
-  }
-  const { nowMs, deleteRetentionMs } = log.request
-  const retention = {
-    shouldRetain: recordFilter(log, header),
-    deleteHorizonMs: BigInt(nowMs) + BigInt(deleteRetentionMs),
-  }
-  const retained = tryDecode(() => ({ batch: retainRecords(batch, header, retention) })) ?? {
-    batch,
-  }
-  if (retained.batch !== undefined) writer.retain(retained.batch)
+  const retained = Number(header.baseOffset) >= log.end ? batch : filterBatch(log, batch, header)
+  if (retained !== undefined) writer.retain(retained)
   else if (log.producerBatchOffsets.has(header.baseOffset)) writer.retain(emptiedBatch(header))
   else writer.drop(header)
 }
 
+/** Returns undefined if no record is retained. */
+function filterBatch(log: CompactionState, batch: Buffer, header: BatchHeader): Buffer | undefined {
+  const { nowMs, deleteRetentionMs } = log.request
+  const deleteHorizonMs = BigInt(nowMs) + BigInt(deleteRetentionMs)
+  if (isControl(header.attributes)) {
+    if (isMarkerNeeded(log, header)) return batch
+    const shouldRetain = () => !isPastDeleteHorizon(log, header)
+    return retainRecords(batch, header, { shouldRetain, deleteHorizonMs })
+  }
+  if (isTransactional(header.attributes)) log.openTransactions.add(header.producerId)
+  if (isAborted(log, header)) return undefined
+  const filter = { shouldRetain: recordFilter(log, header), deleteHorizonMs }
+  return (tryDecode(() => ({ batch: retainRecords(batch, header, filter) })) ?? { batch }).batch
+}
+
+/** A marker expires like a tombstone, once an earlier pass has removed its whole transaction. */
+function isMarkerNeeded(log: CompactionState, { producerId, producerEpoch }: BatchHeader): boolean {
+  const { markerExpiry } = log.request
+  const hasBatches = log.openTransactions.delete(producerId)
+  if (hasBatches || markerExpiry === undefined) return true
+  return markerExpiry.markerEpochs.get(producerId) === producerEpoch
+}
+
 /** Retains the latest record of each key, except for tombstones past their delete horizon. */
 function recordFilter(log: CompactionState, header: BatchHeader): (record: RecordView) => boolean {
-  const { dedupeMap, request } = log
+  const { dedupeMap } = log
   const base = Number(header.baseOffset)
-  const isPastDeleteHorizon =
-    hasDeleteHorizon(header.attributes) && header.baseTimestamp <= BigInt(request.nowMs)
+  const isExpired = isPastDeleteHorizon(log, header)
   const isCleanBatch = isClean(log, header)
   return ({ bytes, offsetDelta, keyStart, keyEnd, isTombstone }) => {
     if (base + offsetDelta >= log.end) return true
@@ -200,7 +228,7 @@ function recordFilter(log: CompactionState, header: BatchHeader): (record: Recor
     const isLatest = isCleanBatch
       ? !dedupeMap.has(bytes, { from: keyStart, to: keyEnd })
       : dedupeMap.isLatest(log.nextOrdinal++)
-    return isLatest && !(isTombstone && isPastDeleteHorizon)
+    return isLatest && !(isTombstone && isExpired)
   }
 }
 

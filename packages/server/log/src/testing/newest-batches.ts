@@ -1,5 +1,6 @@
 import type { BatchHeader } from '@naru/records'
 import type { DerivedState } from '../derived-state.ts'
+import { AbortIndex } from '../transactions/abort-index.ts'
 
 const maxTrackedBatches = 8
 
@@ -8,6 +9,7 @@ const maxTrackedBatches = 8
  * their base sequences.
  */
 export class NewestBatches implements DerivedState {
+  readonly aborted = new AbortIndex()
   #serials = new Map<number, number>()
 
   get serials(): ReadonlyMap<number, number> {

@@ -12,6 +12,7 @@ import {
   dirtyRange,
   type Log,
   LogDirectoryError,
+  type MarkerExpiry,
   type RetainedSegment,
   segmentOf,
 } from '@naru/log'
@@ -116,6 +117,7 @@ export class CompactionTask {
         limits: cleanerConfig().limits,
         seed: random.bytes(8),
         producerBatchOffsets: await newestBatches(replica),
+        markerExpiry: await markerExpiry(replica),
         nowMs: clock.now(),
         deleteRetentionMs: config.deleteRetentionMs,
         endOffset: range.endOffset,
@@ -203,4 +205,16 @@ async function oldestDirtyMs(
 async function newestBatches(replica: LocalReplica): Promise<bigint[]> {
   const producers = await replica.producers()
   return [...producers.entries()].flatMap(({ batches }) => batches.at(-1)?.baseOffset ?? [])
+}
+
+/**
+ * Markers are retained while a replica is out of sync. If it had the records of a transaction and
+ * missed the marker, it would apply the outcome of the producer's next transaction to them.
+ */
+async function markerExpiry(replica: LocalReplica): Promise<MarkerExpiry | undefined> {
+  if (replica.isUnderReplicated) return undefined
+  const entries = (await replica.producers())
+    .entries()
+    .filter(({ batches }) => batches.length === 0)
+  return { markerEpochs: new Map(entries.map(({ producerId, epoch }) => [producerId, epoch])) }
 }

@@ -81,6 +81,18 @@ export class GroupCoordinators {
     return isExhausted ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : this.execute(groupId, command)
   }
 
+  /** The partition of `__consumer_offsets` that holds a group. */
+  partitionOf(groupId: string): number {
+    return this.#options.topic.partitionFor(groupId)
+  }
+
+  /** Undefined unless this broker coordinates the partition. */
+  runtimeOf(
+    partition: number,
+  ): Promise<CoordinatorRuntime<GroupCoordinator, GroupRecord> | undefined> {
+    return this.#host.getRuntime(partition)
+  }
+
   /** Runs `command` on the coordinators of all partitions that this broker leads. */
   executeAll<T>(command: Command<T>): Promise<Result<T>[]> {
     return this.#host.executeAll(command)

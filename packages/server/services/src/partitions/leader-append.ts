@@ -1,8 +1,14 @@
 /** Appends to the log of a partition that this broker leads. */
 
 import { crashOnAssertion } from '@naru/base'
-import { isError, kafkaErrors, type Result } from '@naru/model'
-import { assignLogAppendTime, assignOffset, readBatchHeader } from '@naru/records'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import {
+  assignLogAppendTime,
+  assignOffset,
+  encodeMarker,
+  readBatchHeader,
+  type TransactionMarker,
+} from '@naru/records'
 import type { LeaderReplica } from '@naru/replication'
 import type { LocalReplica } from './local-replica.ts'
 import type { PreparedBatch } from './produced-batch.ts'
@@ -24,28 +30,13 @@ export function appendFromClient(
   prepared: PreparedBatch,
   acks: Acks,
 ): Result<AppendInfo> {
-  const leading = replica.leading
-  if (!replica.isOnline)
-    return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(replica.directory.offline?.message ?? '')
-  if (leading === undefined) {
-    return kafkaErrors.NOT_LEADER_OR_FOLLOWER.withMessage(
-      `Broker ${replica.deps.nodeId} is not the leader of ${replica.log.name}`,
-    )
-  }
-  if (acks === -1 && !leading.core.hasMinIsr) {
-    const { members } = leading.core.isr
-    const message = `ISR size of ${replica.log.name} is ${members.length}, but min.insync.replicas is ${leading.core.registration.minIsr}`
-    return kafkaErrors.NOT_ENOUGH_REPLICAS.withMessage(message)
-  }
+  const leading = writableLeader(replica, acks)
+  if (isError(leading)) return leading
   if (isError(prepared)) return prepared
   const verdict = replica.state.producers.check(prepared.header)
   if (isError(verdict)) return verdict
   if (verdict.kind !== 'duplicate') {
-    const { directory, log } = replica
-    if (!directory.admit(log, prepared.batch.length)) {
-      const message = `Cannot append to ${log.name}: log directory ${directory.path} is full`
-      return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
-    }
+    if (!replica.directory.admit(replica.log, prepared.batch.length)) return diskFull(replica)
     return write(replica, leading, prepared.batch, replica.deps.clock.now())
   }
   const { baseOffset, lastOffset, timestamp } = verdict.original
@@ -67,6 +58,44 @@ export function appendFromCoordinator(
   return write(replica, leading, batch, replica.deps.clock.now())
 }
 
+/** Appends a marker, unless its producer or coordinator is fenced. */
+export function appendMarker(replica: LocalReplica, marker: TransactionMarker): Result<AppendInfo> {
+  const leading = writableLeader(replica, -1)
+  if (isError(leading)) return leading
+  const fenced = replica.state.producers.checkMarker(marker)
+  if (fenced !== undefined) return fenced
+  const { directory, log, deps } = replica
+  const nowMs = deps.clock.now()
+  const batch = encodeMarker(marker, BigInt(nowMs))
+  // An open transaction blocks consumers and compaction, so it may end even on a full disk.
+  if (!directory.admit(log, batch.length) && directory.reserve?.isExhausted)
+    return diskFull(replica)
+  replica.verifications.onMarker(marker)
+  return write(replica, leading, batch, nowMs)
+}
+
+function writableLeader(replica: LocalReplica, acks: Acks): Result<LeaderReplica> {
+  const leading = replica.leading
+  if (!replica.isOnline)
+    return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(replica.directory.offline?.message ?? '')
+  if (leading === undefined) {
+    return kafkaErrors.NOT_LEADER_OR_FOLLOWER.withMessage(
+      `Broker ${replica.deps.nodeId} is not the leader of ${replica.log.name}`,
+    )
+  }
+  if (acks === -1 && !leading.core.hasMinIsr) {
+    const { members } = leading.core.isr
+    const message = `ISR size of ${replica.log.name} is ${members.length}, but min.insync.replicas is ${leading.core.registration.minIsr}`
+    return kafkaErrors.NOT_ENOUGH_REPLICAS.withMessage(message)
+  }
+  return leading
+}
+
+function diskFull({ directory, log }: LocalReplica): KafkaError {
+  const message = `Cannot append to ${log.name}: log directory ${directory.path} is full`
+  return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
+}
+
 function write(
   replica: LocalReplica,
   leading: LeaderReplica,
@@ -80,7 +109,7 @@ function write(
   const header = readBatchHeader(batch)
   try {
     replica.log.append(batch, header)
-    replica.state.replay(header)
+    replica.state.replay(header, batch)
     leading.onAppend(batch, header)
   } catch (error) {
     crashOnAssertion(error)

@@ -6,13 +6,14 @@
 import { assert, crashOnAssertion } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
+  isError,
   type KafkaError,
   kafkaErrors,
   type Result,
   type TopicConfig,
   type TopicId,
 } from '@naru/model'
-import type { PartitionLeader } from '@naru/partition'
+import { type PartitionLeader, Verifications } from '@naru/partition'
 import type { FollowerReplica, LeaderReplica, WaitCallback } from '@naru/replication'
 import { storageError } from '../storage-error.ts'
 import type { BatchStreamer } from './batch-streamer.ts'
@@ -58,6 +59,7 @@ export class LocalReplica {
   #following: FollowerReplica | undefined
   /** Carried over across role transitions. */
   #highWatermark: bigint
+  #verifications: Verifications | undefined
   #isLoaded = false
   /**
    * Set after corruption is detected. Blocks role transitions until the controller has responded.
@@ -105,6 +107,12 @@ export class LocalReplica {
     return this.#following
   }
 
+  /** Of the current leader epoch. */
+  get verifications(): Verifications {
+    this.#verifications ??= new Verifications()
+    return this.#verifications
+  }
+
   get isOnline(): boolean {
     return this.directory.offline === undefined
   }
@@ -112,6 +120,18 @@ export class LocalReplica {
   /** According to the metadata. The log may not be loaded yet. */
   get isLeading(): boolean {
     return this.#assignment?.leader === this.deps.nodeId
+  }
+
+  /** Exclusive end for read_committed. The log start offset while the replica is not readable. */
+  get lastStableOffset(): bigint {
+    const view = this.readable({ allowFollower: true })
+    return isError(view) ? this.log.logStartOffset : view.lastStableOffset
+  }
+
+  /** According to the metadata. */
+  get isUnderReplicated(): boolean {
+    const assignment = this.#assignment
+    return assignment === undefined || assignment.isr.length < assignment.replicas.length
   }
 
   /**
@@ -124,12 +144,12 @@ export class LocalReplica {
     if (this.isLeading) {
       const core = this.#leading?.core
       if (core === undefined) return kafkaErrors.KAFKA_STORAGE_ERROR
-      return readableLeader(core, endOfEpoch)
+      return readableLeader(core, this.state.producers, endOfEpoch)
     }
     const following = this.#following
     const isFollowing = following !== undefined && !following.isClosed
     if (!allowFollower || !isFollowing) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    return readableFollower(following, endOfEpoch)
+    return readableFollower(following, this.state.producers, endOfEpoch)
   }
 
   /** Stops following and blocks role transitions after corruption is detected. */
@@ -270,6 +290,7 @@ export class LocalReplica {
     if (leading === undefined) return
     this.#highWatermark = leading.core.highWatermark
     this.#leading = undefined
+    this.#verifications = undefined
     leading.end(error)
     this.#wakeWatchers()
   }
@@ -308,7 +329,7 @@ export class LocalReplica {
       this.#highWatermark = previous.core.highWatermark
       this.#following = undefined
     }
-    const onMoved = () => this.#wakeWatchers()
+    const onMoved = () => this.#onMoved()
     const start = { assignment, highWatermark: this.#highWatermark, onMoved }
     if (this.isLeading) this.#makeLeader(start)
     else if (assignment.leader >= 0) this.#makeFollower(start)
@@ -337,6 +358,15 @@ export class LocalReplica {
     }
     const isInSync = this.#assignment?.isr.includes(nodeId) ?? false
     this.#following?.setThrottled(!isInSync && config.throttledFollowers.has(partition, nodeId))
+  }
+
+  #onMoved(): void {
+    // Completed transactions must be released even if the partition has no consumers.
+    const highWatermark = this.leader?.highWatermark ?? this.#following?.readableEnd
+    if (highWatermark !== undefined) {
+      this.state.producers.unstable.advance(this.log.logStartOffset, highWatermark)
+    }
+    this.#wakeWatchers()
   }
 
   #wakeWatchers(): void {

@@ -1,19 +1,20 @@
-import { DecodeError } from '@naru/base'
-import type { DerivedState } from '@naru/log'
+import { assert, DecodeError } from '@naru/base'
+import { AbortIndex, type DerivedState } from '@naru/log'
 import {
   decodeLeaderEpochs,
   decodeProducerSnapshot,
+  emptySnapshot,
   encodeLeaderEpochs,
   encodeProducerSnapshot,
   LeaderEpochs,
-  type ProducerEntry,
   ProducerState,
 } from '@naru/partition'
-import type { BatchHeader } from '@naru/records'
+import { type BatchHeader, decodeMarker, isControl } from '@naru/records'
 
-/** State that is derived from the log: producers and leader epochs. */
+/** State that is derived from the log: producers, aborted transactions and leader epochs. */
 export class PartitionState implements DerivedState {
   readonly producers = new ProducerState()
+  readonly aborted = new AbortIndex()
   readonly epochs = new LeaderEpochs()
 
   restore(stored: {
@@ -21,14 +22,15 @@ export class PartitionState implements DerivedState {
     epochs: Buffer | undefined
     offset: bigint
   }): boolean {
-    let entries: ProducerEntry[] = []
+    let snapshot = emptySnapshot
     try {
-      if (stored.producers !== undefined) entries = decodeProducerSnapshot(stored.producers)
+      if (stored.producers !== undefined) snapshot = decodeProducerSnapshot(stored.producers)
     } catch (error) {
       if (error instanceof DecodeError) return false
       throw error
     }
-    for (const entry of entries) this.producers.restore(entry)
+    this.producers.restore(snapshot.entries, snapshot.unreplicated)
+    this.aborted.restore(snapshot.abortIndex)
     const starts = stored.epochs === undefined ? undefined : decodeLeaderEpochs(stored.epochs)
     for (const { epoch, startOffset } of starts ?? []) {
       // Replay restores later epochs.
@@ -38,7 +40,8 @@ export class PartitionState implements DerivedState {
   }
 
   reset(): void {
-    this.producers.clear()
+    this.producers.restore([])
+    this.aborted.restore()
     this.epochs.clear()
   }
 
@@ -46,8 +49,9 @@ export class PartitionState implements DerivedState {
     this.epochs.truncateEnd(endOffset)
   }
 
-  replay(header: BatchHeader): void {
-    this.producers.append(header)
+  replay(header: BatchHeader, batch?: Buffer): void {
+    if (isControl(header.attributes)) this.#replayMarker(header, batch)
+    else this.producers.append(header)
     this.epochs.assign(header.leaderEpoch, header.baseOffset)
   }
 
@@ -57,8 +61,19 @@ export class PartitionState implements DerivedState {
 
   capture(): { producers: Buffer; epochs: Buffer } {
     return {
-      producers: encodeProducerSnapshot(this.producers.entries()),
+      producers: encodeProducerSnapshot(this.producers.entries(), {
+        unreplicated: this.producers.unstable.unreplicated,
+        abortIndex: this.aborted.capture(),
+      }),
       epochs: encodeLeaderEpochs(this.epochs.entries),
     }
+  }
+
+  #replayMarker(header: BatchHeader, batch: Buffer | undefined): void {
+    assert(batch !== undefined, () => `Control batch ${header.baseOffset} was not read`)
+    const marker = decodeMarker(batch, header)
+    if (marker === undefined) return
+    const completed = this.producers.appendMarker(header, marker)
+    if (completed !== undefined && !marker.isCommit) this.aborted.append(completed)
   }
 }

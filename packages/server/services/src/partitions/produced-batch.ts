@@ -7,7 +7,6 @@ import {
   type CompressionType,
   compressionOf,
   hasLogAppendTime,
-  isTransactional,
   RecordValidator,
   readBatchHeader,
   recompressBatch,
@@ -85,15 +84,10 @@ function rulesOf({ config, deps }: LocalReplica, produceVersion: number): Valida
   }
 }
 
-/** Rejects invalid and transactional batches, and corrects the max timestamp in `bytes`. */
+/** Rejects invalid batches, and corrects the max timestamp in `bytes`. */
 function accept(bytes: Buffer, validation: Result<ValidBatch>): Result<BatchHeader> {
   if (isError(validation)) return validation
   const { header, newestTimestamp } = validation
-  if (isTransactional(header.attributes)) {
-    return kafkaErrors.UNSUPPORTED_VERSION.withMessage(
-      'Transactions are not supported by this version',
-    )
-  }
   const isCorrect = header.maxTimestamp === newestTimestamp && !hasLogAppendTime(header.attributes)
   if (!isCorrect) assignCreateTime(bytes, 0, bytes.length, newestTimestamp)
   return header

@@ -1,7 +1,7 @@
 /** The consumer-visible view of a replica, and validation of fetch positions against it. */
 import { clamp, min } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import type { PartitionLeader } from '@naru/partition'
+import type { PartitionLeader, ProducerState } from '@naru/partition'
 import type { FollowerReplica } from '@naru/replication'
 
 export interface ReadableReplica {
@@ -25,13 +25,17 @@ export interface ReadableReplica {
 
 type EndOfEpoch = ReadableReplica['endOfEpoch']
 
-export function readableLeader(core: PartitionLeader, endOfEpoch: EndOfEpoch): ReadableReplica {
+export function readableLeader(
+  core: PartitionLeader,
+  { unstable }: ProducerState,
+  endOfEpoch: EndOfEpoch,
+): ReadableReplica {
   return {
     isLeader: true,
     isReconciled: true,
     logStartOffset: core.logStartOffset,
     highWatermark: core.highWatermark,
-    lastStableOffset: core.lastStableOffset,
+    lastStableOffset: unstable.advance(core.logStartOffset, core.highWatermark),
     logEndOffset: core.logEndOffset,
     checkEpoch: (epoch) => core.checkEpoch(epoch),
     endOfEpoch,
@@ -41,6 +45,7 @@ export function readableLeader(core: PartitionLeader, endOfEpoch: EndOfEpoch): R
 /** The log appears empty until the follower knows its readable end. */
 export function readableFollower(
   { core, isReconciled, readableEnd, logStartOffset, logEndOffset }: FollowerReplica,
+  { unstable }: ProducerState,
   endOfEpoch: EndOfEpoch,
 ): ReadableReplica {
   const highWatermark = clamp(readableEnd ?? logStartOffset, logStartOffset, logEndOffset)
@@ -49,7 +54,7 @@ export function readableFollower(
     isReconciled,
     logStartOffset,
     highWatermark,
-    lastStableOffset: highWatermark,
+    lastStableOffset: unstable.advance(logStartOffset, highWatermark),
     logEndOffset,
     checkEpoch: (epoch) => core.checkEpoch(epoch),
     endOfEpoch: (leaderEpoch) => {

@@ -6,7 +6,7 @@ import type { Clock } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { isError, type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
-import { endOffsetOf } from '@naru/records'
+import { endOffsetOf, type TransactionRange } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import {
   type ReadableReplica,
@@ -15,7 +15,7 @@ import {
 } from '../partitions/readable-replica.ts'
 import { storageError } from '../storage-error.ts'
 import type { FetchMemory } from './fetch-memory.ts'
-import { hasRecords, readRecords } from './readable-records.ts'
+import { hasRecords, readRecords, readStableRecords } from './readable-records.ts'
 
 export interface FetchPartition extends ReadPosition {
   /**
@@ -51,6 +51,8 @@ export interface FetchedPartition {
   readonly lastStableOffset: bigint
   readonly logStartOffset: bigint
   readonly records: Buffer
+  /** For read_committed: the transactions in `records` that the consumer must discard. */
+  readonly abortedTransactions?: readonly TransactionRange[]
   readonly divergingEpoch: { epoch: number; endOffset: bigint } | null
   /** The replica that the client should fetch from instead. */
   readonly preferredReplica?: NodeId | undefined
@@ -111,8 +113,7 @@ export async function fetch(
     const isEnough = bytes >= minBytes || results.length === 0
     if (isEnough || mustComplete || remainingMs <= 0 || waiter.isClosed) return results
     // Waiting does not help if the size limits already excluded records.
-    if (bytes > 0 && results.some((result, i) => isSizeLimited(result, request.partitions[i])))
-      return results
+    if (bytes > 0 && results.some((result, i) => isSizeLimited(result, request, i))) return results
     // A parked fetch holds no records.
     const highWatermarks = results.splice(0).map(({ highWatermark }) => highWatermark)
     request.memory.release()
@@ -137,12 +138,13 @@ function canWait({ error, divergingEpoch, preferredReplica }: FetchedPartition):
  * Whether the size limits excluded records. Batches are never split, so limits are rarely met
  * exactly.
  */
-function isSizeLimited(
-  { records, highWatermark }: FetchedPartition,
-  partition: FetchPartition | undefined,
-): boolean {
-  const next = endOffsetOf(records) ?? partition?.fetchOffset ?? highWatermark
-  return next < highWatermark
+function isSizeLimited(result: FetchedPartition, request: FetchRequest, index: number): boolean {
+  const end = readableEnd(result, request)
+  return (endOffsetOf(result.records) ?? request.partitions[index]?.fetchOffset ?? end) < end
+}
+
+function readableEnd(result: FetchedPartition, { isReadCommitted }: FetchRequest): bigint {
+  return isReadCommitted ? result.lastStableOffset : result.highWatermark
 }
 
 /** A log that cannot be loaded fails its partition, not the whole request. */
@@ -165,7 +167,6 @@ async function readPartition(
     return errorResult(partition.missing ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
   const view = replica.readable({ allowFollower: followers !== undefined })
   if (isError(view)) return errorResult(view)
-  const { highWatermark } = view
   const base = emptyResult(view)
   const divergence = validatePosition(view, partition)
   if (isError(divergence)) {
@@ -177,7 +178,8 @@ async function readPartition(
     const preferredReplica = followers?.nearest(replica.leader, fetchOffset)
     if (preferredReplica !== undefined) return { ...base, preferredReplica }
   }
-  if (fetchOffset >= highWatermark || (limits.maxBytes <= 0 && !limits.minOneBatch)) return base
+  const upTo = readableEnd(base, request)
+  if (fetchOffset >= upTo || (limits.maxBytes <= 0 && !limits.minOneBatch)) return base
   const firstBatchBytes = Math.min(replica.config.maxMessageBytes, maxFirstBatchBytes)
   if (!memory.tryAcquire(firstBatchBytes)) {
     // The replica may change during the wait.
@@ -188,14 +190,17 @@ async function readPartition(
   const maxBytes = memory.extend(Math.max(1, limits.maxBytes))
   if (maxBytes === 0) return base
   try {
-    const records = await readRecords(replica.log, {
+    const { log, state } = replica
+    const read = {
       offset: fetchOffset,
       maxBytes,
-      upTo: highWatermark,
+      upTo,
       minOneBatch: limits.minOneBatch,
       allocate: memory.allocate,
-    })
-    return { ...base, records }
+    }
+    return request.isReadCommitted
+      ? { ...base, ...(await readStableRecords(log, state.aborted, read)) }
+      : { ...base, records: await readRecords(log, read) }
   } catch (error) {
     return errorResult(replica.toClientError(error))
   }

@@ -1,8 +1,11 @@
-import { isError, type KafkaError, kafkaErrors, type RecordError } from '@naru/model'
-import { type Acks, appendFromClient } from '../partitions/leader-append.ts'
+import { isError, type KafkaError, kafkaErrors, type RecordError, type Result } from '@naru/model'
+import { isTransactional } from '@naru/records'
+import { type Acks, type AppendInfo, appendFromClient } from '../partitions/leader-append.ts'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { type PreparedBatch, prepareBatch } from '../partitions/produced-batch.ts'
 import { storageError } from '../storage-error.ts'
+import { appendTransactional } from '../transactions/transactional-append.ts'
+import type { TransactionContext } from '../transactions/verification.ts'
 
 export interface ProduceResult {
   readonly error: KafkaError
@@ -22,6 +25,8 @@ export interface ProduceRequest {
   readonly timeoutMs: number
   /** Called on a timeout: keeps `bytes` charged to the memory pool until the result is called. */
   readonly retain?: () => () => void
+  /** Undefined if the request has no transactional id. */
+  readonly transaction?: TransactionContext | undefined
 }
 
 /**
@@ -103,7 +108,24 @@ function appendNow(
   request: ProduceRequest,
   done: Done,
 ): void {
-  const outcome = appendFromClient(replica, prepared, request.acks)
+  if (isError(prepared) || !isTransactional(prepared.header.attributes)) {
+    acknowledge(replica, appendFromClient(replica, prepared, request.acks), request, done)
+    return
+  }
+  // With weaker acks, a failover could lose part of a committed transaction.
+  const finish = (outcome: Result<AppendInfo>) =>
+    acknowledge(replica, outcome, { ...request, acks: -1 }, done)
+  void appendTransactional(replica, prepared, request.transaction, finish).then((error) => {
+    if (error !== undefined) finish(error)
+  })
+}
+
+function acknowledge(
+  replica: LocalReplica,
+  outcome: Result<AppendInfo>,
+  request: ProduceRequest,
+  done: Done,
+): void {
   if (isError(outcome)) {
     done({ ...produceError(outcome, outcome.message), records: outcome.details.records ?? [] })
     return

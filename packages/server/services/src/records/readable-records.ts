@@ -1,6 +1,19 @@
 /** Client reads from a log that may contain empty batches after compaction. */
-import type { Log, ReadRequest } from '@naru/log'
-import { batchSizeAt, endOffsetOf, recordCountAt } from '@naru/records'
+import {
+  AbortedBatches,
+  type AbortIndex,
+  type Log,
+  type ReadRequest,
+  readConsistently,
+} from '@naru/log'
+import {
+  batchesOf,
+  batchSizeAt,
+  endOffsetOf,
+  readBatchHeader,
+  recordCountAt,
+  type TransactionRange,
+} from '@naru/records'
 
 /**
  * Batches from `offset` on, without the empty ones. The log needs those for contiguous offsets,
@@ -17,6 +30,49 @@ export async function readRecords(log: Log, request: ReadRequest): Promise<Buffe
     if (next >= request.upTo) return bytes
     offset = next
   }
+}
+
+export interface StableRecords {
+  readonly records: Buffer
+  /** The aborted transactions that have a batch in `records`, by first offset. */
+  readonly abortedTransactions: readonly TransactionRange[]
+}
+
+const noStableRecords: StableRecords = { records: Buffer.alloc(0), abortedTransactions: [] }
+
+/** Like {@link readRecords}, for read_committed. `upTo` must not exceed the last stable offset. */
+export async function readStableRecords(
+  log: Log,
+  index: AbortIndex,
+  request: ReadRequest,
+): Promise<StableRecords> {
+  // Compaction, retention and truncation also trim the index, so both reads must see one version.
+  const result = await readConsistently(log, async () => {
+    const records = await readRecords(log, request)
+    const abortedTransactions = index.isEmpty ? [] : await abortedIn(records, index, request.offset)
+    return { records, abortedTransactions }
+  })
+  return result === undefined || request.offset < log.logStartOffset ? noStableRecords : result
+}
+
+/**
+ * Omits transactions without a batch in `records`. If compaction has removed the marker of one, a
+ * consumer would discard the producer's later transactions too.
+ */
+async function abortedIn(
+  records: Buffer,
+  index: AbortIndex,
+  from: bigint,
+): Promise<TransactionRange[]> {
+  const { aborted } = await index.overlapping(from, endOffsetOf(records) ?? from)
+  if (aborted.length === 0) return aborted
+  const batches = new AbortedBatches(aborted)
+  const present = new Set(
+    batchesOf(records).map((batch) => batches.transactionOf(readBatchHeader(batch))),
+  )
+  return aborted
+    .filter((range) => present.has(range))
+    .sort((a, b) => Number(a.firstOffset - b.firstOffset))
 }
 
 /** For a result of {@link readRecords}. */

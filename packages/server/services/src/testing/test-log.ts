@@ -2,7 +2,13 @@ import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory, OpenFiles } from '@naru/log'
 import type { CompactionConfig } from '@naru/model'
-import { type BatchOptions, encodeBatch, readBatchHeader } from '@naru/records'
+import {
+  assignOffset,
+  type BatchOptions,
+  encodeBatch,
+  encodeMarker,
+  readBatchHeader,
+} from '@naru/records'
 import { CompactionTask } from '../cleanup/compaction-task.ts'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { PartitionState } from '../partitions/partition-state.ts'
@@ -27,6 +33,7 @@ export class TestLog {
   readonly state = new PartitionState()
   directory!: LogDirectory
   log!: Log
+  isUnderReplicated = false
 
   static async open(): Promise<TestLog> {
     const test = new TestLog()
@@ -48,9 +55,20 @@ export class TestLog {
       leaderEpoch: 0,
       ...options,
     })
+    return this.#write(batch)
+  }
+
+  async appendMarker(producerId: bigint, isCommit: boolean, producerEpoch = 0): Promise<void> {
+    const batch = encodeMarker({ producerId, producerEpoch, isCommit, coordinatorEpoch: 0 }, 1n)
+    assignOffset(batch, 0, { baseOffset: this.log.logEndOffset, leaderEpoch: 0 })
+    await this.#write(batch)
+  }
+
+  async #write(batch: Buffer): Promise<Buffer> {
+    const { log } = this
     const header = readBatchHeader(batch)
     log.append(batch, header)
-    this.state.replay(header)
+    this.state.replay(header, batch)
     while (log.confirmedOffset < log.logEndOffset) await this.advance(1)
     return batch
   }
@@ -63,9 +81,10 @@ export class TestLog {
       log,
       directory,
       isOnline: true,
+      isUnderReplicated: this.isUnderReplicated,
       config: { compaction: { ...defaults, ...policy } },
       open: async () => {},
-      readable: () => ({ isLeader: true, lastStableOffset: log.confirmedOffset }),
+      readable: () => ({ isLeader: true, lastStableOffset: this.lastStableOffset() }),
       producers: async () => this.state.producers,
     } as unknown as LocalReplica
     const error = (event: string, cause: unknown) => {
@@ -93,6 +112,10 @@ export class TestLog {
       openCompactor: () => new LogCompactor(disk, clock),
     })
     return clock.drive(task.runOnce())
+  }
+
+  lastStableOffset(highWatermark = this.log.confirmedOffset): bigint {
+    return this.state.producers.unstable.advance(this.log.logStartOffset, highWatermark)
   }
 
   advance(ms: number): Promise<void> {

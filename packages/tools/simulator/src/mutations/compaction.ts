@@ -20,7 +20,7 @@ export const compactionMutations: readonly Mutation[] = [
   {
     rule: 'tombstones are retained until their delete horizon',
     file: compaction('log-compactor'),
-    from: '(isTombstone && isPastDeleteHorizon)',
+    from: '(isTombstone && isExpired)',
     to: 'isTombstone',
     detectedBy: compactionTests,
   },

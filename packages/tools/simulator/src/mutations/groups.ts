@@ -14,8 +14,8 @@ export const groupMutations: readonly Mutation[] = [
   {
     rule: 'a coordinator replays its log on load',
     file: runtime,
-    from: '            if (record !== undefined) core.replay(record)\n',
-    to: '            if (count < 0 && record !== undefined) core.replay(record)\n',
+    from: '      if (record !== undefined) core.replay(record, producerId)\n',
+    to: '',
   },
   {
     rule: 'a broker that lost its session stops coordinating',
@@ -51,6 +51,6 @@ export const groupMutations: readonly Mutation[] = [
     rule: 'the OffsetCommit handler returns the error of the coordinator',
     file: 'packages/server/kafka-api/src/handlers/offset-commit.ts',
     from: 'kafkaErrors.UNSUPPORTED_VERSION : outcomes',
-    to: 'kafkaErrors.UNSUPPORTED_VERSION : undefined',
+    to: 'kafkaErrors.UNSUPPORTED_VERSION : []',
   },
 ]

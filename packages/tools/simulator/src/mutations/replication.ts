@@ -198,9 +198,9 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'consumers read only below the high watermark',
     file: services('records/fetch'),
-    from: '  if (fetchOffset >= highWatermark || (limits.maxBytes <= 0 && !limits.minOneBatch)) return base\n',
+    from: '  if (fetchOffset >= upTo || (limits.maxBytes <= 0 && !limits.minOneBatch)) return base\n',
     to: '  if (limits.maxBytes <= 0 && !limits.minOneBatch) return base\n',
-    and: { from: '      upTo: highWatermark,\n', to: '      upTo: view.logEndOffset,\n' },
+    and: { from: '      upTo,\n', to: '      upTo: view.logEndOffset,\n' },
   },
   {
     rule: 'follower fetches return only committed records',

@@ -1,0 +1,53 @@
+import { isError, kafkaErrors, offsetsTopic, type Result, type TopicPartition } from '@naru/model'
+import { isKeyed } from '@naru/partition'
+import type { TransactionMarker } from '@naru/records'
+import type { GroupCoordinators } from '../groups/group-coordinators.ts'
+import { appendMarker } from '../partitions/leader-append.ts'
+import type { Partitions } from '../partitions/partitions.ts'
+import { storageError } from '../storage-error.ts'
+
+export interface MarkerPorts {
+  readonly partitions: Pick<Partitions, 'getLeader'>
+  readonly groups: Pick<GroupCoordinators, 'runtimeOf'>
+}
+
+const untilCommitted = { acks: -1, timeoutMs: 30_000 } as const
+
+/** Ends a transaction in a partition that this broker leads. Resolves once that is committed. */
+export async function writeMarker(
+  { partitions, groups }: MarkerPorts,
+  { topic, partition }: TopicPartition,
+  marker: TransactionMarker,
+): Promise<Result<undefined>> {
+  const { producerId, producerEpoch } = marker
+  if (producerId < 0n || isKeyed(producerId) || producerEpoch < 0) {
+    return kafkaErrors.INVALID_REQUEST.withMessage(
+      `Invalid producer id ${producerId} or epoch ${producerEpoch}`,
+    )
+  }
+  const replica = partitions.getLeader(topic, partition)
+  if (isError(replica)) return replica
+  if (topic === offsetsTopic) return completeOffsetCommits(groups, partition, marker)
+  try {
+    if (replica.leader === undefined) await replica.open()
+  } catch (error) {
+    return storageError(error)
+  }
+  const appended = appendMarker(replica, marker)
+  if (isError(appended)) return appended
+  return new Promise((resolve) =>
+    replica.whenAcknowledged(appended.endOffset, untilCommitted, resolve),
+  )
+}
+
+async function completeOffsetCommits(
+  groups: MarkerPorts['groups'],
+  partition: number,
+  marker: TransactionMarker,
+): Promise<Result<undefined>> {
+  const runtime = await groups.runtimeOf(partition)
+  if (runtime === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+  const error = await runtime.completeTransaction(marker)
+  // The sender addresses a partition, not a coordinator.
+  return error?.retriable ? kafkaErrors.NOT_LEADER_OR_FOLLOWER : error
+}
