@@ -1,7 +1,9 @@
 import { compareAvro } from './avro/compare.ts'
 import type { Finding } from './comparison.ts'
+import { compareJsonSchemas } from './json-schema/compare.ts'
 import { abbreviate, Budget, limits } from './limits.ts'
 import type { ParsedSchema } from './parse.ts'
+import { compareProtobuf } from './protobuf/compare.ts'
 import type {
   CompatibilityConfig,
   CompatibilityPolicy,
@@ -39,7 +41,7 @@ export function checkCompatibility(
       total.spend(budget.spent)
       return findings.flatMap(({ kind, path, problem }) => {
         if (!problem) return []
-        const reason = `${summaries[direction]}: ${problem.reason}`
+        const reason = `${summaries[direction]}: ${abbreviate(problem.reason, 2000)}`
         const fix = isReader ? problem.readerFix : problem.writerFix
         return { kind, path: abbreviate(path, 2000), reason, fix, direction, previousIndex }
       })
@@ -57,11 +59,17 @@ export function diffSchemas(original: ParsedSchema, update: ParsedSchema): Diffe
 function compare(
   writer: ParsedSchema,
   reader: ParsedSchema,
-  _policy: CompatibilityPolicy,
+  policy: CompatibilityPolicy,
   budget: Budget,
 ): Finding[] {
   if (writer.schemaType === 'AVRO' && reader.schemaType === 'AVRO') {
     return compareAvro(writer.root, reader.root, budget)
+  }
+  if (writer.schemaType === 'JSON' && reader.schemaType === 'JSON') {
+    return compareJsonSchemas(writer.root, reader.root, policy, budget)
+  }
+  if (writer.schemaType === 'PROTOBUF' && reader.schemaType === 'PROTOBUF') {
+    return compareProtobuf(writer.root, reader.root, budget)
   }
   const problem = {
     reason: `the writer uses ${writer.schemaType} and the reader uses ${reader.schemaType}`,

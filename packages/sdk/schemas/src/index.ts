@@ -1,7 +1,10 @@
 export type { AvroSchema } from './avro/schema.ts'
 export { checkCompatibility, diffSchemas } from './compatibility.ts'
+export type { JsonSchema } from './json-schema/schema.ts'
 export { limits as schemaLimits } from './limits.ts'
 export { formatSchema, type ParsedSchema, parseSchema } from './parse.ts'
+export type { ProtobufSchema } from './protobuf/schema.ts'
+export { wellKnownProto } from './protobuf/well-known.ts'
 export type {
   CompatibilityConfig,
   CompatibilityLevel,

@@ -29,8 +29,11 @@ export interface SchemaSource {
   /** For Protobuf, either .proto text or a base64 `FileDescriptorProto`. */
   readonly schema: string
   readonly references?: readonly ResolvedReference[] | undefined
-  /** Whether Avro defaults must match their types. Defaults to true; disable for stored schemas. */
-  readonly validateDefaults?: boolean | undefined
+  /**
+   * Whether to check Avro defaults and the semantic rules of Protobuf. Defaults to true. Disable it
+   * for schemas that are already stored, which another registry may have accepted.
+   */
+  readonly validate?: boolean | undefined
 }
 
 export interface SchemaText {

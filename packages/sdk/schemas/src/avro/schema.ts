@@ -26,7 +26,7 @@ export function parseAvro(
   for (const [name, text] of references) inReference(name, () => parser.parse(text))
   const imported = [...parser.types.keys()]
   const root = parser.parse(source.schema)
-  if (source.validateDefaults ?? true) {
+  if (source.validate ?? true) {
     for (const type of parser.types.values().drop(imported.length)) {
       if (type.kind === 'record') validateDefaults(type, budget)
     }
