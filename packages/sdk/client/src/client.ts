@@ -6,19 +6,22 @@ import {
   type ConsumeOptions,
   consume,
   consumeBatches,
-} from './consumer/consumer.ts'
-import {
   type FetchedRecords,
   type FetchFrom,
   type FetchLimits,
   fetchOnce,
-} from './consumer/single-fetch.ts'
+  PartitionConsumer,
+  type PartitionConsumerOptions,
+} from './consumer/index.ts'
 import type { Acks } from './encoded-batch.ts'
-import { GroupConsumer } from './groups/group-consumer.ts'
-import type { GroupConsumerOptions } from './groups/group-member.ts'
-import { GroupMembership, type GroupMembershipOptions } from './groups/group-membership.ts'
-import type { GroupProtocol } from './groups/group-protocol.ts'
-import { type Position, resolvePosition } from './offsets.ts'
+import {
+  GroupConsumer,
+  type GroupConsumerOptions,
+  GroupMembership,
+  type GroupMembershipOptions,
+  type GroupProtocol,
+} from './groups/index.ts'
+import { type IsolationLevel, type Position, resolvePosition } from './offsets.ts'
 import type { TopicPartition } from './partition-views.ts'
 import {
   type Bytes,
@@ -58,12 +61,18 @@ export class Client implements AsyncDisposable {
   }
 
   /** Consumes a topic without a group, until the caller stops iterating. */
-  consume(topic: string, options: ConsumeOptions): AsyncGenerator<ConsumedRecord> {
+  consume<K = Buffer, V = Buffer>(
+    topic: string,
+    options: ConsumeOptions<K, V>,
+  ): AsyncGenerator<ConsumedRecord<K, V>> {
     return consume(this.#cluster, topic, options)
   }
 
   /** Like `consume`, but yields record batches. */
-  consumeBatches(topic: string, options: ConsumeOptions): AsyncGenerator<ConsumedBatch> {
+  consumeBatches<K = Buffer, V = Buffer>(
+    topic: string,
+    options: ConsumeOptions<K, V>,
+  ): AsyncGenerator<ConsumedBatch<K, V>> {
     return consumeBatches(this.#cluster, topic, options)
   }
 
@@ -78,13 +87,29 @@ export class Client implements AsyncDisposable {
   }
 
   /** Resolves a position to an offset in each of `partitions` (default: all). */
-  async offsets(topic: string, position: Position, partitions?: readonly number[]) {
+  async offsets(
+    topic: string,
+    position: Position,
+    partitions?: readonly number[],
+    isolationLevel?: IsolationLevel,
+  ) {
     const all = (await this.#cluster.topic(topic)).partitions.map(({ partition }) => partition)
-    return resolvePosition(this.#cluster, { topic, partitions: partitions ?? all }, position)
+    return resolvePosition(
+      this.#cluster,
+      { topic, partitions: partitions ?? all, isolationLevel },
+      position,
+    )
+  }
+
+  /** Creates a consumer of manually assigned partitions, which the caller must close. */
+  partitionConsumer<K = Buffer, V = Buffer>(
+    options: PartitionConsumerOptions<K, V> = {},
+  ): PartitionConsumer<K, V> {
+    return new PartitionConsumer(this.#cluster, options)
   }
 
   /** Creates a group consumer. */
-  consumer(options: GroupConsumerOptions): GroupConsumer {
+  consumer<K = Buffer, V = Buffer>(options: GroupConsumerOptions<K, V>): GroupConsumer<K, V> {
     return new GroupConsumer(this.#cluster, options)
   }
 

@@ -35,8 +35,23 @@ export { Client } from './client.ts'
 export type { ConnectOptions } from './connect.ts'
 export { connect, createClient } from './connect.ts'
 export { formatAddress } from './connection/diagnosis.ts'
-export type { ConsumedBatch, ConsumedRecord, ConsumeOptions } from './consumer/consumer.ts'
+export type { PartitionPosition } from './consumer/assignment.ts'
+export {
+  type BatchRecord,
+  type ConsumedBatch,
+  type ConsumedRecord,
+  DeserializationError,
+  LogTruncationError,
+} from './consumer/consumed.ts'
+export type { ConsumeOptions } from './consumer/consumer.ts'
+export {
+  PartitionConsumer,
+  type PartitionConsumerOptions,
+  type PartitionStart,
+  type PollOptions,
+} from './consumer/partition-consumer.ts'
 export { type Budgeted, type ReadBudget, unlimitedBudget } from './consumer/read-budget.ts'
+export type { Deserializers, FetchOptions, ResetOptions } from './consumer/read-options.ts'
 export type { FetchedRecords, FetchFrom, FetchLimits } from './consumer/single-fetch.ts'
 export type { Acks } from './encoded-batch.ts'
 export type { NaruErrorCode } from './errors.ts'
@@ -45,7 +60,7 @@ export type { ClusterEvent } from './events/cluster-events.ts'
 export type { EventsRequest } from './events/event-watch.ts'
 export type { ConsumerGroupMetadata } from './group-metadata.ts'
 export type { AssignorName, Subscriber } from './groups/assignors.ts'
-export type { CommittedOffset } from './groups/committed-offsets.ts'
+export type { CommittedOffset, OffsetToCommit } from './groups/committed-offsets.ts'
 export { GroupConsumer } from './groups/group-consumer.ts'
 export type { AssignedPartition, GroupConsumerOptions } from './groups/group-member.ts'
 export { GroupMembership, type GroupMembershipOptions } from './groups/group-membership.ts'
@@ -56,7 +71,7 @@ export type {
   JoinedGroup,
   JoinedMember,
 } from './groups/group-protocol.ts'
-export type { GroupBatch, GroupRecord, SubscribeOptions } from './groups/group-record.ts'
+export type { GroupBatch, GroupRecord, SubscribeOptions, Topics } from './groups/group-record.ts'
 export type {
   GroupAssignment,
   MemberAssignment,
@@ -64,7 +79,7 @@ export type {
 } from './groups/partition-assignor.ts'
 export type { ProcessOptions } from './groups/record-tasks.ts'
 export type { ClientEvent } from './instrumentation.ts'
-export type { Position } from './offsets.ts'
+export type { IsolationLevel, Position } from './offsets.ts'
 export type { PartitionOutcome, PartitionView, TopicPartition } from './partition-views.ts'
 export { formatPartition } from './partition-views.ts'
 export { buildBatch } from './producer/build-batch.ts'

@@ -9,11 +9,13 @@ import { checkErrorCode, NaruError } from './errors.ts'
 const latestTimestamp = -1n
 const earliestTimestamp = -2n
 
+export type IsolationLevel = 'read_committed' | 'read_uncommitted'
+
 export interface TopicPartitions {
   readonly topic: string
   readonly partitions: readonly number[]
-  /** The log ends at the last stable offset instead of the high watermark. */
-  readonly isReadCommitted?: boolean | undefined
+  /** Under `read_committed`, the log ends at the last stable offset. */
+  readonly isolationLevel?: IsolationLevel | undefined
 }
 
 /** An offset, a timestamp or either end of the log. Negative offsets count back from the end. */
@@ -134,7 +136,7 @@ async function listOffsets(
 
 /** Sends ListOffsets to each leader. */
 async function sendListOffsets(
-  { topic, isReadCommitted }: Omit<TopicPartitions, 'partitions'>,
+  { topic, isolationLevel }: Omit<TopicPartitions, 'partitions'>,
   leaders: readonly { readonly connection: Connection; readonly partitions: readonly number[] }[],
   timestamp: bigint,
 ): Promise<Map<number, bigint>> {
@@ -145,7 +147,7 @@ async function sendListOffsets(
       })
       const response = await connection.request(apis.listOffsets, {
         replicaId: -1,
-        isolationLevel: isReadCommitted ? 1 : 0,
+        isolationLevel: isolationLevel === 'read_committed' ? 1 : 0,
         topics: [{ name: topic, partitions: targets }],
         timeoutMs: 30_000,
       })

@@ -1,153 +1,287 @@
-import { endOffsetOf } from '@naru/records'
+/**
+ * Fetches the partitions of an assignment into a buffer. Brokers and partitions progress
+ * independently, so that one that is idle or failing does not block the others.
+ */
+import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
-import { formatPartition } from '../partition-views.ts'
-import { type Cursor, type Fetched, type FetchOptions, fetchAll } from './fetches.ts'
+import { brokerError, NaruError } from '../errors.ts'
+import { type Assignment, type Cursor, isReadable } from './assignment.ts'
+import { LogTruncationError } from './consumed.ts'
+import { type CompletedFetch, FetchBuffer } from './fetch-buffer.ts'
+import { FetchChannel, type FetchedPartition } from './fetch-channel.ts'
+import { FetchState } from './fetch-state.ts'
 import { type ReadBudget, unlimitedBudget } from './read-budget.ts'
+import { type FetchOptions, fetchDefaults } from './read-options.ts'
+import { ReadReplicas } from './read-replicas.ts'
 
-/** A cursor and the offset it is expected to have when the response is consumed. */
-type FetchPosition = readonly [cursor: Cursor, offset: bigint]
-
-/** A fetch that is in flight, or completed but not yet returned by `next`. */
-interface PendingFetch {
-  readonly positions: readonly FetchPosition[]
-  readonly completion: Promise<CompletedFetch>
-}
-
-interface CompletedFetch {
-  readonly broker: number
-  readonly results: readonly (readonly [FetchPosition, Fetched])[]
-  readonly memory: Disposable
+export interface FetcherOptions extends FetchOptions {
+  /** The fetch wait doubles after each empty response, up to this limit. */
+  readonly maxIdleWaitMs?: number | undefined
+  /** By default a partition that is unavailable for the client's `retryTimeoutMs` is a failure. */
+  readonly retriesForever?: boolean
 }
 
 /** A response of this size suggests a backlog and triggers a prefetch. */
 const prefetchThresholdBytes = 256 << 10
-/** The fetch wait after a non-empty response. */
-const minWaitMs = 500
+/** The fetch wait while another partition is about to need the same connection. */
+const shortWaitMs = 100
 
-export interface FetcherOptions extends Omit<FetchOptions, 'connections' | 'maxWaitMs'> {
-  /** The fetch wait doubles after each empty response, up to this limit. */
-  readonly maxIdleWaitMs?: number
-  readonly budget?: ReadBudget | undefined
-}
-
-/**
- * Fetches from several brokers concurrently, so that an idle broker does not block the others.
- * Prefetches from brokers with a backlog, buffering at most two responses per broker.
- */
 export class Fetcher {
+  /** Increases when a fetch is consumed or an end offset changes. */
+  progress = 0
   readonly #cluster: Cluster
-  readonly #options: FetcherOptions & Pick<FetchOptions, 'connections'>
-  /** The next fetch wait for each broker whose last response was empty. */
-  readonly #waits = new Map<number, number>()
-  readonly #pending = new Map<number, PendingFetch>()
+  readonly #assignment: Assignment
+  readonly #options: FetcherOptions
   readonly #budget: ReadBudget
-  /** The memory reservation of the response that the caller is consuming. */
-  #memory: Disposable | undefined
+  /** Dedicated, because a long poll blocks its connection. */
+  readonly #connections
+  readonly #replicas: ReadReplicas
+  readonly #buffer = new FetchBuffer()
+  readonly #channels = new Map<string, FetchChannel>()
+  /** Least recently served first, so that `fetchMaxBytes` starves no partition (KIP-74). */
+  readonly #states = new Map<Cursor, FetchState>()
+  /** Unreported errors. Their partitions are not fetched meanwhile. */
+  readonly #failures = new Map<Cursor, unknown>()
+  readonly #closing = new AbortController()
+  /** The assignment version that `sendFetches` last saw; undefined if it must run regardless. */
+  #seenVersion: number | undefined
 
-  constructor(cluster: Cluster, options: FetcherOptions) {
-    this.#cluster = cluster
+  constructor(cluster: Cluster, assignment: Assignment, options: FetcherOptions) {
+    this.#cluster = cluster.withSignal(this.#closing.signal)
+    this.#assignment = assignment
+    this.#options = options
     this.#budget = options.budget ?? unlimitedBudget
-    this.#options = { ...options, connections: cluster.dedicatedConnections() }
+    this.#connections = cluster.dedicatedConnections()
+    this.#replicas = new ReadReplicas(cluster.clock, options.replicaMaxAgeMs)
   }
 
-  /**
-   * Returns the first available response, which is empty if the fetch wait expired. The caller must
-   * have consumed the previous response and advanced the cursors.
-   */
-  async next(cursors: readonly Cursor[]): Promise<readonly Fetched[]> {
-    this.#memory?.[Symbol.dispose]()
-    const waiting = new Set(
-      [...this.#pending.values()].flatMap(({ positions }) => positions.map(([cursor]) => cursor)),
-    )
-    const idle = cursors.filter((cursor) => !waiting.has(cursor))
-    const brokers = await Promise.all(idle.map((cursor) => this.#brokerOf(cursor)))
-    for (const [broker, indexes] of Map.groupBy(idle.keys(), (index) => brokers[index] as number)) {
-      if (this.#pending.has(broker)) continue
-      const requested = indexes.map((index) => idle[index] as Cursor)
-      this.#sendFetch(
-        broker,
-        requested.map((cursor) => [cursor, cursor.offset]),
-      )
+  /** The next fetch to consume. */
+  get first(): CompletedFetch | undefined {
+    return this.#buffer.first()
+  }
+
+  /** Releases a fetch whose records are consumed. */
+  release(fetch: CompletedFetch): void {
+    this.#buffer.remove(fetch)
+    this.#seenVersion = undefined
+    this.progress++
+  }
+
+  /** Discards the buffered records of a partition, and fetches them again after `throwIfFailed`. */
+  fail(cursor: Cursor, error: unknown): void {
+    this.#discard(cursor)
+    this.#failures.set(cursor, error)
+    this.#wake()
+  }
+
+  /** Throws each failure once, unless a seek has made it obsolete. */
+  throwIfFailed(): void {
+    for (const [cursor, error] of this.#failures) {
+      this.#failures.delete(cursor)
+      this.#seenVersion = undefined
+      if (isReadable(cursor)) throw error
     }
-    const responses = [...this.#pending.values()].map(({ completion }) => completion)
-    const { broker, results, memory } = await Promise.race(responses)
-    this.#memory = memory
-    this.#pending.delete(broker)
-    // Discard prefetched records if the cursor has moved to another offset.
-    const fetched = results.flatMap(([[cursor, offset], [, records, aborted]]): Fetched[] =>
-      cursor.offset === offset ? [[cursor, records, aborted]] : [],
-    )
-    this.#updateWait(broker, fetched)
-    this.#maybePrefetch(broker, fetched)
-    return fetched
   }
 
-  close(): Promise<void> {
-    this.#memory?.[Symbol.dispose]()
-    for (const { completion } of this.#pending.values()) {
-      completion.then(
-        ({ memory }) => memory[Symbol.dispose](),
-        () => {},
-      )
+  /** Sends a request to every broker that has none in flight and room in the buffer. */
+  sendFetches(): void {
+    if (this.#seenVersion === this.#assignment.version || this.#closing.signal.aborted) return
+    this.#seenVersion = this.#assignment.version
+    this.#reconcile()
+    const ready = this.#states.values().filter(({ isReady }) => isReady)
+    for (const [channel, states] of Map.groupBy(ready, (state) => this.#channelOf(state))) {
+      if (!channel.isBusy && this.#hasRoom(channel)) void this.#send(channel, states)
     }
-    return this.#options.connections.close()
   }
 
-  #updateWait(broker: number, fetched: readonly Fetched[]): void {
-    const { maxIdleWaitMs = minWaitMs } = this.#options
-    const waitedMs = this.#waits.get(broker) ?? minWaitMs
-    const isEmpty = fetched.every(([, { length }]) => length === 0)
-    if (isEmpty) this.#waits.set(broker, Math.min(2 * waitedMs, maxIdleWaitMs))
-    else this.#waits.delete(broker)
+  async close(): Promise<void> {
+    if (this.#closing.signal.aborted) return
+    this.#closing.abort()
+    this.#states.clear()
+    this.#buffer.clear()
+    for (const channel of this.#channels.values()) channel.close()
+    await this.#connections.close()
   }
 
-  #maybePrefetch(broker: number, fetched: readonly Fetched[]): void {
-    if (sizeOf(fetched) < prefetchThresholdBytes || !this.#budget.allowsPrefetch) return
-    const positions = fetched.flatMap(([cursor, records]): FetchPosition[] => {
-      const next = endOffsetOf(records) ?? cursor.offset
-      return cursor.end === undefined || next < cursor.end ? [[cursor, next]] : []
-    })
-    if (positions.length > 0) this.#sendFetch(broker, positions)
-  }
-
-  #sendFetch(broker: number, positions: readonly FetchPosition[]): void {
-    const { onOutOfRange } = this.#options
-    const byCursor = new Map(
-      positions.map((position) => [{ ...position[0], offset: position[1] }, position]),
-    )
-    const positionOf = (cursor: Cursor) => byCursor.get(cursor) as FetchPosition
-    const options = {
-      ...this.#options,
-      maxWaitMs: this.#waits.get(broker) ?? minWaitMs,
-      ...(onOutOfRange && {
-        onOutOfRange: (cursor: Cursor) => onOutOfRange(positionOf(cursor)[0]),
-      }),
+  #reconcile(): void {
+    // A paused partition keeps its records, unless other readers share the memory.
+    const isWanted = (cursor: Cursor) =>
+      this.#budget === unlimitedBudget ? cursor.isCurrent : isReadable(cursor)
+    for (const cursor of this.#states.keys()) if (!isWanted(cursor)) this.#discard(cursor)
+    for (const cursor of this.#assignment.cursors) {
+      if (this.#states.has(cursor) || this.#failures.has(cursor) || !isReadable(cursor)) continue
+      const state = new FetchState(cursor)
+      this.#states.set(cursor, state)
+      void this.#prepare(state, () => state.findLeader(this.#cluster, { forceRefresh: false }))
     }
-    const fetch = () => fetchAll(this.#cluster, [...byCursor.keys()], options)
-    const completion = this.#budget.fetch(fetch, sizeOf).then(
-      (response): CompletedFetch => ({
-        broker,
-        memory: response,
-        results: response.value.map((fetched) => [positionOf(fetched[0]), fetched]),
-      }),
-      (error: unknown) => {
-        this.#pending.delete(broker)
-        throw error
-      },
-    )
-    // Avoid an unhandled rejection if the caller has stopped consuming.
-    completion.catch(() => {})
-    this.#pending.set(broker, { positions, completion })
   }
 
-  /** Returns -1 if the partition has no leader. */
-  async #brokerOf(cursor: Cursor): Promise<number> {
-    const { partitions } = await this.#cluster.topic(cursor.topic)
-    const partitionInfo = partitions.find(({ partition }) => partition === cursor.partition)
-    return this.#options.replicas.get(formatPartition(cursor)) ?? partitionInfo?.leader ?? -1
+  #discard(cursor: Cursor): void {
+    for (const fetch of this.#buffer.of(cursor)) this.#buffer.remove(fetch)
+    this.#states.delete(cursor)
+  }
+
+  #isLive(state: FetchState): boolean {
+    return state.cursor.isCurrent && this.#states.get(state.cursor) === state
+  }
+
+  /** Partitions that are pinned to their leader use a separate channel without a rack id. */
+  #channelOf({ key, leader, needsValidation }: FetchState): FetchChannel {
+    const nodeId = needsValidation ? leader : (this.#replicas.get(key) ?? leader)
+    const rack = this.#replicas.shouldSendRack(key) ? this.#options.rack : undefined
+    const name = `${nodeId} ${rack ?? ''}`
+    const channel =
+      this.#channels.get(name) ??
+      new FetchChannel(this.#cluster, this.#connections, nodeId, { ...this.#options, rack })
+    this.#channels.set(name, channel)
+    return channel
+  }
+
+  #hasRoom(channel: FetchChannel): boolean {
+    const [bytes, prefetched] = this.#buffer.sizesFrom(channel)
+    if (bytes === undefined) return true
+    return (
+      prefetched === undefined && bytes >= prefetchThresholdBytes && this.#budget.allowsPrefetch
+    )
+  }
+
+  async #send(channel: FetchChannel, ready: readonly FetchState[]): Promise<void> {
+    const unvalidated = ready.filter(({ needsValidation }) => needsValidation)
+    const states = unvalidated.length > 0 ? unvalidated : ready
+    channel.isBusy = true
+    for (const state of states) state.phase = 'in-flight'
+    const request =
+      unvalidated.length > 0 ? this.#validate(channel, states) : this.#fetch(channel, states)
+    const errors = await request.catch(
+      (error: unknown) => new Map(states.map((state) => [state, error])),
+    )
+    channel.isBusy = false
+    // Partitions that fail together back off together, and so share a metadata request.
+    let backoff: Promise<void> | undefined
+    for (const state of states.filter((entry) => this.#isLive(entry))) {
+      if (errors.has(state)) {
+        backoff ??= this.#cluster.backOff(state.retries)
+        const delay = backoff
+        void this.#prepare(state, () => this.#recover(state, channel, errors.get(state), delay))
+      } else state.succeed()
+    }
+    this.#wake()
+  }
+
+  /** Checks that the log of a new leader still has what was consumed (KIP-320). */
+  async #validate(
+    channel: FetchChannel,
+    states: readonly FetchState[],
+  ): Promise<Map<FetchState, unknown>> {
+    const results = await channel.epochEndOffsets(states.map(({ target }) => target))
+    const errors = new Map<FetchState, unknown>()
+    for (const state of states) {
+      const { errorCode = -1, endOffset = -1n } = results.get(state.key) ?? {}
+      if (errorCode !== 0)
+        errors.set(state, brokerError(kafkaErrorByCode(errorCode), state.operation))
+      else if (endOffset >= 0n && endOffset < state.target.offset)
+        errors.set(state, new LogTruncationError(state.target, endOffset))
+      else state.markValidated()
+    }
+    return errors
+  }
+
+  async #fetch(
+    channel: FetchChannel,
+    states: readonly FetchState[],
+  ): Promise<Map<FetchState, unknown>> {
+    // A new partition learns its end offset from a full response, without waiting.
+    const hasNewPartition = states.some(({ isNew }) => isNew)
+    if (hasNewPartition) channel.session.reset()
+    const maxWaitMs = hasNewPartition ? 0 : this.#maxWaitMs(channel)
+    const targets = states.map(({ target }) => target)
+    const response = await this.#budget.fetch(() => channel.fetch(targets, maxWaitMs), sizeOf)
+    const errors = new Map<FetchState, unknown>()
+    const fetches: CompletedFetch[] = []
+    for (const state of states) {
+      state.isNew = false
+      const result = response.value.get(state.key)
+      try {
+        const fetch = result && this.#isLive(state) && this.#accept(state, result)
+        if (fetch) fetches.push(fetch)
+      } catch (error) {
+        errors.set(state, error)
+      }
+    }
+    this.#buffer.add(channel, fetches, response)
+    channel.idlePolls = fetches.length > 0 || hasNewPartition ? 0 : channel.idlePolls + 1
+    return errors
+  }
+
+  #maxWaitMs({ idlePolls }: FetchChannel): number {
+    const { fetchMaxWaitMs = fetchDefaults.fetchMaxWaitMs, maxIdleWaitMs } = this.#options
+    if (this.#states.values().some(({ isHeldBack }) => isHeldBack))
+      return Math.min(fetchMaxWaitMs, shortWaitMs)
+    return maxIdleWaitMs === undefined
+      ? fetchMaxWaitMs
+      : Math.min(fetchMaxWaitMs * 2 ** idlePolls, maxIdleWaitMs)
+  }
+
+  #accept(state: FetchState, result: FetchedPartition): CompletedFetch | undefined {
+    const { cursor } = state
+    const { errorCode, preferredReadReplica, records: bytes } = result
+    if (errorCode !== 0) throw brokerError(kafkaErrorByCode(errorCode), state.operation)
+    if (preferredReadReplica >= 0) this.#replicas.prefer(state.key, preferredReadReplica)
+    const endOffset =
+      this.#options.isolationLevel === 'read_committed'
+        ? result.lastStableOffset
+        : result.highWatermark
+    if (endOffset >= 0n && endOffset !== cursor.endOffset) {
+      cursor.endOffset = endOffset
+      this.progress++
+    }
+    if (bytes === null || !state.advancePast(bytes)) return undefined
+    this.#states.delete(cursor)
+    this.#states.set(cursor, state)
+    return { cursor, bytes, aborted: result.abortedTransactions ?? [] }
+  }
+
+  /** Resolves when the partition can be fetched again. Rejects if the error is to be reported. */
+  async #recover(
+    state: FetchState,
+    channel: FetchChannel,
+    error: unknown,
+    backoff: Promise<void>,
+  ): Promise<void> {
+    if (!NaruError.is(error)) throw error
+    const failingMs = state.recordFailure(this.#cluster.clock.monotonic())
+    if (channel.nodeId !== state.leader) this.#replicas.fallBackToLeader(state.key)
+    // The error of a prefetch counts only if it recurs once the records before it are consumed.
+    else if (this.#buffer.of(state.cursor).length === 0) {
+      if (isError(error.kafka, kafkaErrors.OFFSET_OUT_OF_RANGE))
+        return this.#assignment.reset(state.cursor, error)
+      if (!error.isRetriable || failingMs >= this.#cluster.retryTimeoutMs) throw error
+    }
+    await backoff
+    if (this.#isLive(state)) await state.findLeader(this.#cluster, { forceRefresh: true })
+  }
+
+  /** Keeps a partition out of requests while `step` runs. */
+  async #prepare(state: FetchState, step: () => Promise<void>): Promise<void> {
+    state.phase = 'preparing'
+    try {
+      await step()
+      state.phase = 'idle'
+    } catch (error) {
+      const isRetried = this.#options.retriesForever && NaruError.is(error) && error.isRetriable
+      if (!this.#isLive(state)) return
+      if (isRetried) this.#discard(state.cursor)
+      else this.fail(state.cursor, error)
+    }
+    this.#wake()
+  }
+
+  #wake(): void {
+    this.#seenVersion = undefined
+    this.#assignment.changed.notify()
   }
 }
 
-function sizeOf(fetched: readonly Fetched[]): number {
-  return fetched.reduce((sum, [, { length }]) => sum + length, 0)
+function sizeOf(results: ReadonlyMap<string, FetchedPartition>): number {
+  return results.values().reduce((sum, { records }) => sum + (records?.length ?? 0), 0)
 }

@@ -25,22 +25,6 @@ export const unlimitedBudget: ReadBudget = {
 /** Estimated heap size of a decoded record or header, without its content. */
 const objectBytes = 256
 
-/** Decodes one batch of `fetched` at a time, and holds its memory until the next is requested. */
-export async function* decodeWithin<T extends { readonly records: readonly StoredRecord[] }>(
-  budget: ReadBudget,
-  fetched: Buffer,
-  batches: Iterator<T, unknown>,
-): AsyncGenerator<T> {
-  while (fetched.length > 0) {
-    const next = await budget.decode(
-      () => batches.next(),
-      (step) => (step.done ? 0 : retainedBytes(step.value.records, fetched)),
-    )
-    if (next.done) return
-    yield next.value
-  }
-}
-
 /** Memory that records keep alive besides `fetched`: each is a view of a decompressed batch. */
 export function retainedBytes(records: readonly StoredRecord[], fetched: Buffer): number {
   let bytes = 0

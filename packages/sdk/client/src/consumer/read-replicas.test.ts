@@ -41,9 +41,3 @@ it('pins a partition to the leader temporarily after a follower failure', async 
   await advance(2_000)
   expect(replicas.shouldSendRack('0')).toBe(true)
 })
-
-it('requests one metadata refresh per failure', () => {
-  expect(replicas.pollRefreshNeeded()).toBe(false)
-  replicas.fallBackToLeader('0')
-  expect([replicas.pollRefreshNeeded(), replicas.pollRefreshNeeded()]).toEqual([true, false])
-})

@@ -12,7 +12,6 @@ export class ReadReplicas {
   readonly #preferred = new Map<string, { readonly nodeId: number; readonly expiresAtMs: number }>()
   /** The expiry time of each partition that is pinned to its leader. */
   readonly #pinnedToLeader = new Map<string, number>()
-  #needsRefresh = false
 
   constructor(clock: Clock, maxAgeMs = defaultMaxAgeMs) {
     this.#clock = clock
@@ -49,13 +48,5 @@ export class ReadReplicas {
   fallBackToLeader(partition: string): void {
     this.#preferred.delete(partition)
     this.#pinnedToLeader.set(partition, this.#clock.monotonic() + leaderPinMs)
-    this.#needsRefresh = true
-  }
-
-  /** Returns and clears the flag that a follower failure sets to request a metadata refresh. */
-  pollRefreshNeeded(): boolean {
-    const needsRefresh = this.#needsRefresh
-    this.#needsRefresh = false
-    return needsRefresh
   }
 }

@@ -1,4 +1,5 @@
 /** Fetches once, for callers that keep track of offsets themselves. */
+
 import { apis } from '@naru/protocol'
 import type { StoredRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
@@ -6,22 +7,20 @@ import type { Connection } from '../connection/connection.ts'
 import { checkErrorCode, NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import type { AbortedTransaction } from './aborted-transactions.ts'
-import { batchesFrom } from './consumer.ts'
-import { fetchRequest } from './fetches.ts'
+import { decodeChunks } from './decode.ts'
+import { fetchRequest } from './fetch-session.ts'
 import { type ReadBudget, retainedBytes, unlimitedBudget } from './read-budget.ts'
+import { type FetchOptions, validateFetchOptions } from './read-options.ts'
 
 export interface FetchFrom extends TopicPartition {
   readonly offset: bigint
 }
 
-export interface FetchLimits {
+export interface FetchLimits extends Pick<FetchOptions, 'isolationLevel' | 'budget'> {
   /** Maximum decompressed size. The first record is returned even if it is larger. */
   readonly maxBytes?: number
   /** Maximum time to wait for records (`fetch.max.wait.ms`). Default: 0. */
   readonly maxWaitMs?: number
-  readonly isReadCommitted?: boolean
-  /** Bounds memory across readers. Default: unlimited. */
-  readonly budget?: ReadBudget
 }
 
 export interface FetchedRecords {
@@ -41,6 +40,7 @@ export async function fetchOnce(
   limits: FetchLimits,
 ): Promise<FetchedRecords> {
   const { maxBytes = defaultMaxBytes, budget = unlimitedBudget } = limits
+  validateFetchOptions(limits)
   using fetched = await budget.fetch(
     () => fetchBatches(cluster, from, limits),
     ({ batches }) => batches.length,
@@ -59,12 +59,12 @@ function decodeUpTo(
   aborted: readonly AbortedTransaction[],
   { maxBytes, budget }: { maxBytes: number; budget: ReadBudget },
 ) {
-  const cursor = { ...from, end: undefined }
+  const cursor = { ...from }
   const records: StoredRecord[] = []
   let bytes = 0
   try {
-    for (const batch of batchesFrom(cursor, batches, aborted, budget.maxBatchBytes)) {
-      for (const record of batch) {
+    for (const chunk of decodeChunks(cursor, batches, aborted, budget.maxBatchBytes)) {
+      for (const record of chunk.records) {
         bytes += sizeOf(record)
         if (bytes > maxBytes && records.length > 0) return { records, nextOffset: record.offset }
         records.push(record)
@@ -87,7 +87,7 @@ function sizeOf({ key, value, headers }: StoredRecord): number {
 async function fetchBatches(
   cluster: Cluster,
   from: FetchFrom,
-  { maxBytes = defaultMaxBytes, maxWaitMs = 0, isReadCommitted = false }: FetchLimits,
+  { maxBytes = defaultMaxBytes, maxWaitMs = 0, isolationLevel }: FetchLimits,
 ) {
   const { topic, partition } = from
   // A long poll gets its own connection so that it does not block other requests.
@@ -98,9 +98,13 @@ async function fetchBatches(
       const [leader] = await cluster.leaders({ topic, partitions: [partition] }, options)
       const { connection } = leader as { connection: Connection }
       const view = await cluster.topic(topic)
-      const cursor = { ...from, end: undefined }
-      const limits = { rackId: '', isReadCommitted, maxWaitMs, maxPartitionFetchBytes: maxBytes }
-      const request = fetchRequest(new Map([[topic, view]]), [cursor], limits)
+      const currentLeaderEpoch = view.partitions[partition]?.leaderEpoch ?? -1
+      const target = { ...from, topicId: view.topicId, currentLeaderEpoch }
+      const request = fetchRequest([target], {
+        isolationLevel,
+        fetchMaxWaitMs: maxWaitMs,
+        maxPartitionFetchBytes: maxBytes,
+      })
       const response = await connection.request(apis.fetch, request, { maxWaitMs })
       const result = response.responses[0]?.partitions[0]
       const operation = `read ${formatPartition(from)} at offset ${from.offset}`

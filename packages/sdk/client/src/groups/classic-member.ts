@@ -21,7 +21,7 @@ export interface ClassicMemberOptions extends GroupMembershipOptions {
   readonly strategies: readonly (AssignorName | PartitionAssignor)[]
   readonly heartbeatIntervalMs: number
   readonly topicRefreshIntervalMs: number
-  readonly rack?: string
+  readonly rack?: string | null
 }
 
 const consumerProtocolVersion = 3

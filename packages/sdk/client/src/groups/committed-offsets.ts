@@ -1,9 +1,9 @@
 /** Reads and commits offsets of a group at its coordinator. */
 
-import { zeroTopicId } from '@naru/model'
+import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Connection } from '../connection/connection.ts'
-import { checkErrorCode } from '../errors.ts'
+import { checkErrorCode, NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { byTopic, type TopicPartition } from '../partition-views.ts'
 
@@ -15,7 +15,10 @@ export interface CommittedOffset extends TopicPartition {
   readonly metadata: string
 }
 
-const nonMember: ConsumerGroupMetadata = {
+export type OffsetToCommit = Pick<CommittedOffset, 'topic' | 'partition' | 'offset'> &
+  Partial<CommittedOffset>
+
+export const nonMember: ConsumerGroupMetadata = {
   groupId: '',
   memberId: '',
   generationId: -1,
@@ -33,8 +36,8 @@ export async function fetchOffsets(
   groupId: string,
   {
     partitions = null,
-    member = nonMember,
-  }: { partitions?: readonly TopicPartition[] | null; member?: ConsumerGroupMetadata } = {},
+    requireStable = true,
+  }: { partitions?: readonly TopicPartition[] | null; requireStable?: boolean } = {},
 ): Promise<CommittedOffset[]> {
   const topics =
     partitions &&
@@ -42,12 +45,11 @@ export async function fetchOffsets(
       const partitionIndexes = topicPartitions.map(({ partition }) => partition)
       return { name, topicId: zeroTopicId, partitionIndexes }
     })
-  const { memberId, generationId: memberEpoch } = member
   const request = {
     groupId,
     topics,
-    requireStable: true,
-    groups: [{ groupId, memberId: memberId || null, memberEpoch, topics }],
+    requireStable,
+    groups: [{ groupId, memberId: null, memberEpoch: -1, topics }],
   }
   const response = await connection.request(apis.offsetFetch, request, {
     maxVersion: maxVersionWithTopicNames,
@@ -74,7 +76,7 @@ export async function commitOffsets(
   {
     offsets,
     member = nonMember,
-  }: { offsets: readonly CommittedOffset[]; member?: ConsumerGroupMetadata },
+  }: { offsets: readonly OffsetToCommit[]; member?: ConsumerGroupMetadata },
 ): Promise<void> {
   const response = await connection.request(
     apis.offsetCommit,
@@ -87,7 +89,7 @@ export async function commitOffsets(
       topics: byTopic(offsets).map(([name, committed]) => ({
         name,
         topicId: zeroTopicId,
-        partitions: committed.map(({ partition, offset, leaderEpoch, metadata }) => ({
+        partitions: committed.map(({ partition, offset, leaderEpoch = -1, metadata = '' }) => ({
           partitionIndex: partition,
           committedOffset: offset,
           committedLeaderEpoch: leaderEpoch,
@@ -103,4 +105,11 @@ export async function commitOffsets(
       checkErrorCode(errorCode, operation, { address: connection.address })
     }
   }
+}
+
+/** Whether a commit failed because the coordinator has removed the member or its generation. */
+export function isFencedError(error: unknown): boolean {
+  const { ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH } = kafkaErrors
+  const fenced = [ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH]
+  return NaruError.is(error) && fenced.some((entry) => isError(error.kafka, entry))
 }

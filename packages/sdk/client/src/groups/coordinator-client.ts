@@ -1,4 +1,4 @@
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import type { Api } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
@@ -7,6 +7,9 @@ import { NaruError } from '../errors.ts'
 
 /** Transient errors that clear once the member receives its next generation or epoch. */
 const rebalanceErrors = [kafkaErrors.REBALANCE_IN_PROGRESS, kafkaErrors.STALE_MEMBER_EPOCH]
+
+/** Enough for a coordinator to learn of a new topic. A deleted one must not delay a rebalance. */
+const maxUnknownTopicRetries = 6
 
 /** A member's connection to the coordinator of its group, which may move to another broker. */
 export class CoordinatorClient {
@@ -19,6 +22,7 @@ export class CoordinatorClient {
   /** Start of the current run of failures. */
   #failingSinceMs: number | undefined
   #failures = 0
+  #lastInOrder: Promise<unknown> = Promise.resolve()
 
   constructor(cluster: Cluster, groupId: string) {
     this.#cluster = cluster
@@ -42,15 +46,30 @@ export class CoordinatorClient {
 
   /** Retries `attempt` until it succeeds or `backOff` throws. */
   async withRetries<T>(attempt: (connection: Connection) => Promise<T>): Promise<T> {
-    for (;;) {
+    for (let retries = 0; ; retries++) {
       try {
         const response = await attempt(await this.connection())
         this.resetBackoff()
         return response
       } catch (error) {
-        await this.backOff(error)
+        const kafka = NaruError.is(error) ? error.kafka : undefined
+        if (
+          isError(kafka, kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION) &&
+          retries >= maxUnknownTopicRetries
+        )
+          throw error
+        // The timeout of the open transaction bounds this wait, and may exceed `retryTimeoutMs`.
+        if (isError(kafka, kafkaErrors.UNSTABLE_OFFSET_COMMIT)) await this.#cluster.backOff(retries)
+        else await this.backOff(error)
       }
     }
+  }
+
+  /** Like `withRetries`, but one call at a time, so that an old commit never replaces a new one. */
+  inOrder<T>(attempt: (connection: Connection) => Promise<T>): Promise<T> {
+    const result = this.#lastInOrder.then(() => this.withRetries(attempt))
+    this.#lastInOrder = result.catch(() => {})
+    return result
   }
 
   resetBackoff(): void {

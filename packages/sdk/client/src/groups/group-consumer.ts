@@ -1,25 +1,26 @@
 /** A group consumer. It is a member of the group while its records are being iterated. */
-
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import type { Position } from '../offsets.ts'
 import type { TopicPartition } from '../partition-views.ts'
-import { CoordinatorClient } from './coordinator-client.ts'
-import { createMember, type GroupConsumerOptions, type RejoinHook } from './group-member.ts'
-import type { GroupBatch, GroupRecord, SubscribeOptions } from './group-record.ts'
-import { groupDefaults } from './membership.ts'
-import { OwnedPartitions } from './owned-partitions.ts'
-import { type PollOptions, pollBatches, pollRecords } from './poll.ts'
+import {
+  type GroupConsumerOptions,
+  type GroupSettings,
+  type RejoinHook,
+  resolveGroupSettings,
+} from './group-member.ts'
+import type { GroupBatch, GroupRecord, SubscribeOptions, Topics } from './group-record.ts'
+import { GroupSession } from './group-session.ts'
 import { type ProcessOptions, RecordTasks } from './record-tasks.ts'
 
-export class GroupConsumer {
+export class GroupConsumer<K = Buffer, V = Buffer> {
   readonly #cluster: Cluster
-  readonly #options: GroupConsumerOptions
+  readonly #options: GroupConsumerOptions<K, V>
   readonly #hook: RejoinHook
-  #owned: OwnedPartitions | undefined
+  #session: GroupSession<K, V> | undefined
 
-  constructor(cluster: Cluster, options: GroupConsumerOptions, hook: RejoinHook = {}) {
+  constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>, hook: RejoinHook = {}) {
     this.#hook = hook
     this.#cluster = cluster
     this.#options = options
@@ -27,7 +28,15 @@ export class GroupConsumer {
 
   /** The currently assigned partitions. */
   get assignment(): readonly TopicPartition[] {
-    return this.#owned?.partitions ?? []
+    return this.#session?.owned.partitions ?? []
+  }
+
+  /**
+   * For `sendOffsets` (KIP-447). If partitions were lost since the last delivery, it names the old
+   * generation, so that the coordinator rejects their offsets.
+   */
+  get groupMetadata(): ConsumerGroupMetadata {
+    return this.#subscribed.owned.groupMetadata
   }
 
   /**
@@ -35,23 +44,37 @@ export class GroupConsumer {
    * requested. Ending the iteration commits the processed offsets and leaves the group.
    */
   async *subscribe(
-    topics: string | readonly string[] | RegExp,
+    topics: Topics,
     options: SubscribeOptions = {},
-  ): AsyncGenerator<GroupRecord> {
-    for await (const { record, end } of this.#consume(topics, options, pollRecords)) {
-      yield record
-      end()
+  ): AsyncGenerator<GroupRecord<K, V>> {
+    const session = this.#join(topics, options)
+    try {
+      for (let offer = await session.next(); offer; offer = await session.next()) {
+        for (const next of offer.records) {
+          const delivered = session.deliverRecord(offer, next)
+          if (delivered === undefined) break
+          yield delivered.record
+          session.owned.end(delivered.delivery)
+        }
+      }
+    } finally {
+      await this.#leave(session)
     }
   }
 
   /**
    * Like `subscribe`, but yields batches, which are acknowledged independently with `processed`.
    */
-  batches(
-    topics: string | readonly string[] | RegExp,
-    options: SubscribeOptions = {},
-  ): AsyncGenerator<GroupBatch> {
-    return this.#consume(topics, options, pollBatches)
+  async *batches(topics: Topics, options: SubscribeOptions = {}): AsyncGenerator<GroupBatch<K, V>> {
+    const session = this.#join(topics, options)
+    try {
+      for (let offer = await session.next(); offer; offer = await session.next()) {
+        const batch = session.deliverBatch(offer)
+        if (batch !== undefined) yield batch
+      }
+    } finally {
+      await this.#leave(session)
+    }
   }
 
   /**
@@ -59,96 +82,104 @@ export class GroupConsumer {
    * unprocessed record. Resolves when the signal aborts; rejects if a record fails permanently.
    */
   async process(
-    topics: string | readonly string[] | RegExp,
-    handle: (record: GroupRecord) => unknown,
+    topics: Topics,
+    handle: (record: GroupRecord<K, V>) => unknown,
     options: ProcessOptions = {},
   ): Promise<void> {
     const tasks = new RecordTasks(this.#cluster, handle, options)
-    const signals = options.signal === undefined ? [] : [options.signal]
-    const signal = AbortSignal.any([...signals, tasks.failed])
-    const deliveries = this.#consume(topics, { ...options, signal }, pollRecords, () =>
-      tasks.idle(),
-    )
-    for await (const { record, end } of deliveries) await tasks.add(record, end)
+    const session = this.#join(topics, {
+      ...options,
+      signal: AbortSignal.any([tasks.failed, ...(options.signal ? [options.signal] : [])]),
+      onDeserializationError:
+        this.#options.onDeserializationError ??
+        ((error) => tasks.reject(error, error.record, error)),
+    })
+    try {
+      for (let offer = await session.next(); offer; offer = await session.next()) {
+        for (const next of offer.records) {
+          const delivered = session.deliverRecord(offer, next)
+          if (delivered === undefined) break
+          await tasks.add(delivered.record, () => session.owned.end(delivered.delivery))
+        }
+      }
+    } finally {
+      await tasks.idle()
+      await this.#leave(session)
+    }
     tasks.throwIfFailed()
   }
 
   /** Commits the processed offsets of all assigned partitions. */
   async commit(): Promise<void> {
-    await this.#subscribed.commit()
+    await this.#subscribed.owned.commit()
   }
 
   /** Seeks an assigned partition. Resolves with the new offset. */
   seek(partition: TopicPartition, position: Position): Promise<bigint> {
-    return this.#subscribed.seek(partition, position)
+    return this.#subscribed.owned.assignment.seek(partition, position)
+  }
+
+  /**
+   * Rewinds every partition to its committed offset, or else to where it was assigned. Call it
+   * after aborting a transaction.
+   */
+  seekToCommitted(): Promise<void> {
+    return this.#subscribed.owned.seekToCommitted()
+  }
+
+  /** The offset of the next record to deliver from an assigned partition. */
+  position(partition: TopicPartition): bigint {
+    return this.#subscribed.owned.assignment.require(partition).offset
+  }
+
+  /** The distance from `position` to the end offset of the last fetch; undefined before that. */
+  lag(partition: TopicPartition): bigint | undefined {
+    return this.#subscribed.owned.assignment.lag(partition)
   }
 
   /** Suspends fetching from the partitions until `resume` or until they are reassigned. */
   pause(partitions: readonly TopicPartition[]): void {
-    this.#subscribed.setPaused(partitions, true)
+    this.#subscribed.owned.assignment.setPaused(partitions, true)
   }
 
   resume(partitions: readonly TopicPartition[]): void {
-    this.#subscribed.setPaused(partitions, false)
+    this.#subscribed.owned.assignment.setPaused(partitions, false)
   }
 
   /**
    * After `onRevoking`, stops waiting for in-flight records. The next owner receives them again.
    */
   release(partitions: readonly TopicPartition[]): void {
-    this.#subscribed.release(partitions)
+    this.#subscribed.owned.release(partitions)
   }
 
-  get #subscribed(): OwnedPartitions {
-    if (this.#owned === undefined)
-      throw invalid(`the consumer of group ${this.#options.groupId} is not subscribed`)
-    return this.#owned
+  /** Rejoins a classic group, for example because the user data of an assignor has changed. */
+  requestRejoin(): void {
+    this.#subscribed.member.requestRejoin()
   }
 
-  /** Holds group membership during the iteration. Awaits `drain` before leaving. */
-  async *#consume<T>(
-    topics: string | readonly string[] | RegExp,
-    { autoOffsetReset = 'latest', signal }: SubscribeOptions,
-    poll: (cluster: Cluster, owned: OwnedPartitions, options: PollOptions) => AsyncGenerator<T>,
-    drain?: () => Promise<void>,
-  ): AsyncGenerator<T> {
-    if (this.#owned !== undefined)
-      throw invalid(`the consumer of group ${this.#options.groupId} is already subscribed`)
-    const coordinator = new CoordinatorClient(this.#cluster, this.#options.groupId)
-    const owned = this.#createOwnedPartitions(() => member.groupMetadata, {
-      coordinator,
-      autoOffsetReset,
-    })
-    const options = { ...this.#options, topics: typeof topics === 'string' ? [topics] : topics }
-    const member = createMember(this.#cluster, options, {
-      ...this.#hook,
-      coordinator,
-      handler: owned,
-    })
-    this.#owned = owned
-    const membership = member.run()
-    membership.catch((error: unknown) => owned.fail(error))
+  get #subscribed(): GroupSession<K, V> {
+    if (this.#session === undefined) throw this.#stateError('is not subscribed')
+    return this.#session
+  }
+
+  #join(topics: Topics, overrides: Partial<GroupSettings<K, V>>): GroupSession<K, V> {
+    if (this.#session !== undefined) throw this.#stateError('is already subscribed')
+    const settings = resolveGroupSettings(topics, { ...this.#options, ...overrides })
+    this.#session = new GroupSession(this.#cluster, settings, this.#hook)
+    return this.#session
+  }
+
+  /** The session stays accessible meanwhile, so that `onRevoked` can commit. */
+  async #leave(session: GroupSession<K, V>): Promise<void> {
     try {
-      yield* poll(this.#cluster, owned, { ...this.#options, signal })
+      await session.close()
     } finally {
-      await drain?.()
-      owned.finish()
-      member.stop()
-      this.#owned = undefined
-      await membership.finally(() => coordinator.close())
+      this.#session = undefined
     }
   }
 
-  #createOwnedPartitions(
-    groupMetadata: () => ConsumerGroupMetadata,
-    { coordinator, autoOffsetReset }: { coordinator: CoordinatorClient; autoOffsetReset: Position },
-  ): OwnedPartitions {
-    const enableAutoCommit = this.#options.commit !== 'manual'
-    const options = { ...groupDefaults, ...this.#options, autoOffsetReset, enableAutoCommit }
-    return new OwnedPartitions(this.#cluster, options, { coordinator, groupMetadata })
+  #stateError(state: string): NaruError {
+    return new NaruError('NARU_INVALID', `the consumer of group ${this.#options.groupId} ${state}`)
   }
-}
-
-function invalid(message: string): NaruError {
-  return new NaruError('NARU_INVALID', message)
 }

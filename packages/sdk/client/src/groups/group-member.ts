@@ -1,21 +1,24 @@
 import { randomId } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
-import type { ReadBudget } from '../consumer/read-budget.ts'
+import type { Deserializers, FetchOptions } from '../consumer/read-options.ts'
+import { NaruError } from '../errors.ts'
 import type { TopicPartition } from '../partition-views.ts'
 import type { AssignorName } from './assignors.ts'
 import { ClassicMember } from './classic-member.ts'
 import { ConsumerMember } from './consumer-member.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
+import type { SubscribeOptions, Topics } from './group-record.ts'
 import { type AssignmentHandler, groupDefaults, type Membership } from './membership.ts'
 import type { PartitionAssignor } from './partition-assignor.ts'
-import type { Subscription } from './topic-watch.ts'
 
 export interface AssignedPartition extends TopicPartition {
   /** The offset at which consumption starts. */
   readonly offset: bigint
 }
 
-export interface GroupConsumerOptions {
+export interface GroupConsumerOptions<K = Buffer, V = Buffer>
+  extends FetchOptions,
+    Deserializers<K, V> {
   readonly groupId: string
   /** `group.protocol`. `consumer` (KIP-848) requires Kafka 4.0 or later. Default: `classic`. */
   readonly protocol?: 'classic' | 'consumer'
@@ -41,12 +44,6 @@ export interface GroupConsumerOptions {
    * `max.poll.interval.ms`: how long a record may be processed before the member leaves the group.
    */
   readonly maxPollIntervalMs?: number
-  readonly isReadCommitted?: boolean
-  /** `fetch.max.bytes`. Up to two responses per broker are buffered. Default: 16 MiB. */
-  readonly fetchMaxBytes?: number
-  /** Bounds memory across readers; decoding counts only in `batches`. Default: unlimited. */
-  readonly budget?: ReadBudget
-  readonly rack?: string
   readonly onAssigned?: (partitions: readonly AssignedPartition[]) => void | Promise<void>
   /** Called when revocation waits for in-flight records, which have `timeoutMs` to complete. */
   readonly onRevoking?: (partitions: readonly TopicPartition[], timeoutMs: number) => void
@@ -65,24 +62,38 @@ export interface RejoinHook {
   readonly willRejoin?: () => Promise<boolean>
 }
 
+/** The options of a consumer and of one subscription, with the defaults applied. */
+export type GroupSettings<K, V> = GroupConsumerOptions<K, V> &
+  SubscribeOptions &
+  Required<Pick<GroupConsumerOptions, keyof typeof groupDefaults>> & {
+    readonly topics: Exclude<Topics, string>
+  }
+
+/** Throws NARU_INVALID for an assignor that the protocol cannot use. */
+export function resolveGroupSettings<K, V>(
+  topics: Topics,
+  options: GroupConsumerOptions<K, V> & SubscribeOptions,
+): GroupSettings<K, V> {
+  const { protocol = 'classic' } = options
+  const foreign = protocol === 'classic' ? 'serverAssignor' : 'strategies'
+  if (options[foreign] !== undefined)
+    throw new NaruError('NARU_INVALID', `${foreign} cannot be used with protocol ${protocol}`)
+  return { ...groupDefaults, ...options, topics: typeof topics === 'string' ? [topics] : topics }
+}
+
 /** Creates a member, which joins the group on `run`. */
 export function createMember(
   cluster: Cluster,
-  options: GroupConsumerOptions & { readonly topics: Subscription },
+  settings: GroupSettings<unknown, unknown>,
   deps: RejoinHook & {
     readonly coordinator: CoordinatorClient
     readonly handler: AssignmentHandler
   },
 ): Membership {
-  const { groupId, instanceId = null, rack = null, topics } = options
-  const rebalanceTimeoutMs = options.maxPollIntervalMs ?? groupDefaults.maxPollIntervalMs
-  const { topicRefreshIntervalMs = groupDefaults.topicRefreshIntervalMs } = options
-  const common = { topicRefreshIntervalMs, groupId, topics, instanceId, rebalanceTimeoutMs }
-  if (options.protocol === 'consumer') {
-    const { memberId = randomId(cluster.random), serverAssignor: assignor = null } = options
-    const { willRejoin = async () => false } = deps
-    const consumerOptions = { memberId, assignor, rack, willRejoin }
-    return new ConsumerMember(cluster, { ...common, ...consumerOptions }, deps)
-  }
-  return new ClassicMember(cluster, { ...groupDefaults, ...options, ...common }, deps)
+  const { instanceId = null, rack = null, maxPollIntervalMs: rebalanceTimeoutMs } = settings
+  const options = { ...settings, instanceId, rack, rebalanceTimeoutMs }
+  if (settings.protocol !== 'consumer') return new ClassicMember(cluster, options, deps)
+  const { memberId = randomId(cluster.random), serverAssignor: assignor = null } = settings
+  const { willRejoin = async () => false } = deps
+  return new ConsumerMember(cluster, { ...options, memberId, assignor, willRejoin }, deps)
 }

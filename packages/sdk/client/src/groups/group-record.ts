@@ -1,22 +1,20 @@
-import type { ConsumedBatch, ConsumedRecord } from '../consumer/consumer.ts'
-import type { Position } from '../offsets.ts'
+import type { ConsumedBatch, ConsumedRecord } from '../consumer/consumed.ts'
+import type { ResetOptions } from '../consumer/read-options.ts'
 
-export interface SubscribeOptions {
-  /**
-   * `auto.offset.reset`: used if the committed offset is missing or out of range. Default:
-   * `latest`.
-   */
-  readonly autoOffsetReset?: Position
+/** Topic names, or a pattern that is tested against the names of all non-internal topics. */
+export type Topics = string | readonly string[] | RegExp
+
+export interface SubscribeOptions extends ResetOptions {
   /** Ends the iteration when aborted. */
   readonly signal?: AbortSignal
 }
 
-export interface GroupRecord extends ConsumedRecord {
+export interface GroupRecord<K = Buffer, V = Buffer> extends ConsumedRecord<K, V> {
   /** Commits the offset after this record. */
   readonly commit: () => Promise<void>
 }
 
-export interface GroupBatch extends ConsumedBatch {
+export interface GroupBatch<K = Buffer, V = Buffer> extends ConsumedBatch<K, V> {
   /** Marks the records before `offset` as processed. Default: the whole batch. */
   readonly processed: (offset?: bigint) => void
 }

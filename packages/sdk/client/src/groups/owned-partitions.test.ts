@@ -6,8 +6,9 @@ import { type Api, apis, type RequestOf } from '@naru/protocol'
 import { beforeEach, expect, it } from 'vitest'
 import type { Cluster } from '../cluster.ts'
 import { brokerError } from '../errors.ts'
-import type { CoordinatorClient } from './coordinator-client.ts'
-import { type InFlightRecords, OwnedPartitions } from './owned-partitions.ts'
+import { CoordinatorClient } from './coordinator-client.ts'
+import { resolveGroupSettings } from './group-member.ts'
+import { type Delivery, OwnedPartitions } from './owned-partitions.ts'
 
 const target = { topic: 't', partition: 0 }
 const maxPollIntervalMs = 1_000
@@ -16,6 +17,7 @@ let clock: SimulatedClock
 let committed: bigint[]
 /** Error codes for the next commits. */
 let errorCodes: number[]
+let generationId: number
 let callbacks: string[]
 let owned: OwnedPartitions
 
@@ -24,6 +26,7 @@ beforeEach(async () => {
   committed = []
   errorCodes = []
   callbacks = []
+  generationId = 1
   const connection = {
     request: async (api: Api<unknown, unknown>, request: RequestOf<typeof apis.offsetCommit>) => {
       if (api.name === apis.offsetFetch.name)
@@ -34,18 +37,16 @@ beforeEach(async () => {
       return { topics: [{ name: 't', partitions: [{ partitionIndex: 0, errorCode }] }] }
     },
   }
-  const coordinator = {
-    withRetries: (attempt: (connection: unknown) => unknown) => attempt(connection),
-  }
-  const options = {
-    groupId: 'g',
-    autoOffsetReset: 'earliest',
-    enableAutoCommit: true,
-    maxPollIntervalMs,
-  } as const
+  const cluster = {
+    clock,
+    dedicatedConnections() {},
+    coordinatorOf: async () => 1,
+    broker: async () => connection,
+  } as unknown as Cluster
+  const options = resolveGroupSettings('t', { groupId: 'g', maxPollIntervalMs })
   const recordCallback = (name: string) => () => void callbacks.push(`${name} ${committed}`)
   owned = new OwnedPartitions(
-    { clock } as unknown as Cluster,
+    cluster,
     {
       ...options,
       autoCommitIntervalMs: 100,
@@ -53,11 +54,11 @@ beforeEach(async () => {
       onLost: recordCallback('lost'),
     },
     {
-      coordinator: coordinator as unknown as CoordinatorClient,
+      coordinator: new CoordinatorClient(cluster, 'g'),
       groupMetadata: () => ({
         groupId: 'g',
         memberId: 'm',
-        generationId: 1,
+        generationId,
         groupInstanceId: null,
       }),
     },
@@ -70,54 +71,52 @@ function offsetFetchResponse() {
   return { errorCode: 0, topics: [{ name: 't', partitions }] }
 }
 
-async function beginRecord(offset: bigint): Promise<InFlightRecords> {
-  const [cursor] = await owned.fetchable()
-  return owned.begin(cursor!, offset) as InFlightRecords
+const currentCursor = () => owned.assignment.require(target)
+
+function beginRecord(offset: bigint): Delivery {
+  const delivery = owned.begin(currentCursor()) as Delivery
+  delivery.cursor.offset = offset + 1n
+  return delivery
 }
 
 const advance = (ms: number) => clock.drive(clock.sleep(ms))
 
 it('starts at the committed offset and commits each processed offset once', async () => {
-  expect((await owned.fetchable())[0]?.offset).toBe(5n)
-  owned.end(await beginRecord(5n))
+  expect(currentCursor().offset).toBe(5n)
+  owned.end(beginRecord(5n))
   await advance(350)
   expect(committed).toEqual([6n])
 })
 
 it('commits up to the first record that is still being processed', async () => {
-  const [first, second, third] = [
-    await beginRecord(5n),
-    await beginRecord(6n),
-    await beginRecord(7n),
-  ]
-  owned.end(second as InFlightRecords)
+  const [first, second, third] = [beginRecord(5n), beginRecord(6n), beginRecord(7n)]
+  owned.end(second as Delivery)
   await advance(150)
   expect(committed).toEqual([])
-  owned.end(first as InFlightRecords)
+  owned.end(first as Delivery)
   await advance(100)
   expect(committed).toEqual([7n])
-  owned.end(third as InFlightRecords)
+  owned.end(third as Delivery)
   await advance(100)
   expect(committed).toEqual([7n, 8n])
 })
 
 it('never commits a lower offset except after a seek', async () => {
-  const [cursor] = await owned.fetchable()
-  await owned.commitUpTo(cursor!, 9n)
-  owned.end(await beginRecord(5n))
+  await owned.commitUpTo(currentCursor(), 9n)
+  owned.end(beginRecord(5n))
   await owned.commit()
   expect(committed).toEqual([9n])
-  await owned.seek(target, 2n)
+  await owned.assignment.seek(target, 2n)
   await owned.commit()
   expect(committed).toEqual([9n, 2n])
 })
 
 it('revocation waits for the in-flight record, calls onRevoked, then commits', async () => {
-  const record = await beginRecord(5n)
+  const record = beginRecord(5n)
   const revocation = owned.revoke([target])
   await advance(50)
   expect(callbacks).toEqual([])
-  expect(owned.begin(record.cursor, 6n)).toBeUndefined()
+  expect(owned.begin(record.cursor)).toBeUndefined()
   owned.end(record)
   await revocation
   expect(callbacks).toEqual(['revoked '])
@@ -125,7 +124,7 @@ it('revocation waits for the in-flight record, calls onRevoked, then commits', a
 })
 
 it('loses a partition without committing when processing times out', async () => {
-  const record = await beginRecord(5n)
+  const record = beginRecord(5n)
   await advance(900)
   await clock.drive(owned.revoke([target]))
   expect(clock.monotonic()).toBeGreaterThanOrEqual(maxPollIntervalMs)
@@ -136,12 +135,10 @@ it('loses a partition without committing when processing times out', async () =>
 })
 
 it('abandons an in-flight batch after a seek or partition loss', async () => {
-  const [cursor] = await owned.fetchable()
-  const batch = owned.begin(cursor!, 5n, 9n) as InFlightRecords
-  expect(await owned.seek(target, 2n)).toBe(2n)
-  await batch.ended.promise
-  const [newCursor] = await owned.fetchable()
-  owned.begin(newCursor!, 2n, 5n)
+  owned.begin(currentCursor(), { isBatch: true })
+  expect(await owned.assignment.seek(target, 2n)).toBe(2n)
+  await owned.idle()
+  owned.begin(currentCursor(), { isBatch: true })
   await advance(maxPollIntervalMs)
   expect(owned.isStalled).toBe(true)
   await owned.lose()
@@ -150,17 +147,28 @@ it('abandons an in-flight batch after a seek or partition loss', async () => {
 })
 
 it('ignores ILLEGAL_GENERATION from an auto-commit', async () => {
-  owned.end(await beginRecord(5n))
+  owned.end(beginRecord(5n))
   errorCodes = [kafkaErrors.ILLEGAL_GENERATION.code]
   await advance(150)
   expect(committed).toEqual([])
-  await expect(owned.fetchable()).resolves.toHaveLength(1)
+  expect([owned.failed.aborted, owned.partitions]).toEqual([false, [target]])
 })
 
 it('fails when a commit is not authorized', async () => {
-  owned.end(await beginRecord(5n))
+  owned.end(beginRecord(5n))
   errorCodes = [kafkaErrors.GROUP_AUTHORIZATION_FAILED.code]
   await advance(150)
   const expected = brokerError(kafkaErrors.GROUP_AUTHORIZATION_FAILED, 'commit', {})
-  await expect(owned.fetchable()).rejects.toMatchObject({ kafka: expected.kafka })
+  expect(owned.failed.reason).toMatchObject({ kafka: expected.kafka })
+})
+
+it('reports the old generation from a loss until the next delivery', async () => {
+  generationId = 2
+  expect(owned.groupMetadata.generationId).toBe(2)
+  await owned.lose()
+  generationId = 4
+  await owned.add([target])
+  expect(owned.groupMetadata.generationId).toBe(2)
+  beginRecord(5n)
+  expect(owned.groupMetadata.generationId).toBe(4)
 })

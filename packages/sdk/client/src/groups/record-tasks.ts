@@ -1,7 +1,9 @@
 /** Processes records concurrently, preserving order per partition or key. */
+import type { StoredRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
-import { formatPartition } from '../partition-views.ts'
-import { Producer, type ProducerRecord } from '../producer/index.ts'
+import { rawOf } from '../consumer/reader.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
+import { Producer } from '../producer/index.ts'
 import type { GroupRecord, SubscribeOptions } from './group-record.ts'
 
 export interface ProcessOptions extends SubscribeOptions {
@@ -11,15 +13,15 @@ export interface ProcessOptions extends SubscribeOptions {
   readonly orderBy?: 'partition' | 'key'
   /** Maximum attempts per record, with exponential backoff. Default: 1. */
   readonly attempts?: number
-  /** Receives records that exhaust their attempts. If unset, such a record stops processing. */
+  /** Receives records that exhaust their attempts or cannot be deserialized. Default: stop. */
   readonly deadLetterTopic?: string
 }
 
 const defaults = { concurrency: 16, orderBy: 'partition', attempts: 1 } as const
 
-export class RecordTasks {
+export class RecordTasks<K, V> {
   readonly #cluster: Cluster
-  readonly #handle: (record: GroupRecord) => unknown
+  readonly #handle: (record: GroupRecord<K, V>) => unknown
   readonly #options: ProcessOptions & typeof defaults
   readonly #producer: Producer
   readonly #running = new Set<Promise<void>>()
@@ -27,7 +29,11 @@ export class RecordTasks {
   readonly #last = new Map<string, Promise<void>>()
   readonly #failing = new AbortController()
 
-  constructor(cluster: Cluster, handle: (record: GroupRecord) => unknown, options: ProcessOptions) {
+  constructor(
+    cluster: Cluster,
+    handle: (record: GroupRecord<K, V>) => unknown,
+    options: ProcessOptions,
+  ) {
     this.#cluster = cluster
     this.#handle = handle
     this.#options = { ...defaults, ...options } as ProcessOptions & typeof defaults
@@ -44,7 +50,7 @@ export class RecordTasks {
   }
 
   /** Schedules a record and resolves when there is capacity for another. Calls `end` on success. */
-  async add(record: GroupRecord, end: () => void): Promise<void> {
+  async add(record: GroupRecord<K, V>, end: () => void): Promise<void> {
     const orderingKey = this.#orderingKeyOf(record)
     const task = (this.#last.get(orderingKey) ?? Promise.resolve()).then(async () => {
       // After a failure, the remaining records stay uncommitted and are redelivered.
@@ -57,56 +63,47 @@ export class RecordTasks {
     while (this.#running.size >= this.#options.concurrency) await Promise.race(this.#running)
   }
 
+  /** Sends a record to the dead-letter topic. Rethrows `error` if there is none. */
+  async reject(source: TopicPartition, record: StoredRecord, error: unknown): Promise<void> {
+    const { deadLetterTopic: topic } = this.#options
+    if (topic === undefined) throw error
+    const headers = [
+      ...record.headers,
+      { key: 'naru-origin', value: Buffer.from(`${formatPartition(source)}@${record.offset}`) },
+      { key: 'naru-error', value: Buffer.from(String(error)) },
+    ]
+    await this.#producer.send({ topic, key: record.key, value: record.value, headers })
+  }
+
   async idle(): Promise<void> {
     await Promise.all(this.#running)
   }
 
-  #orderingKeyOf(record: GroupRecord): string {
+  #orderingKeyOf(record: GroupRecord<K, V>): string {
     const partition = formatPartition(record)
     if (this.#options.orderBy === 'partition') return partition
     // Records without a key have no ordering constraint.
-    return `${partition} ${record.key === null ? `@${record.offset}` : record.key.toString('latin1')}`
+    return `${partition} ${rawOf(record).key?.toString('latin1') ?? `@${record.offset}`}`
   }
 
-  async #tryProcess(record: GroupRecord): Promise<boolean> {
-    const { attempts, deadLetterTopic } = this.#options
+  async #tryProcess(record: GroupRecord<K, V>): Promise<boolean> {
+    try {
+      await this.#handleWithRetries(record)
+      return true
+    } catch (error) {
+      this.#failing.abort(error)
+      return false
+    }
+  }
+
+  async #handleWithRetries(record: GroupRecord<K, V>): Promise<unknown> {
     for (let attempt = 1; ; attempt++) {
       try {
-        await this.#handle(record)
-        return true
+        return await this.#handle(record)
       } catch (error) {
-        if (attempt < attempts) await this.#cluster.backOff(attempt)
-        else if (deadLetterTopic !== undefined)
-          return this.#sendToDeadLetterTopic(record, error, deadLetterTopic)
-        else return this.#fail(error)
+        if (attempt >= this.#options.attempts) return this.reject(record, rawOf(record), error)
+        await this.#cluster.backOff(attempt)
       }
     }
-  }
-
-  async #sendToDeadLetterTopic(
-    record: GroupRecord,
-    error: unknown,
-    topic: string,
-  ): Promise<boolean> {
-    const { key, value, headers, offset } = record
-    const errorHeaders = [
-      { key: 'naru-origin', value: Buffer.from(`${formatPartition(record)}@${offset}`) },
-      { key: 'naru-error', value: Buffer.from(String(error)) },
-    ]
-    const failedRecord: ProducerRecord = {
-      topic,
-      key,
-      value,
-      headers: [...headers, ...errorHeaders],
-    }
-    return this.#producer.send(failedRecord).then(
-      () => true,
-      (failure: unknown) => this.#fail(failure),
-    )
-  }
-
-  #fail(error: unknown): false {
-    this.#failing.abort(error)
-    return false
   }
 }

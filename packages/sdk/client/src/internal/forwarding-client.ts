@@ -22,7 +22,10 @@ export class ForwardingClient extends Client {
     this.#cluster = cluster
   }
 
-  override consumer({ willRejoin, ...options }: GroupConsumerOptions & RejoinHook): GroupConsumer {
+  override consumer<K = Buffer, V = Buffer>({
+    willRejoin,
+    ...options
+  }: GroupConsumerOptions<K, V> & RejoinHook): GroupConsumer<K, V> {
     return new GroupConsumer(this.#cluster, options, willRejoin && { willRejoin })
   }
 }

@@ -31,15 +31,15 @@ export function consume(
     if (start === undefined)
       return invalidField('start', 'The first message of the stream must be start')
     const autoOffsetReset = parsePosition(start.autoOffsetReset, 'start.auto_offset_reset')
-    const isReadCommitted = parseIsolation(start.isolationLevel, 'start.isolation_level')
+    const isolationLevel = parseIsolation(start.isolationLevel, 'start.isolation_level')
     const invalid = validateStart(start)
     if (invalid !== undefined) return invalid
     if (isError(autoOffsetReset)) return autoOffsetReset
-    if (isError(isReadCommitted)) return isReadCommitted
+    if (isError(isolationLevel)) return isolationLevel
     const creditBytes = Number(start.creditBytes) || defaultCreditBytes
     const options = {
       ...optionsFrom(start),
-      isReadCommitted,
+      isolationLevel,
       fetchMaxBytes,
       budget: stream.budget,
     }

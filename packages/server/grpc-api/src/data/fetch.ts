@@ -36,13 +36,13 @@ export async function fetch(
       `max_wait must be between 0 and ${maxWaitMs} ms, got ${waitMs} ms`,
     )
   }
-  const isReadCommitted = parseIsolation(request.isolationLevel)
-  if (isError(isReadCommitted)) return isReadCommitted
+  const isolationLevel = parseIsolation(request.isolationLevel)
+  if (isError(isolationLevel)) return isolationLevel
   return client.fetch(
     { topic, partition, offset },
     {
       maxWaitMs: waitMs,
-      isReadCommitted,
+      isolationLevel,
       budget,
       ...(maxBytes > 0 && { maxBytes }),
     },

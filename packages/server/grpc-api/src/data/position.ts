@@ -1,6 +1,6 @@
 /** Parses `naru.v1.Position` (start offset) and `naru.v1.IsolationLevel` (isolation level). */
 
-import type { Position } from '@naru/client'
+import type { IsolationLevel as ClientIsolationLevel, Position } from '@naru/client'
 import type { Result } from '@naru/model'
 import type { IsolationLevel, Position as PositionMessage } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
@@ -23,13 +23,15 @@ export function parsePosition(
   return value === 0n ? 'latest' : -value
 }
 
-const isReadCommittedByName: Readonly<Record<string, boolean>> = {
-  ISOLATION_LEVEL_UNSPECIFIED: false,
-  ISOLATION_LEVEL_READ_UNCOMMITTED: false,
-  ISOLATION_LEVEL_READ_COMMITTED: true,
-} satisfies Record<IsolationLevel, boolean>
+const isolationLevels: Readonly<Record<string, ClientIsolationLevel>> = {
+  ISOLATION_LEVEL_UNSPECIFIED: 'read_uncommitted',
+  ISOLATION_LEVEL_READ_UNCOMMITTED: 'read_uncommitted',
+  ISOLATION_LEVEL_READ_COMMITTED: 'read_committed',
+} satisfies Record<IsolationLevel, ClientIsolationLevel>
 
-/** Returns true for read_committed. */
-export function parseIsolation(name: string, field = 'isolation_level'): Result<boolean> {
-  return isReadCommittedByName[name] ?? invalidField(field, `Unknown IsolationLevel ${name}`)
+export function parseIsolation(
+  name: string,
+  field = 'isolation_level',
+): Result<ClientIsolationLevel> {
+  return isolationLevels[name] ?? invalidField(field, `Unknown IsolationLevel ${name}`)
 }

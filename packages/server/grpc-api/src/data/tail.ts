@@ -20,7 +20,7 @@ export async function* tail(
     budget,
   }: { readonly signal: AbortSignal; readonly fetchMaxBytes: number; readonly budget: ReadBudget },
 ): AsyncGenerator<Result<TailResponse>> {
-  const { topic, untilEnd, isolationLevel, nextOffsets } = request
+  const { topic, untilEnd, nextOffsets } = request
   const from = parsePosition(request.position, 'position')
   let remaining = BigInt(request.limit)
   const topicImage = lookupTopic(image, topic, 'topic')
@@ -30,15 +30,15 @@ export async function* tail(
   if (rejection !== undefined) return yield rejection
   if (remaining < 0n) return yield invalidField('limit', `limit must be >= 0, got ${remaining}`)
   if (isError(from)) return yield from
-  const isReadCommitted = parseIsolation(isolationLevel)
-  if (isError(isReadCommitted)) return yield isReadCommitted
+  const isolationLevel = parseIsolation(request.isolationLevel)
+  if (isError(isolationLevel)) return yield isolationLevel
   const negative = Object.values(nextOffsets).find((offset) => offset.startsWith('-'))
   if (negative !== undefined) {
     return yield invalidField('next_offsets', `next_offsets must be >= 0, got ${negative}`)
   }
   if (remaining === 0n) remaining = BigInt(Number.MAX_SAFE_INTEGER)
   const partitions = request.partitions.length > 0 ? request.partitions : undefined
-  const startOffsets = await client.offsets(topic, from, partitions)
+  const startOffsets = await client.offsets(topic, from, partitions, isolationLevel)
   for (const partition of startOffsets.keys()) {
     const next = nextOffsets[partition]
     if (next !== undefined) startOffsets.set(partition, BigInt(next))
@@ -50,7 +50,7 @@ export async function* tail(
     untilEnd,
     signal,
     fetchMaxBytes,
-    isReadCommitted,
+    isolationLevel,
     budget,
   })
   for await (const { partition, records } of batches) {

@@ -1,9 +1,9 @@
 import { crc32c } from '@naru/base'
 import { encodeBatch } from '@naru/records'
 import { expect, it } from 'vitest'
-import { batchesFrom } from './consumer.ts'
+import { decodeChunks } from './decode.ts'
 
-const start = { topic: 't', partition: 0, offset: 0n, end: undefined }
+const start = { topic: 't', partition: 0, offset: 0n }
 
 function data(baseOffset: bigint, producerId: bigint): Buffer {
   const record = { key: null, value: Buffer.from('v'), headers: [], timestamp: 0n }
@@ -34,7 +34,9 @@ it('skips aborted transactions and markers, and advances past them', () => {
     { producerId: 1n, firstOffset: 0n },
   ]
   const cursor = { ...start }
-  const records = [...batchesFrom(cursor, Buffer.concat(log), aborted)].flat()
+  const records = [...decodeChunks(cursor, Buffer.concat(log), aborted)].flatMap(
+    (chunk) => chunk.records,
+  )
   expect(records.map(({ offset }) => offset)).toEqual([1n, 3n])
   expect(cursor.offset).toBe(8n)
 })
@@ -42,7 +44,7 @@ it('skips aborted transactions and markers, and advances past them', () => {
 it('delivers the batches before a corrupt one, then fails', () => {
   const bytes = Buffer.concat([data(0n, 1n), data(1n, 1n)])
   bytes.write('w', bytes.lastIndexOf('v'))
-  const batches = batchesFrom({ ...start }, bytes, [])
-  expect(batches.next().value).toHaveLength(1)
+  const batches = decodeChunks({ ...start }, bytes, [])
+  expect(batches.next().value?.records).toHaveLength(1)
   expect(() => batches.next()).toThrow(/at offset 1: .*CORRUPT_MESSAGE/)
 })

@@ -1,0 +1,70 @@
+/** What consumers deliver, and the errors that name a position in a partition. */
+import { kafkaErrors } from '@naru/model'
+import type { StoredRecord } from '@naru/records'
+import { NaruError } from '../errors.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
+
+export interface BatchRecord<K = Buffer, V = Buffer> extends Omit<StoredRecord, 'key' | 'value'> {
+  readonly key: K | null
+  readonly value: V | null
+  /** The record before deserialization. Undefined if the consumer has no deserializer. */
+  readonly raw?: StoredRecord | undefined
+}
+
+export interface ConsumedRecord<K = Buffer, V = Buffer> extends BatchRecord<K, V>, TopicPartition {}
+
+/** At least one record of one partition, in offset order. */
+export interface ConsumedBatch<K = Buffer, V = Buffer> extends TopicPartition {
+  readonly records: readonly BatchRecord<K, V>[]
+  /** The offset to commit once the records are processed. */
+  readonly nextOffset: bigint
+  /** The leader epoch to commit with `nextOffset`. */
+  readonly leaderEpoch: number
+}
+
+/** The consumer's position stays at the record. Seek to `offset + 1n` to skip it. */
+export class DeserializationError extends NaruError implements TopicPartition {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: bigint
+  readonly isKey: boolean
+  readonly record: StoredRecord
+
+  constructor(source: TopicPartition, record: StoredRecord, isKey: boolean, cause: unknown) {
+    const subject = `the ${isKey ? 'key' : 'value'} of ${formatPartition(source)}`
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    super('NARU_INVALID', `Cannot deserialize ${subject} at offset ${record.offset}: ${reason}`, {
+      cause,
+    })
+    this.topic = source.topic
+    this.partition = source.partition
+    this.offset = record.offset
+    this.isKey = isKey
+    this.record = record
+  }
+}
+
+/** An unclean leader election removed records that were already consumed (KIP-320). */
+export class LogTruncationError extends NaruError implements TopicPartition {
+  readonly topic: string
+  readonly partition: number
+  /** The consumer's position. */
+  readonly offset: bigint
+  /** The first offset at which the log is known to differ from what was consumed. */
+  readonly divergentOffset: bigint
+
+  constructor(position: TopicPartition & { readonly offset: bigint }, divergentOffset: bigint) {
+    const operation = `read ${formatPartition(position)} at offset ${position.offset}`
+    super(
+      'NARU_BROKER',
+      `Cannot ${operation}: the log was truncated to offset ${divergentOffset}`,
+      {
+        kafka: kafkaErrors.OFFSET_OUT_OF_RANGE,
+      },
+    )
+    this.topic = position.topic
+    this.partition = position.partition
+    this.offset = position.offset
+    this.divergentOffset = divergentOffset
+  }
+}

@@ -1,0 +1,134 @@
+/** Turns the fetched bytes of a partition into records, lazily. */
+import { kafkaErrors } from '@naru/model'
+import {
+  type BatchHeader,
+  batchesOf,
+  DecompressionLimitError,
+  isCrcValid,
+  readBatchHeader,
+  recordChunksOf,
+  type StoredRecord,
+} from '@naru/records'
+import { brokerError } from '../errors.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
+import { type AbortedTransaction, AbortedTransactions } from './aborted-transactions.ts'
+import { type BatchRecord, DeserializationError } from './consumed.ts'
+import type { Deserializers } from './read-options.ts'
+
+/** A batch with more records is delivered in parts, which bounds the time to decode each. */
+const maxDecodedRecords = 16_384
+
+/** At least one record of one record batch. */
+export interface Chunk<K = Buffer, V = Buffer> {
+  readonly records: readonly BatchRecord<K, V>[]
+  readonly leaderEpoch: number
+}
+
+interface DecodePosition extends TopicPartition {
+  offset: bigint
+  leaderEpoch?: number
+  readonly stopOffset?: bigint | undefined
+}
+
+/**
+ * Decodes records from the position on, and moves it past each batch when the next is requested.
+ * Throws CORRUPT_MESSAGE at a batch with an invalid CRC, leaving the position before it.
+ */
+export function* decodeChunks(
+  position: DecodePosition,
+  bytes: Buffer,
+  aborted: readonly AbortedTransaction[],
+  maxBatchBytes?: number,
+): Generator<Chunk, undefined> {
+  const transactions = new AbortedTransactions(aborted)
+  for (const batch of batchesOf(bytes)) {
+    if (position.stopOffset !== undefined && position.offset >= position.stopOffset) return
+    if (!isCrcValid(batch, 0, batch.length)) {
+      throw brokerError(kafkaErrors.CORRUPT_MESSAGE, readOperation(position), {
+        message: 'invalid record batch CRC',
+      })
+    }
+    const header = readBatchHeader(batch)
+    if (transactions.accept(header)) yield* chunksOf(position, batch, header, maxBatchBytes)
+    position.offset = header.lastOffset + 1n
+    position.leaderEpoch = header.leaderEpoch
+  }
+}
+
+/** Describes a read in an error message. */
+export function readOperation(position: Readonly<DecodePosition>): string {
+  return `read ${formatPartition(position)} at offset ${position.offset}`
+}
+
+function* chunksOf(
+  position: DecodePosition,
+  batch: Buffer,
+  header: BatchHeader,
+  maxBytes: number | undefined,
+): Generator<Chunk> {
+  const { offset: fromOffset, stopOffset } = position
+  const isCut = stopOffset !== undefined && header.lastOffset >= stopOffset
+  try {
+    for (const all of recordChunksOf(batch, header, {
+      fromOffset,
+      maxRecords: maxDecodedRecords,
+      maxBytes,
+    })) {
+      const records = isCut ? all.filter(({ offset }) => offset < stopOffset) : all
+      if (records.length > 0) yield { records, leaderEpoch: header.leaderEpoch }
+    }
+  } catch (error) {
+    if (!(error instanceof DecompressionLimitError)) throw error
+    const message = `${error.message}; the next batch starts at offset ${header.lastOffset + 1n}`
+    throw brokerError(kafkaErrors.MESSAGE_TOO_LARGE, readOperation(position), { message })
+  }
+}
+
+/**
+ * Applies the deserializers. Yields a promise, which never rejects, when the caller must wait
+ * before it continues, so that synchronous deserializers cost no promise.
+ */
+export function* deserializeChunks<K, V>(
+  source: TopicPartition,
+  chunks: Iterable<Chunk>,
+  { keyDeserializer, valueDeserializer, onDeserializationError }: Deserializers<K, V>,
+): Generator<Chunk<K, V> | Promise<void>, undefined> {
+  if (!keyDeserializer && !valueDeserializer) return yield* chunks as Iterable<Chunk<K, V>>
+  const { topic } = source
+  const deserialize = ({ key, value, headers }: StoredRecord, isKey: boolean): unknown => {
+    const data = isKey ? key : value
+    const deserializer = isKey ? keyDeserializer : valueDeserializer
+    return data && deserializer ? deserializer.deserialize(data, { topic, isKey, headers }) : data
+  }
+  for (const { records: stored, leaderEpoch } of chunks) {
+    const records: BatchRecord<K, V>[] = []
+    for (const raw of stored) {
+      let isKey = true
+      try {
+        let key = deserialize(raw, isKey)
+        if (key instanceof Promise) key = yield* awaited(key)
+        isKey = false
+        let value = deserialize(raw, isKey)
+        if (value instanceof Promise) value = yield* awaited(value)
+        const { offset, timestamp, headers } = raw
+        records.push({ offset, timestamp, key: key as K, value: value as V, headers, raw })
+      } catch (cause) {
+        if (records.length > 0) yield { records: records.splice(0), leaderEpoch }
+        const error = new DeserializationError(source, raw, isKey, cause)
+        if (onDeserializationError === undefined) throw error
+        yield* awaited(Promise.resolve(onDeserializationError(error)))
+      }
+    }
+    if (records.length > 0) yield { records, leaderEpoch }
+  }
+}
+
+/** `await` for a synchronous generator. */
+function* awaited<T>(promise: Promise<T>): Generator<Promise<void>, T> {
+  let result!: PromiseSettledResult<T>
+  yield Promise.allSettled([promise]).then(([settled]) => {
+    result = settled
+  })
+  if (result.status === 'rejected') throw result.reason
+  return result.value
+}

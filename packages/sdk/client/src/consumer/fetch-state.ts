@@ -1,0 +1,94 @@
+import { kafkaErrors, zeroTopicId } from '@naru/model'
+import { batchesOf, readBatchHeader } from '@naru/records'
+import type { Cluster } from '../cluster.ts'
+import { brokerError } from '../errors.ts'
+import { formatPartition } from '../partition-views.ts'
+import { requirePartition } from '../topic-view.ts'
+import { type Cursor, isReadable, type PartitionPosition, positionOf } from './assignment.ts'
+import { readOperation } from './decode.ts'
+import type { FetchTarget } from './fetch-session.ts'
+
+/** Where and from which broker to fetch next for a cursor. */
+export class FetchState {
+  readonly cursor: Cursor
+  readonly key: string
+  /** Ahead of the cursor by the buffered records. */
+  target: FetchTarget & PartitionPosition
+  phase: 'preparing' | 'idle' | 'in-flight' = 'preparing'
+  leader = -1
+  /** Whether the partition was not fetched since its assignment. */
+  isNew: boolean
+  retries = 0
+  #failingSinceMs: number | undefined
+  /** The leader epoch in which the position is known to be part of the log. */
+  #validatedEpoch = -1
+
+  constructor(cursor: Cursor) {
+    this.cursor = cursor
+    this.key = formatPartition(cursor)
+    this.target = { ...positionOf(cursor), topicId: zeroTopicId, currentLeaderEpoch: -1 }
+    this.isNew = cursor.endOffset === undefined
+  }
+
+  get operation(): string {
+    return readOperation(this.target)
+  }
+
+  get isReady(): boolean {
+    const { stopOffset } = this.cursor
+    const isComplete = stopOffset !== undefined && this.target.offset >= stopOffset
+    return this.phase === 'idle' && isReadable(this.cursor) && !isComplete
+  }
+
+  /** Whether the partition may have records to fetch as soon as it is prepared or resumed. */
+  get isHeldBack(): boolean {
+    const { isPaused, endOffset = 0n } = this.cursor
+    return this.phase === 'preparing' || (isPaused && this.target.offset < endOffset)
+  }
+
+  get needsValidation(): boolean {
+    const { leaderEpoch, currentLeaderEpoch } = this.target
+    return leaderEpoch >= 0 && currentLeaderEpoch > Math.max(leaderEpoch, this.#validatedEpoch)
+  }
+
+  markValidated(): void {
+    this.#validatedEpoch = this.target.currentLeaderEpoch
+  }
+
+  /** Moves the target past the complete batches in `bytes`. Returns false if there are none. */
+  advancePast(bytes: Buffer): boolean {
+    let last: Buffer | undefined
+    for (const batch of batchesOf(bytes)) last = batch
+    if (last === undefined) return false
+    const { lastOffset, leaderEpoch } = readBatchHeader(last)
+    this.target = { ...this.target, offset: lastOffset + 1n, leaderEpoch }
+    this.markValidated()
+    return true
+  }
+
+  succeed(): void {
+    this.phase = 'idle'
+    this.retries = 0
+    this.#failingSinceMs = undefined
+  }
+
+  /** Returns how long the partition has been failing. */
+  recordFailure(nowMs: number): number {
+    this.retries++
+    this.#failingSinceMs ??= nowMs
+    return nowMs - this.#failingSinceMs
+  }
+
+  /** Waits until the partition has a leader, for at most the client's retry timeout. */
+  findLeader(cluster: Cluster, { forceRefresh }: { forceRefresh: boolean }): Promise<void> {
+    const { topic, partition } = this.cursor
+    return cluster.retry(async (retries) => {
+      const view = await cluster.topic(topic, { forceRefresh: forceRefresh || retries > 0 })
+      const { leader, leaderEpoch } = requirePartition(view, partition)
+      if (leader < 0)
+        throw brokerError(kafkaErrors.LEADER_NOT_AVAILABLE, `find the leader of ${this.key}`)
+      this.leader = leader
+      this.target = { ...this.target, topicId: view.topicId, currentLeaderEpoch: leaderEpoch }
+    })
+  }
+}

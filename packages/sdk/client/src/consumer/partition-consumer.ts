@@ -1,0 +1,229 @@
+import type { Cluster } from '../cluster.ts'
+import { NaruError } from '../errors.ts'
+import type { ConsumerGroupMetadata } from '../group-metadata.ts'
+import {
+  type CommittedOffset,
+  commitOffsets,
+  fetchOffsets,
+  nonMember,
+  type OffsetToCommit,
+} from '../groups/committed-offsets.ts'
+import { CoordinatorClient } from '../groups/coordinator-client.ts'
+import type { Position } from '../offsets.ts'
+import type { TopicPartition } from '../partition-views.ts'
+import {
+  Assignment,
+  isAbsolute,
+  type PartitionPosition,
+  partitionOf,
+  positionOf,
+} from './assignment.ts'
+import type { ConsumedBatch } from './consumed.ts'
+import {
+  type Deserializers,
+  type FetchOptions,
+  type ResetOptions,
+  requireAtLeast,
+} from './read-options.ts'
+import { type PollLimits, Reader } from './reader.ts'
+
+export interface PartitionConsumerOptions<K = Buffer, V = Buffer>
+  extends Omit<FetchOptions, 'budget'>,
+    ResetOptions,
+    Deserializers<K, V> {
+  /** The group that stores the offsets. The consumer does not join it. */
+  readonly groupId?: string | undefined
+}
+
+export interface PartitionStart extends TopicPartition {
+  /** Default: the committed offset of the group, or else `autoOffsetReset`. */
+  readonly offset?: Position | undefined
+  /** The leader epoch that was stored with an absolute `offset`, to detect truncation. */
+  readonly leaderEpoch?: number | undefined
+}
+
+export interface PollOptions extends PollLimits {
+  /** Maximum time to wait for records. Default: unlimited. */
+  readonly timeoutMs?: number | undefined
+  /** Ends the wait when aborted. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/**
+ * Consumes manually assigned partitions of any topics in batches. Its methods may be called while a
+ * `poll` is waiting. Those that read or move a position throw NARU_INVALID if it is not assigned.
+ */
+export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
+  readonly #cluster: Cluster
+  readonly #groupId: string | undefined
+  readonly #assignment: Assignment
+  readonly #reader: Reader<K, V>
+  #coordinator: CoordinatorClient | undefined
+  #isClosed = false
+
+  constructor(cluster: Cluster, options: PartitionConsumerOptions<K, V>) {
+    this.#cluster = cluster
+    this.#groupId = options.groupId
+    this.#assignment = new Assignment(cluster, options)
+    this.#reader = new Reader(cluster, this.#assignment, options)
+  }
+
+  get assignment(): TopicPartition[] {
+    return this.#assignment.cursors.map(partitionOf)
+  }
+
+  get paused(): TopicPartition[] {
+    return this.#assignment.cursors.filter(({ isPaused }) => isPaused).map(partitionOf)
+  }
+
+  /** For `sendOffsets`. Without membership, only the transactional id fences zombies. */
+  get groupMetadata(): ConsumerGroupMetadata {
+    if (this.#groupId !== undefined) return { ...nonMember, groupId: this.#groupId }
+    throw new NaruError('NARU_INVALID', 'groupId is required to use committed offsets')
+  }
+
+  /** Adds partitions to the assignment. Absolute offsets take effect synchronously. */
+  async assign(partitions: readonly PartitionStart[]): Promise<void> {
+    const lookups = [...Map.groupBy(partitions, ({ offset }) => offset)].map(
+      async ([position, entries]) => {
+        const starts = isAbsolute(position)
+          ? entries.map((entry) => ({ ...entry, offset: position }))
+          : await this.#resolve(entries, position)
+        for (const start of starts) this.#assignment.set(start, start.offset, start.leaderEpoch)
+      },
+    )
+    await Promise.all(lookups)
+  }
+
+  /** Removes partitions, by default all, and discards their buffered records. */
+  unassign(partitions: readonly TopicPartition[] = this.assignment): void {
+    this.#assignment.delete(partitions)
+  }
+
+  /**
+   * Returns at most one batch per partition, and advances the positions. The result is empty on
+   * timeout, abort or close, and also if only a position or an end offset has changed.
+   *
+   * Rejects if a partition cannot be read, or is unavailable for the client's `retryTimeoutMs`. No
+   * record is skipped, and the consumer remains usable.
+   */
+  async poll(options: PollOptions = {}): Promise<ConsumedBatch<K, V>[]> {
+    const { timeoutMs = Infinity, signal, maxRecords = 1 } = options
+    this.#requireOpen()
+    requireAtLeast('maxRecords', maxRecords, 1)
+    const { progress } = this.#reader
+    let isExpired = false
+    const expire = () => {
+      isExpired = true
+      this.#assignment.changed.notify()
+    }
+    const timer =
+      timeoutMs === Infinity ? undefined : this.#cluster.clock.setTimer(timeoutMs, expire)
+    try {
+      const isDone = () => isExpired || this.#isClosed || this.#reader.progress !== progress
+      return (await this.#reader.next(signal, isDone)) ? this.#reader.drain(options) : []
+    } finally {
+      timer?.cancel()
+    }
+  }
+
+  /** Resolves with the new offset. An absolute offset takes effect synchronously. */
+  seek(partition: TopicPartition, position: Position, leaderEpoch?: number): Promise<bigint> {
+    return this.#assignment.seek(partition, position, leaderEpoch)
+  }
+
+  /** Rewinds every partition to its committed offset, or else to where it was assigned. */
+  async seekToCommitted(): Promise<void> {
+    const { cursors } = this.#assignment
+    this.#assignment.rewind(cursors, await this.committed(cursors))
+  }
+
+  /** Records that are already fetched are kept for `resume`. */
+  pause(partitions: readonly TopicPartition[]): void {
+    this.#assignment.setPaused(partitions, true)
+  }
+
+  resume(partitions: readonly TopicPartition[]): void {
+    this.#assignment.setPaused(partitions, false)
+  }
+
+  /** The offset of the next record. It also passes transaction markers and aborted records. */
+  position(partition: TopicPartition): bigint {
+    return this.#assignment.require(partition).offset
+  }
+
+  /** The positions of all partitions, as `commit` and `sendOffsets` take them. */
+  positions(): PartitionPosition[] {
+    return this.#assignment.cursors.map(positionOf)
+  }
+
+  /**
+   * The high watermark as of the last fetch, or the last stable offset under read_committed.
+   * Undefined before the first fetch.
+   */
+  endOffset(partition: TopicPartition): bigint | undefined {
+    return this.#assignment.require(partition).endOffset
+  }
+
+  /** The distance from `position` to `endOffset`. */
+  lag(partition: TopicPartition): bigint | undefined {
+    return this.#assignment.lag(partition)
+  }
+
+  /** Commits in call order. If the group has members, `member` must be one of them. */
+  async commit(
+    offsets: readonly OffsetToCommit[] = this.positions(),
+    member = this.groupMetadata,
+  ): Promise<void> {
+    const { groupId } = this.groupMetadata
+    if (offsets.length > 0)
+      await this.#group.inOrder((connection) =>
+        commitOffsets(connection, groupId, { offsets, member }),
+      )
+  }
+
+  /**
+   * Returns committed offsets, omitting partitions that have none. Waits for open transactions that
+   * have sent offsets (KIP-447), unless `requireStable` is false.
+   */
+  async committed(
+    partitions: readonly TopicPartition[] = this.assignment,
+    { requireStable = true } = {},
+  ): Promise<CommittedOffset[]> {
+    const { groupId } = this.groupMetadata
+    if (partitions.length === 0) return []
+    return this.#group.withRetries((connection) =>
+      fetchOffsets(connection, groupId, { partitions, requireStable }),
+    )
+  }
+
+  /** Commits nothing. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.unassign()
+    await Promise.all([this.#reader[Symbol.asyncDispose](), this.#coordinator?.close()])
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  get #group(): CoordinatorClient {
+    this.#requireOpen()
+    this.#coordinator ??= new CoordinatorClient(this.#cluster, this.groupMetadata.groupId)
+    return this.#coordinator
+  }
+
+  #requireOpen(): void {
+    if (this.#isClosed) throw new NaruError('NARU_CLOSED', 'The consumer is closed')
+  }
+
+  async #resolve(
+    partitions: readonly TopicPartition[],
+    position: Position | undefined,
+  ): Promise<PartitionPosition[]> {
+    if (position !== undefined) return this.#assignment.resolve(partitions, position)
+    const committed = this.#groupId === undefined ? [] : await this.committed(partitions)
+    return this.#assignment.startPositions(partitions, committed)
+  }
+}

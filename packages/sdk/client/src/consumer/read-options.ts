@@ -1,0 +1,64 @@
+import { NaruError } from '../errors.ts'
+import type { IsolationLevel, Position } from '../offsets.ts'
+import type { Deserializer } from '../serde.ts'
+import type { DeserializationError, LogTruncationError } from './consumed.ts'
+import type { ReadBudget } from './read-budget.ts'
+
+export interface FetchOptions {
+  /** `read_committed` hides open and aborted transactions. Default: `read_uncommitted`. */
+  readonly isolationLevel?: IsolationLevel | undefined
+  /** `fetch.max.bytes`. Up to two responses per broker are buffered. Default: 16 MiB. */
+  readonly fetchMaxBytes?: number | undefined
+  /** `max.partition.fetch.bytes`. A larger batch is still returned (KIP-74). Default: 1 MiB. */
+  readonly maxPartitionFetchBytes?: number | undefined
+  /** `fetch.min.bytes`. Default: 1. */
+  readonly fetchMinBytes?: number | undefined
+  /** `fetch.max.wait.ms`. A seek or a new assignment may also wait this long. Default: 500. */
+  readonly fetchMaxWaitMs?: number | undefined
+  /** `client.rack`. Allows fetching from the closest replica (KIP-392). */
+  readonly rack?: string | undefined
+  /** Time after which a preferred read replica expires. Default: 5 minutes. */
+  readonly replicaMaxAgeMs?: number | undefined
+  /** Bounds memory across readers. Default: unlimited. */
+  readonly budget?: ReadBudget | undefined
+}
+
+export interface Deserializers<K, V> {
+  readonly keyDeserializer?: Deserializer<K> | undefined
+  readonly valueDeserializer?: Deserializer<V> | undefined
+  /** Return to skip the record, or throw to stop at it. By default the error is thrown. */
+  readonly onDeserializationError?: ((error: DeserializationError) => unknown) | undefined
+}
+
+export interface ResetOptions {
+  /**
+   * `auto.offset.reset`: used if the committed offset is missing or the position is out of range.
+   * With `none`, both are errors, and so is log truncation. Default: `latest`.
+   */
+  readonly autoOffsetReset?: Position | 'none' | undefined
+  /** Called before the consumer rewinds to the divergent offset. Throw to stop instead. */
+  readonly onTruncation?: ((truncation: LogTruncationError) => void) | undefined
+}
+
+export const fetchDefaults = {
+  fetchMaxBytes: 16 << 20,
+  maxPartitionFetchBytes: 1 << 20,
+  fetchMinBytes: 1,
+  fetchMaxWaitMs: 500,
+} as const
+
+/** Throws NARU_INVALID. A misspelled isolation level must not expose aborted records. */
+export function validateFetchOptions(options: FetchOptions): void {
+  const { isolationLevel = 'read_uncommitted' } = options
+  if (isolationLevel !== 'read_committed' && isolationLevel !== 'read_uncommitted') {
+    const message = `isolationLevel must be read_committed or read_uncommitted, got ${isolationLevel}`
+    throw new NaruError('NARU_INVALID', message)
+  }
+  for (const name of Object.keys(fetchDefaults) as (keyof typeof fetchDefaults)[])
+    requireAtLeast(name, options[name] ?? fetchDefaults[name], 0)
+}
+
+export function requireAtLeast(name: string, value: number, min: number): void {
+  if (!(value >= min))
+    throw new NaruError('NARU_INVALID', `${name} must be >= ${min}, got ${value}`)
+}

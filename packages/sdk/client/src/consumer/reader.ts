@@ -1,0 +1,186 @@
+/**
+ * The core of every consumer: decodes what the fetcher has buffered. A cursor passes a record only
+ * in the synchronous step that delivers it, so a commit never covers undelivered records.
+ */
+import type { StoredRecord } from '@naru/records'
+import type { Cluster } from '../cluster.ts'
+import type { Assignment, Cursor } from './assignment.ts'
+import type { BatchRecord, ConsumedBatch } from './consumed.ts'
+import { type Chunk, decodeChunks, deserializeChunks } from './decode.ts'
+import type { CompletedFetch } from './fetch-buffer.ts'
+import { Fetcher, type FetcherOptions } from './fetcher.ts'
+import { retainedBytes } from './read-budget.ts'
+import { type Deserializers, validateFetchOptions } from './read-options.ts'
+
+/** The next records of a partition. They are offered again until the cursor passes them. */
+export interface Offer<K, V> extends Chunk<K, V> {
+  readonly cursor: Cursor
+}
+
+export interface PollLimits {
+  /** `max.poll.records`. Default: 10,000. */
+  readonly maxRecords?: number | undefined
+  /** Limits the size of keys and values, except for the first record. Default: 16 MiB. */
+  readonly maxBytes?: number | undefined
+}
+
+interface Decoding<K, V> {
+  readonly chunks: Iterator<Chunk<K, V> | Promise<void>, undefined>
+  /** A promise while a deserializer is pending. */
+  current: Chunk<K, V> | Promise<void> | undefined
+}
+
+export class Reader<K, V> implements AsyncDisposable {
+  readonly #assignment: Assignment
+  readonly #options: FetcherOptions & Deserializers<K, V>
+  readonly #fetcher: Fetcher
+  readonly #decodings = new WeakMap<CompletedFetch, Decoding<K, V>>()
+  #holdsDecodedMemory = false
+
+  constructor(
+    cluster: Cluster,
+    assignment: Assignment,
+    options: FetcherOptions & Deserializers<K, V>,
+  ) {
+    validateFetchOptions(options)
+    this.#assignment = assignment
+    this.#options = options
+    this.#fetcher = new Fetcher(cluster, assignment, options)
+  }
+
+  /** Changes when a cursor passes a fetch, even one without records, or an end offset changes. */
+  get progress(): number {
+    return this.#fetcher.progress
+  }
+
+  /**
+   * Waits for records. Resolves with undefined once `signal` aborts, or if there are none and
+   * `isDone`. The caller must check that the cursor is still readable, and advance it.
+   */
+  async next(
+    signal: AbortSignal | undefined,
+    isDone?: () => boolean,
+  ): Promise<Offer<K, V> | undefined> {
+    const { budget } = this.#options
+    while (!signal?.aborted) {
+      const isCharged = budget !== undefined && (this.#holdsDecodedMemory || this.#canDecode)
+      const offer = isCharged
+        ? await budget.decode(
+            () => this.#peek(),
+            (next) => this.#sizeOf(next),
+          )
+        : this.#peek()
+      this.#holdsDecodedMemory = offer !== undefined
+      this.#fetcher.throwIfFailed()
+      this.#fetcher.sendFetches()
+      if (offer !== undefined) return offer
+      if (isDone?.()) break
+      if (!this.#canDecode) await this.#assignment.changed.wait(signal)
+    }
+    return undefined
+  }
+
+  /** Delivers buffered records as one batch per partition, and advances the cursors. */
+  drain({ maxRecords = 10_000, maxBytes = 16 << 20 }: PollLimits): ConsumedBatch<K, V>[] {
+    const drained = new Map<Cursor, BatchRecord<K, V>[]>()
+    let count = 0
+    let bytes = 0
+    for (let offer = this.#peek(); offer !== undefined; offer = this.#peek()) {
+      const records = drained.get(offer.cursor) ?? []
+      const before = count
+      for (const record of offer.records) {
+        const { key, value } = rawOf(record)
+        bytes += (key?.length ?? 0) + (value?.length ?? 0)
+        if (count >= maxRecords || (bytes > maxBytes && count > 0)) break
+        records.push(record)
+        count++
+      }
+      if (count === before) break
+      drained.set(offer.cursor, records)
+      advance(offer, records.at(-1))
+    }
+    this.#fetcher.sendFetches()
+    return [...drained].map(([cursor, records]) => batchOf(cursor, records))
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#fetcher.close()
+  }
+
+  get #canDecode(): boolean {
+    const { first } = this.#fetcher
+    return first !== undefined && !(this.#decodings.get(first)?.current instanceof Promise)
+  }
+
+  #sizeOf(offer: Offer<K, V> | undefined): number {
+    const { first } = this.#fetcher
+    return offer && first ? retainedBytes(offer.records.map(rawOf), first.bytes) : 0
+  }
+
+  #peek(): Offer<K, V> | undefined {
+    for (let fetch = this.#fetcher.first; fetch !== undefined; fetch = this.#fetcher.first) {
+      const { cursor } = fetch
+      const decoding = this.#decodingOf(fetch)
+      const { current } = decoding
+      if (current instanceof Promise) return undefined
+      const last = current?.records.at(-1)
+      if (current !== undefined && last !== undefined && last.offset >= cursor.offset) {
+        const start = current.records.findIndex(({ offset }) => offset >= cursor.offset)
+        const records = start === 0 ? current.records : current.records.slice(start)
+        const offer = { cursor, records, leaderEpoch: current.leaderEpoch }
+        decoding.current = offer
+        return offer
+      }
+      this.#decodeNext(fetch, decoding)
+    }
+    return undefined
+  }
+
+  #decodeNext(fetch: CompletedFetch, decoding: Decoding<K, V>): void {
+    try {
+      const { value } = decoding.chunks.next()
+      decoding.current = value
+      if (value === undefined) this.#fetcher.release(fetch)
+      if (!(value instanceof Promise)) return
+      void value.then(() => {
+        decoding.current = undefined
+        this.#assignment.changed.notify()
+      })
+    } catch (error) {
+      this.#fetcher.fail(fetch.cursor, error)
+    }
+  }
+
+  #decodingOf(fetch: CompletedFetch): Decoding<K, V> {
+    let decoding = this.#decodings.get(fetch)
+    if (decoding === undefined) {
+      const { cursor, bytes, aborted } = fetch
+      const stored = decodeChunks(cursor, bytes, aborted, this.#options.budget?.maxBatchBytes)
+      decoding = { chunks: deserializeChunks(cursor, stored, this.#options), current: undefined }
+      this.#decodings.set(fetch, decoding)
+    }
+    return decoding
+  }
+}
+
+/** Moves the cursor past a record of the offer. Default: past all of them. */
+export function advance<K, V>(
+  { cursor, records, leaderEpoch }: Offer<K, V>,
+  last = records.at(-1),
+): void {
+  cursor.offset = (last as BatchRecord<K, V>).offset + 1n
+  cursor.leaderEpoch = leaderEpoch
+}
+
+/** The records that the cursor has just passed. */
+export function batchOf<K, V>(
+  cursor: Cursor,
+  records: readonly BatchRecord<K, V>[],
+): ConsumedBatch<K, V> {
+  const { topic, partition, offset: nextOffset, leaderEpoch } = cursor
+  return { topic, partition, records, nextOffset, leaderEpoch }
+}
+
+export function rawOf<K, V>(record: BatchRecord<K, V>): StoredRecord {
+  return record.raw ?? (record as StoredRecord)
+}

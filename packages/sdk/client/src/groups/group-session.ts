@@ -1,0 +1,94 @@
+import type { Cluster } from '../cluster.ts'
+import type { BatchRecord } from '../consumer/consumed.ts'
+import { validateFetchOptions } from '../consumer/read-options.ts'
+import { advance, batchOf, type Offer, Reader } from '../consumer/reader.ts'
+import { CoordinatorClient } from './coordinator-client.ts'
+import { createMember, type GroupSettings, type RejoinHook } from './group-member.ts'
+import type { GroupBatch, GroupRecord } from './group-record.ts'
+import type { Membership } from './membership.ts'
+import { type Delivery, OwnedPartitions } from './owned-partitions.ts'
+
+/** One subscription of a group consumer, from joining the group to leaving it. */
+export class GroupSession<K, V> {
+  readonly owned: OwnedPartitions
+  readonly reader: Reader<K, V>
+  readonly member: Membership
+  readonly #coordinator: CoordinatorClient
+  readonly #membership: Promise<void>
+  readonly #signal: AbortSignal
+
+  constructor(cluster: Cluster, settings: GroupSettings<K, V>, hook: RejoinHook) {
+    validateFetchOptions(settings)
+    const coordinator = new CoordinatorClient(cluster, settings.groupId)
+    this.#coordinator = coordinator
+    this.owned = new OwnedPartitions(cluster, settings, {
+      coordinator,
+      groupMetadata: () => this.member.groupMetadata,
+    })
+    // A broker outage must not end the membership.
+    this.reader = new Reader(cluster, this.owned.assignment, { ...settings, retriesForever: true })
+    this.member = createMember(cluster, settings, { ...hook, coordinator, handler: this.owned })
+    this.#signal = AbortSignal.any([
+      this.owned.failed,
+      ...(settings.signal ? [settings.signal] : []),
+    ])
+    this.#membership = this.member.run()
+    this.#membership.catch((error: unknown) => this.owned.fail(error))
+  }
+
+  /** Waits for records. Undefined once the signal has aborted. Rejects if the member has failed. */
+  async next(): Promise<Offer<K, V> | undefined> {
+    const offer = await this.reader.next(this.#signal)
+    this.owned.failed.throwIfAborted()
+    return offer
+  }
+
+  /** Delivers the next record of an offer, unless its partition was revoked, paused or sought. */
+  deliverRecord(
+    offer: Offer<K, V>,
+    next: BatchRecord<K, V>,
+  ): { record: GroupRecord<K, V>; delivery: Delivery } | undefined {
+    const { cursor, leaderEpoch } = offer
+    const delivery = this.#signal.aborted ? undefined : this.owned.begin(cursor)
+    if (delivery === undefined) return undefined
+    advance(offer, next)
+    const { topic, partition } = cursor
+    const { offset, timestamp, key, value, headers, raw } = next
+    const commit = () => this.owned.commitUpTo(cursor, offset + 1n, leaderEpoch)
+    return {
+      record: { topic, partition, offset, timestamp, key, value, headers, raw, commit },
+      delivery,
+    }
+  }
+
+  deliverBatch(offer: Offer<K, V>): GroupBatch<K, V> | undefined {
+    const delivery = this.owned.begin(offer.cursor, { isBatch: true })
+    if (delivery === undefined) return undefined
+    advance(offer)
+    const batch = batchOf(offer.cursor, offer.records)
+    return {
+      ...batch,
+      processed: this.#acknowledger(delivery, batch.nextOffset, batch.leaderEpoch),
+    }
+  }
+
+  /** Commits the processed offsets, unless commits are manual, and leaves the group. */
+  async close(): Promise<void> {
+    await this.reader[Symbol.asyncDispose]()
+    this.owned.finish()
+    this.member.stop()
+    try {
+      await this.#membership
+    } finally {
+      await this.#coordinator.close()
+    }
+  }
+
+  /** The result does not retain the records, so the caller can keep it after releasing them. */
+  #acknowledger(delivery: Delivery, nextOffset: bigint, leaderEpoch: number) {
+    return (offset = nextOffset) => {
+      if (offset >= nextOffset) this.owned.end(delivery)
+      else if (offset > delivery.offset) Object.assign(delivery, { offset, leaderEpoch })
+    }
+  }
+}
