@@ -4,7 +4,7 @@ import { cpSync, globSync, readdirSync, readFileSync, writeFileSync } from 'node
 import { dirname, join } from 'node:path'
 
 const root = join(import.meta.dirname, '..')
-const publicPackages = ['@naru/cli', '@naru/client', '@naru/testing']
+const publicPackages = ['@naru/cli', '@naru/client', '@naru/serdes', '@naru/testing']
 
 interface Manifest {
   readonly name: string

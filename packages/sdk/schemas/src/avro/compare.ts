@@ -106,11 +106,11 @@ function compareSymbols(writer: AvroEnum, reader: AvroEnum, { report, budget }: 
   })
 }
 
-function kindsMatch(writer: AvroType, reader: AvroType): boolean {
+export function kindsMatch(writer: AvroType, reader: AvroType): boolean {
   return writer.kind === reader.kind || (promotions[writer.kind]?.includes(reader.kind) ?? false)
 }
 
-function namesMatch(writer: AvroType, reader: AvroType): boolean {
+export function namesMatch(writer: AvroType, reader: AvroType): boolean {
   if (!('name' in writer && 'name' in reader)) return true
   return simpleName(writer.name) === simpleName(reader.name) || reader.aliases.has(writer.name)
 }

@@ -1,0 +1,99 @@
+import { type AvroType, printJson } from '@naru/schemas/avro'
+import { Temporal } from 'temporal-polyfill'
+import { mismatch } from '../errors.ts'
+import { decimalFromBytes, decimalToBytes, maxDigits, toDecimal } from '../values/decimal.ts'
+import { toBytes, toText } from '../values/primitives.ts'
+import {
+  duration,
+  fromUnits,
+  instant,
+  plainDate,
+  plainDateTime,
+  plainTime,
+  type TimeType,
+  type TimeUnit,
+  toUnits,
+} from '../values/time.ts'
+import { memoize } from './memoize.ts'
+
+/** Converts between a value and the underlying Avro type. */
+export interface LogicalType {
+  /** The `tagOf` a decoded value. */
+  readonly tag: string
+  encode(value: unknown): unknown
+  decode(datum: unknown): unknown
+}
+
+const time = (type: TimeType, unit: TimeUnit): LogicalType => ({
+  tag: type.tag,
+  encode: (value) => toUnits(type, unit, value),
+  decode: (datum) => fromUnits(type, unit, datum),
+})
+
+function toUuid(value: unknown): string {
+  if (/^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(toText(value))) return value as string
+  throw mismatch('a UUID', value)
+}
+
+const fixedUuid: LogicalType = {
+  tag: 'String',
+  encode: (value) => Buffer.from(toUuid(value).replaceAll('-', ''), 'hex'),
+  decode: (datum) =>
+    toBytes(datum)
+      .toString('hex')
+      .replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'),
+}
+
+const fixedDuration: LogicalType = {
+  tag: duration.tag,
+  encode(value) {
+    const span = duration.parse(value)
+    const clockTime = span.with({ years: 0, months: 0, weeks: 0, days: 0 })
+    const bytes = Buffer.alloc(12)
+    bytes.writeUInt32LE(span.years * 12 + span.months, 0)
+    bytes.writeUInt32LE(span.weeks * 7 + span.days, 4)
+    bytes.writeUInt32LE(Number(toUnits(duration, 'millisecond', clockTime)), 8)
+    return bytes
+  },
+  decode(datum) {
+    const at = (offset: number) => toBytes(datum).readUInt32LE(offset)
+    return Temporal.Duration.from({ months: at(0), days: at(4), milliseconds: at(8) })
+  },
+}
+
+/** By logical type and underlying type. */
+const logicalTypes: Readonly<Record<string, LogicalType>> = {
+  'date int': time(plainDate, 'day'),
+  'time-millis int': time(plainTime, 'millisecond'),
+  'time-micros long': time(plainTime, 'microsecond'),
+  'timestamp-millis long': time(instant, 'millisecond'),
+  'timestamp-micros long': time(instant, 'microsecond'),
+  'timestamp-nanos long': time(instant, 'nanosecond'),
+  'local-timestamp-millis long': time(plainDateTime, 'millisecond'),
+  'local-timestamp-micros long': time(plainDateTime, 'microsecond'),
+  'local-timestamp-nanos long': time(plainDateTime, 'nanosecond'),
+  'uuid string': { tag: 'String', encode: toUuid, decode: toText },
+  'uuid fixed16': fixedUuid,
+  'duration fixed12': fixedDuration,
+}
+
+/** As the specification requires, unknown and invalid logical types are ignored. */
+export const logicalTypeOf = memoize((type: AvroType): LogicalType | undefined => {
+  if (type.kind === 'union') return undefined
+  const { kind, properties } = type
+  const name = properties.get('logicalType')
+  const size = kind === 'fixed' ? type.size : undefined
+  if (name !== 'decimal') return logicalTypes[`${name} ${kind}${size ?? ''}`]
+  const attribute = (key: string) =>
+    properties.has(key) ? Number(printJson(properties.get(key) ?? null)) : 0
+  const precision = attribute('precision')
+  const scale = attribute('scale')
+  const isValid = Number.isInteger(scale) && scale >= 0 && precision >= Math.max(scale, 1)
+  if (!isValid || (kind !== 'bytes' && kind !== 'fixed')) return undefined
+  if (Math.max(scale, size ?? 0) > maxDigits) return undefined
+  return {
+    tag: 'Decimal',
+    encode: (value) => decimalToBytes(toDecimal(value), { precision, scale, size }),
+    decode: (datum) => decimalFromBytes(toBytes(datum), scale),
+  }
+})

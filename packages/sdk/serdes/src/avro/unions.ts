@@ -1,0 +1,38 @@
+import { type AvroType, typeName } from '@naru/schemas/avro'
+import { logicalTypeOf } from './logical-types.ts'
+import { memoize } from './memoize.ts'
+import { typeKey } from './wire.ts'
+
+export type AvroUnion = Extract<AvroType, { kind: 'union' }>
+
+const tags: Partial<Record<AvroType['kind'], string>> = {
+  null: 'Null',
+  boolean: 'Boolean',
+  int: 'Number',
+  float: 'Number',
+  double: 'Number',
+  long: 'BigInt',
+  bytes: 'Uint8Array',
+  fixed: 'Uint8Array',
+  string: 'String',
+  enum: 'String',
+  array: 'Array',
+  map: 'Object',
+  record: 'Object',
+}
+
+export const branchesOf = memoize(({ branches }: AvroUnion) => {
+  const by = (key: (type: AvroType) => string | undefined) =>
+    new Map(branches.map((branch) => [key(branch), branch]))
+  const byTag = by((type) => logicalTypeOf(type)?.tag ?? tags[type.kind])
+  const nonNull = branches.filter(({ kind }) => kind !== 'null')
+  return {
+    byName: by(typeName),
+    byKey: by(typeKey),
+    byTag,
+    /** The branch of an optional type. */
+    sole: nonNull.length === 1 ? nonNull[0] : undefined,
+    /** If two branches have the same JavaScript type, values name theirs: `{ [branch]: value }`. */
+    isAmbiguous: byTag.size < branches.length,
+  }
+})

@@ -1,0 +1,42 @@
+import type { Deserializer } from '@naru/client'
+import type { CompiledSchema } from './compile.ts'
+import { mismatch, SerializationError } from './errors.ts'
+import { schemaIdOf } from './record-codec.ts'
+import type { SchemaRegistryClient } from './registry/client.ts'
+import { LoadingCache } from './registry/loading-cache.ts'
+import type { Schema } from './registry/types.ts'
+import type { Value } from './values/value.ts'
+
+export interface DeserializerOptions {
+  /** Reads every record with this schema, by the evolution rules of its format. */
+  readonly readerSchema?: Schema | undefined
+}
+
+/** Decodes records of any format. Synchronous once a record's schema is cached. */
+export class SchemaDeserializer<T = Value> implements Deserializer<T> {
+  readonly #registry: SchemaRegistryClient
+  readonly #reader: () => CompiledSchema | Promise<CompiledSchema> | undefined
+
+  constructor(registry: SchemaRegistryClient, { readerSchema }: DeserializerOptions = {}) {
+    const cache = new LoadingCache<CompiledSchema>(registry.clock, 1)
+    this.#registry = registry
+    this.#reader = () => readerSchema && cache.get('reader', () => registry.compile(readerSchema))
+  }
+
+  deserialize(data: Buffer): T | Promise<T> {
+    const id = schemaIdOf(data)
+    if (id === undefined) {
+      throw new SerializationError(
+        mismatch('magic byte 0 and a schema id', data.subarray(0, 5)).message,
+      )
+    }
+    const writer = this.#registry.codec(id)
+    const reader = this.#reader()
+    if (writer instanceof Promise || reader instanceof Promise) {
+      return Promise.all([writer, reader]).then(
+        ([codec, schema]) => codec.decode(data, schema) as T,
+      )
+    }
+    return writer.decode(data, reader) as T
+  }
+}

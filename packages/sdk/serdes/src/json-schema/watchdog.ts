@@ -1,0 +1,17 @@
+import { createContext, Script } from 'node:vm'
+
+const context = createContext()
+const script = new Script('task()')
+
+/** Interrupts a synchronous task after `timeoutMs`. Each call starts a thread, so it is not cheap. */
+export function withTimeout<T>(activity: string, timeoutMs: number, task: () => T): T {
+  context['task'] = task
+  try {
+    return script.runInContext(context, { timeout: timeoutMs, displayErrors: false })
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error
+    throw new RangeError(`${activity} took more than ${timeoutMs} ms`)
+  } finally {
+    context['task'] = undefined
+  }
+}

@@ -1,0 +1,52 @@
+import { wellKnownProto } from '@naru/schemas'
+import protobuf, { type NamespaceBase, type Root, type Type } from 'protobufjs'
+
+export interface ProtoFile {
+  /** Holds the file and its imports. */
+  readonly root: Root
+  /** The file's own top-level messages, in declaration order. */
+  readonly messages: readonly Type[]
+}
+
+export function loadProtoFile(text: string, references: ReadonlyMap<string, string>): ProtoFile {
+  const root = new protobuf.Root()
+  const paths = new Set<string>()
+  const load = (source: string) => {
+    const file = protobuf.parse(source, root, { keepCase: true })
+    for (const path of [...(file.imports ?? []), ...(file.weakImports ?? [])]) paths.add(path)
+    return file.package === undefined ? root : root.define(file.package)
+  }
+  // Listed before the imports are loaded, because they may add to the same package.
+  const messages = messagesIn(load(text))
+  for (const path of paths) {
+    const source = references.get(path) ?? wellKnownProto(path)
+    if (source === undefined) throw new TypeError(`import "${path}" has no reference`)
+    load(source)
+  }
+  for (const type of allMessages(root)) restoreMaps(type)
+  root.resolveAll()
+  return { root, messages }
+}
+
+export function messagesIn(namespace: NamespaceBase): Type[] {
+  return namespace.nestedArray.filter((child) => child instanceof protobuf.Type)
+}
+
+export function* allMessages(namespace: NamespaceBase): Generator<Type> {
+  for (const child of namespace.nestedArray) {
+    if (child instanceof protobuf.Type) yield child
+    if (child instanceof protobuf.Namespace) yield* allMessages(child)
+  }
+}
+
+/** Java clients register a map as it appears in a descriptor: as a repeated entry message. */
+function restoreMaps(type: Type): void {
+  for (const field of type.fieldsArray.filter(({ repeated }) => repeated)) {
+    const entry = type.get(field.type.slice(field.type.lastIndexOf('.') + 1))
+    if (!(entry instanceof protobuf.Type) || entry.getOption('map_entry') !== true) continue
+    const { key, value } = entry.fields
+    if (key === undefined || value === undefined) continue
+    type.remove(field)
+    type.add(new protobuf.MapField(field.name, field.id, key.type, value.type, field.options))
+  }
+}

@@ -1,0 +1,133 @@
+import { describe, expect, it } from 'vitest'
+import { compileSchema } from '../compile.ts'
+import { Decimal, Temporal } from '../index.ts'
+import { codecOf, framed } from '../testing/codecs.ts'
+import './protobuf-codec.ts'
+
+const file = (fields: string) => `
+  syntax = "proto3";
+  package shop;
+  import "google/protobuf/timestamp.proto";
+  import "google/protobuf/duration.proto";
+  import "google/protobuf/wrappers.proto";
+  import "google/type/date.proto";
+  import "google/type/timeofday.proto";
+  import "confluent/type/decimal.proto";
+  enum Color { RED = 0; BLUE = 1; }
+  message M { ${fields} }
+  message Outer { enum E { X = 0; } message A {} message B { int32 n = 1; } }`
+const proto = (fields: string) => codecOf('PROTOBUF', file(fields))
+
+describe('Protobuf values', () => {
+  it.each([
+    ['int64', -(2n ** 63n), '"-9223372036854775808"'],
+    ['repeated fixed64', [2n ** 64n - 1n], '["18446744073709551615"]'],
+    ['repeated sint64', [-1n, 2n ** 40n], '["-1","1099511627776"]'],
+    ['map<int64, bool>', { '-9007199254740993': true }, '{"-9007199254740993":true}'],
+    ['map<string, int32>', { ['__proto__']: 1 }, '{"__proto__":1}'],
+    ['bytes', Buffer.from([255]), '"/w=="'],
+    ['Color', 'BLUE', '"BLUE"'],
+    ['Color', 7, '7'],
+    ['optional int32', 0, '0'],
+    ['google.protobuf.Int64Value', 0n, '"0"'],
+    ['google.protobuf.Timestamp', new Temporal.Instant(-1n), '"1969-12-31T23:59:59.999999999Z"'],
+    ['google.protobuf.Duration', Temporal.Duration.from('-PT1.5S'), '"-1.500s"'],
+    ['google.type.Date', new Temporal.PlainDate(2024, 2, 29), '{"year":2024,"month":2,"day":29}'],
+    ['google.type.TimeOfDay', new Temporal.PlainTime(1, 2), '{"hours":1,"minutes":2}'],
+    ['confluent.type.Decimal', new Decimal('-0.05'), '{"value":"+w==","precision":1,"scale":2}'],
+  ])('%s has an exact encoding', async (type, value, json) => {
+    const codec = await proto(`${type} my_field = 1;`)
+    const data = codec.encode({ my_field: value })
+    expect(codec.decode(data)).toEqual({ my_field: value })
+    expect(codec.toJson(data)).toBe(`{"myField":${json}}`)
+    expect(codec.fromJson(codec.toJson(data))).toEqual(data)
+  })
+
+  it('reads an unquoted int64 from JSON exactly', async () => {
+    const codec = await proto('int64 n = 1;')
+    expect(codec.decode(codec.fromJson('{"n":9007199254740993}'))).toEqual({ n: 2n ** 53n + 1n })
+  })
+
+  it('decodes absent fields as zero, or as null if they track presence', async () => {
+    const codec = await proto(
+      'int64 a = 1; bytes b = 2; Color c = 3; M d = 4; optional bool e = 5;',
+    )
+    expect(codec.decode(framed('00'))).toEqual({
+      a: 0n,
+      b: Buffer.of(),
+      c: 'RED',
+      d: null,
+      e: null,
+    })
+  })
+
+  it('reads explicit map entries as a map', async () => {
+    const codec = await proto(`repeated .shop.M.TagsEntry tags = 1;
+      message TagsEntry { option map_entry = true; string key = 1; int32 value = 2; }`)
+    expect(codec.decode(framed('000a050a01611001'))).toEqual({ tags: { a: 1 } })
+  })
+
+  it('identifies the message by its indexes', async () => {
+    const first = await proto('')
+    const nested = await codecOf('PROTOBUF', file(''), { messageName: 'shop.Outer.B' })
+    expect(first.encode({})).toEqual(framed('00'))
+    expect(nested.encode({ n: 1 })).toEqual(framed('0402020801'))
+    expect(first.decode(framed('0402020801'))).toEqual({ n: 1 })
+    const imported = codecOf('PROTOBUF', file(''), { messageName: 'google.type.Date' })
+    await expect(imported).rejects.toThrow('declares no message google.type.Date')
+  })
+
+  it('reads a payload without indexes as the first message', async () => {
+    const codec = await proto('int32 n = 1;')
+    expect(codec.decode(framed('0802'))).toEqual({ n: 2 })
+    expect(codec.decode(framed(''))).toEqual({ n: 0 })
+  })
+
+  it('reads by field number with a reader schema', async () => {
+    const codec = await proto('int32 a = 1; int32 b = 2;')
+    const reader = await compileSchema({ schemaType: 'PROTOBUF', schema: file('int64 c = 2;') })
+    expect(codec.decode(codec.encode({ a: 1, b: 2 }), reader)).toEqual({ c: 2n })
+  })
+
+  it.each([
+    [{ a: -1 }, '.a: expected a uint32, got -1'],
+    [{ b: 'toString' }, '.b: expected a value of enum Color'],
+    [{ a: 1, b: 'RED' }, ': expected at most one field of oneof choice'],
+    [{ typo: 1 }, '.typo: M has no such field'],
+  ])('reports the path of %j', async (item, message) => {
+    const codec = await proto('repeated M list = 1; oneof choice { uint32 a = 2; Color b = 3; }')
+    expect(() => codec.encode({ list: [item] })).toThrow(`$.list[0]${message}`)
+  })
+
+  it('enforces required fields', async () => {
+    const codec = await codecOf(
+      'PROTOBUF',
+      'syntax = "proto2"; message M { required int32 n = 1; }',
+    )
+    expect(() => codec.encode({})).toThrow('$.n')
+    expect(() => codec.fromJson('{}')).toThrow('$.n')
+  })
+})
+
+describe('hostile Protobuf', () => {
+  it.each([
+    ['a huge index count', 'feffffff0f0000', 'invalid wire type'],
+    ['an unknown index', '0204', 'no message at index 2'],
+    ['a negative index count', '01', 'must be >= 0'],
+    ['a huge length', '000affffffff07', 'out of range'],
+    ['deep nesting', `00${'0b'.repeat(1000)}`, 'max depth'],
+    ['many empty wide messages', `00${'0a00'.repeat(1000)}`, 'expands to more than'],
+  ])('rejects %s', async (_, hex, message) => {
+    const fields = Array.from({ length: 300 }, (_, index) => `repeated M f${index} = ${index + 1};`)
+    const codec = await proto(fields.join(''))
+    expect(() => codec.decode(framed(hex))).toThrow(message)
+    expect(() => codec.toJson(framed(hex))).toThrow(message)
+  })
+
+  it('treats names and options as data', async () => {
+    await expect(proto('int32 a"];throw 1;// = 1;')).rejects.toThrow('Invalid PROTOBUF')
+    const codec = await proto('option (a).__proto__.polluted = 1; int32 constructor = 1;')
+    expect(codec.toJson(codec.encode({ constructor: 1 }))).toBe('{"constructor":1}')
+    expect({}).not.toHaveProperty('polluted')
+  })
+})

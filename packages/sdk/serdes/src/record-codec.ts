@@ -1,0 +1,77 @@
+import type { SchemaType } from '@naru/schemas'
+import type { CompiledSchema } from './compile.ts'
+import { SerializationError } from './errors.ts'
+import type { PayloadCodec } from './format.ts'
+import { Traversal } from './traversal.ts'
+import type { Value } from './values/value.ts'
+
+/** Confluent's wire format: a magic byte, a big-endian int32 schema id, and the payload. */
+const magicByte = 0
+const headerSize = 5
+
+/** The schema id of a key or value, or undefined if it is not in the wire format. */
+export function schemaIdOf(data: Buffer): number | undefined {
+  const id = data.length >= headerSize && data[0] === magicByte ? data.readInt32BE(1) : -1
+  return id >= 0 ? id : undefined
+}
+
+/** Converts keys or values of one registered schema. All methods throw `SerializationError`. */
+export class RecordCodec {
+  readonly id: number
+  readonly schemaType: SchemaType
+  /** The Avro full name, the JSON Schema title, or the Protobuf message that is written. */
+  readonly name: string | undefined
+  /** The length of the schema's text and its references. */
+  readonly size: number
+  readonly #codec: PayloadCodec
+
+  constructor(id: number, { schemaType, name, size, codec }: CompiledSchema) {
+    this.id = id
+    this.schemaType = schemaType
+    this.name = name
+    this.size = size
+    this.#codec = codec
+  }
+
+  encode(value: unknown): Buffer {
+    return this.#frame(Traversal.run(Infinity, (traversal) => this.#codec.encode(value, traversal)))
+  }
+
+  decode(data: Buffer, reader?: CompiledSchema): Value {
+    const payload = this.#payloadOf(data)
+    return Traversal.run(data.length, (traversal) => {
+      if (reader === undefined) return this.#codec.decode(payload, traversal)
+      if (reader.schemaType !== this.schemaType) {
+        throw new TypeError(`expected ${reader.schemaType} data, got ${this.schemaType}`)
+      }
+      return reader.codec.decodeFrom(this.#codec, payload, traversal)
+    }) as Value
+  }
+
+  /** Encodes text in the format's own JSON encoding: Avro JSON, ProtoJSON or plain JSON. */
+  fromJson(text: string): Buffer {
+    return this.#frame(
+      Traversal.run(text.length, (traversal) => this.#codec.fromJson(text, traversal)),
+    )
+  }
+
+  /** The inverse of `fromJson`. The result is a single line. */
+  toJson(data: Buffer): string {
+    const payload = this.#payloadOf(data)
+    return Traversal.run(data.length, (traversal) => this.#codec.toJson(payload, traversal))
+  }
+
+  #frame(payload: Uint8Array): Buffer {
+    const data = Buffer.allocUnsafe(headerSize + payload.length)
+    data[0] = magicByte
+    data.writeInt32BE(this.id, 1)
+    data.set(payload, headerSize)
+    return data
+  }
+
+  #payloadOf(data: Buffer): Buffer {
+    const id = schemaIdOf(data)
+    if (id === this.id) return data.subarray(headerSize)
+    throw new SerializationError(`expected schema id ${this.id}, got ${id ?? 'none'}`)
+  }
+}

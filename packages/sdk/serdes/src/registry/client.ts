@@ -1,0 +1,187 @@
+import type { Clock } from '@naru/base'
+import { systemClock } from '@naru/platform'
+import type { CompatibilityLevel } from '@naru/schemas'
+import { type CompiledSchema, compileSchema } from '../compile.ts'
+import { SchemaError, SchemaRegistryError } from '../errors.ts'
+import { RecordCodec } from '../record-codec.ts'
+import { LoadingCache } from './loading-cache.ts'
+import { resolveReferences } from './references.ts'
+import { Transport, type TransportOptions } from './transport.ts'
+import type { RegistryConfig, RegistryMode, Schema, SubjectVersion } from './types.ts'
+
+export interface SchemaRegistryOptions extends TransportOptions {
+  /** The maximum number of compiled schemas to cache. Defaults to 1,000. */
+  readonly cacheCapacity?: number | undefined
+  readonly clock?: Clock | undefined
+}
+
+type Flags<Name extends string> = { readonly [name in Name]?: boolean | undefined }
+
+/**
+ * A client of Confluent's Schema Registry API. Requests reject with `SchemaRegistryError`. Only
+ * `codec` is cached, because only the schema of an id is immutable.
+ */
+export class SchemaRegistryClient {
+  readonly clock: Clock
+  readonly cacheCapacity: number
+  readonly #transport: Transport
+  readonly #codecs: LoadingCache<RecordCodec>
+
+  constructor(options: SchemaRegistryOptions) {
+    this.clock = options.clock ?? systemClock
+    this.cacheCapacity = options.cacheCapacity ?? 1000
+    this.#transport = new Transport(options)
+    this.#codecs = new LoadingCache(this.clock, this.cacheCapacity)
+  }
+
+  /**
+   * The codec of a schema id; a promise only on a cache miss. `messageName` is the full name of the
+   * Protobuf message to write, by default the first in the file.
+   */
+  codec(id: number, messageName?: string): RecordCodec | Promise<RecordCodec> {
+    return this.#codecs.get(
+      messageName === undefined ? id : `${id}:${messageName}`,
+      async () => new RecordCodec(id, await this.compile(await this.getSchema(id), messageName)),
+    )
+  }
+
+  /** Fetches a schema's references and compiles it, without registering it. */
+  async compile(schema: Schema, messageName?: string): Promise<CompiledSchema> {
+    const references = await resolveReferences(schema, ({ subject, version }) =>
+      this.getVersion(subject, version, { deleted: true }),
+    )
+    return compileSchema({ ...schema, references }, messageName)
+  }
+
+  /** Returns the id, also if already registered. `id` and `version` require IMPORT mode. */
+  async register(
+    subject: string,
+    schema: Schema & { readonly id?: number; readonly version?: number },
+    { normalize }: Flags<'normalize'> = {},
+  ): Promise<number> {
+    const path = pathOf(['subjects', subject, 'versions'], { normalize })
+    return (await this.#transport.request<{ id: number }>('POST', path, schema)).id
+  }
+
+  /** Finds the version of a subject that has this schema. */
+  async lookup(
+    subject: string,
+    schema: Schema,
+    { normalize }: Flags<'normalize'> = {},
+  ): Promise<SubjectVersion> {
+    const path = pathOf(['subjects', subject], { normalize })
+    return withType(await this.#transport.request<SubjectVersion>('POST', path, schema))
+  }
+
+  async getSchema(id: number): Promise<Schema> {
+    return withType(await this.#transport.request<Schema>('GET', pathOf(['schemas', 'ids', id])))
+  }
+
+  async getVersion(
+    subject: string,
+    version: number | 'latest' = 'latest',
+    { deleted }: Flags<'deleted'> = {},
+  ): Promise<SubjectVersion> {
+    const path = pathOf(['subjects', subject, 'versions', version], { deleted })
+    return withType(await this.#transport.request<SubjectVersion>('GET', path))
+  }
+
+  /** `deleted` includes soft-deleted subjects. */
+  async listSubjects({ deleted }: Flags<'deleted'> = {}): Promise<string[]> {
+    return this.#transport.request('GET', pathOf(['subjects'], { deleted }))
+  }
+
+  async listVersions(subject: string, { deleted }: Flags<'deleted'> = {}): Promise<number[]> {
+    return this.#transport.request('GET', pathOf(['subjects', subject, 'versions'], { deleted }))
+  }
+
+  /** Checks a schema against the versions that the subject's compatibility level covers. */
+  async checkCompatibility(
+    subject: string,
+    schema: Schema,
+    { normalize }: Flags<'normalize'> = {},
+  ): Promise<{ isCompatible: boolean; messages: string[] }> {
+    type Verdict = { is_compatible: boolean; messages?: string[] }
+    const flags = { normalize, verbose: true }
+    const path = pathOf(['compatibility', 'subjects', subject, 'versions'], flags)
+    const verdict = await this.#transport.request<Verdict>('POST', path, schema)
+    return { isCompatible: verdict.is_compatible, messages: verdict.messages ?? [] }
+  }
+
+  /** Returns the deleted versions. A permanent delete must follow a soft delete. */
+  async deleteSubject(subject: string, { permanent }: Flags<'permanent'> = {}): Promise<number[]> {
+    return this.#transport.request('DELETE', pathOf(['subjects', subject], { permanent }))
+  }
+
+  /** Does not accept `latest`, because a retry would then delete a second version. */
+  async deleteVersion(
+    subject: string,
+    version: number,
+    { permanent }: Flags<'permanent'> = {},
+  ): Promise<void> {
+    const path = pathOf(['subjects', subject, 'versions', version], { permanent })
+    await this.#transport.request('DELETE', path)
+  }
+
+  /** The global config, or a subject's own config if it has one. */
+  async getConfig(subject?: string): Promise<RegistryConfig | undefined> {
+    type Config = RegistryConfig & { compatibilityLevel?: CompatibilityLevel }
+    const config = await this.#find<Config>(pathOf(['config', subject]))
+    if (config === undefined) return undefined
+    const { compatibilityLevel, ...others } = config
+    return { ...others, compatibility: compatibilityLevel }
+  }
+
+  async setConfig(config: RegistryConfig, subject?: string): Promise<void> {
+    await this.#transport.request('PUT', pathOf(['config', subject]), config)
+  }
+
+  /** The global mode, or a subject's own mode if it has one. */
+  async getMode(subject?: string): Promise<RegistryMode | undefined> {
+    return (await this.#find<{ mode: RegistryMode }>(pathOf(['mode', subject])))?.mode
+  }
+
+  /** `force` allows IMPORT mode although schemas exist. */
+  async setMode(
+    mode: RegistryMode,
+    subject?: string,
+    { force }: Flags<'force'> = {},
+  ): Promise<void> {
+    await this.#transport.request('PUT', pathOf(['mode', subject], { force }), { mode })
+  }
+
+  /** Reverts a subject to the global mode. */
+  async deleteMode(subject: string): Promise<void> {
+    await this.#transport.request('DELETE', pathOf(['mode', subject]))
+  }
+
+  async #find<T>(path: string): Promise<T | undefined> {
+    try {
+      return await this.#transport.request<T>('GET', path)
+    } catch (error) {
+      if (error instanceof SchemaRegistryError && error.status === 404) return undefined
+      throw error
+    }
+  }
+}
+
+function pathOf(
+  segments: readonly (string | number | undefined)[],
+  flags: Flags<string> = {},
+): string {
+  const encoded = segments.filter((segment) => segment !== undefined).map(encodeURIComponent)
+  // URL normalization would turn these into the path of a different resource.
+  if (encoded.some((segment) => /^\.{0,2}$/.test(segment))) {
+    throw new SchemaError('A subject must not be empty, "." or ".."')
+  }
+  const query = Object.keys(flags).flatMap((name) => (flags[name] ? `${name}=true` : []))
+  return `/${encoded.join('/')}${query.length > 0 ? '?' : ''}${query.join('&')}`
+}
+
+/** Registries omit the type of Avro schemas. */
+function withType<T extends Schema>(response: T): T {
+  if (typeof response?.schema !== 'string') {
+    throw new SchemaRegistryError('Schema registry returned a response without a schema')
+  }
+  return { ...response, schemaType: response.schemaType ?? 'AVRO' }
+}

@@ -1,0 +1,18 @@
+import type { Serde } from '@naru/client'
+import { type DeserializerOptions, SchemaDeserializer } from './deserializer.ts'
+import type { SchemaRegistryClient } from './registry/client.ts'
+import { SchemaSerializer, type SerializerOptions } from './serializer.ts'
+import type { Value } from './values/value.ts'
+
+/** A serializer and a deserializer in one object. `T` is not checked against the schema. */
+export function schemaSerde<T = Value>(
+  registry: SchemaRegistryClient,
+  options: SerializerOptions & DeserializerOptions,
+): Serde<T> {
+  const serializer = new SchemaSerializer<T>(registry, options)
+  const deserializer = new SchemaDeserializer<T>(registry, options)
+  return {
+    serialize: (value, context) => serializer.serialize(value, context),
+    deserialize: (data) => deserializer.deserialize(data),
+  }
+}

@@ -1,0 +1,81 @@
+import type { SerdeContext, Serializer } from '@naru/client'
+import type { RecordCodec } from './record-codec.ts'
+import type { SchemaRegistryClient } from './registry/client.ts'
+import { LoadingCache } from './registry/loading-cache.ts'
+import type { Schema } from './registry/types.ts'
+import { type SubjectNameStrategy, subjectName } from './subject-name.ts'
+
+export interface SerializerOptions {
+  /** The writer schema. With `useLatestVersion`, it only supplies the record name. */
+  readonly schema?: Schema | undefined
+  /** If false, `schema` must already be registered under the subject. Defaults to true. */
+  readonly autoRegisterSchemas?: boolean | undefined
+  /** Whether the registry normalizes `schema` before it registers or looks it up. */
+  readonly normalize?: boolean | undefined
+  /** Writes with the latest version of the subject. */
+  readonly useLatestVersion?: boolean | undefined
+  /** How often the latest version is refreshed, in the background. Defaults to 60,000. */
+  readonly latestCacheTtlMs?: number | undefined
+  /** Writes with the schema that has this id. */
+  readonly useSchemaId?: number | undefined
+  /** Defaults to `topic`. */
+  readonly subjectNameStrategy?: SubjectNameStrategy | undefined
+  /** The full name of the Protobuf message. Defaults to the first message of the file. */
+  readonly messageName?: string | undefined
+}
+
+/** Validates and encodes values. Synchronous once the schema for a topic has been resolved. */
+export class SchemaSerializer<T = unknown> implements Serializer<T> {
+  readonly #registry: SchemaRegistryClient
+  readonly #options: SerializerOptions
+  readonly #codecs: LoadingCache<RecordCodec>
+
+  constructor(registry: SchemaRegistryClient, options: SerializerOptions) {
+    validateOptions(options)
+    const ttlMs = options.useLatestVersion ? (options.latestCacheTtlMs ?? 60_000) : Infinity
+    this.#registry = registry
+    this.#options = options
+    this.#codecs = new LoadingCache(registry.clock, registry.cacheCapacity, ttlMs)
+  }
+
+  serialize(value: T, context: SerdeContext): Buffer | Promise<Buffer> {
+    const codec = this.codec(context)
+    return codec instanceof Promise
+      ? codec.then((loaded) => loaded.encode(value))
+      : codec.encode(value)
+  }
+
+  /** The codec for a topic's keys or values. Await it at startup to detect schema errors early. */
+  codec(context: SerdeContext): RecordCodec | Promise<RecordCodec> {
+    return this.#codecs.get(context.isKey ? `key:${context.topic}` : context.topic, async () =>
+      this.#registry.codec(await this.#schemaId(context), this.#options.messageName),
+    )
+  }
+
+  async #schemaId(context: SerdeContext): Promise<number> {
+    const registry = this.#registry
+    const options = this.#options
+    const { schema, messageName, subjectNameStrategy = 'topic' } = options
+    if (options.useSchemaId !== undefined) return options.useSchemaId
+    // Compiling first also keeps a schema that cannot be used from being registered.
+    const name = schema ? (await registry.compile(schema, messageName)).name : messageName
+    const subject = subjectName(subjectNameStrategy, context, name)
+    if (options.useLatestVersion || !schema) return (await registry.getVersion(subject)).id
+    if (options.autoRegisterSchemas ?? true) return registry.register(subject, schema, options)
+    return (await registry.lookup(subject, schema, options)).id
+  }
+}
+
+function validateOptions(options: SerializerOptions): void {
+  const modes = (['autoRegisterSchemas', 'useLatestVersion', 'useSchemaId'] as const).filter(
+    (name) => (options[name] ?? false) !== false,
+  )
+  if (modes.length > 1) throw new TypeError(`${modes.join(' and ')} are mutually exclusive`)
+  if (!options.schema && !options.useLatestVersion && options.useSchemaId === undefined) {
+    throw new TypeError('One of schema, useLatestVersion and useSchemaId is required')
+  }
+  const strategy = options.subjectNameStrategy
+  if (typeof strategy === 'string' && !['topic', 'record', 'topicRecord'].includes(strategy)) {
+    throw new TypeError(`subjectNameStrategy must be topic, record or topicRecord, got ${strategy}`)
+  }
+}

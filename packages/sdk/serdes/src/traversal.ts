@@ -1,0 +1,72 @@
+import { messageOf, SerializationError } from './errors.ts'
+
+const maxDepth = 200
+const maxValues = 4_000_000
+
+/** Tracks the position within one value for error messages, and bounds its depth and size. */
+export class Traversal {
+  readonly #path: (string | number)[] = []
+  readonly #maxValues: number
+  #values = 0
+
+  /**
+   * Runs a conversion and reports any failure as a `SerializationError` at the current path. Nulls
+   * and defaults take no space, so the number of values is limited relative to `inputBytes`.
+   */
+  static run<T>(inputBytes: number, convert: (traversal: Traversal) => T): T {
+    const traversal = new Traversal(inputBytes)
+    try {
+      return convert(traversal)
+    } catch (cause) {
+      if (cause instanceof SerializationError) throw cause
+      throw new SerializationError(messageOf(cause), traversal.#path, { cause })
+    }
+  }
+
+  private constructor(inputBytes: number) {
+    this.#maxValues = Math.min(maxValues, 50_000 + 64 * inputBytes)
+  }
+
+  /** Visits a child. If `visit` throws, the path is left pointing at the failure. */
+  at<T>(step: string | number, visit: () => T): T {
+    if (this.#path.push(step) > maxDepth) {
+      throw new RangeError(`value is nested more than ${maxDepth} levels deep`)
+    }
+    this.count(1)
+    if (typeof step === 'string') this.countName(step)
+    const result = visit()
+    this.#path.pop()
+    return result
+  }
+
+  fail(step: string, reason: string): never {
+    throw new SerializationError(reason, [...this.#path, step])
+  }
+
+  count(values: number): void {
+    this.#values += values
+    if (this.#values <= this.#maxValues) return
+    throw new RangeError(`record expands to more than ${this.#maxValues} values`)
+  }
+
+  /** Names from the schema are repeated in JSON output, so long ones count as several values. */
+  countName(name: string): void {
+    this.count(name.length >> 5)
+  }
+
+  /** Converts each element of an array, including holes. */
+  items<T>(items: readonly unknown[], convert: (item: unknown) => T): T[] {
+    const result: T[] = []
+    for (let index = 0; index < items.length; index++) {
+      result.push(this.at(index, () => convert(items[index])))
+    }
+    return result
+  }
+
+  /** Converts each property of an object. */
+  properties<T>(object: object, convert: (item: unknown, key: string) => T): Record<string, T> {
+    return Object.fromEntries(
+      Object.entries(object).map(([key, item]) => [key, this.at(key, () => convert(item, key))]),
+    )
+  }
+}

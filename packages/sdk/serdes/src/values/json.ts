@@ -1,0 +1,42 @@
+/** JSON without loss of numeric precision. */
+import { mismatch } from '../errors.ts'
+import { Decimal, toDecimal } from './decimal.ts'
+import { type Struct, toBytes } from './primitives.ts'
+import type { Value } from './value.ts'
+
+const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
+
+/** A double preserves any number of at most 15 digits with a small exponent. */
+const mayLosePrecision = /[\d.]{16}|\d[eE][+-]?\d{3}/
+
+/** Parses JSON. Unsafe integers become bigints, and numbers that a double would round decimals. */
+export function parseJson(text: string): Value {
+  return parseJsonWith(text, (number, source) => {
+    if (Number.isSafeInteger(number) && !/[.e]/i.test(source)) return number
+    const decimal = toDecimal(source)
+    if (/^-?\d+$/.test(source)) return BigInt(source)
+    return decimal.equals(number) ? number : decimal
+  })
+}
+
+/** Parses JSON, replacing each number that may have been rounded by the result of `revive`. */
+export function parseJsonWith(
+  text: string,
+  revive: (number: number, source: string) => Value,
+): Value {
+  if (!mayLosePrecision.test(text)) return JSON.parse(text)
+  return JSON.parse(text, (_, value, { source = '' }: { source?: string } = {}) =>
+    typeof value === 'number' && mayLosePrecision.test(source) ? revive(value, source) : value,
+  )
+}
+
+/** Writes bigints and decimals as exact numbers, bytes as base64, and times as ISO 8601. */
+export function stringifyJson(value: unknown): string {
+  if (value === undefined) throw mismatch('a JSON value', value)
+  return JSON.stringify(value, function (this: Struct, key, converted) {
+    const original = this[key]
+    if (typeof original === 'bigint' || original instanceof Decimal) return rawJSON(`${original}`)
+    if (original instanceof Uint8Array) return toBytes(original).toString('base64')
+    return Object.is(original, -0) ? rawJSON('-0.0') : converted
+  })
+}

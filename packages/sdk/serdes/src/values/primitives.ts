@@ -1,0 +1,87 @@
+/** Validates input values. Each function throws unless the conversion is exact. */
+import { mismatch } from '../errors.ts'
+import { Decimal } from './decimal.ts'
+
+export type Struct = Record<string, unknown>
+
+function integer(name: string, min: bigint, max: bigint): (value: unknown) => bigint {
+  return (value) => {
+    const exact = Number.isSafeInteger(value) ? BigInt(value as number) : value
+    if (typeof exact === 'bigint' && exact >= min && exact <= max) return exact
+    throw mismatch(name, value)
+  }
+}
+
+function smallInteger(name: string, min: number, max: number): (value: unknown) => number {
+  return (value) => {
+    const number = typeof value === 'bigint' ? Number(value) : (value as number)
+    if (Number.isInteger(number) && number >= min && number <= max) return number
+    throw mismatch(name, value)
+  }
+}
+
+export const toInt32 = smallInteger('an int32', -(2 ** 31), 2 ** 31 - 1)
+export const toUint32 = smallInteger('a uint32', 0, 2 ** 32 - 1)
+export const toInt64 = integer('an int64 (bigint or safe integer)', -(2n ** 63n), 2n ** 63n - 1n)
+export const toUint64 = integer('a uint64 (bigint or safe integer)', 0n, 2n ** 64n - 1n)
+
+/** Unlike the other conversions, rounds to the nearest representable value. */
+export function toDouble(value: unknown): number {
+  if (typeof value === 'number') return value
+  const number = typeof value === 'bigint' || value instanceof Decimal ? Number(value) : Number.NaN
+  if (Number.isFinite(number)) return number
+  throw mismatch('a number', value)
+}
+
+/** Rounds like `toDouble`, but never to infinity. */
+export function toFloat(value: unknown): number {
+  const number = toDouble(value)
+  if (Number.isFinite(Math.fround(number)) === Number.isFinite(number)) return Math.fround(number)
+  throw mismatch('a number in the range of a float', value)
+}
+
+export function toBoolean(value: unknown): boolean {
+  if (typeof value === 'boolean') return value
+  throw mismatch('a boolean', value)
+}
+
+export function toText(value: unknown): string {
+  if (typeof value !== 'string') throw mismatch('a string', value)
+  if (value.isWellFormed()) return value
+  throw mismatch('a string without lone surrogates', value)
+}
+
+export function toBytes(value: unknown): Buffer {
+  if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length)
+  throw mismatch('bytes', value)
+}
+
+export function toArray(value: unknown): unknown[] {
+  if (Array.isArray(value)) return value
+  throw mismatch('an array', value)
+}
+
+/** The built-in class of a value, such as `Object`, `Decimal` or `Temporal.Instant`. */
+export function tagOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1)
+}
+
+export function isStruct(value: unknown): value is Struct {
+  return Object.prototype.toString.call(value) === '[object Object]'
+}
+
+export function toStruct(value: unknown): Struct {
+  if (isStruct(value)) return value
+  throw mismatch('an object', value)
+}
+
+/** Reads a property whose name is untrusted, such as `constructor`. */
+export function getOwn(struct: Struct, name: string): unknown {
+  return Object.hasOwn(struct, name) ? struct[name] : undefined
+}
+
+/** Writes a property whose name is untrusted. */
+export function setOwn(struct: Struct, name: string, value: unknown): void {
+  if (name !== '__proto__') struct[name] = value
+  else Object.defineProperties(struct, Object.getOwnPropertyDescriptors({ [name]: value }))
+}

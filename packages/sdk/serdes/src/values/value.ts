@@ -1,0 +1,19 @@
+import type { Temporal } from 'temporal-polyfill'
+import type { Decimal } from './decimal.ts'
+
+/** A decoded value of any format. docs/guides/SERDES.md has the mapping. */
+export type Value =
+  | null
+  | boolean
+  | number
+  | bigint
+  | string
+  | Buffer
+  | Decimal
+  | Temporal.Instant
+  | Temporal.PlainDate
+  | Temporal.PlainTime
+  | Temporal.PlainDateTime
+  | Temporal.Duration
+  | Value[]
+  | { [name: string]: Value }
