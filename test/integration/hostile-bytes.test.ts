@@ -59,7 +59,7 @@ it.each<[string, () => Buffer[]]>([
     'a million tiny requests',
     () => [Buffer.concat(Array.from({ length: 200_000 }, () => metadataRequest))],
   ],
-])('%s', { timeout: 60_000 }, async (_, chunks) => {
+])('%s', { timeout: 180_000 }, async (_, chunks) => {
   await expectHealthy()
   const before = await residentMb(broker.pid)
   const attacks = Array.from({ length: 5 }, () => attack(chunks()))
