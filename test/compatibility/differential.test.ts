@@ -1,5 +1,6 @@
 // Differential test: sends identical requests, in every API version, to Apache Kafka and to Naru.
 // The responses must match, except as listed in scenarios/differences.ts.
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ApacheKafka } from '../support/apache-kafka.ts'
 import { BrokerDriver } from '../support/broker-driver.ts'
@@ -17,6 +18,7 @@ import { partitionScenarios } from './scenarios/partitions.ts'
 import { produceScenarios } from './scenarios/produce.ts'
 import { quorumScenarios } from './scenarios/quorum.ts'
 import { topicScenarios } from './scenarios/topics.ts'
+import { transactionScenarios } from './scenarios/transactions.ts'
 
 const scenarios = {
   ...clusterScenarios,
@@ -29,6 +31,7 @@ const scenarios = {
   ...configScenarios,
   ...groupConfigScenarios,
   ...consumerGroupScenarios,
+  ...transactionScenarios,
 }
 
 /** Applied to both brokers, because static broker configs show up in topic configs. */
@@ -40,6 +43,10 @@ const settings = [
   'log.index.interval.bytes=4000',
   'message.max.bytes=1100000',
   'group.consumer.assignment.interval.ms=0',
+  'transaction.state.log.num.partitions=1',
+  'transaction.state.log.replication.factor=1',
+  'transaction.state.log.min.isr=1',
+  'transaction.abort.timed.out.transaction.cleanup.interval.ms=100',
 ]
 
 describe.skipIf(!hasJavaTools())('Apache Kafka and Naru respond alike', () => {

@@ -26,6 +26,18 @@ let driver: BrokerDriver
 beforeAll(async () => {
   broker = await BrokerProcess.start()
   driver = new BrokerDriver(broker.bootstrap)
+  // The last level without transactions.
+  const update = {
+    feature: 'naru.version',
+    maxVersionLevel: 2,
+    allowDowngrade: true,
+    upgradeType: 2,
+  }
+  await driver.requestRaw(apis.updateFeatures, 2, {
+    timeoutMs: 10_000,
+    featureUpdates: [update],
+    validateOnly: false,
+  })
 })
 
 afterAll(async () => {
@@ -33,39 +45,47 @@ afterAll(async () => {
   await broker[Symbol.asyncDispose]()
 })
 
-it.each([1, 2, 3, 4, 5, 6])(
-  'FindCoordinator v%i rejects transaction coordinators',
-  async (version) => {
-    const request = { key: 'k', keyType: 1, coordinatorKeys: ['k', 'l'] }
-    const response = await driver.requestRaw(apis.findCoordinator, version, request)
-    const coordinators = version < 4 ? [response] : response.coordinators
-    expect(coordinators.map(({ errorCode }) => errorCode)).toEqual(
-      coordinators.map(() => unsupportedVersion),
-    )
-    expect(coordinators.map(({ nodeId, port }) => [nodeId, port])).toEqual(
-      coordinators.map(() => [-1, -1]),
-    )
-    expect(coordinators).toHaveLength(version < 4 ? 1 : 2)
-    expect(coordinators[0]?.errorMessage).toContain('only group coordinators')
-  },
-)
+it.each([1, 2, 3, 4, 5, 6])('FindCoordinator v%i rejects share coordinators', async (version) => {
+  const request = { key: 'k', keyType: 2, coordinatorKeys: ['k', 'l'] }
+  const response = await driver.requestRaw(apis.findCoordinator, version, request)
+  const coordinators = version < 4 ? [response] : response.coordinators
+  expect(coordinators.map(({ errorCode }) => errorCode)).toEqual(
+    coordinators.map(() => unsupportedVersion),
+  )
+  expect(coordinators.map(({ nodeId, port }) => [nodeId, port])).toEqual(
+    coordinators.map(() => [-1, -1]),
+  )
+  expect(coordinators).toHaveLength(version < 4 ? 1 : 2)
+  expect(coordinators[0]?.errorMessage).toContain('must be 0 (group) or 1 (transaction)')
+})
 
-it.each([0, 1, 2, 3, 4, 5])('InitProducerId v%i rejects a transactional id', async (version) => {
-  const request = {
-    transactionalId: 't',
-    transactionTimeoutMs: 1,
-    producerId: -1n,
-    producerEpoch: -1,
-  }
-  const response = await driver.requestRaw(apis.initProducerId, version, request)
-  expect(response).toMatchObject({
+it('FindCoordinator explains how to enable transactions below naru.version 3', async () => {
+  const request = { key: 'k', keyType: 1, coordinatorKeys: [] }
+  expect(await driver.requestRaw(apis.findCoordinator, 3, request)).toMatchObject({
     errorCode: unsupportedVersion,
-    producerId: -1n,
-    producerEpoch: -1,
+    errorMessage: expect.stringContaining('upgrade --feature naru.version=3'),
   })
 })
 
-it('Produce rejects transactional batches', async () => {
+it.each([0, 1, 2, 3, 4, 5])(
+  'InitProducerId v%i rejects a transactional id below naru.version 3',
+  async (version) => {
+    const request = {
+      transactionalId: 't',
+      transactionTimeoutMs: 1,
+      producerId: -1n,
+      producerEpoch: -1,
+    }
+    const response = await driver.requestRaw(apis.initProducerId, version, request)
+    expect(response).toMatchObject({
+      errorCode: unsupportedVersion,
+      producerId: -1n,
+      producerEpoch: -1,
+    })
+  },
+)
+
+it('Produce rejects transactional batches below naru.version 3', async () => {
   await driver.createTopic('orders')
   const options = { producerId: 1n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
   const records = batch(['one'], options)

@@ -88,6 +88,7 @@ export class ResponseNormalizer {
       case 'batchIndexErrorMessage':
         return value === null ? undefined : 'words'
       case 'logAppendTimeMs':
+      case 'transactionStartTimeMs':
       case 'timestamp':
       case 'lastTimestamp':
         return typeof value === 'bigint' ? normalizeTimestamp(value) : undefined

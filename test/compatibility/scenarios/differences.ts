@@ -15,7 +15,7 @@ export interface KnownDifference {
 export const knownDifferences: readonly KnownDifference[] = [
   {
     scenario: 'ApiVersions: supported APIs, in every version',
-    path: /apiKeys\/19\/maxVersion$/,
+    path: /apiKeys\/24\/maxVersion$/,
     kafka: 5,
     naru: 4,
     reason: 'DescribeLogDirs v5 was added in Kafka 4.3; Naru advertises the versions of 4.2.',
@@ -23,7 +23,7 @@ export const knownDifferences: readonly KnownDifference[] = [
   {
     scenario: 'ApiVersions: supported APIs, in every version',
     path: /Features/,
-    reason: 'Naru does not advertise the group, transaction and share group features.',
+    reason: 'Naru does not advertise the group and share group features.',
   },
   {
     scenario: 'Metadata: known, unknown, invalid and duplicate topics',

@@ -45,6 +45,7 @@ const dynamicNames = new Set([
   'log.cleaner.threads',
   'max.connections.per.ip.overrides',
   'producer.id.expiration.ms',
+  'transaction.partition.verification.enable',
   // No effect, but dynamic in Kafka and commonly set by provisioning tools.
   'background.threads',
   'metric.reporters',
@@ -52,7 +53,6 @@ const dynamicNames = new Set([
   'num.network.threads',
   'num.recovery.threads.per.data.dir',
   'num.replica.fetchers',
-  'transaction.partition.verification.enable',
 ])
 
 export const dynamicBrokerConfigKeys: readonly ConfigKey[] = [

@@ -26,5 +26,7 @@ export const transactionLogValue = new VersionedMessage({
     transactionLastUpdateTimestampMs: s.int64,
     transactionStartTimestampMs: s.int64,
     clientTransactionVersion: s.tagged(2, 1, s.int16, 0),
+    /** An extension that Kafka skips: lets the next coordinator recognize a retried epoch bump. */
+    lastProducerEpoch: s.tagged(0x6e62, 1, s.int16, -1),
   }),
 })

@@ -1,6 +1,7 @@
 export type { JoinedGroup, SyncedGroup } from './classic/index.ts'
 export type { ConsumerGroupView, ConsumerHeartbeatResult, Partitions } from './consumer/index.ts'
 export { GroupTopics, partitionsOf } from './consumer/index.ts'
+export { compilePattern, validatePattern } from './consumer/topic-pattern.ts'
 export type { ClockReading, Outcomes } from './group-coordinator.ts'
 export { GroupCoordinator } from './group-coordinator.ts'
 export type { GroupSummary, GroupView } from './group-view.ts'

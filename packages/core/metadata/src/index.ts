@@ -46,7 +46,12 @@ export {
   dynamicTopicDefault,
 } from './settings/broker-settings.ts'
 export type { SupportedFeature } from './settings/feature-levels.ts'
-export { encodingLevel, initialLevels, supportedFeatures } from './settings/feature-levels.ts'
+export {
+  encodingLevel,
+  initialFeatureRecords,
+  supportedFeatures,
+  validateTransactionsEnabled,
+} from './settings/feature-levels.ts'
 export type { ConfigChange } from './settings/setting-changes.ts'
 export { configOperations } from './settings/setting-changes.ts'
 export { placeReplicas } from './topics/placement.ts'

@@ -98,6 +98,7 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   await reconcileMinIsr(metadata, services.topicConfigs, logger)
   cleanup.start()
   await services.groups.start()
+  await services.transactions.start()
 
   const stop = disposables.move()
   return {
@@ -154,12 +155,17 @@ function metadataHooks(
       components.groups?.onMetadataRecords(records)
       components.watches?.onMetadataRecords(records)
       components.dynamicConfig?.refresh()
+      components.markers?.onMetadataChanged()
+      components.transactionVerifier?.onMetadataChanged()
     },
     // Followers that connect too early will retry.
     acceptReplication: (stream) =>
       components.replication === undefined ? stream.reset() : components.replication.accept(stream),
     handleBrokerRequest: (operation, payload) =>
-      operation === logEndsOperation ? components.logEnds?.handleRequest(payload) : undefined,
+      operation === logEndsOperation
+        ? components.logEnds?.handleRequest(payload)
+        : (components.markers?.handleBrokerRequest(operation, payload) ??
+          components.transactionVerifier?.handleBrokerRequest(operation, payload)),
     logEnds: async (replicas) => (await components.logEnds?.fetchCandidates(replicas)) ?? [],
   }
 }

@@ -10,7 +10,16 @@ import type {
 import type { Compactor } from '@naru/log'
 import type { SupportedFeature } from '@naru/metadata'
 import type { PipelineOptions, RequestPipeline } from '@naru/pipeline'
-import type { GroupCoordinators, MetadataWatches, Partitions, ReplicaLogEnds } from '@naru/services'
+import type {
+  GroupCoordinators,
+  MarkerChannel,
+  MetadataWatches,
+  Partitions,
+  PartitionVerifier,
+  ProducerIds,
+  ReplicaLogEnds,
+  TransactionCoordinators,
+} from '@naru/services'
 import type { BrokerConfig } from './config/config.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { Replication } from './replication.ts'
@@ -46,8 +55,15 @@ export interface BrokerContext extends BrokerOptions, Resources {
   readonly pipeline: RequestPipeline
 }
 
+export interface TransactionComponents {
+  readonly producerIds: ProducerIds
+  readonly transactions: TransactionCoordinators
+  readonly markers: MarkerChannel
+  readonly transactionVerifier: PartitionVerifier
+}
+
 /** Late-bound components: requests from other brokers can arrive before they are created. */
-export interface BrokerComponents {
+export interface BrokerComponents extends Partial<TransactionComponents> {
   partitions?: Partitions
   replication?: Replication
   logEnds?: ReplicaLogEnds

@@ -1,11 +1,10 @@
 import { BatchExecutor, createRoutes } from '@naru/kafka-api'
-import { kafkaErrors, replicaSelectors } from '@naru/model'
+import { replicaSelectors } from '@naru/model'
 import { Dispatcher, type RequestGate } from '@naru/network'
 import {
   BrokerConfigs,
   FetchSessions,
   leaderSelector,
-  ProducerIds,
   rackAwareSelector,
   Topics,
 } from '@naru/services'
@@ -35,8 +34,6 @@ export function createDispatcher(
     replicaSelector: isRackAware
       ? rackAwareSelector(config.nodeId, metadata.image)
       : leaderSelector,
-    transactionVerifier: { verify: async () => kafkaErrors.UNSUPPORTED_VERSION },
-    producerIds: new ProducerIds(metadata),
     directories: [...services.directories.values()],
     failedLogDirs: services.storage.failedPaths,
     diskSpace: (path) => fileSystem.diskSpace(path),

@@ -10,7 +10,7 @@ import {
 import {
   defaultChangesPerBatch,
   defaultTiming,
-  initialLevels,
+  initialFeatureRecords,
   type MetadataRecord,
 } from '@naru/metadata'
 import { bindHost } from './config/addresses.ts'
@@ -64,7 +64,7 @@ export async function openMetadata(
     bootstrapRecords: (): MetadataRecord[] => [
       { type: 'change', timestampMs: BigInt(clock.now()), cause: 'new cluster' },
       { type: 'cluster', clusterId: randomId(random) },
-      ...initialLevels.map((feature) => ({ type: 'feature', ...feature }) as const),
+      ...initialFeatureRecords(options.features),
     ],
     liveness: {
       ...defaultTiming,

@@ -1,4 +1,5 @@
-/** Creates the local replicas, replication and the group coordinators. */
+/** Creates the local replicas, replication and the coordinators. */
+
 import { type MetadataRuntime, noNetwork } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import {
@@ -11,13 +12,14 @@ import {
   TopicConfigs,
 } from '@naru/services'
 import { DynamicConfig } from './config/dynamic-config.ts'
-import type { BrokerComponents, BrokerContext } from './context.ts'
+import type { BrokerComponents, BrokerContext, TransactionComponents } from './context.ts'
 import { createGroups } from './groups.ts'
 import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
+import { createTransactions } from './transactions.ts'
 
-export interface PartitionComponents {
+export interface PartitionComponents extends TransactionComponents {
   readonly dynamicConfig: DynamicConfig
   readonly topicConfigs: TopicConfigs
   /** By directory id. */
@@ -64,6 +66,7 @@ export async function startPartitions(
       onLeadership: (replica) => {
         replication.deps.onLeadership(replica)
         components.groups?.onElection(replica)
+        components.transactions?.onElection(replica)
       },
     },
     configOf: (topic) => topicConfigs.of(topic),
@@ -74,7 +77,10 @@ export async function startPartitions(
   const groupConfigs = new GroupConfigs({ metadata, brokerConfig })
   const groups = createGroups(options, { metadata, partitions, groupConfigs })
   disposables.defer(() => groups.stop())
-  Object.assign(components, { dynamicConfig, partitions, replication, groups })
+  const transactional = createTransactions(options, { metadata, partitions, groups, dynamicConfig })
+  disposables.defer(() => transactional.transactions.stop())
+  const created = { dynamicConfig, partitions, replication, groups, ...transactional }
+  Object.assign(components, created)
   options.testHooks?.onPartitions(partitions)
   replication.serve(partitions)
   await metadata.follow(partitions)
@@ -84,7 +90,7 @@ export async function startPartitions(
       if (!reserve.isFull) partitions.applySnapshot().catch(options.onFatal)
     })
   }
-  return { dynamicConfig, topicConfigs, directories, replication, partitions, groupConfigs, groups }
+  return { ...created, topicConfigs, directories, groupConfigs }
 }
 
 /** Only for directories that are in use: starting a reserve writes its ballast file. */

@@ -1,11 +1,13 @@
 /** Encodes inter-broker requests and responses using Kafka protocol types. */
-import { ByteReader, ByteWriter } from '@naru/base'
+import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import type { Codec, Type } from '@naru/protocol'
 
 export interface Coder<T> {
   encode(value: T): Buffer
   /** Throws DecodeError. */
   decode(bytes: Buffer): T
+  /** Returns undefined for malformed bytes, such as a response from another version. */
+  tryDecode(bytes: Buffer): T | undefined
 }
 
 export function coder<T>(type: Type<T>): Coder<T> {
@@ -17,5 +19,13 @@ export function coder<T>(type: Type<T>): Coder<T> {
       return Buffer.concat(writer.finishChunks())
     },
     decode: (bytes) => codec.read(new ByteReader(bytes)),
+    tryDecode(bytes) {
+      try {
+        return this.decode(bytes)
+      } catch (error) {
+        if (error instanceof DecodeError) return undefined
+        throw error
+      }
+    },
   }
 }

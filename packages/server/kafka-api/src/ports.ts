@@ -14,6 +14,7 @@ import type {
   ReplicaSelector,
   TopicConfigs,
   Topics,
+  TransactionCoordinators,
   TransactionVerifier,
 } from '@naru/services'
 import type { BatchExecutor } from './batch-executor.ts'
@@ -45,6 +46,10 @@ export interface Ports {
   >
   readonly transactionVerifier: TransactionVerifier
   readonly producerIds: ProducerIds
+  readonly transactions: Pick<
+    TransactionCoordinators,
+    'find' | 'initProducer' | 'addPartitions' | 'endTransaction' | 'describe' | 'list'
+  >
   readonly directories: readonly LogDirectory[]
   /** Paths of the log directories that could not be opened at startup. */
   readonly failedLogDirs: readonly string[]

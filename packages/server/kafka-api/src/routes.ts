@@ -1,4 +1,4 @@
-import { closeConnection, type Handler, type Route } from '@naru/network'
+import { closeConnection, type Route } from '@naru/network'
 import { type apis, errorResponse } from '@naru/protocol'
 import { declareActions } from './actions.ts'
 import { errorOutlines } from './error-outlines.ts'
@@ -9,14 +9,14 @@ import type { Ports } from './ports.ts'
 export function createRoutes(ports: Ports): Route[] {
   const handlers = createHandlers(ports)
   const actions = declareActions(ports)
-  return (Object.entries(handlers) as [keyof typeof apis, Handler][]).map(([name, handler]) => ({
-    ...handler,
+  return (Object.keys(handlers) as (keyof typeof apis)[]).map((name) => ({
+    ...handlers[name],
     actions: actions[name],
     deny(request, apiVersion, { code, message }) {
       const outline = errorOutlines[name](request as never)
       if (outline === closeConnection) return closeConnection
       const fields = { errorCode: code, errorMessage: message }
-      return errorResponse(handler.api, apiVersion, outline, fields) as object
+      return errorResponse(handlers[name].api, apiVersion, outline, fields) as object
     },
   }))
 }

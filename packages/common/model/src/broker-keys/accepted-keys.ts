@@ -41,22 +41,19 @@ export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
     },
   },
   {
-    reason:
-      'Transactional requests are rejected, so there is no transaction state to limit or replicate.',
+    reason: 'Two-phase commit (KIP-939) is not supported.',
+    supported: { values: 'false', test: (value) => value === 'false' },
     keys: {
-      'add.partitions.to.txn.retry.backoff.max.ms': ['int', '100'],
+      'transaction.two.phase.commit.enable': ['boolean', 'false'],
+    },
+  },
+  {
+    reason:
+      'The transaction coordinator reacts to timeouts and completed markers without polling, and loads its log in reads of 1 MiB.',
+    keys: {
       'add.partitions.to.txn.retry.backoff.ms': ['int', '20'],
       'transaction.abort.timed.out.transaction.cleanup.interval.ms': ['int', '10000'],
-      'transaction.max.timeout.ms': ['int', '900000'],
-      'transaction.partition.verification.enable': ['boolean', 'true'],
-      'transaction.remove.expired.transaction.cleanup.interval.ms': ['int', '3600000'],
       'transaction.state.log.load.buffer.size': ['int', '5242880'],
-      'transaction.state.log.min.isr': ['int', '2'],
-      'transaction.state.log.num.partitions': ['int', '50'],
-      'transaction.state.log.replication.factor': ['short', '3'],
-      'transaction.state.log.segment.bytes': ['int', '104857600'],
-      'transaction.two.phase.commit.enable': ['boolean', 'false'],
-      'transactional.id.expiration.ms': ['int', '604800000'],
     },
   },
   {

@@ -1,9 +1,11 @@
 /** The broker keys that take effect. The others are in accepted-keys.ts. */
+
 import type { ConfigKey } from '../config-key.ts'
 import { cleanerKeys } from './cleaner-keys.ts'
 import { groupKeys } from './group-keys.ts'
 import { networkKeys } from './network-keys.ts'
 import { quorumKeys } from './quorum-keys.ts'
+import { transactionKeys } from './transaction-keys.ts'
 
 const int = { type: 'int', effect: 'works' } as const
 const long = { type: 'long', effect: 'works' } as const
@@ -369,6 +371,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
       'Producer ids and idempotency keys that a broker retains, summed over its partitions. Beyond it, the idlest ones of the partitions with the most expire early, and their retries are no longer deduplicated.',
   },
   ...groupKeys,
+  ...transactionKeys,
   {
     name: 'naru.log.level',
     ...string,

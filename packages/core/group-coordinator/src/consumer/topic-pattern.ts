@@ -27,10 +27,10 @@ export function compilePattern(pattern: string): TopicPattern {
 }
 
 /** Returns an error message, or undefined if the pattern is valid. */
-export function validatePattern(pattern: string): string | undefined {
+export function validatePattern(pattern: string, maxSize = maxExpandedSize): string | undefined {
   const size = expandedSize(pattern)
-  if (size > maxExpandedSize) {
-    return `Pattern must expand to at most ${maxExpandedSize} characters, got ${size}`
+  if (size > maxSize) {
+    return `Pattern must expand to at most ${maxSize} characters, got ${size}`
   }
   try {
     compile(pattern)

@@ -7,7 +7,11 @@ import type { PartitionImage } from '../partition-image.ts'
 import type { Assignment, PartitionChange } from '../partitions/partition-change.ts'
 import { directoryOf } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { initialLevels, naruVersion, type SupportedFeature } from '../settings/feature-levels.ts'
+import {
+  initialFeatureRecords,
+  naruVersion,
+  type SupportedFeature,
+} from '../settings/feature-levels.ts'
 import { isLeaderCandidate, isLegacyRegistration, partitionChanges } from './brokers.ts'
 
 /**
@@ -216,12 +220,8 @@ function trustedShutdownKind(
 function bootstrapRecords(image: MetadataImage, request: Registration): MetadataRecord[] {
   const { clusterId, features } = request
   const isNew = image.clusterId === ''
-  const levels = initialLevels
-    .filter(({ name }) => isNew || (name === naruVersion && !image.features.has(name)))
-    .map(({ name, level }) => {
-      // An older broker must be able to read the records.
-      const supported = features.find((feature) => feature.name === name)
-      return { type: 'feature', name, level: Math.min(level, supported?.max ?? level) } as const
-    })
+  const levels = initialFeatureRecords(features).filter(
+    ({ name }) => isNew || (name === naruVersion && !image.features.has(name)),
+  )
   return isNew ? [{ type: 'cluster', clusterId }, ...levels] : levels
 }

@@ -1,6 +1,6 @@
 import { upgradeTypes } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { TestCluster } from '../testing/cluster.ts'
+import { idOf, TestCluster } from '../testing/cluster.ts'
 import { initialLevels, supportedFeatures } from './feature-levels.ts'
 
 let cluster: TestCluster
@@ -63,12 +63,28 @@ describe('a feature level (KIP-584)', () => {
   it('must be supported by every registered broker, including fenced ones', () => {
     const features = [
       { name: 'metadata.version', min: 7, max: 29 },
-      { name: 'naru.version', min: 1, max: 2 },
+      { name: 'naru.version', min: 1, max: 3 },
+      { name: 'transaction.version', min: 0, max: 2 },
     ]
     cluster.start(3, { features })
     expect(update('metadata.version', 30, upgrade)).toBe('INVALID_UPDATE_VERSION')
     cluster.runOrThrow({ type: 'unregisterBroker', nodeId: 3 })
     expect(update('metadata.version', 30, upgrade)).toBeUndefined()
+  })
+
+  it('cannot disable transactions once they have been used', () => {
+    expect(update('naru.version', 2, safeDowngrade)).toBeUndefined()
+    expect(update('naru.version', 3, upgrade)).toBeUndefined()
+    const topic = {
+      name: '__transaction_state',
+      partitions: 1,
+      replicationFactor: 1,
+      assignments: [],
+      configs: [],
+    }
+    cluster.runOrThrow({ type: 'createTopic', topic, topicId: idOf(9), validateOnly: false })
+    expect(update('naru.version', 2, unsafeDowngrade)).toBe('INVALID_UPDATE_VERSION')
+    expect(update('transaction.version', 0, safeDowngrade)).toBeUndefined()
   })
 
   it('is updated atomically with the others in the request', () => {

@@ -1,9 +1,11 @@
 /** Validates and applies feature level updates (KIP-584). */
-import { kafkaErrors, type Result, upgradeTypes } from '@naru/model'
+
+import { kafkaErrors, type Result, transactionStateTopic, upgradeTypes } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
+import { naruVersion, transactionsLevel } from './feature-levels.ts'
 
 export interface FeatureUpdate {
   readonly name: string
@@ -48,6 +50,11 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
   }
   if (level > current && upgradeType !== upgradeTypes.upgrade) {
     return `the current level is ${current}, and a downgrade cannot raise it`
+  }
+  const disablesTransactions =
+    name === naruVersion && current >= transactionsLevel && level < transactionsLevel
+  if (disablesTransactions && image.topics.has(transactionStateTopic)) {
+    return 'transactions have been used, and older brokers would expose aborted records'
   }
   return undefined
 }

@@ -57,7 +57,7 @@ describe('resolveConfig()', () => {
         'controller.listener.names=CTL',
         'listener.security.protocol.map=CTL:SASL_SSL,PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT,SSL:SSL',
         'auto.create.topics.enable = FALSE',
-        'transaction.max.timeout.ms=900000',
+        'transaction.state.log.load.buffer.size=5242880',
         'num.partitions= +03 ',
       ].join('\n'),
     )

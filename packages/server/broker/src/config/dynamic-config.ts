@@ -24,6 +24,10 @@ export class DynamicConfig {
     return Number(this.text(name))
   }
 
+  flag(name: string): boolean {
+    return this.text(name).trim().toLowerCase() === 'true'
+  }
+
   /** Calls `onChange` whenever the value of one of the keys changes. */
   watch(names: readonly string[], onChange: () => void): void {
     let values = names.map((name) => this.text(name))

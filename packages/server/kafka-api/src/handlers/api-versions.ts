@@ -1,13 +1,13 @@
 import { kafkaErrors } from '@naru/model'
-import { defineHandler, type Handler, type ResponseBody } from '@naru/network'
+import { defineHandler, type ResponseBody } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 
 const softwareName = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
 /** Lists the APIs that have a handler. */
-export function apiVersions({ metadata }: Pick<Ports, 'metadata'>, others: readonly Handler[]) {
-  const apiKeys = [apis.apiVersions, ...others.map(({ api }) => api)]
+export function apiVersions({ metadata }: Pick<Ports, 'metadata'>) {
+  const apiKeys = Object.values(apis)
     .map((api) => ({ apiKey: api.key, minVersion: api.advertisedMin, maxVersion: api.maxVersion }))
     .sort((a, b) => a.apiKey - b.apiKey)
   const features = metadata.features.map(({ name, min, max }) => {
@@ -21,7 +21,8 @@ export function apiVersions({ metadata }: Pick<Ports, 'metadata'>, others: reado
     return {
       errorCode: kafkaErrors.NONE.code,
       apiKeys,
-      supportedFeatures: features,
+      // Older Java clients fail to parse a minimum of 0 (KAFKA-17011).
+      supportedFeatures: features.filter(({ minVersion }) => apiVersion >= 4 || minVersion > 0),
       finalizedFeaturesEpoch: metadata.lastIndex,
       // Level 0 means that the feature is disabled.
       finalizedFeatures: [...metadata.image.features]

@@ -1,4 +1,4 @@
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { brokerAddresses } from '../brokers.ts'
@@ -6,21 +6,12 @@ import type { Ports } from '../ports.ts'
 
 type Coordinator = Omit<ResponseOf<typeof apis.findCoordinator>['coordinators'][number], 'key'>
 
-const groupKey = 0
+type FindPorts = Pick<Ports, 'executor' | 'groups' | 'transactions' | 'metadata'>
 
-/**
- * Finds group coordinators. Rejects transaction and share keys with a fatal error, so that clients
- * do not retry.
- */
-export function findCoordinator(ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>) {
+/** Finds group and transaction coordinators. */
+export function findCoordinator(ports: FindPorts) {
   return defineHandler(apis.findCoordinator, async (request, { apiVersion, listener }) => {
-    const find = (key: string) =>
-      request.keyType === groupKey
-        ? findGroup(key, listener, ports)
-        : errorResult(
-            kafkaErrors.UNSUPPORTED_VERSION,
-            `Unsupported coordinator key type ${request.keyType}: only group coordinators are supported`,
-          )
+    const find = (key: string) => findOne(request.keyType, key, listener, ports)
     if (apiVersion < 4) {
       return { ...(await find(request.key)), coordinators: [] }
     }
@@ -32,13 +23,20 @@ export function findCoordinator(ports: Pick<Ports, 'executor' | 'groups' | 'meta
   })
 }
 
-async function findGroup(
-  groupId: string,
+async function findOne(
+  keyType: number,
+  key: string,
   listener: string,
-  { groups, metadata }: Pick<Ports, 'groups' | 'metadata'>,
+  { groups, transactions, metadata }: FindPorts,
 ): Promise<Coordinator> {
-  const coordinatorId = await groups.find(groupId)
-  if (typeof coordinatorId === 'object') return errorResult(coordinatorId, coordinatorId.message)
+  const coordinators = [groups, transactions][keyType]
+  if (coordinators === undefined) {
+    // A fatal error, so that share consumers do not retry.
+    const message = `Coordinator key type must be 0 (group) or 1 (transaction), got ${keyType}`
+    return errorResult(kafkaErrors.UNSUPPORTED_VERSION, message)
+  }
+  const coordinatorId = await coordinators.find(key)
+  if (isError(coordinatorId)) return errorResult(coordinatorId, coordinatorId.message)
   const address = brokerAddresses(metadata.image, listener).find(
     ({ nodeId }) => nodeId === coordinatorId,
   )
@@ -48,8 +46,8 @@ async function findGroup(
       `Coordinator broker ${coordinatorId} is not available on listener ${listener}`,
     )
   }
-  const { nodeId, host: replica, port } = address
-  return { nodeId, host: replica, port, errorCode: kafkaErrors.NONE.code, errorMessage: null }
+  const { nodeId, host, port } = address
+  return { nodeId, host, port, errorCode: kafkaErrors.NONE.code, errorMessage: null }
 }
 
 function errorResult({ code }: KafkaError, errorMessage: string | null): Coordinator {

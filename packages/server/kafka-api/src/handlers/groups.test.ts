@@ -61,13 +61,14 @@ class LocalGroups implements Groups {
 }
 
 const executor = new BatchExecutor({ monotonic: () => 0, setImmediate() {} })
-let ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>
+let ports: Pick<Ports, 'executor' | 'groups' | 'transactions' | 'metadata'>
 beforeEach(() => {
   const cluster = new TestCluster(1)
   cluster.topic([1])
   ports = {
     executor,
     groups: new LocalGroups(cluster),
+    transactions: {} as never,
     metadata: { image: cluster.image } as never,
   }
 })

@@ -1,6 +1,8 @@
 import type { Handler } from '@naru/network'
 import type { apis } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
+import { addOffsetsToTxn } from './add-offsets-to-txn.ts'
+import { addPartitionsToTxn } from './add-partitions-to-txn.ts'
 import { addRaftVoter } from './add-raft-voter.ts'
 import { alterConfigs, incrementalAlterConfigs } from './alter-configs.ts'
 import { alterPartitionReassignments } from './alter-partition-reassignments.ts'
@@ -19,7 +21,9 @@ import { describeLogDirs } from './describe-log-dirs.ts'
 import { describeProducers } from './describe-producers.ts'
 import { describeQuorum } from './describe-quorum.ts'
 import { describeTopicPartitions } from './describe-topic-partitions.ts'
+import { describeTransactions } from './describe-transactions.ts'
 import { electLeaders } from './elect-leaders.ts'
+import { endTxn } from './end-txn.ts'
 import { fetch } from './fetch.ts'
 import { findCoordinator } from './find-coordinator.ts'
 import { heartbeat } from './heartbeat.ts'
@@ -30,6 +34,7 @@ import { listConfigResources } from './list-config-resources.ts'
 import { listGroups } from './list-groups.ts'
 import { listOffsets } from './list-offsets.ts'
 import { listPartitionReassignments } from './list-partition-reassignments.ts'
+import { listTransactions } from './list-transactions.ts'
 import { metadata } from './metadata.ts'
 import { offsetCommit, txnOffsetCommit } from './offset-commit.ts'
 import { offsetDelete } from './offset-delete.ts'
@@ -42,14 +47,15 @@ import { unregisterBroker } from './unregister-broker.ts'
 import { updateFeatures } from './update-features.ts'
 import { writeTxnMarkers } from './write-txn-markers.ts'
 
-/** Creates a handler for each served API. */
-export function createHandlers(ports: Ports): Partial<Record<keyof typeof apis, Handler>> {
-  const handlers = {
+/** Creates a handler for each API. A missing handler is a compile error. */
+export function createHandlers(ports: Ports): Record<keyof typeof apis, Handler> {
+  return {
     produce: produce(ports),
     fetch: fetch(ports),
     listOffsets: listOffsets(ports),
     metadata: metadata(ports),
     findCoordinator: findCoordinator(ports),
+    apiVersions: apiVersions(ports),
     createTopics: createTopics(ports),
     deleteTopics: deleteTopics(ports),
     deleteRecords: deleteRecords(ports),
@@ -64,6 +70,9 @@ export function createHandlers(ports: Ports): Partial<Record<keyof typeof apis, 
     deleteGroups: deleteGroups(ports),
     offsetDelete: offsetDelete(ports),
     initProducerId: initProducerId(ports),
+    addPartitionsToTxn: addPartitionsToTxn(ports),
+    addOffsetsToTxn: addOffsetsToTxn(ports),
+    endTxn: endTxn(ports),
     offsetForLeaderEpoch: offsetForLeaderEpoch(ports),
     writeTxnMarkers: writeTxnMarkers(ports),
     txnOffsetCommit: txnOffsetCommit(ports),
@@ -79,6 +88,8 @@ export function createHandlers(ports: Ports): Partial<Record<keyof typeof apis, 
     updateFeatures: updateFeatures(ports),
     describeCluster: describeCluster(ports),
     describeProducers: describeProducers(ports),
+    describeTransactions: describeTransactions(ports),
+    listTransactions: listTransactions(ports),
     unregisterBroker: unregisterBroker(ports),
     consumerGroupHeartbeat: consumerGroupHeartbeat(ports),
     consumerGroupDescribe: consumerGroupDescribe(ports),
@@ -87,5 +98,4 @@ export function createHandlers(ports: Ports): Partial<Record<keyof typeof apis, 
     addRaftVoter: addRaftVoter(ports),
     removeRaftVoter: removeRaftVoter(ports),
   }
-  return { ...handlers, apiVersions: apiVersions(ports, Object.values(handlers)) }
 }

@@ -1,29 +1,36 @@
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { errorOf, isError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
-import { apis } from '@naru/protocol'
+import { apis, type RequestOf } from '@naru/protocol'
+import { noProducer, type ProducerIdAndEpoch } from '@naru/transaction-coordinator'
 import type { Ports } from '../ports.ts'
+import { transactionErrorCode } from '../transaction-errors.ts'
 
-const noProducerId = -1n
+type InitPorts = Pick<Ports, 'producerIds' | 'transactions'>
 
-/**
- * Allocates ids for idempotent producers. Rejects a transactional id with a fatal error, so that
- * clients do not retry.
- */
-export function initProducerId({ producerIds }: Pick<Ports, 'producerIds'>) {
-  return defineHandler(apis.initProducerId, async (request) => {
-    if (request.transactionalId !== null) return errorResponse(kafkaErrors.UNSUPPORTED_VERSION)
-    // The previous id and epoch must be set together (KIP-360). Non-transactional producers always
-    // get a new id.
-    const hasId = request.producerId !== noProducerId
-    if (hasId !== (request.producerEpoch !== -1)) return errorResponse(kafkaErrors.INVALID_REQUEST)
-    const producerId = await producerIds.allocate()
-    // The controller is unavailable; producers retry on this error.
-    if (typeof producerId === 'object')
-      return errorResponse(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
-    return { errorCode: kafkaErrors.NONE.code, producerId, producerEpoch: 0 }
+export function initProducerId(ports: InitPorts) {
+  return defineHandler(apis.initProducerId, async (request, { apiVersion }) => {
+    const result = await initProducer(request, ports)
+    const { producerId, producerEpoch } = isError(result) ? noProducer : result
+    const errorCode = transactionErrorCode(errorOf(result), apiVersion >= 4)
+    return { errorCode, producerId, producerEpoch }
   })
 }
 
-function errorResponse({ code }: KafkaError) {
-  return { errorCode: code, producerId: noProducerId, producerEpoch: -1 }
+async function initProducer(
+  request: RequestOf<typeof apis.initProducerId>,
+  { producerIds, transactions }: InitPorts,
+): Promise<Result<ProducerIdAndEpoch>> {
+  const { transactionalId, transactionTimeoutMs: timeoutMs } = request
+  // The previous id and epoch must be set together (KIP-360).
+  const hasId = request.producerId !== noProducer.producerId
+  const hasEpoch = request.producerEpoch !== noProducer.producerEpoch
+  if (hasId !== hasEpoch) return kafkaErrors.INVALID_REQUEST
+  if (transactionalId !== null) {
+    return transactions.initProducer({ ...request, transactionalId, timeoutMs })
+  }
+  // Non-transactional producers always get a new id.
+  const producerId = await producerIds.allocate()
+  // The controller is unavailable; producers retry on this error.
+  if (isError(producerId)) return kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
+  return { producerId, producerEpoch: 0 }
 }

@@ -1,5 +1,4 @@
 /** Queries the log end offsets of replicas, to select the best candidate in an unclean election. */
-import { DecodeError } from '@naru/base'
 import { coder, type MetadataRuntime } from '@naru/consensus'
 import type { Candidate, LogEndQuery } from '@naru/metadata'
 import { type NodeId, type TopicId, topicPartitionKey } from '@naru/model'
@@ -60,7 +59,7 @@ export class ReplicaLogEnds {
     const payload = requestCodec.encode({ partitions: [...partitions] })
     const request = { operation: logEndsOperation, payload, timeoutMs: requestTimeoutMs }
     const bytes = await this.#options.metadata.callBroker(nodeId, request)
-    const response = bytes === undefined ? undefined : tryDecodeResponse(bytes)
+    const response = bytes === undefined ? undefined : responseCodec.tryDecode(bytes)
     if (response === undefined) return []
     const { brokerEpoch, ends } = response
     return ends.slice(0, partitions.length).map((end) => ({ brokerEpoch, ...end }))
@@ -85,16 +84,6 @@ export class ReplicaLogEnds {
       storageError(error)
       return unknownEnd
     }
-  }
-}
-
-/** A malformed response, e.g. from another version, must not crash the controller. */
-function tryDecodeResponse(bytes: Buffer) {
-  try {
-    return responseCodec.decode(bytes)
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined
-    throw error
   }
 }
 

@@ -16,14 +16,21 @@ export class ProducerIds {
   }
 
   async allocate(): Promise<Result<bigint>> {
-    while (this.#next >= this.#end) {
-      this.#pendingBlock ??= this.#requestBlock().finally(() => {
-        this.#pendingBlock = undefined
-      })
-      const error = await this.#pendingBlock
-      if (error !== undefined) return error
-    }
-    return this.#next++
+    return this.take() ?? (await this.reserve()) ?? this.allocate()
+  }
+
+  /** Returns undefined if the block is exhausted. */
+  take(): bigint | undefined {
+    return this.#next < this.#end ? this.#next++ : undefined
+  }
+
+  /** Replaces the block if it is exhausted. */
+  async reserve(): Promise<KafkaError | undefined> {
+    if (this.#next < this.#end) return undefined
+    this.#pendingBlock ??= this.#requestBlock().finally(() => {
+      this.#pendingBlock = undefined
+    })
+    return this.#pendingBlock
   }
 
   async #requestBlock(): Promise<KafkaError | undefined> {

@@ -5,7 +5,7 @@ import {
   type Candidate,
   type ControllerSettings,
   defaultTiming,
-  initialLevels,
+  initialFeatureRecords,
   type LogEndQuery,
   type MetadataRecord,
 } from '@naru/metadata'
@@ -93,7 +93,7 @@ export class MetadataOnlyBroker implements NodeProgram {
       controller: controllerSettings(nodeId, options),
       bootstrapRecords: (): MetadataRecord[] => [
         { type: 'cluster', clusterId: randomId(random) },
-        ...initialLevels.map((feature) => ({ type: 'feature', ...feature }) as const),
+        ...initialFeatureRecords(node.softwareVersion.features),
       ],
       liveness: { ...defaultTiming, ...options.liveness },
       features: node.softwareVersion.features,

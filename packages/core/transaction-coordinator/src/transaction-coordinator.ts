@@ -1,0 +1,293 @@
+/**
+ * The coordinator state machine for one partition of `__transaction_state`. Transitions apply
+ * immediately; responses and markers are released only once the preceding records are committed.
+ */
+import { errorOf, isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import { Deadlines } from './deadlines.ts'
+import type { TransactionRecord } from './record-codec.ts'
+import {
+  completed,
+  isPrepared,
+  type ProducerIdAndEpoch,
+  preparedWithBump,
+  sizeOf,
+  type Transaction,
+} from './transaction.ts'
+import {
+  type AddPartitionsRequest,
+  type AllocateProducerId,
+  addPartitions,
+  type EndTransactionRequest,
+  endTransaction,
+  type InitProducerRequest,
+  initProducer,
+  verifyPartitions,
+} from './transitions.ts'
+
+export interface TransactionSettings {
+  /** `transaction.max.timeout.ms` */
+  readonly maxTimeoutMs: number
+  /** `transactional.id.expiration.ms` */
+  readonly idExpirationMs: number
+  /** `transaction.remove.expired.transaction.cleanup.interval.ms` */
+  readonly idExpirationCheckMs: number
+  /** `add.partitions.to.txn.retry.backoff.max.ms` */
+  readonly maxImplicitAddWaitMs: number
+  /** `naru.transaction.state.max.bytes`: for all coordinators of a broker together. */
+  readonly maxStateBytes: number
+}
+
+export interface TransactionPorts {
+  readonly allocateProducerId: AllocateProducerId
+  /** The sum of `sizeBytes` over the coordinators of this broker. */
+  usedBytes(): number
+  /** Must lead to a call of `onMarkersWritten`, unless the coordinator is unloaded. */
+  writeMarkers(prepared: Transaction): void
+}
+
+/** `nowMs` is monotonic time; `timestampMs` is wall-clock time. */
+interface Time {
+  readonly nowMs: number
+  readonly timestampMs: number
+}
+
+type Responder<T> = (result: Result<T>) => void
+
+/** A request for a transition. */
+interface Operation {
+  readonly transactionalId: string
+  /** How long it may wait for the markers of the previous transaction. */
+  readonly maxWaitMs: number
+  /** Applies it again after the abort that it caused, instead of responding. */
+  readonly awaitsAbort?: boolean
+  transition(current: Transaction | undefined, time: Time): Result<Transaction>
+  readonly respond: Responder<ProducerIdAndEpoch>
+}
+
+const maxClientWaitMs = 1_000
+/** Interval for checking again whether a decision is committed. */
+const commitCheckMs = 1_000
+/** New ids may use only part of the memory, which leaves room for the existing ids' partitions. */
+const newIdShare = 3 / 4
+
+export class TransactionCoordinator {
+  readonly #settings: TransactionSettings
+  readonly #ports: TransactionPorts
+  readonly #transactions = new Map<string, Transaction>()
+  /** Of ongoing transactions, by transactional id. */
+  readonly #timeouts = new Deadlines<string>()
+  /** Prepared transactions whose record is not known to be committed. */
+  readonly #uncommitted = new Deadlines<Transaction>()
+  /** Operations that wait for markers, by transactional id and in order of arrival. */
+  readonly #waiting = new Map<string, Set<Operation>>()
+  readonly #waitDeadlines = new Deadlines<Operation>()
+  #nextIdExpirationMs = Number.POSITIVE_INFINITY
+  #sizeBytes = 0
+  #records: TransactionRecord[] = []
+  #responses: ((commitError?: KafkaError) => void)[] = []
+
+  constructor(settings: TransactionSettings, ports: TransactionPorts) {
+    this.#settings = settings
+    this.#ports = ports
+  }
+
+  /** Estimated memory of the state. */
+  get sizeBytes(): number {
+    return this.#sizeBytes
+  }
+
+  get nextDeadlineMs(): number {
+    return Math.min(
+      this.#timeouts.nextMs,
+      this.#uncommitted.nextMs,
+      this.#waitDeadlines.nextMs,
+      this.#nextIdExpirationMs,
+    )
+  }
+
+  /** Fences earlier instances of the producer, and aborts their transaction. */
+  initProducer(
+    request: InitProducerRequest,
+    respond: Responder<ProducerIdAndEpoch>,
+    time: Time,
+  ): void {
+    const { transactionalId, timeoutMs } = request
+    const transition: Operation['transition'] = (current) =>
+      timeoutMs > 0 && timeoutMs <= this.#settings.maxTimeoutMs
+        ? initProducer(current, request, this.#ports.allocateProducerId)
+        : kafkaErrors.INVALID_TRANSACTION_TIMEOUT
+    this.#apply(
+      { transactionalId, maxWaitMs: maxClientWaitMs, awaitsAbort: true, transition, respond },
+      time,
+    )
+  }
+
+  /** Begins a transaction if none is ongoing. */
+  addPartitions(request: AddPartitionsRequest, respond: Responder<undefined>, time: Time): void {
+    // An implicit add delays the other producers' requests in its inter-broker batch.
+    const isImplicit = request.transactionVersion >= 2
+    const operation: Operation = {
+      transactionalId: request.transactionalId,
+      maxWaitMs: isImplicit ? this.#settings.maxImplicitAddWaitMs : maxClientWaitMs,
+      transition: (current, { timestampMs }) => addPartitions(current, request, timestampMs),
+      respond: (result) => respond(errorOf(result)),
+    }
+    this.#apply(operation, time)
+  }
+
+  verifyPartitions(request: AddPartitionsRequest, respond: Responder<boolean[]>): void {
+    const stored = this.#transactions.get(request.transactionalId)
+    this.#respond(respond, verifyPartitions(stored && completed(stored), request))
+  }
+
+  /** Responds once the outcome is committed, with the id and epoch for the next transaction. */
+  endTransaction(
+    request: EndTransactionRequest,
+    respond: Responder<ProducerIdAndEpoch>,
+    time: Time,
+  ): void {
+    const { transactionalId } = request
+    const transition: Operation['transition'] = (current, { timestampMs }) =>
+      endTransaction(current, request, timestampMs, this.#ports.allocateProducerId)
+    this.#apply({ transactionalId, maxWaitMs: maxClientWaitMs, transition, respond }, time)
+  }
+
+  /** Completes a transaction that was passed to `writeMarkers`. */
+  onMarkersWritten(prepared: Transaction, time: Time): void {
+    const { transactionalId } = prepared
+    if (this.#transactions.get(transactionalId) !== prepared) return
+    this.#write(completed(prepared), time)
+    const waiting = this.#waiting.get(transactionalId) ?? []
+    this.#waiting.delete(transactionalId)
+    for (const operation of waiting) {
+      this.#waitDeadlines.delete(operation)
+      this.#apply(operation, time)
+    }
+  }
+
+  describe(transactionalId: string, respond: Responder<Transaction>): void {
+    const transaction = this.#transactions.get(transactionalId)
+    this.#respond(respond, transaction ?? kafkaErrors.TRANSACTIONAL_ID_NOT_FOUND)
+  }
+
+  list(respond: Responder<readonly Transaction[]>): void {
+    this.#respond(respond, [...this.#transactions.values()])
+  }
+
+  replay({ transactionalId, transaction }: TransactionRecord): void {
+    const previous = this.#transactions.get(transactionalId)
+    this.#sizeBytes += sizeOf(transaction ?? undefined) - sizeOf(previous)
+    if (transaction === null) this.#transactions.delete(transactionalId)
+    else this.#transactions.set(transactionalId, transaction)
+  }
+
+  /** Resumes the timeouts and markers of the previous coordinator. */
+  onLoaded(time: Time): void {
+    for (const transaction of this.#transactions.values()) this.#onStateEntered(transaction, time)
+    this.#expireIds(time)
+  }
+
+  expire(time: Time): void {
+    const { nowMs } = time
+    for (const transactionalId of this.#timeouts.takeExpired(nowMs)) {
+      const ongoing = this.#transactions.get(transactionalId) as Transaction
+      this.#write(preparedWithBump(ongoing, 'PrepareAbort'), time)
+    }
+    for (const prepared of this.#uncommitted.takeExpired(nowMs))
+      this.#writeMarkersOnceCommitted(prepared, nowMs)
+    for (const operation of this.#waitDeadlines.takeExpired(nowMs)) {
+      this.#waiting.get(operation.transactionalId)?.delete(operation)
+      this.#respond(operation.respond, kafkaErrors.CONCURRENT_TRANSACTIONS)
+    }
+    if (nowMs >= this.#nextIdExpirationMs) this.#expireIds(time)
+  }
+
+  /** Returns and clears the records to append, and the callbacks to run once they are committed. */
+  drain() {
+    const output = { records: this.#records, responses: this.#responses }
+    this.#records = []
+    this.#responses = []
+    return output
+  }
+
+  /**
+   * A prepared transaction can only complete, so operations are evaluated as if it had. Retries and
+   * rejections therefore never wait for markers; only changes do.
+   */
+  #apply(operation: Operation, time: Time): void {
+    const stored = this.#transactions.get(operation.transactionalId)
+    const current = stored && completed(stored)
+    const next = operation.transition(current, time)
+    if (isError(next) || next === current) this.#respond(operation.respond, next)
+    else if (stored !== current) this.#wait(operation, time)
+    else if (!this.#hasCapacity(current, next)) {
+      this.#respond(operation.respond, kafkaErrors.COORDINATOR_NOT_AVAILABLE)
+    } else {
+      this.#write(next, time)
+      if (operation.awaitsAbort && isPrepared(next)) this.#wait(operation, time)
+      else this.#respond(operation.respond, completed(next))
+    }
+  }
+
+  #wait(operation: Operation, { nowMs }: Time): void {
+    const { transactionalId, maxWaitMs } = operation
+    const waiting = this.#waiting.get(transactionalId) ?? new Set()
+    this.#waiting.set(transactionalId, waiting.add(operation))
+    this.#waitDeadlines.set(operation, nowMs + maxWaitMs)
+  }
+
+  #hasCapacity(current: Transaction | undefined, next: Transaction): boolean {
+    const growth = sizeOf(next) - sizeOf(current)
+    const maxBytes = this.#settings.maxStateBytes * (current === undefined ? newIdShare : 1)
+    return growth <= 0 || this.#ports.usedBytes() + growth <= maxBytes
+  }
+
+  #write(next: Transaction, time: Time): void {
+    const { transactionalId } = next
+    const previous = this.#transactions.get(transactionalId)
+    const transaction = { ...next, updateTimestampMs: time.timestampMs }
+    this.#append({ transactionalId, transaction })
+    if (previous?.state !== next.state) this.#onStateEntered(transaction, time)
+  }
+
+  #append(record: TransactionRecord): void {
+    this.#records.push(record)
+    this.replay(record)
+  }
+
+  #onStateEntered(transaction: Transaction, { nowMs, timestampMs }: Time): void {
+    const { transactionalId, state, startTimestampMs, timeoutMs } = transaction
+    if (state === 'Ongoing') {
+      // The clock of the previous coordinator may have been ahead.
+      const elapsedMs = Math.max(0, timestampMs - startTimestampMs)
+      this.#timeouts.set(transactionalId, nowMs + timeoutMs - elapsedMs)
+    } else if (isPrepared(transaction)) {
+      this.#timeouts.delete(transactionalId)
+      this.#writeMarkersOnceCommitted(transaction, nowMs)
+    }
+  }
+
+  /** Until the decision is committed, the next coordinator could decide otherwise. */
+  #writeMarkersOnceCommitted(prepared: Transaction, nowMs: number): void {
+    this.#uncommitted.set(prepared, nowMs + commitCheckMs)
+    this.#responses.push((commitError) => {
+      if (commitError !== undefined) return
+      if (this.#uncommitted.delete(prepared)) this.#ports.writeMarkers(prepared)
+    })
+  }
+
+  #expireIds({ nowMs, timestampMs }: Time): void {
+    const { idExpirationMs, idExpirationCheckMs } = this.#settings
+    this.#nextIdExpirationMs = nowMs + idExpirationCheckMs
+    for (const [transactionalId, transaction] of this.#transactions) {
+      const isIdle = transaction.state !== 'Ongoing' && !isPrepared(transaction)
+      if (isIdle && timestampMs - transaction.updateTimestampMs >= idExpirationMs) {
+        this.#append({ transactionalId, transaction: null })
+      }
+    }
+  }
+
+  #respond<T>(respond: Responder<T>, result: Result<T>): void {
+    this.#responses.push((commitError) => respond(commitError ?? result))
+  }
+}

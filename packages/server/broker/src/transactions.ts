@@ -1,0 +1,90 @@
+/** Wires up the transaction coordinators and their channels to and from partition leaders. */
+import type { MetadataRuntime } from '@naru/consensus'
+import { transactionStateTopic } from '@naru/model'
+import {
+  CoordinatorTopic,
+  type GroupCoordinators,
+  MarkerChannel,
+  type Partitions,
+  PartitionVerifier,
+  ProducerIds,
+  TransactionCoordinators,
+  writeMarker,
+} from '@naru/services'
+import { type TransactionSettings, transactionRecordCodec } from '@naru/transaction-coordinator'
+import type { BrokerConfig } from './config/config.ts'
+import type { DynamicConfig } from './config/dynamic-config.ts'
+import type { BrokerOptions, TransactionComponents } from './context.ts'
+
+const commitTimeoutMs = 5_000
+
+export function createTransactions(
+  options: BrokerOptions,
+  components: {
+    readonly metadata: MetadataRuntime
+    readonly partitions: Partitions
+    readonly groups: GroupCoordinators
+    readonly dynamicConfig: DynamicConfig
+  },
+): TransactionComponents {
+  const { config, clock, random } = options
+  const { nodeId } = config
+  const { metadata, partitions, dynamicConfig } = components
+  const logger = options.logger.child('transactions')
+  const factor = 'transaction.state.log.replication.factor'
+  const topic = new CoordinatorTopic({
+    name: transactionStateTopic,
+    metadata,
+    random,
+    partitions: config.number('transaction.state.log.num.partitions'),
+    replicationFactor: config.isSet(factor) ? config.number(factor) : undefined,
+    configs: [
+      { name: 'cleanup.policy', value: 'compact' },
+      { name: 'compression.type', value: 'uncompressed' },
+      { name: 'min.insync.replicas', value: config.text('transaction.state.log.min.isr') },
+      { name: 'segment.bytes', value: config.text('transaction.state.log.segment.bytes') },
+      { name: 'unclean.leader.election.enable', value: 'false' },
+    ],
+  })
+  const producerIds = new ProducerIds(metadata)
+  const markers = new MarkerChannel({
+    nodeId,
+    metadata,
+    clock,
+    logger,
+    writeLocal: (partition, marker) => writeMarker(components, partition, marker),
+  })
+  const transactions = new TransactionCoordinators({
+    metadata,
+    partitions,
+    topic,
+    codec: transactionRecordCodec,
+    settings: transactionSettings(config),
+    commitTimeoutMs,
+    producerIds,
+    markers,
+    clock,
+    logger,
+  })
+  const transactionVerifier = new PartitionVerifier({
+    nodeId,
+    metadata,
+    topic,
+    coordinators: transactions,
+    clock,
+    isVerificationEnabled: () => dynamicConfig.flag('transaction.partition.verification.enable'),
+  })
+  return { producerIds, markers, transactions, transactionVerifier }
+}
+
+function transactionSettings(config: BrokerConfig): TransactionSettings {
+  return {
+    maxTimeoutMs: config.number('transaction.max.timeout.ms'),
+    idExpirationMs: config.number('transactional.id.expiration.ms'),
+    idExpirationCheckMs: config.number(
+      'transaction.remove.expired.transaction.cleanup.interval.ms',
+    ),
+    maxImplicitAddWaitMs: config.number('add.partitions.to.txn.retry.backoff.max.ms'),
+    maxStateBytes: config.number('naru.transaction.state.max.bytes'),
+  }
+}

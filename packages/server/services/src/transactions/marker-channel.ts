@@ -1,0 +1,103 @@
+/** Delivers the markers of decided transactions to the leaders of their partitions. */
+import type { Clock, Logger } from '@naru/base'
+import type { MetadataRuntime } from '@naru/consensus'
+import { isError, kafkaErrors, type NodeId, type Result, type TopicPartition } from '@naru/model'
+import { boolean, int8, int16, int32, int64, struct, type ValueOf } from '@naru/protocol'
+import type { TransactionMarker } from '@naru/records'
+import { BatchedOperation, type BrokerTransport, partitionList } from './batched-operation.ts'
+import { RetryBackoff } from './retry-backoff.ts'
+
+export interface MarkerChannelOptions extends BrokerTransport {
+  readonly metadata: Pick<MetadataRuntime, 'callBroker' | 'image' | 'isCurrent'>
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Writes to a partition that this broker leads, and resolves once the marker is committed. */
+  writeLocal(partition: TopicPartition, marker: TransactionMarker): Promise<Result<undefined>>
+}
+
+const markerRequest = struct({
+  marker: struct({
+    producerId: int64,
+    producerEpoch: int16,
+    coordinatorEpoch: int32,
+    isCommit: boolean,
+    transactionVersion: int8,
+  }),
+  partitions: partitionList,
+})
+
+export class MarkerChannel {
+  readonly #options: MarkerChannelOptions
+  readonly #operation: BatchedOperation<ValueOf<typeof markerRequest>>
+  readonly #backoff: RetryBackoff
+
+  constructor(options: MarkerChannelOptions) {
+    this.#options = options
+    this.#backoff = new RetryBackoff(options.clock)
+    this.#operation = new BatchedOperation(options, {
+      name: 'writeMarkers',
+      request: markerRequest,
+      handle: ({ marker, partitions }) =>
+        Promise.all(partitions.map((partition) => options.writeLocal(partition, marker))),
+    })
+  }
+
+  /** Retries until every partition has the marker or is deleted, or until `signal` aborts. */
+  async write(
+    marker: TransactionMarker,
+    partitions: readonly TopicPartition[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    let remaining = partitions
+    let failures = 0
+    while (!signal.aborted) {
+      const byLeader = Map.groupBy(remaining, (partition) => this.#leaderOf(partition))
+      const attempts = Array.from(byLeader, ([leader, led]) =>
+        leader === undefined ? this.#withoutDeleted(led) : this.#send(leader, marker, led),
+      )
+      remaining = (await Promise.all(attempts)).flat()
+      if (remaining.length === 0) return
+      failures = await this.#backoff.wait(failures)
+    }
+  }
+
+  handleBrokerRequest(operation: string, payload: Buffer): Promise<Buffer> | undefined {
+    return this.#operation.handleBrokerRequest(operation, payload)
+  }
+
+  onMetadataChanged(): void {
+    this.#operation.failCallsToFencedBrokers()
+    this.#backoff.wakeAll()
+  }
+
+  /** Returns the partitions to retry. */
+  async #send(
+    leader: NodeId,
+    marker: TransactionMarker,
+    partitions: TopicPartition[],
+  ): Promise<TopicPartition[]> {
+    if (leader < 0) return partitions
+    const errors = await this.#operation.call(leader, { marker, partitions })
+    return partitions.filter((partition, index) => {
+      const error = errors[index]
+      if (!isError(error, kafkaErrors.INVALID_PRODUCER_EPOCH)) return error !== undefined
+      // A later epoch has ended the transaction in this partition, so no retry can succeed.
+      this.#options.logger.warn('transaction-marker-superseded', {
+        ...partition,
+        producerId: `${marker.producerId}`,
+      })
+      return false
+    })
+  }
+
+  /** A partition may be missing only because the local image lags. */
+  async #withoutDeleted(partitions: TopicPartition[]): Promise<TopicPartition[]> {
+    if (!(await this.#options.metadata.isCurrent())) return partitions
+    return partitions.filter((partition) => this.#leaderOf(partition) !== undefined)
+  }
+
+  /** -1 if the partition is offline, undefined if it does not exist. */
+  #leaderOf({ topic, partition }: TopicPartition): NodeId | undefined {
+    return this.#options.metadata.image.topics.get(topic)?.partitions[partition]?.leader
+  }
+}
