@@ -42,7 +42,7 @@ export function parseJson(text: string, budget: Budget, syntax = { hasComments: 
     return [key, value()]
   }
   function value(): Json {
-    budget.spend(4)
+    budget.spend(scanner.peek() === '{' ? 24 : 6)
     if (scanner.peek() === '"') return string()
     if (scanner.accept('{')) return budget.nested(() => new Map(scanner.list('}', member)))
     if (scanner.accept('[')) return budget.nested(() => scanner.list(']', value))

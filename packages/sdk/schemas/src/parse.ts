@@ -15,11 +15,15 @@ export function parseSchema(source: SchemaSource): ParsedSchema {
   if (!Object.hasOwn(parsers, schemaType)) {
     invalid(`schemaType must be one of ${Object.keys(parsers).join(', ')}, got ${schemaType}`)
   }
-  const budget = new Budget()
-  const parsed = parsers[schemaType](source, flattenReferences(source, budget), budget)
-  // A registry stores these and parses them again.
-  checkSize('The canonical schema', parsed.canonical)
-  checkSize('The normalized schema', parsed.normalized)
+  const parse = parsers[schemaType]
+  const references = flattenReferences(source, new Budget())
+  const parsed = parse(source, references, new Budget())
+  if (source.validate === false) return parsed
+  // A registry stores these texts and parses them again, so they must be within the limits too.
+  for (const schema of new Set([parsed.canonical, parsed.normalized])) {
+    checkSize('The reformatted schema', schema)
+    if (schema !== source.schema) parse({ schema, validate: false }, references, new Budget())
+  }
   return parsed
 }
 

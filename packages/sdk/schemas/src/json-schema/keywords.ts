@@ -94,7 +94,12 @@ export class Keywords {
   }
 
   #has(key: string): boolean {
-    return this.#json.has(key) && (this.#context.isModern || !modernKeywords.has(key))
+    const value = this.#json.get(key)
+    if (value === undefined) return false
+    if (!this.#context.isModern) return !modernKeywords.has(key)
+    // For Confluent, an empty set of properties implies an object only in the older drafts.
+    const isEmpty = value instanceof Map && value.size === 0
+    return !(isEmpty && (key === 'properties' || key === 'patternProperties'))
   }
 
   #read<T>(key: string, convert: (json: Json, path: string) => T): T | undefined {

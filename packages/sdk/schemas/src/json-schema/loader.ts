@@ -18,7 +18,7 @@ interface Resource {
 
 const defaultScope: Scope = { base: 'schema://registry/', dialect: '' }
 const metaSchemas = /^https?:\/\/json-schema\.org\/(draft-0[467]|draft\/(2019-09|2020-12))\//
-const stepsPerSchema = 16
+const stepsPerSchema = 48
 
 /** Builds the node graph. A `$ref` resolves only within the schema and its registry references. */
 export class Loader {

@@ -4,7 +4,7 @@ import type { Budget } from '../limits.ts'
 /** Equal for values that JSON Schema considers equal, such as `1` and `1.0`. */
 export function identityOf(value: Json, budget: Budget): string {
   const identity = printJson(value, { sortKeys: true, number: shortestText })
-  budget.spend(1 + identity.length / 8)
+  budget.spend(1 + identity.length / 4)
   return identity
 }
 

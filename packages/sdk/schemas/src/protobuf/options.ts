@@ -34,7 +34,7 @@ export function mergeOptions(
       const nested = (maps: MessageValue[]) =>
         budget.nested(() => merge(maps, member?.type?.fullName ?? ''))
       const values = assignments.flatMap(([, value]) => listOf(value))
-      budget.spend(4 * values.length)
+      budget.spend(16 * (values.length + assignments.length))
       if (values.length === 0) continue
       if (member?.isRepeated === false && values.every((value) => value instanceof Map)) {
         merged.set(key, nested(values))

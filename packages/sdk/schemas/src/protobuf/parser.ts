@@ -80,7 +80,7 @@ class Parser {
   /** Parses statements in braces, and collects options if the block can have them. */
   #block(options: Option[] | undefined, statement: () => void): void {
     this.#in.expect('{')
-    this.#budget.spend(32)
+    this.#budget.spend(128)
     while (!this.#in.accept('}')) {
       if (this.#in.accept(';') || (options && this.#option(options))) continue
       this.#budget.nested(statement)
@@ -138,6 +138,8 @@ class Parser {
       type = this.#in.typeName()
       this.#in.expect('>')
     }
+    // A map also declares an entry message.
+    this.#budget.spend(keyType ? 256 : 64)
     const { name, number, options } = this.#assignment()
     if (type !== 'group' || this.#in.peek() !== '{') {
       return this.#terminated({ label, type, keyType, name, number, options })

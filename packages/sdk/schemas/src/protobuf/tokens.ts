@@ -35,7 +35,7 @@ export class Tokens extends Scanner {
   }
 
   integer(): number {
-    this.#budget.spend(8)
+    this.#budget.spend(32)
     return Number(parseInteger(this.match(numberPattern) ?? '') ?? this.fail('an integer'))
   }
 
@@ -71,10 +71,13 @@ export class Tokens extends Scanner {
   }
 
   #value(): Value {
+    return this.accept('[') ? this.list(']', () => this.#element()) : this.#element()
+  }
+
+  #element(): Value {
     this.#budget.spend(4)
     return this.#budget.nested(() => {
       if (this.isAtString) return this.string()
-      if (this.accept('[')) return this.list(']', () => this.#value())
       if (this.accept('{')) return this.#message('}')
       if (this.accept('<')) return this.#message('>')
       return this.match(numberPattern) ?? this.dottedName()
