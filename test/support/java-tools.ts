@@ -1,6 +1,6 @@
 /** Runs Apache Kafka's command-line tools, downloaded from Maven Central. */
 import { execFileSync } from 'node:child_process'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isInstalled } from './installed.ts'
 import { run } from './run.ts'
@@ -32,13 +32,14 @@ export const libraries = join(root, 'node_modules', '.cache', 'kafka-tools')
 export function hasJavaTools(): boolean {
   if (!isInstalled('java') || !isInstalled('mvn')) return false
   const marker = join(libraries, '.complete')
-  if (existsSync(marker)) return true
   const pom = join(root, 'test', 'compatibility', 'java', 'pom.xml')
+  const manifest = readFileSync(pom, 'utf8')
+  if (existsSync(marker) && readFileSync(marker, 'utf8') === manifest) return true
   const goal = 'dependency:copy-dependencies'
   execFileSync('mvn', ['-q', '-B', '-f', pom, goal, `-DoutputDirectory=${libraries}`], {
     stdio: 'inherit',
   })
-  writeFileSync(marker, '')
+  writeFileSync(marker, manifest)
   return true
 }
 
