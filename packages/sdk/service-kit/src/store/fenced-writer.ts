@@ -1,0 +1,101 @@
+import { type Client, NaruError, type Producer } from '@naru/client'
+import { abortable } from './abortable.ts'
+import type { CompactedTopic, StoreRecord } from './compacted-topic.ts'
+
+export interface FencedWriterOptions {
+  /** A record without effect. Reading it back proves that all earlier writes have been applied. */
+  readonly barrier: StoreRecord
+  /** Throws if this instance must not write. */
+  checkLeadership(): void
+}
+
+/** Derives records from the current state. It may be called twice, and may throw. */
+export type Update<T> = () => { readonly records: readonly StoreRecord[]; readonly result: T }
+
+/**
+ * Runs read-modify-write updates of a topic one at a time. All writers of the topic share one
+ * transactional id, so an update that was derived from stale state cannot commit, even if several
+ * instances consider themselves the leader.
+ */
+export class FencedWriter {
+  readonly #client: Client
+  readonly #topic: CompactedTopic
+  readonly #options: FencedWriterOptions
+  /** Set only while all of its writes are known to be applied. */
+  #producer: Producer | undefined
+  #queue: Promise<unknown> = Promise.resolve()
+
+  constructor(client: Client, topic: CompactedTopic, options: FencedWriterOptions) {
+    this.#client = client
+    this.#topic = topic
+    this.#options = options
+  }
+
+  /** Fences all other writers now, instead of at the first write. */
+  async fence(): Promise<void> {
+    await this.#enqueue(() => this.#takeOver())
+  }
+
+  /** Resolves when the records are committed and applied. After an abort they may still be. */
+  write<T>(update: Update<T>, signal?: AbortSignal): Promise<T> {
+    const attempt = async () => {
+      signal?.throwIfAborted()
+      this.#options.checkLeadership()
+      // A rejection writes nothing, so fencing would not reveal that its basis was stale.
+      await this.#topic.catchUp()
+      const producer = this.#producer ?? (await this.#takeOver())
+      signal?.throwIfAborted()
+      const { records, result } = update()
+      if (records.length > 0) await this.#commit(producer, records)
+      return result
+    }
+    const retry = (error: unknown) => {
+      // A former leader has fenced the producer, or its transactional id has expired.
+      if (NaruError.is(error) && error.outcome === 'not-applied') return attempt()
+      throw error
+    }
+    return abortable(
+      this.#enqueue(() => attempt().catch(retry)),
+      signal,
+    )
+  }
+
+  #enqueue<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(task)
+    this.#queue = result.catch(() => {})
+    return result
+  }
+
+  async #takeOver(): Promise<Producer> {
+    this.#options.checkLeadership()
+    this.#discardProducer()
+    const producer = this.#client.producer({ transactionalId: `naru-store-${this.#topic.name}` })
+    this.#producer = producer
+    await this.#commit(producer, [this.#options.barrier])
+    return producer
+  }
+
+  async #commit(producer: Producer, records: readonly StoreRecord[]): Promise<void> {
+    const { name: topic, position } = this.#topic
+    try {
+      const lastOffset = await producer.transaction(async (transaction) => {
+        const [last] = await transaction.sendAll(
+          records.map((record) => ({ ...record, topic, partition: 0 })),
+        )
+        if (last !== undefined && last.offset >= position) return last.offset
+        throw new NaruError('NARU_INVALID', `Topic ${topic} was truncated below offset ${position}`)
+      })
+      await this.#topic.waitFor(lastOffset + 1n).catch((error) => {
+        throw NaruError.is(error) ? error.withUnknownOutcome() : error
+      })
+    } catch (error) {
+      this.#discardProducer()
+      throw error
+    }
+  }
+
+  #discardProducer(): void {
+    this.#producer?.close().catch(() => {})
+    this.#producer = undefined
+  }
+}
