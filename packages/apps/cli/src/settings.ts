@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { ConfigError, parseProperties, type Setting } from '@naru/model'
 import { exitCodes } from './exit-codes.ts'
-import { Failure } from './failure.ts'
+import { configFailure, Failure } from './failure.ts'
 import { resolveUserPath } from './working-directory.ts'
 
 export interface StartOptions {
@@ -15,7 +15,7 @@ export function readProperties(name: string): Setting[] {
   try {
     return parseProperties(readFileSync(path, 'utf8'), path)
   } catch (error) {
-    if (error instanceof ConfigError) throw error
+    if (error instanceof ConfigError) throw configFailure(error)
     const { code } = error as NodeJS.ErrnoException
     const message = `Cannot read the configuration ${path}: ${code}`
     const options = { exitCode: exitCodes.usage, cause: error }

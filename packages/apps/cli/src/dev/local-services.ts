@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Failure, failureText } from '../failure.ts'
 import type { ServiceEntry } from '../services/service-table.ts'
+import { readProperties } from '../settings.ts'
 import { describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'
 import { ForkedServer } from './forked-server.ts'
 import type { ReadyBroker } from './local-broker.ts'
@@ -96,14 +97,30 @@ export class LocalServices {
   }
 
   #argumentsOf(entry: ServiceEntry, { bootstrap, basePort }: ClusterAddress): string[] {
-    const portOf = ({ defaultPort }: ServiceEntry) => servicePort(defaultPort, basePort)
-    const args = [entry.name, 'start', `--bootstrap=${bootstrap}`, `--port=${portOf(entry)}`]
-    const file = join(this.#options.directory, `${entry.name}.properties`)
-    if (existsSync(file)) args.push(`--config=${file}`)
+    const args = [
+      entry.name,
+      'start',
+      `--bootstrap=${bootstrap}`,
+      `--set=listeners=${this.#listenerOf(entry, basePort)}`,
+    ]
+    const file = this.#configFileOf(entry)
+    if (file !== undefined) args.push(`--config=${file}`)
     for (const other of this.#entries) {
       const key = entry.links?.[other.name]
-      if (key !== undefined) args.push(`--set=${key}=http://127.0.0.1:${portOf(other)}`)
+      if (key !== undefined) args.push(`--set=${key}=${this.#listenerOf(other, basePort)}`)
     }
     return args
+  }
+
+  #listenerOf(entry: ServiceEntry, basePort: number): string {
+    const file = this.#configFileOf(entry)
+    const settings = file === undefined ? [] : readProperties(file)
+    const configured = settings.findLast(({ name }) => name === 'listeners')
+    return configured?.value ?? `http://127.0.0.1:${servicePort(entry.defaultPort, basePort)}`
+  }
+
+  #configFileOf({ name }: ServiceEntry): string | undefined {
+    const file = join(this.#options.directory, `${name}.properties`)
+    return existsSync(file) ? file : undefined
   }
 }
