@@ -1,9 +1,10 @@
 # Three brokers: docker compose up --wait
 # Bootstrap servers: localhost:9092, :9093 and :9094 from the host; broker-1:9092, broker-2:9092
 # and broker-3:9092 from the compose network.
+# With services: docker compose --profile registry up --wait (or --profile all)
 name: naru
 
-x-broker: &broker
+x-container: &container
   image: naru
   # The image is built by broker-1.
   pull_policy: never
@@ -12,8 +13,20 @@ x-broker: &broker
   cap_drop: [ALL]
   security_opt: [no-new-privileges:true]
   restart: unless-stopped
+
+x-broker: &broker
+  <<: *container
   # Allow time for controlled shutdown to transfer partition leadership.
   stop_grace_period: 1m
+
+x-service: &service
+  <<: *container
+  depends_on:
+    broker-1: { condition: service_healthy }
+    broker-2: { condition: service_healthy }
+    broker-3: { condition: service_healthy }
+  environment:
+    NARU_BOOTSTRAP: broker-1:9092,broker-2:9092,broker-3:9092
 
 x-cluster: &cluster
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@broker-1:9292,2@broker-2:9292,3@broker-3:9292
@@ -54,6 +67,14 @@ services:
       NARU_GRPC_LISTENERS: :9194
     ports: ['127.0.0.1:9094:19092', '127.0.0.1:9194:9194', '127.0.0.1:9394:9392']
     volumes: ['broker-3:/data']
+
+  registry:
+    <<: *service
+    profiles: [registry, all]
+    command: [registry, start, --host, 0.0.0.0]
+    ports: ['127.0.0.1:8081:8081']
+    healthcheck:
+      test: [CMD, node, /opt/naru/deploy/probe.js, '8081']
 
 volumes:
   broker-1:

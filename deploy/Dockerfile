@@ -24,11 +24,13 @@ RUN mkdir -p /system/tmp node_modules/.cache \
  && cp --parents --no-dereference /usr/local/bin/naru /system \
  && chmod 1777 /system/tmp && chown 10001:0 node_modules/.cache \
  && cd /system && install -d -o 10001 -g 0 -m 770 data var/lib/kafka/data bitnami/kafka/data
-# Run a broker once to warm the compile cache. The cache is per user, so use the runtime user.
+# Warm the compile cache with a broker and the registry. It is per user, so use the runtime user.
+# The registry loads its code and exits, because the broker has stopped by then.
 USER 10001:0
 RUN naru start -c deploy/server.properties --set log.dirs=/tmp/data \
       --set controller.quorum.voters=1@localhost:9292 & \
     naru cluster health --until healthy --timeout 2m && kill $! && wait $! \
+ && { naru registry start 2>&1 | grep -q NARU-NET-; } \
  && chmod -R a-w node_modules/.cache
 
 FROM scratch

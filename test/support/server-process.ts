@@ -1,4 +1,4 @@
-/** One incarnation of a broker process, from spawn to exit. */
+/** One incarnation of a broker or service process, from spawn to exit. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { throughputFlags } from '@naru/platform/v8-flags'
@@ -46,11 +46,11 @@ export class ServerProcess {
     this.#child.stderr?.on('data', (chunk: Buffer) => this.#onData(chunk))
     this.exited = new Promise((resolve) => this.#child.once('close', (code) => resolve(code)))
     const line = new Promise<string>((resolve) => {
-      this.#watchers.add((text) => text.includes('"event":"broker-ready"') && resolve(text))
+      this.#watchers.add((text) => /"event":"(broker|service)-ready"/.test(text) && resolve(text))
     })
     this.ready = Promise.race([line, this.exited]).then((result) => {
       if (typeof result !== 'string')
-        throw new Error(`Broker exited with code ${result} before it was ready:\n${this.tail}`)
+        throw new Error(`Server exited with code ${result} before it was ready:\n${this.tail}`)
       return { ...JSON.parse(result), startMs: performance.now() - startedAt }
     })
     this.ready.catch(() => {})

@@ -11,4 +11,11 @@ export interface ServiceEntry {
   load(): Promise<ServiceDefinition>
 }
 
-export const services: readonly ServiceEntry[] = []
+export const services: readonly ServiceEntry[] = [
+  {
+    name: 'registry',
+    description: 'schema registry',
+    defaultPort: 8081,
+    load: async () => (await import('@naru/registry')).schemaRegistry,
+  },
+]

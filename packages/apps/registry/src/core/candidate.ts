@@ -1,0 +1,105 @@
+import { checkCompatibility, type ParsedSchema } from '@naru/schemas'
+import { errors } from './errors.ts'
+import { fingerprintOf, type SchemaContent, type SchemaVersion } from './model.ts'
+import { findVersion, type Visibility, visible } from './queries.ts'
+import { rejectingInvalid, requireReferenced, SchemaParser } from './schema-parser.ts'
+import { effectiveConfig, effectiveMode } from './settings.ts'
+import type { RegistryState } from './state.ts'
+
+export interface SchemaRequest extends SchemaContent {
+  readonly subject: string
+  readonly normalize?: boolean | undefined
+  readonly id?: number | undefined
+  readonly version?: number | undefined
+}
+
+/** With the rest of its record, a schema fits into Kafka's default `max.message.bytes`. */
+const maxSchemaBytes = 1_000_000
+/** How much of a subject's history is parsed to find a version that was stored unnormalized. */
+const maxSearchBytes = 1 << 20
+
+/** A schema that a client submitted for a subject. Valid until the state changes. */
+export class Candidate {
+  /** The form to store. */
+  readonly content: SchemaContent
+  readonly #state: RegistryState
+  readonly #subject: string
+  readonly #submitted: SchemaContent
+  readonly #parsed: ParsedSchema
+  readonly #isNormalized: boolean
+
+  /** Throws if the schema is invalid or too large. */
+  constructor(
+    state: RegistryState,
+    request: SchemaRequest,
+    options: Visibility & { readonly validate?: boolean } = {},
+  ) {
+    const { subject, schemaType, schema } = request
+    const isImport = effectiveMode(state, subject) === 'IMPORT'
+    const references = request.references.map((reference) => {
+      const target = findVersion(state, reference, isImport ? { deleted: true } : options)
+      const { subject, version } = requireReferenced(reference, target)
+      return { name: reference.name, subject, version }
+    })
+    this.#state = state
+    this.#subject = subject
+    this.#submitted = checkSize({ schemaType, references, schema })
+    this.#parsed = new SchemaParser(state).parse(this.#submitted, isImport ? {} : options)
+    this.#isNormalized =
+      request.normalize === true ||
+      (!isImport && effectiveConfig(state, subject).normalize === true)
+    this.content = checkSize(
+      this.#isNormalized
+        ? normalized(this.#submitted, this.#parsed)
+        : { schemaType, references, schema: this.#parsed.canonical },
+    )
+  }
+
+  /** The newest version of the subject that has this schema. */
+  find(visibility?: Visibility): SchemaVersion | undefined {
+    const state = this.#state
+    // Another registry may have stored the text in a different canonical form.
+    const matches = [...state.withContent(this.#submitted), ...state.withContent(this.content)]
+    const exact = visible(matches, visibility).findLast(({ subject }) => subject === this.#subject)
+    if (exact !== undefined || !this.#isNormalized) return exact
+    const parser = new SchemaParser(state)
+    const fingerprint = fingerprintOf(this.content)
+    return visible(state.versions(this.#subject), visibility).findLast(
+      (entry) =>
+        parser.parsedBytes < maxSearchBytes &&
+        fingerprintOf(normalized(entry, parser.parse(entry))) === fingerprint,
+    )
+  }
+
+  /** Describes each violation of the subject's compatibility level. `history` is oldest first. */
+  incompatibilities(history = visible(this.#state.versions(this.#subject))): string[] {
+    const { compatibilityLevel: level, compatibilityPolicy: policy } = effectiveConfig(
+      this.#state,
+      this.#subject,
+    )
+    if (level === 'NONE') return []
+    const versions = level.endsWith('_TRANSITIVE') ? history : history.slice(-1)
+    const parser = new SchemaParser(this.#state)
+    const previous = versions.map((entry) => parser.parse(entry))
+    return rejectingInvalid(() =>
+      checkCompatibility({ level, policy }, this.#parsed, previous),
+    ).map(
+      ({ kind, path, reason, fix, previousIndex }) =>
+        `${kind} at ${path} (${level}, against version ${versions[previousIndex]?.version}). ${reason}. Fix: ${fix}.`,
+    )
+  }
+}
+
+function normalized(
+  { schemaType, references }: SchemaContent,
+  parsed: ParsedSchema,
+): SchemaContent {
+  const sorted = references.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name))
+  return { schemaType, references: sorted, schema: parsed.normalized }
+}
+
+function checkSize(content: SchemaContent): SchemaContent {
+  const bytes = Buffer.byteLength(JSON.stringify(content))
+  if (bytes <= maxSchemaBytes) return content
+  throw errors.tooLarge(`Schema must be at most ${maxSchemaBytes} bytes as JSON, got ${bytes}`)
+}

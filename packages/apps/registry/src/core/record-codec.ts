@@ -1,0 +1,109 @@
+/** The JSON records of `_schemas`, as Confluent Schema Registry writes them. */
+import { compileParser, type StoreRecord, Type } from '@naru/service-kit'
+import { type Change, contentFields, type ForeignChange, type Scope } from './model.ts'
+import { configShape, int32, modeShape, subjectVersionShape, versionShape } from './shapes.ts'
+import type { RegistryState } from './state.ts'
+
+/** Other registries ignore NOOP records, which makes them a safe place for retired ids. */
+const retiredIdPrefix = '__naru_retired_id_'
+
+const parseKey = compileParser(
+  Type.Object({ keytype: Type.String(), subject: Type.Optional(Type.String()) }),
+)
+const parseSubjectVersion = compileParser(subjectVersionShape)
+const parseId = compileParser(Type.Object({ id: int32 }))
+const parseVersion = compileParser(versionShape)
+const parseConfig = compileParser(configShape)
+const parseMode = compileParser(modeShape)
+const parseRetiredId = compileParser(Type.Object({ id: int32, fingerprint: Type.String() }))
+
+export const noopRecord: StoreRecord = { key: scopedKey('NOOP', null), value: null }
+
+export class RecordCodec {
+  /**
+   * Other spellings of a key that are in the topic. Compaction compares bytes, so each needs its
+   * own tombstone, or its value would return once our tombstone expires.
+   */
+  readonly #spellings = new Map<string, Set<string>>()
+
+  /** Applies a record to the state. Throws if it is malformed or unsupported. */
+  replay(record: StoreRecord, state: RegistryState): void {
+    const key = parseJson(record.key)
+    const value = record.value === null ? null : parseJson(record.value)
+    const { keytype, subject } = parseKey(key)
+    // Each context has ids of its own, which would collide with those of the default context.
+    if (subject?.startsWith(':.')) throw new Error('Schema contexts are not supported')
+    // Even a schema that is skipped has used its id.
+    if (keytype === 'SCHEMA' && value !== null) state.reserveId(parseId(value).id)
+    const change = decodeChange(key, value)
+    if (change === undefined) return
+    if ('value' in change && record.key !== keyOf(change)) {
+      const spellings = this.#spellings.get(keyOf(change)) ?? new Set()
+      this.#spellings.set(keyOf(change), spellings.add(record.key))
+    }
+    state.apply(change)
+  }
+
+  encode(change: Change): StoreRecord[] {
+    const key = keyOf(change)
+    const value = payloadOf(change)
+    if (value !== null) return [{ key, value: JSON.stringify(value) }]
+    return [...(this.#spellings.get(key) ?? []), key].map((key) => ({ key, value }))
+  }
+}
+
+function parseJson(text: string): unknown {
+  return JSON.parse(text, (_, value) => value ?? undefined)
+}
+
+function decodeChange(key: unknown, value: unknown): Change | ForeignChange | undefined {
+  const { keytype: type, subject = null } = parseKey(key)
+  switch (type) {
+    case 'SCHEMA': {
+      const { subject, version } = parseSubjectVersion(key)
+      const defaults = { schemaType: 'AVRO', references: [], deleted: false } as const
+      const entry =
+        value === null ? null : { ...defaults, ...parseVersion(value), subject, version }
+      return { type, subject, version, value: entry }
+    }
+    case 'CONFIG': {
+      if (value === null) return { type, subject, value }
+      const fields = Object.entries(parseConfig(value)).filter(([name]) =>
+        Object.hasOwn(configShape.properties, name),
+      )
+      return { type, subject, value: Object.fromEntries(fields) }
+    }
+    case 'MODE':
+      return { type, subject, value: value === null ? null : parseMode(value).mode }
+    case 'DELETE_SUBJECT':
+      return value === null ? undefined : { ...parseSubjectVersion(value), type }
+    case 'CLEAR_SUBJECT':
+      return value === null ? undefined : { type, subject }
+    case 'NOOP':
+      if (value === null || !subject?.startsWith(retiredIdPrefix)) return undefined
+      return { ...parseRetiredId(value), type: 'RETIRED_ID' }
+    default:
+      throw new Error(`Key type ${type} is not supported`)
+  }
+}
+
+function keyOf(change: Change): string {
+  if (change.type === 'RETIRED_ID') return scopedKey('NOOP', retiredIdPrefix + change.id)
+  if (change.type !== 'SCHEMA') return scopedKey(change.type, change.subject)
+  const { subject, version } = change
+  return JSON.stringify({ keytype: 'SCHEMA', subject, version, magic: 1 })
+}
+
+function scopedKey(keytype: string, subject: Scope): string {
+  return JSON.stringify({ keytype, subject, magic: 0 })
+}
+
+function payloadOf(change: Change): object | null {
+  if (change.type === 'RETIRED_ID') return { id: change.id, fingerprint: change.fingerprint }
+  if (change.value === null) return null
+  const subject = change.subject ?? undefined
+  if (change.type === 'CONFIG') return { subject, ...change.value }
+  if (change.type === 'MODE') return { subject, mode: change.value }
+  const { version, id, deleted } = change.value
+  return { subject, version, id, ...contentFields(change.value), deleted }
+}

@@ -1,0 +1,124 @@
+import { type HttpApp, Type } from '@naru/service-kit'
+import type { Registry } from '../cluster/registry.ts'
+import { deleteSubject, deleteVersion } from '../core/delete.ts'
+import {
+  distinctIds,
+  listSubjects,
+  requireSubject,
+  requireVersion,
+  visible,
+} from '../core/queries.ts'
+import { versionShape } from '../core/shapes.ts'
+import {
+  access,
+  deleted,
+  flag,
+  format,
+  paging,
+  parseSubject,
+  parseSubjectVersion,
+  subjectParams,
+  subjectPrefix,
+  versionParams,
+} from './requests.ts'
+import { formatted, page, versionResponse } from './responses.ts'
+
+const listing = { deleted, deletedOnly: flag('List only what is soft-deleted'), ...paging }
+const deletion = Type.Object({ permanent: flag('Purge after a soft delete') })
+const integers = Type.Array(Type.Integer())
+
+export function addSubjectRoutes(app: HttpApp, registry: Registry): void {
+  app.get('/subjects', {
+    config: access('describe', 'registry'),
+    schema: {
+      summary: 'List subjects',
+      querystring: Type.Object({ subjectPrefix, ...listing }),
+      response: { 200: Type.Array(Type.String()) },
+    },
+    handler: (request) =>
+      registry.read(request, (state) => page(listSubjects(state, request.query), request.query)),
+  })
+
+  app.get('/subjects/:subject/versions', {
+    config: access('describe', 'subject'),
+    schema: {
+      summary: 'List the versions of a subject',
+      params: subjectParams,
+      querystring: Type.Object(listing),
+      response: { 200: integers },
+    },
+    handler: (request) =>
+      registry.read(request, (state) => {
+        const entries = requireSubject(state, parseSubject(request.params.subject), request.query)
+        return page(entries, request.query).map(({ version }) => version)
+      }),
+  })
+
+  app.delete('/subjects/:subject', {
+    config: access('delete', 'subject'),
+    schema: {
+      summary: 'Delete a subject',
+      params: subjectParams,
+      querystring: deletion,
+      response: { 200: integers },
+    },
+    handler(request) {
+      const subject = parseSubject(request.params.subject)
+      return registry.write(request, (state) => deleteSubject(state, subject, request.query))
+    },
+  })
+}
+
+export function addVersionRoutes(app: HttpApp, registry: Registry): void {
+  const path = '/subjects/:subject/versions/:version'
+  const lookup = { params: versionParams, querystring: Type.Object({ deleted, format }) }
+
+  app.get(path, {
+    config: access('read', 'subject'),
+    schema: { summary: 'Get a version', ...lookup, response: { 200: versionShape } },
+    handler: (request) =>
+      registry.read(request, (state) => {
+        const entry = requireVersion(state, parseSubjectVersion(request.params), request.query)
+        return versionResponse(formatted(state, entry, request.query))
+      }),
+  })
+
+  app.get(`${path}/schema`, {
+    config: access('read', 'subject'),
+    schema: { summary: 'Get the text of a version', ...lookup, response: { 200: Type.String() } },
+    handler: (request) =>
+      registry.read(request, (state) => {
+        const entry = requireVersion(state, parseSubjectVersion(request.params), request.query)
+        return formatted(state, entry, request.query).schema
+      }),
+  })
+
+  app.get(`${path}/referencedby`, {
+    config: access('read', 'subject'),
+    schema: {
+      summary: 'List the ids of the schemas that reference a version',
+      params: versionParams,
+      querystring: Type.Object({ deleted, ...paging }),
+      response: { 200: integers },
+    },
+    handler: (request) =>
+      registry.read(request, (state) => {
+        const entry = requireVersion(state, parseSubjectVersion(request.params), { deleted: true })
+        return page(distinctIds(visible(state.referrers(entry), request.query)), request.query)
+      }),
+  })
+
+  app.delete(path, {
+    config: access('delete', 'subject'),
+    schema: {
+      summary: 'Delete a version',
+      params: versionParams,
+      querystring: deletion,
+      response: { 200: Type.Integer() },
+    },
+    handler(request) {
+      const target = parseSubjectVersion(request.params)
+      return registry.write(request, (state) => deleteVersion(state, target, request.query))
+    },
+  })
+}

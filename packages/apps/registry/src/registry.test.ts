@@ -1,0 +1,287 @@
+import { createServer } from 'node:net'
+import { listenOn } from '@naru/platform'
+import { describe, expect, it, vi } from 'vitest'
+import { RecordCodec } from './core/record-codec.ts'
+import { RegistryState } from './core/state.ts'
+import { compacted, memoryRegistry } from './testing/memory-registry.ts'
+
+vi.setConfig({ testTimeout: 30_000 })
+
+const int = { schema: '"int"' }
+const long = { schema: '"long"' }
+const record = (name: string, ...fields: object[]) => ({
+  schema: JSON.stringify({ type: 'record', name, fields }),
+})
+const referring = (name: string, target: string, version = 1) => ({
+  ...record(name, { name: 'f', type: target }),
+  references: [{ name: target, subject: target, version }],
+})
+
+describe('registration', () => {
+  it('is idempotent and shares ids across subjects', async () => {
+    const { register, call, log } = await memoryRegistry()
+    expect(await register('b', int)).toEqual({ subject: 'b', version: 1, id: 1, ...int })
+    expect(await register('b', long)).toMatchObject({ version: 2, id: 2 })
+    const unused = { id: -1, version: 0, references: null, metadata: { tags: {} } }
+    expect(await register('b', { schema: '{"type": "int"}', ...unused })).toMatchObject({
+      version: 1,
+      id: 1,
+    })
+    expect(await register('a%2Fb', long)).toMatchObject({ version: 1, id: 2 })
+    expect(log).toHaveLength(3)
+    expect(await call('GET /schemas/ids/1?fetchMaxId=true')).toEqual({ ...int, maxId: 2 })
+    expect(await call('GET /schemas/ids/2/subjects')).toEqual(['a/b', 'b'])
+    expect(await call('GET /subjects?subjectPrefix=:*:&offset=1&limit=1')).toEqual(['b'])
+    expect(await call('GET /subjects/b/versions/-1/schema')).toBe('long')
+    expect(await call('GET /schemas?latestOnly=true')).toMatchObject([{ id: 2 }, { id: 2 }])
+    expect(await call('POST /subjects/b', int)).toMatchObject({ version: 1 })
+  })
+
+  it('checks all live versions at a transitive level, and explains the conflict', async () => {
+    const { register, call } = await memoryRegistry()
+    const required = record('R', { name: 'n', type: 'int' })
+    await register('a', record('R'))
+    await register('a', record('R', { name: 'n', type: 'int', default: 0 }))
+    const check = (path: string) => call(`POST /compatibility/subjects/${path}`, required)
+    expect(await check('a/versions')).toEqual({ is_compatible: true })
+    expect(await check('a/versions/1')).toEqual({ is_compatible: false })
+    expect(await check('new/versions/latest?verbose=true')).toEqual({
+      is_compatible: true,
+      messages: [],
+    })
+    await call('PUT /config', { compatibility: 'backward_transitive' })
+    expect(await register('a', required)).toEqual({
+      error_code: 409,
+      message: expect.stringMatching(/MISSING_DEFAULT_VALUE at \/fields\/0 .*version 1.*Fix: /),
+    })
+    await call('DELETE /subjects/a/versions/1')
+    expect(await register('a', required)).toMatchObject({ version: 3 })
+  })
+
+  it('finds an unnormalized version when normalization is on', async () => {
+    const { register, call, errorOf } = await memoryRegistry()
+    await register('a', { schema: '{"type":"int","y":1,"x":1}' })
+    const reordered = { schema: '{"type":"int","x":1,"y":1}' }
+    expect(await errorOf('POST /subjects/a', reordered)).toBe(40403)
+    expect(await call('POST /subjects/a?normalize=true', reordered)).toMatchObject({ id: 1 })
+    await call('PUT /config/a', { normalize: true })
+    expect(await register('a', reordered)).toMatchObject({ id: 1 })
+  })
+
+  it('rejects invalid requests with their error code, and stores nothing', async () => {
+    const { register, errorOf, log } = await memoryRegistry()
+    await register('a', int)
+    const post = 'POST /subjects/A/versions'
+    const cases: [number, string, object?][] = [
+      [40401, 'GET /subjects/b/versions/1'],
+      [40402, 'GET /subjects/a/versions/2'],
+      [40403, 'GET /schemas/ids/2'],
+      [40405, 'DELETE /subjects/a?permanent=true'],
+      [40407, 'DELETE /subjects/a/versions/1?permanent=true'],
+      [40408, 'GET /config/a'],
+      [40409, 'GET /mode/a'],
+      [404, 'GET /associations/resources/-/orders?resourceType=topic'],
+      [413, post, { schema: ' '.repeat(3 << 20) }],
+      [42201, post, {}],
+      [42201, post, { schema: '['.repeat(100_000) }],
+      [42201, post, { ...int, schemaType: 'XML' }],
+      [42201, post, { ...int, version: 2 }],
+      [42201, post, referring('A', 'A')],
+      [42201, post, record('R', { name: 'n', type: 'int', default: 'x' })],
+      [42202, 'GET /subjects/a/versions/0'],
+      [42203, 'PUT /config', { compatibility: 'SOME' }],
+      [42204, 'PUT /mode', { mode: 'FORWARD' }],
+      [42205, 'PUT /mode', { mode: 'IMPORT' }],
+      [42205, 'PUT /config/a', { alias: 'b' }],
+      [42205, 'GET /schemas/ids/1?findTags=PII'],
+      [42205, post, { ...int, id: 5 }],
+      [42205, post, { ...int, ruleSet: { domainRules: [{ name: 'encrypt' }] } }],
+      [42208, 'POST /subjects/:.context:a/versions', int],
+      [42208, 'POST /subjects/a%00/versions', int],
+      [42209, post, { schema: JSON.stringify({ type: 'int', x: 'x'.repeat(1e6) }) }],
+    ]
+    for (const [code, line, body] of cases) expect(await errorOf(line, body), line).toBe(code)
+    expect(log).toHaveLength(1)
+  })
+
+  it('stops at max.store.bytes until schemas are purged', async () => {
+    const { register, call } = await memoryRegistry([], { 'max.store.bytes': 2000 })
+    await register('a', int)
+    expect(await register('b', int)).toMatchObject({ error_code: 42205 })
+    await call('DELETE /subjects/a')
+    await call('DELETE /subjects/a?permanent=true')
+    expect(await register('b', int)).toMatchObject({ id: 2 })
+  })
+
+  it.each([
+    ['*/*', 'application/vnd.schemaregistry.v1+json'],
+    ['application/vnd.schemaregistry+json; q=0.5, application/json', 'application/json'],
+  ])('responds to Accept: %s with %s', async (accept, type) => {
+    const { app } = await memoryRegistry()
+    for (const url of ['/subjects', '/schemas/ids/1']) {
+      expect((await app.inject({ url, headers: { accept } })).headers['content-type']).toBe(type)
+    }
+  })
+})
+
+describe('deletion', () => {
+  it('hides a soft-deleted version but keeps its id and number', async () => {
+    const { register, call, errorOf } = await memoryRegistry()
+    await register('a', int)
+    await register('a', long)
+    await call('PUT /config/a', { compatibility: 'NONE' })
+    expect(await call('DELETE /subjects/a/versions/latest')).toBe(2)
+    expect(await errorOf('DELETE /subjects/a/versions/2')).toBe(40406)
+    expect(await call('DELETE /subjects/a')).toEqual([1])
+    expect(await errorOf('DELETE /subjects/a')).toBe(40404)
+    expect(await errorOf('GET /config/a')).toBe(40408)
+    expect(await call('GET /subjects')).toEqual([])
+    expect(await call('GET /subjects?deletedOnly=true')).toEqual(['a'])
+    expect(await call('GET /schemas/ids/1')).toEqual(int)
+    expect(await register('a', int)).toMatchObject({ id: 1, version: 3 })
+  })
+
+  it('keeps the references of every schema that is still served', async () => {
+    const { register, call, errorOf } = await memoryRegistry()
+    await register('A', record('A'))
+    await register('B', referring('B', 'A'))
+    expect(await register('C', referring('C', 'B', -1))).toMatchObject({
+      references: [{ version: 1 }],
+    })
+    expect(await call('GET /subjects/B/versions/1/referencedby')).toEqual([3])
+    expect(await errorOf('DELETE /subjects/B')).toBe(42206)
+    await call('DELETE /subjects/C')
+    expect(await call('DELETE /subjects/B')).toEqual([1])
+    expect(await errorOf('DELETE /subjects/B?permanent=true')).toBe(42206)
+    expect((await call('GET /schemas/ids/3?format=resolved')).schema).toContain(record('A').schema)
+  })
+
+  it('never reuses an id after a hard delete and compaction, even for an import', async () => {
+    const before = await memoryRegistry()
+    await before.register('a', int)
+    await before.call('DELETE /subjects/a')
+    await before.call('DELETE /subjects/a?permanent=true')
+    const { register, call, errorOf } = await memoryRegistry(compacted(before.log))
+    expect(await errorOf('GET /schemas/ids/1')).toBe(40403)
+    expect(await register('a', long)).toMatchObject({ id: 2, version: 1 })
+    await call('PUT /mode/b', { mode: 'IMPORT' })
+    expect(await register('b', { ...long, id: 1 })).toMatchObject({ error_code: 42205 })
+    expect(await register('b', { ...int, id: 1 })).toMatchObject({ id: 1 })
+  })
+})
+
+describe('modes', () => {
+  it('IMPORT keeps ids and versions and overwrites neither', async () => {
+    const { register, call } = await memoryRegistry()
+    await call('PUT /mode', { mode: 'IMPORT' })
+    await register('a', { ...long, id: 50, version: 7 })
+    await register('a', { ...int, id: 20, version: 3 })
+    for (const numbers of [{}, { id: 50 }, { id: 60, version: 7 }]) {
+      expect(await register('a', { schema: '"null"', ...numbers })).toMatchObject({
+        error_code: 42205,
+      })
+    }
+    expect(await call('DELETE /mode')).toEqual({ mode: 'IMPORT' })
+    expect(await register('a', { schema: '"double"' })).toMatchObject({ id: 51, version: 8 })
+    expect(await call('GET /subjects/a/versions')).toEqual([3, 7, 8])
+  })
+
+  it('READONLY yields to the mode of a subject, and READONLY_OVERRIDE does not', async () => {
+    const { register, call, errorOf } = await memoryRegistry()
+    await call('PUT /mode', { mode: 'READONLY' })
+    expect(await register('a', int)).toMatchObject({ error_code: 42205 })
+    await call('PUT /mode/a', { mode: 'READWRITE' })
+    await register('a', int)
+    await call('PUT /mode', { mode: 'READONLY_OVERRIDE' })
+    expect(await register('a', int)).toMatchObject({ id: 1 })
+    expect(await errorOf('DELETE /subjects/a')).toBe(42205)
+    expect(await errorOf('PUT /config/a', { compatibility: 'NONE' })).toBe(42205)
+  })
+
+  it('cannot be changed without mode.mutability', async () => {
+    const { errorOf } = await memoryRegistry([], { 'mode.mutability': false })
+    expect(await errorOf('PUT /mode', { mode: 'READONLY' })).toBe(42205)
+  })
+})
+
+describe('the topic', () => {
+  const key = '{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}'
+  const value = '{"subject":"a","version":1,"id":1,"schema":"\\"int\\"","deleted":false}'
+
+  it("has Confluent's format", async () => {
+    const { register, call, log } = await memoryRegistry()
+    await register('a', int)
+    await call('PUT /config', { compatibility: 'FULL' })
+    await call('PUT /mode/a', { mode: 'READONLY' })
+    expect(log).toEqual([
+      { key, value },
+      {
+        key: '{"keytype":"CONFIG","subject":null,"magic":0}',
+        value: '{"compatibilityLevel":"FULL"}',
+      },
+      {
+        key: '{"keytype":"MODE","subject":"a","magic":0}',
+        value: '{"subject":"a","mode":"READONLY"}',
+      },
+    ])
+  })
+
+  it('does not resurrect a schema that was written under another spelling of its key', async () => {
+    const { call, log } = await memoryRegistry([
+      { key: '{"subject":"a","version":1,"magic":0,"keytype":"SCHEMA"}', value },
+      {
+        key: '{"keytype":"DELETE_SUBJECT","subject":"a","magic":0}',
+        value: '{"subject":"a","version":1}',
+      },
+    ])
+    expect(await call('DELETE /subjects/a?permanent=true')).toEqual([1])
+    expect(await (await memoryRegistry(compacted(log))).call('GET /subjects?deleted=true')).toEqual(
+      [],
+    )
+  })
+
+  it('reserves the id of a schema that cannot be read', () => {
+    const state = new RegistryState({ defaultLevel: 'NONE', maxBytes: Infinity })
+    const unsupported = { key, value: value.replace('{', '{"schemaType":"XML",') }
+    expect(() => new RecordCodec().replay(unsupported, state)).toThrow('/schemaType')
+    expect(state.maxId).toBe(1)
+  })
+})
+
+describe('a follower', () => {
+  const remote = (url: string) => ({ url, isLocal: false, signal: new AbortController().signal })
+
+  it('forwards writes, reads its own, and knows every acknowledged id', async () => {
+    const leader = await memoryRegistry()
+    await using app = leader.app
+    const { register, call, election } = await memoryRegistry(leader.log)
+    election.leader = remote(await app.listen({ host: '127.0.0.1', port: 0 }))
+    expect(await register('a', long)).toMatchObject({ id: 1 })
+    expect(await call('GET /subjects')).toEqual(['a'])
+    expect(await register('a', int)).toMatchObject({ error_code: 409 })
+    await leader.register('b', int)
+    expect(await call('GET /schemas/ids/2')).toEqual(int)
+  })
+
+  it('needs a leader only for new schemas', async () => {
+    const { register, election } = await memoryRegistry([], { 'kafkastore.timeout.ms': 10 })
+    await register('a', int)
+    election.leader = undefined
+    expect(await register('a', int)).toMatchObject({ id: 1 })
+    expect(await register('a', long)).toMatchObject({ error_code: 50004 })
+  })
+
+  it('repeats a registration whose outcome is unknown, but not a deletion', async () => {
+    const { register, errorOf, election } = await memoryRegistry()
+    const local = election.leader
+    await using crashing = createServer((socket) => {
+      election.leader = local
+      socket.destroy()
+    })
+    const { port } = await listenOn(crashing, { host: '127.0.0.1', port: 0 })
+    election.leader = remote(`http://127.0.0.1:${port}`)
+    expect(await register('a', int)).toMatchObject({ id: 1 })
+    election.leader = remote(`http://127.0.0.1:${port}`)
+    expect(await errorOf('DELETE /subjects/a/versions/latest')).toBe(50003)
+  })
+})

@@ -1,0 +1,64 @@
+import type { CompatibilityLevel } from '@naru/schemas'
+import { CompactedTopic, defineService, FencedWriter } from '@naru/service-kit'
+import { Gauge } from 'prom-client'
+import { Election } from './cluster/election.ts'
+import { Registry } from './cluster/registry.ts'
+import { type RegistryContext, registryKeys } from './config.ts'
+import { errors } from './core/errors.ts'
+import { noopRecord, RecordCodec } from './core/record-codec.ts'
+import { RegistryState } from './core/state.ts'
+import { addApi } from './http/api.ts'
+
+export const schemaRegistry = defineService({
+  name: 'registry',
+  title: 'Naru Schema Registry',
+  environmentPrefix: 'SCHEMA_REGISTRY',
+  keys: registryKeys,
+  aliases: { 'kafkastore.bootstrap.servers': 'bootstrap.servers' },
+  async start(context) {
+    const { app, client, config, logger, resources } = context
+    const codec = new RecordCodec()
+    const state = new RegistryState({
+      defaultLevel: config['schema.compatibility.level'].toUpperCase() as CompatibilityLevel,
+      maxBytes: config['max.store.bytes'],
+    })
+    const topic = resources.use(
+      await CompactedTopic.open(context, {
+        name: config['kafkastore.topic'],
+        replicationFactor: config['kafkastore.topic.replication.factor'],
+        apply: (record) => codec.replay(record, state),
+      }),
+    )
+    const writer = new FencedWriter(client, topic, {
+      barrier: noopRecord,
+      checkLeadership() {
+        if (!election.leader?.isLocal) throw errors.unknownLeader('The leader has changed')
+      },
+    })
+    const election: Election = resources.use(
+      new Election(context, () => {
+        writer.fence().catch((error) => logger.warn('fencing-failed', { err: error }))
+      }),
+    )
+    const registry = new Registry(context, { state, codec, topic, writer, election })
+    const { clusterId } = await client.admin.cluster.describe()
+    await addApi(app, registry, { config, clusterId })
+    addMetrics(context, state, election)
+    return { onListening: (url) => election.join(url), isReady: () => topic.isReadable }
+  },
+})
+
+function addMetrics({ metrics }: RegistryContext, state: RegistryState, election: Election): void {
+  const gauge = (name: string, help: string, read: () => number) =>
+    new Gauge({
+      name: `naru_registry_${name}`,
+      help,
+      registers: [metrics],
+      collect() {
+        this.set(read())
+      },
+    })
+  gauge('leader', 'Whether this instance is the leader.', () => (election.leader?.isLocal ? 1 : 0))
+  gauge('max_id', 'The highest schema id.', () => state.maxId)
+  gauge('store_bytes', 'Estimated size of the state.', () => state.bytes)
+}

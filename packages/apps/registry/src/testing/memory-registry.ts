@@ -1,0 +1,77 @@
+import { silentLogger } from '@naru/base'
+import { systemClock as clock } from '@naru/platform'
+import { createHttpServer, resolveConfig, type StoreRecord } from '@naru/service-kit'
+import type { Leader } from '../cluster/election.ts'
+import { Registry } from '../cluster/registry.ts'
+import type { RegistryContext } from '../config.ts'
+import { RecordCodec } from '../core/record-codec.ts'
+import { RegistryState } from '../core/state.ts'
+import { addApi } from '../http/api.ts'
+import { schemaRegistry } from '../service.ts'
+
+/** A registry on an array. It lags as far as it may: it reads the array only to catch up. */
+export async function memoryRegistry(
+  log: StoreRecord[] = [],
+  overrides: Partial<RegistryContext['config']> = {},
+) {
+  const config = { ...resolveConfig(schemaRegistry, []), ...overrides }
+  const state = new RegistryState({ defaultLevel: 'BACKWARD', maxBytes: config['max.store.bytes'] })
+  const codec = new RecordCodec()
+  const election: { leader: Leader | undefined } = {
+    leader: { url: '', isLocal: true, signal: new AbortController().signal },
+  }
+  let position = 0
+  const replay = () => {
+    for (const record of log.slice(position)) codec.replay(record, state)
+    position = log.length
+  }
+  replay()
+  const registry = new Registry(
+    { clock, config },
+    {
+      state,
+      codec,
+      election,
+      topic: { catchUp: async () => replay() },
+      writer: {
+        async write(update) {
+          const { records, result } = update()
+          log.push(...records)
+          replay()
+          return result
+        },
+      },
+    },
+  )
+  const { app } = await createHttpServer({
+    title: 'Test',
+    config,
+    clock,
+    logger: silentLogger,
+    isReady: () => true,
+  })
+  await addApi(app, registry, { config, clusterId: 'test' })
+
+  /** `line` is like `GET /subjects`. Returns the response body. */
+  async function call(line: string, payload?: object) {
+    const [method, url] = line.split(' ') as ['GET', string]
+    const headers = { 'content-type': 'application/vnd.schemaregistry.v1+json' }
+    return (await app.inject({ method, url, headers, ...(payload && { payload }) })).json()
+  }
+  return {
+    app,
+    log,
+    election,
+    call,
+    errorOf: async (line: string, payload?: object) => (await call(line, payload)).error_code,
+    register: (subject: string, payload: object) =>
+      call(`POST /subjects/${subject}/versions`, payload),
+  }
+}
+
+/** What remains of a log once it is compacted and its tombstones have expired. */
+export function compacted(log: readonly StoreRecord[]): StoreRecord[] {
+  return log.filter(
+    (record) => record.value !== null && record === log.findLast(({ key }) => key === record.key),
+  )
+}

@@ -1,0 +1,30 @@
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect } from 'vitest'
+import { root } from './sources.ts'
+
+/**
+ * Runs every `$ curl` command of a page in order, and compares its output with the lines below it.
+ * Whitespace is ignored, and `...` matches anything. `addresses` replaces the page's addresses.
+ */
+export async function runCurlExamples(
+  page: string,
+  addresses: Readonly<Record<string, string>>,
+): Promise<void> {
+  let text = readFileSync(join(root, page), 'utf8')
+  for (const [from, to] of Object.entries(addresses)) text = text.replaceAll(from, to)
+  const examples = [
+    ...text.matchAll(/^\$ (curl (?:'[^']*'|\\\n|[^'\n])*)\n([\s\S]*?)(?=^\$ |^```)/gm),
+  ]
+  expect(examples.length).toBe(text.match(/^(\$ )?curl /gm)?.length)
+  const squeeze = (output: string) => output.replace(/\s/g, '')
+  for (const [, command = '', expected = ''] of examples) {
+    const { stdout } = await promisify(execFile)('sh', ['-c', command], {
+      env: { ...process.env, no_proxy: '*' },
+    })
+    const pattern = squeeze(expected).split('...').map(RegExp.escape).join('.*')
+    expect(squeeze(stdout), `${command}\n${stdout}`).toMatch(new RegExp(`^${pattern}$`))
+  }
+}
