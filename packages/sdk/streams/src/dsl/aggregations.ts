@@ -1,0 +1,207 @@
+import { checkInteger, TopologyError } from '../errors.ts'
+import type { Step } from '../processor/step-runner.ts'
+import { countSerde } from '../state/codec.ts'
+import type { StoreDefinition } from '../state/store-definition.ts'
+import type { StreamRecord } from '../topology/processor-api.ts'
+import { windowedSerdes } from '../windowed.ts'
+import {
+  derive,
+  type Flow,
+  type Operator,
+  releaseStep,
+  type StreamFlow,
+  type TableFlow,
+} from './graph-builder.ts'
+import type { Aggregator, Grouped, Materialized, Reducer, WindowOptions } from './options.ts'
+import { apply, flatMapValues, merge, partitionedByKey } from './stateless.ts'
+import { TableWriter } from './table-writer.ts'
+import { emissionOf, keyValueStoreOf, storedTable } from './tables.ts'
+import { accumulate, type Fold, strategyOf, type WindowStrategy } from './window-aggregators.ts'
+
+export interface Aggregation extends Fold {
+  readonly kind: 'count' | 'reduce' | 'aggregate'
+}
+
+export const counting: Aggregation = {
+  kind: 'count',
+  initial: () => 0,
+  add: (_key, _value, count: number) => count + 1,
+  subtract: (_key, _value, count: number) => count - 1,
+  merge: (_key, a: number, b: number) => a + b,
+}
+
+export function reducing<V>(adder: Reducer<V>, subtractor?: Reducer<V>): Aggregation {
+  const add = (aggregate: V, value: V) => (aggregate === null ? value : adder(aggregate, value))
+  return {
+    kind: 'reduce',
+    initial: () => null,
+    add: (_key, value: V, aggregate: V) => add(aggregate, value),
+    subtract: (_key, value: V, aggregate: V) => subtractor?.(aggregate, value),
+    merge: (_key, earlier: V, later: V) => add(earlier, later),
+  }
+}
+
+export function aggregating<K, V, A>(
+  initial: () => A,
+  add: Aggregator<K, V, A>,
+  merge?: Aggregator<K, A, A>,
+): Aggregation {
+  const aggregation: Aggregation = { kind: 'aggregate', initial, add }
+  return merge === undefined ? aggregation : { ...aggregation, merge }
+}
+
+export function aggregateStoreOf(
+  input: Flow,
+  name: string,
+  { kind }: Aggregation,
+  options: Materialized,
+) {
+  const valueSerde = { count: countSerde, reduce: input.valueSerde, aggregate: undefined }[kind]
+  return keyValueStoreOf({ ...input, valueSerde }, name, options)
+}
+
+export interface Grouping {
+  readonly graph: Flow['graph']
+  readonly windows?: WindowOptions
+  /** The records, partitioned by key. The first caller's store names the repartition topic. */
+  input(store: string): StreamFlow
+}
+
+export function group<K, V>(stream: StreamFlow, options: Grouped<K, V> = {}): Grouping {
+  let input: StreamFlow | undefined
+  return {
+    graph: stream.graph,
+    input(store) {
+      input ??= partitionedByKey(stream, options.name ?? store, options)
+      return input
+    },
+  }
+}
+
+/** Merges two groupings. Values become `{ left }` or `{ right }`; null values are ignored. */
+export function cogroup(left: Grouping, right: Grouping): Grouping {
+  if (left.windows || right.windows) throw new TopologyError('cogroup must precede windowedBy')
+  return {
+    graph: left.graph,
+    input(store) {
+      const tagged = (grouping: Grouping, side: string) =>
+        apply(
+          grouping.input(`${store}-${side}`),
+          flatMapValues((value) => (value === null ? [] : [{ [side]: value }])),
+        )
+      const first = tagged(left, 'left')
+      const merged = merge(first, tagged(right, 'right'))
+      return partitionedByKey({ ...merged, keySerde: first.keySerde }, store)
+    },
+  }
+}
+
+export function aggregateStream(
+  { graph, windows, input }: Grouping,
+  aggregation: Aggregation,
+  options: Materialized = {},
+): TableFlow {
+  const name = graph.name(aggregation.kind, { name: options.name ?? options.store })
+  const stream = input(options.store ?? name)
+  if (windows !== undefined) return aggregateWindows(stream, name, windows, aggregation, options)
+  const store = aggregateStoreOf(stream, name, aggregation, options)
+  const emission = emissionOf(options)
+  const operator: Operator = (context) => {
+    const writer = new TableWriter(context, store.name, emission)
+    return {
+      process(record) {
+        if (record.key === null || record.value === null) context.countDropped()
+        else accumulate(writer, aggregation, writer.store.idOf(record.key), record)
+      },
+    }
+  }
+  return storedTable(stream, graph.add(name, [stream.node], operator, [store]), store, emission)
+}
+
+function windowStoreOf(
+  base: StoreDefinition,
+  windows: WindowOptions,
+  strategy: WindowStrategy,
+): StoreDefinition {
+  const { graceMs = 0, retentionMs, emit } = windows
+  const minRetentionMs = Math.min(strategy.minRetentionMs + graceMs, Number.MAX_SAFE_INTEGER)
+  return {
+    ...base,
+    kind: strategy.sizeMs === undefined ? 'session' : 'window',
+    windowSizeMs: strategy.sizeMs ?? 0,
+    retentionMs: checkInteger('retentionMs', retentionMs ?? minRetentionMs, minRetentionMs),
+    keyIndex: base.keyIndex || strategy.scansByKey,
+    timeIndex: base.keyIndex || emit === 'onWindowClose',
+  }
+}
+
+function aggregateWindows(
+  stream: StreamFlow,
+  name: string,
+  windows: WindowOptions,
+  aggregation: Aggregation,
+  options: Materialized,
+): TableFlow {
+  const strategy = strategyOf(windows)
+  const graceMs = checkInteger('graceMs', windows.graceMs ?? 0, 0)
+  const emitsOnClose = windows.emit === 'onWindowClose'
+  if (windows.type === 'session' && aggregation.merge === undefined) {
+    throw new TopologyError(`${name} aggregates sessions, so it requires a merger`)
+  }
+  if (windows.type === 'unlimited' && emitsOnClose) {
+    throw new TopologyError(`${name} cannot emit on close, because unlimited windows never close`)
+  }
+  const store = windowStoreOf(
+    aggregateStoreOf(stream, name, aggregation, options),
+    windows,
+    strategy,
+  )
+  const emission = emissionOf(options)
+  if (emitsOnClose) emission.mode = 'never'
+  const dropsNullValues = windows.type === 'sliding'
+  const openMs = strategy.lifetimeMs + graceMs
+  const operator: Operator = (context) => {
+    const writer = new TableWriter(context, store.name, emission)
+    const add = strategy.create(writer, aggregation)
+    const watermark = context.task.watermarks.named(store.name)
+    return {
+      process(record) {
+        if (record.key === null || (dropsNullValues && record.value === null)) {
+          context.countDropped()
+          return
+        }
+        const before = watermark.time
+        const now = watermark.advance(record.timestamp)
+        add(record, writer.store.keys.encode(record.key), now - graceMs)
+        if (!emitsOnClose || now === before || now < openMs) return
+        context.task.runner.defer(finalResults(writer, record, before - openMs + 1, now - openMs))
+      },
+    }
+  }
+  const { sizeMs } = strategy
+  stream.graph.add(name, [stream.node], operator, [store])
+  return {
+    ...storedTable(stream, name, store, emission),
+    keySerde:
+      sizeMs === undefined
+        ? windowedSerdes.session(store.keySerde)
+        : windowedSerdes.time(store.keySerde, sizeMs),
+    closeDelayMs: graceMs + (windows.type === 'session' ? windows.gapMs : 0),
+  }
+}
+
+function finalResults(
+  { store, context }: TableWriter,
+  trigger: StreamRecord,
+  from: number,
+  to: number,
+): Iterable<Step> {
+  const position = context.recordMetadata
+  return store.raw.scanTime(from, to).map((entry) => {
+    const { id, data: value, timestamp } = entry
+    return releaseStep(position, { key: store.raw.changelogKey(id), value, timestamp }, () => {
+      const change = { newValue: store.decode(entry), oldValue: null }
+      context.emit(derive(trigger, store.windowedKeyOf(id), change, timestamp))
+    })
+  })
+}

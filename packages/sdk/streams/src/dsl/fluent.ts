@@ -1,0 +1,383 @@
+/**
+ * The typed surface of the DSL. These classes return one another, so they share a module, and only
+ * delegate. The semantics are described in docs/reference/STREAMS-DSL.md.
+ */
+import type { ProcessorSupplier, StreamRecord } from '../topology/processor-api.ts'
+import type { Windowed } from '../windowed.ts'
+import {
+  aggregateStream,
+  aggregating,
+  cogroup,
+  counting,
+  type Grouping,
+  group,
+  reducing,
+} from './aggregations.ts'
+import type { GlobalFlow, StreamFlow, TableFlow } from './graph-builder.ts'
+import { joinStream, joinTable } from './joins.ts'
+import { mapAsync } from './map-async.ts'
+import type {
+  Aggregated,
+  Aggregator,
+  AsyncMapper,
+  AsyncOptions,
+  Connected,
+  ForeignKeyJoined,
+  GlobalJoined,
+  Grouped,
+  Joiner,
+  KeyValueMapper,
+  Materialized,
+  Named,
+  Pair,
+  Predicate,
+  Produced,
+  Reducer,
+  Repartitioned,
+  StreamJoined,
+  Suppressed,
+  ValueMapper,
+  WindowOptions,
+} from './options.ts'
+import * as stateless from './stateless.ts'
+import { suppress } from './suppress.ts'
+import { groupTable, type TableGrouping } from './table-aggregations.ts'
+import * as tables from './tables.ts'
+
+const flow = Symbol('flow')
+declare const rowType: unique symbol
+
+type Present<T> = NonNullable<T>
+type Optional<T> = NoInfer<T> | null
+type Joinable = { readonly [flow]: StreamFlow | TableFlow | GlobalFlow }
+type AnyJoiner = Joiner<never, never, never, unknown>
+
+/** A sequence of independent events. */
+export class KStream<K, V> {
+  readonly [flow]: StreamFlow
+
+  constructor(stream: StreamFlow) {
+    this[flow] = stream
+  }
+
+  filter<S extends V>(predicate: (key: K, value: V) => value is S, options?: Named): KStream<K, S>
+  filter(predicate: Predicate<K, V>, options?: Named): KStream<K, V>
+  filter(predicate: Predicate<K, V>, options?: Named): KStream<K, V> {
+    return this.#apply(stateless.filter(predicate), options)
+  }
+
+  filterNot(predicate: Predicate<K, V>, options?: Named): KStream<K, V> {
+    return this.filter(stateless.not(predicate), options)
+  }
+
+  selectKey<K2>(mapper: KeyValueMapper<K, V, K2>, options?: Named): KStream<K2, V> {
+    return this.#apply(stateless.selectKey(mapper), options)
+  }
+
+  map<K2, R>(mapper: KeyValueMapper<K, V, Pair<K2, R>>, options?: Named): KStream<K2, R> {
+    return this.#apply(stateless.map(mapper), options)
+  }
+
+  mapValues<R>(mapper: ValueMapper<K, V, R>, options?: Named): KStream<K, R> {
+    return this.#apply(stateless.mapValues(mapper), options)
+  }
+
+  flatMap<K2, R>(
+    mapper: KeyValueMapper<K, V, Iterable<Pair<K2, R>>>,
+    options?: Named,
+  ): KStream<K2, R> {
+    return this.#apply(stateless.flatMap(mapper), options)
+  }
+
+  flatMapValues<R>(mapper: ValueMapper<K, V, Iterable<R>>, options?: Named): KStream<K, R> {
+    return this.#apply(stateless.flatMapValues(mapper), options)
+  }
+
+  /** Maps values concurrently, but one at a time per key. Results keep the input order. */
+  mapAsync<R>(mapper: AsyncMapper<K, V, R>, options?: AsyncOptions): KStream<K, R> {
+    return new KStream(mapAsync(this[flow], mapper, options))
+  }
+
+  peek(action: KeyValueMapper<K, V, void>, options?: Named): KStream<K, V> {
+    return this.#apply(stateless.peek(action), options)
+  }
+
+  foreach(action: KeyValueMapper<K, V, void>, options?: Named): void {
+    this.peek(action, options)
+  }
+
+  /** Writes `[label]: key, value` per record, for example with `console.log`. */
+  print(write: (line: string) => void, label = this[flow].node): void {
+    this.#apply(stateless.print(write, label))
+  }
+
+  merge<V2>(other: KStream<K, V2>, options?: Named): KStream<K, V | V2> {
+    return new KStream(stateless.merge(this[flow], other[flow], options))
+  }
+
+  /** Routes each record to the first branch whose predicate matches, or else to `default`. */
+  split<Branch extends string>(
+    predicates: Record<Branch, Predicate<K, V>>,
+    options?: Named,
+  ): Record<Branch | 'default', KStream<K, V>> {
+    const branches = stateless.split(this[flow], predicates, options)
+    const entries = branches.map(([name, branch]) => [name, new KStream(branch)])
+    return Object.fromEntries(entries)
+  }
+
+  process<K2 = K, R = V>(
+    operator: ProcessorSupplier<K, V, K2, R>,
+    options?: Connected,
+  ): KStream<K2, R> {
+    return this.#apply({ kind: 'process', changes: 'both', operator }, options)
+  }
+
+  /** Like `process`, but causes no repartitioning: forward only keys that the task received. */
+  processValues<R = V>(
+    operator: ProcessorSupplier<K, V, K, R>,
+    options?: Connected,
+  ): KStream<K, R> {
+    return this.#apply({ kind: 'process-values', changes: 'value', operator }, options)
+  }
+
+  repartition(options?: Repartitioned<K, V>): KStream<K, V> {
+    const name = this[flow].graph.name('stream', options)
+    return new KStream(stateless.repartition(this[flow], name, options))
+  }
+
+  to(topic: string | ((record: StreamRecord<K, V>) => string), options?: Produced<K, V>): void {
+    stateless.sink(this[flow], topic, options)
+  }
+
+  toTable(options?: Materialized<K, V>): KTable<Present<K>, Present<V>> {
+    return new KTable(tables.toTable(this[flow], options))
+  }
+
+  groupByKey(options?: Grouped<K, V>): KGroupedStream<Present<K>, V> {
+    return new KGroupedStream(group(this[flow], options))
+  }
+
+  groupBy<K2>(
+    selector: KeyValueMapper<K, V, K2>,
+    options?: Grouped<K2, V>,
+  ): KGroupedStream<Present<K2>, V> {
+    return this.selectKey(selector).groupByKey(options)
+  }
+
+  /** Joins the records of a stream within a window, or the current row of a table. */
+  join<O, R>(
+    other: KStream<K, O>,
+    joiner: Joiner<K, Present<V>, Present<O>, R>,
+    options: StreamJoined<K, V, O>,
+  ): KStream<K, R>
+  join<O, R>(
+    other: KTable<Present<K>, O> | GlobalKTable<Present<K>, O>,
+    joiner: Joiner<K, Present<V>, O, R>,
+    options?: Grouped<K, V>,
+  ): KStream<K, R>
+  join<K2, O, R>(
+    other: GlobalKTable<K2, O>,
+    joiner: Joiner<K, Present<V>, O, R>,
+    options: GlobalJoined<K, Present<V>, K2>,
+  ): KStream<K, R>
+  join(other: Joinable, joiner: AnyJoiner, options?: Named): unknown {
+    return new KStream(joinStream('inner', this[flow], other[flow], joiner, options))
+  }
+
+  /** Like `join`, and joins records without a match with null. */
+  leftJoin<O, R>(
+    other: KStream<K, O>,
+    joiner: Joiner<K, Present<V>, Optional<O>, R>,
+    options: StreamJoined<K, V, O>,
+  ): KStream<K, R>
+  leftJoin<O, R>(
+    other: KTable<Present<K>, O> | GlobalKTable<Present<K>, O>,
+    joiner: Joiner<K, Present<V>, Optional<O>, R>,
+    options?: Grouped<K, V>,
+  ): KStream<K, R>
+  leftJoin<K2, O, R>(
+    other: GlobalKTable<K2, O>,
+    joiner: Joiner<K, Present<V>, Optional<O>, R>,
+    options: GlobalJoined<K, Present<V>, K2>,
+  ): KStream<K, R>
+  leftJoin(other: Joinable, joiner: AnyJoiner, options?: Named): unknown {
+    return new KStream(joinStream('left', this[flow], other[flow], joiner, options))
+  }
+
+  outerJoin<O, R>(
+    other: KStream<K, O>,
+    joiner: Joiner<K, V | null, Optional<O>, R>,
+    options: StreamJoined<K, V, O>,
+  ): KStream<K, R> {
+    return new KStream(joinStream('outer', this[flow], other[flow], joiner, options))
+  }
+
+  #apply<K2, R>(transform: stateless.Transform<K, V>, options?: Connected): KStream<K2, R> {
+    return new KStream(stateless.apply(this[flow], transform, options))
+  }
+}
+
+/** The latest value of each key. A null value deletes its key. */
+export class KTable<K, V> {
+  readonly [flow]: TableFlow
+
+  constructor(table: TableFlow) {
+    this[flow] = table
+  }
+
+  /** The store that holds exactly this table, if it has one. */
+  get queryableStoreName(): string | undefined {
+    return this[flow].storeName
+  }
+
+  filter(predicate: Predicate<K, V>, options?: Materialized<K, V>): KTable<K, V> {
+    return new KTable(tables.filterTable(this[flow], predicate, options))
+  }
+
+  filterNot(predicate: Predicate<K, V>, options?: Materialized<K, V>): KTable<K, V> {
+    return this.filter(stateless.not(predicate), options)
+  }
+
+  /** `mapper` must be pure: it runs again for old values and lookups. */
+  mapValues<R>(mapper: ValueMapper<K, V, R | null>, options?: Materialized<K, R>): KTable<K, R> {
+    return new KTable(tables.mapTable(this[flow], mapper, options))
+  }
+
+  /** Like `mapValues`, with access to stores. Runs once per update, including tombstones. */
+  transformValues<R>(
+    supplier: tables.TransformerSupplier<K, V, R>,
+    options?: Materialized<K, R> & Connected,
+  ): KTable<K, R> {
+    return new KTable(tables.transformTable(this[flow], supplier, options))
+  }
+
+  /** Holds back the updates of each key, and then emits only the last. */
+  suppress(options: Suppressed): KTable<K, V> {
+    return new KTable(suppress(this[flow], options))
+  }
+
+  toStream(options?: Named): KStream<K, V | null> {
+    return new KStream(tables.toStream(this[flow], options))
+  }
+
+  groupBy<K2, R>(
+    selector: KeyValueMapper<K, V, Pair<K2 | null, R | null>>,
+    options?: Grouped<K2, R>,
+  ): KGroupedTable<K2, R> {
+    return new KGroupedTable(groupTable(this[flow], selector, options))
+  }
+
+  /** Joins rows with equal keys, or each row with the one that its `foreignKey` refers to. */
+  join<K2, O, R>(
+    other: KTable<K2, O>,
+    joiner: Joiner<K, V, O, R>,
+    options: ForeignKeyJoined<K, V, K2, R>,
+  ): KTable<K, R>
+  join<O, R>(
+    other: KTable<K, O>,
+    joiner: Joiner<K, V, O, R>,
+    options?: Materialized<K, R>,
+  ): KTable<K, R>
+  join(other: { [flow]: TableFlow }, joiner: AnyJoiner, options?: Named): unknown {
+    return new KTable(joinTable('inner', this[flow], other[flow], joiner, options))
+  }
+
+  leftJoin<K2, O, R>(
+    other: KTable<K2, O>,
+    joiner: Joiner<K, V, Optional<O>, R>,
+    options: ForeignKeyJoined<K, V, K2, R>,
+  ): KTable<K, R>
+  leftJoin<O, R>(
+    other: KTable<K, O>,
+    joiner: Joiner<K, V, Optional<O>, R>,
+    options?: Materialized<K, R>,
+  ): KTable<K, R>
+  leftJoin(other: { [flow]: TableFlow }, joiner: AnyJoiner, options?: Named): unknown {
+    return new KTable(joinTable('left', this[flow], other[flow], joiner, options))
+  }
+
+  outerJoin<O, R>(
+    other: KTable<K, O>,
+    joiner: Joiner<K, V | null, Optional<O>, R>,
+    options?: Materialized<K, R>,
+  ): KTable<K, R> {
+    return new KTable(joinTable('outer', this[flow], other[flow], joiner, options))
+  }
+}
+
+/** A table that every instance holds in full, so that joins need no repartitioning. */
+export class GlobalKTable<K, V> {
+  declare readonly [rowType]: Pair<K, V>
+  readonly [flow]: GlobalFlow
+
+  constructor(table: GlobalFlow) {
+    this[flow] = table
+  }
+
+  get queryableStoreName(): string {
+    return this[flow].store
+  }
+}
+
+/** A stream grouped by `K`. Its aggregates are keyed by `RowKey`, which may add a window. */
+export class KGroupedStream<K, V, RowKey = K> {
+  readonly #grouping: Grouping
+
+  constructor(grouping: Grouping) {
+    this.#grouping = grouping
+  }
+
+  windowedBy(windows: WindowOptions): KGroupedStream<K, V, Windowed<K>> {
+    return new KGroupedStream({ ...this.#grouping, windows })
+  }
+
+  /** Aggregates two streams into one store. Each value has either `left` or `right`. */
+  cogroup<O>(other: KGroupedStream<K, O>): KGroupedStream<K, { left?: V; right?: O }> {
+    return new KGroupedStream(cogroup(this.#grouping, other.#grouping))
+  }
+
+  count(options?: Materialized<K, number>): KTable<RowKey, number> {
+    return new KTable(aggregateStream(this.#grouping, counting, options))
+  }
+
+  reduce(reducer: Reducer<V>, options?: Materialized<K, V>): KTable<RowKey, Present<V>> {
+    return new KTable(aggregateStream(this.#grouping, reducing(reducer), options))
+  }
+
+  /** `aggregator` may mutate and return the aggregate. Returning null deletes the row. */
+  aggregate<A>(
+    initializer: () => A,
+    aggregator: Aggregator<K, V, A>,
+    options?: Aggregated<K, A>,
+  ): KTable<RowKey, Present<A>> {
+    const aggregation = aggregating(initializer, aggregator, options?.merger)
+    return new KTable(aggregateStream(this.#grouping, aggregation, options))
+  }
+}
+
+/** A regrouped table. An update subtracts a row's old value, then adds its new one. */
+export class KGroupedTable<K, V> {
+  readonly #aggregate: TableGrouping
+
+  constructor(grouping: TableGrouping) {
+    this.#aggregate = grouping
+  }
+
+  count(options?: Materialized<K, number>): KTable<K, number> {
+    return new KTable(this.#aggregate(counting, options))
+  }
+
+  reduce(adder: Reducer<V>, subtractor: Reducer<V>, options?: Materialized<K, V>): KTable<K, V> {
+    return new KTable(this.#aggregate(reducing(adder, subtractor), options))
+  }
+
+  aggregate<A>(
+    initializer: () => A,
+    adder: Aggregator<K, V, A>,
+    subtractor: Aggregator<K, V, A>,
+    options?: Materialized<K, A>,
+  ): KTable<K, Present<A>> {
+    const aggregation = { ...aggregating(initializer, adder), subtract: subtractor }
+    return new KTable(this.#aggregate(aggregation, options))
+  }
+}

@@ -1,0 +1,217 @@
+/**
+ * KIP-213. A left row subscribes to its foreign key on the right table's partition, which responds
+ * at once and on every later change. Responses from different partitions can overtake each other,
+ * so each carries a hash of the left row and is ignored if that row has changed since.
+ */
+import { hash } from 'node:crypto'
+import type { NodeContext } from '../processor/node-context.ts'
+import { type Binary, int32, pack, prefixEnd, readInt32, sized, unpack } from '../state/binary.ts'
+import { binarySerde, decodeNullable, encodeNullable } from '../state/codec.ts'
+import {
+  binaryStore,
+  type Change,
+  continuationOf,
+  derive,
+  type Operator,
+  passThrough,
+  type TableFlow,
+  type TableView,
+} from './graph-builder.ts'
+import type { ForeignKeyJoined, Joiner, JoinType, ValueMapper } from './options.ts'
+import { repartition } from './stateless.ts'
+import { tableOf } from './tables.ts'
+
+/** What the right side does with a subscription, and whether a miss always yields a result. */
+const actions = { add: 'a', addAndEmit: 'A', remove: 'r', removeAndEmit: 'R' } as const
+
+/** `replyTo` is the left row's 4-byte partition, followed by its hash. */
+type Subscription = [action: string, primaryKey: Binary, replyTo: Binary]
+type Response = [replyTo: Binary, rightRow: Binary | null, action: string | null]
+
+interface Join {
+  readonly name: string
+  readonly isLeftJoin: boolean
+  readonly left: TableFlow
+  readonly right: TableFlow
+  readonly subscriptions: string
+  /** The store of the left keys that have a result in an inner join. */
+  readonly matched: string
+}
+
+function codecsOf(context: NodeContext, { name, left, right }: Join) {
+  const [own, other] = [left.graph.serdes(left), left.graph.serdes(right)]
+  const leftRows = context.codec(own.valueSerde, `${name}-subscription-repartition`, 'value')
+  const partition = int32(context.task.options.partition)
+  // Rows are hashed as they read back from a store: a serde need not preserve their bytes.
+  const digest = (row: unknown) =>
+    hash('sha256', leftRows.encode(leftRows.decode(leftRows.encode(row))), 'binary').slice(0, 16)
+  return {
+    primaryKeys: context.codec(own.keySerde, `${name}-response-repartition`, 'key'),
+    foreignKeys: context.codec(other.keySerde, `${name}-subscription-repartition`, 'key'),
+    rightRows: context.codec(other.valueSerde, `${name}-response-repartition`, 'value'),
+    replyToOf: (row: unknown) => (row === null ? partition : partition + digest(row)),
+  }
+}
+
+function subscribe<K, V>(
+  join: Join,
+  foreignKeyOf: ValueMapper<K, V, unknown>,
+): Operator<K, Change<V>> {
+  return (context) => {
+    const { primaryKeys, foreignKeys, replyToOf } = codecsOf(context, join)
+    return {
+      process(record) {
+        const { newValue, oldValue } = record.value
+        if (newValue === null && oldValue === null) return
+        const keyOf = (row: V | null) =>
+          row === null ? null : (foreignKeyOf(row, record.key) ?? null)
+        const [oldKey, newKey] = [keyOf(oldValue), keyOf(newValue)]
+        const sender = [primaryKeys.encode(record.key), replyToOf(newValue)]
+        const send = (key: unknown, action: string) =>
+          context.emit(derive(record, key, pack([action, ...sender])))
+        if (newKey === null && !join.isLeftJoin) {
+          if (newValue !== null) context.countDropped()
+          if (oldKey !== null) send(oldKey, actions.removeAndEmit)
+          return
+        }
+        const hasMoved =
+          oldKey !== null && foreignKeys.encode(oldKey) !== encodeNullable(foreignKeys, newKey)
+        if (hasMoved) send(oldKey, actions.remove)
+        send(newKey, hasMoved || join.isLeftJoin ? actions.addAndEmit : actions.add)
+      },
+    }
+  }
+}
+
+function register(join: Join, right: TableView): Operator<unknown, Binary> {
+  return (context) => {
+    const { foreignKeys, rightRows } = codecsOf(context, join)
+    const store = context.typedStore<Binary, Binary>(join.subscriptions)
+    const lookup = right.open(context)
+    return {
+      process(record) {
+        const [action, primaryKey, replyTo] = unpack<Subscription>(record.value)
+        const isAdd = action === actions.add || action === actions.addAndEmit
+        if (record.key !== null) {
+          const id = store.idOf(sized(foreignKeys.encode(record.key)) + primaryKey)
+          store.put(id, isAdd ? replyTo : null, record.timestamp)
+        }
+        if (action === actions.remove) return
+        const row = record.key === null ? null : lookup(record.key)
+        const data = isAdd && row !== null ? rightRows.encode(row.value) : null
+        const timestamp = Math.max(record.timestamp, row?.timestamp ?? -1)
+        context.emit(derive(record, primaryKey, pack([replyTo, data, action]), timestamp))
+      },
+    }
+  }
+}
+
+function publish(join: Join): Operator<unknown, Change> {
+  return (context) => {
+    const { foreignKeys, rightRows } = codecsOf(context, join)
+    const store = context.typedStore<Binary, Binary>(join.subscriptions)
+    return {
+      process(record) {
+        const prefix = store.idOf(sized(foreignKeys.encode(record.key)))
+        const row = encodeNullable(rightRows, record.value.newValue)
+        const step = context.currentStep()
+        // One step per subscriber, so that the producer's backpressure applies to a popular key.
+        const responses = store.raw.scan(prefix, prefixEnd(prefix)).map(({ id, data }) => {
+          const response = derive(record, id.slice(prefix.length), pack([data, row, null]))
+          return continuationOf(step, () => context.emit(response))
+        })
+        context.task.runner.defer(responses)
+      },
+    }
+  }
+}
+
+function resolve<K, L, R>(
+  join: Join,
+  left: TableView,
+  joiner: Joiner<K, L, R, unknown>,
+): Operator<Binary, Binary> {
+  return (context) => {
+    const { primaryKeys, rightRows, replyToOf } = codecsOf(context, join)
+    const lookup = left.open(context)
+    const matched = join.isLeftJoin ? undefined : context.typedStore<Binary, Binary>(join.matched)
+    return {
+      process(record) {
+        const [replyTo, data, action] = unpack<Response>(record.value)
+        const key = primaryKeys.decode(record.key) as K
+        const row = lookup(key)?.value ?? null
+        if (replyTo !== replyToOf(row)) return
+        const hasResult = row !== null && (data !== null || join.isLeftJoin)
+        if (matched !== undefined) {
+          // A miss must retract the result if the response that would have done so was ignored.
+          const id = matched.idOf(record.key)
+          const hadResult = matched.get(id) !== null
+          if (hasResult !== hadResult) matched.put(id, hasResult ? '' : null, record.timestamp)
+          else if (!hasResult && action === actions.add) return
+        }
+        const value = hasResult ? joiner(row as L, decodeNullable(rightRows, data) as R, key) : null
+        context.emit(derive(record, key, value))
+      },
+    }
+  }
+}
+
+export function joinOnForeignKey<K, L, R>(
+  type: JoinType,
+  left: TableFlow,
+  right: TableFlow,
+  joiner: Joiner<K, L, R, unknown>,
+  options: ForeignKeyJoined<K, L, unknown, unknown>,
+): TableFlow {
+  const { graph } = left
+  const name = graph.name('foreign-key-join', options)
+  const store = binaryStore(`${name}-subscriptions`, options)
+  const matched = { ...binaryStore(`${name}-matched`, options), keyIndex: false }
+  const join = {
+    name,
+    isLeftJoin: type === 'left',
+    left,
+    right,
+    subscriptions: store.name,
+    matched: matched.name,
+  }
+  left.requestOldValues(true)
+  right.requestOldValues(true)
+  const [leftView, rightView] = [left.view(), right.view()]
+
+  const subscriber = graph.add(
+    `${name}-subscribe`,
+    [left.node],
+    subscribe(join, options.foreignKey),
+  )
+  const subscriptions = repartition(
+    { graph, node: subscriber, keySerde: right.keySerde, valueSerde: binarySerde },
+    `${name}-subscription`,
+    { keepNullKeys: true },
+  )
+  const responders = [
+    graph.add(`${name}-register`, [subscriptions.node], register(join, rightView), [
+      store,
+      ...rightView.stores,
+    ]),
+    graph.add(`${name}-publish`, [right.node], publish(join), [store]),
+  ]
+  const responder = graph.add(`${name}-respond`, responders, passThrough)
+  const responses = repartition<Binary, Binary>(
+    { graph, node: responder, keySerde: binarySerde, valueSerde: binarySerde },
+    `${name}-response`,
+    {
+      keepNullKeys: true,
+      partitioner: (_key, response) => readInt32(unpack<Response>(response)[0], 0),
+    },
+  )
+  graph.topology.copartition(responders).copartition([left.node, responses.node])
+  const node = graph.add(
+    `${name}-resolve`,
+    [responses.node],
+    resolve(join, leftView, joiner),
+    leftView.stores,
+  )
+  if (!join.isLeftJoin) graph.topology.connectStore(node, matched)
+  return tableOf({ graph, node, keySerde: left.keySerde, valueSerde: undefined }, name, options)
+}

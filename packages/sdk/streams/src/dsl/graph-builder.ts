@@ -1,0 +1,164 @@
+import { type Serde, serdes } from '@naru/client'
+import type { NodeContext } from '../processor/node-context.ts'
+import { checkSynchronous, type Step } from '../processor/step-runner.ts'
+import { type Binary, toBuffer } from '../state/binary.ts'
+import { binarySerde } from '../state/codec.ts'
+import { type StorageOptions, stores } from '../state/store-definition.ts'
+import type { Timestamped } from '../state/typed-store.ts'
+import type { Processor, ProcessorSupplier, StreamRecord } from '../topology/processor-api.ts'
+import { type ProcessorOptions, Topology } from '../topology/topology.ts'
+import type { Named, Serdes } from './options.ts'
+
+export type Operator<K = unknown, V = unknown> = (context: NodeContext) => Processor<K, V>
+
+/** The output of a node, with its serdes where they are known. */
+export interface Flow {
+  readonly graph: GraphBuilder
+  readonly node: string
+  readonly keySerde: Serde<unknown> | undefined
+  readonly valueSerde: Serde<unknown> | undefined
+}
+
+export interface StreamFlow extends Flow {
+  /** Whether the key may have changed since the records were partitioned. */
+  readonly needsRepartition: boolean
+}
+
+/** The record value between table operators. */
+export interface Change<V = unknown> {
+  readonly newValue: V | null
+  /** Reliable only after `requestOldValues`. */
+  readonly oldValue: V | null
+}
+
+export type Lookup = (key: unknown) => Timestamped<unknown> | null
+
+/** Reads the current rows of a table from the stores it is derived from. */
+export interface TableView {
+  readonly stores: readonly string[]
+  open(context: NodeContext): Lookup
+}
+
+export interface TableFlow extends Flow {
+  readonly storeName: string | undefined
+  /** How long after its end a window closes. Undefined unless the table is windowed. */
+  readonly closeDelayMs: number | undefined
+  /** Returns whether old values will be sent. With `force`, adds a store if that is necessary. */
+  requestOldValues(force: boolean): boolean
+  /** Stops caching here and upstream. */
+  emitEagerly(): void
+  /** Adds a store if necessary. Implies `emitEagerly`, so lookups agree with emitted changes. */
+  view(): TableView
+}
+
+export interface GlobalFlow {
+  readonly graph: GraphBuilder
+  readonly store: string
+}
+
+export interface DefaultSerdes {
+  /** Default: `serdes.string`. */
+  readonly defaultKeySerde?: Serde<unknown>
+  /** Default: `serdes.json()`. */
+  readonly defaultValueSerde?: Serde<unknown>
+}
+
+/** The topology under construction. */
+export class GraphBuilder {
+  readonly topology = new Topology()
+  readonly #keySerde: Serde<unknown>
+  readonly #valueSerde: Serde<unknown>
+  readonly #counts = new Map<string, number>()
+
+  constructor(defaults: DefaultSerdes) {
+    this.#keySerde = defaults.defaultKeySerde ?? serdes.string
+    this.#valueSerde = defaults.defaultValueSerde ?? serdes.json()
+  }
+
+  /** Numbers each kind separately, so that adding a filter does not rename any state. */
+  name(kind: string, options?: Named): string {
+    if (options?.name !== undefined) return options.name
+    const count = (this.#counts.get(kind) ?? 0) + 1
+    this.#counts.set(kind, count)
+    return `${kind}-${count}`
+  }
+
+  /** Chooses the explicit, upstream or default serdes, in that order. */
+  serdes(
+    explicit: Serdes | Flow | undefined,
+    upstream?: Partial<Flow>,
+  ): Record<keyof Serdes, Serde<unknown>> {
+    return {
+      keySerde: explicit?.keySerde ?? upstream?.keySerde ?? this.#keySerde,
+      valueSerde: explicit?.valueSerde ?? upstream?.valueSerde ?? this.#valueSerde,
+    }
+  }
+
+  /** Returns `name`. */
+  add<K, V>(
+    name: string,
+    parents: readonly string[],
+    operator: Operator<K, V>,
+    stores: ProcessorOptions['stores'] = [],
+  ): string {
+    this.topology.addProcessor(name, operator as ProcessorSupplier, { parents, stores })
+    return name
+  }
+}
+
+export const passThrough: Operator = (context) => ({ process: (record) => context.emit(record) })
+
+export function storageOf(options: StorageOptions): StorageOptions {
+  const { storage = 'persistent', logging = true, immutableValues = false } = options
+  return { storage, logging, immutableValues }
+}
+
+/** A record with the headers of `from`. A callback's `undefined` becomes null here. */
+export function derive(
+  from: StreamRecord,
+  key: unknown,
+  value: unknown,
+  timestamp = from.timestamp,
+): StreamRecord {
+  return {
+    key: checkSynchronous(key) ?? null,
+    value: checkSynchronous(value) ?? null,
+    timestamp,
+    headers: from.headers,
+  }
+}
+
+/** A step that emits an entry of a store. On failure, that entry is the dead letter. */
+export function releaseStep(
+  position: Step['position'],
+  stored: { key: Binary; value: Binary | null; timestamp: number },
+  run: () => void,
+): Step {
+  const { key, value, timestamp } = stored
+  const payload = () => ({
+    key: toBuffer(key),
+    value: value === null ? null : toBuffer(value),
+    timestamp,
+    headers: [],
+  })
+  return { position, timestamp, payload, run }
+}
+
+/** A step that continues the work of `step`, and has the same dead letter. */
+export function continuationOf(step: Step, run: () => void): Step {
+  return {
+    position: step.position,
+    timestamp: step.timestamp,
+    payload: step.payload?.bind(step),
+    run,
+  }
+}
+
+/** An ordered store whose operator encodes the keys and values itself. */
+export function binaryStore(name: string, options: StorageOptions) {
+  return stores.keyValue(name, {
+    ...storageOf(options),
+    keySerde: binarySerde,
+    valueSerde: binarySerde,
+  })
+}

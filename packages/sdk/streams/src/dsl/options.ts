@@ -1,0 +1,115 @@
+import type { Serde } from '@naru/client'
+import type { StorageOptions, StoreDefinition } from '../state/store-definition.ts'
+import type { SourceOptions, StreamPartitioner } from '../topology/graph.ts'
+
+export type Predicate<K, V> = (key: K, value: V) => boolean
+export type KeyValueMapper<K, V, R> = (key: K, value: V) => R
+export type ValueMapper<K, V, R> = (value: V, key: K) => R
+export type AsyncMapper<K, V, R> = (value: V, key: K, signal: AbortSignal) => Promise<R>
+export type Joiner<K, Left, Right, R> = (left: Left, right: Right, key: K) => R
+export type Aggregator<K, V, A> = (key: K, value: V, aggregate: A) => A
+export type Reducer<V> = (aggregate: V, value: V) => V
+export type Pair<K, V> = readonly [key: K, value: V]
+export type JoinType = 'inner' | 'left' | 'outer'
+
+export interface Named {
+  /** Names the operator and its stores and internal topics. Default: numbered per operator kind. */
+  readonly name?: string | undefined
+}
+
+/** Each defaults to the upstream serde while the type is unchanged, otherwise to the builder's. */
+export interface Serdes<K = unknown, V = unknown> {
+  readonly keySerde?: Serde<NonNullable<K>> | undefined
+  readonly valueSerde?: Serde<NonNullable<V>> | undefined
+}
+
+export interface Consumed<K, V> extends Named, Serdes<K, V> {
+  readonly timestampExtractor?: SourceOptions<K, V>['timestampExtractor']
+}
+
+export interface Produced<K, V> extends Named, Serdes<K, V> {
+  readonly partitioner?: StreamPartitioner<K, V> | undefined
+}
+
+export interface Repartitioned<K, V> extends Produced<K, V> {
+  /** Default: that of a topic it is joined with, otherwise the highest upstream count. */
+  readonly partitions?: number | undefined
+}
+
+export type Grouped<K, V> = Named & Serdes<K, V>
+
+export interface Materialized<K = unknown, V = unknown>
+  extends Named,
+    Serdes<K, V>,
+    StorageOptions {
+  /** Keeps the table in a store of this name, for queries and processors. */
+  readonly store?: string | undefined
+  /** Whether only the last update of a key per commit is emitted. Default: true. */
+  readonly caching?: boolean
+  /** Lets processors scan the store. Queries do not need this. Default: false. */
+  readonly indexed?: boolean
+}
+
+export interface Aggregated<K, A> extends Materialized<K, A> {
+  /** Combines the aggregates of two sessions. Required for session windows. */
+  readonly merger?: Aggregator<K, A, A>
+}
+
+export interface Connected extends Named {
+  /** Definitions, or the names of stores that the topology already has. */
+  readonly stores?: readonly (StoreDefinition | string)[]
+}
+
+export interface AsyncOptions extends Named {
+  /** The maximum number of calls in flight per task. Default: 16. */
+  readonly concurrency?: number
+}
+
+/** A right record matches from `beforeMs` before a left record until `afterMs` after it. */
+export type JoinWindow = { readonly graceMs?: number } & (
+  | { readonly withinMs: number }
+  | { readonly beforeMs: number; readonly afterMs: number }
+)
+
+export interface StreamJoined<K, V, Other> extends Grouped<K, V>, StorageOptions {
+  readonly window: JoinWindow
+  readonly otherValueSerde?: Serde<NonNullable<Other>>
+}
+
+export interface GlobalJoined<K, V, TableKey> extends Named {
+  /** Returns the key to look up. */
+  readonly key: KeyValueMapper<K, V, TableKey | null | undefined>
+}
+
+export interface ForeignKeyJoined<K, V, ForeignKey, R> extends Materialized<K, R> {
+  /** Returns the key of the other table's row. */
+  readonly foreignKey: ValueMapper<K, V, ForeignKey | null | undefined>
+}
+
+export type Windows =
+  | { readonly type: 'tumbling' | 'sliding'; readonly sizeMs: number }
+  | { readonly type: 'hopping'; readonly sizeMs: number; readonly advanceMs: number }
+  | { readonly type: 'session'; readonly gapMs: number }
+  | { readonly type: 'unlimited'; readonly startMs?: number }
+
+export type WindowOptions = Windows & {
+  /** How long after its end a window accepts records. Default: 0. */
+  readonly graceMs?: number
+  /** How long a window can be queried. Default and minimum: as long as processing needs it. */
+  readonly retentionMs?: number
+  /** Default: `onUpdate`. */
+  readonly emit?: 'onUpdate' | 'onWindowClose'
+}
+
+export type Suppressed = Named &
+  Pick<StorageOptions, 'storage' | 'logging'> &
+  (
+    | { readonly until: 'windowCloses' }
+    | {
+        readonly until: 'timeLimit'
+        /** Stream time from the first buffered update of a key. */
+        readonly timeLimitMs: number
+        /** Beyond this many keys, the oldest are emitted early. Default: unlimited. */
+        readonly maxRecords?: number
+      }
+  )

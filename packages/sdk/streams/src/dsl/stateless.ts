@@ -1,0 +1,203 @@
+/** Stream operators without state. */
+import { inspect } from 'node:util'
+import { TopologyError } from '../errors.ts'
+import { checkSynchronous } from '../processor/step-runner.ts'
+import type { SinkOptions } from '../topology/graph.ts'
+import { derive, type Flow, type Operator, passThrough, type StreamFlow } from './graph-builder.ts'
+import type {
+  Connected,
+  KeyValueMapper,
+  Named,
+  Pair,
+  Predicate,
+  Produced,
+  Repartitioned,
+  ValueMapper,
+} from './options.ts'
+
+/** An operator, and the parts of a record that it may replace. */
+export interface Transform<K, V> {
+  readonly kind: string
+  readonly changes: 'nothing' | 'key' | 'value' | 'both'
+  readonly operator: Operator<K, V>
+}
+
+export function apply<K, V>(
+  stream: StreamFlow,
+  { kind, changes, operator }: Transform<K, V>,
+  options?: Connected,
+): StreamFlow {
+  const { graph } = stream
+  const changesKey = changes === 'key' || changes === 'both'
+  return {
+    graph,
+    node: graph.add(graph.name(kind, options), [stream.node], operator, options?.stores),
+    keySerde: changesKey ? undefined : stream.keySerde,
+    valueSerde: changes === 'value' || changes === 'both' ? undefined : stream.valueSerde,
+    needsRepartition: changesKey || stream.needsRepartition,
+  }
+}
+
+export function filter<K, V>(predicate: Predicate<K, V>): Transform<K, V> {
+  const operator: Operator<K, V> = (context) => ({
+    process(record) {
+      if (checkSynchronous(predicate(record.key, record.value))) context.emit(record)
+    },
+  })
+  return { kind: 'filter', changes: 'nothing', operator }
+}
+
+export function not<K, V>(predicate: Predicate<K, V>): Predicate<K, V> {
+  return (key, value) => !checkSynchronous(predicate(key, value))
+}
+
+export function peek<K, V>(action: KeyValueMapper<K, V, void>): Transform<K, V> {
+  const operator: Operator<K, V> = (context) => ({
+    process(record) {
+      checkSynchronous(action(record.key, record.value))
+      context.emit(record)
+    },
+  })
+  return { kind: 'peek', changes: 'nothing', operator }
+}
+
+export function print<K, V>(write: (line: string) => void, label: string): Transform<K, V> {
+  const format = (value: unknown) => inspect(value, { breakLength: Infinity })
+  return peek((key, value) => write(`[${label}]: ${format(key)}, ${format(value)}`))
+}
+
+export function selectKey<K, V>(mapper: KeyValueMapper<K, V, unknown>): Transform<K, V> {
+  const operator: Operator<K, V> = (context) => ({
+    process: (record) =>
+      context.emit(derive(record, mapper(record.key, record.value), record.value)),
+  })
+  return { kind: 'select-key', changes: 'key', operator }
+}
+
+export function mapValues<K, V>(mapper: ValueMapper<K, V, unknown>): Transform<K, V> {
+  const operator: Operator<K, V> = (context) => ({
+    process: (record) => context.emit(derive(record, record.key, mapper(record.value, record.key))),
+  })
+  return { kind: 'map-values', changes: 'value', operator }
+}
+
+export function map<K, V>(mapper: KeyValueMapper<K, V, Pair<unknown, unknown>>): Transform<K, V> {
+  return { ...flatMap((key: K, value: V) => [mapper(key, value)]), kind: 'map' }
+}
+
+export function flatMap<K, V>(
+  mapper: KeyValueMapper<K, V, Iterable<Pair<unknown, unknown>>>,
+): Transform<K, V> {
+  const operator: Operator<K, V> = (context) => ({
+    process(record) {
+      for (const [key, value] of mapper(record.key, record.value)) {
+        context.emit(derive(record, key, value))
+      }
+    },
+  })
+  return { kind: 'flat-map', changes: 'both', operator }
+}
+
+export function flatMapValues<K, V>(mapper: ValueMapper<K, V, Iterable<unknown>>): Transform<K, V> {
+  const operator: Operator<K, V> = (context) => ({
+    process(record) {
+      for (const value of mapper(record.value, record.key)) {
+        context.emit(derive(record, record.key, value))
+      }
+    },
+  })
+  return { kind: 'flat-map-values', changes: 'value', operator }
+}
+
+/** Nodes are identified by name, so one of another builder could be mistaken for a local one. */
+export function checkSameBuilder(a: Pick<Flow, 'graph'>, b: Pick<Flow, 'graph'>): void {
+  if (a.graph !== b.graph) throw new TopologyError('Both operands must be of one StreamsBuilder')
+}
+
+export function merge(a: StreamFlow, b: StreamFlow, options?: Named): StreamFlow {
+  checkSameBuilder(a, b)
+  const { graph } = a
+  return {
+    graph,
+    node: graph.add(graph.name('merge', options), [a.node, b.node], passThrough),
+    keySerde: a.keySerde === b.keySerde ? a.keySerde : undefined,
+    valueSerde: a.valueSerde === b.valueSerde ? a.valueSerde : undefined,
+    needsRepartition: a.needsRepartition || b.needsRepartition,
+  }
+}
+
+/** Returns the branches by name, including `default`. */
+export function split<K, V>(
+  stream: StreamFlow,
+  predicates: Record<string, Predicate<K, V>>,
+  options?: Named,
+): Pair<string, StreamFlow>[] {
+  const { graph } = stream
+  const name = graph.name('split', options)
+  const entries: Pair<string, Predicate<K, V>>[] = [
+    ...Object.entries(predicates),
+    ['default', () => true],
+  ]
+  const branches = entries.map(([label, matches]) => ({ label, matches, node: `${name}-${label}` }))
+  graph.add<K, V>(name, [stream.node], (context) => ({
+    process(record) {
+      const branch = branches.find(({ matches }) => matches(record.key, record.value))
+      context.forward(record, branch?.node)
+    },
+  }))
+  return branches.map(({ label, node }) => [
+    label,
+    { ...stream, node: graph.add(node, [name], passThrough) },
+  ])
+}
+
+export function sink<K, V>(
+  flow: Flow,
+  topic: SinkOptions<K, V>['topic'],
+  options: Produced<K, V> = {},
+): void {
+  const { graph } = flow
+  graph.topology.addSink<K, V>(graph.name('sink', options), {
+    ...graph.serdes(options, flow),
+    parents: [flow.node],
+    topic,
+    partitioner: options.partitioner,
+  })
+}
+
+const dropNullKeys: Operator = (context) => ({
+  process: (record) => (record.key === null ? context.countDropped() : context.emit(record)),
+})
+
+type RepartitionOptions<K, V> = Repartitioned<K, V> & { readonly keepNullKeys?: boolean }
+
+/** Sends the records through the internal topic `<name>-repartition`. */
+export function repartition<K, V>(
+  flow: Flow,
+  name: string,
+  options: RepartitionOptions<K, V> = {},
+): StreamFlow {
+  const { graph } = flow
+  const topic = `${name}-repartition`
+  const serdes = graph.serdes(options, flow)
+  const last = options.keepNullKeys
+    ? flow.node
+    : graph.add(`${topic}-filter`, [flow.node], dropNullKeys)
+  sink({ ...flow, node: last }, topic, { ...options, name: `${topic}-sink` })
+  const node = `${topic}-source`
+  graph.topology
+    .addRepartitionTopic(topic, options.partitions)
+    .addSource(node, { ...serdes, topics: [topic] })
+  return { ...serdes, graph, node, needsRepartition: false }
+}
+
+/** Repartitions the stream if its key may have changed. */
+export function partitionedByKey<K, V>(
+  stream: StreamFlow,
+  name: string,
+  options: RepartitionOptions<K, V> = {},
+): StreamFlow {
+  if (stream.needsRepartition) return repartition(stream, name, options)
+  stream.graph.topology.copartition([stream.node])
+  return { ...stream, ...stream.graph.serdes(options, stream) }
+}

@@ -1,0 +1,62 @@
+import type { SourceOptions } from '../topology/graph.ts'
+import type { Topology } from '../topology/topology.ts'
+import { GlobalKTable, KStream, KTable } from './fluent.ts'
+import { type DefaultSerdes, GraphBuilder, type StreamFlow } from './graph-builder.ts'
+import type { Consumed, Materialized } from './options.ts'
+import { keyValueStoreOf, tableOf } from './tables.ts'
+
+/** The entry point of the DSL. Types are inferred from the serdes, or given as type arguments. */
+export class StreamsBuilder {
+  readonly #graph: GraphBuilder
+
+  constructor(defaults: DefaultSerdes = {}) {
+    this.#graph = new GraphBuilder(defaults)
+  }
+
+  /** Null keys and values reach the operators: include null in `K` or `V` if the topic has them. */
+  stream<K = string, V = unknown>(
+    topics: string | readonly string[],
+    options: Consumed<K, V> = {},
+  ): KStream<K, V> {
+    const name = this.#graph.name('source', options)
+    return new KStream(this.#source(name, [topics].flat(), options, false))
+  }
+
+  table<K = string, V = unknown>(
+    topic: string,
+    options: Consumed<K, V | null> & Materialized<K, V> = {},
+  ): KTable<K, V> {
+    const name = this.#graph.name(`${topic}-table`, options)
+    return new KTable(
+      tableOf(this.#source(`${name}-source`, [topic], options, true), name, options),
+    )
+  }
+
+  globalTable<K = string, V = unknown>(
+    topic: string,
+    options: Omit<Materialized<K, V>, 'name' | 'caching' | 'logging'> = {},
+  ): GlobalKTable<K, V> {
+    const graph = this.#graph
+    const store = keyValueStoreOf({ graph }, graph.name(`${topic}-global`), options)
+    graph.topology.addGlobalStore(store, topic)
+    return new GlobalKTable({ graph, store: store.name })
+  }
+
+  /** The topology, which the Processor API can extend. */
+  build(): Topology {
+    return this.#graph.topology
+  }
+
+  #source<K, V>(
+    node: string,
+    topics: string[],
+    options: Consumed<K, V>,
+    hasPriority: boolean,
+  ): StreamFlow {
+    const graph = this.#graph
+    const serdes = graph.serdes(options)
+    const timestampExtractor = options.timestampExtractor as SourceOptions['timestampExtractor']
+    graph.topology.addSource(node, { ...serdes, topics, timestampExtractor, hasPriority })
+    return { ...serdes, graph, node, needsRepartition: false }
+  }
+}

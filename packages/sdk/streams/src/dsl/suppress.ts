@@ -1,0 +1,171 @@
+import { checkInteger, TopologyError } from '../errors.ts'
+import type { NodeContext } from '../processor/node-context.ts'
+import type { Step } from '../processor/step-runner.ts'
+import {
+  type Binary,
+  int64,
+  pack,
+  prefixEnd,
+  readInt64,
+  toBinary,
+  toBuffer,
+  unpack,
+} from '../state/binary.ts'
+import { type Codec, decodeNullable, encodeNullable } from '../state/codec.ts'
+import type { TypedStore } from '../state/typed-store.ts'
+import type { StreamRecord } from '../topology/processor-api.ts'
+import type { Windowed } from '../windowed.ts'
+import {
+  binaryStore,
+  type Change,
+  type Lookup,
+  type Operator,
+  releaseStep,
+  type TableFlow,
+  type TableView,
+} from './graph-builder.ts'
+import type { Suppressed } from './options.ts'
+
+type Row = [newData: Binary | null, oldData: Binary | null, ...headers: Binary[]]
+
+function encodeHeader({ key, value }: StreamRecord['headers'][number]): Binary {
+  return pack([toBinary(Buffer.from(key)), value && toBinary(value)])
+}
+
+function decodeHeader(data: Binary) {
+  const [key, value] = unpack<[Binary, Binary | null]>(data)
+  return { key: toBuffer(key).toString(), value: value === null ? null : toBuffer(value) }
+}
+
+/**
+ * The latest change per key, in a store, so it may exceed memory. `r key` holds a `Row`, and
+ * `t time key` orders the rows.
+ */
+class SuppressionBuffer {
+  readonly #context: NodeContext
+  readonly #store: TypedStore<Binary, Binary>
+  readonly #keys: Codec<unknown>
+  readonly #values: Codec<unknown>
+  /** Exact only after `measure`. */
+  #size = 0
+
+  constructor(context: NodeContext, name: string, table: TableFlow) {
+    const { keySerde, valueSerde } = table.graph.serdes(table)
+    this.#context = context
+    this.#store = context.typedStore(name)
+    this.#keys = context.codec(keySerde, `${name}-changelog`, 'key')
+    this.#values = context.codec(valueSerde, `${name}-changelog`, 'value')
+  }
+
+  measure(): void {
+    this.#size = this.#queue().reduce((size) => size + 1, 0)
+  }
+
+  /** A key that is already buffered keeps its time and its old value. */
+  add(time: number, { key, value, timestamp, headers }: StreamRecord<unknown, Change>): void {
+    const store = this.#store
+    const keyData = this.#keys.encode(key)
+    const id = store.idOf(`r${keyData}`)
+    const buffered = store.get(id)
+    const oldData = buffered
+      ? unpack<Row>(buffered.value)[1]
+      : encodeNullable(this.#values, value.oldValue)
+    if (buffered === null) {
+      // The changelog gets this entry first, so a crash cannot leave a row that is never released.
+      store.put(store.idOf(`t${int64(time)}${keyData}`), '', timestamp)
+      this.#size++
+      this.#context.task.runner.onRollback(() => this.#size--)
+    }
+    const newData = encodeNullable(this.#values, value.newValue)
+    store.put(id, pack([newData, oldData, ...headers.map(encodeHeader)]), timestamp)
+  }
+
+  /** Releases the rows up to `maxTime`, and the oldest ones beyond `maxRecords`. */
+  *release(
+    maxTime: number,
+    maxRecords: number,
+    keepTombstones: boolean,
+    position: Step['position'],
+  ): Iterable<Step> {
+    const store = this.#store
+    const timeAt = store.idOf('t').length
+    for (const entry of this.#queue()) {
+      if (readInt64(entry.id, timeAt) > maxTime && this.#size <= maxRecords) return
+      const key = entry.id.slice(timeAt + 8)
+      const id = store.idOf(`r${key}`)
+      const row = store.get(id)
+      store.delete(id, entry.timestamp)
+      store.delete(entry.id, entry.timestamp)
+      this.#size--
+      if (row === null) continue
+      const { timestamp } = row
+      const [newData, oldData, ...headers] = unpack<Row>(row.value)
+      if (newData === null && !keepTombstones) continue
+      yield releaseStep(position, { key, value: newData, timestamp }, () => {
+        const newValue = decodeNullable(this.#values, newData)
+        const oldValue = decodeNullable(this.#values, oldData)
+        this.#context.emit({
+          key: this.#keys.decode(key),
+          value: { newValue, oldValue },
+          timestamp,
+          headers: headers.map(decodeHeader),
+        })
+      })
+    }
+  }
+
+  /** Hides the updates that have not been released. */
+  mask(lookup: Lookup): Lookup {
+    return (key) => {
+      const row = this.#store.get(this.#store.idOf(`r${this.#keys.encode(key)}`))
+      if (row === null) return lookup(key)
+      const [, oldData] = unpack<Row>(row.value)
+      return oldData === null ? null : { value: this.#values.decode(oldData), timestamp: -1 }
+    }
+  }
+
+  #queue() {
+    const prefix = this.#store.idOf('t')
+    return this.#store.raw.scan(prefix, prefixEnd(prefix))
+  }
+}
+
+export function suppress(table: TableFlow, options: Suppressed): TableFlow {
+  const { graph } = table
+  const name = graph.name('suppress', options)
+  const isFinal = options.until === 'windowCloses'
+  const delayMs = isFinal ? table.closeDelayMs : checkInteger('timeLimitMs', options.timeLimitMs, 0)
+  if (delayMs === undefined) {
+    throw new TopologyError(`${name} waits for windows to close, but ${table.node} is not windowed`)
+  }
+  const maxRecords =
+    isFinal || options.maxRecords === undefined
+      ? Infinity
+      : checkInteger('maxRecords', options.maxRecords, 0)
+  table.requestOldValues(true)
+  const operator: Operator<unknown, Change> = (context) => {
+    const buffer = new SuppressionBuffer(context, name, table)
+    const watermark = context.task.watermarks.named(name)
+    return {
+      init() {
+        if (maxRecords < Infinity) buffer.measure()
+      },
+      process(record) {
+        buffer.add(
+          isFinal ? (record.key as Windowed<unknown>).window.end : record.timestamp,
+          record,
+        )
+        const maxTime = watermark.advance(record.timestamp) - delayMs
+        context.task.runner.defer(
+          buffer.release(maxTime, maxRecords, !isFinal, context.recordMetadata),
+        )
+      },
+    }
+  }
+  const masked = (view: TableView): TableView => ({
+    stores: [...view.stores, name],
+    open: (context) => new SuppressionBuffer(context, name, table).mask(view.open(context)),
+  })
+  const node = graph.add(name, [table.node], operator, [binaryStore(name, options)])
+  return { ...table, node, storeName: undefined, view: () => masked(table.view()) }
+}

@@ -1,0 +1,150 @@
+/** The joins that look up a table by its primary key. */
+import {
+  type Change,
+  derive,
+  type GlobalFlow,
+  type Operator,
+  passThrough,
+  type StreamFlow,
+  type TableFlow,
+  type TableView,
+} from './graph-builder.ts'
+import type { GlobalJoined, Grouped, Joiner, JoinType, Materialized } from './options.ts'
+import { apply, partitionedByKey } from './stateless.ts'
+import { materialize, storeView } from './tables.ts'
+
+function lookUp<K, L, R>(
+  type: JoinType,
+  stream: StreamFlow,
+  view: TableView,
+  joiner: Joiner<K, L, R, unknown>,
+  { name, key: keyOf }: Partial<GlobalJoined<K, L, unknown>>,
+): StreamFlow {
+  const operator: Operator<K, L> = (context) => {
+    const lookup = view.open(context)
+    return {
+      process(record) {
+        const { key, value } = record
+        const tableKey = keyOf === undefined || value === null ? key : (keyOf(key, value) ?? null)
+        if (value === null || (tableKey === null && type === 'inner')) {
+          context.countDropped()
+          return
+        }
+        const row = tableKey === null ? null : lookup(tableKey)
+        if (row === null && type === 'inner') return
+        context.emit(derive(record, key, joiner(value, (row?.value ?? null) as R, key)))
+      },
+    }
+  }
+  return apply(
+    stream,
+    { kind: 'global-join', changes: 'value', operator },
+    { name, stores: view.stores },
+  )
+}
+
+export function joinGlobal<K, L, R>(
+  type: JoinType,
+  stream: StreamFlow,
+  table: GlobalFlow,
+  joiner: Joiner<K, L, R, unknown>,
+  options: Partial<GlobalJoined<K, L, unknown>>,
+): StreamFlow {
+  return lookUp(type, stream, storeView(table.store), joiner, options)
+}
+
+export function joinStreamTable<K, L, R>(
+  type: JoinType,
+  stream: StreamFlow,
+  table: TableFlow,
+  joiner: Joiner<K, L, R, unknown>,
+  options: Grouped<unknown, unknown>,
+): StreamFlow {
+  const name = stream.graph.name('lookup-join', options)
+  const keyed = { ...stream, keySerde: stream.keySerde ?? table.keySerde }
+  const input = partitionedByKey(keyed, name, { ...options, keepNullKeys: type === 'left' })
+  stream.graph.topology.copartition([input.node, table.node])
+  return lookUp(type, input, table.view(), joiner, { name })
+}
+
+type RowJoiner = (key: unknown, own: unknown, other: unknown) => unknown
+
+function joinedView(left: TableView, right: TableView, join: RowJoiner): TableView {
+  return {
+    stores: [...left.stores, ...right.stores],
+    open(context) {
+      const lookups = [left.open(context), right.open(context)]
+      return (key) => {
+        const [a, b] = lookups.map((lookup) => lookup(key))
+        const value = join(key, a?.value ?? null, b?.value ?? null)
+        const timestamp = Math.max(a?.timestamp ?? -1, b?.timestamp ?? -1)
+        return value === null ? null : { value, timestamp }
+      }
+    },
+  }
+}
+
+export function joinTables<K, L, R>(
+  type: JoinType,
+  left: TableFlow,
+  right: TableFlow,
+  joiner: Joiner<K, L, R, unknown>,
+  options: Materialized = {},
+): TableFlow {
+  const { graph } = left
+  const name = graph.name('table-join', options)
+  let sendsOldValues = false
+  const join: RowJoiner = (key, a, b) => {
+    const hasRow = a === null ? b !== null && type === 'outer' : b !== null || type !== 'inner'
+    return hasRow ? (joiner(a as L, b as R, key as K) ?? null) : null
+  }
+  const addSide = (
+    side: string,
+    own: TableFlow,
+    other: TableView,
+    isOuter: boolean,
+    join: RowJoiner,
+  ) => {
+    if (isOuter) own.requestOldValues(true)
+    const operator: Operator<unknown, Change> = (context) => {
+      const lookup = other.open(context)
+      return {
+        process(record) {
+          const { key, value: change } = record
+          const row = lookup(key)
+          if (row === null && (!isOuter || (change.newValue ?? change.oldValue) === null)) return
+          const newValue = join(key, change.newValue, row?.value ?? null)
+          const oldValue = sendsOldValues
+            ? join(key, change.oldValue, lookup(key)?.value ?? null)
+            : null
+          const timestamp = Math.max(record.timestamp, row?.timestamp ?? -1)
+          context.emit(derive(record, key, { newValue, oldValue }, timestamp))
+        },
+      }
+    }
+    return graph.add(`${name}-${side}`, [own.node], operator, other.stores)
+  }
+  const [leftView, rightView] = [left.view(), right.view()]
+  const sides = [
+    addSide('left', left, rightView, type !== 'inner', join),
+    addSide('right', right, leftView, type === 'outer', (key, own, other) => join(key, other, own)),
+  ]
+  graph.topology.copartition(sides)
+  const delays = [left.closeDelayMs, right.closeDelayMs].filter((delayMs) => delayMs !== undefined)
+  const table: TableFlow = {
+    ...left,
+    node: graph.add(name, sides, passThrough),
+    valueSerde: undefined,
+    storeName: undefined,
+    closeDelayMs: delays.length === 2 ? Math.max(...delays) : undefined,
+    view: () => joinedView(leftView, rightView, join),
+    requestOldValues() {
+      sendsOldValues = true
+      return left.requestOldValues(true) && right.requestOldValues(true)
+    },
+  }
+  // When both sides derive from one store, one update changes both, and an old result computed
+  // from one side's change would be a row that was never emitted.
+  const isSelfJoin = leftView.stores.some((store) => rightView.stores.includes(store))
+  return materialize(table, options, isSelfJoin)
+}

@@ -1,0 +1,113 @@
+import type { NodeContext } from '../processor/node-context.ts'
+import { checkSynchronous, type Step } from '../processor/step-runner.ts'
+import type { UpdateBuffer } from '../processor/task-scope.ts'
+import type { Binary } from '../state/binary.ts'
+import { decodeNullable, encodeNullable } from '../state/codec.ts'
+import type { TypedStore } from '../state/typed-store.ts'
+import type { StreamRecord } from '../topology/processor-api.ts'
+import type { Window } from '../windowed.ts'
+import { releaseStep } from './graph-builder.ts'
+
+export interface Emission {
+  /** When updates go downstream. */
+  mode: 'immediately' | 'onCommit' | 'never'
+  sendsOldValues: boolean
+}
+
+/** The last update of a key since the previous commit. */
+interface PendingUpdate {
+  readonly id: Binary
+  readonly key: unknown
+  readonly window: Window | undefined
+  /** The value before the first update. */
+  readonly oldData: Binary | null
+  readonly newData: Binary | null
+  readonly timestamp: number
+  readonly headers: StreamRecord['headers']
+  readonly position: Step['position']
+  readonly sequence: number
+}
+
+/** Writes the rows of a table to its store, and emits the changes. */
+export class TableWriter implements UpdateBuffer {
+  readonly context: NodeContext
+  readonly store: TypedStore
+  readonly #emission: Emission
+  readonly #isCaching: boolean
+  readonly #pending = new Map<Binary, PendingUpdate>()
+  #sequence = 0
+
+  constructor(context: NodeContext, store: string, emission: Emission) {
+    this.context = context
+    this.store = context.typedStore(store)
+    this.#emission = emission
+    this.#isCaching = emission.mode === 'onCommit' && context.task.options.caching !== false
+    if (this.#isCaching) context.task.updateBuffers.push(this)
+  }
+
+  get isEmpty(): boolean {
+    return this.#pending.size === 0
+  }
+
+  /** Sets the row `id`, which has the key of `cause` and the given window. Null deletes it. */
+  put(id: Binary, cause: StreamRecord, value: unknown, timestamp: number, window?: Window): void {
+    const { store, context } = this
+    const oldData = store.raw.entry(id).data
+    const isStored = store.put(id, checkSynchronous(value), timestamp, window)
+    if (this.#emission.mode === 'never' || !context.hasChildren) return
+    const { key, headers } = cause
+    if (!this.#isCaching) {
+      this.#emit({ key, window, oldData, timestamp, headers }, value ?? null)
+      return
+    }
+    const previous = this.#pending.get(id)
+    const newData = isStored ? store.raw.entry(id).data : encodeNullable(store.values, value)
+    // Such a delete writes nothing, so the cache's budget would not bound its pending update.
+    if (previous === undefined && oldData === null && newData === null) return
+    this.#pending.set(id, {
+      id,
+      key,
+      window,
+      oldData: previous === undefined ? oldData : previous.oldData,
+      newData,
+      timestamp,
+      headers,
+      position: context.recordMetadata,
+      sequence: this.#sequence++,
+    })
+    context.task.runner.onRollback(() =>
+      previous === undefined ? this.#pending.delete(id) : this.#pending.set(id, previous),
+    )
+  }
+
+  /** In order of last update, so that no update follows one that closed its window. */
+  *drain(): Iterable<Step> {
+    const updates = [...this.#pending.values()].sort((a, b) => a.sequence - b.sequence)
+    this.#pending.clear()
+    this.#sequence = 0
+    for (const update of updates) {
+      const { id, oldData, newData, position, timestamp } = update
+      if (newData === null && oldData === null) continue
+      const stored = { key: this.store.raw.changelogKey(id), value: newData, timestamp }
+      yield releaseStep(position, stored, () =>
+        this.#emit(update, decodeNullable(this.store.values, newData)),
+      )
+    }
+  }
+
+  #emit(
+    update: Omit<PendingUpdate, 'id' | 'newData' | 'position' | 'sequence'>,
+    newValue: unknown,
+  ): void {
+    const { key, window, oldData, timestamp, headers } = update
+    const oldValue = this.#emission.sendsOldValues
+      ? decodeNullable(this.store.values, oldData)
+      : null
+    this.context.emit({
+      key: window === undefined ? key : { key, window },
+      value: { newValue, oldValue },
+      timestamp,
+      headers,
+    })
+  }
+}

@@ -1,0 +1,42 @@
+/** The topology is invalid, or does not fit the topics that it reads. */
+export class TopologyError extends Error {
+  override readonly name = 'TopologyError'
+}
+
+/** Local state is unusable. Always stops the task, because no record is at fault. */
+export class StateStoreError extends Error {
+  override readonly name = 'StateStoreError'
+}
+
+export interface RecordPosition {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: bigint
+}
+
+export type ProcessingStage = 'deserialize' | 'process' | 'serialize'
+
+/** A record failed. `cause` is what the serde or the operator threw. */
+export class ProcessingError extends Error implements RecordPosition {
+  override readonly name = 'ProcessingError'
+  readonly stage: ProcessingStage
+  readonly topic: string
+  readonly partition: number
+  readonly offset: bigint
+
+  constructor(stage: ProcessingStage, position: RecordPosition, cause: unknown) {
+    const { topic, partition, offset } = position
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    super(`Failed to ${stage} ${topic}-${partition} at offset ${offset}: ${reason}`, { cause })
+    this.stage = stage
+    this.topic = topic
+    this.partition = partition
+    this.offset = offset
+  }
+}
+
+/** Returns `value`, or throws a `TopologyError` unless it is an integer of at least `min`. */
+export function checkInteger(name: string, value: number, min: number): number {
+  if (Number.isSafeInteger(value) && value >= min) return value
+  throw new TopologyError(`${name} must be an integer >= ${min}, got ${value}`)
+}

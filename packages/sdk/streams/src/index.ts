@@ -1,0 +1,55 @@
+export type { GlobalKTable, KGroupedStream, KGroupedTable, KStream, KTable } from './dsl/fluent.ts'
+export type {
+  Aggregated,
+  AsyncOptions,
+  Consumed,
+  ForeignKeyJoined,
+  GlobalJoined,
+  Grouped,
+  JoinWindow,
+  Materialized,
+  Named,
+  Produced,
+  Repartitioned,
+  StreamJoined,
+  Suppressed,
+  WindowOptions,
+} from './dsl/options.ts'
+export { StreamsBuilder } from './dsl/streams-builder.ts'
+export type { ProcessingStage, RecordPosition } from './errors.ts'
+export { ProcessingError, StateStoreError, TopologyError } from './errors.ts'
+export type { ProcessingOptions, TaskMetrics } from './processor/ports.ts'
+export { countSerde } from './state/codec.ts'
+export type {
+  KeyValueStore,
+  SessionStore,
+  StoreIterator,
+  WindowStore,
+} from './state/processor-stores.ts'
+export type {
+  SessionStoreOptions,
+  StorageOptions,
+  StoreDefinition,
+  StoreOptions,
+  WindowStoreOptions,
+} from './state/store-definition.ts'
+export { stores } from './state/store-definition.ts'
+export type { StoreView } from './state/store-view.ts'
+export type { StoreEntry, Timestamped } from './state/typed-store.ts'
+export type {
+  TestDriverOptions,
+  TestInputTopic,
+  TestOutputTopic,
+  TestRecord,
+} from './test-driver.ts'
+export { TopologyTestDriver } from './test-driver.ts'
+export type { SinkOptions, SourceOptions, StreamPartitioner } from './topology/graph.ts'
+export type {
+  Processor,
+  ProcessorContext,
+  ProcessorSupplier,
+  Schedule,
+  StreamRecord,
+} from './topology/processor-api.ts'
+export { type ProcessorOptions, Topology } from './topology/topology.ts'
+export { type Window, type Windowed, windowedSerdes } from './windowed.ts'

@@ -1,0 +1,167 @@
+import type { RecordPosition } from '../errors.ts'
+import type { Journal } from '../state/codec.ts'
+import type { SourceNode } from '../topology/graph.ts'
+import type { StreamRecord } from '../topology/processor-api.ts'
+import type { FetchProgress, InputRecord } from './ports.ts'
+import { SerdeFailure, type Step } from './step-runner.ts'
+
+export interface Source {
+  readonly node: SourceNode
+  forward(record: StreamRecord): void
+}
+
+type Decoded = StreamRecord | SerdeFailure
+
+const failureOf = (cause: unknown) => new SerdeFailure('deserialize', cause)
+
+/** Passes one input record to the sources of its topic. */
+class InputStep implements Step {
+  readonly timestamp: number
+  readonly #queue: InputQueue
+  readonly #input: InputRecord
+  #decoded: Decoded | undefined
+
+  constructor(queue: InputQueue, input: InputRecord, decoded: Decoded) {
+    this.timestamp = decoded instanceof SerdeFailure ? -1 : decoded.timestamp
+    this.#queue = queue
+    this.#input = input
+    this.#decoded = decoded
+  }
+
+  get position(): RecordPosition {
+    const { topic, partition } = this.#queue
+    return { topic, partition, offset: this.#input.offset }
+  }
+
+  payload(): InputRecord {
+    return this.#input
+  }
+
+  run(): void {
+    for (const { node, forward } of this.#queue.sources) {
+      // Operators may mutate the value, so another source or attempt decodes its own.
+      const record = this.#decoded ?? this.#queue.decodeInStep(node, this.#input)
+      this.#decoded = undefined
+      if (record instanceof SerdeFailure) throw record
+      forward(record)
+    }
+  }
+}
+
+interface QueueOptions {
+  readonly topic: string
+  readonly partition: number
+  readonly sources: readonly Source[]
+  readonly journal: Journal
+  readonly wake: () => void
+}
+
+/** The fetched records of one partition. Only the first is held deserialized. */
+export class InputQueue {
+  readonly topic: string
+  readonly partition: number
+  readonly sources: readonly Source[]
+  size = 0
+  partitionTime = -1
+  progress: FetchProgress | undefined
+  /** When the task began to wait for this partition's producers, on the monotonic clock. */
+  idleSince: number | undefined
+  readonly #options: QueueOptions
+  readonly #batches: (readonly InputRecord[])[] = []
+  #index = 0
+  #head: Step | undefined
+  #isDecoding = false
+
+  constructor(options: QueueOptions) {
+    this.topic = options.topic
+    this.partition = options.partition
+    this.sources = options.sources
+    this.#options = options
+  }
+
+  /** The offset of the first record that has not been taken. */
+  get nextOffset(): bigint | undefined {
+    return this.#batches[0]?.[this.#index]?.offset ?? this.progress?.nextOffset
+  }
+
+  add(records: readonly InputRecord[], progress: FetchProgress): void {
+    this.progress = progress
+    if (records.length === 0) return
+    this.#batches.push(records)
+    this.size += records.length
+    this.idleSince = undefined
+  }
+
+  /** The first record of a non-empty queue, or undefined while its serde is waiting. */
+  peek(): Step | undefined {
+    if (this.#head !== undefined || this.#isDecoding) return this.#head
+    const input = this.#batches[0]?.[this.#index] as InputRecord
+    const decoded = this.#decode((this.sources[0] as Source).node, input)
+    if (decoded instanceof Promise) void this.#awaitHead(input, decoded)
+    else this.#head = new InputStep(this, input, decoded)
+    return this.#head
+  }
+
+  /** Removes the record that `peek` returned. */
+  take(): Step {
+    const head = this.#head as Step
+    this.#head = undefined
+    this.size--
+    this.partitionTime = Math.max(this.partitionTime, head.timestamp)
+    if (++this.#index === this.#batches[0]?.length) {
+      this.#batches.shift()
+      this.#index = 0
+    }
+    return head
+  }
+
+  decodeInStep(node: SourceNode, input: InputRecord): Decoded {
+    const decoded = this.#decode(node, input)
+    if (!(decoded instanceof Promise)) return decoded
+    return this.#options.journal.retryAfter(
+      decoded.catch((cause) => Promise.reject(failureOf(cause))),
+    )
+  }
+
+  async #awaitHead(input: InputRecord, decoded: Promise<StreamRecord>): Promise<void> {
+    this.#isDecoding = true
+    this.#head = new InputStep(this, input, await decoded.catch(failureOf))
+    this.#isDecoding = false
+    this.#options.wake()
+  }
+
+  #decode(node: SourceNode, input: InputRecord): Decoded | Promise<StreamRecord> {
+    const { topic } = this
+    const { headers } = input
+    try {
+      const key = input.key && node.keySerde.deserialize(input.key, { topic, isKey: true, headers })
+      // If the value's serde throws, nothing awaits the key.
+      if (key instanceof Promise) key.catch(() => {})
+      const value =
+        input.value && node.valueSerde.deserialize(input.value, { topic, isKey: false, headers })
+      return key instanceof Promise || value instanceof Promise
+        ? Promise.all([key, value]).then((pair) => this.#stamp(node, input, ...pair))
+        : this.#stamp(node, input, key, value)
+    } catch (cause) {
+      return failureOf(cause)
+    }
+  }
+
+  #stamp(node: SourceNode, input: InputRecord, key: unknown, value: unknown): StreamRecord {
+    const record = {
+      key: key ?? null,
+      value: value ?? null,
+      timestamp: Number(input.timestamp),
+      headers: input.headers,
+    }
+    if (node.timestampExtractor)
+      record.timestamp = node.timestampExtractor(record, this.partitionTime)
+    checkTimestamp(record.timestamp)
+    return record
+  }
+}
+
+export function checkTimestamp(timestamp: number): void {
+  if (Number.isSafeInteger(timestamp) && timestamp >= 0) return
+  throw new RangeError(`timestamp must be an integer >= 0, got ${timestamp}`)
+}

@@ -1,0 +1,139 @@
+import type { Serde } from '@naru/client'
+import { checkInteger, type RecordPosition, TopologyError } from '../errors.ts'
+import { type Codec, codecOf } from '../state/codec.ts'
+import { processorStores, type StoresByKind } from '../state/processor-stores.ts'
+import type { StoreDefinition, StoreKind } from '../state/store-definition.ts'
+import { TypedStore } from '../state/typed-store.ts'
+import { storesOf, type TopologyNode } from '../topology/graph.ts'
+import type { ProcessorContext, Schedule, StreamRecord } from '../topology/processor-api.ts'
+import { checkTimestamp } from './input-queue.ts'
+import type { Step } from './step-runner.ts'
+import type { TaskScope } from './task-scope.ts'
+
+type Receiver = (record: StreamRecord) => void
+
+/** A node's view of its task. What it adds to `ProcessorContext` is for the DSL's operators. */
+export class NodeContext implements ProcessorContext {
+  readonly task: TaskScope
+  readonly #node: TopologyNode
+  readonly #children = new Map<string, Receiver>()
+  /** `forward` without validation. */
+  emit: Receiver = () => {}
+
+  constructor(node: TopologyNode, task: TaskScope) {
+    this.#node = node
+    this.task = task
+  }
+
+  get name(): string {
+    return this.#node.name
+  }
+
+  get applicationId(): string {
+    return this.task.options.subtopology.applicationId
+  }
+
+  get taskId(): string {
+    return this.task.id
+  }
+
+  get streamTime(): number {
+    return this.task.streamTime
+  }
+
+  get wallClockTime(): number {
+    return this.task.options.clock.now()
+  }
+
+  get recordMetadata(): RecordPosition | undefined {
+    return this.task.runner.current?.position
+  }
+
+  get hasChildren(): boolean {
+    return this.#children.size > 0
+  }
+
+  currentStep(): Step {
+    const { current } = this.task.runner
+    if (current !== undefined) return current
+    throw new Error(`${this.name} may forward and write only in init, process or a punctuator`)
+  }
+
+  addChild(name: string, receive: Receiver): void {
+    const emitToOthers = this.emit
+    const emitToAll: Receiver = (record) => {
+      emitToOthers(record)
+      receive(record)
+    }
+    this.emit = this.hasChildren ? emitToAll : receive
+    this.#children.set(name, receive)
+  }
+
+  forward({ key = null, value = null, timestamp, headers }: StreamRecord, child?: string): void {
+    this.currentStep()
+    checkTimestamp(timestamp)
+    const receive = child === undefined ? this.emit : this.#children.get(child)
+    if (receive === undefined) throw new TopologyError(`${child} is not a child of ${this.name}`)
+    receive({ key, value, timestamp, headers })
+  }
+
+  getStore<K, V, Kind extends StoreKind>(
+    definition: StoreDefinition<K, V, Kind> | string,
+  ): StoresByKind<K, V>[Kind] {
+    const name = typeof definition === 'string' ? definition : definition.name
+    const store = this.typedStore<K, V>(name)
+    const isGlobal = this.#isGlobal(name)
+    return processorStores[store.raw.definition.kind](store, {
+      beginWrite: () => {
+        if (isGlobal) throw new TopologyError(`Global store ${name} is read-only`)
+        return this.currentStep().timestamp
+      },
+      countLate: () => this.countLate(),
+    }) as StoresByKind<K, V>[Kind]
+  }
+
+  schedule({ type, intervalMs }: Schedule, punctuator: (timestamp: number) => void) {
+    checkInteger('intervalMs', intervalMs, 1)
+    const { runner, punctuations } = this.task
+    const queue = punctuations[type]
+    const dueAt = type === 'streamTime' ? 0 : this.wallClockTime + intervalMs
+    const punctuation = { dueAt, intervalMs, punctuator }
+    queue.add(punctuation)
+    runner.onRollback(() => queue.delete(punctuation))
+    return {
+      cancel() {
+        if (queue.delete(punctuation)) runner.onRollback(() => queue.add(punctuation))
+      },
+    }
+  }
+
+  commit(): void {
+    this.task.isCommitRequested = true
+  }
+
+  typedStore<K = unknown, V = unknown>(name: string): TypedStore<K, V> {
+    const store = this.task.options.stores.get(name)
+    if (store === undefined || !(storesOf(this.#node).includes(name) || this.#isGlobal(name))) {
+      throw new TopologyError(`Store ${name} is not connected to processor ${this.name}`)
+    }
+    return new TypedStore(store, this.task.runner)
+  }
+
+  /** Binds a serde to an internal topic name, from which a registry derives the subject. */
+  codec<T>(serde: Serde<T>, name: string, part: 'key' | 'value'): Codec<T> {
+    const context = { topic: `${this.applicationId}-${name}`, isKey: part === 'key' }
+    return codecOf(serde, context, this.task.runner)
+  }
+
+  countLate(): void {
+    this.task.runner.count('lateRecords')
+  }
+
+  countDropped(): void {
+    this.task.runner.count('droppedRecords')
+  }
+
+  #isGlobal(store: string): boolean {
+    return !this.task.options.subtopology.stores.some(({ name }) => name === store)
+  }
+}

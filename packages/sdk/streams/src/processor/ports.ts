@@ -1,0 +1,83 @@
+import type { Clock } from '@naru/base'
+import type { RecordHeader } from '@naru/records'
+import type { ProcessingError } from '../errors.ts'
+import type { StateStore } from '../state/state-store.ts'
+import type { Subtopology } from '../topology/plan.ts'
+
+export interface InputRecord {
+  readonly offset: bigint
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly timestamp: number | bigint
+  readonly headers: readonly RecordHeader[]
+}
+
+export interface OutputRecord {
+  readonly topic: string
+  /** Undefined leaves the choice to the producer's default partitioner. */
+  readonly partition: number | ((partitionCount: number) => number) | undefined
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly timestamp: number
+  readonly headers: readonly RecordHeader[]
+}
+
+/** Receives a task's sink, repartition, changelog and dead-letter records, in order. */
+export interface RecordCollector {
+  send(record: OutputRecord): void
+}
+
+/** The consumer's progress in a partition after a fetch. */
+export interface FetchProgress {
+  /** The consumer's position, which may be past transaction markers and aborted records. */
+  readonly nextOffset: bigint
+  /** Whether the position has reached the readable end of the partition. */
+  readonly isCaughtUp: boolean
+}
+
+export interface TaskOffset {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: bigint
+  /** The event-time progress of the task and its operators. */
+  readonly metadata: string
+}
+
+export interface TaskMetrics {
+  processedRecords: number
+  /** Dropped because their window had closed, counted once per window. */
+  lateRecords: number
+  /** Dropped because the operator requires a non-null key or value. */
+  droppedRecords: number
+  /** Failed, and passed to the dead-letter topic or to `onError`. */
+  failedRecords: number
+}
+
+export interface ProcessingOptions {
+  /** Receives the records that fail. Without it or `onError`, a failure stops the task. */
+  readonly deadLetterTopic?: string | undefined
+  /** Decides per failure. With `continue`, the record goes to the dead-letter topic, if any. */
+  readonly onError?: ((error: ProcessingError) => 'continue' | 'fail') | undefined
+  /** Whether stored tables emit only the last update of a key per commit. Default: true. */
+  readonly caching?: boolean | undefined
+}
+
+export interface TaskOptions extends ProcessingOptions {
+  readonly subtopology: Subtopology
+  readonly partition: number
+  /** The source topics that have this partition. Default: all. */
+  readonly topics?: readonly string[]
+  /** The sub-topology's restored stores and the global stores, by name. The caller closes them. */
+  readonly stores: ReadonlyMap<string, StateStore>
+  readonly collector: RecordCollector
+  readonly clock: Pick<Clock, 'now' | 'monotonic'>
+  /** The committed offsets of the input partitions. */
+  readonly committed?: readonly Pick<TaskOffset, 'topic' | 'offset' | 'metadata'>[]
+  /**
+   * How long to wait for records in an empty, caught-up partition before processing the others.
+   * Default: 0, which only waits for records that the broker has (KIP-695). -1 never waits.
+   */
+  readonly maxTaskIdleMs?: number | undefined
+  /** Called when a serde or `mapAsync` call has settled, so `process` can make progress. */
+  readonly onReady?: () => void
+}

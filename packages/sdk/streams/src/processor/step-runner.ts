@@ -1,0 +1,201 @@
+import {
+  ProcessingError,
+  type ProcessingStage,
+  type RecordPosition,
+  StateStoreError,
+} from '../errors.ts'
+import type { Journal } from '../state/codec.ts'
+import { deadLetterOf } from './dead-letter.ts'
+import type { InputRecord, OutputRecord, TaskMetrics, TaskOptions } from './ports.ts'
+
+/** Stops a serde that never becomes synchronous. Each schema costs one attempt. */
+const maxAttempts = 1000
+
+/** An atomic unit of work: an input record, a punctuation, or one result released from state. */
+export interface Step {
+  /** The input record that caused the step. Without one, a failure always stops the task. */
+  readonly position: RecordPosition | undefined
+  readonly timestamp: number
+  /** What goes to the dead-letter topic on failure. */
+  readonly payload?: (() => Omit<InputRecord, 'offset'>) | undefined
+  run(): void
+}
+
+/** Attributes a failure to a serde rather than to an operator. */
+export class SerdeFailure extends Error {
+  readonly stage: ProcessingStage
+
+  constructor(stage: ProcessingStage, cause: unknown) {
+    super(`Failed to ${stage}: ${cause}`, { cause })
+    this.stage = stage
+  }
+}
+
+/**
+ * Runs steps one at a time. A step's output is staged and its state changes are journaled, so it
+ * takes effect entirely or not at all. That keeps a failed record out of the state, and lets
+ * synchronous code use a store whose serde must first fetch a schema: roll back, wait, run again.
+ */
+export class StepRunner implements Journal {
+  readonly metrics: TaskMetrics = {
+    processedRecords: 0,
+    lateRecords: 0,
+    droppedRecords: 0,
+    failedRecords: 0,
+  }
+  /** The step whose `run` is on the stack. */
+  current: Step | undefined
+  readonly #options: TaskOptions
+  readonly #wake: () => void
+  readonly #undo: (() => void)[] = []
+  readonly #output: (OutputRecord | Promise<OutputRecord>)[] = []
+  readonly #deferred: Iterator<Step>[] = []
+  /** A stack, so that deferred work runs depth-first like `forward`. */
+  readonly #agenda: Iterator<Step>[] = []
+  #hasAsyncOutput = false
+  #retryAfter: Promise<unknown> | undefined
+  #isWaiting = false
+  #resume: (() => void) | undefined
+
+  constructor(options: TaskOptions, wake: () => void) {
+    this.#options = options
+    this.#wake = wake
+  }
+
+  get isWaiting(): boolean {
+    return this.#isWaiting
+  }
+
+  onRollback(undo: () => void): void {
+    if (this.current !== undefined) this.#undo.push(undo)
+  }
+
+  retryAfter(promise: Promise<unknown>): never {
+    // Recorded here because user code may catch the exception.
+    this.#retryAfter ??= promise
+    promise.catch(() => {})
+    throw new Error('A serde is not ready. Use stores only in init, process or a punctuator')
+  }
+
+  send(record: OutputRecord | Promise<OutputRecord>): void {
+    this.#output.push(record)
+    if (!(record instanceof Promise)) return
+    this.#hasAsyncOutput = true
+    // After a rollback nothing awaits it.
+    record.catch(() => {})
+  }
+
+  /**
+   * Runs `steps` after the current step, if it succeeds, and before any other input or commit. The
+   * iterator itself advances between steps: it is never rolled back and must not call serdes.
+   */
+  defer(steps: Iterable<Step>): void {
+    const target = this.current === undefined ? this.#agenda : this.#deferred
+    target.push(steps[Symbol.iterator]())
+  }
+
+  count(metric: 'lateRecords' | 'droppedRecords'): void {
+    this.metrics[metric]++
+    this.onRollback(() => this.metrics[metric]--)
+  }
+
+  /** Continues suspended or deferred work. Returns false if there is none. */
+  advance(): boolean {
+    const resume = this.#resume
+    if (resume !== undefined) {
+      this.#resume = undefined
+      resume()
+      return true
+    }
+    while (this.#agenda.length > 0) {
+      const next = (this.#agenda.at(-1) as Iterator<Step>).next()
+      if (!next.done) {
+        this.run(next.value)
+        return true
+      }
+      this.#agenda.pop()
+    }
+    return false
+  }
+
+  run(step: Step, attempt = 1): void {
+    let failure: { cause: unknown } | undefined
+    this.current = step
+    try {
+      step.run()
+    } catch (cause) {
+      failure = { cause }
+    }
+    this.current = undefined
+    if (this.#retryAfter !== undefined) this.#retry(step, this.#retryAfter, attempt)
+    else if (failure !== undefined) this.#fail(step, failure.cause)
+    else if (this.#hasAsyncOutput) this.#awaitOutput(step)
+    else this.#complete(this.#output as OutputRecord[])
+  }
+
+  #awaitOutput(step: Step): void {
+    this.#wait(step, Promise.all(this.#output), (output) => this.#complete(output))
+  }
+
+  #retry(step: Step, promise: Promise<unknown>, attempt: number): void {
+    this.#retryAfter = undefined
+    this.#rollBack()
+    if (attempt === maxAttempts) {
+      throw new StateStoreError(
+        `A store's serde may return a promise only on a cache miss, got ${attempt} in a row`,
+      )
+    }
+    this.#wait(step, promise, () => this.run(step, attempt + 1))
+  }
+
+  /** The continuation runs in `advance`, so that output is sent only when the caller expects it. */
+  #wait<T>(step: Step, promise: Promise<T>, proceed: (value: T) => void): void {
+    const settle = (resume: () => void) => {
+      this.#isWaiting = false
+      this.#resume = resume
+      this.#wake()
+    }
+    this.#isWaiting = true
+    promise.then(
+      (value) => settle(() => proceed(value)),
+      (cause) => settle(() => this.#fail(step, cause)),
+    )
+  }
+
+  #complete(output: readonly OutputRecord[]): void {
+    for (const record of output) this.#options.collector.send(record)
+    while (this.#deferred.length > 0) this.#agenda.push(this.#deferred.pop() as Iterator<Step>)
+    // Unlike `length = 0`, popping keeps the capacity for the next step.
+    while (this.#output.length > 0) this.#output.pop()
+    while (this.#undo.length > 0) this.#undo.pop()
+    this.#hasAsyncOutput = false
+  }
+
+  #rollBack(): void {
+    while (this.#undo.length > 0) this.#undo.pop()?.()
+    this.#deferred.length = 0
+    this.#complete([])
+  }
+
+  #fail(step: Step, thrown: unknown): void {
+    this.#rollBack()
+    if (thrown instanceof StateStoreError || !step.position || !step.payload) throw thrown
+    const error =
+      thrown instanceof SerdeFailure
+        ? new ProcessingError(thrown.stage, step.position, thrown.cause)
+        : new ProcessingError('process', step.position, thrown)
+    const { deadLetterTopic, onError, collector, clock } = this.#options
+    const continues = onError ? onError(error) === 'continue' : deadLetterTopic !== undefined
+    if (!continues) throw error
+    this.metrics.failedRecords++
+    if (deadLetterTopic === undefined) return
+    collector.send(deadLetterOf(deadLetterTopic, step.payload(), error, clock.now()))
+  }
+}
+
+/** Rejects the result of an async callback, whose work would escape ordering and commits. */
+export function checkSynchronous<T>(result: T): T {
+  if (!(result instanceof Promise)) return result
+  result.catch(() => {})
+  throw new TypeError('The callback must be synchronous, got a promise. Use mapAsync instead')
+}

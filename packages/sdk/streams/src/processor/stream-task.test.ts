@@ -1,0 +1,332 @@
+import { setImmediate as tick } from 'node:timers/promises'
+import { type Serde, serdes } from '@naru/client'
+import { describe, expect, it } from 'vitest'
+import { type KStream, StreamsBuilder, stores, TopologyTestDriver } from '../index.ts'
+import { TaskHarness } from '../testing/task-harness.ts'
+
+function topologyOf(define: (stream: KStream<string, number>, builder: StreamsBuilder) => void) {
+  const builder = new StreamsBuilder()
+  define(builder.stream('in'), builder)
+  return builder.build()
+}
+
+const sum = (a: number, b: number) => a + b
+const sums = () => topologyOf((stream) => stream.groupByKey().reduce(sum).toStream().to('out'))
+
+function rejectThirteen(_key: unknown, value: number | null): void {
+  if (value === 13) throw new Error('unlucky')
+}
+
+describe('input', () => {
+  const merged = () => topologyOf((stream, builder) => stream.merge(builder.stream('b')).to('out'))
+
+  it('is processed in timestamp order, waiting for a lagging partition', () => {
+    const harness = new TaskHarness(merged())
+    harness.add('in', ['k', '1', 10], ['k', '3', 30])
+    expect(harness.task.process()).toBe(0)
+    harness.add('b', ['k', '2', 20], ['k', '4', 40])
+    harness.task.process()
+    expect(harness.values()).toEqual(['1', '2', '3', '4'])
+  })
+
+  it('idles for maxTaskIdleMs on a caught-up partition', () => {
+    const harness = new TaskHarness(merged(), { maxTaskIdleMs: 50 })
+    harness.add('in', ['k', '1'])
+    harness.add('b')
+    expect([harness.task.process(), harness.task.wakeUpDelayMs]).toEqual([0, 50])
+    harness.now = 50
+    expect(harness.task.process()).toBe(1)
+  })
+
+  it('updates a table before a stream record with the same timestamp', () => {
+    const harness = new TaskHarness(
+      topologyOf((stream, builder) =>
+        stream.join(builder.table<string, number>('b'), sum).to('out'),
+      ),
+    )
+    harness.add('in', ['k', '1', 5])
+    harness.add('b', ['k', '2', 5])
+    harness.task.process()
+    expect(harness.values()).toEqual(['3'])
+  })
+
+  it('commits the first unprocessed offset, then the position past markers', async () => {
+    const harness = new TaskHarness(sums())
+    harness.add('in', ['k', '1'], ['k', '2'])
+    harness.task.addRecords('in', [], { nextOffset: 7n, isCaughtUp: true })
+    harness.task.process(1)
+    expect(await harness.task.flush()).toMatchObject([{ topic: 'in', partition: 3, offset: 1n }])
+    expect(harness.task.process()).toBe(0)
+    await harness.task.checkpoint(() => 1n)
+    expect(await harness.commit()).toMatchObject([{ offset: 7n }])
+  })
+})
+
+describe('commits', () => {
+  it('emit and log the last update of each key', async () => {
+    const harness = new TaskHarness(sums())
+    harness.add('in', ['a', '1'], ['b', '5'], ['a', '2'])
+    await harness.commit()
+    expect(harness.values()).toEqual(['5', '3'])
+    expect(harness.values('app-reduce-1-changelog')).toEqual(['3', '5'])
+  })
+
+  it('are requested when the cache is full, which stops input', async () => {
+    const harness = new TaskHarness(sums(), { cacheBytes: 4096 })
+    for (let key = 0; key < 100; key++) harness.add('in', [`k${key}`, '1'])
+    expect(harness.task.process()).toBeLessThan(20)
+    expect(harness.task.isCommitRequested).toBe(true)
+    while (harness.task.bufferedRecords('in') > 0) await harness.commit()
+    expect(harness.values()).toHaveLength(100)
+  })
+
+  it('keep a window closed after the task moves', async () => {
+    const windows = { type: 'tumbling', sizeMs: 10, emit: 'onWindowClose' } as const
+    const topology = topologyOf((stream) =>
+      stream.groupByKey().windowedBy(windows).reduce(sum).toStream().to('out'),
+    )
+    const first = new TaskHarness(topology)
+    first.add('in', ['k', '1', 5], ['k', '2', 15])
+    const committed = await first.commit()
+    const second = new TaskHarness(topology, { committed, changelog: first.sent })
+    second.add('in', ['k', '4', 6], ['k', '8', 16], ['k', '0', 500_000])
+    await second.commit()
+    expect([first.values(), second.values()]).toEqual([['1'], ['10']])
+    expect(second.task.metrics.lateRecords).toBe(1)
+  })
+})
+
+describe('a failed record', () => {
+  const failing = () =>
+    topologyOf((stream) => {
+      stream.to('copy')
+      stream.groupByKey().reduce(sum).toStream().to('out')
+      stream.foreach(rejectThirteen)
+    })
+
+  it.each([
+    ['{', 'Failed to deserialize in-3 at offset 1'],
+    ['13', 'Failed to process in-3 at offset 1: unlucky'],
+  ])('stops the task with its position: %s', (value, message) => {
+    const harness = new TaskHarness(failing())
+    harness.add('in', ['k', '1'], ['k', value])
+    expect(() => harness.task.process()).toThrow(message)
+  })
+
+  it('goes to the dead-letter topic and leaves no state or output', async () => {
+    const harness = new TaskHarness(failing(), { deadLetterTopic: 'dead' })
+    harness.add(
+      'in',
+      ['k', '1'],
+      ['k', '13'],
+      ['new', '13'],
+      ['k', '{'],
+      ['k', '9', -1],
+      ['k', '2'],
+    )
+    await harness.commit()
+    expect(harness.values('dead')).toEqual(['13', '13', '{', '9'])
+    expect(harness.values('copy')).toEqual(['1', '2'])
+    expect([harness.values(), harness.values('app-reduce-1-changelog')]).toEqual([['3'], ['3']])
+    expect(harness.sent[1]?.headers).toContainEqual({
+      key: '__streams.errors.offset',
+      value: Buffer.from('1'),
+    })
+  })
+
+  it('does not block the other results of a suppression buffer', async () => {
+    const topology = topologyOf((stream) =>
+      stream
+        .toTable({ caching: false })
+        .suppress({ until: 'timeLimit', timeLimitMs: 5 })
+        .toStream()
+        .peek(rejectThirteen)
+        .to('out'),
+    )
+    const harness = new TaskHarness(topology, { deadLetterTopic: 'dead' })
+    harness.add('in', ['a', '13'], ['b', '1'], ['c', '2', 10], ['d', '3', 20])
+    await harness.commit()
+    expect([harness.values('dead'), harness.values()]).toEqual([['13'], ['1', '2']])
+  })
+
+  it('follows the decision of onError', () => {
+    const harness = new TaskHarness(failing(), {
+      onError: ({ stage }) => (stage === 'deserialize' ? 'continue' : 'fail'),
+    })
+    harness.add('in', ['k', '{'], ['k', '13'])
+    expect(() => harness.task.process()).toThrow('offset 1')
+    expect(harness.task.metrics.failedRecords).toBe(1)
+  })
+
+  it('results from an async callback outside mapAsync', () => {
+    const harness = new TaskHarness(topologyOf((stream) => stream.mapValues(async () => 1)))
+    harness.add('in', ['k', '1'])
+    expect(() => harness.task.process()).toThrow('Use mapAsync')
+  })
+})
+
+describe('asynchronous serdes', () => {
+  /** Misses its cache once per topic and distinct payload. */
+  function coldSerde(): Serde<unknown> {
+    const known = new Set<string>()
+    const once = <T>(id: string, result: T) =>
+      known.has(id)
+        ? result
+        : tick()
+            .then(() => known.add(id))
+            .then(() => result)
+    const json = serdes.json()
+    return {
+      serialize: (value, { topic }) => once(`>${topic}${value}`, json.serialize(value)),
+      deserialize: (data, { topic }) => once(`<${topic}${data}`, json.deserialize(data)),
+    }
+  }
+
+  async function outputWith(serde: Serde<unknown>) {
+    const builder = new StreamsBuilder({ defaultKeySerde: serde, defaultValueSerde: serde })
+    const stream = builder.stream<number, number>('in')
+    const totals = stream.groupByKey().reduce(sum)
+    totals
+      .groupBy((_, total) => [total % 2, total])
+      .count()
+      .toStream()
+      .to('out')
+    totals
+      .join(builder.table<number, number>('in'), sum, { foreignKey: (total) => total % 3 })
+      .toStream()
+      .to('out')
+    stream
+      .groupByKey()
+      .windowedBy({ type: 'session', gapMs: 7 })
+      .reduce(sum)
+      .suppress({ until: 'windowCloses' })
+      .toStream()
+      .to('out')
+    stream
+      .outerJoin(
+        stream.selectKey((_, value) => value % 5),
+        (a, b) => `${a} ${b}`,
+        { window: { withinMs: 3 } },
+      )
+      .to('out')
+    using driver = new TopologyTestDriver(builder.build())
+    for (let value = 0; value < 30; value++) {
+      await driver
+        .input('in', { keySerde: serdes.json() })
+        .pipe({ key: (value * value) % 7, value, timestamp: value * 2 })
+    }
+    return [await driver.output('out', { valueSerde: serdes.string }).read(), driver.metrics]
+  }
+
+  it('give the same output at sources, sinks and stores', async () => {
+    expect(await outputWith(coldSerde())).toEqual(await outputWith(serdes.json()))
+  })
+
+  it('fail the record when they reject', async () => {
+    const valueSerde = {
+      ...serdes.json<number>(),
+      serialize: () => Promise.reject(new Error('no schema')),
+    }
+    const harness = new TaskHarness(topologyOf((stream) => stream.to('out', { valueSerde })))
+    harness.add('in', ['k', '1'])
+    await expect(harness.commit()).rejects.toThrow(
+      'Failed to serialize in-3 at offset 0: no schema',
+    )
+  })
+
+  it('stop the task if a store never gets a synchronous result', async () => {
+    const valueSerde = { ...serdes.json<number>(), serialize: async () => Buffer.from('1') }
+    const harness = new TaskHarness(
+      topologyOf((stream) => stream.groupByKey().reduce(sum, { valueSerde })),
+    )
+    harness.add('in', ['k', '1'])
+    await expect(harness.commit()).rejects.toThrow('only on a cache miss')
+  })
+})
+
+describe('mapAsync', () => {
+  function setUp() {
+    const calls = new Map<number, PromiseWithResolvers<number> & { signal: AbortSignal }>()
+    const call = (value: number, _key: string, signal: AbortSignal) => {
+      const result = Promise.withResolvers<number>()
+      calls.set(value, { ...result, signal })
+      return result.promise
+    }
+    const topology = topologyOf((stream) => stream.mapAsync(call, { concurrency: 2 }).to('out'))
+    return { calls, harness: new TaskHarness(topology, { deadLetterTopic: 'dead' }) }
+  }
+
+  it('bounds concurrency, serializes a key, and commits only finished records', async () => {
+    const { calls, harness } = setUp()
+    harness.add('in', ['a', '1'], ['a', '2'], ['b', '3'], ['c', '4'])
+    const commit = harness.commit()
+    expect([...calls.keys()]).toEqual([1, 3])
+    calls.get(3)!.resolve(30)
+    await tick()
+    expect([[...calls.keys()], harness.values()]).toEqual([[1, 3, 4], []])
+    calls.get(1)!.resolve(10)
+    calls.get(4)!.resolve(40)
+    expect(await Promise.race([commit, tick('pending')])).toBe('pending')
+    calls.get(2)!.reject(new Error('unavailable'))
+    expect(await commit).toMatchObject([{ offset: 4n }])
+    expect([harness.values(), harness.values('dead')]).toEqual([['10', '30', '40'], ['2']])
+  })
+
+  it('pauses input behind a slow call, and aborts it on close', async () => {
+    const { calls, harness } = setUp()
+    for (let value = 0; value < 20; value++) harness.add('in', ['k', `${value}`])
+    const commit = harness.commit()
+    expect(harness.task.bufferedRecords('in')).toBe(12)
+    harness.task.close()
+    await expect(commit).rejects.toThrow('closed')
+    expect(calls.get(0)?.signal.aborted).toBe(true)
+  })
+
+  it('can be chained around cached tables', async () => {
+    const double = (value: number | null) => tick(2 * value!)
+    const options = { concurrency: 1 }
+    const harness = new TaskHarness(
+      topologyOf((stream) =>
+        stream
+          .flatMapValues((value) => Array<number>(10).fill(value))
+          .mapAsync(double, options)
+          .mapAsync(double, options)
+          .groupByKey()
+          .reduce(sum)
+          .toStream()
+          .mapAsync(double)
+          .to('out'),
+      ),
+    )
+    harness.add('in', ['k', '1'])
+    await harness.commit()
+    expect(harness.values()).toEqual(['80'])
+  })
+})
+
+describe('Processor API', () => {
+  it('runs wall-clock punctuators, skipping missed intervals, until cancelled', async () => {
+    const times: number[] = []
+    const topology = topologyOf((stream) =>
+      stream.process((context) => {
+        const schedule = context.schedule({ type: 'wallClock', intervalMs: 10 }, (now) => {
+          if (times.push(now) === 3) schedule.cancel()
+        })
+        return { process() {} }
+      }),
+    )
+    using driver = new TopologyTestDriver(topology)
+    for (const stepMs of [9, 1, 35, 4, 1, 100]) await driver.advanceWallClockTime(stepMs)
+    expect(times).toEqual([10, 45, 50])
+  })
+
+  it('rejects a store that is not connected', () => {
+    const store = stores.keyValue('s', { keySerde: serdes.string, valueSerde: serdes.string })
+    const topology = topologyOf((stream) =>
+      stream.process((context) => ({ process: context.getStore(store).all })),
+    )
+    expect(() => new TaskHarness(topology)).toThrow(
+      'Store s is not connected to processor process-1',
+    )
+  })
+})

@@ -1,0 +1,44 @@
+import type { TaskOptions } from './ports.ts'
+import { PunctuationQueue } from './punctuation-queue.ts'
+import { type Step, StepRunner } from './step-runner.ts'
+import { Watermarks } from './watermarks.ts'
+
+/** An operator with calls in flight. A commit waits until it is empty. */
+export interface AsyncStage {
+  readonly isEmpty: boolean
+  /** Whether upstream operators must pause. */
+  readonly isFull: boolean
+  /** Starts the calls that may start, and takes the next result if it is ready. */
+  poll(): Step | undefined
+}
+
+/** An operator that holds back updates until the next commit. */
+export interface UpdateBuffer {
+  readonly isEmpty: boolean
+  drain(): Iterable<Step>
+}
+
+/** What the nodes of one task share. */
+export class TaskScope {
+  readonly id: string
+  readonly options: TaskOptions
+  readonly runner: StepRunner
+  readonly watermarks: Watermarks
+  /** Signals that asynchronous work has settled. */
+  readonly wake: () => void
+  readonly punctuations = { streamTime: new PunctuationQueue(), wallClock: new PunctuationQueue() }
+  /** Upstream first. */
+  readonly asyncStages: AsyncStage[] = []
+  /** Upstream first. */
+  readonly updateBuffers: UpdateBuffer[] = []
+  streamTime = -1
+  isCommitRequested = false
+
+  constructor(options: TaskOptions, wake: () => void) {
+    this.id = `${options.subtopology.id}_${options.partition}`
+    this.options = options
+    this.wake = wake
+    this.runner = new StepRunner(options, wake)
+    this.watermarks = new Watermarks(this.runner)
+  }
+}

@@ -1,0 +1,68 @@
+import { type Serde, type SerdeContext, serdes } from '@naru/client'
+import { type Binary, int64, readInt64, toBinary, toBuffer } from './binary.ts'
+
+/** The atomic unit of work in which a store is accessed. */
+export interface Journal {
+  /** Registers how to revert a change if the work is rolled back. */
+  onRollback(undo: () => void): void
+  /** Abandons the work by throwing, and repeats it once `promise` has resolved. */
+  retryAfter(promise: Promise<unknown>): never
+}
+
+/** A serde bound to its topic and made synchronous. */
+export interface Codec<T> {
+  encode(value: T): Binary
+  decode(data: Binary): T
+}
+
+/** The serde of `count()`: a `number` encoded as Java's `Long`. */
+export const countSerde: Serde<number> = {
+  serialize: (value) => toBuffer(int64(value)),
+  deserialize(data) {
+    if (data.length !== 8) throw new RangeError(`A count must have 8 bytes, got ${data.length}`)
+    return data.readInt32BE(0) * 2 ** 32 + data.readUInt32BE(4)
+  },
+}
+
+export const binarySerde: Serde<Binary> = { serialize: toBuffer, deserialize: toBinary }
+
+const nonAscii = /[\u0080-\uffff]/
+
+function encodeString(value: string): Binary {
+  if (typeof value !== 'string') {
+    throw new TypeError(`The string serde expects a string, got ${typeof value}`)
+  }
+  return nonAscii.test(value) ? toBinary(Buffer.from(value)) : value
+}
+
+/** Equivalents of common serdes that need no intermediate `Buffer`. */
+const directCodecs = new Map<unknown, Codec<unknown>>([
+  [binarySerde, { encode: (value: Binary) => value, decode: (data) => data }],
+  [countSerde, { encode: int64, decode: (data) => readInt64(data, 0) }],
+  [
+    serdes.string,
+    {
+      encode: encodeString,
+      decode: (data) => (nonAscii.test(data) ? toBuffer(data).toString() : data),
+    },
+  ],
+])
+
+export function codecOf<T>(serde: Serde<T>, context: SerdeContext, journal: Journal): Codec<T> {
+  const settled = <R>(result: R | Promise<R>): R =>
+    result instanceof Promise ? journal.retryAfter(result) : result
+  return (
+    (directCodecs.get(serde) as Codec<T> | undefined) ?? {
+      encode: (value) => toBinary(settled(serde.serialize(value, context))),
+      decode: (data) => settled(serde.deserialize(toBuffer(data), context)),
+    }
+  )
+}
+
+export function encodeNullable<T>(codec: Codec<T>, value: T | null): Binary | null {
+  return value === null || value === undefined ? null : codec.encode(value)
+}
+
+export function decodeNullable<T>(codec: Codec<T>, data: Binary | null): T | null {
+  return data === null ? null : codec.decode(data)
+}

@@ -1,0 +1,166 @@
+import { StateStoreError } from '../errors.ts'
+import { type Binary, toBinary, toBuffer } from './binary.ts'
+import type { ByteStore, ByteWrite } from './byte-store.ts'
+
+/** Estimated heap cost of an item, its map slot and its string headers. */
+const itemOverheadBytes = 192
+
+/** The decoded form of one value of a `ByteStore`. */
+export abstract class CacheItem {
+  readonly id: Binary
+  chargedBytes = 0
+  isDirty = false
+  wasReused = false
+
+  constructor(id: Binary) {
+    this.id = id
+  }
+
+  abstract get sizeBytes(): number
+  /** Null deletes the item. */
+  abstract encode(): Binary | null
+}
+
+/**
+ * The memory budget that all stores of an instance share. Uncommitted writes may take half of it;
+ * the rest caches reads.
+ */
+export class StateCache {
+  readonly maxBytes: number
+  readonly members = new Set<WriteBehindCache>()
+  usedBytes = 0
+  dirtyBytes = 0
+
+  constructor(maxBytes: number) {
+    this.maxBytes = maxBytes
+  }
+
+  /** Whether a commit is due. Tasks take no input until stores have been checkpointed. */
+  get isFull(): boolean {
+    return this.dirtyBytes > this.maxBytes / 2
+  }
+
+  /** Evicts clean items in bulk. Those that were read again get a second chance. */
+  trim(): void {
+    // A sweep also visits dirty items, so it must free a comparable amount to stay amortized O(1).
+    const limit = Math.max(this.maxBytes, this.dirtyBytes * 1.5)
+    if (this.usedBytes <= limit) return
+    for (let pass = 0; pass < 2 && this.usedBytes > limit * 0.75; pass++) {
+      for (const member of this.members) member.sweep()
+    }
+  }
+}
+
+/** Caches one `ByteStore`. Writes stay pinned here, and off the disk, until `persist`. */
+export class WriteBehindCache {
+  readonly budget: StateCache
+  readonly #bytes: ByteStore
+  readonly #items = new Map<Binary, CacheItem>()
+  #dirty: CacheItem[] = []
+  #isPersisting = false
+
+  constructor(bytes: ByteStore, budget: StateCache) {
+    this.#bytes = bytes
+    this.budget = budget
+    budget.members.add(this)
+  }
+
+  get dirty(): readonly CacheItem[] {
+    return this.#dirty
+  }
+
+  /**
+   * Returns the item, which is valid until the next `trim`. Absent keys are cached too.
+   * @param skipRead Avoids the disk when the caller knows that the stored value is irrelevant.
+   */
+  load<T extends CacheItem>(
+    id: Binary,
+    Item: new (id: Binary, stored: Binary | null) => T,
+    skipRead = false,
+  ): T {
+    const cached = this.#items.get(id)
+    if (cached !== undefined) {
+      cached.wasReused = true
+      return cached as T
+    }
+    const item = new Item(id, skipRead ? null : this.#read(id))
+    this.#items.set(id, item)
+    this.#charge(item)
+    return item
+  }
+
+  /** Must follow every change to an item. */
+  markDirty(item: CacheItem): void {
+    if (this.#isPersisting) throw new StateStoreError('A store was written during its checkpoint')
+    if (!item.isDirty) {
+      item.isDirty = true
+      this.#dirty.push(item)
+      this.budget.dirtyBytes += item.chargedBytes
+    }
+    this.budget.dirtyBytes += this.#charge(item)
+  }
+
+  /** Writes the dirty items and `metadata` atomically. */
+  async persist(metadata: ByteWrite): Promise<void> {
+    this.#isPersisting = true
+    try {
+      await this.#bytes.write(writesOf(this.#dirty, metadata))
+    } finally {
+      this.#isPersisting = false
+    }
+    this.#unpin()
+  }
+
+  sweep(): void {
+    for (const item of this.#items.values()) {
+      if (item.isDirty) continue
+      if (item.wasReused) {
+        item.wasReused = false
+      } else {
+        this.#items.delete(item.id)
+        this.budget.usedBytes -= item.chargedBytes
+      }
+    }
+  }
+
+  /** Discards all items, including dirty ones. */
+  close(): void {
+    this.#unpin()
+    for (const item of this.#items.values()) this.budget.usedBytes -= item.chargedBytes
+    this.#items.clear()
+    this.budget.members.delete(this)
+  }
+
+  #read(id: Binary): Binary | null {
+    if (!this.budget.members.has(this)) throw new StateStoreError('The store is closed')
+    try {
+      const stored = this.#bytes.get(toBuffer(id))
+      return stored === undefined ? null : toBinary(stored)
+    } catch (cause) {
+      throw new StateStoreError(`Failed to read local state: ${cause}`, { cause })
+    }
+  }
+
+  #unpin(): void {
+    for (const item of this.#dirty) {
+      item.isDirty = false
+      this.budget.dirtyBytes -= item.chargedBytes
+    }
+    this.#dirty = []
+  }
+
+  #charge(item: CacheItem): number {
+    const growth = itemOverheadBytes + item.id.length + item.sizeBytes - item.chargedBytes
+    item.chargedBytes += growth
+    this.budget.usedBytes += growth
+    return growth
+  }
+}
+
+function* writesOf(items: readonly CacheItem[], last: ByteWrite): Iterable<ByteWrite> {
+  for (const item of items) {
+    const value = item.encode()
+    yield { key: toBuffer(item.id), value: value === null ? null : toBuffer(value) }
+  }
+  yield last
+}

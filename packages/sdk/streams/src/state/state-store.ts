@@ -1,0 +1,337 @@
+import { StateStoreError } from '../errors.ts'
+import { type Binary, int32, int64, readInt32, readInt64, toBinary, toBuffer } from './binary.ts'
+import type { ByteStore } from './byte-store.ts'
+import type { Journal } from './codec.ts'
+import {
+  checkpointKey,
+  keyOfId,
+  keyValueId,
+  parseTimedId,
+  segmentOfId,
+  segmentPrefix,
+  suffixBytes,
+  timedChangelogKey,
+  timedId,
+} from './key-layout.ts'
+import { OrderedIndex } from './ordered-index.ts'
+import { CacheItem, type StateCache, WriteBehindCache } from './state-cache.ts'
+import type { PlannedStore } from './store-definition.ts'
+
+const minSegmentMs = 60_000
+
+export class Entry extends CacheItem {
+  /** Null if the key is absent. */
+  data: Binary | null
+  timestamp: number
+  /** The deserialized `data`, if it is safe to share. */
+  value: unknown
+  needsLogging = false
+
+  constructor(id: Binary, stored: Binary | null) {
+    super(id)
+    this.data = stored === null ? null : stored.slice(8)
+    this.timestamp = stored === null ? -1 : readInt64(stored, 0)
+  }
+
+  /** Includes an allowance for `value`. */
+  get sizeBytes(): number {
+    return 2 * (this.data?.length ?? 0)
+  }
+
+  encode(): Binary | null {
+    return this.data === null ? null : int64(this.timestamp) + this.data
+  }
+}
+
+export interface ChangelogRecord {
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly timestamp: number | bigint
+}
+
+interface Checkpoint {
+  readonly layout: string
+  readonly segmentMs: number
+  changelogOffset?: string
+  segments: number[]
+  /** The latest window start or session end. */
+  maxTime: number
+  pageCount: number
+  sequence: number
+}
+
+/** A time slice of a store, which expires as a whole. A key-value store has only segment 0. */
+interface Segment {
+  readonly prefix: Binary
+  readonly byKey: OrderedIndex | undefined
+  readonly byTime: OrderedIndex | undefined
+}
+
+/**
+ * One partition of a store, as bytes. It is independent of a task, so it also serves as a standby
+ * or global store. The disk changes only in `checkpoint`, and so never holds uncommitted state.
+ */
+export class StateStore {
+  readonly definition: PlannedStore
+  readonly #bytes: ByteStore
+  readonly #cache: WriteBehindCache
+  readonly #state: Checkpoint
+  readonly #segments = new Map<number, Segment>()
+  readonly #isTimed: boolean
+  readonly #hasKeyIndex: boolean
+  readonly #hasTimeIndex: boolean
+
+  /** @throws StateStoreError if `bytes` has another layout. Wipe it and restore the changelog. */
+  constructor(definition: PlannedStore, bytes: ByteStore, cache: StateCache) {
+    const { name, kind, keyIndex = true, timeIndex = true, retentionMs = 0 } = definition
+    this.definition = definition
+    this.#bytes = bytes
+    this.#isTimed = kind !== 'keyValue'
+    this.#hasKeyIndex = keyIndex
+    this.#hasTimeIndex = timeIndex && this.#isTimed
+    const layout = `v1 ${kind} keyIndex=${keyIndex} timeIndex=${this.#hasTimeIndex}`
+    const segmentMs = Math.max(minSegmentMs, Math.ceil(retentionMs / 2))
+    const stored = bytes.get(toBuffer(checkpointKey))
+    this.#state = stored
+      ? JSON.parse(stored.toString())
+      : { layout, segmentMs, segments: [], maxTime: -1, pageCount: 0, sequence: 0 }
+    if (this.#state.layout !== layout) {
+      throw new StateStoreError(
+        `Store ${name} has layout ${this.#state.layout}, expected ${layout}`,
+      )
+    }
+    this.#cache = new WriteBehindCache(bytes, cache)
+  }
+
+  /** The offset at which restoration resumes, as of the last checkpoint. */
+  get changelogOffset(): bigint | undefined {
+    const { changelogOffset } = this.#state
+    return changelogOffset === undefined ? undefined : BigInt(changelogOffset)
+  }
+
+  /** Whether the shared cache needs a checkpoint before it takes more writes. */
+  get isFull(): boolean {
+    return this.#cache.budget.isFull
+  }
+
+  /** The earliest window start or session end within retention. */
+  get minLiveTime(): number {
+    return Math.max(0, this.#state.maxTime - (this.definition.retentionMs ?? 0) + 1)
+  }
+
+  /** Applies committed changelog records. Call `checkpoint` when `isFull`, and at the end. */
+  restore(records: Iterable<ChangelogRecord>): void {
+    const skipRead = !this.#hasKeyIndex && !this.#hasTimeIndex
+    for (const { key, value, timestamp } of records) {
+      const id = key === null ? undefined : this.#restoredId(toBinary(key))
+      if (id === undefined) continue
+      this.#assign(this.entry(id, skipRead), value && toBinary(value), Number(timestamp))
+    }
+  }
+
+  /** Yields the latest value of each key that was written since the previous call. */
+  *drainChangelog(): Generator<ChangelogRecord & { readonly timestamp: number }> {
+    if (this.definition.changelogConfig === undefined) return
+    for (const entry of this.#cache.dirty) {
+      if (!(entry instanceof Entry && entry.needsLogging)) continue
+      entry.needsLogging = false
+      yield {
+        key: toBuffer(this.changelogKey(entry.id)),
+        value: entry.data === null ? null : toBuffer(entry.data),
+        timestamp: entry.timestamp,
+      }
+    }
+  }
+
+  /**
+   * Persists all writes atomically with the offset that follows their last changelog record, then
+   * deletes expired segments. The store must not be written until this resolves.
+   */
+  async checkpoint(changelogOffset = this.changelogOffset): Promise<void> {
+    if (this.#cache.dirty.length === 0 && changelogOffset === this.changelogOffset) return
+    const state = this.#state
+    const firstLive = this.#segmentAt(this.minLiveTime)
+    const expired = state.segments.filter((segment) => segment < firstLive)
+    state.segments = state.segments.slice(expired.length)
+    if (changelogOffset !== undefined) state.changelogOffset = String(changelogOffset)
+    const value = Buffer.from(JSON.stringify(state))
+    await this.#cache.persist({ key: toBuffer(checkpointKey), value })
+    if (expired.length === 0) return
+    for (const segment of expired) this.#segments.delete(segment)
+    const lt = toBuffer(segmentPrefix(firstLive))
+    await this.#bytes.clear({ gte: toBuffer(segmentPrefix(0)), lt })
+  }
+
+  /** Discards the writes since the last checkpoint. Does not close the `ByteStore`. */
+  close(): void {
+    this.#cache.close()
+  }
+
+  changelogKey(id: Binary): Binary {
+    return this.#isTimed ? timedChangelogKey(id) : keyOfId(id)
+  }
+
+  timedId(key: Binary, time: number, suffix: Binary): Binary {
+    const segment = this.#segmentAt(time)
+    return timedId(this.#segments.get(segment)?.prefix ?? segmentPrefix(segment), key, time, suffix)
+  }
+
+  /** A suffix that distinguishes duplicates and keeps them in insertion order. */
+  nextSequence(): Binary {
+    this.#state.sequence = (this.#state.sequence + 1) & 0x7fffffff
+    return int32(this.#state.sequence)
+  }
+
+  /** Prepares a write at `time`, advancing retention. Returns false if `time` has expired. */
+  admit(time: number, journal?: Journal): boolean {
+    if (time < this.minLiveTime) return false
+    const { maxTime } = this.#state
+    if (time > maxTime) {
+      this.#state.maxTime = time
+      journal?.onRollback(() => {
+        this.#state.maxTime = maxTime
+      })
+    }
+    this.#segment(this.#segmentAt(time))
+    return true
+  }
+
+  /** The entry with this ID, present or not. It may be written until the next store access. */
+  entry(id: Binary, skipRead = false): Entry {
+    this.#cache.budget.trim()
+    return this.#cache.load(id, Entry, skipRead)
+  }
+
+  write(entry: Entry, data: Binary | null, timestamp: number, journal: Journal): void {
+    const { data: oldData, timestamp: oldTimestamp, needsLogging } = entry
+    if (data === null && oldData === null) return
+    this.#assign(entry, data, timestamp)
+    entry.needsLogging = true
+    journal.onRollback(() => {
+      this.#assign(entry, oldData, oldTimestamp)
+      entry.needsLogging = needsLogging
+    })
+  }
+
+  /** The present entries with IDs in `[from, to)`. */
+  *scan(from: Binary, to: string, segment = 0): Generator<Entry> {
+    const index = this.#segment(segment).byKey ?? this.#missing('keyIndex')
+    for (const id of index.range(from, to)) {
+      const entry = this.entry(id)
+      if (entry.data !== null) yield entry
+    }
+  }
+
+  /** The unexpired entries of `key` with times in `[from, to]`, by time. */
+  *scanKey(key: Binary, from: number, to: number): Generator<Entry> {
+    for (const { segment, start, end } of this.keyRanges(key, from, to)) {
+      yield* this.scan(start, end, segment)
+    }
+  }
+
+  /** The entries with times in `[from, to]`, including those that expired since the checkpoint. */
+  *scanTime(from: number, to: number): Generator<Entry> {
+    const suffixAt = -suffixBytes[this.definition.kind as keyof typeof suffixBytes]
+    for (const segment of this.segmentsBetween(from, to)) {
+      const index = this.#segment(segment).byTime ?? this.#missing('timeIndex')
+      for (const key of index.range(int64(Math.max(0, from)), int64(this.#endAfter(to)))) {
+        const id = this.timedId(key.slice(8, suffixAt), readInt64(key, 0), key.slice(suffixAt))
+        const entry = this.entry(id)
+        if (entry.data !== null) yield entry
+      }
+    }
+  }
+
+  /** Like `scan`, but needs no index: merges the engine's iterator with the unpersisted writes. */
+  async *scanAsync(from: Binary, to: Binary): AsyncGenerator<Entry> {
+    for await (const id of this.#mergedIds(from, to)) {
+      const entry = this.entry(id)
+      if (entry.data !== null) yield entry
+    }
+  }
+
+  /** The ID ranges that hold the unexpired entries of `key` with times in `[from, to]`. */
+  keyRanges(key: Binary, from: number, to: number) {
+    const earliest = Math.max(from, this.minLiveTime)
+    return this.segmentsBetween(earliest, to).map((segment) => {
+      const { prefix } = this.#segment(segment)
+      const start = timedId(prefix, key, earliest, '')
+      return { segment, start, end: timedId(prefix, key, this.#endAfter(to), '') }
+    })
+  }
+
+  segmentsBetween(from: number, to: number): number[] {
+    const first = this.#segmentAt(from)
+    const last = this.#segmentAt(to)
+    return this.#state.segments.filter((segment) => segment >= first && segment <= last)
+  }
+
+  async *#mergedIds(from: Binary, to: Binary): AsyncGenerator<Binary> {
+    const dirty = this.#cache.dirty.filter(({ id }) => id >= from && id < to).map(({ id }) => id)
+    dirty.sort()
+    let next = 0
+    for await (const key of this.#bytes.keys({ gte: toBuffer(from), lt: toBuffer(to) })) {
+      const id = toBinary(key)
+      while ((dirty[next] ?? id) < id) yield dirty[next++] as Binary
+      if (dirty[next] === id) next++
+      yield id
+    }
+    yield* dirty.slice(next)
+  }
+
+  #assign(entry: Entry, data: Binary | null, timestamp: number): void {
+    const changesPresence = (entry.data === null) !== (data === null)
+    entry.data = data
+    entry.timestamp = timestamp
+    entry.value = undefined
+    this.#cache.markDirty(entry)
+    if (!changesPresence) return
+    const { byKey, byTime } = this.#segment(this.#isTimed ? segmentOfId(entry.id) : 0)
+    const operation = data === null ? 'delete' : 'add'
+    byKey?.[operation](entry.id)
+    if (byTime === undefined) return
+    const { key, time, suffix } = parseTimedId(entry.id)
+    byTime[operation](int64(time) + key + suffix)
+  }
+
+  #restoredId(key: Binary): Binary | undefined {
+    const { kind, topic } = this.definition
+    if (kind === 'keyValue') return keyValueId(key)
+    const timeAt = key.length - 8 - suffixBytes[kind]
+    if (timeAt < 0) throw new StateStoreError(`${topic} has a key that is not a ${kind} key`)
+    const time = readInt64(key, timeAt)
+    const suffix = key.slice(timeAt + 8)
+    if (this.definition.retainDuplicates) this.#state.sequence = readInt32(suffix, 0)
+    return this.admit(time) ? this.timedId(key.slice(0, timeAt), time, suffix) : undefined
+  }
+
+  #segment(number: number): Segment {
+    let segment = this.#segments.get(number)
+    if (segment !== undefined) return segment
+    const state = this.#state
+    const prefix = this.#isTimed ? segmentPrefix(number) : ''
+    const index = (tag: string) =>
+      new OrderedIndex(this.#cache, prefix + tag, () => state.pageCount++)
+    segment = {
+      prefix,
+      byKey: this.#hasKeyIndex ? index('k') : undefined,
+      byTime: this.#hasTimeIndex ? index('t') : undefined,
+    }
+    this.#segments.set(number, segment)
+    const at = state.segments.findLastIndex((other) => other <= number)
+    if (state.segments[at] !== number) state.segments.splice(at + 1, 0, number)
+    return segment
+  }
+
+  #segmentAt(time: number): number {
+    return Math.floor(time / this.#state.segmentMs)
+  }
+
+  #endAfter(time: number): number {
+    return Math.min(time, this.#state.maxTime) + 1
+  }
+
+  #missing(option: string): never {
+    throw new StateStoreError(`This scan requires ${option} on store ${this.definition.name}`)
+  }
+}

@@ -1,0 +1,217 @@
+import { type Serde, serdes } from '@naru/client'
+import type { RecordHeader } from '@naru/records'
+import { checkInteger, TopologyError } from './errors.ts'
+import type { OutputRecord, ProcessingOptions, TaskMetrics } from './processor/ports.ts'
+import { StreamTask } from './processor/stream-task.ts'
+import { MemoryByteStore } from './state/byte-store.ts'
+import { StateCache } from './state/state-cache.ts'
+import { StateStore } from './state/state-store.ts'
+import { StoreView } from './state/store-view.ts'
+import type { TopologyPlan } from './topology/plan.ts'
+import type { StreamRecord } from './topology/processor-api.ts'
+import type { Topology } from './topology/topology.ts'
+
+export interface TestDriverOptions extends ProcessingOptions {
+  /** Default: `test`. */
+  readonly applicationId?: string
+  /** Epoch milliseconds. Default: 0. */
+  readonly initialWallClockTime?: number
+}
+
+/** Default: string keys and JSON values. */
+export interface TestSerdes<K, V> {
+  readonly keySerde?: Serde<K>
+  readonly valueSerde?: Serde<V>
+}
+
+export interface TestRecord<K, V> {
+  readonly key?: K | null
+  readonly value: V | null
+  /** Default: the driver's wall-clock time. */
+  readonly timestamp?: number
+  readonly headers?: readonly RecordHeader[]
+}
+
+export interface TestInputTopic<K, V> {
+  /** Processes and commits each record in turn, with everything that it causes. */
+  pipe(...records: TestRecord<K, V>[]): Promise<void>
+}
+
+export interface TestOutputTopic<K, V> {
+  /** Removes and returns the records written so far. */
+  read(): Promise<StreamRecord<K | null, V | null>[]>
+}
+
+const cacheBytes = 16 << 20
+
+/** Runs a topology in memory, with one partition per topic and a manual wall clock. */
+export class TopologyTestDriver implements Disposable {
+  readonly #plan: TopologyPlan
+  readonly #stores = new Map<string, StateStore>()
+  readonly #tasks: StreamTask[]
+  readonly #unread = new Map<string, OutputRecord[]>()
+  readonly #undelivered: OutputRecord[] = []
+  readonly #offsets = new Map<string, bigint>()
+  #now: number
+  #ready = Promise.withResolvers<void>()
+  #lastRun = Promise.resolve()
+
+  constructor(topology: Topology, options: TestDriverOptions = {}) {
+    this.#plan = topology.plan(options.applicationId ?? 'test')
+    this.#now = options.initialWallClockTime ?? 0
+    const { subtopologies, globalStores } = this.#plan
+    const cache = new StateCache(cacheBytes)
+    for (const store of [...globalStores, ...subtopologies.flatMap(({ stores }) => stores)]) {
+      this.#stores.set(store.name, new StateStore(store, new MemoryByteStore(), cache))
+    }
+    this.#tasks = subtopologies.map(
+      (subtopology) =>
+        new StreamTask({
+          ...options,
+          subtopology,
+          partition: 0,
+          stores: this.#stores,
+          collector: { send: (record) => this.#collect(record) },
+          clock: { now: () => this.#now, monotonic: () => this.#now },
+          maxTaskIdleMs: -1,
+          onReady: () => this.#ready.resolve(),
+        }),
+    )
+  }
+
+  /** The totals of all tasks. */
+  get metrics(): TaskMetrics {
+    const sum = (name: keyof TaskMetrics) =>
+      this.#tasks.reduce((total, task) => total + task.metrics[name], 0)
+    return {
+      processedRecords: sum('processedRecords'),
+      lateRecords: sum('lateRecords'),
+      droppedRecords: sum('droppedRecords'),
+      failedRecords: sum('failedRecords'),
+    }
+  }
+
+  input<K = string, V = unknown>(
+    topic: string,
+    options: TestSerdes<K, V> = {},
+  ): TestInputTopic<K, V> {
+    const isGlobal = this.#plan.globalStores.some((store) => store.topic === topic)
+    if (!isGlobal && this.#readerOf(topic) === undefined) {
+      throw new TopologyError(`The topology does not read ${topic}`)
+    }
+    const { keySerde, valueSerde } = withDefaults(options)
+    const deliver = async ({ key = null, value, timestamp, headers = [] }: TestRecord<K, V>) =>
+      this.#deliver({
+        topic,
+        partition: 0,
+        key: key === null ? null : await keySerde.serialize(key, { topic, isKey: true, headers }),
+        value:
+          value === null
+            ? null
+            : await valueSerde.serialize(value, { topic, isKey: false, headers }),
+        timestamp: timestamp ?? this.#now,
+        headers,
+      })
+    return {
+      pipe: async (...records) => {
+        await Promise.all(records.map((record) => this.#run(() => deliver(record))))
+      },
+    }
+  }
+
+  /** Reads a sink, repartition, changelog or dead-letter topic. */
+  output<K = string, V = unknown>(
+    topic: string,
+    options: TestSerdes<K, V> = {},
+  ): TestOutputTopic<K, V> {
+    const { keySerde, valueSerde } = withDefaults(options)
+    const decode = async ({ key, value, timestamp, headers }: OutputRecord) => ({
+      key: key && (await keySerde.deserialize(key, { topic, isKey: true, headers })),
+      value: value && (await valueSerde.deserialize(value, { topic, isKey: false, headers })),
+      timestamp,
+      headers,
+    })
+    return { read: () => Array.fromAsync(this.#unread.get(topic)?.splice(0) ?? [], decode) }
+  }
+
+  store<K = string, V = unknown>(name: string): StoreView<K, V> {
+    const store = this.#stores.get(name)
+    if (store !== undefined) return new StoreView(store)
+    throw new TopologyError(
+      `Unknown store ${name}, expected one of: ${[...this.#stores.keys()].join(', ')}`,
+    )
+  }
+
+  /** Moves the wall clock and runs the punctuators that become due. */
+  advanceWallClockTime(durationMs: number): Promise<void> {
+    checkInteger('durationMs', durationMs, 0)
+    return this.#run(async () => {
+      this.#now += durationMs
+      for (const task of this.#tasks) await this.#settle(task)
+    })
+  }
+
+  close(): void {
+    for (const task of this.#tasks) task.close()
+    for (const store of this.#stores.values()) store.close()
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  /** Runs actions in call order. After a failure the tasks have stopped, so all later ones fail. */
+  #run(action: () => Promise<void>): Promise<void> {
+    this.#lastRun = this.#lastRun.then(async () => {
+      await action()
+      for (const record of this.#undelivered) await this.#deliver(record)
+      this.#undelivered.length = 0
+    })
+    return this.#lastRun
+  }
+
+  #collect(record: OutputRecord): void {
+    const unread = this.#unread.get(record.topic) ?? []
+    this.#unread.set(record.topic, unread)
+    unread.push(record)
+    this.#undelivered.push(record)
+  }
+
+  async #deliver(record: OutputRecord): Promise<void> {
+    const { topic } = record
+    for (const { name } of this.#plan.globalStores.filter((store) => store.topic === topic)) {
+      const store = this.#stores.get(name) as StateStore
+      store.restore([record])
+      await store.checkpoint()
+    }
+    const task = this.#readerOf(topic)
+    if (task === undefined) return
+    const offset = this.#offsets.get(topic) ?? 0n
+    this.#offsets.set(topic, offset + 1n)
+    task.addRecords(topic, [{ ...record, offset }], { nextOffset: offset + 1n, isCaughtUp: true })
+    while (task.bufferedRecords(topic) > 0) {
+      this.#ready = Promise.withResolvers()
+      await this.#settle(task)
+      if (task.bufferedRecords(topic) > 0) await this.#ready.promise
+    }
+  }
+
+  async #settle(task: StreamTask): Promise<void> {
+    while (task.process() > 0 || task.hasUncommittedWork) {
+      await task.flush()
+      await task.checkpoint(() => undefined)
+    }
+  }
+
+  #readerOf(topic: string): StreamTask | undefined {
+    return this.#tasks[
+      this.#plan.subtopologies.findIndex(({ sourceTopics }) => sourceTopics.includes(topic))
+    ]
+  }
+}
+
+function withDefaults<K, V>(options: TestSerdes<K, V>): Required<TestSerdes<K, V>> {
+  const { keySerde = serdes.string as Serde<unknown> as Serde<K>, valueSerde = serdes.json<V>() } =
+    options
+  return { keySerde, valueSerde }
+}

@@ -1,0 +1,69 @@
+import type { OutputRecord, TaskOptions } from '../processor/ports.ts'
+import { StreamTask } from '../processor/stream-task.ts'
+import { MemoryByteStore } from '../state/byte-store.ts'
+import { StateCache } from '../state/state-cache.ts'
+import { StateStore } from '../state/state-store.ts'
+import type { Subtopology } from '../topology/plan.ts'
+import type { Topology } from '../topology/topology.ts'
+
+type Input = readonly [key: string, value: string | null, timestamp?: number]
+
+interface HarnessOptions extends Partial<TaskOptions> {
+  readonly cacheBytes?: number
+  /** Records from which the stores are restored. */
+  readonly changelog?: readonly OutputRecord[]
+}
+
+/** The task of a topology's first sub-topology, with manual commits. */
+export class TaskHarness {
+  readonly task: StreamTask
+  readonly sent: OutputRecord[] = []
+  now = 0
+  readonly #offsets = new Map<string, bigint>()
+
+  constructor(topology: Topology, options: HarnessOptions = {}) {
+    const { subtopology = topology.plan('app').subtopologies[0] as Subtopology, changelog = [] } =
+      options
+    const cache = new StateCache(options.cacheBytes ?? 1 << 20)
+    const stores = subtopology.stores.map((definition) => {
+      const store = new StateStore(definition, new MemoryByteStore(), cache)
+      store.restore(changelog.filter(({ topic }) => topic === definition.topic))
+      return [definition.name, store] as const
+    })
+    this.task = new StreamTask({
+      ...options,
+      subtopology,
+      partition: 3,
+      stores: new Map(stores),
+      collector: { send: (record) => this.sent.push(record) },
+      clock: { now: () => this.now, monotonic: () => this.now },
+    })
+  }
+
+  add(topic: string, ...inputs: Input[]): void {
+    let nextOffset = this.#offsets.get(topic) ?? 0n
+    const records = inputs.map(([key, value, timestamp = 0]) => ({
+      offset: nextOffset++,
+      key: Buffer.from(key),
+      value: value === null ? null : Buffer.from(value),
+      timestamp,
+      headers: [],
+    }))
+    this.#offsets.set(topic, nextOffset)
+    this.task.addRecords(topic, records, { nextOffset, isCaughtUp: true })
+  }
+
+  values(topic = 'out'): (string | null)[] {
+    return this.sent
+      .filter((record) => record.topic === topic)
+      .map(({ value }) => value?.toString() ?? null)
+  }
+
+  /** Processes what it can, then commits. */
+  async commit() {
+    this.task.process()
+    const offsets = await this.task.flush()
+    await this.task.checkpoint(() => undefined)
+    return offsets
+  }
+}

@@ -1,0 +1,96 @@
+import type { Deserializer, Serializer } from '@naru/client'
+import { TopologyError } from '../errors.ts'
+import type { StoreDefinition } from '../state/store-definition.ts'
+import type { ProcessorSupplier, StreamRecord } from './processor-api.ts'
+
+export interface SourceOptions<K = unknown, V = unknown> {
+  readonly topics: readonly string[]
+  readonly keySerde: Deserializer<K>
+  readonly valueSerde: Deserializer<V>
+  /** Returns the event time in epoch milliseconds. Default: the record's timestamp. */
+  readonly timestampExtractor?:
+    | ((record: StreamRecord<K, V>, partitionTime: number) => number)
+    | undefined
+  /** Goes first among equal timestamps, as a table must for a join to see its update. */
+  readonly hasPriority?: boolean
+}
+
+export type StreamPartitioner<K, V> = (key: K, value: V, partitionCount: number) => number
+
+export interface SinkOptions<K = unknown, V = unknown> {
+  readonly parents: readonly string[]
+  readonly topic: string | ((record: StreamRecord<K, V>) => string)
+  readonly keySerde: Serializer<K>
+  readonly valueSerde: Serializer<V>
+  readonly partitioner?: StreamPartitioner<K, V> | undefined
+}
+
+export interface SourceNode extends SourceOptions {
+  readonly kind: 'source'
+  readonly name: string
+  readonly parents: readonly []
+}
+
+export interface ProcessorNode {
+  readonly kind: 'processor'
+  readonly name: string
+  readonly parents: readonly string[]
+  readonly supplier: ProcessorSupplier
+  readonly stores: readonly string[]
+}
+
+export interface SinkNode extends SinkOptions {
+  readonly kind: 'sink'
+  readonly name: string
+}
+
+export type TopologyNode = SourceNode | ProcessorNode | SinkNode
+
+export interface Graph {
+  /** Parents precede their children. */
+  readonly nodes: Map<string, TopologyNode>
+  readonly stores: Map<string, StoreDefinition>
+  /** The source topic of each global store. */
+  readonly globalTopics: Map<string, string>
+  /** The requested partition count of each repartition topic. */
+  readonly repartitionTopics: Map<string, number | undefined>
+  readonly copartitionGroups: string[][]
+}
+
+export const topicsOf = (node: TopologyNode) => (node.kind === 'source' ? node.topics : [])
+export const storesOf = (node: TopologyNode) => (node.kind === 'processor' ? node.stores : [])
+
+/** Groups the items that share a label, directly or transitively. Preserves their order. */
+export function connectedGroups<T>(
+  items: readonly T[],
+  labelsOf: (item: T) => readonly string[],
+): T[][] {
+  const links = new Map<string, string>()
+  const rootOf = (label: string): string => {
+    let root = label
+    while (links.has(root)) root = links.get(root) as string
+    return root
+  }
+  for (const item of items) {
+    const [first, ...others] = new Set(labelsOf(item).map(rootOf))
+    for (const other of others) links.set(other, first as string)
+  }
+  return [...Map.groupBy(items, (item) => rootOf(labelsOf(item)[0] as string)).values()]
+}
+
+/** The nodes of each sub-topology: those linked by an edge, a local store or a source topic. */
+export function subtopologiesOf(graph: Graph): TopologyNode[][] {
+  return connectedGroups([...graph.nodes.values()], (node) => [
+    ...node.parents,
+    node.name,
+    ...topicsOf(node).map((topic) => `topic:${topic}`),
+    ...storesOf(node).flatMap((store) => (graph.globalTopics.has(store) ? [] : `store:${store}`)),
+  ])
+}
+
+export function checkName(subject: string, name: string): string {
+  if (/^(?!\.\.?$)[\w.-]{1,249}$/.test(name)) return name
+  throw new TopologyError(
+    `${subject} must be 1 to 249 letters, digits, '.', '_' or '-', got '${name}'`,
+  )
+}

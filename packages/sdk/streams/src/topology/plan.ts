@@ -1,0 +1,169 @@
+import { TopologyError } from '../errors.ts'
+import type { PlannedStore, StoreDefinition } from '../state/store-definition.ts'
+import {
+  checkName,
+  connectedGroups,
+  type Graph,
+  storesOf,
+  subtopologiesOf,
+  type TopologyNode,
+  topicsOf,
+} from './graph.ts'
+
+/** Kafka Streams' default `windowstore.changelog.additional.retention.ms`. */
+const additionalRetentionMs = 86_400_000
+
+/** Records keep their event time, and are purged once consumed rather than by age. */
+const repartitionConfig = {
+  'cleanup.policy': 'delete',
+  'message.timestamp.type': 'CreateTime',
+  'retention.ms': '-1',
+  'segment.bytes': '52428800',
+}
+
+/** A connected part of a topology. It runs as one task per input partition. */
+export interface Subtopology {
+  readonly id: number
+  readonly applicationId: string
+  readonly nodes: readonly TopologyNode[]
+  readonly sourceTopics: readonly string[]
+  /** Without the topics that are chosen per record. */
+  readonly sinkTopics: readonly string[]
+  readonly stores: readonly PlannedStore[]
+}
+
+/** A topology bound to an application ID. All topic names are those in the cluster. */
+export interface TopologyPlan {
+  readonly subtopologies: readonly Subtopology[]
+  /** Each is a copy of all partitions of its `topic`, maintained with `StateStore.restore`. */
+  readonly globalStores: readonly PlannedStore[]
+  /** The source topics that the application does not create, without those of global stores. */
+  readonly inputTopics: readonly string[]
+  /** The requested partition count of each repartition topic. */
+  readonly repartitionTopics: ReadonlyMap<string, number | undefined>
+  /** Disjoint sets of topics that must have equal partition counts. */
+  readonly copartitionGroups: readonly (readonly string[])[]
+}
+
+export interface InternalTopic {
+  readonly name: string
+  readonly partitions: number
+  readonly config: Readonly<Record<string, string>>
+}
+
+export interface PartitionLayout {
+  /** Indexed by sub-topology ID. */
+  readonly taskCounts: readonly number[]
+  /** The repartition topics and changelogs. */
+  readonly internalTopics: readonly InternalTopic[]
+}
+
+function changelogConfigOf({ logging = true, retentionMs }: StoreDefinition) {
+  if (logging === false) return undefined
+  const config: Record<string, string> = {
+    'cleanup.policy': 'compact',
+    'message.timestamp.type': 'CreateTime',
+  }
+  if (retentionMs !== undefined && Number.isSafeInteger(retentionMs + additionalRetentionMs)) {
+    config['cleanup.policy'] = 'compact,delete'
+    config['retention.ms'] = String(retentionMs + additionalRetentionMs)
+  }
+  return logging === true ? config : { ...config, ...logging }
+}
+
+const distinct = <T>(items: readonly T[]) => [...new Set(items)]
+
+export function planOf(graph: Graph, applicationId: string): TopologyPlan {
+  checkName('applicationId', applicationId)
+  const internal = (name: string) => checkName('An internal topic name', `${applicationId}-${name}`)
+  const qualify = (topic: string) => (graph.repartitionTopics.has(topic) ? internal(topic) : topic)
+  const planNode = (node: TopologyNode): TopologyNode => {
+    if (node.kind === 'source') return { ...node, topics: node.topics.map(qualify) }
+    if (node.kind === 'processor' || typeof node.topic !== 'string') return node
+    return { ...node, topic: qualify(node.topic) }
+  }
+  const planStore = (name: string): PlannedStore => {
+    const store = graph.stores.get(name) as StoreDefinition
+    const topic = graph.globalTopics.get(name)
+    if (topic !== undefined) return { ...store, topic, changelogConfig: undefined }
+    return {
+      ...store,
+      topic: internal(`${name}-changelog`),
+      changelogConfig: changelogConfigOf(store),
+    }
+  }
+  const subtopologies = subtopologiesOf(graph).map((group, id) => {
+    const nodes = group.map(planNode)
+    const sinkTopics = nodes.flatMap((node) =>
+      node.kind === 'sink' && typeof node.topic === 'string' ? node.topic : [],
+    )
+    const stores = nodes.flatMap(storesOf).filter((name) => !graph.globalTopics.has(name))
+    return {
+      id,
+      applicationId,
+      nodes,
+      sourceTopics: distinct(nodes.flatMap(topicsOf)),
+      sinkTopics: distinct(sinkTopics),
+      stores: distinct(stores).map(planStore),
+    }
+  })
+  const repartitionTopics = new Map(
+    graph.repartitionTopics.entries().map(([topic, count]) => [qualify(topic), count]),
+  )
+  const sourceTopics = subtopologies.flatMap((subtopology) => subtopology.sourceTopics)
+  const groups = connectedGroups(graph.copartitionGroups, (topics) => topics)
+  return {
+    subtopologies,
+    globalStores: [...graph.globalTopics.keys()].map(planStore),
+    inputTopics: sourceTopics.filter((topic) => !repartitionTopics.has(topic)),
+    repartitionTopics,
+    copartitionGroups: groups.map((group) => distinct(group.flat()).map(qualify)),
+  }
+}
+
+/**
+ * Derives the task counts and internal topics from the partition counts of the input topics.
+ * @throws TopologyError if an input topic is missing or joined topics are not co-partitioned.
+ */
+export function resolvePartitions(
+  plan: TopologyPlan,
+  partitionCounts: ReadonlyMap<string, number>,
+): PartitionLayout {
+  const missing = plan.inputTopics.filter((topic) => !partitionCounts.has(topic))
+  if (missing.length > 0) throw new TopologyError(`Missing input topics: ${missing.join(', ')}`)
+  const fixedCount = (topic: string) =>
+    (plan.repartitionTopics.has(topic) ? plan.repartitionTopics : partitionCounts).get(topic)
+
+  // Foreign-key joins make the graph of sub-topologies cyclic, hence `visited`.
+  const countOf = (topic: string, visited = new Set<string>()): number => {
+    if (visited.has(topic)) return 1
+    visited.add(topic)
+    const group = plan.copartitionGroups.find((topics) => topics.includes(topic)) ?? [topic]
+    const fixed = group.filter((member) => fixedCount(member) !== undefined)
+    const [count, conflicting] = distinct(fixed.map(fixedCount))
+    if (conflicting !== undefined) {
+      const counts = fixed.map((member) => `${member} has ${fixedCount(member)}`).join(', ')
+      throw new TopologyError(
+        `Topics must be co-partitioned, but ${counts} partitions. Call repartition() on one side`,
+      )
+    }
+    const upstream = plan.subtopologies
+      .filter(({ sinkTopics }) => sinkTopics.some((sink) => group.includes(sink)))
+      .flatMap(({ sourceTopics }) => sourceTopics)
+    return count ?? Math.max(1, ...upstream.map((source) => countOf(source, visited)))
+  }
+
+  const internalTopics: InternalTopic[] = [...plan.repartitionTopics.keys()].map((name) => ({
+    name,
+    partitions: countOf(name),
+    config: repartitionConfig,
+  }))
+  const taskCounts = plan.subtopologies.map(({ sourceTopics, stores }) => {
+    const partitions = Math.max(...sourceTopics.map((topic) => countOf(topic)))
+    for (const { topic: name, changelogConfig: config } of stores) {
+      if (config !== undefined) internalTopics.push({ name, partitions, config })
+    }
+    return partitions
+  })
+  return { taskCounts, internalTopics }
+}

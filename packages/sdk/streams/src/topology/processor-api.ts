@@ -1,0 +1,51 @@
+import type { RecordHeader } from '@naru/records'
+import type { RecordPosition } from '../errors.ts'
+import type { StoresByKind } from '../state/processor-stores.ts'
+import type { StoreDefinition, StoreKind } from '../state/store-definition.ts'
+
+export interface StreamRecord<K = unknown, V = unknown> {
+  readonly key: K
+  readonly value: V
+  /** Event time, in epoch milliseconds. */
+  readonly timestamp: number
+  readonly headers: readonly RecordHeader[]
+}
+
+export interface Schedule {
+  readonly intervalMs: number
+  /** Stream time advances only with input. Missed intervals are skipped. */
+  readonly type: 'streamTime' | 'wallClock'
+}
+
+export interface ProcessorContext<K = unknown, V = unknown> {
+  readonly applicationId: string
+  /** `<sub-topology>_<partition>`. */
+  readonly taskId: string
+  /** The highest timestamp that the task has processed, or -1. */
+  readonly streamTime: number
+  readonly wallClockTime: number
+  /** The position of the input record. Undefined in a punctuator. */
+  readonly recordMetadata: RecordPosition | undefined
+  /** Passes a record to all children, or to the named one. Only in `process` or a punctuator. */
+  forward(record: StreamRecord<K, V>, child?: string): void
+  /** Returns a connected or global store. Pass its definition to infer the types. */
+  getStore<SK, SV, Kind extends StoreKind = 'keyValue'>(
+    store: StoreDefinition<SK, SV, Kind> | string,
+  ): StoresByKind<SK, SV>[Kind]
+  schedule(schedule: Schedule, punctuator: (timestamp: number) => void): { cancel(): void }
+  /** Requests a commit soon after the current record. */
+  commit(): void
+}
+
+export interface Processor<K = unknown, V = unknown> {
+  /** Runs once before the first record. Unlike the supplier, it may read and write stores. */
+  init?(): void
+  /** Must be synchronous. */
+  process(record: StreamRecord<K, V>): void
+  close?(): void
+}
+
+/** Creates the processor of one task. */
+export type ProcessorSupplier<K = unknown, V = unknown, KOut = unknown, VOut = unknown> = (
+  context: ProcessorContext<KOut, VOut>,
+) => Processor<K, V>

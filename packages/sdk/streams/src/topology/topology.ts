@@ -1,0 +1,120 @@
+import { checkInteger, TopologyError } from '../errors.ts'
+import type { StoreDefinition } from '../state/store-definition.ts'
+import { describeAsMermaid, describeAsText } from './describe.ts'
+import {
+  checkName,
+  type Graph,
+  type SinkOptions,
+  type SourceOptions,
+  type TopologyNode,
+  topicsOf,
+} from './graph.ts'
+import { planOf, type TopologyPlan } from './plan.ts'
+import type { ProcessorSupplier } from './processor-api.ts'
+
+export interface ProcessorOptions {
+  readonly parents: readonly string[]
+  /** Definitions, or the names of stores that the topology already has. */
+  readonly stores?: readonly (StoreDefinition | string)[]
+}
+
+/** A graph of sources, processors and sinks. Methods throw `TopologyError` on invalid input. */
+export class Topology {
+  readonly #graph: Graph = {
+    nodes: new Map(),
+    stores: new Map(),
+    globalTopics: new Map(),
+    repartitionTopics: new Map(),
+    copartitionGroups: [],
+  }
+
+  addSource<K, V>(name: string, options: SourceOptions<K, V>): this {
+    if (options.topics.length === 0) throw new TopologyError(`Source ${name} must have a topic`)
+    for (const topic of options.topics) checkName('A topic name', topic)
+    return this.#add({ ...(options as SourceOptions), kind: 'source', name, parents: [] })
+  }
+
+  addProcessor<K, V, KOut, VOut>(
+    name: string,
+    supplier: ProcessorSupplier<K, V, KOut, VOut>,
+    { parents, stores = [] }: ProcessorOptions,
+  ): this {
+    this.#add({ kind: 'processor', name, parents, supplier, stores: [] })
+    for (const store of stores) this.connectStore(name, store)
+    return this
+  }
+
+  addSink<K, V>(name: string, options: SinkOptions<K, V>): this {
+    if (typeof options.topic === 'string') checkName('A topic name', options.topic)
+    return this.#add({ ...(options as SinkOptions), kind: 'sink', name })
+  }
+
+  /** Gives a processor access to a store. Processors that share a store run in the same task. */
+  connectStore(processor: string, store: StoreDefinition | string): this {
+    const node = this.#node(processor)
+    if (node.kind !== 'processor') throw new TopologyError(`${processor} is not a processor`)
+    const name = typeof store === 'string' ? store : this.#addStore(store)
+    if (!this.#graph.stores.has(name)) throw new TopologyError(`Unknown store ${name}`)
+    this.#graph.nodes.set(processor, { ...node, stores: [...new Set([...node.stores, name])] })
+    return this
+  }
+
+  /** Adds a copy of all partitions of `topic`, which every processor can read. */
+  addGlobalStore(store: StoreDefinition<unknown, unknown, 'keyValue'>, topic: string): this {
+    this.#graph.globalTopics.set(this.#addStore(store), checkName('A topic name', topic))
+    return this
+  }
+
+  /** Declares `topic` as internal: the application creates it, prefixed with its ID. */
+  addRepartitionTopic(topic: string, partitions?: number): this {
+    if (partitions !== undefined) checkInteger('partitions', partitions, 1)
+    this.#graph.repartitionTopics.set(topic, partitions)
+    return this
+  }
+
+  /** Requires equal partition counts of all topics that feed these nodes. */
+  copartition(nodes: readonly string[]): this {
+    const upstream = new Set(nodes.map((name) => this.#node(name)))
+    for (const { parents } of upstream) for (const name of parents) upstream.add(this.#node(name))
+    const topics = new Set([...upstream].flatMap(topicsOf))
+    if (topics.size > 1) this.#graph.copartitionGroups.push([...topics])
+    return this
+  }
+
+  describe(format: 'text' | 'mermaid' = 'text'): string {
+    return format === 'text' ? describeAsText(this.#graph) : describeAsMermaid(this.#graph)
+  }
+
+  /** Splits the graph into sub-topologies and names its internal topics. */
+  plan(applicationId: string): TopologyPlan {
+    return planOf(this.#graph, applicationId)
+  }
+
+  #add(node: TopologyNode): this {
+    const { name, kind, parents } = node
+    if (this.#graph.nodes.has(checkName('A node name', name))) {
+      throw new TopologyError(`The topology already has a node named ${name}`)
+    }
+    if (kind !== 'source' && parents.length === 0)
+      throw new TopologyError(`Node ${name} must have a parent`)
+    const sink = parents.find((parent) => this.#node(parent).kind === 'sink')
+    if (sink !== undefined) throw new TopologyError(`Sink ${sink} cannot be the parent of ${name}`)
+    this.#graph.nodes.set(name, node)
+    return this
+  }
+
+  #addStore(store: StoreDefinition): string {
+    const name = checkName('A store name', store.name)
+    if ((this.#graph.stores.get(name) ?? store) !== store) {
+      throw new TopologyError(`The topology already has a store named ${name}`)
+    }
+    this.#graph.stores.set(name, store)
+    return name
+  }
+
+  #node(name: string): TopologyNode {
+    const node = this.#graph.nodes.get(name)
+    if (node === undefined) throw new TopologyError(`Unknown node ${name}`)
+    return node
+  }
+}
