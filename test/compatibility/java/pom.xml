@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- Kafka's command-line tools, used as reference clients in compatibility tests. -->
+  <!-- Kafka's command-line tools and Streams test driver, used as references in compatibility tests. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>naru</groupId>
   <artifactId>kafka-tools</artifactId>
@@ -14,6 +14,11 @@
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-tools</artifactId>
+      <version>4.3.1</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-streams-test-utils</artifactId>
       <version>4.3.1</version>
     </dependency>
     <dependency>
