@@ -100,6 +100,11 @@ it('elects an out-of-sync replica only once unclean leader election is enabled',
     await waitForIsr(cluster, topic, [1])
     await write(first, topic, 'lost', 1)
   }
+  await using client = await connect(cluster.bootstrap)
+  await using consumer = client.partitionConsumer({ autoOffsetReset: 'none' })
+  const allowed = { topic: 'allowed', partition: 0, offset: 0n }
+  await consumer.assign([allowed])
+  while (consumer.position(allowed) < 2n) await consumer.poll()
   await first.kill()
   await second.start()
 
@@ -115,6 +120,8 @@ it('elects an out-of-sync replica only once unclean leader election is enabled',
   await waitForLeader(cluster, 'safe', -1)
 
   for (const topic of topics) await write(second, topic, 'after', -1)
+  // The position is in range again, so only its leader epoch reveals the truncation (KIP-320).
+  await expect(consumer.poll()).rejects.toMatchObject({ offset: 2n, divergentOffset: 1n })
   const events = await run(cluster, 'events', '--since', '10m')
   for (const topic of topics) {
     expect(events).toMatch(

@@ -1,5 +1,5 @@
 /** A consumer group member that records the values and rebalance callbacks it receives. */
-import type { Client, GroupConsumer, GroupConsumerOptions } from '@naru/client'
+import type { Client, GroupConsumer, GroupConsumerOptions, Topics } from '@naru/client'
 import { eventually } from './eventually.ts'
 
 export class GroupReader implements AsyncDisposable {
@@ -17,7 +17,7 @@ export class GroupReader implements AsyncDisposable {
   #blockingValue: number | undefined
   #release = Promise.withResolvers<void>()
 
-  constructor(client: Client, options: GroupConsumerOptions, topics: string | readonly string[]) {
+  constructor(client: Client, options: GroupConsumerOptions, topics: Topics) {
     this.consumer = client.consumer({
       ...options,
       onAssigned: () => {
@@ -65,7 +65,7 @@ export class GroupReader implements AsyncDisposable {
     await this.#loop
   }
 
-  async #read(topics: string | readonly string[]): Promise<void> {
+  async #read(topics: Topics): Promise<void> {
     const options = { autoOffsetReset: 'earliest', signal: this.#shutdown.signal } as const
     for await (const { value } of this.consumer.subscribe(topics, options)) {
       const number = Number(value)

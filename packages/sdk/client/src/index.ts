@@ -78,6 +78,7 @@ export type {
   PartitionAssignor,
 } from './groups/partition-assignor.ts'
 export type { ProcessOptions } from './groups/record-tasks.ts'
+export type { Transformer, TransformOptions } from './groups/transform.ts'
 export type { ClientEvent } from './instrumentation.ts'
 export type { IsolationLevel, Position } from './offsets.ts'
 export type { PartitionOutcome, PartitionView, TopicPartition } from './partition-views.ts'

@@ -1,4 +1,5 @@
 import type { Logger } from '@naru/base'
+import type { TopicPartition } from './partition-views.ts'
 
 /** What the client reports to `onEvent`. `broker` is `host:port`; `error` is set on failure. */
 export type ClientEvent =
@@ -28,6 +29,37 @@ export type ClientEvent =
       readonly error?: unknown
     }
   | { readonly type: 'transaction'; readonly transactionalId: string; readonly state: string }
+  /** A consumer fetched record batches. `endOffset` is the high watermark or last stable offset. */
+  | ({
+      readonly type: 'fetch'
+      readonly bytes: number
+      readonly nextOffset: bigint
+      readonly endOffset: bigint
+    } & TopicPartition)
+  /** A consumer moved to `offset` because its position was out of range or truncated. */
+  | ({
+      readonly type: 'offset-reset'
+      readonly offset: bigint
+      readonly error: Error
+    } & TopicPartition)
+  | {
+      readonly type: 'commit'
+      readonly groupId: string
+      readonly offsets: readonly (TopicPartition & { readonly offset: bigint })[]
+    }
+  /** A member of a classic group received the assignment of a new generation. */
+  | {
+      readonly type: 'group-join'
+      readonly groupId: string
+      readonly generationId: number
+      readonly memberId: string
+      readonly leaderId: string
+    }
+  | {
+      readonly type: 'partitions-assigned' | 'partitions-revoked' | 'partitions-lost'
+      readonly groupId: string
+      readonly partitions: readonly TopicPartition[]
+    }
 
 export type Observer = (event: ClientEvent) => void
 
@@ -52,6 +84,7 @@ export function createObserver({ logger, onEvent }: InstrumentationOptions): Obs
 }
 
 function log(logger: Logger, { type, error, ...fields }: ClientEvent & { error?: unknown }): void {
-  const isWarning = type === 'throttle' || (error !== undefined && type !== 'retry')
+  const isWarning =
+    type === 'throttle' || type === 'partitions-lost' || (error !== undefined && type !== 'retry')
   logger[isWarning ? 'warn' : 'debug'](`client-${type}`, { ...fields, err: error })
 }

@@ -181,10 +181,15 @@ export class Assignment {
       isTruncated ? cause.divergentOffset : autoOffsetReset,
     )
     if (target === undefined || !cursor.isCurrent) return
-    // Resetting to the same offset would loop.
-    if (isAbsolute(autoOffsetReset) && target.offset === cursor.offset)
-      await this.#cluster.backOff(Infinity)
-    else this.set(cursor, target.offset)
+    // An absolute `autoOffsetReset` beyond the end stays out of range until the log has grown.
+    if (target.offset === cursor.offset) return this.#cluster.backOff(Infinity)
+    this.set(cursor, target.offset)
+    this.#cluster.observe?.({
+      type: 'offset-reset',
+      ...partitionOf(cursor),
+      offset: target.offset,
+      error: cause,
+    })
   }
 
   async resolve(

@@ -5,7 +5,7 @@
 import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { brokerError, NaruError } from '../errors.ts'
-import { type Assignment, type Cursor, isReadable } from './assignment.ts'
+import { type Assignment, type Cursor, isReadable, partitionOf } from './assignment.ts'
 import { LogTruncationError } from './consumed.ts'
 import { type CompletedFetch, FetchBuffer } from './fetch-buffer.ts'
 import { FetchChannel, type FetchedPartition } from './fetch-channel.ts'
@@ -238,6 +238,13 @@ export class Fetcher {
     if (bytes === null || !state.advancePast(bytes)) return undefined
     this.#states.delete(cursor)
     this.#states.set(cursor, state)
+    this.#cluster.observe?.({
+      type: 'fetch',
+      ...partitionOf(cursor),
+      bytes: bytes.length,
+      nextOffset: state.target.offset,
+      endOffset,
+    })
     return { cursor, bytes, aborted: result.abortedTransactions ?? [] }
   }
 
@@ -257,6 +264,7 @@ export class Fetcher {
         return this.#assignment.reset(state.cursor, error)
       if (!error.isRetriable || failingMs >= this.#cluster.retryTimeoutMs) throw error
     }
+    this.#cluster.observe?.({ type: 'retry', retries: state.retries, error })
     await backoff
     if (this.#isLive(state)) await state.findLeader(this.#cluster, { forceRefresh: true })
   }

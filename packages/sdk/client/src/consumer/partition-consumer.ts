@@ -3,8 +3,6 @@ import { NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import {
   type CommittedOffset,
-  commitOffsets,
-  fetchOffsets,
   nonMember,
   type OffsetToCommit,
 } from '../groups/committed-offsets.ts'
@@ -19,12 +17,7 @@ import {
   positionOf,
 } from './assignment.ts'
 import type { ConsumedBatch } from './consumed.ts'
-import {
-  type Deserializers,
-  type FetchOptions,
-  type ResetOptions,
-  requireAtLeast,
-} from './read-options.ts'
+import type { Deserializers, FetchOptions, ResetOptions } from './read-options.ts'
 import { type PollLimits, Reader } from './reader.ts'
 
 export interface PartitionConsumerOptions<K = Buffer, V = Buffer>
@@ -108,9 +101,8 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
    * record is skipped, and the consumer remains usable.
    */
   async poll(options: PollOptions = {}): Promise<ConsumedBatch<K, V>[]> {
-    const { timeoutMs = Infinity, signal, maxRecords = 1 } = options
+    const { timeoutMs = Infinity, signal } = options
     this.#requireOpen()
-    requireAtLeast('maxRecords', maxRecords, 1)
     const { progress } = this.#reader
     let isExpired = false
     const expire = () => {
@@ -175,11 +167,8 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     offsets: readonly OffsetToCommit[] = this.positions(),
     member = this.groupMetadata,
   ): Promise<void> {
-    const { groupId } = this.groupMetadata
-    if (offsets.length > 0)
-      await this.#group.inOrder((connection) =>
-        commitOffsets(connection, groupId, { offsets, member }),
-      )
+    const group = this.#group
+    await group.inOrder((connection) => group.commit(connection, offsets, member))
   }
 
   /**
@@ -190,11 +179,7 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     partitions: readonly TopicPartition[] = this.assignment,
     { requireStable = true } = {},
   ): Promise<CommittedOffset[]> {
-    const { groupId } = this.groupMetadata
-    if (partitions.length === 0) return []
-    return this.#group.withRetries((connection) =>
-      fetchOffsets(connection, groupId, { partitions, requireStable }),
-    )
+    return this.#group.committed(partitions, requireStable)
   }
 
   /** Commits nothing. */

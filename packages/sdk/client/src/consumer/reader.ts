@@ -10,7 +10,7 @@ import { type Chunk, decodeChunks, deserializeChunks } from './decode.ts'
 import type { CompletedFetch } from './fetch-buffer.ts'
 import { Fetcher, type FetcherOptions } from './fetcher.ts'
 import { retainedBytes } from './read-budget.ts'
-import { type Deserializers, validateFetchOptions } from './read-options.ts'
+import { type Deserializers, requireAtLeast, validateFetchOptions } from './read-options.ts'
 
 /** The next records of a partition. They are offered again until the cursor passes them. */
 export interface Offer<K, V> extends Chunk<K, V> {
@@ -80,8 +80,15 @@ export class Reader<K, V> implements AsyncDisposable {
     return undefined
   }
 
-  /** Delivers buffered records as one batch per partition, and advances the cursors. */
-  drain({ maxRecords = 10_000, maxBytes = 16 << 20 }: PollLimits): ConsumedBatch<K, V>[] {
+  /**
+   * Delivers buffered records as one batch per partition, and advances the cursors. Calls `onBatch`
+   * while a cursor is still before the first record of its batch.
+   */
+  drain(
+    { maxRecords = 10_000, maxBytes = 16 << 20 }: PollLimits,
+    onBatch?: (cursor: Cursor) => void,
+  ): ConsumedBatch<K, V>[] {
+    requireAtLeast('maxRecords', maxRecords, 1)
     const drained = new Map<Cursor, BatchRecord<K, V>[]>()
     let count = 0
     let bytes = 0
@@ -96,6 +103,7 @@ export class Reader<K, V> implements AsyncDisposable {
         count++
       }
       if (count === before) break
+      if (!drained.has(offer.cursor)) onBatch?.(offer.cursor)
       drained.set(offer.cursor, records)
       advance(offer, records.at(-1))
     }

@@ -4,6 +4,14 @@ import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
 import type { ConnectionPool } from '../connection/connection-pool.ts'
 import { NaruError } from '../errors.ts'
+import type { ConsumerGroupMetadata } from '../group-metadata.ts'
+import type { TopicPartition } from '../partition-views.ts'
+import {
+  type CommittedOffset,
+  commitOffsets,
+  fetchOffsets,
+  type OffsetToCommit,
+} from './committed-offsets.ts'
 
 /** Transient errors that clear once the member receives its next generation or epoch. */
 const rebalanceErrors = [kafkaErrors.REBALANCE_IN_PROGRESS, kafkaErrors.STALE_MEMBER_EPOCH]
@@ -45,7 +53,7 @@ export class CoordinatorClient {
   }
 
   /** Retries `attempt` until it succeeds or `backOff` throws. */
-  async withRetries<T>(attempt: (connection: Connection) => Promise<T>): Promise<T> {
+  async #withRetries<T>(attempt: (connection: Connection) => Promise<T>): Promise<T> {
     for (let retries = 0; ; retries++) {
       try {
         const response = await attempt(await this.connection())
@@ -65,11 +73,33 @@ export class CoordinatorClient {
     }
   }
 
-  /** Like `withRetries`, but one call at a time, so that an old commit never replaces a new one. */
+  /** Retries `attempt`, one call at a time, so that an old commit never replaces a new one. */
   inOrder<T>(attempt: (connection: Connection) => Promise<T>): Promise<T> {
-    const result = this.#lastInOrder.then(() => this.withRetries(attempt))
+    const result = this.#lastInOrder.then(() => this.#withRetries(attempt))
     this.#lastInOrder = result.catch(() => {})
     return result
+  }
+
+  /** One attempt, for use within `inOrder`. */
+  async commit(
+    connection: Connection,
+    offsets: readonly OffsetToCommit[],
+    member: ConsumerGroupMetadata,
+  ): Promise<void> {
+    if (offsets.length === 0) return
+    await commitOffsets(connection, this.#groupId, { offsets, member })
+    this.#cluster.observe?.({ type: 'commit', groupId: this.#groupId, offsets })
+  }
+
+  /** Sends no member id: a fenced member learns of that from its next heartbeat. */
+  async committed(
+    partitions: readonly TopicPartition[],
+    requireStable = true,
+  ): Promise<CommittedOffset[]> {
+    if (partitions.length === 0) return []
+    return this.#withRetries((connection) =>
+      fetchOffsets(connection, this.#groupId, { partitions, requireStable }),
+    )
   }
 
   resetBackoff(): void {

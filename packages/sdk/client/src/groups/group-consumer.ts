@@ -1,4 +1,5 @@
 /** A group consumer. It is a member of the group while its records are being iterated. */
+
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
@@ -13,6 +14,7 @@ import {
 import type { GroupBatch, GroupRecord, SubscribeOptions, Topics } from './group-record.ts'
 import { GroupSession } from './group-session.ts'
 import { type ProcessOptions, RecordTasks } from './record-tasks.ts'
+import { runTransform, type Transformer, type TransformOptions } from './transform.ts'
 
 export class GroupConsumer<K = Buffer, V = Buffer> {
   readonly #cluster: Cluster
@@ -107,6 +109,28 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
       await this.#leave(session)
     }
     tasks.throwIfFailed()
+  }
+
+  /**
+   * Processes records exactly once. Calls `transform` for each available batch, then commits its
+   * output and the input offsets in one transaction. After a transient failure it aborts, rewinds
+   * and calls `transform` again. Reads with `read_committed` by default, and never auto-commits.
+   * Resolves when the signal aborts; rejects if `transform` throws or the producer fails.
+   */
+  async transform<OutK, OutV>(
+    topics: Topics,
+    options: TransformOptions<OutK, OutV>,
+    transform: Transformer<K, V, OutK, OutV>,
+  ): Promise<void> {
+    // Aborts a predecessor's open transaction, whose pending offsets would block the offset fetch.
+    await options.producer.initTransactions()
+    const { isolationLevel = 'read_committed' } = this.#options
+    const session = this.#join(topics, { ...options, isolationLevel, commit: 'manual' })
+    try {
+      await runTransform(this.#cluster, session, transform, options)
+    } finally {
+      await this.#leave(session)
+    }
   }
 
   /** Commits the processed offsets of all assigned partitions. */

@@ -146,7 +146,9 @@ export class GroupMembership implements Membership, AsyncDisposable {
       const assignment = await this.#attempt(() => this.#sync(joined))
       if (assignment === undefined) return
       this.#hasAssignment = true
-      await this.#protocol.onAssigned({ ...generationOf(joined), assignment })
+      const generation = generationOf(joined)
+      this.#cluster.observe?.({ type: 'group-join', groupId: this.#options.groupId, ...generation })
+      await this.#protocol.onAssigned({ ...generation, assignment })
       const reason = await end.promise
       if (isError(reason)) await this.#lose(reason)
       else if (reason !== 'stalled') await this.#revoke(reason)

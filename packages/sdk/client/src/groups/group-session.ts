@@ -1,7 +1,7 @@
 import type { Cluster } from '../cluster.ts'
-import type { BatchRecord } from '../consumer/consumed.ts'
+import type { BatchRecord, ConsumedBatch } from '../consumer/consumed.ts'
 import { validateFetchOptions } from '../consumer/read-options.ts'
-import { advance, batchOf, type Offer, Reader } from '../consumer/reader.ts'
+import { advance, batchOf, type Offer, type PollLimits, Reader } from '../consumer/reader.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
 import { createMember, type GroupSettings, type RejoinHook } from './group-member.ts'
 import type { GroupBatch, GroupRecord } from './group-record.ts'
@@ -70,6 +70,15 @@ export class GroupSession<K, V> {
       ...batch,
       processed: this.#acknowledger(delivery, batch.nextOffset, batch.leaderEpoch),
     }
+  }
+
+  /** Delivers all buffered records, up to the limits. */
+  deliverAll(limits: PollLimits): { batches: ConsumedBatch<K, V>[]; deliveries: Delivery[] } {
+    const deliveries: Delivery[] = []
+    const batches = this.reader.drain(limits, (cursor) =>
+      deliveries.push(this.owned.begin(cursor) as Delivery),
+    )
+    return { batches, deliveries }
   }
 
   /** Commits the processed offsets, unless commits are manual, and leaves the group. */

@@ -206,6 +206,25 @@ describe('classic', () => {
     ])
   })
 
+  it('loses its partitions when no heartbeat succeeds for a session timeout', async () => {
+    script.set('JoinGroup', [joined(1)])
+    script.set('SyncGroup', [synced(0)])
+    script.set('Heartbeat', [new Promise(() => {})])
+    expect((await runFor(member(), 10_050)).slice(3, 6)).toEqual([
+      'Heartbeat "m" 1',
+      'lose t:0',
+      'JoinGroup "m"',
+    ])
+  })
+
+  it('honors a rejoin that is requested during a rebalance', async () => {
+    script.set('JoinGroup', [joined(1), joined(2)])
+    script.set('SyncGroup', [synced(0)])
+    const joining = member()
+    void clock.sleep(1).then(() => joining.requestRejoin())
+    expect(await runFor(joining, 50)).toContain('SyncGroup "m" 2')
+  })
+
   it('fails on a non-retriable error', async () => {
     script.set('JoinGroup', [{ errorCode: kafkaErrors.INCONSISTENT_GROUP_PROTOCOL.code }])
     const expected = { kafka: { name: 'INCONSISTENT_GROUP_PROTOCOL' } }

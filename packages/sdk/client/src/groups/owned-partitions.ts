@@ -14,7 +14,7 @@ import { brokerError, NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { byPartition, formatPartition, type TopicPartition } from '../partition-views.ts'
 import { unlessAborted } from '../unless-aborted.ts'
-import { commitOffsets, fetchOffsets, isFencedError } from './committed-offsets.ts'
+import { isFencedError } from './committed-offsets.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
 import type { GroupSettings } from './group-member.ts'
 
@@ -122,13 +122,17 @@ export class OwnedPartitions {
 
   async add(partitions: readonly TopicPartition[]): Promise<void> {
     if (partitions.length === 0) return
-    const committed = await unlessAborted(this.#fetchCommitted(partitions), this.#finished.signal)
+    const committed = await unlessAborted(
+      this.#coordinator.committed(partitions),
+      this.#finished.signal,
+    )
     if (committed === undefined) return
     const starts = (await this.assignment.startPositions(partitions, committed)).sort(byPartition)
     for (const start of starts) this.assignment.set(start, start.offset, start.leaderEpoch)
     for (const cursor of this.assignment.select(committed))
       this.#committed.set(cursor, cursor.offset)
     this.assignment.setSuspended(partitions, true)
+    this.#observe('partitions-assigned', partitions)
     await this.#options.onAssigned?.(
       starts.map(({ topic, partition, offset }) => ({ topic, partition, offset })),
     )
@@ -140,6 +144,7 @@ export class OwnedPartitions {
     if (partitions.length === 0) return
     this.assignment.setSuspended(partitions, true)
     if (!(await this.#awaitInFlight(partitions))) return this.lose(partitions)
+    this.#observe('partitions-revoked', partitions)
     await this.#options.onRevoked?.(partitions)
     if (this.#options.commit !== 'manual') await this.#autoCommit(partitions)
     for (const delivery of this.#inFlightOf(this.assignment.select(partitions))) this.end(delivery)
@@ -150,6 +155,7 @@ export class OwnedPartitions {
     if (partitions.length === 0) return
     this.#metadataBeforeLoss = this.groupMetadata
     this.assignment.delete(partitions)
+    this.#observe('partitions-lost', partitions)
     await this.#options.onLost?.(partitions)
   }
 
@@ -185,14 +191,7 @@ export class OwnedPartitions {
 
   async seekToCommitted(): Promise<void> {
     const { cursors } = this.assignment
-    this.assignment.rewind(cursors, await this.#fetchCommitted(cursors))
-  }
-
-  /** Sent without the member's identity: a fenced member learns that from its next heartbeat. */
-  #fetchCommitted(partitions: readonly TopicPartition[]): Promise<PartitionPosition[]> {
-    return this.#coordinator.withRetries((connection) =>
-      fetchOffsets(connection, this.#options.groupId, { partitions }),
-    )
+    this.assignment.rewind(cursors, await this.#coordinator.committed(cursors))
   }
 
   #remainingMs({ startMs }: Delivery): number {
@@ -249,21 +248,26 @@ export class OwnedPartitions {
 
   async #commit(selectPoints: () => [Cursor, CommitPoint][]): Promise<void> {
     await this.#coordinator.inOrder(async (connection) => {
-      const offsets = selectPoints()
+      const advanced = selectPoints()
         .filter(([cursor, { offset }]) => offset > (this.#committed.get(cursor) ?? -1n))
-        .map(([cursor, { offset, leaderEpoch }]) => ({
-          ...partitionOf(cursor),
-          offset,
-          leaderEpoch,
-          cursor,
-        }))
-      if (offsets.length === 0) return
-      await commitOffsets(connection, this.#options.groupId, {
-        offsets,
-        member: this.#groupMetadata(),
-      })
-      for (const { cursor, offset } of offsets) this.#committed.set(cursor, offset)
+        .map(
+          ([cursor, { offset, leaderEpoch }]) =>
+            [cursor, { ...partitionOf(cursor), offset, leaderEpoch }] as const,
+        )
+      await this.#coordinator.commit(
+        connection,
+        advanced.map(([, position]) => position),
+        this.#groupMetadata(),
+      )
+      for (const [cursor, { offset }] of advanced) this.#committed.set(cursor, offset)
     })
+  }
+
+  #observe(
+    type: `partitions-${'assigned' | 'revoked' | 'lost'}`,
+    partitions: readonly TopicPartition[],
+  ): void {
+    this.#cluster.observe?.({ type, groupId: this.#options.groupId, partitions })
   }
 }
 
