@@ -211,3 +211,25 @@ function waitForEndOffsetAbove({ admin }: Client, offset: bigint): Promise<bigin
     return end !== undefined && end > offset ? end : undefined
   })
 }
+
+it(
+  '`clients` measures every library and operation',
+  async () => {
+    await using eager = await BrokerProcess.start(['group.initial.rebalance.delay.ms=0'])
+    const args = ['-b', eager.bootstrap, '--records', '2000', '--rounds', '1', '--json']
+    const { code, stdout, stderr } = await bench('clients', ...args)
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+    const { items } = JSON.parse(stdout)
+    expect(items).toHaveLength(9)
+    for (const { recordsPerS } of items) expect(recordsPerS).toBeGreaterThan(0)
+  },
+  maxRunMs,
+)
+
+it('`transactions` commits from concurrent producers', async () => {
+  const args = ['--producers', '2', '--warm-up', '1ms', '--duration', '300ms', '--json']
+  const { code, stdout, stderr } = await bench('transactions', ...args)
+  // kafkajs sets a negative timeout, about which Node warns on stderr.
+  expect(code, stderr).toBe(0)
+  expect(JSON.parse(stdout).items[0].p50Us).toBeGreaterThan(0)
+})

@@ -1,7 +1,7 @@
 /** The topic, partition leaders and broker processes of a benchmark run. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, warn } from '@naru/cli/toolkit'
-import type { BrokerView, Client, TopicView } from '@naru/client'
+import { type BrokerView, type Client, formatAddress, type TopicView } from '@naru/client'
 import type { BenchOptions, BenchTarget } from './bench-options.ts'
 import { type BrokerProcess, findBrokerProcesses } from './broker-processes.ts'
 import { timeoutFailure } from './load.ts'
@@ -59,6 +59,11 @@ export async function createBenchContext(
     }),
     processes: await findBrokerProcesses(brokers, target.pids),
   }
+}
+
+/** Bootstrap addresses for third-party clients. */
+export function addressesOf({ leaders }: BenchContext): string[] {
+  return leaders.map(({ broker }) => formatAddress(broker))
 }
 
 /** Waits until every partition of a new topic has a leader and a full ISR. */

@@ -59,6 +59,6 @@ export function cpuPerGb({ brokers }: BenchStats): number | undefined {
   return brokers.reduce((sum, broker) => sum + broker.cpuPerGb, 0)
 }
 
-function median(values: readonly number[]): number {
+export function median(values: readonly number[]): number {
   return quantile(values, 0.5) ?? Number.NaN
 }

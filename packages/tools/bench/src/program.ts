@@ -43,6 +43,8 @@ export function program(): Command {
   addEndToEndBench(bench)
   addPartitionsBench(bench)
   addFailoverBench(bench)
+  addClientsBench(bench)
+  addTransactionsBench(bench)
   return bench
 }
 
@@ -146,6 +148,45 @@ function addFailoverBench(bench: Command): void {
     })
 }
 
+function addClientsBench(bench: Command): void {
+  const load = () => import('./commands/clients.ts')
+  const command = bench
+    .command('clients')
+    .description('compare @naru/client, kafkajs and @platformatic/kafka with equal settings')
+    .option('--records <n>', 'records per measurement', integer('--records', 1, 1e9), 1_000_000)
+    .option('--batch <n>', 'records per send', integer('--batch', 1, 1_000_000), 1000)
+    .option('--size <bytes>', 'record value size', integer('--size', 1, 1 << 20), 100)
+    .option(
+      '--rounds <n>',
+      'number of rounds; medians are reported',
+      integer('--rounds', 1, 1000),
+      3,
+    )
+  defineClientCommand(addReplicasOption(addPartitionsOption(command, 6)), formats, load, [
+    'npm run bench -- clients',
+    'npm run bench -- clients --batch 1 --records 20000',
+  ])
+}
+
+function addTransactionsBench(bench: Command): void {
+  const load = () => import('./commands/transactions.ts')
+  const command = bench
+    .command('transactions')
+    .description('measure small transactions per second with kafkajs')
+    .option('--producers <n>', 'concurrent producers', integer('--producers', 1, 1000), 1)
+    .option(
+      '--batch <n>',
+      'records per transaction, spread over the partitions',
+      integer('--batch', 1, 100_000),
+      2,
+    )
+    .option('--size <bytes>', 'record value size', integer('--size', 0, 1 << 20), 100)
+  defineClientCommand(addComparisonOptions(addPartitionsOption(command, 6)), formats, load, [
+    'npm run bench -- transactions --producers 16',
+    'npm run bench -- transactions --against localhost:19092 --warm-up 30s',
+  ])
+}
+
 function addWriteOptions(command: Command, { batch, size, megabytes }: BenchDefaults): Command {
   return command
     .option('--batch <n>', 'records per request', integer('--batch', 1, 1_000_000), batch)
@@ -187,22 +228,36 @@ function addPartitionsOption(command: Command, partitions: number): Command {
   )
 }
 
-/** Adds the cluster, duration and round options, and registers the command. */
+function addReplicasOption(command: Command): Command {
+  return command.option(
+    '-r, --replicas <n>',
+    'replication factor (default: 3, capped at the broker count)',
+    integer('--replicas', 1, 32_767),
+  )
+}
+
+/** Registers a command that also measures the broker processes. */
 function defineBenchmark(
   command: Command,
   load: CommandLoader,
   exampleLines: readonly string[],
 ): Command {
-  const config = 'topic config; may be repeated'
   const pid = 'broker PIDs in node id order (default: detected from local ports)'
-  command
-    .option(
-      '-r, --replicas <n>',
-      'replication factor (default: 3, capped at the broker count)',
-      integer('--replicas', 1, 32_767),
-    )
-    .option('-c, --config <key=value>', config, keyValue('--config'))
+  addComparisonOptions(command)
     .option('--pid <numbers>', pid, integerList('--pid', 1))
+    .option(
+      '--against-pid <numbers>',
+      '--pid for the baseline cluster',
+      integerList('--against-pid', 1),
+    )
+  return defineClientCommand(command, formats, load, exampleLines)
+}
+
+/** Adds the cluster, duration and round options. */
+function addComparisonOptions(command: Command): Command {
+  const config = 'topic config; may be repeated'
+  return addReplicasOption(command)
+    .option('-c, --config <key=value>', config, keyValue('--config'))
     .addOption(durationOption('--warm-up', 'warm-up time before each measurement', '2s'))
     .addOption(durationOption('--duration', 'duration of each measurement', '10s'))
     .option(
@@ -216,12 +271,6 @@ function defineBenchmark(
       '--config for the baseline cluster',
       keyValue('--against-config'),
     )
-    .option(
-      '--against-pid <numbers>',
-      '--pid for the baseline cluster',
-      integerList('--against-pid', 1),
-    )
-  return defineClientCommand(command, formats, load, exampleLines)
 }
 
 function durationOption(flag: string, text: string, defaultValue: string): Option {
