@@ -77,7 +77,7 @@ export class FetchChannel {
     }
   }
 
-  /** Returns where the leader epoch of each position ends in the broker's log, by partition name. */
+  /** Returns where the leader epoch of each position ends in the log, by partition name. */
   async epochEndOffsets(positions: readonly (FetchTarget & PartitionPosition)[]) {
     const connection = await this.#cluster.broker(this.nodeId, this.#connections)
     const topics = byTopic(positions).map(([topic, partitions]) => ({ topic, partitions }))

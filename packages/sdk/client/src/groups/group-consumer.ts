@@ -52,12 +52,13 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
     const session = this.#join(topics, options)
     try {
       for (let offer = await session.next(); offer; offer = await session.next()) {
+        const delivery = session.owned.begin(offer.cursor)
+        if (delivery === undefined) continue
         for (const next of offer.records) {
-          const delivered = session.deliverRecord(offer, next)
-          if (delivered === undefined) break
-          yield delivered.record
-          session.owned.end(delivered.delivery)
+          if (session.isStopping || !session.owned.renew(delivery)) break
+          yield session.takeRecord(offer, next)
         }
+        session.owned.end(delivery)
       }
     } finally {
       await this.#leave(session)
@@ -99,9 +100,9 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
     try {
       for (let offer = await session.next(); offer; offer = await session.next()) {
         for (const next of offer.records) {
-          const delivered = session.deliverRecord(offer, next)
-          if (delivered === undefined) break
-          await tasks.add(delivered.record, () => session.owned.end(delivered.delivery))
+          const delivery = session.isStopping ? undefined : session.owned.begin(offer.cursor)
+          if (delivery === undefined) break
+          await tasks.add(session.takeRecord(offer, next), () => session.owned.end(delivery))
         }
       }
     } finally {

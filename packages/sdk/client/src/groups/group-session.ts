@@ -13,6 +13,8 @@ export class GroupSession<K, V> {
   readonly owned: OwnedPartitions
   readonly reader: Reader<K, V>
   readonly member: Membership
+  /** Mirrors the composite signal, whose `aborted` is too slow to read for every record. */
+  isStopping = false
   readonly #coordinator: CoordinatorClient
   readonly #membership: Promise<void>
   readonly #signal: AbortSignal
@@ -32,6 +34,9 @@ export class GroupSession<K, V> {
       this.owned.failed,
       ...(settings.signal ? [settings.signal] : []),
     ])
+    this.#signal.onabort = () => {
+      this.isStopping = true
+    }
     this.#membership = this.member.run()
     this.#membership.catch((error: unknown) => this.owned.fail(error))
   }
@@ -43,22 +48,14 @@ export class GroupSession<K, V> {
     return offer
   }
 
-  /** Delivers the next record of an offer, unless its partition was revoked, paused or sought. */
-  deliverRecord(
-    offer: Offer<K, V>,
-    next: BatchRecord<K, V>,
-  ): { record: GroupRecord<K, V>; delivery: Delivery } | undefined {
-    const { cursor, leaderEpoch } = offer
-    const delivery = this.#signal.aborted ? undefined : this.owned.begin(cursor)
-    if (delivery === undefined) return undefined
+  /** Advances the cursor past a record, which an in-flight delivery must cover. */
+  takeRecord(offer: Offer<K, V>, next: BatchRecord<K, V>): GroupRecord<K, V> {
     advance(offer, next)
+    const { cursor, leaderEpoch } = offer
     const { topic, partition } = cursor
     const { offset, timestamp, key, value, headers, raw } = next
     const commit = () => this.owned.commitUpTo(cursor, offset + 1n, leaderEpoch)
-    return {
-      record: { topic, partition, offset, timestamp, key, value, headers, raw, commit },
-      delivery,
-    }
+    return { topic, partition, offset, timestamp, key, value, headers, raw, commit }
   }
 
   deliverBatch(offer: Offer<K, V>): GroupBatch<K, V> | undefined {
@@ -83,6 +80,7 @@ export class GroupSession<K, V> {
 
   /** Commits the processed offsets, unless commits are manual, and leaves the group. */
   async close(): Promise<void> {
+    this.#signal.onabort = null
     await this.reader[Symbol.asyncDispose]()
     this.owned.finish()
     this.member.stop()

@@ -26,7 +26,7 @@ export interface Delivery {
   /** The position before the first unprocessed record. */
   offset: bigint
   leaderEpoch: number
-  readonly startMs: number
+  startMs: number
   /** A batch does not block the iteration, so it is dropped on partition loss or seek. */
   readonly isBatch: boolean
   /** An abandoned delivery is not awaited, but still holds back the committed offset. */
@@ -95,6 +95,16 @@ export class OwnedPartitions {
     this.#inFlight.add(delivery)
     this.#metadataBeforeLoss = undefined
     return delivery
+  }
+
+  /** Reuses a processed delivery for the next record, which is cheaper than `end` and `begin`. */
+  renew(delivery: Delivery): boolean {
+    const { cursor } = delivery
+    if (!isReadable(cursor)) return false
+    delivery.offset = cursor.offset
+    delivery.leaderEpoch = cursor.leaderEpoch
+    delivery.startMs = this.#cluster.clock.monotonic()
+    return true
   }
 
   /** Marks a delivery as fully processed. */
