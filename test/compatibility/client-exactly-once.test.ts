@@ -4,6 +4,7 @@ import {
   type ConsumedBatch,
   connect,
   type GroupConsumerOptions,
+  type Transaction,
 } from '@naru/client'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -33,7 +34,7 @@ describeOnNaruAndKafka((broker) => {
   /** Copies the input to the output. Calls `hook` in each transaction, once its output is sent. */
   function startCopier(
     options: Partial<GroupConsumerOptions>,
-    hook?: (batch: ConsumedBatch) => unknown,
+    hook?: (batch: ConsumedBatch, transaction: Transaction) => unknown,
   ) {
     const stop = new AbortController()
     const producer = transactionalProducer()
@@ -43,7 +44,7 @@ describeOnNaruAndKafka((broker) => {
       { producer, autoOffsetReset: 'earliest', maxRecords: 4, signal: stop.signal },
       async (batch, transaction) => {
         await transaction.sendAll(batch.records.map(({ value }) => ({ topic: output, value })))
-        await hook?.(batch)
+        await hook?.(batch, transaction)
       },
     )
     const close = () => {
@@ -110,6 +111,26 @@ describeOnNaruAndKafka((broker) => {
     const failing = startCopier({}, () => Promise.reject(new Error('poison')))
     await expect(failing.running).rejects.toThrow('poison')
     await expectExactCopy(startCopier({}))
+  })
+
+  it('repeats a transaction whose offsets the group coordinator rejects', async () => {
+    let calls = 0
+    const copier = startCopier({}, (_, transaction): void => {
+      const stale = { ...copier.consumer.groupMetadata, generationId: 99 }
+      if (++calls === 2) void transaction.sendOffsets([{ topic, partition: 0, offset: 1n }], stale)
+    })
+    await expectExactCopy(copier)
+    expect(calls).toBeGreaterThan(4)
+  })
+
+  it('does not repeat a transaction that can never succeed', async () => {
+    let calls = 0
+    const copier = startCopier({}, (_, transaction) => {
+      calls++
+      void transaction.send({ topic: output, value: Buffer.alloc(2 << 20) })
+    })
+    await expect(copier.running).rejects.toMatchObject({ kafka: { name: 'MESSAGE_TOO_LARGE' } })
+    expect(calls).toBe(1)
   })
 
   it('rewinds all partitions of an aborted transaction', async () => {
