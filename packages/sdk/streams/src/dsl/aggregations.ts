@@ -124,7 +124,12 @@ function windowStoreOf(
   strategy: WindowStrategy,
 ): StoreDefinition {
   const { graceMs = 0, retentionMs, emit } = windows
-  const minRetentionMs = Math.min(strategy.minRetentionMs + graceMs, Number.MAX_SAFE_INTEGER)
+  // Kafka's retention of a session ends 1 ms before it closes, which would lose its final result.
+  const neededMs = Math.max(
+    strategy.minRetentionMs,
+    emit === 'onWindowClose' ? strategy.lifetimeMs : 0,
+  )
+  const minRetentionMs = Math.min(neededMs + graceMs, Number.MAX_SAFE_INTEGER)
   return {
     ...base,
     kind: strategy.sizeMs === undefined ? 'session' : 'window',

@@ -2,9 +2,9 @@
 import { checkInteger, TopologyError } from '../errors.ts'
 import type { NodeContext } from '../processor/node-context.ts'
 import type { Step } from '../processor/step-runner.ts'
-import type { Watermark } from '../processor/watermarks.ts'
 import { type Binary, int64 } from '../state/binary.ts'
-import { suffixBytes } from '../state/key-layout.ts'
+import { keyOfId, keyValueId, suffixBytes } from '../state/key-layout.ts'
+import type { Entry } from '../state/state-store.ts'
 import { stores } from '../state/store-definition.ts'
 import type { TypedStore } from '../state/typed-store.ts'
 import type { Processor, StreamRecord } from '../topology/processor-api.ts'
@@ -23,7 +23,7 @@ import { partitionedByKey } from './stateless.ts'
 interface SideDefinition {
   /** Names both the node and its store. */
   readonly name: string
-  readonly tag: Binary
+  readonly tag: 'l' | 'r'
   /** How much later than a record of this side its matches may be. */
   readonly reachMs: number
   readonly isOuter: boolean
@@ -44,9 +44,11 @@ class JoinProcessor implements Processor {
   readonly #context: NodeContext
   readonly #own: Side
   readonly #other: Side
+  /** Right before left, which is their order among equal timestamps. */
+  readonly #outerSides: Side[]
   readonly #graceMs: number
-  readonly #watermark: Watermark
-  /** The outer records without a match so far, keyed by `window end, side, changelog key`. */
+  readonly #watermark
+  /** The outer records without a match so far, keyed by `side, timestamp, changelog key`. */
   readonly #unmatched: TypedStore<Binary, Binary> | undefined
 
   constructor(
@@ -58,6 +60,8 @@ class JoinProcessor implements Processor {
     this.#context = context
     this.#own = { ...own, store: context.typedStore(own.name) }
     this.#other = { ...other, store: context.typedStore(other.name) }
+    const sides = own.tag === 'r' ? [this.#own, this.#other] : [this.#other, this.#own]
+    this.#outerSides = sides.filter(({ isOuter }) => isOuter)
     this.#graceMs = join.graceMs
     this.#watermark = context.task.watermarks.named(join.name)
     this.#unmatched = join.unmatchedStore ? context.typedStore(join.unmatchedStore) : undefined
@@ -70,12 +74,12 @@ class JoinProcessor implements Processor {
       context.countDropped()
     } else if (record.key === null) {
       this.#emit(record, null, record.timestamp)
-    } else if (this.#unmatched === undefined || this.#closed(this.#unmatched, now).next().done) {
+    } else if (this.#nextClosed(now) === undefined) {
       this.#join(record, now)
     } else {
       // Older results go first, so that they are not late for downstream windows.
       const step = context.currentStep()
-      context.task.runner.defer(this.#release(this.#unmatched, now, record, step))
+      context.task.runner.defer(this.#release(now, record, step))
       context.task.runner.defer([continuationOf(step, () => this.#join(record, now))])
     }
   }
@@ -92,8 +96,7 @@ class JoinProcessor implements Processor {
     let hasMatch = false
     for (const match of other.store.raw.scanKey(key, timestamp - other.reachMs, end)) {
       hasMatch = true
-      if (other.isOuter)
-        unmatched?.delete(unmatched.idOf(unmatchedKey(other, match.id, match.timestamp)), timestamp)
+      if (other.isOuter) unmatched?.delete(unmatchedId(other, match.id, match.timestamp), timestamp)
       this.#emit(record, other.store.decode(match), Math.max(timestamp, match.timestamp))
     }
     if (hasMatch || !own.isOuter) return
@@ -102,7 +105,7 @@ class JoinProcessor implements Processor {
       return
     }
     const { data } = own.store.raw.entry(id)
-    unmatched?.put(unmatched.idOf(unmatchedKey(own, id, timestamp)), data, timestamp)
+    unmatched?.put(unmatchedId(own, id, timestamp), data, timestamp)
   }
 
   #emit(record: StreamRecord, match: unknown, timestamp: number): void {
@@ -110,22 +113,25 @@ class JoinProcessor implements Processor {
     this.#context.emit(derive(record, record.key, value, timestamp))
   }
 
-  #closed(unmatched: TypedStore<Binary, Binary>, now: number) {
-    const closeTime = Math.max(0, now - this.#graceMs)
-    return unmatched.raw.scan(unmatched.idOf(''), unmatched.idOf(int64(closeTime)))
+  /** The oldest unmatched record whose window has closed. */
+  #nextClosed(now: number): { side: Side; entry: Entry } | undefined {
+    const store = this.#unmatched
+    let oldest: { side: Side; entry: Entry } | undefined
+    for (const side of this.#outerSides) {
+      const end = Math.min(now - this.#graceMs - side.reachMs, oldest?.entry.timestamp ?? Infinity)
+      const prefix = keyValueId(side.tag)
+      const [entry] = store?.raw.scan(prefix, prefix + int64(Math.max(0, end))) ?? []
+      if (entry !== undefined) oldest = { side, entry }
+    }
+    return oldest
   }
 
-  *#release(
-    unmatched: TypedStore<Binary, Binary>,
-    now: number,
-    trigger: StreamRecord,
-    { position }: Step,
-  ): Iterable<Step> {
-    const tagAt = unmatched.idOf(int64(0)).length
-    for (const { id, data, timestamp } of this.#closed(unmatched, now)) {
-      const { store, join } = id[tagAt] === this.#own.tag ? this.#own : this.#other
-      const keyData = id.slice(tagAt + 1, -8 - suffixBytes.window)
-      unmatched.delete(id, timestamp)
+  *#release(now: number, trigger: StreamRecord, { position }: Step): Iterable<Step> {
+    for (let next = this.#nextClosed(now); next !== undefined; next = this.#nextClosed(now)) {
+      const { store, join, tag } = next.side
+      const { id, data, timestamp } = next.entry
+      const keyData = keyOfId(id).slice(tag.length + 8, -8 - suffixBytes.window)
+      this.#unmatched?.delete(id, timestamp)
       yield releaseStep(position, { key: keyData, value: data, timestamp }, () => {
         const key = store.keys.decode(keyData)
         const value = join(store.values.decode(data as Binary), null, key)
@@ -135,8 +141,8 @@ class JoinProcessor implements Processor {
   }
 }
 
-function unmatchedKey(side: Side, id: Binary, timestamp: number): Binary {
-  return int64(Math.max(0, timestamp + side.reachMs)) + side.tag + side.store.raw.changelogKey(id)
+function unmatchedId(side: Side, id: Binary, timestamp: number): Binary {
+  return keyValueId(side.tag + int64(timestamp) + side.store.raw.changelogKey(id))
 }
 
 function boundsOf(window: JoinWindow | undefined) {
@@ -183,14 +189,14 @@ export function joinStreams<K, L, R>(
   }
   const a = prepare(left, options.valueSerde, {
     name: `${name}-left`,
-    tag: '\x01',
+    tag: 'l',
     reachMs: afterMs,
     isOuter: type !== 'inner',
     join: joiner,
   })
   const b = prepare(right, options.otherValueSerde, {
     name: `${name}-right`,
-    tag: '\x00',
+    tag: 'r',
     reachMs: beforeMs,
     isOuter: type === 'outer',
     join: (own: R, other: L, key: K) => joiner(other, own, key),

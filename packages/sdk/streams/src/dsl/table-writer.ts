@@ -50,8 +50,17 @@ export class TableWriter implements UpdateBuffer {
   }
 
   /** Sets the row `id`, which has the key of `cause` and the given window. Null deletes it. */
-  put(id: Binary, cause: StreamRecord, value: unknown, timestamp: number, window?: Window): void {
+  put(
+    id: Binary,
+    cause: StreamRecord,
+    value: unknown,
+    rowTimestamp: number,
+    window?: Window,
+  ): void {
     const { store, context } = this
+    // As in Kafka Streams, a cached tombstone has the timestamp of the record that caused it.
+    const isCachedTombstone = this.#isCaching && value === null && window === undefined
+    const timestamp = isCachedTombstone ? cause.timestamp : rowTimestamp
     const oldData = store.raw.entry(id).data
     const isStored = store.put(id, checkSynchronous(value), timestamp, window)
     if (this.#emission.mode === 'never' || !context.hasChildren) return

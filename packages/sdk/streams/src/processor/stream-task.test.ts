@@ -96,6 +96,18 @@ describe('commits', () => {
   })
 })
 
+it('emits the final result of a session that arrives just before it closes', async () => {
+  const windows = { type: 'session', gapMs: 5, emit: 'onWindowClose' } as const
+  const harness = new TaskHarness(
+    topologyOf((stream) =>
+      stream.groupByKey().windowedBy(windows).reduce(sum).toStream().to('out'),
+    ),
+  )
+  harness.add('in', ['a', '1', 20], ['b', '2', 15], ['c', '0', 100])
+  await harness.commit()
+  expect(harness.values()).toEqual(['2', '1'])
+})
+
 describe('a failed record', () => {
   const failing = () =>
     topologyOf((stream) => {
@@ -280,6 +292,22 @@ describe('mapAsync', () => {
     harness.task.close()
     await expect(commit).rejects.toThrow('closed')
     expect(calls.get(0)?.signal.aborted).toBe(true)
+  })
+
+  it('requests no wake-up for a punctuator that cannot run yet', () => {
+    const topology = topologyOf((stream) =>
+      stream
+        .mapAsync(() => new Promise(() => {}), { concurrency: 1 })
+        .process((context) => {
+          context.schedule({ type: 'wallClock', intervalMs: 10 }, () => {})
+          return { process() {} }
+        }),
+    )
+    const harness = new TaskHarness(topology)
+    expect(harness.task.wakeUpDelayMs).toBe(10)
+    for (let count = 0; count < 4; count++) harness.add('in', ['k', '1'])
+    harness.task.process()
+    expect(harness.task.wakeUpDelayMs).toBe(Infinity)
   })
 
   it('can be chained around cached tables', async () => {

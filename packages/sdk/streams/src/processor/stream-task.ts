@@ -88,6 +88,7 @@ export class StreamTask {
 
   /** How soon `process` is due without new input: for a punctuator, or the end of idling. */
   get wakeUpDelayMs(): number {
+    if (this.#awaitsReady()) return Infinity
     const { clock, maxTaskIdleMs = 0 } = this.#scope.options
     const now = clock.monotonic()
     const idling = this.#queues.map(({ idleSince = Infinity }) => idleSince + maxTaskIdleMs - now)
@@ -235,7 +236,7 @@ export class StreamTask {
 
   #nextStep(now: number): Step | undefined {
     const scope = this.#scope
-    if (this.#isCacheFull() || scope.asyncStages.some((stage) => stage.isFull)) return undefined
+    if (this.#isCacheFull() || this.#awaitsReady()) return undefined
     const { streamTime, wallClock } = scope.punctuations
     const punctuation = streamTime.takeDue(scope.streamTime) ?? wallClock.takeDue(now)
     if (punctuation !== undefined) return punctuation
@@ -273,6 +274,11 @@ export class StreamTask {
     const now = clock.monotonic()
     queue.idleSince ??= now
     return now < queue.idleSince + maxTaskIdleMs
+  }
+
+  #awaitsReady(): boolean {
+    const { runner, asyncStages } = this.#scope
+    return runner.isWaiting || asyncStages.some((stage) => stage.isFull)
   }
 
   #isCacheFull(): boolean {

@@ -231,11 +231,11 @@ export class StateStore {
 
   /** The entries with times in `[from, to]`, including those that expired since the checkpoint. */
   *scanTime(from: number, to: number): Generator<Entry> {
-    const suffixAt = -suffixBytes[this.definition.kind as keyof typeof suffixBytes]
+    const keyAt = 8 + suffixBytes[this.definition.kind as keyof typeof suffixBytes]
     for (const segment of this.segmentsBetween(from, to)) {
       const index = this.#segment(segment).byTime ?? this.#missing('timeIndex')
       for (const key of index.range(int64(Math.max(0, from)), int64(this.#endAfter(to)))) {
-        const id = this.timedId(key.slice(8, suffixAt), readInt64(key, 0), key.slice(suffixAt))
+        const id = this.timedId(key.slice(keyAt), readInt64(key, 0), key.slice(8, keyAt))
         const entry = this.entry(id)
         if (entry.data !== null) yield entry
       }
@@ -291,7 +291,7 @@ export class StateStore {
     byKey?.[operation](entry.id)
     if (byTime === undefined) return
     const { key, time, suffix } = parseTimedId(entry.id)
-    byTime[operation](int64(time) + key + suffix)
+    byTime[operation](int64(time) + suffix + key)
   }
 
   #restoredId(key: Binary): Binary | undefined {
