@@ -9,7 +9,18 @@ it(`broker survives generated requests to every API (NARU_SEED=${seed})`, async 
   expect([...report.failures.values()]).toEqual([])
   expect(report.requests).toBe(requests)
   // These succeed only with valid batches and with state learned from earlier responses.
-  for (const api of ['Produce', 'Fetch', 'SyncGroup', 'OffsetCommit', 'ConsumerGroupHeartbeat']) {
+  for (const api of [
+    'Produce',
+    'Fetch',
+    'SyncGroup',
+    'OffsetCommit',
+    'ConsumerGroupHeartbeat',
+    'AddPartitionsToTxn',
+    'AddOffsetsToTxn',
+    'TxnOffsetCommit',
+    'EndTxn',
+    'DescribeTransactions',
+  ]) {
     expect(report.outcomes.get(api)?.get('ok'), api).toBeGreaterThan(0)
   }
 }, 180_000)

@@ -40,6 +40,9 @@ const settings = {
   'offsets.retention.check.interval.ms': '1000',
   'offsets.topic.num.partitions': '4',
   'offsets.topic.segment.bytes': String(8 << 20),
+  'transaction.state.log.num.partitions': '4',
+  'transaction.remove.expired.transaction.cleanup.interval.ms': '1000',
+  'transactional.id.expiration.ms': '5000',
   'log.cleaner.backoff.ms': '1000',
   'log.retention.check.interval.ms': '1000',
   'log.segment.delete.delay.ms': '100',
@@ -57,15 +60,20 @@ const followUps: Record<string, readonly string[]> = {
   Heartbeat: ['OffsetCommit', 'LeaveGroup', 'JoinGroup'],
   ConsumerGroupHeartbeat: ['ConsumerGroupHeartbeat', 'ConsumerGroupHeartbeat', 'OffsetCommit'],
   OffsetCommit: ['OffsetFetch', 'ConsumerGroupHeartbeat'],
-  InitProducerId: ['Produce'],
-  Produce: ['Produce', 'Produce', 'Fetch', 'ListOffsets'],
+  InitProducerId: ['Produce', 'AddPartitionsToTxn', 'AddOffsetsToTxn'],
+  AddPartitionsToTxn: ['Produce', 'Produce', 'AddOffsetsToTxn', 'EndTxn'],
+  AddOffsetsToTxn: ['TxnOffsetCommit', 'TxnOffsetCommit', 'EndTxn'],
+  TxnOffsetCommit: ['EndTxn', 'EndTxn', 'OffsetFetch', 'InitProducerId'],
+  EndTxn: ['AddPartitionsToTxn', 'Produce', 'EndTxn', 'DescribeTransactions'],
+  Produce: ['Produce', 'Produce', 'Fetch', 'ListOffsets', 'EndTxn'],
   Fetch: ['Fetch', 'Produce'],
 }
 
 /** Topics must live long enough to hold data; gRPC calls and metadata changes are expensive. */
 function weightOf({ name }: Target): number {
   if (name.includes('DeleteTopic')) return 1
-  if (['Produce', 'JoinGroup', 'ConsumerGroupHeartbeat'].includes(name)) return 192
+  if (['Produce', 'InitProducerId', 'JoinGroup', 'ConsumerGroupHeartbeat'].includes(name))
+    return 192
   if (name.includes('.')) return 4
   return /^Create|Alter|Voter|Features/.test(name) ? 16 : 48
 }

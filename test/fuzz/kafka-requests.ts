@@ -153,7 +153,8 @@ function recordBatch(values: Values): Buffer {
     })),
     timestamp: baseTimestamp ^ BigInt(random.below(1_000)),
   }))
-  const producer = random.chance(0.3) && {
+  const producer = random.chance(session.hasProducerId ? 0.9 : 0.1) && {
+    isTransactional: !values.isNull('transactionalId'),
     producerId: values.integer('producerId', 64),
     producerEpoch: Number(values.integer('producerEpoch', 16)),
     baseSequence: values.isExtreme()

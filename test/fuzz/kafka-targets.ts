@@ -56,6 +56,7 @@ async function reconnect(kafka: WireClient): Promise<void> {
 function firstErrorCode(value: unknown): number {
   if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return 0
   if ('errorCode' in value && value.errorCode !== 0) return value.errorCode as number
+  if ('partitionErrorCode' in value) return value.partitionErrorCode as number
   for (const child of Object.values(value)) {
     const code = firstErrorCode(child)
     if (code !== 0) return code

@@ -33,7 +33,7 @@ const constants: Record<string, readonly unknown[]> = {
   idempotencyKey: [''],
   isolationLevel: [0, 1],
   electionType: [0, 1],
-  keyType: [0],
+  keyType: [0, 1],
   maxBytes: [1, 4_096, 65_536],
   metadataTopic: ['__cluster_metadata'],
   nanos: [0, 5_000_000],
@@ -51,7 +51,8 @@ const constants: Record<string, readonly unknown[]> = {
   subscribedTopicRegex: [null, null, '', 'topic-[0-3]', '.*'],
   timeoutMs: [1_000],
   timestamp: [-1, -2, -3, -4, 0],
-  transactionalId: [null],
+  transactionTimeoutMs: [50, 10_000, 10_000],
+  transactionalIdPattern: [null, 'txn-1.*'],
   unset: [-1],
   validateOnly: [false, false, false, true],
 }
@@ -65,6 +66,7 @@ export class Session {
   #topic = ''
   #group = ''
   #instanceId: string | null = null
+  #transactionalId: string | null = null
   #resourceType: number = resourceTypes.topic
   #configKey = topicConfigKeys[0] as ConfigKey
   #sequence = 0
@@ -84,16 +86,23 @@ export class Session {
     this.#resourceType = random.chance(0.7)
       ? resourceTypes.topic
       : Number(random.pick(Object.keys(configKeys)))
+    this.#transactionalId = random.chance(0.6) ? `txn-${random.below(64)}` : null
     this.#sequence = 0
     // Classic members get their id from the coordinator; others choose their own (KIP-1082).
     const memberId = random.chance(0.7) ? '' : `member-${random.below(4)}`
     this.#learned.set('memberId', memberId).set('memberEpoch', 0).set('pageToken', '')
     this.#learned.set('offset', 0).set('sessionId', 0)
+    this.#learned.set('producerId', -1n).set('producerEpoch', -1)
   }
 
-  /** Reuses an extreme group id, so that later requests exercise any state stored under it. */
+  /** Reuses an extreme id, so that later requests exercise any state stored under it. */
   adopt(role: string, value: string): void {
     if (role === 'group') this.#group = value
+    if (role === 'transactionalId') this.#transactionalId = value
+  }
+
+  get hasProducerId(): boolean {
+    return this.#learned.get('producerId') !== -1n
   }
 
   nextSequence(recordCount: number): number {
@@ -113,6 +122,8 @@ export class Session {
         return this.#group
       case 'instanceId':
         return this.#instanceId
+      case 'transactionalId':
+        return this.#transactionalId
       case 'operationName':
         return `moves/${this.#topic}/0`
       case 'resourceType':
@@ -152,6 +163,8 @@ export class Session {
       if (errorCode === 0 && typeof topicId === 'string' && topicId !== zeroTopicId) {
         if (topicNames.includes(name as string)) this.#topicIds.set(name as string, topicId)
       }
+      // Sequences restart with each epoch.
+      if (Number(fields['producerEpoch']) >= 0) this.#sequence = 0
       // Backwards, so that a member's own id wins over those in the member list after it.
       for (const key of Object.keys(fields).reverse()) this.learn(`${path}.${key}`, fields[key])
     } else if (value !== -1 && value !== -1n) this.#learned.set(roleOf(path), value)
