@@ -61,6 +61,7 @@ export default defineConfig({
           include: ['test/compatibility/**/*.test.ts'],
           globalSetup: [
             globalSetup,
+            'test/faults/clients/librdkafka-consumer.ts',
             'test/support/examples-ready.ts',
             'test/support/shared-kafka.ts',
           ],

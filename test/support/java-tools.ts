@@ -23,6 +23,7 @@ const tools = {
   'producer-perf': 'org.apache.kafka.tools.ProducerPerformance',
   reassign: 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
   topics: 'org.apache.kafka.tools.TopicCommand',
+  transactions: 'org.apache.kafka.tools.TransactionsCommand',
   'verifiable-producer': 'org.apache.kafka.tools.VerifiableProducer',
 } as const
 

@@ -25,8 +25,8 @@ export const groupConfigScenarios: Scenarios = {
     }
     return {
       ...responses,
-      'with overrides': await waitForOverrides(target, 'c.group', 2),
       'interval in the heartbeat response': await waitForInterval(target, 'c.group', 15_000),
+      'with overrides': await waitForOverrides(target, 'c.group', 2),
       'a null value': await send('c.group', [session, set, null]),
       'append to a non-list': await send('c.group', [session, append, '1']),
       'an unknown key': await send('c.group', ['no.such.key', set, '1']),

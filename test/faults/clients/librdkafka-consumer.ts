@@ -11,7 +11,7 @@ import type { Topic } from './kcat-reader.ts'
 
 const version = '2.16.2'
 const environment = join(root, 'node_modules', '.cache', `confluent-kafka-${version}`)
-const python = join(environment, 'bin', 'python')
+export const python = join(environment, 'bin', 'python')
 
 /** Installs the binding on first use. False without Python's venv module, which CI must have. */
 export async function hasLibrdkafka(): Promise<boolean> {
@@ -21,6 +21,11 @@ export async function hasLibrdkafka(): Promise<boolean> {
   await run('python3', ['-m', 'venv', '--clear', environment], options)
   await run(python, ['-m', 'pip', 'install', `confluent-kafka==${version}`], options)
   return true
+}
+
+/** Global setup: installs the binding before test files can race to do so. */
+export async function setup(): Promise<void> {
+  await hasLibrdkafka()
 }
 
 function canImport(interpreter: string, module: string): Promise<boolean> {
