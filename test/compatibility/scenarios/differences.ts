@@ -111,6 +111,11 @@ export const knownDifferences: readonly KnownDifference[] = [
   },
   {
     scenario: 'DescribeConfigs: broker keys',
+    path: /^\/transaction\.state\.log\.segment\.bytes$/,
+    reason: 'Smaller segments are compacted sooner, so a new coordinator has less to replay.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
     path: /^\/(ssl|sasl|security|remote\.log\.storage|authorizer|super\.users|principal|delegation\.token\.secret)\./,
     naru: undefined,
     reason:

@@ -75,9 +75,10 @@ export const transactionKeys: readonly ConfigKey[] = [
     name: 'transaction.state.log.segment.bytes',
     type: 'int',
     effect: 'works',
-    default: '104857600',
+    default: '1048576',
     min: 1_048_576,
-    documentation: 'Segment size of `__transaction_state`.',
+    documentation:
+      'Segment size of `__transaction_state`. Smaller than in Kafka (100 MiB), because a new coordinator must replay the active segment, which is not compacted.',
   },
   {
     name: 'transactional.id.expiration.ms',

@@ -67,12 +67,8 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R> {
   }
 
   /** Runs `command` on the coordinator of `key`, or returns NOT_COORDINATOR. */
-  execute<T>(key: string, command: CoordinatorCommand<C, T>): Promise<Result<T>> {
-    return this.executeOn(this.#options.topic.partitionFor(key), command)
-  }
-
-  async executeOn<T>(partition: number, command: CoordinatorCommand<C, T>): Promise<Result<T>> {
-    const runtime = await this.getRuntime(partition)
+  async execute<T>(key: string, command: CoordinatorCommand<C, T>): Promise<Result<T>> {
+    const runtime = await this.getRuntime(this.#options.topic.partitionFor(key))
     return runtime?.execute(command) ?? kafkaErrors.NOT_COORDINATOR
   }
 
