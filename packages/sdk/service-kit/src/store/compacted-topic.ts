@@ -46,7 +46,12 @@ export class CompactedTopic implements AsyncDisposable {
 
   /** Creates the topic if necessary. Resolves when its records have been applied. */
   static async open(context: Context, options: CompactedTopicOptions): Promise<CompactedTopic> {
-    await ensureTopic(context.client, options)
+    await ensureTopic(context.client, options).catch(async (error) => {
+      // Another instance has just created the topic, and not every broker knows it yet.
+      if (!NaruError.is(error) || !error.isRetriable) throw error
+      await sleep(context.clock, retryBackoffMs)
+      await ensureTopic(context.client, options)
+    })
     await using onFailure = new AsyncDisposableStack()
     const topic = onFailure.use(new CompactedTopic(context, options))
     await topic.#consumer.assign([{ topic: options.name, partition: 0, offset: 'earliest' }])
