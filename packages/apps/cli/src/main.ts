@@ -1,8 +1,11 @@
 import { parseArgs } from 'node:util'
-import { relaunchWithFlags, throughputFlags } from '@naru/platform/v8-flags'
+import { relaunchWithFlags, serviceFlags, throughputFlags } from '@naru/platform/v8-flags'
+import { services } from './services/service-table.ts'
 
 const { positionals } = parseArgs({ options: { color: { type: 'string' } }, strict: false })
 if (positionals[0] === 'start') relaunchWithFlags(throughputFlags)
+const isService = services.some(({ name }) => name === positionals[0])
+if (isService && positionals[1] === 'start') relaunchWithFlags(serviceFlags)
 
 // Imported late, so that a relaunch does not load them twice.
 const { program } = await import('./program/program.ts')

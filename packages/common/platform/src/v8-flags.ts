@@ -17,6 +17,17 @@ export const throughputFlags: readonly string[] = process.versions.node.startsWi
     ]
   : []
 
+/** Flags that keep the resident size of a service low. */
+export const serviceFlags: readonly string[] = process.versions.node.startsWith('24.')
+  ? [
+      // Loading modules grows the young generation, and an idle process does not shrink it.
+      '--max-semi-space-size=4',
+      // Node's type stripper is WebAssembly. Optimizing it leaves over 10 MB in the allocator.
+      '--no-wasm-tier-up',
+      '--no-wasm-dynamic-tiering',
+    ]
+  : []
+
 /**
  * Replaces this process with the same command plus any missing `flags`, keeping the pid, the
  * environment and the standard streams. Flags that the user has set keep their values.

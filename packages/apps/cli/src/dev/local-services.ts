@@ -1,6 +1,7 @@
 /** Runs the services of `naru dev --with` as child processes. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { serviceFlags } from '@naru/platform/v8-flags'
 import { Failure, failureText } from '../failure.ts'
 import type { ServiceEntry } from '../services/service-table.ts'
 import { readProperties } from '../settings.ts'
@@ -73,7 +74,7 @@ export class LocalServices {
   async #launch(entry: ServiceEntry, cluster: ClusterAddress): Promise<ReadyService> {
     const { name, description } = entry
     const logFile = join(this.#options.directory, `${name}.log`)
-    const command = { args: this.#argumentsOf(entry, cluster), execArgv: [], logFile }
+    const command = { args: this.#argumentsOf(entry, cluster), execArgv: serviceFlags, logFile }
     const server = new ForkedServer<{ url: string }>(command, {}, {})
     this.#servers.set(name, server)
     const exited = server.exited.then((exit) => {
