@@ -45,6 +45,7 @@ export function program(): Command {
   addFailoverBench(bench)
   addClientsBench(bench)
   addTransactionsBench(bench)
+  addRegistryBench(bench)
   return bench
 }
 
@@ -110,6 +111,18 @@ function addPartitionsBench(bench: Command): void {
     'npm run bench -- partitions',
     'npm run bench -- partitions -p 10,10000 --timeout 1m',
   ]).action(async ({ partitions, ...options }) => (await load()).run(partitions, options))
+}
+
+function addRegistryBench(bench: Command): void {
+  const command = bench
+    .command('registry')
+    .description('compare schema lookups on a temporary registry with a bare Fastify route')
+    .option('--connections <n>', 'concurrent requests', integer('--connections', 1, 900), 32)
+    .option('--rounds <n>', 'measurements of each server', integer('--rounds', 1, 100), 5)
+    .addOption(durationOption('--duration', 'length of one measurement', '3s'))
+  defineCommand(command, formats, () => import('./commands/registry.ts'), [
+    'npm run bench -- registry',
+  ])
 }
 
 function addFailoverBench(bench: Command): void {

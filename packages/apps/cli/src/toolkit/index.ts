@@ -7,6 +7,7 @@ export { type FailoverTarget, failoverTargets } from '../demo/failover-target.ts
 export { stallAfter, stallsUntil } from '../demo/failover-times.ts'
 export { NumberedLoad } from '../demo/numbered-load.ts'
 export { runDemo } from '../demo/run-demo.ts'
+export { entryPoint } from '../entry-point.ts'
 export { exitCodes } from '../exit-codes.ts'
 export { Failure, messageOf, usageError } from '../failure.ts'
 export { type Field, type Format, printRows, table, type View } from '../output/output.ts'
