@@ -199,6 +199,26 @@ const table = {
     'The broker cannot listen on the address',
     'Use a local address and a port that this user may bind',
   ],
+  REGISTRY_UNAVAILABLE: [
+    'NARU-SCH-001',
+    'The schema registry cannot be reached, or cannot serve requests',
+    'Start it with `naru registry start`, or set --registry or SCHEMA_REGISTRY_URL',
+  ],
+  REGISTRY_REJECTED: [
+    'NARU-SCH-002',
+    'The request does not apply to the contents or the mode of the schema registry',
+    '`naru schema list --deleted` lists the subjects',
+  ],
+  INVALID_SCHEMA: [
+    'NARU-SCH-003',
+    'A schema is malformed or exceeds a limit',
+    'Check the schema, its type and its references',
+  ],
+  INCOMPATIBLE_SCHEMA: [
+    'NARU-SCH-004',
+    "A schema violates its subject's compatibility level",
+    'Change the schema as described, or use a new subject',
+  ],
   UNSUPPORTED_API: [
     'NARU-API-001',
     'The broker does not support an API that the command requires',

@@ -6,15 +6,16 @@ import {
   type TopicView,
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { type ConnectionOptions, checkPartition, requireTopic, withClient } from '../connection.ts'
+import { checkPartition, requireTopic, withClient } from '../connection.ts'
 import { Failure, usageError } from '../failure.ts'
 import type { RowStream } from '../output/row-stream.ts'
 import { printHint } from '../output/style.ts'
 import type { OffsetRange } from '../records/offset-range.ts'
 import { recordOutput, recordView } from '../records/record-output.ts'
+import { type DecoderOptions, lazyDecoder } from '../schemas/lazy-codecs.ts'
 import { interruptSignal } from '../terminal/interruption.ts'
 
-export interface ConsumeOptions extends ConnectionOptions {
+export interface ConsumeOptions extends DecoderOptions {
   readonly offset?: OffsetRange
   readonly partition?: number
   readonly number?: number
@@ -59,9 +60,11 @@ async function read(client: Client, context: ConsumeContext): Promise<void> {
     ? consumeStandalone(client, metadata, context)
     : consumeInGroup(client, options.group, context))
   if (limit === 0) return
+  const decode = lazyDecoder(options)
   let count = 0
   for await (const record of records) {
-    const backpressure = output.write(record)
+    const decoded = decode(record)
+    const backpressure = output.write(decoded === undefined ? record : await decoded)
     if (backpressure !== undefined) await backpressure
     if (++count < limit) continue
     await output.flush()

@@ -1,4 +1,3 @@
-import { Readable } from 'node:stream'
 import {
   type Client,
   formatPartition,
@@ -6,22 +5,18 @@ import {
   type ProducerRecord,
 } from '@naru/client'
 import { kafkaErrors, nearestName } from '@naru/model'
-import {
-  type ConnectionOptions,
-  checkPartition,
-  unknownTopicHint,
-  withClient,
-} from '../connection.ts'
+import { checkPartition, unknownTopicHint, withClient } from '../connection.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
 import { print, printRows, type View } from '../output/output.ts'
 import { pluralize, printHint, warn } from '../output/style.ts'
 import { type LineSender, sendLines } from '../records/line-sender.ts'
 import { ProduceReport, type WrittenRange } from '../records/produce-report.ts'
-import { type Input, openInput, parseRecordLine } from '../records/record-input.ts'
+import { type Input, openInput, parseRecordLine, tombstoneInput } from '../records/record-input.ts'
+import { type EncoderOptions, loadEncoder } from '../schemas/lazy-codecs.ts'
 import { interruptSignal } from '../terminal/interruption.ts'
 
-export interface ProduceOptions extends ConnectionOptions {
+export interface ProduceOptions extends EncoderOptions {
   readonly key?: string
   readonly keySeparator?: string
   readonly header?: Readonly<Record<string, string>>
@@ -60,6 +55,7 @@ export async function run(
   const report = new ProduceReport()
   await withClient(options, `write to ${topic}`, async (client, asFailure) => {
     const names = await otherTopics(client, topic, options.partition)
+    const encode = await loadEncoder(topic, options)
     if (input.isTerminal) printHint('Type records, one per line; press Ctrl-D to finish')
     {
       await using producer = client.producer({ compression: options.compression, bufferMemory })
@@ -68,7 +64,7 @@ export async function run(
         input,
         report,
         interrupted,
-        recordOf: recordFactory(topic, options),
+        recordOf: recordFactory(topic, options, encode),
         asFailure: (error) => withSuggestion(asFailure(error), topic, names),
         ...acknowledgements(options.format),
       })
@@ -82,11 +78,6 @@ export async function run(
 
 /** Larger than both the send window and the maximum line size. */
 const bufferMemory = 128 << 20
-
-function tombstoneInput(): Input {
-  const stream = Readable.from([Buffer.from('\n')])
-  return { name: 'the command line', stream, isTerminal: false }
-}
 
 /**
  * Returns all topic names if `topic` does not exist and may be auto-created; otherwise undefined.
@@ -113,14 +104,19 @@ function withSuggestion(
   return failure.withMessage(failure.message, { hint: unknownTopicHint(topic, names) })
 }
 
-function recordFactory(topic: string, options: ProduceOptions): LineSender['recordOf'] {
+function recordFactory(
+  topic: string,
+  options: ProduceOptions,
+  encode: (record: ProducerRecord) => ProducerRecord,
+): LineSender['recordOf'] {
   const { keySeparator, partition, key = null, header: headers = {}, tombstone } = options
   const partitionOverride = partition === undefined ? {} : { partition }
   const template: ProducerRecord = { topic, key, value: null, headers, ...partitionOverride }
   return (line) => {
-    if (tombstone === true) return template
+    if (tombstone === true) return encode(template)
     const record = parseRecordLine(line, template, keySeparator)
-    return record ?? `the line has no ${JSON.stringify(keySeparator)} between key and value`
+    if (record !== undefined) return encode(record)
+    return `the line has no ${JSON.stringify(keySeparator)} between key and value`
   }
 }
 

@@ -23,11 +23,18 @@ export function defineClientCommand(...args: Parameters<typeof defineCommand>): 
   return defineCommand(...args)
     .option('-b, --bootstrap <address>', address)
     .addOption(new Option('--bootstrap-server <address>', 'alias for --bootstrap'))
-    .addOption(
-      new Option('--timeout <time>', 'request timeout')
-        .argParser(duration('--timeout'))
-        .default(10_000, '10s'),
-    )
+    .addOption(timeoutOption())
+}
+
+export function timeoutOption(): Option {
+  return new Option('--timeout <time>', 'request timeout')
+    .argParser(duration('--timeout'))
+    .default(10_000, '10s')
+}
+
+export function registryOption(): Option {
+  const description = 'comma-separated schema registry URLs (default: http://localhost:8081)'
+  return new Option('--registry <url>', description).env('SCHEMA_REGISTRY_URL')
 }
 
 /** Declares a command that prints a result. */

@@ -1,6 +1,7 @@
 /** Option value parsers. */
 import type { ConsumedRecord, Endpoint, Position } from '@naru/client'
 import { parseDuration } from '@naru/model'
+import type { SchemaReference } from '@naru/serdes'
 import { usageError } from '../failure.ts'
 import type { Format } from '../output/output.ts'
 import {
@@ -109,4 +110,14 @@ export function template(text: string): (record: ConsumedRecord) => Buffer {
 /** Accumulating parser for a repeatable option. */
 export function collect(value: string, previous: string[]): string[] {
   return [...previous, value]
+}
+
+/** Accumulating parser for `--reference name=subject:version`. */
+export function reference(
+  text: string,
+  previous: readonly SchemaReference[] = [],
+): SchemaReference[] {
+  const [, name, subject, version] = /^([^=]+)=(.+):(\d+)$/.exec(text) ?? []
+  if (name && subject) return [...previous, { name, subject, version: Number(version) }]
+  throw usageError(`--reference must be name=subject:version, got "${text}"`)
 }

@@ -11,6 +11,7 @@ import { addQuorumCommands } from './quorum-commands.ts'
 import { addConsume, addProduce } from './record-commands.ts'
 import { addReference } from './reference-commands.ts'
 import { createProgram } from './run-program.ts'
+import { addSchemaCommands } from './schema-commands.ts'
 import { addServiceCommands } from './service-commands.ts'
 import { addTopicCommands } from './topic-commands.ts'
 
@@ -27,6 +28,7 @@ export function program(): Command {
   naru.commandsGroup('Produce and consume:')
   addProduce(naru)
   addConsume(naru)
+  addSchemaCommands(naru)
   naru.commandsGroup('Manage a cluster:')
   const topic = naru.command('topic').description('topics: create, list, describe, set, delete')
   addTopicCommands(topic)

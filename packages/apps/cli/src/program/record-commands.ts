@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import { formats } from '../output/output.ts'
 import { offsetGrammar } from '../records/offset-range.ts'
 import { templateGrammar } from '../records/record-template.ts'
-import { defineClientCommand } from './command-views.ts'
+import { defineClientCommand, registryOption } from './command-views.ts'
 import { integer, keyValue, offsetRange, template } from './options.ts'
 
 export function addProduce(naru: Command): void {
@@ -32,6 +32,7 @@ export function addProduce(naru: Command): void {
         'keySeparator',
       ),
     )
+  addSchemaOptions(command)
   defineClientCommand(
     command,
     formats.filter((format) => format !== 'wide'),
@@ -46,8 +47,22 @@ export function addProduce(naru: Command): void {
     }
     if (options.tombstone === true && file !== undefined)
       command.error(`--tombstone cannot be used with an input file, got ${file}`)
+    if (options.message !== undefined && options.schema === undefined) {
+      command.error('--message requires --schema')
+    }
     await (await produce()).run(topic, file, options)
   })
+}
+
+function addSchemaOptions(produce: Command): void {
+  produce
+    .option(
+      '--schema <schema>',
+      'encode JSON values with a .avsc, .json or .proto file, a schema id, a subject, or "latest"',
+    )
+    .option('--key-schema <schema>', 'like --schema, for keys')
+    .option('--message <name>', 'full name of the Protobuf message of values (default: the first)')
+    .addOption(registryOption())
 }
 
 export function addConsume(naru: Command): void {
@@ -80,6 +95,8 @@ export function addConsume(naru: Command): void {
         .argParser(template)
         .conflicts(['json', 'format']),
     )
+    .option('--raw', 'do not decode records that have a schema')
+    .addOption(registryOption())
     .addHelpText('after', `\nOffsets:\n${offsetGrammar}\n\nTemplates:\n${templateGrammar}`)
   defineClientCommand(command, formats, consume, [
     'naru consume orders -o start -n 5',

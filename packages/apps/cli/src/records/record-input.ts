@@ -1,6 +1,6 @@
 /** Reads records from the lines of a file or standard input. */
 import { open } from 'node:fs/promises'
-import type { Readable } from 'node:stream'
+import { Readable } from 'node:stream'
 import type { ProducerRecord } from '@naru/client'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
@@ -58,4 +58,9 @@ export function readFailure(
     exitCode,
     cause: error,
   })
+}
+
+export function tombstoneInput(): Input {
+  const stream = Readable.from([Buffer.from('\n')])
+  return { name: 'the command line', stream, isTerminal: false }
 }

@@ -1,0 +1,50 @@
+import { printRows } from '../output/output.ts'
+import { pluralize, successLine } from '../output/style.ts'
+import { liveVersions } from '../schemas/archive.ts'
+import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
+import { versionView } from '../schemas/version-view.ts'
+import { confirm } from '../terminal/confirmation.ts'
+
+export const view = versionView
+
+export interface DeleteOptions extends SchemaCommandOptions {
+  readonly permanent?: boolean
+  readonly yes?: boolean
+  readonly dryRun?: boolean
+}
+
+export function run(
+  subject: string,
+  version: number | undefined,
+  options: DeleteOptions,
+): Promise<void> {
+  const { format, permanent = false, dryRun = false } = options
+  return withRegistry(options, `delete from ${subject}`, async (registry) => {
+    const scope = { deleted: permanent }
+    const versions = version === undefined ? await registry.listVersions(subject, scope) : [version]
+    const rows = await Array.fromAsync(versions, (each) =>
+      registry.getVersion(subject, each, scope),
+    )
+    const selection =
+      version === undefined ? pluralize(rows.length, 'version') : `version ${version}`
+    const plan = `${selection} of ${subject}${permanent ? ' permanently' : ''}`
+    await confirm(
+      options,
+      `delete ${plan}`,
+      permanent
+        ? { expectedInput: subject, prompt: 'Records may become unreadable. Type the subject:' }
+        : { expectedInput: 'y', prompt: 'Delete? (y/n)' },
+    )
+    const remove = (flags: { permanent?: boolean }) =>
+      version === undefined
+        ? registry.deleteSubject(subject, flags)
+        : registry.deleteVersion(subject, version, flags)
+    if (!dryRun) {
+      const live = await liveVersions(registry, subject)
+      if (versions.some((each) => live.includes(each))) await remove({})
+      if (permanent) await remove({ permanent })
+    }
+    const text = () => (dryRun ? `would delete ${plan}\n` : successLine(`deleted ${plan}`))
+    await printRows(view, rows, { format, text, document: { applied: !dryRun } })
+  })
+}

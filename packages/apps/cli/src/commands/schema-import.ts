@@ -1,0 +1,30 @@
+import { text as readText } from 'node:stream/consumers'
+import { printRows } from '../output/output.ts'
+import { pluralize, successLine } from '../output/style.ts'
+import { openInput, readFailure } from '../records/record-input.ts'
+import { exportArchive, importArchive, parseArchive, planImport } from '../schemas/archive.ts'
+import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
+import { versionView } from '../schemas/version-view.ts'
+
+export const view = versionView
+
+export async function run(
+  file: string | undefined,
+  options: SchemaCommandOptions & { readonly dryRun?: boolean },
+): Promise<void> {
+  const { format, dryRun = false } = options
+  const input = await openInput(file)
+  const archive = parseArchive(await readText(input.stream))
+  if (archive === undefined) {
+    throw readFailure(input.name, { message: 'expected the output of naru schema export' })
+  }
+  await withRegistry(options, 'import schemas', async (registry) => {
+    const target = await exportArchive(registry)
+    const plan = planImport(archive, target)
+    if (!dryRun) await importArchive(registry, archive, target)
+    const present = archive.versions.length - plan.length
+    const summary = `${pluralize(plan.length, 'version')} · ${present} already present`
+    const text = () => (dryRun ? `would import ${summary}\n` : successLine(`imported ${summary}`))
+    await printRows(view, plan, { format, text, document: { applied: !dryRun } })
+  })
+}

@@ -1,0 +1,29 @@
+/** Loads the serdes only for records that need them, to keep `produce` and `consume` fast. */
+import type { ConsumedRecord } from '@naru/client'
+import type { ConnectionOptions } from '../connection.ts'
+import type { RecordDecoder } from './record-decoder.ts'
+import type { EncoderOptions, RecordEncoder } from './record-encoder.ts'
+import type { RegistryOptions } from './registry-connection.ts'
+
+export type { EncoderOptions }
+
+export interface DecoderOptions extends ConnectionOptions, RegistryOptions {
+  readonly raw?: boolean
+}
+
+export async function loadEncoder(topic: string, options: EncoderOptions): Promise<RecordEncoder> {
+  if (options.schema === undefined && options.keySchema === undefined) return (record) => record
+  return (await import('./record-encoder.ts')).recordEncoder(topic, options)
+}
+
+/** The decoder returns undefined for a record without the wire format's magic byte. */
+export function lazyDecoder(
+  options: DecoderOptions,
+): (record: ConsumedRecord) => Promise<ConsumedRecord> | undefined {
+  let decoder: Promise<RecordDecoder> | undefined
+  return (record) => {
+    if (options.raw === true || (record.key?.[0] !== 0 && record.value?.[0] !== 0)) return undefined
+    decoder ??= import('./record-decoder.ts').then((module) => new module.RecordDecoder(options))
+    return decoder.then((loaded) => loaded.decode(record))
+  }
+}

@@ -1,0 +1,69 @@
+import { isUtf8 } from 'node:buffer'
+import type { ProducerRecord } from '@naru/client'
+import {
+  type RecordCodec,
+  SchemaSerializer,
+  SerializationError,
+  type SerializerOptions,
+} from '@naru/serdes'
+import type { ConnectionOptions } from '../connection.ts'
+import { Failure, usageError } from '../failure.ts'
+import { hasRegistry, type RegistryOptions, withRegistry } from './registry-connection.ts'
+import { readSchema, schemaTypeOf } from './schema-file.ts'
+
+export interface EncoderOptions extends ConnectionOptions, RegistryOptions {
+  readonly schema?: string
+  readonly keySchema?: string
+  readonly message?: string
+}
+
+export type RecordEncoder = (record: ProducerRecord) => ProducerRecord
+
+/** Resolves `--schema` and `--key-schema`. The encoder expects JSON text in those parts. */
+export async function recordEncoder(
+  topic: string,
+  options: EncoderOptions,
+): Promise<RecordEncoder> {
+  if (!hasRegistry(options)) throw usageError('--registry is required with a remote cluster')
+  return withRegistry(options, `resolve the schema of ${topic}`, async (registry) => {
+    const codecOf = async (source: string | undefined, isKey: boolean, messageName?: string) =>
+      source === undefined
+        ? undefined
+        : new SchemaSerializer(registry, { ...(await parseSource(source)), messageName }).codec({
+            topic,
+            isKey,
+          })
+    const keys = await codecOf(options.keySchema, true)
+    const values = await codecOf(options.schema, false, options.message)
+    return (record) => ({
+      ...record,
+      key: encode('key', keys, record.key ?? null),
+      value: encode('value', values, record.value),
+    })
+  })
+}
+
+async function parseSource(source: string): Promise<SerializerOptions> {
+  if (/^\d+$/.test(source)) return { useSchemaId: Number(source) }
+  if (schemaTypeOf(source) !== undefined) return { schema: await readSchema(source) }
+  return {
+    useLatestVersion: true,
+    subjectNameStrategy: source === 'latest' ? 'topic' : () => source,
+  }
+}
+
+function encode(
+  part: string,
+  codec: RecordCodec | undefined,
+  json: ProducerRecord['value'],
+): ProducerRecord['value'] {
+  if (codec === undefined || json === null) return json
+  try {
+    if (typeof json !== 'string' && !isUtf8(json)) throw new SerializationError('invalid UTF-8')
+    return codec.fromJson(json.toString())
+  } catch (cause) {
+    if (!(cause instanceof SerializationError)) throw cause
+    const problem = `the ${part} does not match schema ${codec.id}: ${cause.message}`
+    throw new Failure('INVALID_LINE', `Cannot write: ${problem}`, { cause })
+  }
+}

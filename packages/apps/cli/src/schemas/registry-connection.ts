@@ -1,0 +1,57 @@
+import { SchemaError, SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
+import { bootstrapOf, type ConnectionOptions } from '../connection.ts'
+import { exitCodes } from '../exit-codes.ts'
+import { Failure, messageOf, usageError } from '../failure.ts'
+import type { Format } from '../output/output.ts'
+
+export interface RegistryOptions {
+  readonly registry?: string
+  readonly timeout: number
+}
+
+export interface SchemaCommandOptions extends RegistryOptions {
+  readonly format: Format
+}
+
+/** Schema ids mean nothing outside their registry, so the default serves only local clusters. */
+export function hasRegistry(options: RegistryOptions & ConnectionOptions): boolean {
+  return Boolean(options.registry) || /^(localhost|127\.|\[::1\])/.test(bootstrapOf(options).text)
+}
+
+export function connectRegistry(
+  { registry, timeout }: RegistryOptions,
+  retries = 3,
+): SchemaRegistryClient {
+  const urls = registry || 'http://localhost:8081'
+  try {
+    return new SchemaRegistryClient({ urls, retries, requestTimeoutMs: timeout })
+  } catch (error) {
+    throw usageError(messageOf(error))
+  }
+}
+
+/** Runs a command with a registry client. Errors are reported as "Cannot `operation`". */
+export async function withRegistry<T>(
+  options: RegistryOptions,
+  operation: string,
+  command: (registry: SchemaRegistryClient) => Promise<T>,
+): Promise<T> {
+  try {
+    return await command(connectRegistry(options))
+  } catch (error) {
+    throw registryFailure(operation, error)
+  }
+}
+
+export function registryFailure(operation: string, cause: unknown): unknown {
+  const message = `Cannot ${operation}: ${messageOf(cause)}`
+  if (cause instanceof SchemaError) return new Failure('INVALID_SCHEMA', message, { cause })
+  if (!(cause instanceof SchemaRegistryError)) return cause
+  if (cause.retriable) {
+    return new Failure('REGISTRY_UNAVAILABLE', message, { cause, exitCode: exitCodes.unreachable })
+  }
+  if (cause.status === 409) return new Failure('INCOMPATIBLE_SCHEMA', message, { cause })
+  return new Failure(cause.errorCode === 42201 ? 'INVALID_SCHEMA' : 'REGISTRY_REJECTED', message, {
+    cause,
+  })
+}

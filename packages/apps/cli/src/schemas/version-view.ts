@@ -1,0 +1,23 @@
+import type { Schema, SubjectVersion } from '@naru/serdes'
+import type { View } from '../output/output.ts'
+
+/** A schema that was fetched by id has no subject or version. */
+export const versionView: View<
+  Schema & Partial<Pick<SubjectVersion, 'subject' | 'version' | 'id'>>
+> = {
+  kind: 'SchemaList',
+  name: ({ subject, id }) => subject ?? String(id),
+  fields: [
+    { name: 'subject', type: 'string', value: ({ subject }) => subject },
+    { name: 'version', type: 'int32', value: ({ version }) => version },
+    { name: 'id', type: 'int32', value: ({ id }) => id },
+    { name: 'type', type: 'string', value: ({ schemaType }) => schemaType },
+    { name: 'schema', type: 'string', in: 'json', value: ({ schema }) => schema },
+    {
+      name: 'references',
+      type: 'object[] of name, subject and version',
+      in: 'json',
+      value: ({ references }) => references ?? [],
+    },
+  ],
+}
