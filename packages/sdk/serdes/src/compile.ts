@@ -1,6 +1,10 @@
 import type { ParsedSchema, SchemaSource, SchemaType } from '@naru/schemas'
 import { messageOf, SchemaError } from './errors.ts'
 import { flattenReferences, type PayloadCodec } from './format.ts'
+import { withTimeout } from './watchdog.ts'
+
+/** The libraries take superlinear time on some large schemas. */
+const compileTimeoutMs = 5000
 
 export interface CompiledSchema {
   readonly schemaType: SchemaType
@@ -24,7 +28,8 @@ export async function compileSchema(
   try {
     const parsed = parseSchema({ ...source, validate: false })
     const references = flattenReferences(source.references ?? [])
-    const codec = await codecOf(parsed, references, messageName)
+    const compile = await loadCompiler(parsed, references, messageName)
+    const codec = withTimeout('compilation', compileTimeoutMs, compile)
     const size = references.values().reduce((sum, text) => sum + text.length, source.schema.length)
     return { schemaType, name: messageName ?? parsed.name, size, codec }
   } catch (cause) {
@@ -32,23 +37,23 @@ export async function compileSchema(
   }
 }
 
-async function codecOf(
+async function loadCompiler(
   parsed: ParsedSchema,
   references: ReadonlyMap<string, string>,
   messageName: string | undefined,
-): Promise<PayloadCodec> {
+): Promise<() => PayloadCodec> {
   switch (parsed.schemaType) {
     case 'AVRO': {
       const { AvroCodec } = await import('./avro/avro-codec.ts')
-      return new AvroCodec(parsed.root)
+      return () => new AvroCodec(parsed.root)
     }
     case 'JSON': {
       const { JsonSchemaCodec } = await import('./json-schema/json-schema-codec.ts')
-      return new JsonSchemaCodec(parsed.canonical, references)
+      return () => new JsonSchemaCodec(parsed.canonical, references)
     }
     case 'PROTOBUF': {
       const { ProtobufCodec } = await import('./protobuf/protobuf-codec.ts')
-      return new ProtobufCodec(parsed.canonical, references, messageName)
+      return () => new ProtobufCodec(parsed.canonical, references, messageName)
     }
   }
 }

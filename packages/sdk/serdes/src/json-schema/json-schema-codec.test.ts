@@ -10,6 +10,7 @@ describe('JSON Schema values', () => {
   it.each([
     [{}, 2n ** 63n - 1n, '9223372036854775807'],
     [{}, new Decimal('1234567890.0123456789'), '1234567890.0123456789'],
+    [{ pattern: '^\\s\\p{L}$' }, '\u00a0é', '"\u00a0é"'],
     [{}, 0.1 + 0.2, '0.30000000000000004'],
     [{ multipleOf: 0.01, 'x-unknown': 1 }, 19.99, '19.99'],
     [{ type: 'integer', 'connect.type': 'int64' }, 1n, '1'],
@@ -34,6 +35,7 @@ describe('JSON Schema values', () => {
     [{ type: 'integer' }, 'x', ': must be integer, got "x"'],
     [{ required: ['sku'] }, {}, '.sku: must have required property'],
     [{ additionalProperties: false }, { typo: 1 }, '.typo: must NOT have additional'],
+    [{ multipleOf: 86_400_000 }, 86_400_001, ': must be a multiple of 86400000'],
     [{ format: 'uuid' }, 'x', ': must match format "uuid"'],
     [{}, Number.NaN, ': expected a JSON value, got NaN'],
   ])('reports the path of a violation of %j', async (items, item, message) => {

@@ -13,12 +13,16 @@ import draft04 from 'ajv-draft-04'
 import formats, { type FormatName } from 'ajv-formats'
 import { RE2JS } from 're2js'
 import { SerializationError } from '../errors.ts'
-import { withTimeout } from './watchdog.ts'
+import { Decimal } from '../values/decimal.ts'
+import { withTimeout } from '../watchdog.ts'
 
-const compileTimeoutMs = 5000
 const validateTimeoutMs = 1000
 /** The worst-case number of steps that may run without the watchdog. */
 const maxUnguardedCost = 100_000_000
+const divisionCost = 100_000
+/** RE2 unrolls repetitions, so a short pattern can compile to a large program. */
+const maxRe2Instructions = 20_000
+const maxRe2PatternLength = 256
 const budgetExhausted = new RangeError('validation needs the watchdog')
 
 /** The formats of the specification. Ajv's others include patterns that backtrack heavily. */
@@ -48,6 +52,7 @@ export class Validator {
   /** The worst-case cost of applying the schema once, without following references. */
   #passCost = 0
   #budget = 0
+  #re2Instructions = 0
 
   constructor(schema: unknown, references: ReadonlyMap<string, unknown>) {
     const ajv = createAjv(schema, {
@@ -57,22 +62,29 @@ export class Validator {
       validateSchema: false,
       ownProperties: true,
       inlineRefs: false,
-      // Otherwise 19.99 would not be a multiple of 0.01.
-      multipleOfPrecision: 6,
       code: { regExp: Object.assign((pattern: string) => this.#regExp(pattern), { code: '' }) },
     })
     formats.default(ajv, formatNames)
+    // In binary floating point, 19.99 is not a multiple of 0.01.
+    ajv.removeKeyword('multipleOf').addKeyword({
+      keyword: 'multipleOf',
+      type: 'number',
+      errors: false,
+      error: { message: ({ schema: divisor }) => `must be a multiple of ${divisor}` },
+      validate: (divisor: number, value: number) => {
+        this.#charge(divisionCost)
+        return new Decimal(value).modulo(divisor).isZero()
+      },
+    })
     for (const keyword of ['$ref', '$dynamicRef', '$recursiveRef']) this.#meter(ajv, keyword)
     this.#schemaLength = JSON.stringify([schema, ...references.values()]).length
-    this.#validate = withTimeout('compilation', compileTimeoutMs, () => {
-      for (const [name, reference] of references) {
-        ajv.addSchema(
-          reference as AnySchema,
-          ajv.opts.uriResolver.resolve(Object(schema).$id ?? '', name),
-        )
-      }
-      return ajv.compile(schema as AnySchema)
-    })
+    for (const [name, reference] of references) {
+      ajv.addSchema(
+        reference as AnySchema,
+        ajv.opts.uriResolver.resolve(Object(schema).$id ?? '', name),
+      )
+    }
+    this.#validate = ajv.compile(schema as AnySchema)
     if (this.#validate.schemaEnv.$async) throw new TypeError('$async is not supported')
   }
 
@@ -115,8 +127,9 @@ export class Validator {
   }
 
   #regExp(pattern: string): { test(text: string): boolean; toString(): string } {
-    const linear = compileLinear(pattern)
-    const engine = linear ?? new RegExp(pattern)
+    const linear = this.#re2Instructions < maxRe2Instructions ? compileLinear(pattern) : undefined
+    this.#re2Instructions += linear?.programSize() ?? 0
+    const engine = linear ?? compileBacktracking(pattern)
     const costPerCharacter = linear ? 50 * linear.programSize() : maxUnguardedCost
     return {
       test: (text) => {
@@ -129,12 +142,22 @@ export class Validator {
   }
 }
 
-/** Returns undefined for lookarounds and backreferences, which need a backtracking engine. */
+/** RE2 has no lookarounds or backreferences, and its whitespace class is limited to ASCII. */
 function compileLinear(pattern: string): RE2JS | undefined {
+  if (pattern.length > maxRe2PatternLength || /\\s/i.test(pattern)) return undefined
   try {
     return RE2JS.compile(RE2JS.translateRegExp(pattern))
   } catch {
     return undefined
+  }
+}
+
+function compileBacktracking(pattern: string): RegExp {
+  try {
+    return new RegExp(pattern, 'u')
+  } catch {
+    // Unicode mode rejects redundant escapes, which Java accepts.
+    return new RegExp(pattern)
   }
 }
 

@@ -1,5 +1,6 @@
 /** Converts between values and protobufjs messages, whose encoder does not validate its input. */
 import protobuf, { type Enum, type FieldBase, type Long, type Type } from 'protobufjs'
+import protojson from 'protobufjs/ext/protojson.js'
 import { mismatch } from '../errors.ts'
 import type { Traversal } from '../traversal.ts'
 import {
@@ -21,7 +22,13 @@ import {
 } from '../values/primitives.ts'
 import { logicalTypes } from './logical-types.ts'
 
-export function toMessage(type: Type, value: unknown, traversal: Traversal): Struct {
+/** Messages that hold arbitrary JSON. */
+const jsonTypes = new Set(
+  ['Struct', 'Value', 'ListValue'].map((name) => `.google.protobuf.${name}`),
+)
+
+export function toMessage(type: Type, value: unknown, traversal: Traversal): object {
+  if (jsonTypes.has(type.fullName)) return protojson.fromJson(type, value)
   const struct = isStruct(value)
     ? value
     : toStruct(logicalTypes.get(type.fullName)?.encode(value) ?? value)
@@ -84,6 +91,7 @@ function encodeScalar(type: string, value: unknown): unknown {
 
 /** An absent field is null if it tracks presence, and has its zero value otherwise. */
 export function fromMessage(type: Type, message: object, traversal: Traversal): unknown {
+  if (jsonTypes.has(type.fullName)) return protojson.toJson(type, message)
   const struct: Struct = {}
   for (const field of type.fieldsArray) {
     const item = getOwn(message as Struct, field.name)
@@ -117,7 +125,9 @@ function decodeField(field: protobuf.Field, raw: unknown, traversal: Traversal):
 }
 
 function decodeKey(type: string, key: string): string {
-  return isLong(type) ? String(decodeLong(type, protobuf.util.longFromHash(key) as Long)) : key
+  // protobufjs packs a 64-bit key into eight characters, unless the entry omits it.
+  if (!isLong(type) || key === '0') return key
+  return String(decodeLong(type, protobuf.util.longFromHash(key) as Long))
 }
 
 function decodeLong(type: string, { low, high }: Long): bigint {

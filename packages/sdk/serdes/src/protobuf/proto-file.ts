@@ -1,6 +1,9 @@
 import { wellKnownProto } from '@naru/schemas'
 import protobuf, { type NamespaceBase, type Root, type Type } from 'protobufjs'
 
+/** protobufjs generates the code for a message on first use, in quadratic time. */
+const maxFields = 2000
+
 export interface ProtoFile {
   /** Holds the file and its imports. */
   readonly root: Root
@@ -11,8 +14,8 @@ export interface ProtoFile {
 export function loadProtoFile(text: string, references: ReadonlyMap<string, string>): ProtoFile {
   const root = new protobuf.Root()
   const paths = new Set<string>()
-  const load = (source: string) => {
-    const file = protobuf.parse(source, root, { keepCase: true })
+  const load = (source: string, keepCase = true) => {
+    const file = protobuf.parse(source, root, { keepCase })
     for (const path of [...(file.imports ?? []), ...(file.weakImports ?? [])]) paths.add(path)
     return file.package === undefined ? root : root.define(file.package)
   }
@@ -21,9 +24,16 @@ export function loadProtoFile(text: string, references: ReadonlyMap<string, stri
   for (const path of paths) {
     const source = references.get(path) ?? wellKnownProto(path)
     if (source === undefined) throw new TypeError(`import "${path}" has no reference`)
-    load(source)
+    // protobufjs's ProtoJSON expects camel case in the fields of google.protobuf.Value.
+    load(source, path !== 'google/protobuf/struct.proto')
   }
-  for (const type of allMessages(root)) restoreMaps(type)
+  for (const type of allMessages(root)) {
+    const { length } = type.fieldsArray
+    if (length > maxFields) {
+      throw new RangeError(`${type.name} must have at most ${maxFields} fields, got ${length}`)
+    }
+    restoreMaps(type)
+  }
   root.resolveAll()
   return { root, messages }
 }

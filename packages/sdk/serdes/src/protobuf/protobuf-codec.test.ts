@@ -10,6 +10,7 @@ const file = (fields: string) => `
   import "google/protobuf/timestamp.proto";
   import "google/protobuf/duration.proto";
   import "google/protobuf/wrappers.proto";
+  import "google/protobuf/struct.proto";
   import "google/type/date.proto";
   import "google/type/timeofday.proto";
   import "confluent/type/decimal.proto";
@@ -32,6 +33,7 @@ describe('Protobuf values', () => {
     ['google.protobuf.Int64Value', 0n, '"0"'],
     ['google.protobuf.Timestamp', new Temporal.Instant(-1n), '"1969-12-31T23:59:59.999999999Z"'],
     ['google.protobuf.Duration', Temporal.Duration.from('-PT1.5S'), '"-1.500s"'],
+    ['google.protobuf.Struct', { a: [0, null, { b: 'c' }] }, '{"a":[0,null,{"b":"c"}]}'],
     ['google.type.Date', new Temporal.PlainDate(2024, 2, 29), '{"year":2024,"month":2,"day":29}'],
     ['google.type.TimeOfDay', new Temporal.PlainTime(1, 2), '{"hours":1,"minutes":2}'],
     ['confluent.type.Decimal', new Decimal('-0.05'), '{"value":"+w==","precision":1,"scale":2}'],
@@ -65,6 +67,11 @@ describe('Protobuf values', () => {
     const codec = await proto(`repeated .shop.M.TagsEntry tags = 1;
       message TagsEntry { option map_entry = true; string key = 1; int32 value = 2; }`)
     expect(codec.decode(framed('000a050a01611001'))).toEqual({ tags: { a: 1 } })
+  })
+
+  it('decodes an empty map entry as zeros', async () => {
+    const codec = await proto('map<int64, int64> counts = 1;')
+    expect(codec.decode(framed('000a00'))).toEqual({ counts: { 0: 0n } })
   })
 
   it('identifies the message by its indexes', async () => {

@@ -2,7 +2,7 @@ import { scheduler } from 'node:timers/promises'
 import { messageOf, SchemaRegistryError } from '../errors.ts'
 
 export interface TransportOptions {
-  /** Base URLs, as an array or comma-separated. `user:password@` is sent as basic authentication. */
+  /** Base URLs, as an array or comma-separated. `user:password@` enables basic authentication. */
   readonly urls: string | readonly string[]
   /** Sent with every request, such as `authorization`. */
   readonly headers?: Readonly<Record<string, string>> | undefined

@@ -3,7 +3,7 @@ import { createContext, Script } from 'node:vm'
 const context = createContext()
 const script = new Script('task()')
 
-/** Interrupts a synchronous task after `timeoutMs`. Each call starts a thread, so it is not cheap. */
+/** Interrupts a synchronous task after `timeoutMs`. Each call starts a thread. */
 export function withTimeout<T>(activity: string, timeoutMs: number, task: () => T): T {
   context['task'] = task
   try {
