@@ -7,6 +7,7 @@ import { simulateLog } from './log/log-simulation.ts'
 import { simulatePartition } from './partition/partition-simulation.ts'
 import { simulateRaft } from './raft/raft-simulation.ts'
 import { simulateReplication } from './replication/replication-simulation.ts'
+import { simulateTransactions } from './transactions/transaction-simulation.ts'
 
 /** The result of a successful run. Runs with the same trace hash were identical. */
 export interface SimulationSummary {
@@ -33,4 +34,5 @@ export const components: ReadonlyMap<string, Simulation> = new Map([
   ['partition', withoutSummary(simulatePartition)],
   ['raft', withoutSummary(simulateRaft)],
   ['replication', simulateReplication],
+  ['transactions', simulateTransactions],
 ])

@@ -1,4 +1,4 @@
-/** Sends requests to a group's last known coordinator, and rediscovers it after errors. */
+/** Sends requests to the last known coordinator of a key, and rediscovers it after errors. */
 
 import type { SeededRandom } from '@naru/fakes'
 import { type KafkaError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
@@ -9,6 +9,8 @@ import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 export interface Call<Q, R> {
   readonly api: Api<Q, R>
   readonly request: NoInfer<Q>
+  /** Defaults to the latest. */
+  readonly apiVersion?: number | undefined
   readonly timeoutMs?: number
   /** Extracts the error code, whose position depends on the API. */
   readonly errorCode: (response: R) => number | undefined
@@ -27,14 +29,17 @@ const rediscoveryErrors: ReadonlySet<unknown> = new Set([
 export class CoordinatorClient {
   readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
-  readonly #groupId: string
+  readonly #key: string
+  readonly #keyType: number
   #connection: ClientConnection | undefined
   #isClosed = false
 
-  constructor(cluster: ReplicationCluster, random: SeededRandom, groupId: string) {
+  /** `keyType` is 0 for a group id and 1 for a transactional id. */
+  constructor(cluster: ReplicationCluster, random: SeededRandom, key: string, keyType = 0) {
     this.#cluster = cluster
     this.#random = random
-    this.#groupId = groupId
+    this.#key = key
+    this.#keyType = keyType
   }
 
   close(): void {
@@ -44,21 +49,27 @@ export class CoordinatorClient {
 
   send<Q, R>(call: Call<Q, R>): void {
     this.#connect((connection) => {
-      connection.send(call.api, call.request, call.timeoutMs ?? requestTimeoutMs, (response) => {
-        if (this.#isClosed) return
-        const code = response === undefined ? undefined : call.errorCode(response)
-        const error =
-          code === undefined ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : kafkaErrorByCode(code)
-        if (rediscoveryErrors.has(error)) connection.close()
-        if (error === kafkaErrors.NONE) call.onSuccess(response as R)
-        else call.onError(error, response)
-      })
+      connection.send(
+        call.api,
+        call.request,
+        call.timeoutMs ?? requestTimeoutMs,
+        (response) => {
+          if (this.#isClosed) return
+          const code = response === undefined ? undefined : call.errorCode(response)
+          const error =
+            code === undefined ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : kafkaErrorByCode(code)
+          if (rediscoveryErrors.has(error)) connection.close()
+          if (error === kafkaErrors.NONE) call.onSuccess(response as R)
+          else call.onError(error, response)
+        },
+        call.apiVersion,
+      )
     })
   }
 
   /** Calls `done` with the committed offsets by partition, or with undefined on failure. */
   fetchOffsets(done: (offsets: ReadonlyMap<number, bigint> | undefined) => void): void {
-    const group = { groupId: this.#groupId, memberId: null, memberEpoch: -1, topics: null }
+    const group = { groupId: this.#key, memberId: null, memberEpoch: -1, topics: null }
     this.send({
       api: apis.offsetFetch,
       request: { groupId: '', topics: null, groups: [group], requireStable: false },
@@ -80,7 +91,7 @@ export class CoordinatorClient {
     }
     const { nodes, clock } = this.#cluster
     const bootstrap = new ClientConnection(this.#cluster, this.#random.pick(nodes))
-    const request = { key: '', keyType: 0, coordinatorKeys: [this.#groupId] }
+    const request = { key: '', keyType: this.#keyType, coordinatorKeys: [this.#key] }
     bootstrap.send(apis.findCoordinator, request, requestTimeoutMs, (response) => {
       bootstrap.close()
       const node = nodes.find(({ id }) => id === response?.coordinators[0]?.nodeId)

@@ -7,6 +7,7 @@ import type { Mutation } from './mutation.ts'
 import { partitionMutations } from './partition.ts'
 import { raftMutations } from './raft.ts'
 import { replicationMutations } from './replication.ts'
+import { transactionMutations } from './transactions.ts'
 
 /** Mutations by the component whose simulation should detect them. */
 export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
@@ -17,6 +18,7 @@ export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['raft', raftMutations],
   ['replication', replicationMutations],
   ['controller', controllerMutations],
+  ['transactions', transactionMutations],
 ])
 
 export function mutationNamed(rule: string): Mutation {

@@ -1,9 +1,12 @@
 import { type BrokerConfig, resolveConfig } from '@naru/broker'
+import { supportedFeatures } from '@naru/metadata'
 import type { ClusterNode, NodeEnvironment } from '../cluster/cluster-node.ts'
 import type { Machine } from './data-disk.ts'
 import type { ReplicationOptions } from './replication-options.ts'
 
 export const kafkaPort = 9092
+/** Whole brokers run the current release. The cluster simulation covers upgrades. */
+export const brokerFeatures = supportedFeatures
 
 export function brokerConfig(
   { id, host }: ClusterNode,
@@ -27,7 +30,7 @@ export function brokerConfig(
     'log.dirs': disks.map(({ path }) => path),
     'log.index.interval.bytes': 500,
     'log.segment.delete.delay.ms': 50,
-    // The invariants compare whole logs. The log simulation covers compaction.
+    // The log and transaction simulations cover compaction.
     'log.cleaner.enable': false,
     // Writing megabytes of ballast would dominate a run.
     'naru.log.dir.reserved.bytes': 0,
@@ -41,6 +44,7 @@ export function brokerConfig(
     'offsets.commit.timeout.ms': 800,
     'group.initial.rebalance.delay.ms': 100,
     'group.min.session.timeout.ms': 1,
+    ...dataOptions.brokerSettings,
   }
   const config = resolveConfig(
     Object.entries(settings).map(([name, value]) => ({

@@ -1,6 +1,6 @@
 /**
- * A Kafka connection to one broker, using the latest version of each API. Unlike `@naru/client`, it
- * never retries, supports acks=0, and checks that responses arrive in request order.
+ * A Kafka connection to one broker. Unlike `@naru/client`, it never retries, supports acks=0, and
+ * checks that responses arrive in request order.
  */
 import { ByteReader, type ByteSocket, ByteWriter, FrameSplitter, type Timer } from '@naru/base'
 import { type Api, hasResponseHeaderTags, readHeaderTags, writeRequestHeader } from '@naru/protocol'
@@ -58,21 +58,21 @@ export class ClientConnection {
     request: NoInfer<Q>,
     timeoutMs: number,
     done: (response: R | undefined) => void,
+    apiVersion = api.maxVersion,
   ): void {
     this.#inFlight.push({
-      correlationId: this.write(api, request),
+      correlationId: this.write(api, request, apiVersion),
       timer: this.#cluster.clock.setTimer(timeoutMs, () => this.close()),
       complete: (reader) => {
-        if (reader && hasResponseHeaderTags(api, api.maxVersion)) readHeaderTags(reader)
-        done(reader && api.decodeResponse(reader, api.maxVersion))
+        if (reader && hasResponseHeaderTags(api, apiVersion)) readHeaderTags(reader)
+        done(reader && api.decodeResponse(reader, apiVersion))
       },
     })
   }
 
   /** Writes a request without expecting a response. Returns its correlation id. */
-  write<Q, R>(api: Api<Q, R>, request: NoInfer<Q>): number {
+  write<Q, R>(api: Api<Q, R>, request: NoInfer<Q>, apiVersion = api.maxVersion): number {
     const correlationId = this.#nextCorrelationId++
-    const apiVersion = api.maxVersion
     const writer = new ByteWriter(256)
     writeRequestHeader(writer, api, { apiVersion, correlationId, clientId: 'simulator' })
     api.encodeRequest(writer, apiVersion, request)

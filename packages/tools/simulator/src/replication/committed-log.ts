@@ -3,7 +3,7 @@
  * that replicas and clients are checked against.
  */
 import { min } from '@naru/base'
-import { readBatchHeader } from '@naru/records'
+import { hasDeleteHorizon, readBatchHeader } from '@naru/records'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { LogShadow, ShadowBatch } from './log-shadow.ts'
 
@@ -60,6 +60,25 @@ export class CommittedLog {
     return (
       shadow.endOffset >= this.endOffset && shadow.prefixHashAt(this.endOffset) === this.#prefixHash
     )
+  }
+
+  /** Undoes compaction, so that replicas stay comparable. Consumers check what it retains. */
+  originalsOf(batch: Buffer): readonly Buffer[] {
+    const { baseOffset, lastOffset, leaderEpoch, ...header } = readBatchHeader(batch)
+    if (header.recordCount > header.lastOffsetDelta && !hasDeleteHorizon(header.attributes))
+      return [batch]
+    const originals = this.#batches.filter(
+      (original) =>
+        original.baseOffset >= baseOffset &&
+        original.baseOffset <= lastOffset &&
+        original.leaderEpoch === leaderEpoch,
+    )
+    checkInvariant(
+      originals.at(-1)?.nextOffset === lastOffset + 1n,
+      'only committed batches are compacted',
+      () => `${this.name} from ${baseOffset} to ${lastOffset}`,
+    )
+    return originals.map(({ bytes }) => bytes)
   }
 
   /** Checks that a consumed batch equals the committed batch at its offset. */

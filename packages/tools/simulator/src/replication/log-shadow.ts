@@ -1,7 +1,7 @@
 /** An in-memory mirror of one replica's log, built by observing its appends and truncations. */
 import { crc32c } from '@naru/base'
 import { type Log, readableBytes } from '@naru/log'
-import { type BatchHeader, batchesOf, readBatchHeader } from '@naru/records'
+import { baseOffsetAt, batchesOf, lastOffsetAt, readBatchHeader } from '@naru/records'
 import { checkInvariant } from '../raft/raft-history.ts'
 
 export interface ShadowBatch {
@@ -40,7 +40,8 @@ export class LogShadow {
   }
 
   /** Checks that offsets are contiguous and leader epochs never decrease. */
-  append(header: BatchHeader, bytes: Buffer): void {
+  append(bytes: Buffer): void {
+    const header = readBatchHeader(bytes)
     const { baseOffset, leaderEpoch } = header
     const last = this.#batches.at(-1)
     checkInvariant(
@@ -101,18 +102,21 @@ export class LogShadow {
 }
 
 /**
- * Builds the shadow of a recovered log from its segment files. `prefixHashAt` supplies the hash of
- * the deleted prefix.
+ * Builds the shadow of a recovered log from its segment files. `committed` supplies what was
+ * deleted or compacted.
  */
 export function shadowOf(
   log: Log,
-  prefixHashAt: (offset: bigint) => number | undefined,
+  committed: {
+    prefixHashAt(offset: bigint): number | undefined
+    originalsOf(batch: Buffer): readonly Buffer[]
+  },
   read: (path: string) => Buffer | undefined,
 ): LogShadow {
-  const batches = [...batchesIn(log, read)]
-  const baseOffset = batches[0]?.header.baseOffset ?? log.logStartOffset
-  const shadow = new LogShadow(log.path, baseOffset, prefixHashAt(baseOffset))
-  for (const { header, batch } of batches) shadow.append(header, batch)
+  const batches = [...batchesIn(log, read)].flatMap((batch) => committed.originalsOf(batch))
+  const baseOffset = batches[0] ? baseOffsetAt(batches[0], 0) : log.logStartOffset
+  const shadow = new LogShadow(log.path, baseOffset, committed.prefixHashAt(baseOffset))
+  for (const batch of batches) shadow.append(batch)
   const { endOffset } = shadow
   checkInvariant(
     endOffset === log.logEndOffset,
@@ -127,8 +131,7 @@ function* batchesIn(log: Log, read: (path: string) => Buffer | undefined) {
   for (const segment of log.segments) {
     const bytes = read(segment.path)?.subarray(0, readableBytes(log, segment))
     for (const batch of batchesOf(bytes ?? Buffer.alloc(0))) {
-      const header = readBatchHeader(batch)
-      if (header.lastOffset >= log.logStartOffset) yield { header, batch }
+      if (lastOffsetAt(batch, 0) >= log.logStartOffset) yield batch
     }
   }
 }

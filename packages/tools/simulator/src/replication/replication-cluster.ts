@@ -152,17 +152,16 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     if (!isCreated && this.invariants.isStray(location)) return
     const partition = Number(log.name.slice(log.name.lastIndexOf('-') + 1))
     const committed = this.invariants.committedOf(topicId, partition)
-    const prefixHashAt = (offset: bigint) => committed.prefixHashAt(offset)
     const shadow = isCreated
-      ? new LogShadow(log.path, log.logStartOffset, prefixHashAt(log.logStartOffset))
-      : shadowOf(log, prefixHashAt, (path) => dataDisk.disk.file(path)?.cached)
+      ? new LogShadow(log.path, log.logStartOffset, committed.prefixHashAt(log.logStartOffset))
+      : shadowOf(log, committed, (path) => dataDisk.disk.file(path)?.cached)
     const tracker = this.invariants.trackerOf(location, shadow)
     tracker.onOpened(log, shadow, { isCreated })
     this.invariants.onLogOpened(log, tracker)
     const append = log.append.bind(log)
     log.append = (batch, header) => {
       append(batch, header)
-      tracker.shadow.append(header, batch)
+      for (const original of committed.originalsOf(batch)) tracker.shadow.append(original)
     }
   }
 

@@ -197,3 +197,16 @@ export const replicationFaults: readonly ReplicationFault[] = [
 ]
 
 export const dataLosses: readonly ReplicationFault[] = [wipeDisk, loseLog, loseLog]
+
+export function randomReplicas(
+  cluster: ReplicationCluster,
+  random: SeededRandom,
+  count: number,
+): number[] {
+  const remaining = cluster.nodes.map(({ id }) => id)
+  const chosen: number[] = []
+  while (chosen.length < Math.min(3, count) && remaining.length > 0) {
+    chosen.push(...remaining.splice(random.below(remaining.length), 1))
+  }
+  return chosen
+}

@@ -28,6 +28,8 @@ export interface ReplicationOptions {
   readonly throttles: boolean
   /** Whether topics may acknowledge unflushed writes (`naru.flush`). */
   readonly hasUnflushed: boolean
+  /** Overrides of the broker configuration. */
+  readonly brokerSettings?: Readonly<Record<string, number | boolean>>
 }
 
 /** Cluster options tuned for frequent failovers. The cluster simulation covers quorum faults. */

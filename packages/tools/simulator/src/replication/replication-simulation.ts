@@ -23,12 +23,14 @@ export interface ReplicationSummary {
 }
 
 const recoveryTimeoutMs = 45_000
+const maxWarmUpMs = 4_000
 const stepIntervalMs = 25
 const idleMs = 3_000
 /** Per node per second: heartbeats and their associated events. */
 const maxIdleEventRate = 200
 
 type WorkloadFactory = (cluster: ReplicationCluster) => Workload
+type OptionFactories = ConstructorParameters<typeof ReplicationCluster>[1]
 
 class ReplicationSimulation {
   readonly cluster: ReplicationCluster
@@ -37,8 +39,8 @@ class ReplicationSimulation {
   readonly #faults: readonly (Fault | ReplicationFault)[]
   readonly #faultChance: number
 
-  constructor(seed: number, createWorkload: WorkloadFactory) {
-    this.cluster = new ReplicationCluster(seed)
+  constructor(seed: number, createWorkload: WorkloadFactory, createOptions: OptionFactories) {
+    this.cluster = new ReplicationCluster(seed, createOptions)
     this.workload = createWorkload(this.cluster)
     this.#random = this.cluster.random.split()
     const { losesData } = this.cluster.dataOptions
@@ -57,6 +59,10 @@ class ReplicationSimulation {
       endMs,
       () => cluster.committedMetadata.image.brokers.size === cluster.nodes.length,
     )
+    while (workload.isWarmingUp && cluster.clock.monotonic() < maxWarmUpMs) {
+      workload.step()
+      await this.#advance(stepIntervalMs)
+    }
     const startMs = cluster.clock.monotonic()
     while (cluster.clock.monotonic() < startMs + endMs) {
       workload.step()
@@ -174,8 +180,12 @@ class ReplicationSimulation {
 }
 
 /** Runs one simulation; rejects at the first violation. */
-async function runOnce(seed: number, createWorkload: WorkloadFactory): Promise<ReplicationSummary> {
-  const simulation = new ReplicationSimulation(seed, createWorkload)
+async function runOnce(
+  seed: number,
+  createWorkload: WorkloadFactory,
+  createOptions: OptionFactories,
+): Promise<ReplicationSummary> {
+  const simulation = new ReplicationSimulation(seed, createWorkload, createOptions)
   const { cluster, workload } = simulation
   try {
     await simulation.run()
@@ -195,10 +205,11 @@ async function runOnce(seed: number, createWorkload: WorkloadFactory): Promise<R
 export async function simulateWorkload(
   createWorkload: WorkloadFactory,
   seed: number,
+  createOptions?: OptionFactories,
 ): Promise<ReplicationSummary> {
-  const summary = await runOnce(seed, createWorkload)
+  const summary = await runOnce(seed, createWorkload, createOptions)
   if (seed % 50 !== 0) return summary
-  const { trace } = await runOnce(seed, createWorkload)
+  const { trace } = await runOnce(seed, createWorkload, createOptions)
   checkInvariant(
     trace === summary.trace,
     'simulation is deterministic',

@@ -10,7 +10,7 @@ import type { Acks } from '@naru/services'
 import type { TopicIdPartition } from './leader-cache.ts'
 import { deleteRecords } from './record-deletion.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
-import { randomPartition } from './replication-faults.ts'
+import { randomPartition, randomReplicas } from './replication-faults.ts'
 import { randomThrottleCommand, removeThrottleCommand } from './replication-throttles.ts'
 import { SimulatedConsumer } from './simulated-consumer.ts'
 import { SimulatedProducer } from './simulated-producer.ts'
@@ -180,22 +180,15 @@ export class ReplicationWorkload {
       const partitions = [{ ...topicPartition, candidates: [] }]
       this.#submit({ type: 'electLeaders', kind: 'preferred', isManual: true, partitions })
     } else {
-      const replicas = this.#random.chance(0.2) ? null : this.#randomReplicas(state.replicas.length)
+      const replicas = this.#random.chance(0.2)
+        ? null
+        : randomReplicas(this.#cluster, this.#random, state.replicas.length)
       this.#submit({
         type: 'reassignPartitions',
         allowReplicationFactorChange: true,
         partitions: [{ ...topicPartition, replicas }],
       })
     }
-  }
-
-  #randomReplicas(count: number): number[] {
-    const remaining = this.#cluster.nodes.map(({ id }) => id)
-    const chosen: number[] = []
-    while (chosen.length < Math.min(3, count) && remaining.length > 0) {
-      chosen.push(...remaining.splice(this.#random.below(remaining.length), 1))
-    }
-    return chosen
   }
 
   #configure(topic: string): void {

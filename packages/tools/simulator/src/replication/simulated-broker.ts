@@ -13,7 +13,7 @@ import {
   recordFailure,
 } from '../cluster/cluster-node.ts'
 import { createEventLogger } from '../cluster/log-events.ts'
-import { brokerConfig } from './broker-config.ts'
+import { brokerConfig, brokerFeatures } from './broker-config.ts'
 import type { DataDisk, Machine } from './data-disk.ts'
 import type { ReplicationOptions } from './replication-options.ts'
 
@@ -82,7 +82,7 @@ export class SimulatedBroker implements NodeProgram {
       network,
       bootId,
       maxDescriptors: 65_536,
-      features: node.softwareVersion.features,
+      features: brokerFeatures,
       logger: createEventLogger((event, fields) => cluster.onEvent(incarnation, event, fields)),
       openCompactor: () => new LogCompactor(fileSystem, process),
       onFatal: (error) => recordFailure(incarnation, error),

@@ -4,18 +4,16 @@
  */
 
 import type { SeededRandom } from '@naru/fakes'
-import { kafkaErrors, zeroTopicId } from '@naru/model'
-import { apis, type ResponseOf } from '@naru/protocol'
+import { kafkaErrors } from '@naru/model'
+import { apis } from '@naru/protocol'
 import { batchesOf, readBatchHeader } from '@naru/records'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { ClientConnection } from './client-connection.ts'
+import { type FetchedPartition, fetchRequest } from './fetch-request.ts'
 import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 
-type FetchedPartition = ResponseOf<typeof apis.fetch>['responses'][number]['partitions'][number]
-
 const earliestTimestamp = -2n
-const waitMs = 200
 const requestTimeoutMs = 900
 const retryBackoffMs = 20
 /** The fraction of fetches sent to a random broker. */
@@ -65,32 +63,8 @@ export class SimulatedConsumer {
       this.#backOff()
       return
     }
-    const { topic, topicId, partition } = this.name
     const currentLeaderEpoch = this.#random.chance(0.5) ? this.#leaderCache.leaderEpoch : -1
-    const fetchPartition = {
-      partition,
-      currentLeaderEpoch,
-      fetchOffset: this.#position,
-      lastFetchedEpoch: -1,
-      logStartOffset: -1n,
-      partitionMaxBytes: 2_000,
-      replicaDirectoryId: zeroTopicId,
-      highWatermark: -1n,
-    }
-    const request = {
-      clusterId: null,
-      replicaState: null,
-      replicaId: -1,
-      maxWaitMs: waitMs,
-      minBytes: 1,
-      maxBytes: 4_000,
-      isolationLevel: 0,
-      sessionId: 0,
-      sessionEpoch: -1,
-      topics: [{ topic, topicId, partitions: [fetchPartition] }],
-      forgottenTopicsData: [],
-      rackId: '',
-    }
+    const request = fetchRequest(this.name, this.#position, { currentLeaderEpoch })
     connection.send(apis.fetch, request, requestTimeoutMs, (response) =>
       this.#handleFetchResponse(response?.responses[0]?.partitions[0]),
     )

@@ -1,5 +1,7 @@
 /** The client workload of a simulation, and its checks. */
 export interface Workload {
+  /** While true, the fault phase is postponed for a limited time. */
+  readonly isWarmingUp?: boolean
   step(): void
   /** Stops generating new work; pending work continues. */
   finish(): void

@@ -1,0 +1,198 @@
+/**
+ * Transactions across a plain topic, a compacted topic and a group's offsets. Producers crash and
+ * become zombies, while partitions are reassigned and records are deleted.
+ */
+import type { SeededRandom } from '@naru/fakes'
+import { isInternalTopic } from '@naru/model'
+import { fixedTopic } from '../replication/fixed-topic.ts'
+import { deleteRecords } from '../replication/record-deletion.ts'
+import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+import { randomPartition, randomReplicas } from '../replication/replication-faults.ts'
+import type { Workload } from '../replication/workload.ts'
+import { CommittedConsumer } from './committed-consumer.ts'
+import { TransactionHistory } from './transaction-history.ts'
+import { TransactionalProducer } from './transactional-producer.ts'
+
+const plain = {
+  topic: fixedTopic.name,
+  topicId: fixedTopic.topicId,
+  partition: 0,
+  isCompacted: false,
+}
+const compacted = {
+  topic: 'balances',
+  topicId: 'YmFsYW5jZXMtdG9waWMtAA',
+  partition: 0,
+  isCompacted: true,
+}
+const partitions = [plain, compacted]
+const compactionConfigs = [
+  { name: 'cleanup.policy', value: 'compact' },
+  { name: 'delete.retention.ms', value: '100' },
+]
+/** The first id must commit after the faults. The other is abandoned, and must time out. */
+const transactionalIds = ['survivor', 'abandoned'] as const
+
+export class TransactionWorkload implements Workload {
+  readonly #cluster: ReplicationCluster
+  readonly #random: SeededRandom
+  readonly #history: TransactionHistory
+  readonly #consumers: readonly CommittedConsumer[]
+  readonly #producers: TransactionalProducer[] = []
+  /** The newest instance of each transactional id. */
+  readonly #newest = new Map<string, TransactionalProducer>()
+  readonly #shrunkTopics = new Set<string>()
+  #violation: unknown
+  #isDone = false
+
+  constructor(cluster: ReplicationCluster) {
+    this.#cluster = cluster
+    this.#random = cluster.random.split()
+    this.#history = new TransactionHistory(cluster)
+    this.#consumers = partitions.map((name) => new CommittedConsumer(cluster, this.#history, name))
+  }
+
+  /** Until the internal topics exist, faults would hit no transaction. */
+  get isWarmingUp(): boolean {
+    return this.#history.transactionCount === 0
+  }
+
+  step(): void {
+    const random = this.#random
+    this.check()
+    if (!this.#ensureTopics()) return
+    for (const consumer of this.#consumers)
+      if (this.#isDone || random.chance(0.2)) consumer.poll(random)
+    if (this.#isDone) {
+      if (!this.#hasCommittedAgain) this.#ensureProducer(transactionalIds[0]).isFinishing = true
+      return
+    }
+    for (const id of transactionalIds) {
+      const producer = this.#ensureProducer(id)
+      if (random.chance(0.005)) producer.close()
+      else if (random.chance(0.015)) this.#startProducer(id)
+    }
+    const consumer = random.pick(this.#consumers)
+    if (random.chance(0.1)) consumer.position = BigInt(random.below(Number(consumer.position) + 1))
+    if (random.chance(0.03)) this.#movePartition()
+    if (this.#cluster.dataOptions.deletesRecords && random.chance(0.02))
+      deleteRecords(this.#cluster, random, plain)
+    this.#shrinkInternalSegments()
+  }
+
+  finish(): void {
+    this.#isDone = true
+    this.#cluster.transport.lossChance = 0
+    this.close()
+    for (const consumer of this.#consumers) consumer.position = 0n
+  }
+
+  close(): void {
+    for (const producer of this.#producers) producer.close()
+  }
+
+  *problems(): Generator<string> {
+    const cluster = this.#cluster
+    const states = cluster.committedMetadata.image.topics
+      .values()
+      .flatMap((topic) => topic.partitions)
+    if (states.some((state) => cluster.isOffline(state))) return
+    if (!this.#hasCommittedAgain) yield 'no transaction has committed since the faults'
+    for (const { topic, openRecords } of this.#models()) {
+      if (openRecords[0]) yield `hanging transaction at ${topic}@${openRecords[0].offset}`
+    }
+    for (const broker of cluster.brokers) {
+      for (const { log, lastStableOffset } of broker.partitions?.all() ?? []) {
+        if (lastStableOffset === log.logEndOffset) continue
+        yield `${log.name} on broker ${broker.incarnation.node.id} is stable to ${lastStableOffset} of ${log.logEndOffset}`
+      }
+    }
+    for (const { name, position } of this.#consumers) {
+      const { endOffset } = this.#history.modelOf(name).log
+      if (position < endOffset) yield `consumer of ${name.topic} is at ${position} of ${endOffset}`
+    }
+  }
+
+  /** The models check the committed logs as they read them. */
+  check(): void {
+    if (this.#violation !== undefined) throw this.#violation
+    this.#models()
+  }
+
+  get #hasCommittedAgain(): boolean {
+    return this.#producers.some(({ hasFinished }) => hasFinished)
+  }
+
+  #models() {
+    const history = this.#history
+    return partitions.map((name) => history.modelOf(name)).concat(history.offsetsModel ?? [])
+  }
+
+  #ensureProducer(transactionalId: string): TransactionalProducer {
+    const producer = this.#newest.get(transactionalId)
+    return producer?.isClosed === false ? producer : this.#startProducer(transactionalId)
+  }
+
+  #startProducer(transactionalId: string): TransactionalProducer {
+    const producer = new TransactionalProducer(this.#cluster, this.#random.split(), {
+      transactionalId,
+      transactionVersion: this.#random.pick([1, 2] as const),
+      transactionTimeoutMs: this.#random.pick([700, 2_000]),
+      partitions,
+      history: this.#history,
+    })
+    this.#producers.push(producer)
+    this.#newest.set(transactionalId, producer)
+    producer.run().catch((error: unknown) => {
+      this.#violation ??= error
+    })
+    return producer
+  }
+
+  #ensureTopics(): boolean {
+    const { topics } = this.#cluster.committedMetadata.image
+    const missing = partitions.filter(({ topic }) => !topics.has(topic))
+    for (const { topic: name, topicId, isCompacted } of missing) {
+      const configs = isCompacted ? compactionConfigs : []
+      const topic = { name, partitions: 1, replicationFactor: 3, assignments: [], configs }
+      this.#cluster.submit(
+        { type: 'createTopic', topic, topicId, validateOnly: false },
+        this.#random,
+      )
+    }
+    return missing.length === 0
+  }
+
+  /** Reverts internal topics to the small default segments, so that they are compacted. */
+  #shrinkInternalSegments(): void {
+    for (const topic of this.#cluster.committedMetadata.image.topics.keys()) {
+      if (!isInternalTopic(topic) || this.#shrunkTopics.has(topic)) continue
+      this.#shrunkTopics.add(topic)
+      if (this.#random.chance(0.5)) continue
+      const changes = [{ name: 'segment.bytes', operation: 'delete', value: null }] as const
+      this.#cluster.submit(
+        { type: 'alterTopicConfig', topic, changes, validateOnly: false },
+        this.#random,
+      )
+    }
+  }
+
+  #movePartition(): void {
+    const cluster = this.#cluster
+    const random = this.#random
+    const state = randomPartition(cluster, random)
+    if (state === undefined) return
+    const { topicId, partition } = state
+    const moves = [
+      { topicId, partition, replicas: randomReplicas(cluster, random, 3), candidates: [] },
+    ]
+    cluster.submit(
+      { type: 'reassignPartitions', allowReplicationFactorChange: true, partitions: moves },
+      random,
+    )
+    cluster.submit(
+      { type: 'electLeaders', kind: 'preferred', isManual: true, partitions: moves },
+      random,
+    )
+  }
+}
