@@ -173,3 +173,12 @@ it('neither expires nor evicts a producer with an open transaction', async () =>
   producers.retainLatest(0)
   expect(producers.hasOpenTransaction(producer)).toBe(true)
 })
+
+it.each([-1n, 1n << 62n])(
+  'rejects a transaction of the reserved producer id %s',
+  async (producerId) => {
+    const leader = await startLeader()
+    await leader.send(0, { producerId })
+    expect(leader.results).toEqual(['INVALID_PRODUCER_ID_MAPPING'])
+  },
+)

@@ -6,6 +6,7 @@ import {
   type Result,
   type TopicPartition,
 } from '@naru/model'
+import { isKeyed } from '@naru/partition'
 import type { ProducerIdAndEpoch } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 
@@ -43,6 +44,9 @@ export async function withVerification<T>(
   const { producers } = replica.state
   const { verifications, leading } = replica
   if (leading === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+  // No marker could end a transaction of a reserved id, and verification may be disabled.
+  if (producer.producerId < 0n || isKeyed(producer.producerId))
+    return kafkaErrors.INVALID_PRODUCER_ID_MAPPING
   const fenced = producers.checkEpoch(producer)
   if (fenced !== undefined) return fenced
   let guard = verifications.begin(producer)
