@@ -27,7 +27,11 @@ async function serve(overrides: Partial<ServiceConfig> = {}) {
     body: Type.Object({ b: Type.Integer() }),
   }
   app.post('/sum/:a', { config, schema }, ({ params, body }) => params.a + body.b)
-  app.get('/large', { config }, () => 'x'.repeat(50_000))
+  app.get(
+    '/large',
+    { config },
+    (_, reply) => void reply.serializer(() => 'x'.repeat(50_000)).send({}),
+  )
   app.get('/hang', { config }, () => new Promise(() => {}))
   app.get('/bug', { config }, () => Promise.reject(new Error('secret')))
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
@@ -84,7 +88,7 @@ it('rejects a route that declares no access', async () => {
 it('sheds only large bodies while the budget is exhausted', async () => {
   const { call, send } = await serve({ 'max.buffered.bytes': 20_000 })
   const { socket } = send(hang + upload + ' '.repeat(20_000))
-  await expect.poll(() => call('/large'), { timeout: 20_000 }).toMatch(/^429/)
+  await expect.poll(() => call('/large'), { timeout: 20_000 }).toMatch(/^429 \{"error_code":429/)
   expect(await call('/sum/1', '{"b":2}'.padEnd(10_000))).toMatch(/^429/)
   expect(await call('/sum/1', '{"b":2}')).toBe('200 3')
   socket.destroy()

@@ -33,6 +33,8 @@ export async function createHttpServer(
     const { statusCode, errorCode, message } = toHttpError(error)
     if (statusCode >= 500) logger.error('request-failed', { method, url, err: error })
     if (statusCode === 429 || statusCode === 503) void reply.header('retry-after', 1)
+    // The handler may have set a serializer for the response that this error replaces.
+    void reply.type('application/json').serializer(JSON.stringify)
     void reply.code(statusCode).send({ error_code: errorCode, message })
   }
   const app = fastify({

@@ -136,7 +136,8 @@ export class RegistryState {
     this.#byId[operation](id, entry)
     this.#byFingerprint[operation](fingerprintOf(entry), entry)
     for (const reference of references) this.#byReference[operation](versionKey(reference), entry)
-    const bytes = schema.length + (2 + references.length) * entryBytes
+    // The text is held a second time in the cached response for its id.
+    const bytes = 2 * schema.length + (2 + references.length) * entryBytes
     this.#versionBytes += operation === 'add' ? bytes : -bytes
   }
 }

@@ -40,8 +40,8 @@ export async function addApi(
   // A plugin, so that its hooks do not apply to the operational endpoints.
   await root.register((app: HttpApp, _options, registered) => {
     addMediaTypes(app)
-    app.addHook('preHandler', ({ query }, _, done) => {
-      rejectUnsupported(query as object, unsupportedParameters)
+    app.addHook('preHandler', ({ url, query }, _, done) => {
+      if (url.includes('?')) rejectUnsupported(query as object, unsupportedParameters)
       done()
     })
     addSchemaRoutes(app, registry)

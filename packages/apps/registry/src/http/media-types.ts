@@ -25,14 +25,17 @@ export function addMediaTypes(app: HttpApp): void {
     }
     done(null, body)
   })
-  app.addHook('onSend', ({ headers }, reply, _, done) => {
-    void reply.type(negotiate(headers.accept))
+  // Clients repeat the same Accept header.
+  let last = { accept: '', type: defaultType }
+  app.addHook('onSend', ({ headers: { accept = '' } }, reply, _, done) => {
+    if (accept !== last.accept) last = { accept, type: negotiate(accept) }
+    void reply.type(last.type)
     done()
   })
 }
 
 /** Disregards an Accept header that names none of the types (RFC 9110 §12.5.1). */
-function negotiate(accept = ''): string {
+function negotiate(accept: string): string {
   let best = { type: defaultType, quality: 0 }
   for (const range of accept.toLowerCase().split(',')) {
     const type = responseTypes.find((candidate) => range.includes(candidate))

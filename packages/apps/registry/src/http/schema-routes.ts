@@ -2,7 +2,7 @@ import { schemaTypes } from '@naru/schemas'
 import { type HttpApp, type TProperties, type TSchema, Type } from '@naru/service-kit'
 import type { Registry } from '../cluster/registry.ts'
 import { errors } from '../core/errors.ts'
-import { contentFields } from '../core/model.ts'
+import { contentFields, type SchemaVersion } from '../core/model.ts'
 import { listSubjects, requireId, type Visibility, visible } from '../core/queries.ts'
 import { contentShape, subjectVersionShape, versionShape } from '../core/shapes.ts'
 import type { RegistryState } from '../core/state.ts'
@@ -10,6 +10,8 @@ import { access, deleted, flag, format, paging, subjectPrefix } from './requests
 import { formatted, page, versionResponse } from './responses.ts'
 
 const maxListedBytes = 32 << 20
+
+const cachedBodies = new WeakMap<SchemaVersion, string>()
 
 const config = access('read', 'registry')
 
@@ -78,10 +80,12 @@ export function addSchemaRoutes(app: HttpApp, registry: Registry): void {
     }),
   )
 
-  app.get('/schemas/ids/:id', routes.get, (request) =>
+  app.get('/schemas/ids/:id', routes.get, (request, reply) =>
     registry.read(request, (state) => {
       const { params, query } = request
-      const content = contentFields(formatted(state, requireId(state, params.id), query))
+      const entry = requireId(state, params.id)
+      if (!query.format && !query.fetchMaxId) void reply.serializer(() => serialized(entry))
+      const content = contentFields(formatted(state, entry, query))
       return query.fetchMaxId ? { ...content, maxId: state.maxId } : content
     }),
   )
@@ -105,6 +109,12 @@ export function addSchemaRoutes(app: HttpApp, registry: Registry): void {
       page(usesOf(state, request.params.id, request.query), request.query),
     ),
   )
+}
+
+/** Escaping the schema text is the largest avoidable cost of a lookup. */
+function serialized(entry: SchemaVersion): string {
+  if (!cachedBodies.has(entry)) cachedBodies.set(entry, JSON.stringify(contentFields(entry)))
+  return cachedBodies.get(entry) as string
 }
 
 function usesOf(state: RegistryState, id: number, visibility: Visibility) {
