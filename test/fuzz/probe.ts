@@ -12,7 +12,8 @@ import { batch, create, fetch, metadata, newTopic, produce } from '../support/re
 import { WireClient } from '../support/wire-client.ts'
 import { topicNames } from './session.ts'
 
-const timeoutMs = 30_000
+/** Exceeds the broker's 30 s command timeout, so that a slow command is not taken for a hang. */
+const timeoutMs = 45_000
 const maxPartitions = 8
 /** Overrides for the broker defaults that the fuzzer changes. */
 const configs = Object.entries({

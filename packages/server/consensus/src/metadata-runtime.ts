@@ -275,7 +275,7 @@ export class MetadataRuntime implements AsyncDisposable {
 
   /**
    * Resolves once the image and its follower reflect the entry. A partitioned broker may never
-   * receive it, hence the deadline.
+   * receive it, and the follower may wait for a slow disk, hence the deadline.
    */
   async #awaitVisible(index: bigint, deadlineMs: number): Promise<void> {
     let timer: Timer | undefined
@@ -291,7 +291,7 @@ export class MetadataRuntime implements AsyncDisposable {
     })
     try {
       await Promise.race([this.#node.applied(index), timeout])
-      await this.#node.stateMachine.awaitFollower()
+      await Promise.race([this.#node.stateMachine.awaitFollower(), timeout])
     } finally {
       timer?.cancel()
     }

@@ -9,7 +9,7 @@ import { MemoryDisk, MemoryRaftStorage } from './storage/memory-raft-storage.ts'
 
 const directoryId = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
-it('a restarted single-node broker is unfenced without waiting for its previous session', async () => {
+function singleNode() {
   const clock = new SimulatedClock()
   const random = new SeededRandom(1)
   const disk = new MemoryDisk()
@@ -59,12 +59,27 @@ it('a restarted single-node broker is unfenced without waiting for its previous 
       ),
     )
     await clock.drive(membership.requestUnfence())
-    return { runtime, elapsedMs: clock.monotonic() - startMs }
+    return { runtime, brokerEpoch, elapsedMs: clock.monotonic() - startMs }
   }
+  return { clock, start }
+}
+
+it('a restarted single-node broker is unfenced without waiting for its previous session', async () => {
+  const { clock, start } = singleNode()
   const first = await start()
   expect(first.elapsedMs).toBeLessThan(50)
   await clock.drive(first.runtime[Symbol.asyncDispose]())
   const second = await start()
   expect(second.elapsedMs).toBeLessThan(50)
+  const { brokerEpoch } = second
   expect(second.runtime.image.brokers.get(1)).toMatchObject({ isFenced: false, brokerEpoch })
+})
+
+it('a request times out while the metadata follower is stalled', async () => {
+  const { clock, start } = singleNode()
+  const { runtime } = await start()
+  expect(await clock.drive(runtime.isCurrent())).toBe(true)
+  const stall = () => new Promise<void>(() => {})
+  void runtime.follow({ initialize: stall, applyRecords: stall, applySnapshot: stall })
+  expect(await clock.drive(runtime.isCurrent())).toBe(false)
 })

@@ -13,7 +13,7 @@ import {
 import { kafkaErrors, resourceTypes } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { BatchCacheBudget } from '@naru/replication'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { TopicConfigs } from '../configs/topic-configs.ts'
 import { produce } from '../records/produce.ts'
 import { BatchStreamer } from './batch-streamer.ts'
@@ -586,4 +586,33 @@ it('expands the ISR when a metadata snapshot unfences a follower', async () => {
   env.isActive = true
   await env.clock.drive(partitions.applySnapshot())
   expect(env.proposals).toBeGreaterThan(0)
+})
+
+it.each([
+  ['deleteLog', { type: 'removeTopic', topicId, holders: null }],
+  [
+    'setFlushMode',
+    {
+      type: 'config',
+      resourceType: resourceTypes.topic,
+      resourceName: 'orders',
+      name: 'naru.flush',
+      value: 'never',
+    },
+  ],
+] as const)('runs %s on a bounded number of logs at a time', async (method, record) => {
+  const env = new TestEnvironment()
+  const first = env.image.topics.get('orders')!.partitions[0]!
+  for (let partition = 1; partition < 20; partition++)
+    replay(env.image, { ...first, type: 'partition', partition })
+  const partitions = await env.start()
+  const disk = Promise.withResolvers<void>()
+  const operation = vi.spyOn(env.directory, method).mockReturnValue(disk.promise)
+  replay(env.image, record)
+  const applied = partitions.applyRecords([record])
+  await env.clock.drive(env.clock.sleep(10))
+  expect(operation).toHaveBeenCalledTimes(16)
+  disk.resolve()
+  await env.clock.drive(applied)
+  expect(operation).toHaveBeenCalledTimes(20)
 })

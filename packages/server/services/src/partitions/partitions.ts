@@ -14,7 +14,6 @@ const topicsPerTick = 500
 export class Partitions {
   readonly #options: PartitionsOptions
   readonly #replicas: ReplicaSet
-  #topicsThisTick = 0
   #tail: Promise<void> = Promise.resolve()
 
   constructor(options: PartitionsOptions) {
@@ -87,10 +86,9 @@ export class Partitions {
     const { image, deps } = this.#options
     deps.onBrokerSettings()
     const claimed = new Set<Log>()
-    for (const topic of [...image.topics.values()]) {
-      await this.#maybeYield()
-      await this.#replicas.ensureReplicas(topic, claimed)
-    }
+    await this.#inSlices(image.topics.values(), async (topics) => {
+      for (const topic of topics) await this.#replicas.ensureReplicas(topic, claimed)
+    })
     await removeUnclaimedLogs(this.#options, claimed)
     this.#replicas.confirmDeletions(image.deletedTopics.keys())
     for (const topic of image.topics.values()) this.#replicas.confirmRemovals(topic)
@@ -110,7 +108,7 @@ export class Partitions {
   }
 
   async #applyRecords(records: readonly MetadataRecord[]): Promise<void> {
-    const { image } = this.#options
+    const reconfigured = new Set<string>()
     const changed = new Set<string>()
     const removed: TopicId[] = []
     let haveBrokersChanged = false
@@ -120,15 +118,13 @@ export class Partitions {
       else if (record.type === 'partition' || record.type === 'partitionStates') {
         changed.add(this.#replicas.nameOf(record.topicId))
       } else if (record.type === 'config' && record.resourceType === resourceTypes.topic) {
-        await this.#replicas.configure(record.resourceName)
+        reconfigured.add(record.resourceName)
       } else if (record.type === 'broker' || record.type === 'brokerState')
         haveBrokersChanged = true
     }
     for (const topicId of removed) changed.add(this.#replicas.nameOf(topicId))
-    for (const name of changed) {
-      await this.#maybeYield()
-      await this.#replicas.reconcile(name, image.topics.get(name))
-    }
+    await this.#inSlices(reconfigured, (names) => this.#replicas.configure(names))
+    await this.#inSlices(changed, (names) => this.#replicas.reconcile(names))
     if (haveBrokersChanged) for (const leading of this.replicated()) leading.onBrokersChanged()
     this.#replicas.confirmDeletions(removed)
   }
@@ -136,11 +132,11 @@ export class Partitions {
   async #applySnapshot(): Promise<void> {
     const { image, deps } = this.#options
     deps.onBrokerSettings()
-    for (const name of new Set([...this.#replicas.topicNames(), ...image.topics.keys()])) {
-      await this.#maybeYield()
-      await this.#replicas.reconcile(name, image.topics.get(name))
-      await this.#replicas.configure(name)
-    }
+    const topics = new Set([...this.#replicas.topicNames(), ...image.topics.keys()])
+    await this.#inSlices(topics, async (names) => {
+      await this.#replicas.reconcile(names)
+      await this.#replicas.configure(names)
+    })
     // A snapshot does not identify which brokers changed.
     for (const leading of this.replicated()) leading.onBrokersChanged()
     this.#replicas.confirmDeletions(image.deletedTopics.keys())
@@ -176,19 +172,19 @@ export class Partitions {
     return done
   }
 
-  async #maybeYield(): Promise<void> {
-    if (++this.#topicsThisTick < topicsPerTick) return
-    this.#topicsThisTick = 0
-    await new Promise<void>((resolve) => this.#options.deps.clock.setImmediate(resolve))
+  async #inSlices<T>(topics: Iterable<T>, work: (slice: T[]) => Promise<void>): Promise<void> {
+    const { clock } = this.#options.deps
+    const all = [...topics]
+    for (let from = 0; from < all.length; from += topicsPerTick) {
+      if (from > 0) await new Promise<void>((resolve) => clock.setImmediate(resolve))
+      await work(all.slice(from, from + topicsPerTick))
+    }
   }
 
   /** Broker configs are the defaults of every topic. */
   async #configureAll(): Promise<void> {
     this.#options.deps.onBrokerSettings()
-    for (const topic of this.#replicas.topicNames()) {
-      await this.#maybeYield()
-      await this.#replicas.configure(topic)
-    }
+    await this.#inSlices(this.#replicas.topicNames(), (names) => this.#replicas.configure(names))
   }
 }
 

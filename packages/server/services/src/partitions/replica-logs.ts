@@ -1,6 +1,7 @@
 /** Matches the logs on disk with the replicas that the metadata assigns to this broker. */
 import type { Logger } from '@naru/base'
 import {
+  forEachParallel,
   type Log,
   type LogDirectory,
   LogDirectoryError,
@@ -8,6 +9,9 @@ import {
 } from '@naru/log'
 import { directoryOf, type MetadataImage, type PartitionImage } from '@naru/metadata'
 import { type NodeId, type TopicConfig, type TopicId, topicPartitionKey } from '@naru/model'
+
+/** How many logs are created, reconfigured or deleted at a time. */
+export const parallelLogs = 16
 
 interface LocalLogs {
   readonly nodeId: NodeId
@@ -37,19 +41,19 @@ export async function removeUnclaimedLogs(
 ): Promise<void> {
   const { image, nodeId, directories, logger } = local
   for (const directory of directories.values()) {
-    for (const log of [...directory.logs.values()]) {
-      if (claimed.has(log)) continue
+    await forEachParallel([...directory.logs.values()], parallelLogs, async (log) => {
+      if (claimed.has(log)) return
       const topicId = directory.topicIdOf(log)
       const partition = partitionOf(image, log.name, topicId)
       const assigned = partition && directoryOf(partition, nodeId)
       // The broker last ran on other disks. Its registration will assign the replica back.
-      if (assigned !== undefined && !directories.has(assigned)) continue
+      if (assigned !== undefined && !directories.has(assigned)) return
       const isDeleted =
         image.deletedTopics.has(topicId) || partition?.removedReplicas.includes(nodeId)
       if (!isDeleted) logger.error('stray-log', { log: log.path })
       const suffix = isDeleted ? 'delete' : 'stray'
       await ignoreDirectoryFailure(() => directory.deleteLog(log, { suffix }))
-    }
+    })
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Logger } from '@naru/base'
-import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
+import { forEachParallel, type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
 import {
   directoryOf,
   type MetadataImage,
@@ -16,7 +16,7 @@ import {
 import type { Deletion } from './deletion-confirmations.ts'
 import { LocalReplica, type ReplicaDependencies } from './local-replica.ts'
 import { ReplicaLoader } from './replica-loader.ts'
-import { getOrCreateLog, ignoreDirectoryFailure } from './replica-logs.ts'
+import { getOrCreateLog, ignoreDirectoryFailure, parallelLogs } from './replica-logs.ts'
 
 export interface PartitionsOptions {
   readonly nodeId: NodeId
@@ -42,8 +42,6 @@ export interface MissingReplica {
   readonly lost: 'everything' | 'unknown'
 }
 
-const parallelCreations = 16
-
 /** Creates, updates and removes the local replicas. The caller serializes all changes. */
 export class ReplicaSet {
   readonly #options: PartitionsOptions
@@ -68,8 +66,7 @@ export class ReplicaSet {
   }
 
   *all(): Generator<LocalReplica> {
-    for (const replicas of this.#replicas.values())
-      yield* replicas.filter((replica) => replica !== undefined)
+    for (const name of this.#replicas.keys()) yield* this.#replicasOf(name)
   }
 
   /** Assigned replicas that were lost or never created. Empty once they have been reported. */
@@ -113,13 +110,16 @@ export class ReplicaSet {
     if (existing !== undefined) await this.ensureReplicas(existing, new Set())
   }
 
-  /** Reconciles a topic's replicas with its image, which is undefined if the topic was deleted. */
-  async reconcile(name: string, topic: TopicImage | undefined): Promise<void> {
-    const topicId = this.#topicIds.get(name)
-    if (topicId !== undefined && topicId !== topic?.topicId) await this.#remove(name, topicId)
-    if (topic === undefined) return
-    await this.ensureReplicas(topic, new Set())
-    this.confirmRemovals(topic)
+  /** Reconciles the replicas of the named topics with the image. */
+  async reconcile(names: readonly string[]): Promise<void> {
+    await this.#removeStale(names)
+    for (const name of names) {
+      const topic = this.#options.image.topics.get(name)
+      // If the topic was replaced in the meantime, the next reconciliation handles it.
+      if (topic === undefined || this.#isStale(name)) continue
+      await this.ensureReplicas(topic, new Set())
+      this.confirmRemovals(topic)
+    }
   }
 
   async ensureReplicas(topic: TopicImage, claimed: Set<Log>): Promise<void> {
@@ -128,36 +128,36 @@ export class ReplicaSet {
     this.#replicas.set(topic.name, replicas)
     this.#topicIds.set(topic.name, topic.topicId)
     const assigned = topic.partitions.filter((partition) => partition.replicas.includes(nodeId))
-    let next = 0
-    const runner = async () => {
-      while (next < assigned.length) {
-        const partition = assigned[next++] as PartitionImage
-        const { partition: number } = partition
-        if (this.#isInWrongDirectory(replicas[number], partition))
-          await this.#removeReplica(replicas, number)
-        const replica = replicas[number] ?? (await this.#create(topic, partition))
-        if (replica === undefined) continue
-        replica.applyAssignment(this.#assignmentOf(partition))
-        replicas[number] = replica
-        claimed.add(replica.log)
-        if (partition.replicas.length > 1) this.#loader.add(replica)
-      }
-    }
-    await Promise.all(Array.from({ length: Math.min(parallelCreations, assigned.length) }, runner))
-    for (const { partition, removedReplicas } of topic.partitions) {
-      if (removedReplicas.includes(nodeId)) await this.#removeReplica(replicas, partition)
-    }
+    await forEachParallel(assigned, parallelLogs, async (partition) => {
+      const { partition: number } = partition
+      if (this.#isInWrongDirectory(replicas[number], partition))
+        await this.#removeReplica(replicas, number)
+      const replica = replicas[number] ?? (await this.#create(topic, partition))
+      if (replica === undefined) return
+      replica.applyAssignment(this.#assignmentOf(partition))
+      replicas[number] = replica
+      claimed.add(replica.log)
+      if (partition.replicas.length > 1) this.#loader.add(replica)
+    })
+    const removed = topic.partitions.filter(({ removedReplicas }) =>
+      removedReplicas.includes(nodeId),
+    )
+    await forEachParallel(removed, parallelLogs, ({ partition }) =>
+      this.#removeReplica(replicas, partition),
+    )
   }
 
-  async configure(topic: string): Promise<void> {
-    const config = this.#options.configOf(topic)
-    for (const replica of this.#replicas.get(topic) ?? []) {
-      if (replica === undefined) continue
+  async configure(names: readonly string[]): Promise<void> {
+    const changes = names.flatMap((name) => {
+      const config = this.#options.configOf(name)
+      return this.#replicasOf(name).map((replica) => ({ replica, config }))
+    })
+    await forEachParallel(changes, parallelLogs, async ({ replica, config }) => {
       replica.config = config
       replica.log.config = config
       await ignoreDirectoryFailure(() => replica.directory.setFlushMode(replica.log, config.flush))
       replica.onConfigChanged()
-    }
+    })
   }
 
   /** Name of an existing or deleted topic; empty if this broker never hosted it. */
@@ -259,15 +259,27 @@ export class ReplicaSet {
    * Deletes data only if the metadata marks the topic as deleted. Otherwise the logs are renamed as
    * stray.
    */
-  async #remove(name: string, topicId: TopicId): Promise<void> {
-    const replicas = this.#replicas.get(name) ?? []
-    this.#replicas.delete(name)
-    this.#topicIds.delete(name)
-    const suffix = this.#options.image.deletedTopics.has(topicId) ? 'delete' : 'stray'
-    for (const replica of replicas) {
-      if (replica === undefined) continue
+  async #removeStale(names: readonly string[]): Promise<void> {
+    const stale = names.filter((name) => this.#isStale(name))
+    const replicas = stale.flatMap((name) => this.#replicasOf(name))
+    for (const name of stale) {
+      this.#replicas.delete(name)
+      this.#topicIds.delete(name)
+    }
+    await forEachParallel(replicas, parallelLogs, async (replica) => {
+      const suffix = this.#options.image.deletedTopics.has(replica.topicId) ? 'delete' : 'stray'
       replica.remove(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
       await ignoreDirectoryFailure(() => replica.directory.deleteLog(replica.log, { suffix }))
-    }
+    })
+  }
+
+  /** Whether the local replicas belong to a topic that is no longer in the image. */
+  #isStale(name: string): boolean {
+    const topicId = this.#topicIds.get(name)
+    return topicId !== undefined && topicId !== this.#options.image.topics.get(name)?.topicId
+  }
+
+  #replicasOf(name: string): LocalReplica[] {
+    return this.#replicas.get(name)?.filter((replica) => replica !== undefined) ?? []
   }
 }

@@ -184,7 +184,7 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'a replica reassigned away and back uses its assigned directory',
     file: services('partitions/replica-set'),
-    from: '        if (this.#isInWrongDirectory(replicas[number], partition))\n          await this.#removeReplica(replicas, number)\n',
+    from: '      if (this.#isInWrongDirectory(replicas[number], partition))\n        await this.#removeReplica(replicas, number)\n',
     to: '',
     detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
   },
