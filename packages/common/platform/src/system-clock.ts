@@ -1,16 +1,23 @@
 import type { Clock } from '@naru/base'
 
-/** The machine's clocks and Node's timers. */
-export const systemClock: Clock = {
-  now: () => Date.now(),
-  monotonic: () => performance.now(),
-  setTimer(delayMs, callback) {
-    // setTimeout fires immediately for delays that overflow int32.
-    const timer = setTimeout(callback, Math.min(delayMs, 2 ** 31 - 1))
-    timer.unref()
-    return { cancel: () => clearTimeout(timer) }
-  },
-  setImmediate(callback) {
-    setImmediate(callback)
-  },
+function createClock(keepsProcessAlive: boolean): Clock {
+  return {
+    now: () => Date.now(),
+    monotonic: () => performance.now(),
+    setTimer(delayMs, callback) {
+      // setTimeout fires immediately for delays that overflow int32.
+      const timer = setTimeout(callback, Math.min(delayMs, 2 ** 31 - 1))
+      if (!keepsProcessAlive) timer.unref()
+      return { cancel: () => clearTimeout(timer) }
+    },
+    setImmediate(callback) {
+      setImmediate(callback)
+    },
+  }
 }
+
+/** The machine's clocks and Node's timers. */
+export const systemClock = createClock(false)
+
+/** Unlike those of any other clock, its timers keep the process alive. */
+export const foregroundClock = createClock(true)

@@ -12,6 +12,8 @@ import { mergeMetadata, requirePartition, type TopicView, topicViewOf } from './
 export interface ClusterOptions extends ConnectionOptions {
   readonly bootstrap: readonly Address[]
   readonly random: Random
+  /** Times the waits between retries, when no socket may be left to keep the process alive. */
+  readonly backoffClock?: Clock
   /** Total time for which a call is retried. */
   readonly retryTimeoutMs: number
   /** Retry timeout for unknown topics and partitions. Default: `retryTimeoutMs`. */
@@ -313,7 +315,7 @@ export class Cluster {
     const delayMs = Math.min(maxBackoffMs, backoffMs) * (0.5 + this.random.uint32() / 2 ** 33)
     const closing = this.#state.closing.signal
     const signal = this.#signal === undefined ? closing : AbortSignal.any([closing, this.#signal])
-    return sleep(this.clock, delayMs, signal)
+    return sleep(this.#options.backoffClock ?? this.clock, delayMs, signal)
   }
 
   get #isAborted(): boolean {

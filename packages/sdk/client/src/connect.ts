@@ -1,5 +1,5 @@
 import type { Address, ByteTransport, Clock, Random } from '@naru/base'
-import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
+import { foregroundClock, systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import { Client } from './client.ts'
 import { Cluster, type ClusterOptions } from './cluster.ts'
 import { notKafkaError, probeOtherProtocols } from './connection/diagnosis.ts'
@@ -55,6 +55,7 @@ export function resolveOptions(
   return {
     bootstrap,
     clock,
+    backoffClock: options.clock ?? foregroundClock,
     ...(unknownTopicTimeoutMs && { unknownTopicTimeoutMs }),
     logger: options.logger,
     observe: createObserver(options),
