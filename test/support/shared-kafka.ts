@@ -29,6 +29,7 @@ export async function sharedKafka(): Promise<RunningBroker> {
     'transaction.state.log.num.partitions=2',
     'transaction.state.log.replication.factor=1',
     'transaction.state.log.min.isr=1',
+    'transaction.abort.timed.out.transaction.cleanup.interval.ms=500',
   ])
 }
 
