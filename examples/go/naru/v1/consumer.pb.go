@@ -1136,7 +1136,9 @@ type ConsumedBatch struct {
 	// Records in offset order.
 	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	// The credit that this batch consumes.
-	CreditBytes   int64 `protobuf:"varint,4,opt,name=credit_bytes,json=creditBytes,proto3" json:"credit_bytes,omitempty"`
+	CreditBytes int64 `protobuf:"varint,4,opt,name=credit_bytes,json=creditBytes,proto3" json:"credit_bytes,omitempty"`
+	// For committing offsets with ProducerService.Transact. Set only with `manual_commit`.
+	Member        *MemberEpoch `protobuf:"bytes,5,opt,name=member,proto3" json:"member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1197,6 +1199,13 @@ func (x *ConsumedBatch) GetCreditBytes() int64 {
 		return x.CreditBytes
 	}
 	return 0
+}
+
+func (x *ConsumedBatch) GetMember() *MemberEpoch {
+	if x != nil {
+		return x.Member
+	}
+	return nil
 }
 
 // Partitions are being revoked.
@@ -1564,12 +1573,13 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\bAssigned\x128\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x18.naru.v1.PartitionOffsetR\n" +
-	"partitions\"\x91\x01\n" +
+	"partitions\"\xbf\x01\n" +
 	"\rConsumedBatch\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12)\n" +
 	"\arecords\x18\x03 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12!\n" +
-	"\fcredit_bytes\x18\x04 \x01(\x03R\vcreditBytes\"{\n" +
+	"\fcredit_bytes\x18\x04 \x01(\x03R\vcreditBytes\x12,\n" +
+	"\x06member\x18\x05 \x01(\v2\x14.naru.v1.MemberEpochR\x06member\"{\n" +
 	"\bRevoking\x127\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x17.naru.v1.TopicPartitionR\n" +
@@ -1637,7 +1647,8 @@ var file_naru_v1_consumer_proto_goTypes = []any{
 	(*PartitionRecords)(nil),      // 27: naru.v1.PartitionRecords
 	(*PartitionOffset)(nil),       // 28: naru.v1.PartitionOffset
 	(*TopicPartition)(nil),        // 29: naru.v1.TopicPartition
-	(*timestamppb.Timestamp)(nil), // 30: google.protobuf.Timestamp
+	(*MemberEpoch)(nil),           // 30: naru.v1.MemberEpoch
+	(*timestamppb.Timestamp)(nil), // 31: google.protobuf.Timestamp
 }
 var file_naru_v1_consumer_proto_depIdxs = []int32{
 	23, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
@@ -1672,23 +1683,24 @@ var file_naru_v1_consumer_proto_depIdxs = []int32{
 	18, // 29: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
 	28, // 30: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
 	25, // 31: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
-	29, // 32: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
-	30, // 33: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
-	29, // 34: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
-	28, // 35: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
-	0,  // 36: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
-	2,  // 37: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
-	4,  // 38: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
-	19, // 39: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
-	1,  // 40: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
-	3,  // 41: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
-	12, // 42: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
-	20, // 43: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
-	40, // [40:44] is the sub-list for method output_type
-	36, // [36:40] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	30, // 32: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
+	29, // 33: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
+	31, // 34: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
+	29, // 35: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
+	28, // 36: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
+	0,  // 37: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
+	2,  // 38: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
+	4,  // 39: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
+	19, // 40: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
+	1,  // 41: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
+	3,  // 42: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
+	12, // 43: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
+	20, // 44: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
+	41, // [41:45] is the sub-list for method output_type
+	37, // [37:41] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_consumer_proto_init() }

@@ -836,9 +836,11 @@ type ListOffsetsRequest struct {
 	// Partition indexes; all partitions of the topic if empty.
 	Partitions []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
 	// The position to resolve. Default: latest.
-	Position      *Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Position *Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	// With READ_COMMITTED, latest is the last stable offset.
+	IsolationLevel IsolationLevel `protobuf:"varint,4,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListOffsetsRequest) Reset() {
@@ -890,6 +892,13 @@ func (x *ListOffsetsRequest) GetPosition() *Position {
 		return x.Position
 	}
 	return nil
+}
+
+func (x *ListOffsetsRequest) GetIsolationLevel() IsolationLevel {
+	if x != nil {
+		return x.IsolationLevel
+	}
+	return IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED
 }
 
 // Response message for ListOffsets.
@@ -1132,13 +1141,14 @@ const file_naru_v1_metadata_proto_rawDesc = "" +
 	"\fleader_epoch\x18\x04 \x01(\x05R\vleaderEpoch\x12!\n" +
 	"\fgrpc_address\x18\x05 \x01(\tR\vgrpcAddressB\f\n" +
 	"\n" +
-	"_leader_id\"y\n" +
+	"_leader_id\"\xbb\x01\n" +
 	"\x12ListOffsetsRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\x05R\n" +
 	"partitions\x12-\n" +
-	"\bposition\x18\x03 \x01(\v2\x11.naru.v1.PositionR\bposition\"I\n" +
+	"\bposition\x18\x03 \x01(\v2\x11.naru.v1.PositionR\bposition\x12@\n" +
+	"\x0fisolation_level\x18\x04 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\"I\n" +
 	"\x13ListOffsetsResponse\x122\n" +
 	"\aoffsets\x18\x01 \x03(\v2\x18.naru.v1.PartitionOffsetR\aoffsets\".\n" +
 	"\x14WatchMetadataRequest\x12\x16\n" +
@@ -1193,7 +1203,8 @@ var file_naru_v1_metadata_proto_goTypes = []any{
 	(*WatchMetadataRequest)(nil),     // 15: naru.v1.WatchMetadataRequest
 	(*WatchMetadataResponse)(nil),    // 16: naru.v1.WatchMetadataResponse
 	(*Position)(nil),                 // 17: naru.v1.Position
-	(*PartitionOffset)(nil),          // 18: naru.v1.PartitionOffset
+	(IsolationLevel)(0),              // 18: naru.v1.IsolationLevel
+	(*PartitionOffset)(nil),          // 19: naru.v1.PartitionOffset
 }
 var file_naru_v1_metadata_proto_depIdxs = []int32{
 	1,  // 0: naru.v1.Broker.kafka_listeners:type_name -> naru.v1.KafkaListener
@@ -1203,26 +1214,27 @@ var file_naru_v1_metadata_proto_depIdxs = []int32{
 	2,  // 4: naru.v1.GetTopicResponse.topic:type_name -> naru.v1.Topic
 	12, // 5: naru.v1.LocatePartitionsResponse.partitions:type_name -> naru.v1.PartitionLocation
 	17, // 6: naru.v1.ListOffsetsRequest.position:type_name -> naru.v1.Position
-	18, // 7: naru.v1.ListOffsetsResponse.offsets:type_name -> naru.v1.PartitionOffset
-	0,  // 8: naru.v1.WatchMetadataResponse.brokers:type_name -> naru.v1.Broker
-	2,  // 9: naru.v1.WatchMetadataResponse.topics:type_name -> naru.v1.Topic
-	4,  // 10: naru.v1.MetadataService.GetCluster:input_type -> naru.v1.GetClusterRequest
-	6,  // 11: naru.v1.MetadataService.ListTopics:input_type -> naru.v1.ListTopicsRequest
-	8,  // 12: naru.v1.MetadataService.GetTopic:input_type -> naru.v1.GetTopicRequest
-	10, // 13: naru.v1.MetadataService.LocatePartitions:input_type -> naru.v1.LocatePartitionsRequest
-	13, // 14: naru.v1.MetadataService.ListOffsets:input_type -> naru.v1.ListOffsetsRequest
-	15, // 15: naru.v1.MetadataService.WatchMetadata:input_type -> naru.v1.WatchMetadataRequest
-	5,  // 16: naru.v1.MetadataService.GetCluster:output_type -> naru.v1.GetClusterResponse
-	7,  // 17: naru.v1.MetadataService.ListTopics:output_type -> naru.v1.ListTopicsResponse
-	9,  // 18: naru.v1.MetadataService.GetTopic:output_type -> naru.v1.GetTopicResponse
-	11, // 19: naru.v1.MetadataService.LocatePartitions:output_type -> naru.v1.LocatePartitionsResponse
-	14, // 20: naru.v1.MetadataService.ListOffsets:output_type -> naru.v1.ListOffsetsResponse
-	16, // 21: naru.v1.MetadataService.WatchMetadata:output_type -> naru.v1.WatchMetadataResponse
-	16, // [16:22] is the sub-list for method output_type
-	10, // [10:16] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	18, // 7: naru.v1.ListOffsetsRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	19, // 8: naru.v1.ListOffsetsResponse.offsets:type_name -> naru.v1.PartitionOffset
+	0,  // 9: naru.v1.WatchMetadataResponse.brokers:type_name -> naru.v1.Broker
+	2,  // 10: naru.v1.WatchMetadataResponse.topics:type_name -> naru.v1.Topic
+	4,  // 11: naru.v1.MetadataService.GetCluster:input_type -> naru.v1.GetClusterRequest
+	6,  // 12: naru.v1.MetadataService.ListTopics:input_type -> naru.v1.ListTopicsRequest
+	8,  // 13: naru.v1.MetadataService.GetTopic:input_type -> naru.v1.GetTopicRequest
+	10, // 14: naru.v1.MetadataService.LocatePartitions:input_type -> naru.v1.LocatePartitionsRequest
+	13, // 15: naru.v1.MetadataService.ListOffsets:input_type -> naru.v1.ListOffsetsRequest
+	15, // 16: naru.v1.MetadataService.WatchMetadata:input_type -> naru.v1.WatchMetadataRequest
+	5,  // 17: naru.v1.MetadataService.GetCluster:output_type -> naru.v1.GetClusterResponse
+	7,  // 18: naru.v1.MetadataService.ListTopics:output_type -> naru.v1.ListTopicsResponse
+	9,  // 19: naru.v1.MetadataService.GetTopic:output_type -> naru.v1.GetTopicResponse
+	11, // 20: naru.v1.MetadataService.LocatePartitions:output_type -> naru.v1.LocatePartitionsResponse
+	14, // 21: naru.v1.MetadataService.ListOffsets:output_type -> naru.v1.ListOffsetsResponse
+	16, // 22: naru.v1.MetadataService.WatchMetadata:output_type -> naru.v1.WatchMetadataResponse
+	17, // [17:23] is the sub-list for method output_type
+	11, // [11:17] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_metadata_proto_init() }

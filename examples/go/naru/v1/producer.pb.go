@@ -139,6 +139,59 @@ func (Compression) EnumDescriptor() ([]byte, []int) {
 	return file_naru_v1_producer_proto_rawDescGZIP(), []int{1}
 }
 
+// How a step ends its transaction.
+type TransactionEnd int32
+
+const (
+	// The transaction stays open.
+	TransactionEnd_TRANSACTION_END_UNSPECIFIED TransactionEnd = 0
+	// Commits all of its records and offsets.
+	TransactionEnd_TRANSACTION_END_COMMIT TransactionEnd = 1
+	// Discards all of its records and offsets.
+	TransactionEnd_TRANSACTION_END_ABORT TransactionEnd = 2
+)
+
+// Enum value maps for TransactionEnd.
+var (
+	TransactionEnd_name = map[int32]string{
+		0: "TRANSACTION_END_UNSPECIFIED",
+		1: "TRANSACTION_END_COMMIT",
+		2: "TRANSACTION_END_ABORT",
+	}
+	TransactionEnd_value = map[string]int32{
+		"TRANSACTION_END_UNSPECIFIED": 0,
+		"TRANSACTION_END_COMMIT":      1,
+		"TRANSACTION_END_ABORT":       2,
+	}
+)
+
+func (x TransactionEnd) Enum() *TransactionEnd {
+	p := new(TransactionEnd)
+	*p = x
+	return p
+}
+
+func (x TransactionEnd) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (TransactionEnd) Descriptor() protoreflect.EnumDescriptor {
+	return file_naru_v1_producer_proto_enumTypes[2].Descriptor()
+}
+
+func (TransactionEnd) Type() protoreflect.EnumType {
+	return &file_naru_v1_producer_proto_enumTypes[2]
+}
+
+func (x TransactionEnd) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use TransactionEnd.Descriptor instead.
+func (TransactionEnd) EnumDescriptor() ([]byte, []int) {
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{2}
+}
+
 // Request message for Produce.
 type ProduceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -942,6 +995,350 @@ func (x *InitProducerResponse) GetProducerEpoch() int32 {
 	return 0
 }
 
+// Request message for Transact.
+type TransactRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The frame type and its payload.
+	//
+	// Types that are valid to be assigned to Frame:
+	//
+	//	*TransactRequest_Start
+	//	*TransactRequest_Step
+	Frame         isTransactRequest_Frame `protobuf_oneof:"frame"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransactRequest) Reset() {
+	*x = TransactRequest{}
+	mi := &file_naru_v1_producer_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransactRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransactRequest) ProtoMessage() {}
+
+func (x *TransactRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_producer_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransactRequest.ProtoReflect.Descriptor instead.
+func (*TransactRequest) Descriptor() ([]byte, []int) {
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *TransactRequest) GetFrame() isTransactRequest_Frame {
+	if x != nil {
+		return x.Frame
+	}
+	return nil
+}
+
+func (x *TransactRequest) GetStart() *TransactStart {
+	if x != nil {
+		if x, ok := x.Frame.(*TransactRequest_Start); ok {
+			return x.Start
+		}
+	}
+	return nil
+}
+
+func (x *TransactRequest) GetStep() *TransactStep {
+	if x != nil {
+		if x, ok := x.Frame.(*TransactRequest_Step); ok {
+			return x.Step
+		}
+	}
+	return nil
+}
+
+type isTransactRequest_Frame interface {
+	isTransactRequest_Frame()
+}
+
+type TransactRequest_Start struct {
+	// Must be sent exactly once, as the first frame.
+	Start *TransactStart `protobuf:"bytes,1,opt,name=start,proto3,oneof"`
+}
+
+type TransactRequest_Step struct {
+	// A whole transaction, or a part of one.
+	Step *TransactStep `protobuf:"bytes,2,opt,name=step,proto3,oneof"`
+}
+
+func (*TransactRequest_Start) isTransactRequest_Frame() {}
+
+func (*TransactRequest_Step) isTransactRequest_Frame() {}
+
+// Fences older producers with the same id and completes their open transaction.
+type TransactStart struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// `transactional.id`. It must stay the same when the application instance restarts.
+	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	// Time after which an open transaction is aborted. Default: 60000.
+	TransactionTimeoutMs int32 `protobuf:"varint,2,opt,name=transaction_timeout_ms,json=transactionTimeoutMs,proto3" json:"transaction_timeout_ms,omitempty"`
+	// Compression codec.
+	Compression Compression `protobuf:"varint,3,opt,name=compression,proto3,enum=naru.v1.Compression" json:"compression,omitempty"`
+	// The consumer group whose offsets the transactions commit, if any.
+	Group         string `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransactStart) Reset() {
+	*x = TransactStart{}
+	mi := &file_naru_v1_producer_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransactStart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransactStart) ProtoMessage() {}
+
+func (x *TransactStart) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_producer_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransactStart.ProtoReflect.Descriptor instead.
+func (*TransactStart) Descriptor() ([]byte, []int) {
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *TransactStart) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
+}
+
+func (x *TransactStart) GetTransactionTimeoutMs() int32 {
+	if x != nil {
+		return x.TransactionTimeoutMs
+	}
+	return 0
+}
+
+func (x *TransactStart) GetCompression() Compression {
+	if x != nil {
+		return x.Compression
+	}
+	return Compression_COMPRESSION_UNSPECIFIED
+}
+
+func (x *TransactStart) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+// Adds to the open transaction, or begins one, and optionally ends it.
+type TransactStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 1,000 writes, to any topics.
+	Writes []*TopicWrite `protobuf:"bytes,1,rep,name=writes,proto3" json:"writes,omitempty"`
+	// The offset of the next record to consume in each input partition.
+	Offsets []*PartitionOffset `protobuf:"bytes,2,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	// The `member` of the first ConsumedBatch that `offsets` cover. If its assignment has changed
+	// since, the step fails with ABORTED (KIP-447). Unset when consuming with Fetch or Tail.
+	Member *MemberEpoch `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	// Whether and how the transaction ends after this step.
+	End           TransactionEnd `protobuf:"varint,4,opt,name=end,proto3,enum=naru.v1.TransactionEnd" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransactStep) Reset() {
+	*x = TransactStep{}
+	mi := &file_naru_v1_producer_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransactStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransactStep) ProtoMessage() {}
+
+func (x *TransactStep) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_producer_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransactStep.ProtoReflect.Descriptor instead.
+func (*TransactStep) Descriptor() ([]byte, []int) {
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *TransactStep) GetWrites() []*TopicWrite {
+	if x != nil {
+		return x.Writes
+	}
+	return nil
+}
+
+func (x *TransactStep) GetOffsets() []*PartitionOffset {
+	if x != nil {
+		return x.Offsets
+	}
+	return nil
+}
+
+func (x *TransactStep) GetMember() *MemberEpoch {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+func (x *TransactStep) GetEnd() TransactionEnd {
+	if x != nil {
+		return x.End
+	}
+	return TransactionEnd_TRANSACTION_END_UNSPECIFIED
+}
+
+// Records for one topic.
+type TopicWrite struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Topic name. An unknown topic is auto-created if the cluster allows it.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The partition for all records. If unset, keys are hashed as in Kafka's Java client.
+	Partition *int32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// The records.
+	Records       []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicWrite) Reset() {
+	*x = TopicWrite{}
+	mi := &file_naru_v1_producer_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicWrite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicWrite) ProtoMessage() {}
+
+func (x *TopicWrite) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_producer_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicWrite.ProtoReflect.Descriptor instead.
+func (*TopicWrite) Descriptor() ([]byte, []int) {
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *TopicWrite) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *TopicWrite) GetPartition() int32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *TopicWrite) GetRecords() []*Record {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+// Response message for Transact. Confirms one frame; responses are in request order.
+type TransactResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The offset of the last record that the step wrote to each partition.
+	LastOffsets   []*PartitionOffset `protobuf:"bytes,1,rep,name=last_offsets,json=lastOffsets,proto3" json:"last_offsets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransactResponse) Reset() {
+	*x = TransactResponse{}
+	mi := &file_naru_v1_producer_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransactResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransactResponse) ProtoMessage() {}
+
+func (x *TransactResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_producer_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransactResponse.ProtoReflect.Descriptor instead.
+func (*TransactResponse) Descriptor() ([]byte, []int) {
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *TransactResponse) GetLastOffsets() []*PartitionOffset {
+	if x != nil {
+		return x.LastOffsets
+	}
+	return nil
+}
+
 var File_naru_v1_producer_proto protoreflect.FileDescriptor
 
 const file_naru_v1_producer_proto_rawDesc = "" +
@@ -998,7 +1395,30 @@ const file_naru_v1_producer_proto_rawDesc = "" +
 	"\x14InitProducerResponse\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
-	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch*;\n" +
+	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\"w\n" +
+	"\x0fTransactRequest\x12.\n" +
+	"\x05start\x18\x01 \x01(\v2\x16.naru.v1.TransactStartH\x00R\x05start\x12+\n" +
+	"\x04step\x18\x02 \x01(\v2\x15.naru.v1.TransactStepH\x00R\x04stepB\a\n" +
+	"\x05frame\"\xbe\x01\n" +
+	"\rTransactStart\x12)\n" +
+	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x124\n" +
+	"\x16transaction_timeout_ms\x18\x02 \x01(\x05R\x14transactionTimeoutMs\x126\n" +
+	"\vcompression\x18\x03 \x01(\x0e2\x14.naru.v1.CompressionR\vcompression\x12\x14\n" +
+	"\x05group\x18\x04 \x01(\tR\x05group\"\xc8\x01\n" +
+	"\fTransactStep\x12+\n" +
+	"\x06writes\x18\x01 \x03(\v2\x13.naru.v1.TopicWriteR\x06writes\x122\n" +
+	"\aoffsets\x18\x02 \x03(\v2\x18.naru.v1.PartitionOffsetR\aoffsets\x12,\n" +
+	"\x06member\x18\x03 \x01(\v2\x14.naru.v1.MemberEpochR\x06member\x12)\n" +
+	"\x03end\x18\x04 \x01(\x0e2\x17.naru.v1.TransactionEndR\x03end\"~\n" +
+	"\n" +
+	"TopicWrite\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
+	"\tpartition\x18\x02 \x01(\x05H\x00R\tpartition\x88\x01\x01\x12)\n" +
+	"\arecords\x18\x03 \x03(\v2\x0f.naru.v1.RecordR\arecordsB\f\n" +
+	"\n" +
+	"_partition\"O\n" +
+	"\x10TransactResponse\x12;\n" +
+	"\flast_offsets\x18\x01 \x03(\v2\x18.naru.v1.PartitionOffsetR\vlastOffsets*;\n" +
 	"\x04Acks\x12\x14\n" +
 	"\x10ACKS_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bACKS_ALL\x10\x01\x12\x0f\n" +
@@ -1009,11 +1429,16 @@ const file_naru_v1_producer_proto_rawDesc = "" +
 	"\x10COMPRESSION_GZIP\x10\x02\x12\x16\n" +
 	"\x12COMPRESSION_SNAPPY\x10\x03\x12\x13\n" +
 	"\x0fCOMPRESSION_LZ4\x10\x04\x12\x14\n" +
-	"\x10COMPRESSION_ZSTD\x10\x052\xf0\x01\n" +
+	"\x10COMPRESSION_ZSTD\x10\x05*h\n" +
+	"\x0eTransactionEnd\x12\x1f\n" +
+	"\x1bTRANSACTION_END_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16TRANSACTION_END_COMMIT\x10\x01\x12\x19\n" +
+	"\x15TRANSACTION_END_ABORT\x10\x022\xb5\x02\n" +
 	"\x0fProducerService\x12<\n" +
 	"\aProduce\x12\x17.naru.v1.ProduceRequest\x1a\x18.naru.v1.ProduceResponse\x12R\n" +
 	"\rProduceStream\x12\x1d.naru.v1.ProduceStreamRequest\x1a\x1e.naru.v1.ProduceStreamResponse(\x010\x01\x12K\n" +
-	"\fInitProducer\x12\x1c.naru.v1.InitProducerRequest\x1a\x1d.naru.v1.InitProducerResponseBv\n" +
+	"\fInitProducer\x12\x1c.naru.v1.InitProducerRequest\x1a\x1d.naru.v1.InitProducerResponse\x12C\n" +
+	"\bTransact\x12\x18.naru.v1.TransactRequest\x1a\x19.naru.v1.TransactResponse(\x010\x01Bv\n" +
 	"\vcom.naru.v1B\rProducerProtoP\x01Z\x1bnaru.example/naru/v1;naruv1\xa2\x02\x03NXX\xaa\x02\aNaru.V1\xca\x02\aNaru\\V1\xe2\x02\x13Naru\\V1\\GPBMetadata\xea\x02\bNaru::V1b\x06proto3"
 
 var (
@@ -1028,49 +1453,68 @@ func file_naru_v1_producer_proto_rawDescGZIP() []byte {
 	return file_naru_v1_producer_proto_rawDescData
 }
 
-var file_naru_v1_producer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_naru_v1_producer_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_naru_v1_producer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_naru_v1_producer_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_naru_v1_producer_proto_goTypes = []any{
 	(Acks)(0),                     // 0: naru.v1.Acks
 	(Compression)(0),              // 1: naru.v1.Compression
-	(*ProduceRequest)(nil),        // 2: naru.v1.ProduceRequest
-	(*ProduceResponse)(nil),       // 3: naru.v1.ProduceResponse
-	(*RecordMetadata)(nil),        // 4: naru.v1.RecordMetadata
-	(*ProduceStreamRequest)(nil),  // 5: naru.v1.ProduceStreamRequest
-	(*ProduceStart)(nil),          // 6: naru.v1.ProduceStart
-	(*ProduceBatch)(nil),          // 7: naru.v1.ProduceBatch
-	(*ProduceStreamResponse)(nil), // 8: naru.v1.ProduceStreamResponse
-	(*ProduceStarted)(nil),        // 9: naru.v1.ProduceStarted
-	(*ProducedBatch)(nil),         // 10: naru.v1.ProducedBatch
-	(*ProduceError)(nil),          // 11: naru.v1.ProduceError
-	(*InitProducerRequest)(nil),   // 12: naru.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),  // 13: naru.v1.InitProducerResponse
-	(*Record)(nil),                // 14: naru.v1.Record
+	(TransactionEnd)(0),           // 2: naru.v1.TransactionEnd
+	(*ProduceRequest)(nil),        // 3: naru.v1.ProduceRequest
+	(*ProduceResponse)(nil),       // 4: naru.v1.ProduceResponse
+	(*RecordMetadata)(nil),        // 5: naru.v1.RecordMetadata
+	(*ProduceStreamRequest)(nil),  // 6: naru.v1.ProduceStreamRequest
+	(*ProduceStart)(nil),          // 7: naru.v1.ProduceStart
+	(*ProduceBatch)(nil),          // 8: naru.v1.ProduceBatch
+	(*ProduceStreamResponse)(nil), // 9: naru.v1.ProduceStreamResponse
+	(*ProduceStarted)(nil),        // 10: naru.v1.ProduceStarted
+	(*ProducedBatch)(nil),         // 11: naru.v1.ProducedBatch
+	(*ProduceError)(nil),          // 12: naru.v1.ProduceError
+	(*InitProducerRequest)(nil),   // 13: naru.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),  // 14: naru.v1.InitProducerResponse
+	(*TransactRequest)(nil),       // 15: naru.v1.TransactRequest
+	(*TransactStart)(nil),         // 16: naru.v1.TransactStart
+	(*TransactStep)(nil),          // 17: naru.v1.TransactStep
+	(*TopicWrite)(nil),            // 18: naru.v1.TopicWrite
+	(*TransactResponse)(nil),      // 19: naru.v1.TransactResponse
+	(*Record)(nil),                // 20: naru.v1.Record
+	(*PartitionOffset)(nil),       // 21: naru.v1.PartitionOffset
+	(*MemberEpoch)(nil),           // 22: naru.v1.MemberEpoch
 }
 var file_naru_v1_producer_proto_depIdxs = []int32{
-	14, // 0: naru.v1.ProduceRequest.records:type_name -> naru.v1.Record
+	20, // 0: naru.v1.ProduceRequest.records:type_name -> naru.v1.Record
 	0,  // 1: naru.v1.ProduceRequest.acks:type_name -> naru.v1.Acks
 	1,  // 2: naru.v1.ProduceRequest.compression:type_name -> naru.v1.Compression
-	4,  // 3: naru.v1.ProduceResponse.records:type_name -> naru.v1.RecordMetadata
-	6,  // 4: naru.v1.ProduceStreamRequest.start:type_name -> naru.v1.ProduceStart
-	7,  // 5: naru.v1.ProduceStreamRequest.batch:type_name -> naru.v1.ProduceBatch
+	5,  // 3: naru.v1.ProduceResponse.records:type_name -> naru.v1.RecordMetadata
+	7,  // 4: naru.v1.ProduceStreamRequest.start:type_name -> naru.v1.ProduceStart
+	8,  // 5: naru.v1.ProduceStreamRequest.batch:type_name -> naru.v1.ProduceBatch
 	0,  // 6: naru.v1.ProduceStart.acks:type_name -> naru.v1.Acks
 	1,  // 7: naru.v1.ProduceStart.compression:type_name -> naru.v1.Compression
-	14, // 8: naru.v1.ProduceBatch.records:type_name -> naru.v1.Record
-	9,  // 9: naru.v1.ProduceStreamResponse.started:type_name -> naru.v1.ProduceStarted
-	10, // 10: naru.v1.ProduceStreamResponse.produced:type_name -> naru.v1.ProducedBatch
-	11, // 11: naru.v1.ProducedBatch.error:type_name -> naru.v1.ProduceError
-	2,  // 12: naru.v1.ProducerService.Produce:input_type -> naru.v1.ProduceRequest
-	5,  // 13: naru.v1.ProducerService.ProduceStream:input_type -> naru.v1.ProduceStreamRequest
-	12, // 14: naru.v1.ProducerService.InitProducer:input_type -> naru.v1.InitProducerRequest
-	3,  // 15: naru.v1.ProducerService.Produce:output_type -> naru.v1.ProduceResponse
-	8,  // 16: naru.v1.ProducerService.ProduceStream:output_type -> naru.v1.ProduceStreamResponse
-	13, // 17: naru.v1.ProducerService.InitProducer:output_type -> naru.v1.InitProducerResponse
-	15, // [15:18] is the sub-list for method output_type
-	12, // [12:15] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	20, // 8: naru.v1.ProduceBatch.records:type_name -> naru.v1.Record
+	10, // 9: naru.v1.ProduceStreamResponse.started:type_name -> naru.v1.ProduceStarted
+	11, // 10: naru.v1.ProduceStreamResponse.produced:type_name -> naru.v1.ProducedBatch
+	12, // 11: naru.v1.ProducedBatch.error:type_name -> naru.v1.ProduceError
+	16, // 12: naru.v1.TransactRequest.start:type_name -> naru.v1.TransactStart
+	17, // 13: naru.v1.TransactRequest.step:type_name -> naru.v1.TransactStep
+	1,  // 14: naru.v1.TransactStart.compression:type_name -> naru.v1.Compression
+	18, // 15: naru.v1.TransactStep.writes:type_name -> naru.v1.TopicWrite
+	21, // 16: naru.v1.TransactStep.offsets:type_name -> naru.v1.PartitionOffset
+	22, // 17: naru.v1.TransactStep.member:type_name -> naru.v1.MemberEpoch
+	2,  // 18: naru.v1.TransactStep.end:type_name -> naru.v1.TransactionEnd
+	20, // 19: naru.v1.TopicWrite.records:type_name -> naru.v1.Record
+	21, // 20: naru.v1.TransactResponse.last_offsets:type_name -> naru.v1.PartitionOffset
+	3,  // 21: naru.v1.ProducerService.Produce:input_type -> naru.v1.ProduceRequest
+	6,  // 22: naru.v1.ProducerService.ProduceStream:input_type -> naru.v1.ProduceStreamRequest
+	13, // 23: naru.v1.ProducerService.InitProducer:input_type -> naru.v1.InitProducerRequest
+	15, // 24: naru.v1.ProducerService.Transact:input_type -> naru.v1.TransactRequest
+	4,  // 25: naru.v1.ProducerService.Produce:output_type -> naru.v1.ProduceResponse
+	9,  // 26: naru.v1.ProducerService.ProduceStream:output_type -> naru.v1.ProduceStreamResponse
+	14, // 27: naru.v1.ProducerService.InitProducer:output_type -> naru.v1.InitProducerResponse
+	19, // 28: naru.v1.ProducerService.Transact:output_type -> naru.v1.TransactResponse
+	25, // [25:29] is the sub-list for method output_type
+	21, // [21:25] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_producer_proto_init() }
@@ -1089,13 +1533,18 @@ func file_naru_v1_producer_proto_init() {
 		(*ProduceStreamResponse_Started)(nil),
 		(*ProduceStreamResponse_Produced)(nil),
 	}
+	file_naru_v1_producer_proto_msgTypes[12].OneofWrappers = []any{
+		(*TransactRequest_Start)(nil),
+		(*TransactRequest_Step)(nil),
+	}
+	file_naru_v1_producer_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_naru_v1_producer_proto_rawDesc), len(file_naru_v1_producer_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   12,
+			NumEnums:      3,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

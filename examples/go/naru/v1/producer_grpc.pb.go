@@ -22,6 +22,7 @@ const (
 	ProducerService_Produce_FullMethodName       = "/naru.v1.ProducerService/Produce"
 	ProducerService_ProduceStream_FullMethodName = "/naru.v1.ProducerService/ProduceStream"
 	ProducerService_InitProducer_FullMethodName  = "/naru.v1.ProducerService/InitProducer"
+	ProducerService_Transact_FullMethodName      = "/naru.v1.ProducerService/Transact"
 )
 
 // ProducerServiceClient is the client API for ProducerService service.
@@ -41,6 +42,11 @@ type ProducerServiceClient interface {
 	// Allocates a producer id for idempotent writes. Batches are deduplicated by sequence number
 	// across streams and brokers.
 	InitProducer(ctx context.Context, in *InitProducerRequest, opts ...grpc.CallOption) (*InitProducerResponse, error)
+	// Runs transactions, one after another: atomic writes to any topics together with offset commits.
+	// Any error ends the stream, and the end of the stream aborts the open transaction. A commit that
+	// was sent but not confirmed may have succeeded: start a new stream, then resume from the
+	// committed offsets.
+	Transact(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TransactRequest, TransactResponse], error)
 }
 
 type producerServiceClient struct {
@@ -84,6 +90,19 @@ func (c *producerServiceClient) InitProducer(ctx context.Context, in *InitProduc
 	return out, nil
 }
 
+func (c *producerServiceClient) Transact(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TransactRequest, TransactResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &ProducerService_ServiceDesc.Streams[1], ProducerService_Transact_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[TransactRequest, TransactResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ProducerService_TransactClient = grpc.BidiStreamingClient[TransactRequest, TransactResponse]
+
 // ProducerServiceServer is the server API for ProducerService service.
 // All implementations must embed UnimplementedProducerServiceServer
 // for forward compatibility.
@@ -101,6 +120,11 @@ type ProducerServiceServer interface {
 	// Allocates a producer id for idempotent writes. Batches are deduplicated by sequence number
 	// across streams and brokers.
 	InitProducer(context.Context, *InitProducerRequest) (*InitProducerResponse, error)
+	// Runs transactions, one after another: atomic writes to any topics together with offset commits.
+	// Any error ends the stream, and the end of the stream aborts the open transaction. A commit that
+	// was sent but not confirmed may have succeeded: start a new stream, then resume from the
+	// committed offsets.
+	Transact(grpc.BidiStreamingServer[TransactRequest, TransactResponse]) error
 	mustEmbedUnimplementedProducerServiceServer()
 }
 
@@ -119,6 +143,9 @@ func (UnimplementedProducerServiceServer) ProduceStream(grpc.BidiStreamingServer
 }
 func (UnimplementedProducerServiceServer) InitProducer(context.Context, *InitProducerRequest) (*InitProducerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method InitProducer not implemented")
+}
+func (UnimplementedProducerServiceServer) Transact(grpc.BidiStreamingServer[TransactRequest, TransactResponse]) error {
+	return status.Error(codes.Unimplemented, "method Transact not implemented")
 }
 func (UnimplementedProducerServiceServer) mustEmbedUnimplementedProducerServiceServer() {}
 func (UnimplementedProducerServiceServer) testEmbeddedByValue()                         {}
@@ -184,6 +211,13 @@ func _ProducerService_InitProducer_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ProducerService_Transact_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(ProducerServiceServer).Transact(&grpc.GenericServerStream[TransactRequest, TransactResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ProducerService_TransactServer = grpc.BidiStreamingServer[TransactRequest, TransactResponse]
+
 // ProducerService_ServiceDesc is the grpc.ServiceDesc for ProducerService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -204,6 +238,12 @@ var ProducerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "ProduceStream",
 			Handler:       _ProducerService_ProduceStream_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "Transact",
+			Handler:       _ProducerService_Transact_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},

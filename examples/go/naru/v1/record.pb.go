@@ -608,6 +608,61 @@ func (*Latest) Descriptor() ([]byte, []int) {
 	return file_naru_v1_record_proto_rawDescGZIP(), []int{7}
 }
 
+// A group member as of one assignment.
+type MemberEpoch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Member id.
+	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// Member epoch.
+	Epoch         int32 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemberEpoch) Reset() {
+	*x = MemberEpoch{}
+	mi := &file_naru_v1_record_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemberEpoch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemberEpoch) ProtoMessage() {}
+
+func (x *MemberEpoch) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_record_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemberEpoch.ProtoReflect.Descriptor instead.
+func (*MemberEpoch) Descriptor() ([]byte, []int) {
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *MemberEpoch) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *MemberEpoch) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
 var File_naru_v1_record_proto protoreflect.FileDescriptor
 
 const file_naru_v1_record_proto_rawDesc = "" +
@@ -647,7 +702,10 @@ const file_naru_v1_record_proto_rawDesc = "" +
 	"\bposition\"\n" +
 	"\n" +
 	"\bEarliest\"\b\n" +
-	"\x06Latest*{\n" +
+	"\x06Latest\"@\n" +
+	"\vMemberEpoch\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x05R\x05epoch*{\n" +
 	"\x0eIsolationLevel\x12\x1f\n" +
 	"\x1bISOLATION_LEVEL_UNSPECIFIED\x10\x00\x12$\n" +
 	" ISOLATION_LEVEL_READ_UNCOMMITTED\x10\x01\x12\"\n" +
@@ -667,7 +725,7 @@ func file_naru_v1_record_proto_rawDescGZIP() []byte {
 }
 
 var file_naru_v1_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_naru_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_naru_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_naru_v1_record_proto_goTypes = []any{
 	(IsolationLevel)(0),      // 0: naru.v1.IsolationLevel
 	(*Record)(nil),           // 1: naru.v1.Record
@@ -678,6 +736,7 @@ var file_naru_v1_record_proto_goTypes = []any{
 	(*Position)(nil),         // 6: naru.v1.Position
 	(*Earliest)(nil),         // 7: naru.v1.Earliest
 	(*Latest)(nil),           // 8: naru.v1.Latest
+	(*MemberEpoch)(nil),      // 9: naru.v1.MemberEpoch
 }
 var file_naru_v1_record_proto_depIdxs = []int32{
 	2, // 0: naru.v1.Record.headers:type_name -> naru.v1.Header
@@ -711,7 +770,7 @@ func file_naru_v1_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_naru_v1_record_proto_rawDesc), len(file_naru_v1_record_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

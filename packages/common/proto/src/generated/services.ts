@@ -76,6 +76,7 @@ export interface Services {
     InitProducer: { kind: 'Unary'; request: v1.InitProducerRequest; response: v1.InitProducerResponse }
     Produce: { kind: 'Unary'; request: v1.ProduceRequest; response: v1.ProduceResponse }
     ProduceStream: { kind: 'BidiStreaming'; request: v1.ProduceStreamRequest; response: v1.ProduceStreamResponse }
+    Transact: { kind: 'BidiStreaming'; request: v1.TransactRequest; response: v1.TransactResponse }
   }
 }
 

@@ -85,6 +85,7 @@ export interface ConsumedBatch {
   readonly partition: number
   readonly records: readonly Record[]
   readonly creditBytes: string
+  readonly member?: MemberEpoch | null | undefined
 }
 
 export interface DeleteGroupOffsetsRequest {
@@ -233,6 +234,7 @@ export interface ListOffsetsRequest {
   readonly topic: string
   readonly partitions: readonly number[]
   readonly position?: Position | null | undefined
+  readonly isolationLevel: IsolationLevel
 }
 
 export interface ListOffsetsResponse {
@@ -257,6 +259,11 @@ export interface LocatePartitionsRequest {
 
 export interface LocatePartitionsResponse {
   readonly partitions: readonly PartitionLocation[]
+}
+
+export interface MemberEpoch {
+  readonly memberId: string
+  readonly epoch: number
 }
 
 export interface OffsetReset {
@@ -438,6 +445,40 @@ export interface TopicPartition {
   readonly topic: string
   readonly partition: number
 }
+
+export interface TopicWrite {
+  readonly topic: string
+  readonly partition?: number | undefined
+  readonly records: readonly Record[]
+}
+
+export interface TransactRequest {
+  readonly start?: TransactStart | undefined
+  readonly step?: TransactStep | undefined
+}
+
+export interface TransactResponse {
+  readonly lastOffsets: readonly PartitionOffset[]
+}
+
+export interface TransactStart {
+  readonly transactionalId: string
+  readonly transactionTimeoutMs: number
+  readonly compression: Compression
+  readonly group: string
+}
+
+export interface TransactStep {
+  readonly writes: readonly TopicWrite[]
+  readonly offsets: readonly PartitionOffset[]
+  readonly member?: MemberEpoch | null | undefined
+  readonly end: TransactionEnd
+}
+
+export type TransactionEnd =
+  | 'TRANSACTION_END_UNSPECIFIED'
+  | 'TRANSACTION_END_COMMIT'
+  | 'TRANSACTION_END_ABORT'
 
 export interface WatchGroupRequest {
   readonly group: string

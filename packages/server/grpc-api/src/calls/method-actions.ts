@@ -1,6 +1,14 @@
 /** The ACL operations and resources of each gRPC method: those of its Kafka equivalent. */
 import { assert } from '@naru/base'
-import { type AclOperation, type Action, onCluster, onEach, onGroup, onTopic } from '@naru/pipeline'
+import {
+  type AclOperation,
+  type Action,
+  onCluster,
+  onEach,
+  onGroup,
+  onTopic,
+  onTransactionalId,
+} from '@naru/pipeline'
 import type { RequestOf, ServiceName, Services } from '@naru/proto'
 import type { DescribeConfigsRequest } from '@naru/proto/admin'
 
@@ -34,6 +42,12 @@ const naruServices: ActionTable = {
     Produce: ({ topic }) => [onTopic('WRITE', topic)],
     ProduceStream: ({ batch }) => (batch ? [onTopic('WRITE', batch.topic)] : []),
     InitProducer: () => [onCluster('IDEMPOTENT_WRITE')],
+    Transact: ({ start, step }) => [
+      ...(start ? [onTransactionalId('WRITE', start.transactionalId)] : []),
+      ...(start?.group ? [onGroup('READ', start.group)] : []),
+      ...(step?.writes.map(({ topic }) => onTopic('WRITE', topic)) ?? []),
+      ...(step?.offsets.map(readTopic) ?? []),
+    ],
   },
   'naru.v1.ConsumerService': {
     Fetch: (request) => [readTopic(request)],

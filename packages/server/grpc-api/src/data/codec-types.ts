@@ -41,5 +41,22 @@ export type TailResponse = With<
 export type ProcessedOffset = With<v1.PartitionOffset, { offset: bigint }>
 export type Processed = With<v1.Processed, { offsets: readonly ProcessedOffset[] }>
 export type ConsumeRequest = With<v1.ConsumeRequest, { processed: Processed }>
-export type ConsumedBatch = With<v1.ConsumedBatch, Stored & { creditBytes: bigint }>
+export type ConsumedBatch = With<
+  v1.ConsumedBatch,
+  Stored & { creditBytes: bigint; member: MemberEpoch | undefined }
+>
 export type ConsumeResponse = With<v1.ConsumeResponse, { batch: ConsumedBatch }>
+
+export type MemberEpoch = v1.MemberEpoch
+export type TransactStart = With<v1.TransactStart, { compression: number }>
+export type TopicWrite = With<v1.TopicWrite, Produced>
+export type TransactStep = With<
+  v1.TransactStep,
+  {
+    writes: readonly TopicWrite[]
+    offsets: readonly ProcessedOffset[]
+    member: MemberEpoch | undefined
+    end: number
+  }
+>
+export type TransactRequest = With<v1.TransactRequest, { start: TransactStart; step: TransactStep }>

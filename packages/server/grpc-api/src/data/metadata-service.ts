@@ -17,7 +17,7 @@ import {
 import { paginate } from '../calls/page.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
-import { parsePosition } from './position.ts'
+import { parseIsolation, parsePosition } from './position.ts'
 import { brokerMessage, nodeIdOf, topicMessage } from './topic-message.ts'
 import { watchMetadata } from './watch-metadata.ts'
 
@@ -101,9 +101,11 @@ async function listOffsets(image: MetadataImage, client: Client, request: ListOf
   const position = parsePosition(request.position, 'position')
   const target = validatePartitions(topic, partitions) ?? position
   if (isError(target)) return target
+  const isolationLevel = parseIsolation(request.isolationLevel)
+  if (isError(isolationLevel)) return isolationLevel
   // List the partitions explicitly: the client's cached metadata may have fewer.
   const selected = partitions.length > 0 ? partitions : [...topic.partitions.keys()]
-  const offsetsByPartition = await client.offsets(name, target, selected)
+  const offsetsByPartition = await client.offsets(name, target, selected, isolationLevel)
   const offsets = [...offsetsByPartition].sort(([a], [b]) => a - b)
   return {
     offsets: offsets.map(([partition, offset]) => {

@@ -7,6 +7,7 @@ import { produceStream } from './produce-stream.ts'
 import { producerCodecs } from './record-codecs.ts'
 import { SharedProducers } from './shared-producers.ts'
 import { StreamQuota } from './stream-quota.ts'
+import { transact } from './transact.ts'
 import { reserveWrite, writeBytesOf } from './write-memory.ts'
 
 /** Bounds the unacknowledged bytes of produce streams. */
@@ -48,6 +49,7 @@ export function producerService(
         writers.run((windowBytes) =>
           produceStream(stream.caller.writer, clock, memory, windowBytes)(stream),
         ),
+      Transact: (stream) => writers.run(() => transact(stream, memory)),
     },
     codecs: producerCodecs,
   }

@@ -74,11 +74,14 @@ const tailResponse = encoder<types.TailResponse>({
   nextOffsets: repeated(2, nextOffset),
 })
 
+const memberEpoch = { memberId: text(1), epoch: int32(2) }
+
 const consumedBatch = encoder<types.ConsumedBatch>({
   topic: text(1),
   partition: int32(2),
   records: repeated(3, recordKind),
   creditBytes: int64(4),
+  member: optional(5, encoder<types.MemberEpoch>(memberEpoch)),
 })
 
 /** The `ConsumeResponse` variant that carries records. */
@@ -99,12 +102,38 @@ const processedFrame = decoder<Pick<types.ConsumeRequest, 'processed'>>({
   processed: optional(2, processed),
 })
 
+const transactStart = decoder<types.TransactStart>({
+  transactionalId: text(1),
+  transactionTimeoutMs: int32(2),
+  compression: int32(3),
+  group: text(4),
+})
+
+const topicWrite = decoder<types.TopicWrite>({
+  topic: text(1),
+  partition: optional(2, int32Kind),
+  records: repeated(3, recordKind),
+})
+
+const transactStep = decoder<types.TransactStep>({
+  writes: repeated(1, topicWrite),
+  offsets: repeated(2, partitionOffset),
+  member: optional(3, decoder<types.MemberEpoch>(memberEpoch)),
+  end: int32(4),
+})
+
+const transactRequest = decoder<types.TransactRequest>({
+  start: optional(1, transactStart),
+  step: optional(2, transactStep),
+})
+
 export const producerCodecs = {
   Produce: {
     request: produceRequest.decode,
     response: (response: types.ProduceResponse) => encodePooled(produceResponse, response),
   },
   ProduceStream: { request: produceStreamRequest.decode },
+  Transact: { request: transactRequest.decode },
 }
 
 export const consumerCodecs = {

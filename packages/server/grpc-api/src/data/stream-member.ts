@@ -19,7 +19,12 @@ import type { StoredRecord } from '@naru/records'
 import type { BidiStream } from '../calls/duplex-call.ts'
 import { timestampOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
-import type { ConsumeRequest, ConsumeResponse, ProcessedOffset } from './codec-types.ts'
+import type {
+  ConsumeRequest,
+  ConsumeResponse,
+  MemberEpoch,
+  ProcessedOffset,
+} from './codec-types.ts'
 import { Deliveries } from './deliveries.ts'
 import { parsePosition } from './position.ts'
 import { chunkRecords } from './record-chunks.ts'
@@ -45,6 +50,7 @@ export class StreamMember {
   readonly #consumer: GroupConsumer
   readonly #deliveries: Deliveries
   readonly #maxPollIntervalMs: number
+  readonly #isManualCommit: boolean
   /**
    * A token per assigned partition, replaced on every assignment and seek to fence stale batches.
    */
@@ -71,6 +77,7 @@ export class StreamMember {
     const { stream, options } = config
     this.#stream = stream
     this.#maxPollIntervalMs = options.maxPollIntervalMs
+    this.#isManualCommit = options.commit === 'manual'
     this.#deliveries = new Deliveries(config.creditBytes, this.#leaving.signal)
     this.#consumer = client.consumer({
       ...options,
@@ -125,8 +132,17 @@ export class StreamMember {
       const nextOffset = (chunk.at(-1) as StoredRecord).offset + 1n
       this.#deliveries.add({ topic, partition }, { nextOffset, bytes, processed })
       const creditBytes = BigInt(bytes)
-      await this.#send({ batch: { topic, partition, records: chunk, creditBytes } })
+      await this.#send({
+        batch: { topic, partition, records: chunk, creditBytes, member: this.#member },
+      })
     }
+  }
+
+  /** Lets the client commit offsets in a transaction, which rules out auto-commit. */
+  get #member(): MemberEpoch | undefined {
+    if (!this.#isManualCommit) return undefined
+    const { memberId, generationId: epoch } = this.#consumer.groupMetadata
+    return { memberId, epoch }
   }
 
   async #receiveFrames(): Promise<KafkaError | undefined> {
