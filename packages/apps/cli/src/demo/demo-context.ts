@@ -1,4 +1,4 @@
-/** State shared by all demos: a topic, a producer, a consumer and the cluster event feed. */
+/** State of the record demos: a topic, a producer, a consumer and the cluster event feed. */
 import { type Client, connect } from '@naru/client'
 import { Failure } from '../failure.ts'
 import type { DemoCluster } from './demo-cluster.ts'
@@ -7,7 +7,7 @@ import { NumberedLoad } from './numbered-load.ts'
 import { auditRecords, mergeAudits, type RecordAudit } from './record-audit.ts'
 import { RecordReader, storedNumbers } from './record-reader.ts'
 
-/** Replication factor of the single-partition demo topic. */
+/** Replication factor of the demo topics. */
 export const replicas = 3
 export const perSecond = 100
 const readTimeoutMs = 10_000
@@ -17,6 +17,23 @@ export interface RecordsReport extends RecordAudit {
   readonly acknowledged: number
   /** Produce and consume errors that retries did not resolve. */
   readonly errors: readonly unknown[]
+}
+
+/** Throws if the cluster has too few live brokers. */
+export async function connectToDemoCluster(cluster: DemoCluster): Promise<Client> {
+  await using resources = new AsyncDisposableStack()
+  const clientId = 'naru-demo'
+  const client = resources.use(
+    await connect(cluster.bootstrap, { clientId, retryTimeoutMs: 60_000 }),
+  )
+  const { brokers } = await client.admin.cluster.describe()
+  const alive = brokers.filter(({ isFenced }) => !isFenced).length
+  if (alive < replicas) {
+    const message = `The demo requires at least ${replicas} live brokers, found ${alive}`
+    throw new Failure('NO_RECOVERY', message)
+  }
+  resources.move()
+  return client
 }
 
 export class DemoContext implements AsyncDisposable {
@@ -38,16 +55,7 @@ export class DemoContext implements AsyncDisposable {
 
   static async create(cluster: DemoCluster): Promise<DemoContext> {
     await using resources = new AsyncDisposableStack()
-    const clientId = 'naru-demo'
-    const client = resources.use(
-      await connect(cluster.bootstrap, { clientId, retryTimeoutMs: 60_000 }),
-    )
-    const { brokers } = await client.admin.cluster.describe()
-    const alive = brokers.filter(({ isFenced }) => !isFenced).length
-    if (alive < replicas) {
-      const message = `The demo requires at least ${replicas} live brokers, found ${alive}`
-      throw new Failure('NO_RECOVERY', message)
-    }
+    const client = resources.use(await connectToDemoCluster(cluster))
     const topic = `naru-demo-${Date.now().toString(36)}`
     await client.admin.createTopic(topic, { partitions: 1, replicas })
     const context = resources.use(new DemoContext(cluster, client, topic))

@@ -38,13 +38,22 @@ export function formatAudit(records: RecordsReport): string {
   return `${items.join(' · ')}\n${hasPassed ? successLine('no acknowledged records were lost') : ''}`
 }
 
-/** Prints the report in machine-readable formats. Throws if a delivery guarantee was violated. */
-export async function finishReport<Report extends DemoReport>(
+/** Like `printReport`, for the violations that the record audit has found. */
+export function finishReport<Report extends DemoReport>(
   format: Format,
   report: Report,
   view: View<Report>,
 ): Promise<void> {
-  const violation = findViolation(report.records)
+  return printReport(format, report, view, findViolation(report.records))
+}
+
+/** Prints the report in machine-readable formats. Throws the violation, if any. */
+export async function printReport<Report>(
+  format: Format,
+  report: Report,
+  view: View<Report>,
+  violation: Failure | undefined,
+): Promise<void> {
   const document = { errors: violation === undefined ? [] : [violation] }
   if (format !== 'table') await printRows(view, [report], { format, document })
   if (violation === undefined) return

@@ -22,10 +22,30 @@ export interface DemoOptions {
 /** The address published by the repository's docker-compose.yml. */
 const composeBootstrap = 'localhost:9092'
 
-/** `printProgress` is a no-op for machine-readable formats. */
-export async function runDemo(
+interface DemoRun {
+  readonly cluster: DemoCluster
+  /** A no-op for machine-readable formats. */
+  printProgress(text: string): void
+  /** Rejects on Ctrl-C without waiting for the task. */
+  untilInterrupted<T>(task: Promise<T>): Promise<T>
+}
+
+/** Runs a scenario under a load of numbered records. */
+export function runDemo(
   options: DemoOptions,
   scenario: (context: DemoContext, printProgress: (text: string) => void) => Promise<void>,
+): Promise<void> {
+  return withDemoCluster(options, async ({ cluster, printProgress, untilInterrupted }) => {
+    await using context = await DemoContext.create(cluster)
+    printProgress(`${cluster.description} · ${perSecond} numbered records/s, acks=all\n\n`)
+    await untilInterrupted(scenario(context, printProgress))
+    await context.deleteTopic()
+  })
+}
+
+export async function withDemoCluster(
+  options: DemoOptions,
+  demo: (run: DemoRun) => Promise<void>,
 ): Promise<void> {
   const printProgress = (text: string) => {
     if (options.format === 'table') process.stdout.write(text)
@@ -36,10 +56,11 @@ export async function runDemo(
   using _ = keepAlive()
   try {
     await using cluster = await openCluster(options)
-    await using context = await DemoContext.create(cluster)
-    printProgress(`${cluster.description} · ${perSecond} numbered records/s, acks=all\n\n`)
-    await Promise.race([scenario(context, printProgress), rejectOnAbort(signal)])
-    await context.deleteTopic()
+    await demo({
+      cluster,
+      printProgress,
+      untilInterrupted: (task) => Promise.race([task, rejectOnAbort(signal)]),
+    })
   } catch (error) {
     // Ctrl-C also terminates brokers that are still starting, which is not a failure.
     if (signal.aborted) throw interrupted()

@@ -9,7 +9,7 @@ const formats = ['table', 'json', 'tsv'] as const
 export function addDemos(naru: Command): void {
   const demo = naru
     .command('demo')
-    .description('inject faults and check for data loss: failover, rolling-restart')
+    .description('inject faults: failover, rolling-restart, exactly-once')
   const failover = () => import('../commands/demo-failover.ts')
   const command = demo
     .command('failover')
@@ -29,6 +29,16 @@ export function addDemos(naru: Command): void {
     .command('rolling-restart')
     .description('restart the brokers one at a time under load; fails on any client error')
   defineDemo(rolling, restart, ['naru demo rolling-restart'])
+
+  const exactlyOnce = demo
+    .command('exactly-once')
+    .description('transfer money while killing processors and brokers; fails on a wrong balance')
+    .option('--rounds <n>', 'number of rounds of three kills', integer('--rounds', 1, 10_000), 3)
+    .option('--no-transactions', 'process at least once instead, to see the audit fail')
+  defineDemo(exactlyOnce, () => import('../commands/demo-exactly-once.ts'), [
+    'naru demo exactly-once',
+    'naru demo exactly-once --rounds 1 --no-transactions',
+  ])
 }
 
 function defineDemo(
