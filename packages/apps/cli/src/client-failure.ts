@@ -11,7 +11,7 @@ const exitCodeByError: Partial<Record<NaruErrorCode, number>> = {
 }
 
 const reasons: Record<Exclude<NaruErrorCode, 'NARU_BROKER'>, NaruErrorName> = {
-  NARU_INVALID: 'INVALID_ADDRESS',
+  NARU_INVALID: 'USAGE',
   NARU_UNREACHABLE: 'CONNECTION_LOST',
   NARU_NOT_KAFKA: 'NOT_KAFKA',
   NARU_TIMEOUT: 'REQUEST_TIMEOUT',

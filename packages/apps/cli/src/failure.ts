@@ -106,6 +106,7 @@ const kafkaRemedies: Partial<Record<string, string>> = {
     'Run `naru cluster health`, and check whether the request was applied before retrying',
   TOPIC_ALREADY_EXISTS:
     'Inspect the topic with `naru topic describe NAME`, or alter it with `naru topic set`',
+  TRANSACTIONAL_ID_NOT_FOUND: '`naru txn list` lists the transactional ids',
   UNKNOWN_TOPIC_OR_PARTITION: '`naru topic list` lists the existing topics',
   VOTER_NOT_FOUND: '`naru quorum status` shows the voters',
 }

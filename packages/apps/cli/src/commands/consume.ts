@@ -3,6 +3,7 @@ import {
   type Client,
   type ConsumedRecord,
   type GroupRecord,
+  type IsolationLevel,
   type TopicView,
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
@@ -20,6 +21,7 @@ export interface ConsumeOptions extends DecoderOptions {
   readonly partition?: number
   readonly number?: number
   readonly exit?: boolean
+  readonly isolation: IsolationLevel
   readonly rack?: string
   readonly group?: string
   readonly groupProtocol?: 'classic' | 'consumer'
@@ -90,6 +92,7 @@ async function consumeStandalone(
   return client.consume(name, {
     ...range,
     signal,
+    isolationLevel: options.isolation,
     untilEnd: exitAtEnd,
     ...(partition === undefined ? {} : { partitions: [partition] }),
     ...(rack === undefined ? {} : { rack }),
@@ -106,7 +109,13 @@ async function consumeInGroup(
   if (offset?.until !== undefined)
     throw usageError('--group cannot be used with an offset range; specify only a start offset')
   const onRevoked = () => output.flush()
-  const consumer = client.consumer({ groupId: group, protocol, onRevoked, ...(rack && { rack }) })
+  const consumer = client.consumer({
+    groupId: group,
+    protocol,
+    isolationLevel: options.isolation,
+    onRevoked,
+    ...(rack && { rack }),
+  })
   return consumer.subscribe(topic, { autoOffsetReset: offset?.from ?? 'latest', signal })
 }
 

@@ -23,6 +23,8 @@ export interface ProduceOptions extends EncoderOptions {
   readonly partition?: number
   readonly compression: NonNullable<ProducerOptions['compression']>
   readonly tombstone?: boolean
+  readonly transactionalId?: string
+  readonly transactionTimeout?: number
 }
 
 export const view: View<WrittenRange> = {
@@ -58,9 +60,18 @@ export async function run(
     const encode = await loadEncoder(topic, options)
     if (input.isTerminal) printHint('Type records, one per line; press Ctrl-D to finish')
     {
-      await using producer = client.producer({ compression: options.compression, bufferMemory })
+      const { compression, transactionalId, transactionTimeout } = options
+      await using producer = client.producer({
+        compression,
+        bufferMemory,
+        transactionalId,
+        ...(transactionTimeout && { transactionTimeoutMs: transactionTimeout }),
+      })
+      // Closing the producer aborts the transaction unless it has committed.
+      const transaction =
+        transactionalId === undefined ? undefined : await producer.beginTransaction()
       await sendLines({
-        producer,
+        producer: transaction ?? producer,
         input,
         report,
         interrupted,
@@ -68,16 +79,30 @@ export async function run(
         asFailure: (error) => withSuggestion(asFailure(error), topic, names),
         ...acknowledgements(options.format),
       })
+      if (transaction !== undefined) {
+        requireComplete(report, input, interrupted)
+        await transaction.commit()
+      }
     }
     if (names !== undefined && report.written > 0) warnAutoCreated(topic, names)
   })
   await printResult(report, { topic, input, options, elapsedMs: performance.now() - startedAt })
-  if (interrupted.aborted && !input.isTerminal) throw interruptedAfter(report)
+  if (interrupted.aborted && !input.isTerminal && options.transactionalId === undefined)
+    throw interruptedAfter(report)
   process.exitCode = exitCodes.ok
 }
 
 /** Larger than both the send window and the maximum line size. */
 const bufferMemory = 128 << 20
+
+/** Throws unless every line of the input was written. */
+function requireComplete(report: ProduceReport, input: Input, interrupted: AbortSignal): void {
+  const outcome = 'nothing was committed'
+  const failure = report.failure(input.name)
+  if (failure !== undefined) throw failure.withMessage(failure.message, { outcome })
+  if (interrupted.aborted)
+    throw interruptedAfter(report).withMessage(`Interrupted after line ${report.read}`, { outcome })
+}
 
 /**
  * Returns all topic names if `topic` does not exist and may be auto-created; otherwise undefined.

@@ -14,6 +14,7 @@ import { createProgram } from './run-program.ts'
 import { addSchemaCommands } from './schema-commands.ts'
 import { addServiceCommands } from './service-commands.ts'
 import { addTopicCommands } from './topic-commands.ts'
+import { addTransactionCommands } from './transaction-commands.ts'
 
 /** Declares all commands. Implementations are loaded lazily to keep `--help` fast. */
 export function program(): Command {
@@ -34,6 +35,7 @@ export function program(): Command {
   addTopicCommands(topic)
   addPartitionCommands(naru)
   addGroupCommands(naru)
+  addTransactionCommands(naru)
   addClusterCommands(naru)
   addBrokerViews(naru)
   addQuorumCommands(naru)

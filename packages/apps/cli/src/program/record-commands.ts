@@ -3,7 +3,7 @@ import { formats } from '../output/output.ts'
 import { offsetGrammar } from '../records/offset-range.ts'
 import { templateGrammar } from '../records/record-template.ts'
 import { defineClientCommand, registryOption } from './command-views.ts'
-import { integer, keyValue, offsetRange, template } from './options.ts'
+import { duration, integer, keyValue, offsetRange, template } from './options.ts'
 
 export function addProduce(naru: Command): void {
   const produce = () => import('../commands/produce.ts')
@@ -32,6 +32,12 @@ export function addProduce(naru: Command): void {
         'keySeparator',
       ),
     )
+    .option('--transactional-id <id>', 'write the whole input in one transaction, or none of it')
+    .option(
+      '--transaction-timeout <time>',
+      'time limit of the transaction (default: 1m)',
+      duration('--transaction-timeout'),
+    )
   addSchemaOptions(command)
   defineClientCommand(
     command,
@@ -40,6 +46,7 @@ export function addProduce(naru: Command): void {
     [
       'echo hello | naru produce orders -k user-7',
       'naru produce orders lines.txt --key-separator : -z zstd',
+      'naru produce orders lines.txt --transactional-id import',
     ],
   ).action(async (topic, file, options) => {
     if (options.tombstone === true && options.key === undefined) {
@@ -50,6 +57,8 @@ export function addProduce(naru: Command): void {
     if (options.message !== undefined && options.schema === undefined) {
       command.error('--message requires --schema')
     }
+    if (options.transactionTimeout !== undefined && options.transactionalId === undefined)
+      command.error('--transaction-timeout requires --transactional-id')
     await (await produce()).run(topic, file, options)
   })
 }
@@ -88,6 +97,11 @@ export function addConsume(naru: Command): void {
       new Option('--group-protocol <name>', 'rebalance protocol; consumer is KIP-848')
         .choices(['classic', 'consumer'])
         .default('classic'),
+    )
+    .addOption(
+      new Option('--isolation <level>', 'read_committed hides open and aborted transactions')
+        .choices(['read_uncommitted', 'read_committed'])
+        .default('read_uncommitted'),
     )
     .option('--rack <name>', 'client rack, for fetching from a follower if the brokers allow it')
     .addOption(

@@ -11,7 +11,7 @@ import { SendWindow } from './send-window.ts'
 const maxLineBytes = 64 << 20
 
 export interface LineSender {
-  readonly producer: Producer
+  readonly producer: Pick<Producer, 'send'>
   readonly input: Input
   readonly report: ProduceReport
   readonly interrupted: AbortSignal

@@ -1,0 +1,119 @@
+import {
+  type Client,
+  formatPartition,
+  type TopicPartition,
+  type TransactionAdmin,
+  type TransactionView,
+} from '@naru/client'
+import { kafkaErrors } from '@naru/model'
+import { requirePartition } from '../cluster/partition-name.ts'
+import { type ChangeOptions, withClient } from '../connection.ts'
+import { Failure, usageError } from '../failure.ts'
+import { printRows, type View } from '../output/output.ts'
+import { pluralize, successLine } from '../output/style.ts'
+import { confirm } from '../terminal/confirmation.ts'
+
+interface AbortPlan {
+  /** Undefined for a hanging transaction, which no coordinator knows. */
+  readonly transactionalId?: string
+  readonly producerId: bigint
+  readonly partitions: readonly TopicPartition[]
+  apply(): Promise<void>
+}
+
+export const view: View<AbortPlan> = {
+  kind: 'TransactionAbort',
+  name: ({ transactionalId, producerId }) => transactionalId ?? String(producerId),
+  fields: [
+    { name: 'id', type: 'string', value: ({ transactionalId }) => transactionalId },
+    { name: 'producerId', type: 'int64', value: ({ producerId }) => producerId },
+    {
+      name: 'partitions',
+      type: 'string[]',
+      value: ({ partitions }) => partitions.map(formatPartition),
+    },
+  ],
+}
+
+const operation = 'abort the transaction'
+
+export function run(
+  id: string | undefined,
+  options: ChangeOptions & { readonly partition?: TopicPartition },
+): Promise<void> {
+  const { format, partition, dryRun: isDryRun = false } = options
+  const target = id ?? partition
+  if (target === undefined || (id !== undefined && partition !== undefined))
+    throw usageError('Specify either a transactional id or --partition, but not both')
+  return withClient(options, operation, async (client) => {
+    const { transactions } = client.admin
+    const plan =
+      typeof target === 'string'
+        ? planFencing(transactions, await transactions.describe(target))
+        : await planForPartition(client, target)
+    const name =
+      plan.transactionalId === undefined
+        ? `the hanging transaction of producer ${plan.producerId}`
+        : `transaction ${plan.transactionalId}`
+    const subject = `${name} in ${pluralize(plan.partitions.length, 'partition')}`
+    await confirm(options, `abort ${subject}`, {
+      expectedInput: 'abort',
+      prompt: 'Type "abort" to continue:',
+    })
+    if (!isDryRun) await plan.apply()
+    const text = () => (isDryRun ? `would abort ${subject}\n` : successLine(`aborted ${subject}`))
+    await printRows(view, [plan], { format, text, document: { applied: !isDryRun } })
+  })
+}
+
+function planFencing(admin: TransactionAdmin, transaction: TransactionView): AbortPlan {
+  const { transactionalId, state } = transaction
+  if (state !== 'Ongoing') throw notOpen(`${transactionalId} must be Ongoing, but is ${state}`)
+  return { ...transaction, apply: () => admin.fenceProducers([transactionalId]) }
+}
+
+/** Goes through the coordinator if it knows the transaction, so that the abort stays atomic. */
+async function planForPartition(client: Client, partition: TopicPartition): Promise<AbortPlan> {
+  await requirePartition(client, partition, operation)
+  const admin = client.admin.transactions
+  const name = formatPartition(partition)
+  const oldest = await oldestOpen(admin, partition)
+  if (oldest === undefined) throw notOpen(`${name} has no open transaction`)
+  const { producerId, transactionStartOffset } = oldest
+  for (const { transactionalId } of await admin.list({ producerIds: [producerId] })) {
+    const transaction = await admin.describe(transactionalId)
+    if (transaction.partitions.map(formatPartition).includes(name))
+      return planFencing(admin, transaction)
+  }
+  await requireCoordinators(client)
+  const apply = async () => {
+    // The transaction may have ended normally before the coordinator was queried.
+    const current = await oldestOpen(admin, partition)
+    if (current?.transactionStartOffset !== transactionStartOffset)
+      throw notOpen('it has already ended')
+    await admin.abort(partition, oldest)
+  }
+  return { producerId, partitions: [partition], apply }
+}
+
+async function oldestOpen(admin: TransactionAdmin, partition: TopicPartition) {
+  const open = (await admin.describeProducers(partition)).filter(
+    ({ transactionStartOffset }) => transactionStartOffset !== undefined,
+  )
+  return open.sort((a, b) => Number(a.transactionStartOffset) - Number(b.transactionStartOffset))[0]
+}
+
+/** The transactions of an offline coordinator are not listed, but may yet commit. */
+async function requireCoordinators({ admin }: Client): Promise<void> {
+  const log = await admin.findTopic('__transaction_state')
+  if (log?.partitions.some(({ leader }) => leader < 0) === true)
+    throw new Failure(
+      kafkaErrors.COORDINATOR_NOT_AVAILABLE,
+      `Cannot ${operation}: its coordinator may be offline`,
+    )
+}
+
+function notOpen(reason: string): Failure {
+  const hint = '`naru txn list --state Ongoing` lists the open transactions'
+  return new Failure(kafkaErrors.INVALID_TXN_STATE, `Cannot ${operation}: ${reason}`, { hint })
+}

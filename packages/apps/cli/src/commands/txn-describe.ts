@@ -1,0 +1,30 @@
+import { formatPartition, type TransactionView } from '@naru/client'
+import { type ConnectionOptions, withClient } from '../connection.ts'
+import { printRows, type View } from '../output/output.ts'
+import { view as listView } from './txn-list.ts'
+
+export const view: View<TransactionView> = {
+  kind: 'Transaction',
+  name: listView.name,
+  fields: [
+    ...listView.fields,
+    { name: 'epoch', type: 'int32', value: ({ producerEpoch }) => producerEpoch },
+    {
+      name: 'started',
+      type: 'string, ISO 8601',
+      value: ({ startTimeMs }) => startTimeMs && new Date(startTimeMs).toISOString(),
+    },
+    { name: 'timeoutMs', type: 'int32', value: ({ timeoutMs }) => timeoutMs },
+    {
+      name: 'partitions',
+      type: 'string[]',
+      value: ({ partitions }) => partitions.map(formatPartition),
+    },
+  ],
+}
+
+export function run(id: string, options: ConnectionOptions): Promise<void> {
+  return withClient(options, `describe transaction ${id}`, async ({ admin }) => {
+    await printRows(view, [await admin.transactions.describe(id)], options)
+  })
+}
