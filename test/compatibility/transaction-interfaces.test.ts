@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { exampleEnvironment, isPrepared, startExample } from '../support/example-programs.ts'
 import { GrpcStub, type Message, type ServiceName } from '../support/grpc-stub.ts'
 import { naru, startNaru } from '../support/naru.ts'
+import { waitForFullIsr } from '../support/replicated-topic.ts'
 import { root } from '../support/sources.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
@@ -40,9 +41,10 @@ async function values(topic: string, isolationLevel: IsolationLevel = 'read_comm
 
 const expectCommitted = (topic: string, expected: string[]) =>
   expect.poll(() => values(topic), polling).toEqual(expected.toSorted())
+/** Gives up before the transaction timeout would abort it. */
 const expectAborted = (id: string) =>
   expect
-    .poll(() => client.admin.transactions.describe(id), polling)
+    .poll(() => client.admin.transactions.describe(id), { timeout: 30_000 })
     .toMatchObject({ state: 'CompleteAbort' })
 const createTopic = (name: string, partitions = 1) =>
   client.admin.createTopic(name, { partitions, replicas: 3 })
@@ -200,9 +202,7 @@ describe('gRPC', () => {
     ).toMatchObject({ offsets: [{ offset: '5' }] })
 
     stream.call.cancel()
-    await expect
-      .poll(() => client.admin.transactions.describe(topic), { timeout: 30_000 })
-      .toMatchObject({ state: 'CompleteAbort' })
+    await expectAborted(topic)
     expect(await values('steps-copy')).toEqual(['a', 'b'])
     expect(await client.admin.groups.offsets(topic)).toMatchObject([{ offset: 3n }])
   })
@@ -256,6 +256,20 @@ describe('gRPC', () => {
     const stream = stub('ProducerService').bidiStream('Transact')
     stream.send(...frames)
     expect(await stream.ended).toMatchObject({ code: 3, field })
+  })
+
+  it('aborts the transaction of a cancelled stream across a coordinator failover', async () => {
+    const id = 'failover'
+    const { transactions } = client.admin
+    await transactions.fenceProducers([id])
+    const coordinator = cluster.broker((await transactions.describe(id)).coordinator)
+    const other = cluster.brokers.findIndex((broker) => broker !== coordinator)
+    const stream = await transact(id, [{ writes: [write(id, 'open')] }], other)
+    await coordinator.kill()
+    stream.call.cancel()
+    await expectAborted(id)
+    await coordinator.start()
+    for (const { name } of await client.admin.listTopics()) await waitForFullIsr(cluster, name)
   })
 
   it.skipIf(!isPrepared('python'))(

@@ -49,7 +49,7 @@ export function producerService(
         writers.run((windowBytes) =>
           produceStream(stream.caller.writer, clock, memory, windowBytes)(stream),
         ),
-      Transact: (stream) => writers.run(() => transact(stream, memory)),
+      Transact: (stream) => writers.run(() => transact(stream, clock, memory)),
     },
     codecs: producerCodecs,
   }

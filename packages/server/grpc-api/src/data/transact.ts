@@ -1,5 +1,5 @@
 /** `Transact`: a transactional producer that lives as long as its stream. */
-import type { MemoryPool } from '@naru/base'
+import type { Clock, MemoryPool, Timer } from '@naru/base'
 import type { ProducerOptions, Transaction } from '@naru/client'
 import { isError, type KafkaError, type Result } from '@naru/model'
 import type { TransactResponse } from '@naru/proto/v1'
@@ -16,12 +16,15 @@ const maxWrites = 1_000
 const maxIdBytes = 32_767
 /** Counted for each offset besides its topic name. */
 const offsetOverheadBytes = 128
+/** Time for retries after a stream has ended, so that its abort survives a failover. */
+const abortGraceMs = 10_000
 /** Indexed by the value of `naru.v1.TransactionEnd`. */
 const ends = [undefined, 'commit', 'abort'] as const
 
 /** Handles one frame at a time. However the stream ends, its open transaction is aborted. */
 export async function transact(
   { frames, send, caller, signal }: BidiStream<TransactRequest, TransactResponse>,
+  clock: Clock,
   memory: MemoryPool,
 ): Promise<KafkaError | undefined> {
   const start = (await frames.next()).value?.start
@@ -29,15 +32,19 @@ export async function transact(
     return invalidField('start', 'The first message of the stream must be start')
   const options = parseStart(start)
   if (isError(options)) return options
-  await using producer = caller.writer.withSignal(signal).producer(options)
+  // Until the producer is initialized, a late retry would fence the client's next stream.
+  let graceMs = 0
+  using retries = delayAbort(signal, clock, () => graceMs)
+  await using producer = caller.writer.withSignal(retries.signal).producer(options)
   await producer.initTransactions()
+  graceMs = abortGraceMs
   await send({ lastOffsets: [] })
 
   let transaction: Transaction | undefined
   // A function of its own, so that the records are unreachable while the response waits.
   const nextStep = async (): Promise<Result<TransactResponse> | undefined> => {
     const { value: frame } = await frames.next()
-    if (frame === undefined) return undefined
+    if (frame === undefined || signal.aborted) return undefined
     const { step } = frame
     if (step === undefined) return invalidField('step', 'Expected a step frame after start')
     const invalid = validateStep(step, start.group)
@@ -56,6 +63,25 @@ export async function transact(
     const result = await nextStep()
     if (result === undefined || isError(result)) return result
     await send(result)
+  }
+}
+
+/** Returns a signal that aborts `delayMs()` after `source`, or on disposal. */
+function delayAbort(source: AbortSignal, clock: Clock, delayMs: () => number) {
+  const controller = new AbortController()
+  let timer: Timer | undefined
+  const schedule = () => {
+    timer = clock.setTimer(delayMs(), () => controller.abort())
+  }
+  if (source.aborted) schedule()
+  source.addEventListener('abort', schedule)
+  return {
+    signal: controller.signal,
+    [Symbol.dispose]() {
+      source.removeEventListener('abort', schedule)
+      timer?.cancel()
+      controller.abort()
+    },
   }
 }
 
