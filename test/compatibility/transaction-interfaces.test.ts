@@ -96,7 +96,7 @@ describe('docs/guides/TRANSACTIONS.md', () => {
 })
 
 describe('the CLI', () => {
-  const argsOf = (line: string) => [...line.split(' '), '-b', cluster.bootstrap]
+  const argsOf = (line: string) => [...line.split(' '), '-b', cluster.bootstrap, '--timeout=1m']
   const cli = (line: string, input = '') => naru(argsOf(line), { input })
 
   it.each([
@@ -136,7 +136,7 @@ describe('the CLI', () => {
     )
     expect((await cli('txn abort blocker')).stderr).toContain('confirmation is required')
     expect((await cli('txn list --state Ongoing --format name')).stdout).toBe('blocker\n')
-    expect(await cli('txn abort --partition stuck:1 -y')).toMatchObject({ code: 0 })
+    expect(await cli('txn abort --partition stuck:1 -y')).toMatchObject({ code: 0, stderr: '' })
     await expectCommitted(topic, ['later', 'later'])
     await expect(tx.commit()).rejects.toMatchObject({ kind: 'fatal' })
     expect((await cli('txn abort blocker -y')).stderr).toContain('must be Ongoing')
