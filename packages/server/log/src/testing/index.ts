@@ -1,2 +1,3 @@
 export { batchPositions } from './batch-positions.ts'
-export { LogEnvironment, type LossTolerance } from './log-environment.ts'
+export type { LossTolerance } from './log-checker.ts'
+export { LogEnvironment } from './log-environment.ts'

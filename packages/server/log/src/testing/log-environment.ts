@@ -4,10 +4,11 @@ import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { encodeBatch, readBatchHeader } from '@naru/records'
 import type { FlushMode, Log } from '../index.ts'
 import { LogCompactor, LogDirectory, OpenFiles } from '../index.ts'
-import { inspectDerived, inspectLog, valuesIn } from './log-audit.ts'
+import { valuesIn } from './log-audit.ts'
+import { LogChecker, type LossTolerance } from './log-checker.ts'
 import { LogModel } from './log-model.ts'
 import { randomSizes, type Sizes } from './log-sizes.ts'
-import { NewestBatches } from './newest-batches.ts'
+import { type AppendedRecord, RandomInputs } from './random-inputs.ts'
 
 const config = {
   segmentBytes: 6_000,
@@ -21,20 +22,11 @@ const config = {
 const flushModes: readonly FlushMode[] = ['ack', 'async', 'never']
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
 
-/** The data loss that an audit accepts, given the injected faults. */
-export type LossTolerance = 'nothing' | 'reported loss' | 'flagged loss' | 'any loss'
-
 interface AppendedBatch {
   /** Maximum value size per record. */
   readonly valueBytes?: number
   readonly timestampMs?: number
   readonly records?: readonly AppendedRecord[]
-}
-
-interface AppendedRecord {
-  readonly key: string
-  /** Null is a tombstone. */
-  readonly value: string | null
 }
 
 export class LogEnvironment {
@@ -48,21 +40,18 @@ export class LogEnvironment {
   /** Set when faults are injected, so that going offline is not a violation. */
   mayFail = false
   readonly #sizes: Sizes
-  readonly #derived = new Map<string, NewestBatches>()
-  readonly #violations: string[] = []
+  readonly #checker: LogChecker = new LogChecker(this)
   readonly #inFlight = new Set<Promise<void>>()
   readonly #compacting = new WeakSet<Log>()
-  /** The size of the key space. */
-  readonly #keyCount: number
+  readonly #inputs: RandomInputs
   readonly #maxKeyBytes: number
-  #hasLostPower = false
   #serial = 0
 
   constructor(seed: number, sizes: Partial<Sizes> = {}) {
     this.random = new SeededRandom(seed)
     this.disk = new SimulatedDisk(this.clock, this.random.split())
     this.#sizes = { ...randomSizes(this.random), ...sizes }
-    this.#keyCount = this.random.pick([3, 30, 300])
+    this.#inputs = new RandomInputs(this.random)
     this.#maxKeyBytes = this.random.pick([12_600, 1 << 20])
   }
 
@@ -72,11 +61,7 @@ export class LogEnvironment {
     await this.clock.drive(this.disk.makeDirectory('/data'))
     await this.clock.drive(this.disk.syncDirectory('/'))
     this.directory = await this.clock.drive(this.#open())
-    for (const [name, log] of [...this.directory.logs]) await this.#adopt(name, log)
-    for (const [name, model] of [...this.models]) {
-      const exists = this.directory.logs.has(name)
-      if (!exists && model.state !== 'live') this.models.delete(name)
-    }
+    await this.#checker.reconcile()
   }
 
   /** Begins a startup that the caller will interrupt. It must fail if any disk operation fails. */
@@ -104,7 +89,7 @@ export class LogEnvironment {
   losePower(): void {
     this.disk.losePower()
     this.#inFlight.clear()
-    this.#hasLostPower = true
+    this.#checker.onPowerLoss()
   }
 
   /** Shuts down cleanly, which makes all confirmed records durable in every flush mode. */
@@ -147,7 +132,7 @@ export class LogEnvironment {
       const request = { name, topicId, firstOffset, flushMode, config }
       const log = await this.directory.createLog(request)
       model.logId = log.logId.toString('hex')
-      await this.#loadAndTrack(name, log, model)
+      await this.#checker.loadAndTrack(name, log, model)
       model.state = 'live'
     })
   }
@@ -176,7 +161,7 @@ export class LogEnvironment {
     const model = this.#model(name)
     const timestamp = BigInt(timestampMs)
     const serial = ++this.#serial
-    const records = explicitRecords ?? this.#randomRecords(serial, valueBytes)
+    const records = explicitRecords ?? this.#inputs.records(serial, valueBytes)
     model.append(serial, records)
     if (this.random.chance(0.05)) model.leaderEpoch++
     const batch = encodeBatch(
@@ -195,11 +180,11 @@ export class LogEnvironment {
     )
     const header = readBatchHeader(batch)
     log.append(batch, header)
-    this.#derived.get(name)?.replay(header)
+    this.#checker.derivedStateOf(name)?.replay(header)
   }
 
   /** Begins advancing the log start offset, by default to a random offset. */
-  advanceStartOffset(name: string, to = this.#randomOffset(name)): void {
+  advanceStartOffset(name: string, to = this.#inputs.offset(this.log(name))): void {
     const model = this.#model(name)
     if (model.truncationOffset !== undefined) return
     model.beginAdvanceStart(to)
@@ -221,7 +206,10 @@ export class LogEnvironment {
   }
 
   /** Begins truncating a log, by default at a random offset. */
-  truncate(name: string, to = this.#randomEndOffset(name)): void {
+  truncate(
+    name: string,
+    to = this.#inputs.truncationOffset(this.log(name), this.#model(name)),
+  ): void {
     const log = this.log(name)
     const model = this.#model(name)
     if (model.truncationOffset !== undefined || model.start !== model.maxStartOffset) return
@@ -234,7 +222,7 @@ export class LogEnvironment {
       if (end !== boundary) throw new Error(`Log end offset is ${end}, expected ${boundary}`)
       if (model.resetOffset !== undefined) model.completeReset(log.logId.toString('hex'))
       else model.completeTruncation({ hasTruncated: log.truncationCount > truncationCount })
-      this.#verifyTruncation(name, log, model)
+      this.#onTruncated(name, log, model)
     })
   }
 
@@ -248,18 +236,8 @@ export class LogEnvironment {
       await this.directory.truncateFullyAndStartAt(log, BigInt(offset))
       if (model.state !== 'live') return
       model.completeReset(log.logId.toString('hex'))
-      this.#verifyTruncation(name, log, model)
+      this.#onTruncated(name, log, model)
     })
-  }
-
-  /** Verifies the in-memory state immediately after a truncation or reset. */
-  #verifyTruncation(name: string, log: Log, model: LogModel): void {
-    if (this.random.chance(0.5)) model.leaderEpoch++
-    const ends = [log.confirmedOffset, log.logEndOffset, log.writtenEnd.endOffset].map(Number)
-    if (ends.some((end) => end !== model.end))
-      throw new Error(`End offsets are ${ends}, expected ${model.end}`)
-    const violations = inspectDerived(log, model, this.#derived.get(name) as NewestBatches)
-    this.#violations.push(...violations.map((violation) => `${name}: ${violation}`))
   }
 
   /** Begins compacting all confirmed segments, unless a compaction is in flight. */
@@ -272,7 +250,7 @@ export class LogEnvironment {
     model.maxCompactedOffset = Math.max(model.maxCompactedOffset, Number(end))
     this.#compacting.add(log)
     this.#spawn(`compaction of ${name}`, async () => {
-      const newest = this.#derived.get(name)?.newest
+      const newest = this.#checker.derivedStateOf(name)?.newest
       const job = {
         limits: {
           maxKeyBytes: this.#maxKeyBytes,
@@ -310,7 +288,7 @@ export class LogEnvironment {
   }
 
   /** Begins a read, by default from a random offset. */
-  read(name: string, offset = this.#randomOffset(name)): void {
+  read(name: string, offset = this.#inputs.offset(this.log(name))): void {
     const log = this.log(name)
     const model = this.#model(name)
     const upTo = log.confirmedOffset
@@ -360,60 +338,14 @@ export class LogEnvironment {
     await this.clock.drive(Promise.all(this.#inFlight))
   }
 
-  /**
-   * Verifies every log against its model after recovery: durable records exist unchanged at their
-   * offsets, and no record exists that was never appended. The recovered state becomes the new
-   * baseline.
-   */
-  async audit(toleranceOf: (name: string) => LossTolerance = () => 'nothing'): Promise<string[]> {
-    const violations = this.#violations.splice(0)
-    for (const [name, model] of this.models) {
-      const logViolations = await this.#inspect(name, model, toleranceOf(name))
-      violations.push(...logViolations.map((violation) => `${name}: ${violation}`))
-    }
-    this.#hasLostPower = false
-    return violations
+  /** Returns the violations since the last audit. See {@link LogChecker.audit}. */
+  audit(toleranceOf: (name: string) => LossTolerance = () => 'nothing'): Promise<string[]> {
+    return this.#checker.audit(toleranceOf)
   }
 
-  async #inspect(name: string, model: LogModel, tolerance: LossTolerance): Promise<string[]> {
-    const log = this.directory.logs.get(name)
-    if (log === undefined) return tolerance === 'any loss' ? [] : ['log is missing']
-    if (tolerance === 'flagged loss' && !log.isCorrupt) return ['log is not marked corrupt']
-    if (!log.isLoaded) return tolerance === 'nothing' ? ['log failed to load'] : []
-    const requiredEnd = model.requiredEnd({ hasLostPower: this.#hasLostPower })
-    const isStartSettled =
-      model.start === model.maxStartOffset && this.directory.start.kind === 'crash'
-    const { unexpected, missing, isReported } = await this.clock.drive(
-      inspectLog(log, model, requiredEnd),
-    )
-    const isPartiallyReset = log.isCorrupt && model.mayBePartiallyReset
-    model.adopt({ start: Number(log.logStartOffset), end: Number(log.logEndOffset) })
-    if (tolerance === 'any loss' || (tolerance !== 'nothing' && isReported)) return [...unexpected]
-    const logViolations = isPartiallyReset ? [...unexpected] : [...unexpected, ...missing]
-    if (isStartSettled && log.hasSegmentBelowStart) {
-      // Retention would do the same.
-      await this.clock.drive(this.directory.advanceStartOffset(log, log.logStartOffset))
-      if (log.hasSegmentBelowStart) {
-        logViolations.push(
-          `segment ${log.segments[0]?.baseOffset} remains below the log start offset`,
-        )
-      }
-    }
-    if (tolerance !== 'nothing') return logViolations
-    if (isPartiallyReset) await this.#resetCorruptLog(log, model)
-    else if (isReported) logViolations.push('log is unexpectedly marked corrupt')
-    return logViolations.concat(
-      inspectDerived(log, model, this.#derived.get(name) as NewestBatches),
-    )
-  }
-
-  /** Resets a corrupt log, as a broker does after reporting it to the controller. */
-  async #resetCorruptLog(log: Log, model: LogModel): Promise<void> {
-    log.isCorrupt = false
-    const end = log.logEndOffset
-    model.beginReset(Number(end))
-    await this.clock.drive(this.directory.truncateFullyAndStartAt(log, end))
-    model.completeReset(log.logId.toString('hex'))
+  #onTruncated(name: string, log: Log, model: LogModel): void {
+    if (this.random.chance(0.5)) model.leaderEpoch++
+    this.#checker.verifyTruncation(name, log, model)
   }
 
   #open(): Promise<LogDirectory> {
@@ -428,65 +360,9 @@ export class LogEnvironment {
       configOf: () => config,
       onOffline: (error) => {
         this.offline = error
-        if (!this.mayFail) this.#violations.push(error.message)
+        if (!this.mayFail) this.#checker.report(error.message)
       },
     })
-  }
-
-  async #adopt(name: string, log: Log): Promise<void> {
-    const model = this.models.get(name)
-    if (model === undefined) {
-      this.#violations.push(`${name}: deleted log reappeared`)
-      await this.clock.drive(this.directory.deleteLog(log))
-      return
-    }
-    const logId = log.logId.toString('hex')
-    model.logId ??= logId
-    model.isSwitching = false
-    if (model.resetOffset !== undefined && model.logId !== logId) model.completeReset(logId)
-    if (model.logId !== logId)
-      this.#violations.push(`${name}: log id is ${logId}, expected ${model.logId}`)
-    model.state = 'live'
-    await this.clock.drive(this.#loadAndTrack(name, log, model))
-  }
-
-  async #loadAndTrack(name: string, log: Log, model: LogModel): Promise<void> {
-    const derived = new NewestBatches()
-    this.#derived.set(name, derived)
-    await this.directory.load(log, derived)
-    log.onConfirmed = () => {
-      const { failures } = this.disk
-      if (failures.length > 0)
-        this.#violations.push(`${name}: append acknowledged after ${failures}`)
-      model.confirm(Number(log.confirmedOffset), log.flushMode)
-    }
-  }
-
-  #randomRecords(serial: number, valueBytes: number): AppendedRecord[] {
-    return Array.from({ length: 1 + this.random.below(3) }, (_, index) => ({
-      key: `key-${this.random.below(this.#keyCount)}`,
-      value: this.random.chance(0.1)
-        ? null
-        : `${serial}/${index}:${'x'.repeat(this.random.below(valueBytes))}`,
-    }))
-  }
-
-  /** Returns a random valid log start offset. */
-  #randomOffset(name: string): number {
-    const { logStartOffset, confirmedOffset } = this.log(name)
-    return Number(logStartOffset) + this.random.below(Number(confirmedOffset - logStartOffset) + 1)
-  }
-
-  /** Returns a random truncation offset, biased toward the log end as on real followers. */
-  #randomEndOffset(name: string): number {
-    const { logStartOffset, logEndOffset } = this.log(name)
-    const range = Number(logEndOffset - logStartOffset) + 1
-    const maxDistance = this.random.chance(0.5) ? Math.min(range, 20) : range
-    // Compacted records are committed and are never truncated.
-    return Math.max(
-      this.#model(name).maxCompactedOffset,
-      Number(logEndOffset) - this.random.below(maxDistance),
-    )
   }
 
   #model(name: string): LogModel {
@@ -497,7 +373,7 @@ export class LogEnvironment {
   #spawn(description: string, task: () => Promise<void>): void {
     const inFlight = task()
       .catch((error: unknown) => {
-        if (this.offline === undefined) this.#violations.push(`${description}: ${error}`)
+        if (this.offline === undefined) this.#checker.report(`${description}: ${error}`)
       })
       .finally(() => this.#inFlight.delete(inFlight))
     this.#inFlight.add(inFlight)
