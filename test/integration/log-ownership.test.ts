@@ -9,7 +9,7 @@ import { readBatchHeader } from '@naru/records'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { PartitionState } from '../../packages/server/services/src/partitions/partition-state.ts'
 import { eventually } from '../support/eventually.ts'
-import { plantFile, snapshotTree } from '../support/file-tree.ts'
+import { snapshotTree, writeFileWithParents } from '../support/file-tree.ts'
 import { batch } from '../support/requests.ts'
 
 const config = {
@@ -95,7 +95,7 @@ it('recovery leaves foreign entries untouched', async () => {
     '.journal/a',
     '.journal/journal-01',
   ]
-  for (const file of files) plantFile(pathOf('data', file))
+  for (const file of files) writeFileWithParents(pathOf('data', file))
   fs.mkdirSync(pathOf('data/empty-1'))
   fs.symlinkSync('nowhere', pathOf('data/dangling-1'))
   fs.symlinkSync('loop-1', pathOf('data/loop-1'))
@@ -114,7 +114,7 @@ it.each(['current', 'nameless'])(
     await createCrashedDirectory()
     const identity = pathOf('data/orders-0/partition.metadata')
     if (format === 'nameless')
-      plantFile(identity, fs.readFileSync(identity, 'utf8').replace(/naru_name.*/s, ''))
+      writeFileWithParents(identity, fs.readFileSync(identity, 'utf8').replace(/naru_name.*/s, ''))
     const copies = ['orders-0-backup-1', 'orders-7', 'a-0', 'orders-0-do-not-delete']
     for (const name of copies) copy('data/orders-0', `data/${name}`)
     const before = snapshotTree(pathOf('data/orders-0'))
@@ -149,7 +149,7 @@ it('keeps the records of an assigned log that was copied from another broker', a
 
 it.each(['postgres-16/base', 'postgres-16'])('does not create a log over %s', async (file) => {
   const directory = await open()
-  plantFile(pathOf('data', file))
+  writeFileWithParents(pathOf('data', file))
   const before = snapshotTree(root)
   await expect(create(directory, 'postgres-16')).rejects.toMatchObject({ code: 'LOG_UNIDENTIFIED' })
   expect(snapshotTree(root)).toEqual(before)
@@ -158,10 +158,11 @@ it.each(['postgres-16/base', 'postgres-16'])('does not create a log over %s', as
 it('deleting a log preserves foreign files and link targets', async () => {
   const directory = await open()
   const log = await create(directory, 'orders-0')
-  for (const name of ['hard', 'soft']) plantFile(pathOf('backup', name), Buffer.alloc(3 << 20))
+  for (const name of ['hard', 'soft'])
+    writeFileWithParents(pathOf('backup', name), Buffer.alloc(3 << 20))
   fs.linkSync(pathOf('backup/hard'), join(log.path, segment))
   fs.symlinkSync(pathOf('backup/soft'), join(log.path, '00000000000000000009.log'))
-  plantFile(join(log.path, 'notes/a'))
+  writeFileWithParents(join(log.path, 'notes/a'))
   const before = snapshotTree(pathOf('backup'))
   await directory.deleteLog(log)
   const deleted = pathOf(

@@ -10,7 +10,7 @@ import { tcpTransport } from '@naru/platform'
 import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { BrokerDriver } from '../support/broker-driver.ts'
-import { plantFile, snapshotTree } from '../support/file-tree.ts'
+import { snapshotTree, writeFileWithParents } from '../support/file-tree.ts'
 import { batch, listOffsets, metadata } from '../support/requests.ts'
 
 type Settings = Record<string, string>
@@ -22,7 +22,7 @@ const remove = (name: string) => fs.rmSync(pathOf(name), { recursive: true })
 const read = (name: string) => fs.readFileSync(pathOf(name), 'utf8')
 const setProperty = (directory: string, key: string, value: string) => {
   const file = `${directory}/meta.properties`
-  plantFile(pathOf(file), read(file).replace(new RegExp(`${key}=.*`), `${key}=${value}`))
+  writeFileWithParents(pathOf(file), read(file).replace(new RegExp(`${key}=.*`), `${key}=${value}`))
 }
 const partitionIn = (directory: string) => (fs.existsSync(pathOf(`${directory}/orders-0`)) ? 0 : 1)
 
@@ -75,7 +75,7 @@ function mount(name: string) {
 function writeNewerCheckpoint() {
   const bytes = Buffer.from('NCK9....')
   bytes.writeUInt32BE(crc32c(bytes.subarray(0, 4)), 4)
-  plantFile(pathOf('b/naru-checkpoint'), bytes)
+  writeFileWithParents(pathOf('b/naru-checkpoint'), bytes)
 }
 
 beforeAll(async () => {
@@ -105,7 +105,7 @@ it.each<[string, () => void, string, string]>([
   ['a newer checkpoint', writeNewerCheckpoint, 'UNSUPPORTED_DIRECTORY', 'newer'],
   [
     'Kafka',
-    () => plantFile(pathOf('c/bootstrap.checkpoint')),
+    () => writeFileWithParents(pathOf('c/bootstrap.checkpoint')),
     'UNSUPPORTED_DIRECTORY',
     'Apache Kafka',
   ],
@@ -160,7 +160,7 @@ it('rejects a directory that another broker has locked', async () => {
 it('does not bootstrap a new cluster over an emptied metadata log', async () => {
   remove('a/__cluster_metadata')
   const foreign = ['snapshots', 'timeline'].map((name) => `a/__cluster_metadata/${name}/notes`)
-  for (const name of foreign) plantFile(pathOf(name))
+  for (const name of foreign) writeFileWithParents(pathOf(name))
   await expect(withBroker({})).rejects.toMatchObject({ code: 'DIRECTORY_MISSING' })
   expect(foreign.map(read)).toEqual(['precious', 'precious'])
 })
@@ -176,7 +176,7 @@ it('detects an unmounted disk from the registration when there is no manifest', 
 it('keeps the replicas of a failed disk offline across restarts until it returns', async () => {
   const offline = partitionIn('b')
   fs.renameSync(pathOf('b'), pathOf('unmounted'))
-  plantFile(pathOf('b'))
+  writeFileWithParents(pathOf('b'))
   await withBroker({}, async (client) => {
     const { results } = await client.requestRaw(apis.describeLogDirs, 4, { topics: null })
     expect(results).toMatchObject([
@@ -194,7 +194,7 @@ it('keeps the replicas of a failed disk offline across restarts until it returns
 })
 
 it('serves the other disks when recovery fails on one', async () => {
-  plantFile(pathOf('b/.journal'))
+  writeFileWithParents(pathOf('b/.journal'))
   await withBroker({}, (client) => client.write('orders', batch(['y']), partitionIn('a')))
 })
 

@@ -59,7 +59,7 @@ function registration(nodeId: number, incarnation: number): Command {
     clusterId: 'measured',
     rack: null,
     endpoints: [{ listener: 'PLAINTEXT', host: 'localhost', port: 9_091 + nodeId }],
-    directories: [{ directoryId: id(nodeId), cleanliness: 'process-crash', brokerEpoch }],
+    directories: [{ directoryId: id(nodeId), shutdownKind: 'process-crash', brokerEpoch }],
     features: [...supportedFeatures],
     isPreviousSilent: true,
   }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type ConfigKey, canonicalValue, invalidValue } from './config-key.ts'
+import { type ConfigKey, canonicalValue, validateCanonicalValue } from './config-key.ts'
 import { validateTopicConfig } from './topic-config.ts'
 
 function key(type: ConfigKey['type'], overrides: Partial<ConfigKey> = {}): ConfigKey {
@@ -20,7 +20,7 @@ describe('canonicalValue()', () => {
   })
 })
 
-describe('invalidValue()', () => {
+describe('validateCanonicalValue()', () => {
   it.each<[ConfigKey, string[], string[]]>([
     [key('short'), ['-32768', '32767'], ['-32769', '32768', '', '1.0', '0x1']],
     [key('int'), ['-2147483648', '2147483647'], ['2147483648', '-2147483649', '+1']],
@@ -32,8 +32,11 @@ describe('invalidValue()', () => {
     [key('list', { oneOf: ['a', 'b'] }), ['', 'a', 'b, a'], ['a,', 'c', ',']],
     [key('string', { format: { pattern: /^x/, description: 'an x' } }), ['x'], ['y', '']],
   ])('%j', (configKey, valid, invalid) => {
-    expect(valid.map((value) => invalidValue(configKey, value))).toEqual(valid.map(() => undefined))
-    for (const value of invalid) expect(invalidValue(configKey, value), value).toBeTypeOf('string')
+    expect(valid.map((value) => validateCanonicalValue(configKey, value))).toEqual(
+      valid.map(() => undefined),
+    )
+    for (const value of invalid)
+      expect(validateCanonicalValue(configKey, value), value).toBeTypeOf('string')
   })
 })
 

@@ -44,7 +44,7 @@ function expandUnit({ name }: ConfigKey, text: string): string {
 }
 
 /** Returns the validation error for a canonical value, or undefined if it is valid. */
-export function invalidValue(key: ConfigKey, value: string): string | undefined {
+export function validateCanonicalValue(key: ConfigKey, value: string): string | undefined {
   switch (key.type) {
     case 'boolean':
       return value === 'true' || value === 'false' ? undefined : 'must be true or false'
@@ -52,14 +52,16 @@ export function invalidValue(key: ConfigKey, value: string): string | undefined 
     case 'int':
     case 'long':
       return integerPattern.test(value)
-        ? (invalidNumber(key, value) ?? invalidText(key, value) ?? invalidChoice(key, [value]))
+        ? (validateRange(key, value) ?? validateFormat(key, value) ?? validateChoice(key, [value]))
         : 'must be an integer'
     case 'double':
-      return decimalPattern.test(value) ? invalidNumber(key, value) : 'must be a number'
+      return decimalPattern.test(value) ? validateRange(key, value) : 'must be a number'
     case 'string':
-      return invalidText(key, value) ?? invalidChoice(key, [value])
+      return validateFormat(key, value) ?? validateChoice(key, [value])
     case 'list':
-      return invalidText(key, value) ?? invalidChoice(key, value === '' ? [] : elementsOf(value))
+      return (
+        validateFormat(key, value) ?? validateChoice(key, value === '' ? [] : elementsOf(value))
+      )
   }
 }
 
@@ -75,7 +77,7 @@ export function validateConfigValue(key: ConfigKey, raw: string): ValidatedValue
     return { problem: `${key.name} must be at most ${maxStringBytes} bytes, got ${size}` }
   }
   const value = canonicalValue(key, raw)
-  const problem = invalidValue(key, value)
+  const problem = validateCanonicalValue(key, value)
   if (problem !== undefined)
     return { problem: `Invalid value ${raw} for ${key.name}: it ${problem}` }
   const { name, supported, documentation } = key
@@ -102,7 +104,7 @@ function elementsOf(value: string): string[] {
   return value.split(',').map((element) => element.trim())
 }
 
-function invalidNumber(key: ConfigKey, value: string): string | undefined {
+function validateRange(key: ConfigKey, value: string): string | undefined {
   const number = Number(value)
   if (key.min !== undefined && number < key.min) return `must be at least ${key.min}`
   if (key.max !== undefined && number > key.max) return `must be at most ${key.max}`
@@ -113,14 +115,14 @@ function invalidNumber(key: ConfigKey, value: string): string | undefined {
   return integer > limit ? `must be at most ${limit}` : undefined
 }
 
-function invalidText(key: ConfigKey, value: string): string | undefined {
+function validateFormat(key: ConfigKey, value: string): string | undefined {
   const { format } = key
   return format === undefined || format.pattern.test(value)
     ? undefined
     : `must be ${format.description}`
 }
 
-function invalidChoice(key: ConfigKey, values: readonly string[]): string | undefined {
+function validateChoice(key: ConfigKey, values: readonly string[]): string | undefined {
   const { oneOf } = key
   if (oneOf === undefined) return undefined
   const unknownValue = values.find((value) => !oneOf.includes(value))

@@ -34,12 +34,12 @@ export {
   validateTopicConfig,
 } from './topic-config.ts'
 export {
-  invalidTopicName,
   isInternalTopic,
   isReservedTopic,
   offsetsTopic,
   topicNamesCollide,
   transactionStateTopic,
+  validateTopicName,
 } from './topic-name.ts'
 export { parseDuration } from './units.ts'
 export { isCaughtUp } from './voter-health.ts'

@@ -1,5 +1,5 @@
 /** Returns the validation error for a topic name, or undefined if it is valid. */
-export function invalidTopicName(name: string): string | undefined {
+export function validateTopicName(name: string): string | undefined {
   if (name === '') return 'Topic name is empty'
   if (name === '.' || name === '..') return `Topic name cannot be ${name}`
   if (name.length > 249) return `Topic name has ${name.length} characters: at most 249 are allowed`

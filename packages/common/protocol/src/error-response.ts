@@ -4,11 +4,11 @@ import type { Api } from './api.ts'
 import type { Codec, Shape } from './schema.ts'
 
 /** The part of a response that echoes its request: the names of topics, partitions and groups. */
-export type Outline<T> = T extends string | Buffer
+export type Skeleton<T> = T extends string | Buffer
   ? T
   : T extends readonly (infer Element)[]
-    ? readonly Outline<Element>[]
-    : { readonly [K in keyof T]?: Outline<T[K]> }
+    ? readonly Skeleton<Element>[]
+    : { readonly [K in keyof T]?: Skeleton<T[K]> }
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -27,17 +27,17 @@ const placeholders: Record<Exclude<Shape['kind'], 'struct'>, unknown> = {
   array: [],
 }
 
-/** Completes an outline to a response of `version` that reports the error at every level. */
+/** Completes a skeleton to a response of `version` that reports the error at every level. */
 export function errorResponse<Q, R>(
   api: Api<Q, R>,
   version: number,
-  outline: Outline<R>,
+  skeleton: Skeleton<R>,
   error: { readonly errorCode: number; readonly errorMessage: string },
 ): R {
   const codec = api.definition.response.resolve({ version, isFlexible: api.isFlexible(version) })
   // AddPartitionsToTxn has its own name for the field.
   const fields = { ...error, partitionErrorCode: error.errorCode }
-  return fill(codec as Codec<unknown>, outline, fields) as R
+  return fill(codec as Codec<unknown>, skeleton, fields) as R
 }
 
 function fill({ shape }: Codec<unknown>, value: unknown, error: Fields): unknown {

@@ -82,9 +82,9 @@ class Simulation {
     })
     switch (kind) {
       case 'start': {
-        const cleanliness = shutdownKinds[pick % 4] ?? 'unknown'
+        const shutdownKind = shutdownKinds[pick % 4] ?? 'unknown'
         const metadataDirectory = pick % 16 === 0 ? idOf(77) : directoryOfBroker(nodeId)
-        const directories = [cluster.directory(nodeId, { cleanliness })]
+        const directories = [cluster.directory(nodeId, { shutdownKind })]
         const registration = cluster.registration(nodeId, { directories, metadataDirectory })
         return { type: 'registerBroker', ...registration, isPreviousSilent: pick % 8 !== 0 }
       }
@@ -326,9 +326,9 @@ class ReplicaModel {
     if (!current.isFlushed) for (const id of current.isr) this.dirty.add(id)
   }
 
-  onRestart(nodeId: number, cleanliness: string): void {
-    const mayHaveLostData = cleanliness === 'os-crash' && this.dirty.has(nodeId)
-    if (cleanliness === 'unknown' || mayHaveLostData) this.complete.delete(nodeId)
+  onRestart(nodeId: number, shutdownKind: string): void {
+    const mayHaveLostData = shutdownKind === 'os-crash' && this.dirty.has(nodeId)
+    if (shutdownKind === 'unknown' || mayHaveLostData) this.complete.delete(nodeId)
     this.dirty.delete(nodeId)
   }
 
@@ -350,10 +350,10 @@ class InvariantChecker {
   }
 
   /** Records that a new incarnation has registered. */
-  onRestart(nodeId: number, cleanliness: string): void {
+  onRestart(nodeId: number, shutdownKind: string): void {
     const isKnown = this.#before.brokers.has(nodeId)
     for (const model of this.#models.values()) {
-      model.onRestart(nodeId, isKnown ? cleanliness : 'unknown')
+      model.onRestart(nodeId, isKnown ? shutdownKind : 'unknown')
     }
   }
 
@@ -395,7 +395,7 @@ it('partition and broker invariants hold for any command sequence', {
         const response = cluster.run(command)
         if (!isError(response)) accepted++
         if (command.type === 'registerBroker' && !isError(response)) {
-          invariants.onRestart(command.nodeId, command.directories[0]?.cleanliness ?? 'unknown')
+          invariants.onRestart(command.nodeId, command.directories[0]?.shutdownKind ?? 'unknown')
         }
         invariants.check()
       }

@@ -109,7 +109,7 @@ it('duplicate detection survives a snapshot round trip', () => {
   expect(() => decodeProducerSnapshot(corrupt)).toThrow('checksum')
 })
 
-it('trimProducerStates() expires the idlest producers of the largest partitions', () => {
+it('trimProducerStates() expires the least recently used producers of the largest partitions', () => {
   const states = [[1n, 1n << 62n, 2n, 3n, 4n, 1n], [9n]].map((producerIds) => {
     const state = new ProducerState()
     for (const [offset, producerId] of producerIds.entries())

@@ -29,11 +29,11 @@ function reportDirectories(
 
 it('reports the current session state of each directory', async () => {
   const directories: Directories = new Map([['d', { path, offline: undefined }]])
-  const unknown = { cleanliness: 'unknown', brokerEpoch: -1n }
+  const unknown = { shutdownKind: 'unknown', brokerEpoch: -1n }
   expect(await reportDirectories(directories)).toEqual([{ directoryId: 'd', ...unknown }])
   const session = { brokerEpoch: 7n, bootId: 'boot', incarnationId: 'i', isClean: false }
   await writeSession(nodeFileSystem, path, session)
-  const running = { cleanliness: 'process-crash', brokerEpoch: 7n }
+  const running = { shutdownKind: 'process-crash', brokerEpoch: 7n }
   expect(await reportDirectories(directories)).toEqual([{ directoryId: 'd', ...running }])
 })
 
@@ -56,7 +56,7 @@ it('attributes a directory to the registration of a process that crashed right a
   await writeSession(nodeFileSystem, path, { ...session, brokerEpoch: 9n, incarnationId: 'k' })
   const stored = { brokerEpoch: 10n, incarnationId: 'j' }
   expect(await reportDirectories(directories, 'now', stored)).toEqual([
-    { directoryId: 'd', cleanliness: 'clean', brokerEpoch: 9n },
+    { directoryId: 'd', shutdownKind: 'clean', brokerEpoch: 9n },
   ])
 })
 
@@ -69,6 +69,6 @@ it('reports an offline directory as unknown', async () => {
   })
   const offline = new LogDirectoryError('LOG_DIRECTORY_OFFLINE', path, 'disk failure')
   expect(await reportDirectories(new Map([['d', { path, offline }]]))).toEqual([
-    { directoryId: 'd', cleanliness: 'unknown', brokerEpoch: -1n },
+    { directoryId: 'd', shutdownKind: 'unknown', brokerEpoch: -1n },
   ])
 })

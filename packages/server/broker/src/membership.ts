@@ -81,7 +81,7 @@ export async function registeredDirectories(
  * Heartbeats report it as offline before the broker is unfenced.
  */
 function offlineDirectory(directoryId: string): RegisteredDirectory {
-  return { directoryId, cleanliness: 'unknown', brokerEpoch: -1n }
+  return { directoryId, shutdownKind: 'unknown', brokerEpoch: -1n }
 }
 
 function onlineDirectories(directories: Directories) {

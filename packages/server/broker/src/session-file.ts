@@ -19,7 +19,10 @@ export interface Session {
   readonly incarnationId: string
   /** Whether the process shut down cleanly. */
   readonly isClean: boolean
-  /** Incarnation ids of later registration attempts. Those processes wrote no log data. */
+  /**
+   * Incarnation ids of later registration attempts. Those processes wrote no log data. The name is
+   * part of the file format.
+   */
   readonly applicants?: readonly string[]
 }
 
@@ -47,9 +50,9 @@ export async function recordRegistrationAttempt(
   fileSystem: FileSystem,
   directory: string,
   { bootId, incarnationId, registered }: RegistrationAttempt,
-): Promise<{ readonly cleanliness: ShutdownKind; readonly brokerEpoch: bigint }> {
+): Promise<{ readonly shutdownKind: ShutdownKind; readonly brokerEpoch: bigint }> {
   const session = await readSession(fileSystem, directory)
-  if (session === undefined) return { cleanliness: 'unknown', brokerEpoch: -1n }
+  if (session === undefined) return { shutdownKind: 'unknown', brokerEpoch: -1n }
   const earlierAttempts = session.applicants ?? []
   const others = earlierAttempts.filter((id) => id !== incarnationId)
   const applicants = [...others, incarnationId].slice(-maxAttempts)
@@ -57,9 +60,9 @@ export async function recordRegistrationAttempt(
   const isEarlierAttempt =
     registered !== undefined && earlierAttempts.includes(registered.incarnationId)
   const { brokerEpoch } = isEarlierAttempt ? registered : session
-  if (session.isClean) return { cleanliness: 'clean', brokerEpoch }
+  if (session.isClean) return { shutdownKind: 'clean', brokerEpoch }
   const isSameBoot = bootId !== '' && session.bootId === bootId
-  return { cleanliness: isSameBoot ? 'process-crash' : 'os-crash', brokerEpoch }
+  return { shutdownKind: isSameBoot ? 'process-crash' : 'os-crash', brokerEpoch }
 }
 
 async function readSession(

@@ -69,7 +69,7 @@ it('repeats its unfence request until it is unfenced', async () => {
 })
 
 it('re-registers with the current state of its directories', async () => {
-  expect(submitted).toMatchObject([{ directories: [{ cleanliness: 'process-crash' }] }])
+  expect(submitted).toMatchObject([{ directories: [{ shutdownKind: 'process-crash' }] }])
   directories = []
   const { brokerEpoch } = cluster.key(1)
   membership.handleSessionState({

@@ -153,7 +153,7 @@ export class MetadataRuntime implements AsyncDisposable {
   async isCurrent(): Promise<boolean> {
     const deadlineMs = this.#clock.monotonic() + readIndexTimeoutMs
     try {
-      const limits = { timeoutMs: readIndexTimeoutMs, isRepeatable: true }
+      const limits = { timeoutMs: readIndexTimeoutMs, isIdempotent: true }
       const { index } = await this.#send('readIndex', emptyPayload, limits)
       await this.#awaitVisible(index, deadlineMs)
       return true
@@ -193,7 +193,7 @@ export class MetadataRuntime implements AsyncDisposable {
     try {
       const limits = {
         timeoutMs: Math.min(timeoutMs, commandTimeoutMs),
-        isRepeatable: isIdempotent(type),
+        isIdempotent: isIdempotent(type),
       }
       const { index, payload } = await this.#send('submit', encoded, limits)
       await this.#awaitVisible(index, deadlineMs)
@@ -237,7 +237,7 @@ export class MetadataRuntime implements AsyncDisposable {
 
   /** The leader's view of the quorum. Rejects like `changeQuorum`. */
   async quorum(): Promise<QuorumView> {
-    const limits = { timeoutMs: quorumTimeoutMs, isRepeatable: true }
+    const limits = { timeoutMs: quorumTimeoutMs, isIdempotent: true }
     const { payload } = await this.#send('quorumStatus', emptyPayload, limits)
     return quorumCodecs.status.decode(payload)
   }
@@ -251,7 +251,7 @@ export class MetadataRuntime implements AsyncDisposable {
     change: QuorumChange,
     timeoutMs = quorumTimeoutMs,
   ): Promise<RaftRejection | undefined> {
-    const limits = { timeoutMs: Math.min(timeoutMs, maxChangeTimeoutMs), isRepeatable: false }
+    const limits = { timeoutMs: Math.min(timeoutMs, maxChangeTimeoutMs), isIdempotent: false }
     const request = (remainingMs: number) => {
       const maxWaitMs = Math.ceil(Math.max(remainingMs - commitReserveMs, remainingMs / 2))
       return quorumCodecs.change.encode({ ...change, maxWaitMs })
@@ -300,7 +300,7 @@ export class MetadataRuntime implements AsyncDisposable {
   #send(
     operation: Operation,
     payload: ControllerRequest['payload'],
-    limits: { readonly timeoutMs: number; readonly isRepeatable: boolean },
+    limits: { readonly timeoutMs: number; readonly isIdempotent: boolean },
   ) {
     return this.#channel.send({ operation, payload, ...limits })
   }
@@ -309,7 +309,7 @@ export class MetadataRuntime implements AsyncDisposable {
   async #catchUp({ logger }: MetadataNodeOptions): Promise<void> {
     for (;;) {
       try {
-        const limits = { timeoutMs: quorumTimeoutMs, isRepeatable: true }
+        const limits = { timeoutMs: quorumTimeoutMs, isIdempotent: true }
         const { index } = await this.#send('readIndex', emptyPayload, limits)
         await this.#node.applied(index)
         return

@@ -48,7 +48,7 @@ function singleNode() {
         },
       }),
     )
-    const directories = [{ directoryId, cleanliness: 'process-crash', brokerEpoch } as const]
+    const directories = [{ directoryId, shutdownKind: 'process-crash', brokerEpoch } as const]
     const { membership } = runtime
     await clock.drive(
       membership.register(

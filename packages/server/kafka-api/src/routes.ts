@@ -1,9 +1,9 @@
 import { closeConnection, type Route } from '@naru/network'
 import { type apis, errorResponse } from '@naru/protocol'
 import { declareActions } from './actions.ts'
-import { errorOutlines } from './error-outlines.ts'
 import { createHandlers } from './handlers/index.ts'
 import type { Ports } from './ports.ts'
+import { responseSkeletons } from './response-skeletons.ts'
 
 /** Joins the handler, actions and error response of each API. A missing one is a compile error. */
 export function createRoutes(ports: Ports): Route[] {
@@ -13,10 +13,10 @@ export function createRoutes(ports: Ports): Route[] {
     ...handlers[name],
     actions: actions[name],
     deny(request, apiVersion, { code, message }) {
-      const outline = errorOutlines[name](request as never)
-      if (outline === closeConnection) return closeConnection
+      const skeleton = responseSkeletons[name](request as never)
+      if (skeleton === closeConnection) return closeConnection
       const fields = { errorCode: code, errorMessage: message }
-      return errorResponse(handlers[name].api, apiVersion, outline, fields) as object
+      return errorResponse(handlers[name].api, apiVersion, skeleton, fields) as object
     },
   }))
 }

@@ -29,15 +29,15 @@ export class Truncation {
   /**
    * Post-reset states of logs being reset. Each takes effect when the identity file is replaced.
    */
-  readonly #successors = new Map<Log, LogCheckpoint>()
+  readonly #pendingResets = new Map<Log, LogCheckpoint>()
 
   constructor(options: TruncationOptions) {
     this.#options = options
   }
 
   /** Additional checkpoint entries for logs being reset. */
-  get successors(): ReadonlyMap<Log, LogCheckpoint> {
-    return this.#successors
+  get pendingResets(): ReadonlyMap<Log, LogCheckpoint> {
+    return this.#pendingResets
   }
 
   /**
@@ -105,14 +105,14 @@ export class Truncation {
     }
     await flusher.withFlushLock(log, async () => {
       await storage.removeAll(log)
-      this.#successors.set(log, successor)
+      this.#pendingResets.set(log, successor)
       // Preserves the corruption flag and the flush mode across the identity change.
       await checkpoint()
       await replaceIdentity(storage.fileSystem, log.path, identity)
       log.reset(logId, offset)
       log.isCorrupt = isCorrupt
       flusher.recordTruncation(log)
-      this.#successors.delete(log)
+      this.#pendingResets.delete(log)
     })
   }
 

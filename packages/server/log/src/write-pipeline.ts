@@ -10,7 +10,7 @@ import { LogStorage } from './log-storage.ts'
 import { Truncation } from './truncation.ts'
 
 /** The dependencies that the log directory provides. */
-export interface PipelineOwner {
+export interface WritePipelineDependencies {
   readonly logs: ReadonlyMap<string, Log>
   readonly hasMissingLogs: () => boolean
   readonly isOffline: () => boolean
@@ -29,10 +29,10 @@ export class WritePipeline {
   readonly truncation: Truncation
   readonly #logs: ReadonlyMap<string, Log>
 
-  constructor(options: LogDirectoryOptions, journal: Journal, owner: PipelineOwner) {
+  constructor(options: LogDirectoryOptions, journal: Journal, deps: WritePipelineDependencies) {
     const { fileSystem, openFiles, logger, clock } = options
-    const { hasMissingLogs, isOffline, checkpoint, onError } = owner
-    this.#logs = owner.logs
+    const { hasMissingLogs, isOffline, checkpoint, onError } = deps
+    this.#logs = deps.logs
     this.journal = journal
     this.storage = new LogStorage({ clock, fileSystem, openFiles, logger, onError })
     this.groupCommit = new GroupCommit({
@@ -105,7 +105,7 @@ export class WritePipeline {
   }
 
   #logCheckpoints(): LogCheckpoint[] {
-    const { successors } = this.truncation
+    const { pendingResets } = this.truncation
     const logs = [...this.#logs.values()].map((log) => {
       const { endOffset, segmentBaseOffset, position, coveredLsn } =
         this.flusher.recoveryPointOf(log)
@@ -120,9 +120,9 @@ export class WritePipeline {
         compactedOffset: log.compactedOffset,
         flushMode: log.flushMode,
         isCorrupt: log.isCorrupt,
-        isResetting: successors.has(log),
+        isResetting: pendingResets.has(log),
       }
     })
-    return [...logs, ...successors.values()]
+    return [...logs, ...pendingResets.values()]
   }
 }

@@ -73,11 +73,11 @@ describe('broker registration', () => {
 
 describe('previous shutdown', () => {
   /** Fences broker 2 into the ELR, then restarts and unfences it. */
-  const restartAfter = (flush: string, cleanliness: ShutdownKind, brokerEpoch?: bigint) => {
+  const restartAfter = (flush: string, shutdownKind: ShutdownKind, brokerEpoch?: bigint) => {
     cluster.topic([1, 2, 3], { 'naru.flush': flush })
     cluster.fence(3, 2, 1)
     expect(cluster.partition).toMatchObject({ isr: [], elr: [2, 1], leader: -1 })
-    const changes = brokerEpoch === undefined ? { cleanliness } : { cleanliness, brokerEpoch }
+    const changes = brokerEpoch === undefined ? { shutdownKind } : { shutdownKind, brokerEpoch }
     cluster.start(2, { directories: [cluster.directory(2, changes)] })
     cluster.unfence(2)
     return cluster.partition
@@ -89,8 +89,8 @@ describe('previous shutdown', () => {
     ['ack', 'os-crash'],
     ['async', 'clean'],
     ['async', 'process-crash'],
-  ])('with flush %s, after %s: the replica is complete and may lead', (flush, cleanliness) => {
-    expect(restartAfter(flush, cleanliness)).toMatchObject({ leader: 2, isr: [2], elr: [1] })
+  ])('with flush %s, after %s: the replica is complete and may lead', (flush, shutdownKind) => {
+    expect(restartAfter(flush, shutdownKind)).toMatchObject({ leader: 2, isr: [2], elr: [1] })
   })
 
   it('with flush async, after os-crash: the replica moves to the last known ELR', () => {
@@ -232,7 +232,7 @@ describe('a replica whose directory is missing', () => {
     cluster.start(2, {
       directories: directoryIds.map((directoryId) => ({
         directoryId,
-        cleanliness: 'unknown',
+        shutdownKind: 'unknown',
         brokerEpoch: -1n,
       })),
     })

@@ -25,7 +25,7 @@ export type ShutdownKind = (typeof shutdownKinds)[number]
 
 export interface RegisteredDirectory {
   readonly directoryId: string
-  readonly cleanliness: ShutdownKind
+  readonly shutdownKind: ShutdownKind
   /** The broker epoch in the directory's session file, or -1 if there is none. */
   readonly brokerEpoch: bigint
 }
@@ -136,8 +136,8 @@ function changeOnRestart(
   const directoryId = directoryOf(partition, nodeId)
   const directory = request.directories.find((entry) => entry.directoryId === directoryId)
   if (isSoleReplicaIntact(partition, directory, stored)) return { targetIsr }
-  const cleanliness = trustedShutdownKind(directory, stored)
-  if (cleanliness === 'unknown') {
+  const shutdownKind = trustedShutdownKind(directory, stored)
+  if (shutdownKind === 'unknown') {
     // A sole replica is the best copy, so it stays a candidate while its disk exists.
     const isOnlyCopy = partition.replicas.length === 1 && directory !== undefined
     return {
@@ -146,7 +146,7 @@ function changeOnRestart(
       unclean: { nodeId, lost: isOnlyCopy ? 'end' : 'everything' },
     }
   }
-  const mayHaveLostTail = cleanliness === 'os-crash' && !partition.isFlushed
+  const mayHaveLostTail = shutdownKind === 'os-crash' && !partition.isFlushed
   return mayHaveLostTail ? { targetIsr, unclean: { nodeId, lost: 'end' } } : { targetIsr }
 }
 
@@ -160,11 +160,11 @@ function isSoleReplicaIntact(
   stored: BrokerImage | undefined,
 ): boolean {
   if (replicas.length > 1 || directory === undefined) return false
-  const { directoryId, cleanliness, brokerEpoch } = directory
+  const { directoryId, shutdownKind, brokerEpoch } = directory
   // An offline directory is registered without a broker epoch.
-  if (cleanliness === 'unknown') return brokerEpoch === -1n
+  if (shutdownKind === 'unknown') return brokerEpoch === -1n
   const wasOffline = stored?.offlineDirectories.includes(directoryId) === true
-  return wasOffline && (cleanliness === 'clean' || isFlushed)
+  return wasOffline && (shutdownKind === 'clean' || isFlushed)
 }
 
 /**
@@ -181,7 +181,7 @@ function reassignLostDirectory(
   if (assignedId === undefined || registeredIds.includes(assignedId)) return undefined
   const added = registeredIds.filter((id) => !stored?.directories.includes(id))
   const readable = directories
-    .filter(({ cleanliness }) => cleanliness !== 'unknown')
+    .filter(({ shutdownKind }) => shutdownKind !== 'unknown')
     .map(({ directoryId }) => directoryId)
   const targets = [added, readable, registeredIds].find((ids) => ids.length > 0)
   if (targets === undefined) return undefined
@@ -204,13 +204,13 @@ function trustedShutdownKind(
   stored: BrokerImage | undefined,
 ): ShutdownKind {
   if (directory === undefined || stored === undefined) return 'unknown'
-  const { directoryId, brokerEpoch, cleanliness } = directory
+  const { directoryId, brokerEpoch, shutdownKind } = directory
   // Legacy brokers had no session file and only one replica.
   if (isLegacyRegistration(stored)) return 'process-crash'
   if (brokerEpoch !== stored.brokerEpoch) return 'unknown'
   // After a failed write the page cache cannot be trusted.
   const isSuspect = stored.offlineDirectories.includes(directoryId)
-  return isSuspect && cleanliness !== 'unknown' ? 'os-crash' : cleanliness
+  return isSuspect && shutdownKind !== 'unknown' ? 'os-crash' : shutdownKind
 }
 
 /**

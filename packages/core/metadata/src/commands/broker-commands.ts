@@ -37,7 +37,7 @@ export const brokerCommands = {
       directories: array(
         struct({
           directoryId: uuid,
-          cleanliness: enumeration(shutdownKinds),
+          shutdownKind: enumeration(shutdownKinds),
           brokerEpoch: int64,
         }),
       ),

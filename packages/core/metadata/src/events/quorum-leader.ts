@@ -1,5 +1,5 @@
 import type { MetadataImage } from '../image.ts'
-import { type MetadataRecord, statesLevel } from '../records/records.ts'
+import { type MetadataRecord, partitionStatesLevel } from '../records/records.ts'
 import { encodingLevel } from '../settings/feature-levels.ts'
 
 /** Records a controller election for the timeline, if the feature level supports that record. */
@@ -7,7 +7,7 @@ export function leaderRecords(
   image: MetadataImage,
   { nodeId, term, nowMs }: { nodeId: number; term: bigint; nowMs: number },
 ): readonly MetadataRecord[] {
-  if (encodingLevel(image, []) < statesLevel) return []
+  if (encodingLevel(image, []) < partitionStatesLevel) return []
   return [
     { type: 'change', timestampMs: BigInt(nowMs), cause: 'election' },
     { type: 'quorumLeader', nodeId, leaderEpoch: Number(term) },

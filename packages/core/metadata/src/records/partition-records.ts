@@ -2,7 +2,7 @@
 import type { MetadataImage } from '../image.ts'
 import type { PartitionImage, PartitionState } from '../partition-image.ts'
 import { naruVersion } from '../settings/feature-levels.ts'
-import { type MetadataRecord, statesLevel } from './records.ts'
+import { type MetadataRecord, partitionStatesLevel } from './records.ts'
 
 export interface ChangedPartition {
   readonly before: PartitionImage
@@ -14,7 +14,7 @@ export function partitionRecords(
   image: MetadataImage,
   changes: readonly ChangedPartition[],
 ): MetadataRecord[] {
-  const supportsStates = (image.features.get(naruVersion) ?? 0) >= statesLevel
+  const supportsStates = (image.features.get(naruVersion) ?? 0) >= partitionStatesLevel
   const records: MetadataRecord[] = []
   let topicId = ''
   let states: PartitionState[] = []

@@ -131,7 +131,7 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
 /** The newest level of `naru.version` that has records. */
 export const recordLevel = 2
 /** The level that introduced `partitionStates`, `quorumLeader` and compact `partition` records. */
-export const statesLevel = 2
+export const partitionStatesLevel = 2
 
 export type MetadataRecord = {
   [T in RecordType]: { readonly type: T } & ReadonlyDeep<ValueOf<Schemas[T]>>

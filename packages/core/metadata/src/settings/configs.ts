@@ -1,11 +1,11 @@
 /** Validates and applies topic config changes. */
 import {
-  invalidTopicName,
   kafkaErrors,
   type Result,
   resourceTypes,
   topicConfigKey,
   validateTopicConfig,
+  validateTopicName,
 } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
 import { configKey, type MetadataImage } from '../image.ts'
@@ -32,7 +32,7 @@ export function decideTopicConfig(
       'Topic name must not be empty: default configs are not supported for topics',
     )
   }
-  const invalid = invalidTopicName(request.topic)
+  const invalid = validateTopicName(request.topic)
   if (invalid !== undefined) return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(invalid)
   if (!image.topics.has(request.topic)) {
     return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(

@@ -105,7 +105,7 @@ export class TestCluster {
   directory(nodeId: number, changes: Partial<RegisteredDirectory> = {}): RegisteredDirectory {
     const brokerEpoch = this.image.brokers.get(nodeId)?.brokerEpoch ?? -1n
     const directoryId = directoryOfBroker(nodeId)
-    return { directoryId, cleanliness: 'process-crash', brokerEpoch, ...changes }
+    return { directoryId, shutdownKind: 'process-crash', brokerEpoch, ...changes }
   }
 
   start(nodeId: number, changes: Partial<Registration> = {}): void {
@@ -113,8 +113,8 @@ export class TestCluster {
   }
 
   /** Restarts a broker after the given kind of shutdown. */
-  startAfter(cleanliness: RegisteredDirectory['cleanliness'], nodeId: number): void {
-    this.start(nodeId, { directories: [this.directory(nodeId, { cleanliness })] })
+  startAfter(shutdownKind: RegisteredDirectory['shutdownKind'], nodeId: number): void {
+    this.start(nodeId, { directories: [this.directory(nodeId, { shutdownKind })] })
   }
 
   key(nodeId: number) {

@@ -1,6 +1,5 @@
 /** Topic and partition creation. */
 import {
-  invalidTopicName,
   isError,
   isReservedTopic,
   type KafkaError,
@@ -11,6 +10,7 @@ import {
   type TopicId,
   topicNamesCollide,
   validateTopicConfig,
+  validateTopicName,
   zeroTopicId,
 } from '@naru/model'
 import type { ControllerSettings, TopicDefaults } from '../controller-settings.ts'
@@ -77,7 +77,7 @@ export function decideCreateTopic(
 }
 
 function validateName(image: MetadataImage, name: string): KafkaError | undefined {
-  const invalid = invalidTopicName(name)
+  const invalid = validateTopicName(name)
   if (invalid !== undefined) return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(invalid)
   if (isReservedTopic(name)) {
     return kafkaErrors.INVALID_REQUEST.withMessage(

@@ -6,14 +6,14 @@ import {
   groupConfigKeys,
   topicConfigKeys,
 } from '@naru/model'
-import { ignoredKeys, unsupportedKeys } from './foreign-keys.ts'
+import { ignoredKeys, unsupportedKeys } from './kafka-only-keys.ts'
 
 /** Generates the configuration reference. */
 export function configPage(): string {
   return [
     '# Configuration',
     '',
-    'Generated from `packages/common/model/src/broker-keys`, `packages/server/broker/src/config/foreign-keys.ts`, `packages/common/model/src/dynamic-broker-config.ts`, `packages/common/model/src/topic-config.ts` and `packages/common/model/src/group-config.ts` by `npm run docs`.',
+    'Generated from `packages/common/model/src/broker-keys`, `packages/server/broker/src/config/kafka-only-keys.ts`, `packages/common/model/src/dynamic-broker-config.ts`, `packages/common/model/src/topic-config.ts` and `packages/common/model/src/group-config.ts` by `npm run docs`.',
     '',
     'In increasing precedence: built-in default, file (`naru start -c FILE`, in `server.properties` format), `KAFKA_*` environment variables,',
     '`KAFKA_CFG_*` (Bitnami) and `NARU_*` environment variables, `--set key=value`. In variable names, `.` becomes `_`, `_` becomes `__` and `-` becomes `___`.',

@@ -30,8 +30,8 @@ import {
   resolveInterBrokerListener,
   resolveListeners,
 } from './endpoints.ts'
-import { isForeignKey, unsupportedReason } from './foreign-keys.ts'
 import { validateGroupTimeouts } from './group-timeouts.ts'
+import { isKafkaOnlyKey, unsupportedReason } from './kafka-only-keys.ts'
 import {
   type QuorumConfig,
   rejectPortConflicts,
@@ -88,7 +88,7 @@ const maxTypoDistance = 2
 const heartbeatsPerSession = 4.5
 
 export function isBrokerKey(name: string): boolean {
-  return byName.has(name) || aliases.has(name) || isForeignKey(name)
+  return byName.has(name) || aliases.has(name) || isKafkaOnlyKey(name)
 }
 
 /** The most similar key, if one is similar enough. */
@@ -226,7 +226,7 @@ function validateIgnorable({ name, value, where }: Setting): void {
       where,
     })
   }
-  if (isForeignKey(name)) return
+  if (isKafkaOnlyKey(name)) return
   const isNaruKey = name.startsWith('naru.')
   const nearest = nearestName(name, byName.keys(), isNaruKey ? undefined : maxTypoDistance)
   if (nearest === undefined && !isNaruKey) return

@@ -31,8 +31,8 @@ function channelTo(initialLeader: number | undefined) {
   return { channel, calls, setLeader, settle, clock, state }
 }
 
-const createRequest = (isRepeatable: boolean) =>
-  ({ operation: 'submit', payload, timeoutMs, isRepeatable }) as const
+const createRequest = (isIdempotent: boolean) =>
+  ({ operation: 'submit', payload, timeoutMs, isIdempotent }) as const
 
 it('retries an idempotent request on the new leader when the old one does not respond', async () => {
   const { channel, calls, setLeader, settle } = channelTo(2)

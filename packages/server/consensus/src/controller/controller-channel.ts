@@ -12,7 +12,7 @@ export interface ControllerRequest {
   readonly payload: Buffer | ((remainingMs: number) => Buffer)
   readonly timeoutMs: number
   /** Whether the request is safe to retry after an unknown outcome. */
-  readonly isRepeatable: boolean
+  readonly isIdempotent: boolean
 }
 
 export interface ControllerChannelOptions {
@@ -55,7 +55,7 @@ export class ControllerChannel {
       if ('payload' in outcome) return outcome
       if (outcome.failure === 'REFUSED') throw unsupportedError(request)
       const isUnknown = outcome.failure === 'LEADERSHIP_LOST'
-      if (isUnknown && !request.isRepeatable) throw unknownOutcomeError()
+      if (isUnknown && !request.isIdempotent) throw unknownOutcomeError()
       if (this.#isStopped || clock.monotonic() + retryBackoffMs >= deadlineMs) {
         throw isUnknown ? unknownOutcomeError() : timeoutError(request)
       }

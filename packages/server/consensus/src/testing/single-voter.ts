@@ -56,7 +56,7 @@ export async function startBroker(
     }),
   )
   const directories = [
-    { directoryId: directoryIdOf(nodeId), cleanliness: 'unknown', brokerEpoch: -1n } as const,
+    { directoryId: directoryIdOf(nodeId), shutdownKind: 'unknown', brokerEpoch: -1n } as const,
   ]
   const registration = { rack: null, endpoints: [], directories } as const
   await clock.drive(

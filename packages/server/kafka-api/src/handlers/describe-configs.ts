@@ -1,4 +1,4 @@
-import { invalidTopicName, isError, kafkaErrors, type Result, resourceTypes } from '@naru/model'
+import { isError, kafkaErrors, type Result, resourceTypes, validateTopicName } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { DescribedBrokerConfig, DescribedConfig } from '@naru/services'
@@ -85,7 +85,7 @@ function configsOf(ports: DescribePorts, { resourceType, resourceName }: Resourc
 const noConfigs: LookupResult = { configs: [] }
 
 function topicConfigsOf({ metadata, topicConfigs }: DescribePorts, name: string): LookupResult {
-  const invalid = invalidTopicName(name)
+  const invalid = validateTopicName(name)
   if (invalid !== undefined) return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(invalid)
   if (metadata.image.topics.has(name)) {
     return { configs: topicConfigs.describe(name) }

@@ -1,4 +1,4 @@
-import { invalidTopicName, isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result, validateTopicName } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { isKeyed } from '@naru/partition'
 import { apis, type ResponseOf } from '@naru/protocol'
@@ -20,7 +20,7 @@ export function describeProducers({
     }))
     const topics = await mapPartitions(executor.query, requested, (name, partitionIndex) => {
       const replica = partitions.getLeader(name, partitionIndex)
-      return isError(replica) && invalidTopicName(name) !== undefined
+      return isError(replica) && validateTopicName(name) !== undefined
         ? errorResult(partitionIndex, kafkaErrors.INVALID_TOPIC_EXCEPTION)
         : describe(replica, partitionIndex)
     })

@@ -1,9 +1,9 @@
 import type { PartitionImage, TopicImage } from '@naru/metadata'
 import {
-  invalidTopicName,
   isInternalTopic,
   type KafkaError,
   kafkaErrors,
+  validateTopicName,
   zeroTopicId,
 } from '@naru/model'
 import { defineHandler, type ResponseBody } from '@naru/network'
@@ -35,7 +35,7 @@ export function describeTopicPartitions({
     for (const { name, first } of topicsFromCursor(request, [...image.topics.keys()])) {
       const topic = image.topics.get(name)
       if (topic === undefined) {
-        const isInvalid = invalidTopicName(name) !== undefined
+        const isInvalid = validateTopicName(name) !== undefined
         const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION } = kafkaErrors
         topics.push(
           errorTopic(name, isInvalid ? INVALID_TOPIC_EXCEPTION : UNKNOWN_TOPIC_OR_PARTITION),

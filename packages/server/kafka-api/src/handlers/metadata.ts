@@ -1,12 +1,12 @@
 import { maxPartitionsPerRequest, type PartitionImage, type TopicImage } from '@naru/metadata'
 import {
-  invalidTopicName,
   isError,
   isInternalTopic,
   isReservedTopic,
   type KafkaError,
   kafkaErrors,
   type TopicId,
+  validateTopicName,
   zeroTopicId,
 } from '@naru/model'
 import { closeConnection, defineHandler, type ResponseBody } from '@naru/network'
@@ -112,7 +112,7 @@ function describe(
   }
   const topic = image.topics.get(name)
   if (topic !== undefined) return describeTopic(topic, ports)
-  if (invalidTopicName(name) !== undefined) {
+  if (validateTopicName(name) !== undefined) {
     return errorTopic(name, zeroTopicId, kafkaErrors.INVALID_TOPIC_EXCEPTION)
   }
   return errorTopic(
@@ -129,7 +129,7 @@ function creatable(ports: Pick<Ports, 'metadata'>, requested: readonly Requested
     .filter(
       (name) =>
         !ports.metadata.image.topics.has(name) &&
-        invalidTopicName(name) === undefined &&
+        validateTopicName(name) === undefined &&
         !isInternalTopic(name) &&
         !isReservedTopic(name),
     )

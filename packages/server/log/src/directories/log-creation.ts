@@ -7,7 +7,7 @@ import type { LogDirectoryOptions } from '../log-directory-options.ts'
 import type { LogOptions } from '../log-options.ts'
 import { join } from '../paths.ts'
 import { encodeIdentity, type LogIdentity } from './log-identity.ts'
-import { occupantOf } from './partition-directories.ts'
+import { classifyEntry } from './partition-directories.ts'
 import { quarantinePath } from './quarantine.ts'
 
 /** A directory and its identity file take a block each. */
@@ -61,12 +61,12 @@ export async function createEmptyLog(
 async function reserveName(options: LogDirectoryOptions, name: string): Promise<void> {
   const { fileSystem, clock, random, logger } = options
   const path = join(options.path, name)
-  const occupant = await occupantOf(fileSystem, path)
-  if (occupant === 'unidentified') {
+  const existing = await classifyEntry(fileSystem, path)
+  if (existing === 'unidentified') {
     const message = `Cannot create ${name}: ${path} exists, but has no valid ${identityName}. Restore that file or move the entry away, then restart the broker.`
     throw new LogDirectoryError('LOG_UNIDENTIFIED', options.path, message)
   }
-  if (occupant === 'log') {
+  if (existing === 'log') {
     const unique = random.bytes(16).toString('hex')
     const renamedTo = quarantinePath(path, { suffix: 'stray', nowMs: clock.now(), unique })
     await fileSystem.rename(path, renamedTo)

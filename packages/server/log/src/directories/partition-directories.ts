@@ -95,7 +95,7 @@ function ownedLogs(
  * Classifies the entry at the path of a new log. `nothing` includes leftovers of an interrupted
  * creation; `log` is a valid log that the directory does not own, such as a copy.
  */
-export async function occupantOf(
+export async function classifyEntry(
   fileSystem: FileSystem,
   path: string,
 ): Promise<'nothing' | 'log' | 'unidentified'> {

@@ -270,7 +270,7 @@ export class LogEnvironment {
   }
 
   /** Begins a flush mode change. */
-  switchMode(name: string): void {
+  changeFlushMode(name: string): void {
     const log = this.log(name)
     const model = this.#model(name)
     if (model.isSwitching) return

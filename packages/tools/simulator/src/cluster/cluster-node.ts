@@ -61,7 +61,7 @@ export class ClusterNode {
   disk: RaftDisk
   incarnation: Incarnation | undefined
   /** The shutdown state and broker epoch that the previous process left on disk. */
-  cleanliness: ShutdownKind = 'unknown'
+  shutdownKind: ShutdownKind = 'unknown'
   brokerEpoch = -1n
   /** The software version used at the next startup. */
   softwareVersion: SoftwareVersion = newerVersion
@@ -81,7 +81,7 @@ export class ClusterNode {
   /** Replaces the disk with an empty one. */
   replaceDisk(): void {
     this.disk = this.#newDisk()
-    this.cleanliness = 'unknown'
+    this.shutdownKind = 'unknown'
     this.brokerEpoch = -1n
   }
 

@@ -42,17 +42,17 @@ export class MetadataOnlyBroker implements NodeProgram {
     incarnation.runtime = runtime
     await runtime.follow(follower)
     const registration = async () => {
-      const { directoryId, cleanliness, brokerEpoch } = node
+      const { directoryId, shutdownKind, brokerEpoch } = node
       return {
         rack: null,
         endpoints: [{ listener: 'naru.internal', ...runtime.internalAddress }],
-        directories: [{ directoryId, cleanliness, brokerEpoch }],
+        directories: [{ directoryId, shutdownKind, brokerEpoch }],
       }
     }
     await runtime.membership.register(registration, async (epoch) => {
       await process.sleep(this.#env.diskLatencyMs())
       node.brokerEpoch = epoch
-      node.cleanliness = 'process-crash'
+      node.shutdownKind = 'process-crash'
     })
     // Simulates a variable log loading time.
     await process.sleep(node.random.pick([0, 5, 500]))

@@ -134,7 +134,7 @@ export class SimulatedCluster implements NodeEnvironment {
     if (node.incarnation === undefined) return
     node.incarnation = undefined
     node.disk.interrupt(this.#diskRandom, { isPowerLost })
-    if (isPowerLost && node.cleanliness !== 'unknown') node.cleanliness = 'os-crash'
+    if (isPowerLost && node.shutdownKind !== 'unknown') node.shutdownKind = 'os-crash'
   }
 
   /** Kills a node and replaces its disk with an empty one. */
@@ -244,7 +244,7 @@ export class SimulatedCluster implements NodeEnvironment {
       this.#checkImage(incarnation)
     if (exitReason === undefined) return
     this.kill(node, { isPowerLost: false })
-    if (exitReason === 'stopped') node.cleanliness = 'clean'
+    if (exitReason === 'stopped') node.shutdownKind = 'clean'
   }
 
   #checkImage(incarnation: Incarnation): void {

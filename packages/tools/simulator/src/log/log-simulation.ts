@@ -31,7 +31,7 @@ const actions: readonly (readonly [weight: number, action: Action])[] = [
   [5, (env, name) => env.read(name)],
   [4, (env, name) => env.advanceStartOffset(name)],
   [2, (env, name) => env.expireAll(name)],
-  [3, (env, name) => env.switchMode(name)],
+  [3, (env, name) => env.changeFlushMode(name)],
   [3, (env, name) => env.truncate(name)],
   [6, (env, name) => env.compact(name)],
   [1, resetLog],

@@ -71,7 +71,7 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'only idempotent requests are retried',
     file: consensus('controller/controller-channel'),
-    from: '      if (isUnknown && !request.isRepeatable) throw unknownOutcomeError()\n',
+    from: '      if (isUnknown && !request.isIdempotent) throw unknownOutcomeError()\n',
     to: '',
   },
   {

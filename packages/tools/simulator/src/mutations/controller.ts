@@ -53,8 +53,8 @@ export const controllerMutations: readonly Mutation[] = [
     },
   ),
   rule('an OS crash is assumed to lose unflushed data', 'brokers/registration', {
-    from: "cleanliness === 'os-crash' && !partition.isFlushed",
-    to: "cleanliness === 'os-crash' && partition.isFlushed",
+    from: "shutdownKind === 'os-crash' && !partition.isFlushed",
+    to: "shutdownKind === 'os-crash' && partition.isFlushed",
   }),
   rule('a broker with a cloned disk does not replace a live broker', 'brokers/registration', {
     from: 'if (isSameDisk && request.isPreviousSilent) return undefined',

@@ -418,15 +418,15 @@ const controller: readonly Mutation[] = [
     },
   ),
   rule('controller: a new disk is assumed empty', metadata('brokers/registration'), {
-    from: "  if (cleanliness === 'unknown') {",
-    to: '  if (cleanliness === undefined) {',
+    from: "  if (shutdownKind === 'unknown') {",
+    to: '  if (shutdownKind === undefined) {',
   }),
   rule(
     'controller: an OS crash is assumed to lose unflushed data',
     metadata('brokers/registration'),
     {
-      from: "cleanliness === 'os-crash' && !partition.isFlushed",
-      to: "cleanliness === 'os-crash' && partition.isFlushed",
+      from: "shutdownKind === 'os-crash' && !partition.isFlushed",
+      to: "shutdownKind === 'os-crash' && partition.isFlushed",
     },
   ),
   rule('controller: a fenced broker is removed from ISRs', metadata('brokers/brokers'), {

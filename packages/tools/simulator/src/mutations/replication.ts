@@ -157,8 +157,8 @@ const flushRules: readonly Mutation[] = [
   {
     rule: 'a power loss is assumed to lose unflushed data',
     file: 'packages/core/metadata/src/brokers/registration.ts',
-    from: "cleanliness === 'os-crash' && !partition.isFlushed",
-    to: "cleanliness === 'unknown' && !partition.isFlushed",
+    from: "shutdownKind === 'os-crash' && !partition.isFlushed",
+    to: "shutdownKind === 'unknown' && !partition.isFlushed",
   },
   {
     rule: 'disabling flush clears the flushed flag of the partitions',

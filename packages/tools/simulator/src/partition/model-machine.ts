@@ -58,10 +58,10 @@ export class ModelMachine {
   get directory(): RegisteredDirectory {
     const directoryId = directoryOfBroker(this.nodeId)
     const brokerEpoch = this.#session?.brokerEpoch ?? -1n
-    return { directoryId, cleanliness: this.#cleanliness, brokerEpoch }
+    return { directoryId, shutdownKind: this.#shutdownKind, brokerEpoch }
   }
 
-  get #cleanliness(): ShutdownKind {
+  get #shutdownKind(): ShutdownKind {
     if (this.#session === undefined) return 'unknown'
     if (this.#session.isClean) return 'clean'
     return this.#session.boot === this.#boot ? 'process-crash' : 'os-crash'

@@ -147,7 +147,7 @@ export const ignoredKeys: readonly KeyRule[] = [
   },
 ]
 
-export function isForeignKey(name: string): boolean {
+export function isKafkaOnlyKey(name: string): boolean {
   return [...unsupportedKeys, ...ignoredKeys].some((rule) => matches(rule, name))
 }
 

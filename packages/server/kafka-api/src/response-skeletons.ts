@@ -1,10 +1,10 @@
 import { closeConnection } from '@naru/network'
-import type { apis, Outline, RequestOf, ResponseOf } from '@naru/protocol'
+import type { apis, RequestOf, ResponseOf, Skeleton } from '@naru/protocol'
 
-type OutlineTable = {
+type SkeletonTable = {
   readonly [A in keyof typeof apis]: (
     request: RequestOf<(typeof apis)[A]>,
-  ) => Outline<ResponseOf<(typeof apis)[A]>> | typeof closeConnection
+  ) => Skeleton<ResponseOf<(typeof apis)[A]>> | typeof closeConnection
 }
 
 const topLevel = () => ({})
@@ -16,7 +16,7 @@ const withPartitions = <T extends { partitionIndexes: number[] }>(topic: T) => (
 })
 
 /** The entries in which each API reports that a whole request was denied. */
-export const errorOutlines: OutlineTable = {
+export const responseSkeletons: SkeletonTable = {
   produce: ({ acks, topicData }) =>
     acks === 0
       ? closeConnection
