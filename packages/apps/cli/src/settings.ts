@@ -25,7 +25,7 @@ export function readProperties(name: string): Setting[] {
 
 export function flagSetting(text: string, index: number): Setting {
   const separator = text.indexOf('=')
-  const where = `--set number ${index + 1}`
+  const where = `--set option ${index + 1}`
   if (separator > 0)
     return { name: text.slice(0, separator), value: text.slice(separator + 1), where }
   throw new ConfigError('NARU-CFG-003', {

@@ -206,7 +206,7 @@ const table = {
   ],
   REGISTRY_REJECTED: [
     'NARU-SCH-002',
-    'The request does not apply to the contents or the mode of the schema registry',
+    'The schema registry rejected the request (for example, unknown subject or read-only mode)',
     '`naru schema list --deleted` lists the subjects',
   ],
   INVALID_SCHEMA: [

@@ -1,10 +1,10 @@
 /** Returns the validation error for a topic name, or undefined if it is valid. */
 export function validateTopicName(name: string): string | undefined {
-  if (name === '') return 'Topic name is empty'
-  if (name === '.' || name === '..') return `Topic name cannot be ${name}`
-  if (name.length > 249) return `Topic name has ${name.length} characters: at most 249 are allowed`
+  if (name === '') return 'Topic name must not be empty'
+  if (name === '.' || name === '..') return `Topic name must not be "${name}"`
+  if (name.length > 249) return `Topic name must be at most 249 characters, got ${name.length}`
   if (!/^[a-zA-Z0-9._-]+$/.test(name)) {
-    return `Topic name ${name} has characters other than letters, digits, . _ and -`
+    return `Topic name must contain only ASCII letters, digits, ".", "_" and "-", got "${name}"`
   }
   return undefined
 }

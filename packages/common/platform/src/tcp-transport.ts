@@ -32,7 +32,7 @@ export const tcpTransport: ByteTransport = {
       if (!admitSocket(quota, socket, () => true)) {
         throw new TransportError(
           'EMFILE',
-          `No descriptor left to connect to ${address.host}:${address.port}`,
+          `Cannot connect to ${address.host}:${address.port}: the connection limit is reached`,
         )
       }
       socket.setTimeout(timeoutMs, () => {

@@ -210,7 +210,7 @@ export class RecordValidator {
     }
     const problem = validateTimestamp(timestampOf(this.#header, delta), timestamps)
     if (problem !== undefined || isLogAppendTime || Number.isSafeInteger(delta)) return problem
-    return `Timestamp delta ${delta} is out of range`
+    return `Timestamp delta must be less than 2^53 in magnitude, got ${delta}`
   }
 }
 
@@ -226,8 +226,8 @@ function validateTimestamp(
 ): string | undefined {
   if (timestamp === noTimestamp) return undefined
   if (nowMs - timestamp > beforeMaxMs) {
-    return `Timestamp ${timestamp} is older than message.timestamp.before.max.ms allows`
+    return `Timestamp must be >= ${nowMs - beforeMaxMs} (message.timestamp.before.max.ms), got ${timestamp}`
   }
   if (timestamp - nowMs <= afterMaxMs) return undefined
-  return `Timestamp ${timestamp} is further ahead than message.timestamp.after.max.ms allows`
+  return `Timestamp must be <= ${nowMs + afterMaxMs} (message.timestamp.after.max.ms), got ${timestamp}`
 }

@@ -39,7 +39,7 @@ export function requirePartition(
 ): TopicView['partitions'][number] {
   const current = partitions[partition]
   if (current !== undefined) return current
-  const message = `Topic ${name} has no partition ${partition}, only ${partitions.length}`
+  const message = `Topic ${name} has no partition ${partition} (partition count: ${partitions.length})`
   throw new NaruError('NARU_BROKER', message, { kafka: kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION })
 }
 

@@ -70,5 +70,7 @@ export function checkSize(subject: string, text: string): number {
 
 export function checkNameLength(name: string): string {
   if (name.length <= limits.maxNameLength) return name
-  return invalid(`Name ${abbreviate(name)} must be at most ${limits.maxNameLength} characters`)
+  return invalid(
+    `Name ${abbreviate(name)} must be at most ${limits.maxNameLength} characters, got ${name.length}`,
+  )
 }

@@ -105,7 +105,8 @@ function resolveMember(
       : kafkaErrors.UNRELEASED_INSTANCE_ID
   }
   const member = validateMember(group, request)
-  if (!isError(member)) return isEpochValid(member, request) ? member : fencedEpochError(member)
+  if (!isError(member))
+    return isEpochValid(member, request) ? member : fencedEpochError(member, request.memberEpoch)
   if (!isJoining) return member
   const { maxMembers } = context.settings.consumer
   if (group.members.size >= maxMembers) return kafkaErrors.GROUP_MAX_SIZE_REACHED
@@ -125,8 +126,8 @@ function isEpochValid(
   return isPreviousEpoch && owned !== null && isSubset(owned, assignment.assigned)
 }
 
-function fencedEpochError({ assignment }: ConsumerMember): KafkaError {
-  const message = `Member epoch does not match the current epoch ${assignment.memberEpoch}; the member must abandon its partitions and rejoin`
+function fencedEpochError({ assignment }: ConsumerMember, memberEpoch: number): KafkaError {
+  const message = `Member epoch must be ${assignment.memberEpoch}, got ${memberEpoch}; the member must abandon its partitions and rejoin`
   return kafkaErrors.FENCED_MEMBER_EPOCH.withMessage(message)
 }
 

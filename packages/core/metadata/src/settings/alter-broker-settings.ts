@@ -67,8 +67,9 @@ function resolveValue(image: MetadataImage, broker: string, change: ConfigChange
     key.type === 'list' ? (current ?? key.default) : undefined,
   )
   if (typeof rawValue === 'object') return rawValue
-  if (Buffer.byteLength(rawValue) > maxValueBytes) {
-    return INVALID_CONFIG.withMessage(`The value of ${name} must be at most ${maxValueBytes} bytes`)
+  const size = Buffer.byteLength(rawValue)
+  if (size > maxValueBytes) {
+    return INVALID_CONFIG.withMessage(`${name} must be at most ${maxValueBytes} bytes, got ${size}`)
   }
   const validated = validateConfigValue(key, rawValue)
   return validated.problem === undefined

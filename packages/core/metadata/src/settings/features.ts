@@ -42,7 +42,7 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
   const { name, level, upgradeType } = update
   const current = image.features.get(name) ?? 0
   if (!Object.values<number>(upgradeTypes).includes(upgradeType)) {
-    return `unknown upgrade type ${upgradeType}`
+    return `the upgrade type must be 1, 2 or 3, got ${upgradeType}`
   }
   if (level < 0) return 'the level must be >= 0'
   if (level < current && upgradeType === upgradeTypes.upgrade) {

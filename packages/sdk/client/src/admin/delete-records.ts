@@ -51,7 +51,7 @@ export async function dryRunDeleteRecords(
   return new Map(
     [...bounds].map(([partition, { start, end }]) => {
       const offset = offsets.get(partition) ?? -1n
-      const operation = `delete records of ${topic}/${partition}`
+      const operation = `delete records of ${topic}:${partition}`
       if (offset > end) throw brokerError(OFFSET_OUT_OF_RANGE, operation, {})
       return [partition, offset < 0n ? end : max(offset, start)]
     }),

@@ -62,7 +62,10 @@ export class TransactionAdmin {
       checkErrorCode(response.errorCode, 'list transactions', { address: connection.address })
       const [unknown] = response.unknownStateFilters
       if (unknown !== undefined)
-        throw new NaruError('NARU_INVALID', `Unknown transaction state ${unknown}`)
+        throw new NaruError(
+          'NARU_INVALID',
+          `Unknown transaction state ${unknown}: expected a name such as Ongoing or CompleteCommit`,
+        )
       return response.transactionStates.map(({ transactionalId, transactionState, producerId }) => {
         return { transactionalId, state: transactionState, producerId, coordinator }
       })

@@ -171,7 +171,7 @@ async function ensureTopic(
   )?.value
   if (partitions === 1 && policy === 'compact') return
   throw new ConfigError('NARU-CFG-002', {
-    message: `The store needs 1 partition and cleanup.policy=compact, got ${partitions} and ${policy}`,
+    message: `The store topic must have 1 partition and cleanup.policy=compact, got ${partitions} and ${policy}`,
     where: `topic ${name}`,
     hint: 'Correct the topic or configure another one; otherwise state would be lost or reordered',
   })

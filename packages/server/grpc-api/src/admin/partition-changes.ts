@@ -37,7 +37,11 @@ export async function electLeaders(
   request: ElectLeadersRequest,
 ) {
   const kind = kinds[request.kind]
-  if (kind === undefined) return invalidField('kind', `Unknown ElectionType ${request.kind}`)
+  if (kind === undefined)
+    return invalidField(
+      'kind',
+      `kind must be ELECTION_TYPE_PREFERRED or ELECTION_TYPE_UNCLEAN, got ${request.kind}`,
+    )
   const selected = selectPartitions(image, request)
   if (isError(selected)) return selected
   const outcomes = request.validateOnly

@@ -33,5 +33,11 @@ export function parseIsolation(
   name: string,
   field = 'isolation_level',
 ): Result<ClientIsolationLevel> {
-  return isolationLevels[name] ?? invalidField(field, `Unknown IsolationLevel ${name}`)
+  return (
+    isolationLevels[name] ??
+    invalidField(
+      field,
+      `${field} must be one of ${Object.keys(isolationLevels).join(', ')}, got ${name}`,
+    )
+  )
 }

@@ -22,8 +22,12 @@ const compressions: readonly CompressionType[] = ['none', 'none', 'gzip', 'snapp
 
 export function parseWriteOptions(message: WriteMessage): Result<WriteOptions> {
   const acks = allAcks[message.acks]
-  if (acks === undefined) return invalidField('acks', `Unknown Acks ${message.acks}`)
+  if (acks === undefined)
+    return invalidField('acks', `acks must be ACKS_ALL or ACKS_LEADER, got ${message.acks}`)
   const compression = compressions[message.compression]
   if (compression !== undefined) return { acks, compression }
-  return invalidField('compression', `Unknown Compression ${message.compression}`)
+  return invalidField(
+    'compression',
+    `compression must be one of ${Object.keys(compressions).join(', ')}, got ${message.compression}`,
+  )
 }

@@ -39,7 +39,9 @@ export function incrementalAlterConfigs(ports: AlterPorts) {
       for (const { name, value, configOperation } of resource.configs) {
         const operation = configOperations[configOperation]
         if (operation === undefined)
-          return INVALID_REQUEST.withMessage(`Unknown config operation ${configOperation}`)
+          return INVALID_REQUEST.withMessage(
+            `Config operation must be between 0 and ${configOperations.length - 1}, got ${configOperation}`,
+          )
         changes.push({ name, operation, value })
       }
       return alter(ports, resource, changes, validateOnly)

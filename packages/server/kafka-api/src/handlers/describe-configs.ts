@@ -32,7 +32,7 @@ export function describeConfigs(ports: DescribePorts) {
         : request.resources.map((resource) => ({
             ...resource,
             errorCode: kafkaErrors.INVALID_REQUEST.code,
-            errorMessage: `Unknown resource type ${unknownResource.resourceType}`,
+            errorMessage: `Resource type must be one of ${knownTypes.join(', ')}, got ${unknownResource.resourceType}`,
             configs: [],
           }))
     return { results }
