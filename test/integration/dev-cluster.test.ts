@@ -60,7 +60,7 @@ async function startCluster(...flags: string[]) {
   }
   const cluster = events().find(({ event }) => event === 'cluster-ready')
   const clusterIds = new Set(readyEvents.map(({ clusterId }) => clusterId))
-  return { cluster, clusterIds, readies: readyEvents, events, until, stop }
+  return { cluster, clusterIds, readyEvents, events, until, stop }
 }
 
 it('starts a three-broker cluster and preserves it across restarts', async () => {
@@ -93,13 +93,9 @@ it('prints the brokers and the quorum in text mode', async () => {
 })
 
 it('reports a killed broker and keeps running', async () => {
-  const {
-    cluster,
-    readies: readyEvents,
-    until,
-    events,
-    stop,
-  } = await startCluster(...['-n', '3', '--port', String(port)])
+  const { cluster, readyEvents, until, events, stop } = await startCluster(
+    ...['-n', '3', '--port', String(port)],
+  )
   const victim = readyEvents.find(({ nodeId }) => nodeId === cluster?.quorum?.leaderId) as Event
   process.kill(victim.pid, 'SIGKILL')
   await until('"event":"ended"')
@@ -150,7 +146,7 @@ it('stops all brokers when interrupted during startup', async () => {
 })
 
 it('lists dead brokers as unreachable when no controller is left to fence them', async () => {
-  const { readies: readyEvents } = await startCluster('--port', String(port))
+  const { readyEvents } = await startCluster('--port', String(port))
   const victims = readyEvents.filter(({ nodeId }) => nodeId !== 1)
   // Frozen first, so that neither outlives the other long enough to fence it.
   for (const signal of ['SIGSTOP', 'SIGKILL'])

@@ -19,7 +19,7 @@ export interface DeletedTopic {
   readonly topicId: TopicId
   readonly name: string
   /** Brokers that have not confirmed the deletion yet. */
-  readonly holders: readonly NodeId[]
+  readonly pendingBrokers: readonly NodeId[]
 }
 
 /** The cluster metadata. Only `replay` may mutate it. */

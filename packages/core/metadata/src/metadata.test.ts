@@ -174,7 +174,8 @@ function recordsFor(
     return isError(result) ? [] : result.records
   }
   if (existing === undefined) return []
-  if (kind === 'remove') return [{ type: 'removeTopic', topicId: existing.topicId, holders: null }]
+  if (kind === 'remove')
+    return [{ type: 'removeTopic', topicId: existing.topicId, pendingBrokers: null }]
   if (kind === 'grow') {
     const count = existing.partitions.length + 1
     const result = decideCreatePartitions(image, { name, count, assignments: null }, settings)

@@ -130,7 +130,7 @@ export class BrokerSession {
     this.#options.heartbeatNow()
   }
 
-  /** Requests a controlled shutdown. Resolves once all movable partitions have new leaders. */
+  /** Requests a controlled shutdown. Resolves once all transferable leaderships have moved. */
   shutDown(): Promise<void> {
     this.#wantShutdown = true
     const stopped = new Promise<void>((resolve) => {

@@ -10,7 +10,7 @@ const created: MetadataRecord[] = [
 ]
 const deleted: MetadataRecord[] = [
   { type: 'change', timestampMs: 8_000n, cause: 'deleteTopic' },
-  { type: 'removeTopic', topicId, holders: [] },
+  { type: 'removeTopic', topicId, pendingBrokers: [] },
 ]
 
 /** A state machine whose recorder and listener callbacks are logged in order. */

@@ -8,7 +8,7 @@ it('yields to the event loop during startup, which often coincides with a failov
   const timer = setInterval(() => ticks++, 0)
   const server = await createApiServer({
     cluster: { address: { host: '127.0.0.1', port: 1 }, transport: tcpTransport },
-    known: {},
+    localMetadata: {},
     clock: systemClock,
     random: systemRandom,
     logger: silentLogger,

@@ -18,7 +18,7 @@ export interface ApiPorts
   extends AdminPorts,
     CallerPorts,
     LimitedServerOptions,
-    Pick<DataPorts, 'known' | 'acceptKafka' | 'maxStreams'> {
+    Pick<DataPorts, 'localMetadata' | 'acceptKafka' | 'maxStreams'> {
   readonly pipeline: PipelinePorts['pipeline']
 }
 

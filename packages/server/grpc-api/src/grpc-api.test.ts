@@ -79,7 +79,7 @@ async function serve(
     maxIdleMs?: number
     events?: EventWatcher
     partitions?: PartitionExplainer
-    known?: LocalMetadata
+    localMetadata?: LocalMetadata
     keepaliveMs?: number
   } = {},
 ) {
@@ -99,7 +99,7 @@ async function serve(
     partitions: noPartitions,
     cluster: unreachableCluster,
     acceptKafka: () => {},
-    known: {} as LocalMetadata,
+    localMetadata: {} as LocalMetadata,
     health: {} as AdminPorts['health'],
     ...overrides,
   })
@@ -168,15 +168,15 @@ describe('ClusterService', () => {
       }),
     })
     const client = clusterClient(address.port)
-    const known = {
+    const expected = {
       aliveBrokerIds: [0, 2],
       fencedBrokerIds: [1],
       offlinePartitions: 3,
       underReplicatedPartitions: 4,
     }
-    expect((await call(client, 'GetHealth')).response).toEqual({ quorumLeaderId: 0, ...known })
+    expect((await call(client, 'GetHealth')).response).toEqual({ quorumLeaderId: 0, ...expected })
     leaderId = -1
-    expect((await call(client, 'GetHealth')).response).toEqual(known)
+    expect((await call(client, 'GetHealth')).response).toEqual(expected)
   })
 
   it('returns the quorum status', async () => {
@@ -355,8 +355,8 @@ it('validate_only reports the outcome of partition and broker changes without ap
   }
   const topics = new Map([['orders', { name: 'orders', partitions: [{}] }]])
   const brokers = new Map([[3, { nodeId: 3 }]])
-  const known = { image: { topics, brokers } } as unknown as LocalMetadata
-  const { address } = await serve({}, { known, partitions: { ...noPartitions, dryRun } })
+  const localMetadata = { image: { topics, brokers } } as unknown as LocalMetadata
+  const { address } = await serve({}, { localMetadata, partitions: { ...noPartitions, dryRun } })
   const clientFor = (name: string) =>
     clientOf(
       address.port,
@@ -628,7 +628,7 @@ describe('the server', () => {
       partitions: noPartitions,
       cluster: unreachableCluster,
       acceptKafka: () => {},
-      known: {} as LocalMetadata,
+      localMetadata: {} as LocalMetadata,
       health: {} as AdminPorts['health'],
     })
     await expect(conflicting).rejects.toMatchObject({ name: 'TransportError', code: 'EADDRINUSE' })
@@ -646,7 +646,7 @@ describe('the server', () => {
         address: { host: '127.0.0.1', port: 0 }, admin: {},
         quota: { admit: () => () => {} }, maxIdleMs: 600000,
         cluster: { address: { host: '127.0.0.1', port: 1 } }, clock: { setImmediate: setImmediate },
-        known: {},
+        localMetadata: {},
       })
       const before = loaded()
       const socket = net.connect(api.address.port, '127.0.0.1')

@@ -85,7 +85,7 @@ export class Truncation {
       await this.#truncateTo(log, { endOffset: first, segmentBaseOffset: first, position: 0 })
     }
     const end = { endOffset: offset, segmentBaseOffset: offset, position: 0 }
-    const successor = {
+    const resetState = {
       logId,
       ...end,
       coveredLsn: 0n,
@@ -105,7 +105,7 @@ export class Truncation {
     }
     await flusher.withFlushLock(log, async () => {
       await storage.removeAll(log)
-      this.#pendingResets.set(log, successor)
+      this.#pendingResets.set(log, resetState)
       // Preserves the corruption flag and the flush mode across the identity change.
       await checkpoint()
       await replaceIdentity(storage.fileSystem, log.path, identity)

@@ -94,7 +94,10 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   evict(): void {
-    this.#warn('connection-evicted', 'Client is too slow for the memory that it holds')
+    this.#warn(
+      'connection-evicted',
+      'Slow client evicted under memory pressure (queued.max.request.bytes)',
+    )
     this.reset()
   }
 

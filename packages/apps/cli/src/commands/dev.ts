@@ -77,7 +77,7 @@ export async function dev(options: DevOptions): Promise<void> {
   keys?.[Symbol.dispose]()
   await services.stopAll(shutdownTimeoutMs)
   const { exits, killed } = await cluster.stopAll(shutdownTimeoutMs)
-  if (outcome.state === 'ended') throw brokerExitFailure(outcome.exit, nameOf(outcome.exit, count))
+  if (outcome.state === 'exited') throw brokerExitFailure(outcome.exit, nameOf(outcome.exit, count))
   if (outcome.state === 'failed') throw outcome.failure
   checkExits(exits, killed, count)
   report.onStopped()

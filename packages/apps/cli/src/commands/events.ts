@@ -16,13 +16,13 @@ export const view = eventView
 
 /** Prints past events and, with `--follow`, new events until the user interrupts. */
 export async function run(options: EventsOptions): Promise<void> {
-  const { format, since: maxAgeMs, follow: isFollowing = false } = options
+  const { format, since: maxAgeMs, follow = false } = options
   const output = new RowStream(eventLine(format), format === 'json' ? view.kind : undefined)
   const signal = interruptSignal()
   try {
     await withClient(options, 'read cluster events', async ({ admin }) => {
       let count = 0
-      for await (const event of admin.cluster.events({ maxAgeMs, isFollowing, signal })) {
+      for await (const event of admin.cluster.events({ maxAgeMs, follow, signal })) {
         if (!matchesFilter(event, options)) continue
         count++
         const backpressure = output.write(event)

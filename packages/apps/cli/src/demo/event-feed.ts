@@ -15,7 +15,7 @@ export class EventFeed {
 
   constructor({ admin }: Client) {
     this.#failed.catch(() => {})
-    const request = { maxAgeMs: 1, isFollowing: true, signal: this.#stop.signal }
+    const request = { maxAgeMs: 1, follow: true, signal: this.#stop.signal }
     this.#reading = this.#read(admin.cluster.events(request)).catch(this.#fail)
   }
 

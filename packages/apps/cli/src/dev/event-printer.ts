@@ -52,7 +52,7 @@ export class EventPrinter {
     await using connected = client
     const { cluster } = connected.admin
     const line = eventLine('table')
-    for await (const event of cluster.events({ maxAgeMs, isFollowing: true, signal })) {
+    for await (const event of cluster.events({ maxAgeMs, follow: true, signal })) {
       process.stdout.write(line(event))
     }
   }

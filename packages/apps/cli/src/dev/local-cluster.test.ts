@@ -87,7 +87,7 @@ it('becomes ready when all brokers are ready, and stops them all', async () => {
 it('reports a broker that exits during startup, with its last output', async () => {
   const { cluster } = start('never-ready', 'failing', 'never-ready')
   const outcome = await cluster.started()
-  expect(outcome).toMatchObject({ state: 'ended', exit: { nodeId: 2, code: 3, signal: null } })
+  expect(outcome).toMatchObject({ state: 'exited', exit: { nodeId: 2, code: 3, signal: null } })
   const { lastLines } = (outcome as { exit: BrokerExit }).exit
   expect(lastLines).toHaveLength(20)
   expect(lastLines.at(-1)).toBe('✗ Startup failed')
@@ -100,7 +100,7 @@ it('keeps running after a broker exits, until the last one exits', async () => {
   writeFileSync(join(directory, 'broker-2'), 'end now')
   await expect.poll(() => exits).toMatchObject([{ nodeId: 2, code: 4, running: 1 }])
   await cluster.stopAll(10_000)
-  expect(await allExited).toMatchObject({ state: 'ended', exit: { nodeId: 1, code: 0 } })
+  expect(await allExited).toMatchObject({ state: 'exited', exit: { nodeId: 1, code: 0 } })
   expect(exits).toMatchObject([{}, { nodeId: 1, running: 0 }])
 })
 

@@ -11,7 +11,7 @@ interface AllReady {
 }
 
 interface Exited {
-  readonly state: 'ended'
+  readonly state: 'exited'
   readonly exit: BrokerExit
 }
 
@@ -43,7 +43,7 @@ export class LocalCluster implements BrokerControl {
     const exits = brokers.map(({ exited }) => exited)
     return Promise.race([
       all.then((ready): AllReady => ({ state: 'ready', brokers: ready })),
-      Promise.race(exits).then((exit): Exited => ({ state: 'ended', exit })),
+      Promise.race(exits).then((exit): Exited => ({ state: 'exited', exit })),
     ])
   }
 
@@ -130,7 +130,7 @@ export class LocalCluster implements BrokerControl {
     void broker.exited.then((exit) => {
       const running = this.#running.length
       onExit?.(exit, running)
-      if (running === 0) this.#allExited.resolve({ state: 'ended', exit })
+      if (running === 0) this.#allExited.resolve({ state: 'exited', exit })
     })
     return broker
   }

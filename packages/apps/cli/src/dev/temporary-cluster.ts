@@ -55,7 +55,7 @@ export async function launchTemporaryCluster({
     await control.stopAll(0)
   })
   const outcome = await control.started()
-  if (outcome.state === 'ended') throw brokerExitFailure(outcome.exit)
+  if (outcome.state === 'exited') throw brokerExitFailure(outcome.exit)
   const brokers = specs.map(({ nodeId, file }) => {
     const { kafka, grpc, http } = portsOf(nodeId, basePort)
     return {

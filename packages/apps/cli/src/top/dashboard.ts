@@ -108,7 +108,7 @@ async function watchEvents(
 ): Promise<void> {
   for (let maxAgeMs = eventHistoryMs; !signal.aborted; maxAgeMs = sampleIntervalMs) {
     try {
-      const events = client.admin.cluster.events({ maxAgeMs, isFollowing: true, signal })
+      const events = client.admin.cluster.events({ maxAgeMs, follow: true, signal })
       for await (const event of events) dashboard.addEvent(event)
     } catch (error) {
       dashboard.showError(clientErrorMessage(error))

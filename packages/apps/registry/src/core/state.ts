@@ -2,8 +2,8 @@ import type { CompatibilityLevel } from '@naru/schemas'
 import {
   type Change,
   type Config,
-  type ForeignChange,
   fingerprintOf,
+  type LegacyChange,
   type Mode,
   type SchemaContent,
   type SchemaVersion,
@@ -95,7 +95,7 @@ export class RegistryState {
     this.#maxId = Math.max(this.#maxId, id)
   }
 
-  apply(change: Change | ForeignChange): void {
+  apply(change: Change | LegacyChange): void {
     switch (change.type) {
       case 'SCHEMA':
         this.#replace(change, change.value)

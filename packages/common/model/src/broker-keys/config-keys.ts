@@ -368,7 +368,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     default: '400000',
     min: 1000,
     documentation:
-      'Producer ids and idempotency keys that a broker retains, summed over its partitions. Beyond it, the least recently used ones of the partitions with the most expire early, and their retries are no longer deduplicated.',
+      'Producer ids and idempotency keys that a broker retains, summed over its partitions. Beyond it, the partitions with the most entries evict their least recently used ones, whose retries are no longer deduplicated.',
   },
   ...groupKeys,
   ...transactionKeys,

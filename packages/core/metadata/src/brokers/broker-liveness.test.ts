@@ -89,8 +89,8 @@ class Harness {
     const { brokerEpoch } = cluster.key(nodeId)
     const response = cluster.run(command)
     if (!isError(response)) {
-      const { movable } = response as { movable: number }
-      liveness.onShutdownResult(nodeId, { brokerEpoch, index: cluster.index, movable })
+      const { transferable } = response as { transferable: number }
+      liveness.onShutdownResult(nodeId, { brokerEpoch, index: cluster.index, transferable })
     }
     for (const broker of cluster.image.brokers.values()) {
       liveness.onBrokerChanged(broker.nodeId, broker, this.nowMs)

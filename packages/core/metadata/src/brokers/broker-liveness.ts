@@ -96,12 +96,12 @@ export class BrokerLiveness {
   /** Records the result of a controlled shutdown command at log index `index`. */
   onShutdownResult(
     nodeId: NodeId,
-    shutdown: { brokerEpoch: bigint; index: bigint; movable: number },
+    shutdown: { brokerEpoch: bigint; index: bigint; transferable: number },
   ): void {
     const session = this.#sessions.get(nodeId)
     if (session?.broker.brokerEpoch !== shutdown.brokerEpoch) return
-    const { index, movable } = shutdown
-    session.shutdown = { index, movable }
+    const { index, transferable } = shutdown
+    session.shutdown = { index, transferable }
   }
 
   heartbeat(nodeId: NodeId, heartbeat: SessionHeartbeat, nowMs: number): void {
@@ -241,15 +241,16 @@ export class BrokerLiveness {
       if (wantFence || wantShutdown || !hasCaughtUp) return
       this.#submit(session, { type: 'unfenceBroker', nodeId, brokerEpoch })
     } else if (wantFence) {
+      // This cause is stored in existing metadata logs and matched by `naru partition why`.
       this.#fence(session, 'asked for it')
-    } else if (wantShutdown && session.shutdown?.movable !== 0) {
+    } else if (wantShutdown && session.shutdown?.transferable !== 0) {
       this.#submit(session, { type: 'controlledShutdown', nodeId, brokerEpoch })
     }
   }
 
   #shouldShutDown({ broker, shutdown }: BrokerSession): boolean {
     if (broker.isFenced) return true
-    if (!broker.isShuttingDown || shutdown === undefined || shutdown.movable > 0) return false
+    if (!broker.isShuttingDown || shutdown === undefined || shutdown.transferable > 0) return false
     for (const other of this.#sessions.values()) {
       if (other.broker.isFenced || other.broker.isShuttingDown) continue
       if (other.metadataOffset < shutdown.index) return false

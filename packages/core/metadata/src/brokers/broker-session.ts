@@ -50,7 +50,7 @@ export interface BrokerSession {
   /** Fenced before its session timeout. If the same process returns, that was a false positive. */
   wasFencedEarly: boolean
   /** During controlled shutdown: the log index that all other brokers must reach first. */
-  shutdown: { readonly index: bigint; readonly movable: number } | undefined
+  shutdown: { readonly index: bigint; readonly transferable: number } | undefined
 }
 
 export function newSession(

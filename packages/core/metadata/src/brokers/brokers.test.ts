@@ -169,7 +169,7 @@ describe('a controlled shutdown', () => {
 
   it('transfers leadership within the ISR and removes the broker from every ISR', () => {
     cluster.topic([1, 2, 3])
-    expect(stop(1)).toEqual({ remaining: 0, movable: 0 })
+    expect(stop(1)).toEqual({ remaining: 0, transferable: 0 })
     expect(cluster.partition).toMatchObject({ leader: 2, isr: [2, 3] })
     expect(cluster.image.brokers.get(1)).toMatchObject({ isFenced: false, isShuttingDown: true })
   })
@@ -177,16 +177,16 @@ describe('a controlled shutdown', () => {
   it('reports remaining leaderships and transfers them once a follower joins the ISR', () => {
     cluster.topic([1, 2], { 'min.insync.replicas': '1' })
     cluster.propose([1])
-    expect(stop(1)).toEqual({ remaining: 1, movable: 1 })
+    expect(stop(1)).toEqual({ remaining: 1, transferable: 1 })
     expect(cluster.partition.leader).toBe(1)
     cluster.propose([1, 2])
     expect(cluster.partition).toMatchObject({ leader: 2, isr: [2] })
-    expect(stop(1)).toEqual({ remaining: 0, movable: 0 })
+    expect(stop(1)).toEqual({ remaining: 0, transferable: 0 })
   })
 
   it('cannot transfer a partition with no other live replica', () => {
     cluster.topic([1])
-    expect(stop(1)).toEqual({ remaining: 1, movable: 0 })
+    expect(stop(1)).toEqual({ remaining: 1, transferable: 0 })
   })
 })
 
@@ -214,7 +214,7 @@ it('an unregistered broker loses eligibility and need not confirm deletions', ()
     })
   confirm(2)
   confirm(2)
-  expect(cluster.image.deletedTopics.get(idOf(1))?.holders).toEqual([3])
+  expect(cluster.image.deletedTopics.get(idOf(1))?.pendingBrokers).toEqual([3])
   confirm(3)
   expect(cluster.image.deletedTopics.size).toBe(0)
   expect(cluster.errorOf({ type: 'unregisterBroker', nodeId: 1 })).toBe('BROKER_ID_NOT_REGISTERED')

@@ -76,7 +76,7 @@ export interface RemainingLeaderships {
   /** Partitions that the broker still leads, as no other replica is in sync. */
   readonly remaining: number
   /** The subset of `remaining` with another live replica that may still catch up. */
-  readonly movable: number
+  readonly transferable: number
 }
 
 /** Transfers a broker's leaderships before shutdown. Repeated until none is transferable. */
@@ -87,11 +87,11 @@ export function decideControlledShutdown(
 ): Decision<Result<RemainingLeaderships>> {
   const broker = currentBroker(image, key)
   if (isError(broker)) return { records: [], response: broker }
-  if (broker.isFenced) return { records: [], response: { remaining: 0, movable: 0 } }
+  if (broker.isFenced) return { records: [], response: { remaining: 0, transferable: 0 } }
   const stopping = { ...broker, isShuttingDown: true }
   const { nodeId } = broker
   let remaining = 0
-  let movable = 0
+  let transferable = 0
   const canLead = (partition: PartitionImage, other: NodeId) =>
     other !== nodeId && isAvailable(image, partition, other)
   const transfers = partitionChanges(image, { broker: stopping, context }, (partition) => {
@@ -101,10 +101,10 @@ export function decideControlledShutdown(
     }
     if (partition.leader !== nodeId) return undefined
     remaining++
-    if (partition.replicas.some((other) => canLead(partition, other))) movable++
+    if (partition.replicas.some((other) => canLead(partition, other))) transferable++
     return undefined
   })
-  const response = { remaining, movable }
+  const response = { remaining, transferable }
   if (transfers.isPartial || broker.isShuttingDown) return { ...transfers, response }
   return { records: [stateRecord(stopping), ...transfers.records], response }
 }

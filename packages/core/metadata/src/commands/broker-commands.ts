@@ -64,7 +64,7 @@ export const brokerCommands = {
   }),
   controlledShutdown: defineCommand({
     request: struct(key),
-    response: struct({ remaining: int32, movable: int32 }),
+    response: struct({ remaining: int32, transferable: int32 }),
     isIdempotent: true,
     decide: decideControlledShutdown,
   }),

@@ -66,7 +66,7 @@ export const topicCommands = {
       const rejected = validateDeletion(name)
       if (rejected !== undefined) return rejectCommand(rejected)
       return {
-        records: [{ type: 'removeTopic', topicId, holders: null }],
+        records: [{ type: 'removeTopic', topicId, pendingBrokers: null }],
         response: { topicId, name },
       }
     },

@@ -38,7 +38,7 @@ function populatedCluster(): TestCluster {
 
 it('restoring a snapshot replaces the image contents in place', () => {
   const { image } = populatedCluster()
-  expect(image.deletedTopics.get(idOf(1))?.holders).toEqual([1, 3])
+  expect(image.deletedTopics.get(idOf(1))?.pendingBrokers).toEqual([1, 3])
   const bytes = encodeMetadataRecords(imageRecords(image))
   const other = emptyImage()
   replay(other, { type: 'topic', topicId: idOf(9), name: 'stale' })
@@ -54,8 +54,8 @@ it('retains the last 10,000 deleted topic ids and all unconfirmed deletions', ()
   const cluster = new TestCluster(1)
   const { image } = cluster
   cluster.topic([1], {}, idOf(1))
-  const remove = (topicId: string, holders: number[] | null) =>
-    replay(image, { type: 'removeTopic', topicId, holders })
+  const remove = (topicId: string, pendingBrokers: number[] | null) =>
+    replay(image, { type: 'removeTopic', topicId, pendingBrokers })
   remove(idOf(1), null)
   for (let number = 2; number <= 10_002; number++) {
     replay(image, { type: 'topic', topicId: idOf(number), name: 'a' })

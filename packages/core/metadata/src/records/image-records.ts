@@ -36,10 +36,10 @@ export function imageRecords(image: MetadataImage): MetadataRecord[] {
 function deletionRecords({ deletedTopics, deletedIds }: MetadataImage): MetadataRecord[] {
   const older = [...deletedTopics.keys()].filter((topicId) => !deletedIds.has(topicId))
   return [...older, ...deletedIds].flatMap((topicId): MetadataRecord[] => {
-    const { name = '', holders = [] } = deletedTopics.get(topicId) ?? {}
+    const { name = '', pendingBrokers = [] } = deletedTopics.get(topicId) ?? {}
     return [
       { type: 'topic', topicId, name },
-      { type: 'removeTopic', topicId, holders },
+      { type: 'removeTopic', topicId, pendingBrokers },
     ]
   })
 }

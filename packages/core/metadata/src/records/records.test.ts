@@ -74,10 +74,10 @@ it('a version 0 broker re-registers and regains its leaderships', () => {
 
 it('does not write fields or records above the feature level', () => {
   const orders: MetadataRecord = { type: 'topic', topicId: idOf(1), name: 'orders' }
-  const removed: MetadataRecord = { type: 'removeTopic', topicId: idOf(1), holders: [7] }
+  const removed: MetadataRecord = { type: 'removeTopic', topicId: idOf(1), pendingBrokers: [7] }
   expect(decodeMetadataRecords(encodeMetadataRecords([orders, removed], 0))).toEqual([
     orders,
-    { ...removed, holders: null },
+    { ...removed, pendingBrokers: null },
   ])
   const change: MetadataRecord = { type: 'change', timestampMs: 1n, cause: '' }
   expect(() => encodeMetadataRecords([change], 0)).toThrow('no record change')

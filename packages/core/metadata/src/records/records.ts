@@ -62,7 +62,7 @@ const schemas = {
   removeTopic: struct({
     topicId: uuid,
     /** Brokers that must confirm the deletion. Null means every broker with a replica. */
-    holders: since(1, nullableArray(int32), null),
+    pendingBrokers: since(1, nullableArray(int32), null),
   }),
   config: struct({
     resourceType: int16,

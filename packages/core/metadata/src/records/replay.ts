@@ -55,7 +55,7 @@ const handlers: ReplayHandlers = {
     const existing = image.topicsById.get(topicId)?.partitions[partition]
     assert(existing !== undefined, `Election for unknown partition ${partition} of ${topicId}`)
   },
-  removeTopic(image, { topicId, holders }) {
+  removeTopic(image, { topicId, pendingBrokers }) {
     const topic = image.topicsById.get(topicId)
     assert(topic !== undefined, `removeTopic record for unknown topic ${topicId}`)
     image.topicsById.delete(topicId)
@@ -63,9 +63,10 @@ const handlers: ReplayHandlers = {
     image.configs.delete(configKey(resourceTypes.topic, topic.name))
     trackDeletedId(image, topicId)
     // An unregistered broker will not confirm. If it returns, its data is quarantined, not deleted.
-    const remaining = holders ?? holdersOf(topic).filter((id) => image.brokers.has(id))
+    const remaining =
+      pendingBrokers ?? replicaBrokersOf(topic).filter((id) => image.brokers.has(id))
     if (remaining.length === 0) return
-    image.deletedTopics.set(topicId, { topicId, name: topic.name, holders: remaining })
+    image.deletedTopics.set(topicId, { topicId, name: topic.name, pendingBrokers: remaining })
   },
   deletionConfirmed(image, { topicId, partition, nodeId }) {
     const deleted = image.deletedTopics.get(topicId)
@@ -102,24 +103,25 @@ function trackDeletedId({ deletedIds }: MetadataImage, topicId: TopicId): void {
   }
 }
 
-function holdersOf({ partitions }: TopicImage): NodeId[] {
-  const holders = partitions.flatMap((partition) => [
+function replicaBrokersOf({ partitions }: TopicImage): NodeId[] {
+  const pendingBrokers = partitions.flatMap((partition) => [
     ...partition.replicas,
     ...partition.removedReplicas,
   ])
-  return [...new Set(holders)]
+  return [...new Set(pendingBrokers)]
 }
 
 function confirmTopic(image: MetadataImage, deleted: DeletedTopic, nodeId: NodeId): void {
-  const holders = deleted.holders.filter((holder) => holder !== nodeId)
-  if (holders.length > 0) image.deletedTopics.set(deleted.topicId, { ...deleted, holders })
+  const pendingBrokers = deleted.pendingBrokers.filter((id) => id !== nodeId)
+  if (pendingBrokers.length > 0)
+    image.deletedTopics.set(deleted.topicId, { ...deleted, pendingBrokers })
   else image.deletedTopics.delete(deleted.topicId)
 }
 
 function confirmPartition(topic: TopicImage, partition: number, nodeId: NodeId): void {
   const before = topic.partitions[partition]
   if (!before?.removedReplicas.includes(nodeId)) return
-  const removedReplicas = before.removedReplicas.filter((holder) => holder !== nodeId)
+  const removedReplicas = before.removedReplicas.filter((id) => id !== nodeId)
   topic.partitions[partition] = { ...before, removedReplicas }
 }
 

@@ -20,11 +20,11 @@ export function decideConfirmDeletion(
 ): Decision<object> {
   const records: MetadataRecord[] = []
   for (const { topicId, partition } of deletions) {
-    const holders =
+    const pendingBrokers =
       partition === -1
-        ? image.deletedTopics.get(topicId)?.holders
+        ? image.deletedTopics.get(topicId)?.pendingBrokers
         : image.topicsById.get(topicId)?.partitions[partition]?.removedReplicas
-    if (!holders?.includes(nodeId)) continue
+    if (!pendingBrokers?.includes(nodeId)) continue
     records.push({ type: 'deletionConfirmed', topicId, partition, nodeId })
   }
   return { records, response: {} }

@@ -13,7 +13,7 @@ import { retainedBytes } from './read-budget.ts'
 import { type Deserializers, requireAtLeast, validateFetchOptions } from './read-options.ts'
 
 /** The next records of a partition. They are offered again until the cursor passes them. */
-export interface Offer<K, V> extends Chunk<K, V> {
+export interface PendingRecords<K, V> extends Chunk<K, V> {
   readonly cursor: Cursor
 }
 
@@ -60,7 +60,7 @@ export class Reader<K, V> implements AsyncDisposable {
   async next(
     signal: AbortSignal | undefined,
     isDone?: () => boolean,
-  ): Promise<Offer<K, V> | undefined> {
+  ): Promise<PendingRecords<K, V> | undefined> {
     const { budget } = this.#options
     while (!signal?.aborted) {
       const isCharged = budget !== undefined && (this.#holdsDecodedMemory || this.#canDecode)
@@ -120,12 +120,12 @@ export class Reader<K, V> implements AsyncDisposable {
     return first !== undefined && !(this.#decodings.get(first)?.current instanceof Promise)
   }
 
-  #sizeOf(offer: Offer<K, V> | undefined): number {
+  #sizeOf(offer: PendingRecords<K, V> | undefined): number {
     const { first } = this.#fetcher
     return offer && first ? retainedBytes(offer.records.map(rawOf), first.bytes) : 0
   }
 
-  #peek(): Offer<K, V> | undefined {
+  #peek(): PendingRecords<K, V> | undefined {
     for (let fetch = this.#fetcher.first; fetch !== undefined; fetch = this.#fetcher.first) {
       const { cursor } = fetch
       const decoding = this.#decodingOf(fetch)
@@ -173,7 +173,7 @@ export class Reader<K, V> implements AsyncDisposable {
 
 /** Moves the cursor past a record of the offer. Default: past all of them. */
 export function advance<K, V>(
-  { cursor, records, leaderEpoch }: Offer<K, V>,
+  { cursor, records, leaderEpoch }: PendingRecords<K, V>,
   last = records.at(-1),
 ): void {
   cursor.offset = (last as BatchRecord<K, V>).offset + 1n

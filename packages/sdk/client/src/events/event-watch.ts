@@ -15,7 +15,7 @@ export interface EventsRequest {
   /** Skips events older than this, measured on the broker's clock. */
   readonly maxAgeMs?: number
   /** Keeps streaming new events. */
-  readonly isFollowing?: boolean
+  readonly follow?: boolean
   readonly signal?: AbortSignal
 }
 
@@ -40,14 +40,14 @@ export async function* watchEvents(
   request: EventsRequest,
 ): AsyncGenerator<ClusterEvent> {
   const { clock, requestTimeoutMs } = cluster
-  const { isFollowing = false, signal = new AbortController().signal } = request
-  const reader = new EventReader(cluster, { ...request, isFollowing, signal })
+  const { follow = false, signal = new AbortController().signal } = request
+  const reader = new EventReader(cluster, { ...request, follow, signal })
   let failingSinceMs: number | undefined
   for (let isFirst = true; !signal.aborted; isFirst = false) {
     const failure = yield* reader.readRound()
     if (failure === undefined) return
     if (reader.wasServed) failingSinceMs = undefined
-    else if (isFirst || !isFollowing) throw failure
+    else if (isFirst || !follow) throw failure
     failingSinceMs ??= clock.monotonic()
     if (clock.monotonic() - failingSinceMs >= requestTimeoutMs) throw failure
     await sleep(clock, retryBackoffMs, signal)
@@ -55,7 +55,7 @@ export async function* watchEvents(
 }
 
 type ResolvedRequest = EventsRequest & {
-  readonly isFollowing: boolean
+  readonly follow: boolean
   readonly signal: AbortSignal
 }
 
@@ -130,7 +130,7 @@ class EventReader {
   }
 
   #buildRequest(): WatchEventsRequest {
-    const { maxAgeMs, isFollowing: follow } = this.#request
+    const { maxAgeMs, follow } = this.#request
     const fromIndex = String(this.#progress.nextIndex)
     if (maxAgeMs === undefined) return { fromIndex, follow }
     // The age grows while this runs, so that the same events stay included.

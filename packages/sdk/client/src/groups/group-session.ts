@@ -1,7 +1,13 @@
 import type { Cluster } from '../cluster.ts'
 import type { BatchRecord, ConsumedBatch } from '../consumer/consumed.ts'
 import { validateFetchOptions } from '../consumer/read-options.ts'
-import { advance, batchOf, type Offer, type PollLimits, Reader } from '../consumer/reader.ts'
+import {
+  advance,
+  batchOf,
+  type PendingRecords,
+  type PollLimits,
+  Reader,
+} from '../consumer/reader.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
 import { createMember, type GroupSettings, type RejoinHook } from './group-member.ts'
 import type { GroupBatch, GroupRecord } from './group-record.ts'
@@ -42,14 +48,14 @@ export class GroupSession<K, V> {
   }
 
   /** Waits for records. Undefined once the signal has aborted. Rejects if the member has failed. */
-  async next(): Promise<Offer<K, V> | undefined> {
+  async next(): Promise<PendingRecords<K, V> | undefined> {
     const offer = await this.reader.next(this.#signal)
     this.owned.failed.throwIfAborted()
     return offer
   }
 
   /** Advances the cursor past a record, which an in-flight delivery must cover. */
-  takeRecord(offer: Offer<K, V>, next: BatchRecord<K, V>): GroupRecord<K, V> {
+  takeRecord(offer: PendingRecords<K, V>, next: BatchRecord<K, V>): GroupRecord<K, V> {
     advance(offer, next)
     const { cursor, leaderEpoch } = offer
     const { topic, partition } = cursor
@@ -58,7 +64,7 @@ export class GroupSession<K, V> {
     return { topic, partition, offset, timestamp, key, value, headers, raw, commit }
   }
 
-  deliverBatch(offer: Offer<K, V>): GroupBatch<K, V> | undefined {
+  deliverBatch(offer: PendingRecords<K, V>): GroupBatch<K, V> | undefined {
     const delivery = this.owned.begin(offer.cursor, { isBatch: true })
     if (delivery === undefined) return undefined
     advance(offer)

@@ -56,7 +56,7 @@ export async function startGrpcListener(
       maxStreams: config.number('naru.grpc.max.streams'),
       keepaliveMs: config.number('naru.grpc.keepalive.ms'),
       admin,
-      known: localMetadata,
+      localMetadata,
       health: services.health,
       events: services.events,
       partitions: services.partitionAdmin,

@@ -122,9 +122,9 @@ export class ControllerSessions {
     const brokerEpoch = 'brokerEpoch' in command ? command.brokerEpoch : -1n
     try {
       const { index, result } = await this.#options.submit(command)
-      if (command.type === 'controlledShutdown' && !isError(result) && 'movable' in result) {
-        const movable = Number(result.movable)
-        this.#liveness.onShutdownResult(nodeId, { brokerEpoch, index, movable })
+      if (command.type === 'controlledShutdown' && !isError(result) && 'transferable' in result) {
+        const transferable = Number(result.transferable)
+        this.#liveness.onShutdownResult(nodeId, { brokerEpoch, index, transferable })
       }
     } catch (error) {
       if (!(error instanceof ConsensusError)) throw error

@@ -1,6 +1,6 @@
 /** Codecs for quorum administration requests and responses. */
 import { array, boolean, int32, int64, string, struct, tagged, type ValueOf } from '@naru/protocol'
-import { coder } from '../coder.ts'
+import { bufferCodec } from '../buffer-codec.ts'
 
 const status = struct({
   leaderId: int32,
@@ -40,7 +40,7 @@ export type QuorumChange = Omit<QuorumChangeRequest, 'maxWaitMs'>
 const response = struct({ reason: string })
 
 export const quorumCodecs = {
-  status: coder(status),
-  change: coder(change),
-  response: coder(response),
+  status: bufferCodec(status),
+  change: bufferCodec(change),
+  response: bufferCodec(response),
 }

@@ -10,20 +10,20 @@ import { type PartitionExplainer, partitionService } from './partition-service.t
 import { topicService } from './topic-service.ts'
 
 export interface AdminPorts extends ClusterServices {
-  readonly known: LocalMetadata
+  readonly localMetadata: LocalMetadata
   readonly partitions: PartitionExplainer
   readonly health: Pick<BrokerHealth, 'stopSafety'>
 }
 
 export function adminServices(ports: AdminPorts): AnyService[] {
-  const { admin, events, partitions, known, health } = ports
-  const { image } = known
+  const { admin, events, partitions, localMetadata, health } = ports
+  const { image } = localMetadata
   return [
     clusterService({ admin, events }),
     topicService(image),
     configService(image),
     brokerService({ image, health }),
     partitionService({ partitions, image }),
-    operationService(known),
+    operationService(localMetadata),
   ]
 }

@@ -6,8 +6,10 @@ import { paginate } from '../calls/page.ts'
 import type { Service } from '../calls/service.ts'
 import { findOperation, listOperations, parseOperationName } from './operation.ts'
 
-export function operationService(known: LocalMetadata): Service<'naru.admin.v1.OperationService'> {
-  const { image } = known
+export function operationService(
+  localMetadata: LocalMetadata,
+): Service<'naru.admin.v1.OperationService'> {
+  const { image } = localMetadata
   return {
     name: 'naru.admin.v1.OperationService',
     unary: {
@@ -34,7 +36,7 @@ export function operationService(known: LocalMetadata): Service<'naru.admin.v1.O
       WatchOperation: async function* ({ name }, { signal }) {
         const topicPartition = parseOperationName(name)
         if (isError(topicPartition)) yield topicPartition
-        else yield* watchOperation(known, topicPartition, signal)
+        else yield* watchOperation(localMetadata, topicPartition, signal)
       },
     },
   }

@@ -47,7 +47,7 @@ async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<
     partitions: {} as PartitionExplainer,
     cluster: { address: { host: '127.0.0.1', port: 1 }, transport: tcpTransport },
     acceptKafka: () => {},
-    known: {} as LocalMetadata,
+    localMetadata: {} as LocalMetadata,
     health: {} as AdminPorts['health'],
     events,
   })
@@ -201,8 +201,8 @@ it('forwards the request options to the watcher', async () => {
     }),
   )
   expect(requests).toEqual([
-    { fromIndex: 0n, maxAgeMs: Number.POSITIVE_INFINITY, isFollowing: false },
-    { fromIndex: 9_007_199_254_740_993n, maxAgeMs: 600_005, isFollowing: true },
+    { fromIndex: 0n, maxAgeMs: Number.POSITIVE_INFINITY, follow: false },
+    { fromIndex: 9_007_199_254_740_993n, maxAgeMs: 600_005, follow: true },
   ])
 })
 

@@ -22,7 +22,7 @@ export async function* watchEvents(
   signal: AbortSignal,
 ): AsyncGenerator<Result<WatchEventsResponse>> {
   const maxAgeMs = maxAge == null ? Number.POSITIVE_INFINITY : millisecondsOf(maxAge)
-  const request = { fromIndex: BigInt(fromIndex), maxAgeMs, isFollowing: follow }
+  const request = { fromIndex: BigInt(fromIndex), maxAgeMs, follow }
   for await (const page of events.watch(request, signal)) {
     if (isError(page)) yield page
     else yield { events: page.items.flatMap(eventsOf), nextIndex: String(page.nextIndex) }

@@ -106,7 +106,7 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     return this.#pool.available('grpc-fetch') > this.#pool.capacityBytes / 2
   }
 
-  /** A batch is decompressed in one step, before its size is known. */
+  /** A batch is decompressed in one step, before its size is localMetadata. */
   get maxBatchBytes(): number {
     return Math.max(minBatchLimitBytes, Math.floor(this.#pool.capacityBytes / 8))
   }

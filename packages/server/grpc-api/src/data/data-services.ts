@@ -10,7 +10,7 @@ import { metadataService } from './metadata-service.ts'
 import { producerService } from './producer-service.ts'
 
 export interface DataPorts {
-  readonly known: LocalMetadata
+  readonly localMetadata: LocalMetadata
   readonly clock: Clock
   readonly memory: MemoryPool
   readonly maxMessageBytes: number
@@ -23,12 +23,12 @@ export interface DataPorts {
 }
 
 export function dataServices(ports: DataPorts): AnyService[] {
-  const { known, clock, maxMessageBytes, maxStreams } = ports
+  const { localMetadata, clock, maxMessageBytes, maxStreams } = ports
   return [
     producerService(clock, ports.memory, maxStreams),
-    consumerService(known.image, clock, maxStreams),
-    metadataService(known, maxMessageBytes),
-    groupService(known.image, clock, maxStreams),
+    consumerService(localMetadata.image, clock, maxStreams),
+    metadataService(localMetadata, maxMessageBytes),
+    groupService(localMetadata.image, clock, maxStreams),
     kafkaService(ports.acceptKafka),
   ]
 }

@@ -26,24 +26,25 @@ const maxPartitions = 10_000
 
 /** `maxMessageBytes` is the largest request that this server accepts. */
 export function metadataService(
-  known: LocalMetadata,
+  localMetadata: LocalMetadata,
   maxMessageBytes: number,
 ): Service<'naru.v1.MetadataService'> {
   return {
     name: 'naru.v1.MetadataService',
     unary: {
-      GetCluster: async () => ({ ...clusterMessage(known), maxMessageBytes }),
-      ListTopics: async (request) => listTopics(known.image, request),
+      GetCluster: async () => ({ ...clusterMessage(localMetadata), maxMessageBytes }),
+      ListTopics: async (request) => listTopics(localMetadata.image, request),
       GetTopic: async ({ name }) => {
-        const topic = lookupTopic(known.image, name, 'name')
+        const topic = lookupTopic(localMetadata.image, name, 'name')
         return isError(topic) ? topic : { topic: topicMessage(topic) }
       },
-      LocatePartitions: async ({ topics }) => locatePartitions(known.image, topics),
+      LocatePartitions: async ({ topics }) => locatePartitions(localMetadata.image, topics),
       ListOffsets: (request, { caller, signal }) =>
-        listOffsets(known.image, caller.client.withSignal(signal), request),
+        listOffsets(localMetadata.image, caller.client.withSignal(signal), request),
     },
     streams: {
-      WatchMetadata: ({ topics }, { signal }) => watchMetadata(known.watches, topics, signal),
+      WatchMetadata: ({ topics }, { signal }) =>
+        watchMetadata(localMetadata.watches, topics, signal),
     },
   }
 }

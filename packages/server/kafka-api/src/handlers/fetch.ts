@@ -77,7 +77,8 @@ function followerReads(
   const isConsumer = (replicaState?.replicaId ?? replicaId) < 0
   if (apiVersion < followerReadsVersion || !isConsumer) return undefined
   return {
-    nearest: (leader, fetchOffset) => replicaSelector(leader, { rack, listener, fetchOffset }),
+    selectReadReplica: (leader, fetchOffset) =>
+      replicaSelector(leader, { rack, listener, fetchOffset }),
   }
 }
 

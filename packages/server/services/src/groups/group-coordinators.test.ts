@@ -80,7 +80,8 @@ it('evicts deleted topics from cached regex matches', () => {
     groups.onMetadataRecords(records)
   }
   const create = (name: string, topicId: string) => ({ type: 'topic', name, topicId }) as const
-  const remove = (topicId: string) => ({ type: 'removeTopic', topicId, holders: null }) as const
+  const remove = (topicId: string) =>
+    ({ type: 'removeTopic', topicId, pendingBrokers: null }) as const
   const onChanged = vi.spyOn(GroupTopics.prototype, 'onTopicsChanged')
   onTestFinished(() => onChanged.mockRestore())
   apply(create('orders-eu', 'a'))

@@ -38,7 +38,7 @@ beforeEach(() => {
 /** Marks topics as deleted in the metadata and returns their local deletions. */
 function deleteTopics(...topicIds: readonly string[]): Deletion[] {
   for (const topicId of topicIds) {
-    image.deletedTopics.set(topicId, { topicId, name: topicId, holders: [nodeId] })
+    image.deletedTopics.set(topicId, { topicId, name: topicId, pendingBrokers: [nodeId] })
   }
   return topicIds.map((topicId) => ({ topicId, partition: -1 }))
 }

@@ -97,10 +97,10 @@ export class DeletionConfirmations {
 
   #isAwaited({ topicId, partition }: Deletion): boolean {
     const { image } = this.#options.metadata
-    const holders =
+    const pendingBrokers =
       partition === -1
-        ? image.deletedTopics.get(topicId)?.holders
+        ? image.deletedTopics.get(topicId)?.pendingBrokers
         : image.topicsById.get(topicId)?.partitions[partition]?.removedReplicas
-    return holders?.includes(this.#options.nodeId) ?? false
+    return pendingBrokers?.includes(this.#options.nodeId) ?? false
   }
 }

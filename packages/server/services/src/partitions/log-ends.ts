@@ -1,5 +1,5 @@
 /** Queries the log end offsets of replicas, to select the best candidate in an unclean election. */
-import { coder, type MetadataRuntime } from '@naru/consensus'
+import { bufferCodec, type MetadataRuntime } from '@naru/consensus'
 import type { Candidate, LogEndQuery } from '@naru/metadata'
 import { type NodeId, type TopicId, topicPartitionKey } from '@naru/model'
 import { array, int32, int64, struct, uuid } from '@naru/protocol'
@@ -10,11 +10,11 @@ import type { Partitions } from './partitions.ts'
 export const logEndsOperation = 'logEnds'
 const requestTimeoutMs = 1_000
 
-const requestCodec = coder(
+const requestCodec = bufferCodec(
   struct({ partitions: array(struct({ topicId: uuid, partition: int32 })) }),
 )
 /** `ends` is in request order. */
-const responseCodec = coder(
+const responseCodec = bufferCodec(
   struct({ brokerEpoch: int64, ends: array(struct({ lastEpoch: int32, logEndOffset: int64 })) }),
 )
 

@@ -302,7 +302,7 @@ describe('a replica that is removed while its log is loading', () => {
     const partitions = await env.start()
     const replica = partitions.get('orders', 0) as LocalReplica
     const opened = replica.open()
-    const record = { type: 'removeTopic', topicId, holders: [1] } as const
+    const record = { type: 'removeTopic', topicId, pendingBrokers: [1] } as const
     replay(env.image, record)
     await env.clock.drive(partitions.applyRecords([record]))
     await env.clock.drive(opened.catch(() => {}))

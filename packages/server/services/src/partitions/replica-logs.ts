@@ -73,7 +73,8 @@ export function isAssignedLog(
   const deleted = image.deletedTopics.get(topicId)
   if (deleted !== undefined)
     return (
-      deleted.name === topicPartitionOfDirectory(name)?.topic && deleted.holders.includes(nodeId)
+      deleted.name === topicPartitionOfDirectory(name)?.topic &&
+      deleted.pendingBrokers.includes(nodeId)
     )
   const partition = partitionOf(image, name, topicId)
   if (partition === undefined) return false

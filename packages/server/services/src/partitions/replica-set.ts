@@ -183,8 +183,9 @@ export class ReplicaSet {
     const { image, nodeId, onDeleted } = this.#options
     const hosted = new Set(this.#topicIds.values())
     const deleted = [...topicIds].filter((topicId) => {
-      const isHolder = image.deletedTopics.get(topicId)?.holders.includes(nodeId) ?? false
-      return isHolder && !hosted.has(topicId)
+      const isDeletionPending =
+        image.deletedTopics.get(topicId)?.pendingBrokers.includes(nodeId) ?? false
+      return isDeletionPending && !hosted.has(topicId)
     })
     if (deleted.length > 0) onDeleted(deleted.map((topicId) => ({ topicId, partition: -1 })))
   }

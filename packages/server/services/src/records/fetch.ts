@@ -29,7 +29,7 @@ export interface FetchPartition extends ReadPosition {
 /** For clients that can read from followers (KIP-392). */
 export interface FollowerReads {
   /** The preferred read replica for the client, if any. */
-  nearest(leader: PartitionLeader, fetchOffset: bigint): NodeId | undefined
+  selectReadReplica(leader: PartitionLeader, fetchOffset: bigint): NodeId | undefined
 }
 
 export interface FetchRequest {
@@ -175,7 +175,7 @@ async function readPartition(
   }
   if (divergence !== undefined) return { ...base, divergingEpoch: divergence }
   if (replica.leader !== undefined) {
-    const preferredReplica = followers?.nearest(replica.leader, fetchOffset)
+    const preferredReplica = followers?.selectReadReplica(replica.leader, fetchOffset)
     if (preferredReplica !== undefined) return { ...base, preferredReplica }
   }
   const upTo = readableEnd(base, request)

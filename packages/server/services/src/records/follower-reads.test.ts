@@ -13,7 +13,7 @@ const waitMs = 10_000
 const { FENCED_LEADER_EPOCH, NONE, NOT_LEADER_OR_FOLLOWER } = kafkaErrors
 const { OFFSET_NOT_AVAILABLE, OFFSET_OUT_OF_RANGE } = kafkaErrors
 
-const noPreferredReplica = { nearest: () => undefined }
+const noPreferredReplica = { selectReadReplica: () => undefined }
 
 class TestEnvironment {
   readonly clock = new SimulatedClock()
@@ -222,7 +222,7 @@ describe('a follower', () => {
 
 it('a leader returns the preferred read replica immediately, without records', async () => {
   const env = await TestEnvironment.start({ leader: 1 })
-  const redirect = { followers: { nearest: () => 2 } }
+  const redirect = { followers: { selectReadReplica: () => 2 } }
   const expected = { error: NONE, preferredReplica: 2, hasRecords: false, isEarly: true }
   expect(await env.awaitResponse(env.read(0n, redirect))).toMatchObject(expected)
   const fenced = await env.awaitResponse(env.read(0n, redirect, 3))

@@ -1,5 +1,5 @@
 /** An inter-broker operation on a list of partitions, batched per destination broker. */
-import { type Coder, coder, type MetadataRuntime } from '@naru/consensus'
+import { type BufferCodec, bufferCodec, type MetadataRuntime } from '@naru/consensus'
 import {
   type KafkaError,
   kafkaErrorByCode,
@@ -44,18 +44,18 @@ const timeoutMs = 10_000
 /** The link also carries Raft and controller requests, which must not be starved. */
 const maxInFlightBatches = 64
 const batchBytes = 64 << 10
-const responseCodec = coder(array(array(int16)))
+const responseCodec = bufferCodec(array(array(int16)))
 
 export class BatchedOperation<Q extends PartitionsRequest> {
   readonly #transport: BrokerTransport
   readonly #definition: OperationDefinition<Q>
-  readonly #requestCodec: Coder<Q[]>
+  readonly #requestCodec: BufferCodec<Q[]>
   readonly #destinations = new Map<NodeId, Destination<Q>>()
 
   constructor(transport: BrokerTransport, definition: OperationDefinition<Q>) {
     this.#transport = transport
     this.#definition = definition
-    this.#requestCodec = coder(array(definition.request))
+    this.#requestCodec = bufferCodec(array(definition.request))
   }
 
   /** NETWORK_EXCEPTION means that the outcome is unknown. */

@@ -22,7 +22,7 @@ export async function writeMarker(
   const { producerId, producerEpoch } = marker
   if (producerId < 0n || isKeyed(producerId) || producerEpoch < 0) {
     return kafkaErrors.INVALID_REQUEST.withMessage(
-      `Invalid producer id ${producerId} or epoch ${producerEpoch}`,
+      `Expected an allocated producer id and an epoch >= 0, got ${producerId} and ${producerEpoch}`,
     )
   }
   const replica = partitions.getLeader(topic, partition)

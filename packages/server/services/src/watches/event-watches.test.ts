@@ -35,7 +35,7 @@ function watches(metadata: Partial<Metadata>): EventWatches {
   return new EventWatches({ nodeId: 4, metadata: merged, clock: systemClock })
 }
 
-const request = { fromIndex: 0n, maxAgeMs: Number.POSITIVE_INFINITY, isFollowing: true }
+const request = { fromIndex: 0n, maxAgeMs: Number.POSITIVE_INFINITY, follow: true }
 const page = (index: bigint, isEnd: boolean): TimelinePage => {
   return { items: [gap(index)], next: { index: index + 1n }, isEnd }
 }
@@ -51,7 +51,7 @@ it('reads to the end, or follows until aborted', async () => {
   expect(received.map(({ nextIndex }) => nextIndex)).toEqual([2n, 3n, 4n])
   const once = watches({ timeline: timelineOf(page(1n, false), page(2n, true), page(3n, true)) })
   const all = await Array.fromAsync(
-    once.watch({ ...request, isFollowing: false }, new AbortController().signal),
+    once.watch({ ...request, follow: false }, new AbortController().signal),
   )
   expect(all).toHaveLength(2)
 })

@@ -12,7 +12,7 @@ export interface EventsRequest {
   /** Measured by this broker's clock. */
   readonly maxAgeMs: number
   /** Keep streaming new events after reaching the end. */
-  readonly isFollowing: boolean
+  readonly follow: boolean
 }
 
 export interface EventsPage {
@@ -66,7 +66,7 @@ export class EventWatches implements EventWatcher {
   }
 
   async *#pages(
-    { fromIndex, maxAgeMs, isFollowing }: EventsRequest,
+    { fromIndex, maxAgeMs, follow }: EventsRequest,
     signal: AbortSignal,
   ): AsyncGenerator<Result<EventsPage>, void> {
     const { metadata, clock } = this.#options
@@ -84,7 +84,7 @@ export class EventWatches implements EventWatcher {
       from = next
       if (items.length > 0) yield { items, nextIndex: next.index }
       if (!isEnd) continue
-      if (!isFollowing) return
+      if (!follow) return
       await timeline.changed(version, signal)
     }
   }

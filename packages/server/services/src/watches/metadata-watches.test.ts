@@ -58,7 +58,7 @@ function topic(name: string): MetadataRecord[] {
 }
 
 const removal = (name: string) => {
-  return { type: 'removeTopic', topicId: idOf(name), holders: [] } as const
+  return { type: 'removeTopic', topicId: idOf(name), pendingBrokers: [] } as const
 }
 
 /** Reduces an update to its changed and deleted topic names. */

@@ -1,7 +1,4 @@
-/**
- * Two software versions, defined by their supported feature levels. The newer one supports one more
- * level of each feature than the current release.
- */
+/** Two software versions for rolling upgrades, defined by their supported feature levels. */
 import type { SupportedFeature } from '@naru/metadata'
 
 export interface SoftwareVersion {

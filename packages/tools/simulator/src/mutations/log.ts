@@ -399,7 +399,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a checkpoint during a log reset records both the old and the new id',
     file: log('truncation'),
-    from: '      this.#pendingResets.set(log, successor)\n',
+    from: '      this.#pendingResets.set(log, resetState)\n',
     to: '',
     detectedBy: 'packages/server/log/src/log-truncation.test.ts',
   },

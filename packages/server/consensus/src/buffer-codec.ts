@@ -2,7 +2,7 @@
 import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import type { Codec, Type } from '@naru/protocol'
 
-export interface Coder<T> {
+export interface BufferCodec<T> {
   encode(value: T): Buffer
   /** Throws DecodeError. */
   decode(bytes: Buffer): T
@@ -10,7 +10,7 @@ export interface Coder<T> {
   tryDecode(bytes: Buffer): T | undefined
 }
 
-export function coder<T>(type: Type<T>): Coder<T> {
+export function bufferCodec<T>(type: Type<T>): BufferCodec<T> {
   const codec = type.resolve({ version: 0, isFlexible: true }) as Codec<T>
   return {
     encode(value) {
