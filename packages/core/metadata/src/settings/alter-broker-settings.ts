@@ -66,7 +66,7 @@ function resolveValue(image: MetadataImage, broker: string, change: ConfigChange
     change,
     key.type === 'list' ? (current ?? key.default) : undefined,
   )
-  if (typeof rawValue === 'object') return rawValue
+  if (isError(rawValue)) return rawValue
   const size = Buffer.byteLength(rawValue)
   if (size > maxValueBytes) {
     return INVALID_CONFIG.withMessage(`${name} must be at most ${maxValueBytes} bytes, got ${size}`)

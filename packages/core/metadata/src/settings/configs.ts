@@ -1,5 +1,6 @@
 /** Validates and applies topic config changes. */
 import {
+  isError,
   kafkaErrors,
   type Result,
   resourceTypes,
@@ -48,7 +49,7 @@ export function decideTopicConfig(
     }
     seen.add(change.name)
     const value = resolveValue(image, { topic: request.topic, change }, settings)
-    if (typeof value === 'object' && value !== null) return value
+    if (isError(value)) return value
     const rejected = validateRequiredConfig(request.topic, change.name, value)
     if (rejected !== undefined) return rejected
     // Deleting an unknown key is allowed, as in Kafka.
@@ -117,7 +118,7 @@ function resolveValue(
     change,
     isList ? topicSetting(image, topic, { name, settings }) : undefined,
   )
-  if (typeof value === 'object') return value
+  if (isError(value)) return value
   const validated = validateTopicConfig(name, value)
   if (validated.problem === undefined) return validated.value
   return kafkaErrors.INVALID_CONFIG.withMessage(validated.problem)

@@ -1,5 +1,5 @@
 /** Validates and applies per-group config overrides. */
-import { kafkaErrors, type Result, resourceTypes, validateGroupConfig } from '@naru/model'
+import { isError, kafkaErrors, type Result, resourceTypes, validateGroupConfig } from '@naru/model'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
@@ -17,7 +17,7 @@ export function decideGroupSettings(
   const resource = { resourceType: resourceTypes.group, resourceName: group }
   return configRecords(image, resource, changes, (change) => {
     const rawValue = applyOperation(change)
-    if (typeof rawValue === 'object') return rawValue
+    if (isError(rawValue)) return rawValue
     const validated = validateGroupConfig(change.name, rawValue)
     return validated.problem === undefined
       ? validated.value

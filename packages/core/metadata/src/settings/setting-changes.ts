@@ -1,5 +1,5 @@
 /** Incremental config changes (KIP-339). */
-import { kafkaErrors, listOf, type Result } from '@naru/model'
+import { isError, kafkaErrors, listOf, type Result } from '@naru/model'
 import { configKey, type MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 
@@ -31,7 +31,7 @@ export function configRecords(
       return INVALID_REQUEST.withMessage(`Duplicate config key ${name} in the request`)
     seen.add(name)
     const value = change.operation === 'delete' ? null : resolveValue(change)
-    if (typeof value === 'object' && value !== null) return value
+    if (isError(value)) return value
     // Deleting an unset key is allowed: Kafka's tools delete all throttle keys unconditionally.
     if (value === null && overrides?.has(name) !== true) continue
     records.push({ type: 'config', ...resource, name, value })
