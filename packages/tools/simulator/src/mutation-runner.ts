@@ -88,7 +88,7 @@ function detectBySimulation(
   if (match === null && status !== 0)
     throw new Error(`Simulation of ${component} exited with status ${status}: ${stderr}`)
   if (match === null) return undefined
-  return `${match[1]} runs: ${(match[2] as string).slice(0, 70)}`
+  return `simulation run ${match[1]}: ${(match[2] as string).slice(0, 70)}`
 }
 
 /** The sources are mutated by the plugin in vitest.config.ts. */
@@ -115,7 +115,9 @@ function renderTable(rows: readonly Row[], before: string): string {
   )
   for (const { component, rule, detection } of rows) {
     const name = `| ${component} | ${rule}`
-    results.set(name, `${name} | ${detection ?? '**not detected**'} |`)
+    // The violation's text is specific to one run, so the table omits it.
+    const summary = detection?.replace(/: .*/, '') ?? '**not detected**'
+    results.set(name, `${name} | ${summary} |`)
   }
   const names = [...mutations].flatMap(([component, list]) =>
     list.map(({ rule }) => `| ${component} | ${rule}`),
