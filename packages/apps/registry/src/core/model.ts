@@ -48,7 +48,7 @@ export type Change =
   | { readonly type: 'RETIRED_ID'; readonly id: number; readonly fingerprint: string }
 
 /** Read but never written: their effect depends on records that compaction may remove. */
-export type LegacyChange =
+export type ConfluentOnlyChange =
   | ({ readonly type: 'DELETE_SUBJECT' } & SubjectVersion)
   | { readonly type: 'CLEAR_SUBJECT'; readonly subject: Scope }
 

@@ -1,6 +1,6 @@
 /** The JSON records of `_schemas`, as Confluent Schema Registry writes them. */
 import { compileParser, type StoreRecord, Type } from '@naru/service-kit'
-import { type Change, contentFields, type LegacyChange, type Scope } from './model.ts'
+import { type Change, type ConfluentOnlyChange, contentFields, type Scope } from './model.ts'
 import { configShape, int32, modeShape, subjectVersionShape, versionShape } from './shapes.ts'
 import type { RegistryState } from './state.ts'
 
@@ -56,7 +56,7 @@ function parseJson(text: string): unknown {
   return JSON.parse(text, (_, value) => value ?? undefined)
 }
 
-function decodeChange(key: unknown, value: unknown): Change | LegacyChange | undefined {
+function decodeChange(key: unknown, value: unknown): Change | ConfluentOnlyChange | undefined {
   const { keytype: type, subject = null } = parseKey(key)
   switch (type) {
     case 'SCHEMA': {

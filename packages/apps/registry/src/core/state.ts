@@ -2,8 +2,8 @@ import type { CompatibilityLevel } from '@naru/schemas'
 import {
   type Change,
   type Config,
+  type ConfluentOnlyChange,
   fingerprintOf,
-  type LegacyChange,
   type Mode,
   type SchemaContent,
   type SchemaVersion,
@@ -95,7 +95,7 @@ export class RegistryState {
     this.#maxId = Math.max(this.#maxId, id)
   }
 
-  apply(change: Change | LegacyChange): void {
+  apply(change: Change | ConfluentOnlyChange): void {
     switch (change.type) {
       case 'SCHEMA':
         this.#replace(change, change.value)

@@ -52,10 +52,10 @@ export async function* consumeBatches<K, V>(
   const isDone = () =>
     cursors.every(({ offset, stopOffset }) => stopOffset !== undefined && offset >= stopOffset)
   for (;;) {
-    const offer = await reader.next(signal, isDone)
-    if (offer === undefined) return
-    advance(offer)
-    yield batchOf(offer.cursor, offer.records)
+    const pending = await reader.next(signal, isDone)
+    if (pending === undefined) return
+    advance(pending)
+    yield batchOf(pending.cursor, pending.records)
   }
 }
 

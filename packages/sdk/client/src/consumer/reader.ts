@@ -12,7 +12,7 @@ import { Fetcher, type FetcherOptions } from './fetcher.ts'
 import { retainedBytes } from './read-budget.ts'
 import { type Deserializers, requireAtLeast, validateFetchOptions } from './read-options.ts'
 
-/** The next records of a partition. They are offered again until the cursor passes them. */
+/** The next records of a partition. They are returned again until the cursor passes them. */
 export interface PendingRecords<K, V> extends Chunk<K, V> {
   readonly cursor: Cursor
 }
@@ -64,16 +64,16 @@ export class Reader<K, V> implements AsyncDisposable {
     const { budget } = this.#options
     while (!signal?.aborted) {
       const isCharged = budget !== undefined && (this.#holdsDecodedMemory || this.#canDecode)
-      const offer = isCharged
+      const pending = isCharged
         ? await budget.decode(
             () => this.#peek(),
             (next) => this.#sizeOf(next),
           )
         : this.#peek()
-      this.#holdsDecodedMemory = offer !== undefined
+      this.#holdsDecodedMemory = pending !== undefined
       this.#fetcher.throwIfFailed()
       this.#fetcher.sendFetches()
-      if (offer !== undefined) return offer
+      if (pending !== undefined) return pending
       if (isDone?.()) break
       if (!this.#canDecode) await this.#assignment.changed.wait(signal)
     }
@@ -92,10 +92,10 @@ export class Reader<K, V> implements AsyncDisposable {
     const drained = new Map<Cursor, BatchRecord<K, V>[]>()
     let count = 0
     let bytes = 0
-    for (let offer = this.#peek(); offer !== undefined; offer = this.#peek()) {
-      const records = drained.get(offer.cursor) ?? []
+    for (let pending = this.#peek(); pending !== undefined; pending = this.#peek()) {
+      const records = drained.get(pending.cursor) ?? []
       const before = count
-      for (const record of offer.records) {
+      for (const record of pending.records) {
         const { key, value } = rawOf(record)
         bytes += (key?.length ?? 0) + (value?.length ?? 0)
         if (count >= maxRecords || (bytes > maxBytes && count > 0)) break
@@ -103,9 +103,9 @@ export class Reader<K, V> implements AsyncDisposable {
         count++
       }
       if (count === before) break
-      if (!drained.has(offer.cursor)) onBatch?.(offer.cursor)
-      drained.set(offer.cursor, records)
-      advance(offer, records.at(-1))
+      if (!drained.has(pending.cursor)) onBatch?.(pending.cursor)
+      drained.set(pending.cursor, records)
+      advance(pending, records.at(-1))
     }
     this.#fetcher.sendFetches()
     return [...drained].map(([cursor, records]) => batchOf(cursor, records))
@@ -120,9 +120,9 @@ export class Reader<K, V> implements AsyncDisposable {
     return first !== undefined && !(this.#decodings.get(first)?.current instanceof Promise)
   }
 
-  #sizeOf(offer: PendingRecords<K, V> | undefined): number {
+  #sizeOf(pending: PendingRecords<K, V> | undefined): number {
     const { first } = this.#fetcher
-    return offer && first ? retainedBytes(offer.records.map(rawOf), first.bytes) : 0
+    return pending && first ? retainedBytes(pending.records.map(rawOf), first.bytes) : 0
   }
 
   #peek(): PendingRecords<K, V> | undefined {
@@ -135,9 +135,9 @@ export class Reader<K, V> implements AsyncDisposable {
       if (current !== undefined && last !== undefined && last.offset >= cursor.offset) {
         const start = current.records.findIndex(({ offset }) => offset >= cursor.offset)
         const records = start === 0 ? current.records : current.records.slice(start)
-        const offer = { cursor, records, leaderEpoch: current.leaderEpoch }
-        decoding.current = offer
-        return offer
+        const pending = { cursor, records, leaderEpoch: current.leaderEpoch }
+        decoding.current = pending
+        return pending
       }
       this.#decodeNext(fetch, decoding)
     }
@@ -171,7 +171,7 @@ export class Reader<K, V> implements AsyncDisposable {
   }
 }
 
-/** Moves the cursor past a record of the offer. Default: past all of them. */
+/** Moves the cursor past a record of the pending. Default: past all of them. */
 export function advance<K, V>(
   { cursor, records, leaderEpoch }: PendingRecords<K, V>,
   last = records.at(-1),

@@ -51,12 +51,12 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
   ): AsyncGenerator<GroupRecord<K, V>> {
     const session = this.#join(topics, options)
     try {
-      for (let offer = await session.next(); offer; offer = await session.next()) {
-        const delivery = session.owned.begin(offer.cursor)
+      for (let pending = await session.next(); pending; pending = await session.next()) {
+        const delivery = session.owned.begin(pending.cursor)
         if (delivery === undefined) continue
-        for (const next of offer.records) {
+        for (const next of pending.records) {
           if (session.isStopping || !session.owned.renew(delivery)) break
-          yield session.takeRecord(offer, next)
+          yield session.takeRecord(pending, next)
         }
         session.owned.end(delivery)
       }
@@ -71,8 +71,8 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
   async *batches(topics: Topics, options: SubscribeOptions = {}): AsyncGenerator<GroupBatch<K, V>> {
     const session = this.#join(topics, options)
     try {
-      for (let offer = await session.next(); offer; offer = await session.next()) {
-        const batch = session.deliverBatch(offer)
+      for (let pending = await session.next(); pending; pending = await session.next()) {
+        const batch = session.deliverBatch(pending)
         if (batch !== undefined) yield batch
       }
     } finally {
@@ -98,11 +98,11 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
         ((error) => tasks.reject(error, error.record, error)),
     })
     try {
-      for (let offer = await session.next(); offer; offer = await session.next()) {
-        for (const next of offer.records) {
-          const delivery = session.isStopping ? undefined : session.owned.begin(offer.cursor)
+      for (let pending = await session.next(); pending; pending = await session.next()) {
+        for (const next of pending.records) {
+          const delivery = session.isStopping ? undefined : session.owned.begin(pending.cursor)
           if (delivery === undefined) break
-          await tasks.add(session.takeRecord(offer, next), () => session.owned.end(delivery))
+          await tasks.add(session.takeRecord(pending, next), () => session.owned.end(delivery))
         }
       }
     } finally {

@@ -49,26 +49,26 @@ export class GroupSession<K, V> {
 
   /** Waits for records. Undefined once the signal has aborted. Rejects if the member has failed. */
   async next(): Promise<PendingRecords<K, V> | undefined> {
-    const offer = await this.reader.next(this.#signal)
+    const pending = await this.reader.next(this.#signal)
     this.owned.failed.throwIfAborted()
-    return offer
+    return pending
   }
 
   /** Advances the cursor past a record, which an in-flight delivery must cover. */
-  takeRecord(offer: PendingRecords<K, V>, next: BatchRecord<K, V>): GroupRecord<K, V> {
-    advance(offer, next)
-    const { cursor, leaderEpoch } = offer
+  takeRecord(pending: PendingRecords<K, V>, next: BatchRecord<K, V>): GroupRecord<K, V> {
+    advance(pending, next)
+    const { cursor, leaderEpoch } = pending
     const { topic, partition } = cursor
     const { offset, timestamp, key, value, headers, raw } = next
     const commit = () => this.owned.commitUpTo(cursor, offset + 1n, leaderEpoch)
     return { topic, partition, offset, timestamp, key, value, headers, raw, commit }
   }
 
-  deliverBatch(offer: PendingRecords<K, V>): GroupBatch<K, V> | undefined {
-    const delivery = this.owned.begin(offer.cursor, { isBatch: true })
+  deliverBatch(pending: PendingRecords<K, V>): GroupBatch<K, V> | undefined {
+    const delivery = this.owned.begin(pending.cursor, { isBatch: true })
     if (delivery === undefined) return undefined
-    advance(offer)
-    const batch = batchOf(offer.cursor, offer.records)
+    advance(pending)
+    const batch = batchOf(pending.cursor, pending.records)
     return {
       ...batch,
       processed: this.#acknowledger(delivery, batch.nextOffset, batch.leaderEpoch),
