@@ -171,7 +171,7 @@ export class Reader<K, V> implements AsyncDisposable {
   }
 }
 
-/** Moves the cursor past a record of the pending. Default: past all of them. */
+/** Moves the cursor past one of the pending records. Default: past all of them. */
 export function advance<K, V>(
   { cursor, records, leaderEpoch }: PendingRecords<K, V>,
   last = records.at(-1),
