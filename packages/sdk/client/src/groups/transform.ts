@@ -57,8 +57,8 @@ export async function runTransform<K, V, OutK, OutV>(
       })
       retries = 0
     } catch (error) {
-      const isRepeatable = (lossError !== undefined && error === lossError) || isTransient(error)
-      if (!isRepeatable || retries >= maxRetries) throw error
+      const canRetry = (lossError !== undefined && error === lossError) || isTransient(error)
+      if (!canRetry || retries >= maxRetries) throw error
       cluster.logger.warn('client-transform-aborted', { retries, err: error })
       retries++
       for (const { cursor, offset, leaderEpoch } of deliveries)

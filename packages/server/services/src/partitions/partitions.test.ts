@@ -589,7 +589,7 @@ it('expands the ISR when a metadata snapshot unfences a follower', async () => {
 })
 
 it.each([
-  ['deleteLog', { type: 'removeTopic', topicId, holders: null }],
+  ['deleteLog', { type: 'removeTopic', topicId, pendingBrokers: null }],
   [
     'setFlushMode',
     {
