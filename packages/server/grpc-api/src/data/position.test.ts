@@ -26,6 +26,6 @@ it.each([
 
 it('parses known isolation levels and rejects unknown ones', () => {
   const names = ['ISOLATION_LEVEL_UNSPECIFIED', 'ISOLATION_LEVEL_READ_COMMITTED']
-  expect(names.map((name) => parseIsolation(name))).toEqual([false, true])
+  expect(names.map((name) => parseIsolation(name))).toEqual(['read_uncommitted', 'read_committed'])
   expect(parseIsolation(7 as never)).toMatchObject({ details: { field: 'isolation_level' } })
 })
