@@ -58,6 +58,8 @@ export class Admin {
     options: {
       partitions?: number
       replicas?: number
+      /** The replicas of each partition, instead of `partitions` and `replicas`. */
+      assignments?: readonly { partition: number; replicas: readonly number[] }[]
       configs?: Readonly<Record<string, string>>
       validateOnly?: boolean
     } = {},
@@ -71,7 +73,10 @@ export class Admin {
           name,
           numPartitions: options.partitions ?? -1,
           replicationFactor: options.replicas ?? -1,
-          assignments: [],
+          assignments: (options.assignments ?? []).map(({ partition, replicas }) => ({
+            partitionIndex: partition,
+            brokerIds: [...replicas],
+          })),
           configs,
         },
       ],

@@ -23,6 +23,9 @@ export interface ConfigView {
   readonly source: (typeof sources)[number]
   /** Whether a change requires a broker restart. */
   readonly isReadOnly: boolean
+  readonly isSensitive: boolean
+  /** The settings that can determine the value, in order of precedence (KIP-226). */
+  readonly synonyms: readonly Pick<ConfigView, 'name' | 'value' | 'source'>[]
   /** Null from brokers before Kafka 2.6. */
   readonly documentation: string | null
 }
@@ -43,7 +46,7 @@ export class ConfigAdmin {
     const connection = await this.#connectionTo(resource)
     const response = await connection.request(apis.describeConfigs, {
       resources: [requested],
-      includeSynonyms: false,
+      includeSynonyms: true,
       includeDocumentation: true,
     })
     const result = response.results[0]
@@ -51,8 +54,17 @@ export class ConfigAdmin {
       message: result?.errorMessage,
     })
     return (result?.configs ?? []).map(({ name, value, ...config }) => {
-      const { configSource, readOnly: isReadOnly, documentation } = config
-      return { name, value, source: sources[configSource], isReadOnly, documentation }
+      const { configSource, readOnly: isReadOnly, isSensitive, documentation } = config
+      const synonyms = config.synonyms.map((entry) => ({ ...entry, source: sources[entry.source] }))
+      return {
+        name,
+        value,
+        source: sources[configSource],
+        isReadOnly,
+        isSensitive,
+        synonyms,
+        documentation,
+      }
     })
   }
 

@@ -21,7 +21,7 @@ import type { Deserializers, FetchOptions, ResetOptions } from './read-options.t
 import { type PollLimits, Reader } from './reader.ts'
 
 export interface PartitionConsumerOptions<K = Buffer, V = Buffer>
-  extends Omit<FetchOptions, 'budget'>,
+  extends FetchOptions,
     ResetOptions,
     Deserializers<K, V> {
   /** The group that stores the offsets. The consumer does not join it. */
@@ -95,7 +95,8 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
 
   /**
    * Returns at most one batch per partition, and advances the positions. The result is empty on
-   * timeout, abort or close, and also if only a position or an end offset has changed.
+   * timeout, abort or close, and also if only a position or an end offset has changed. With a
+   * `budget`, the records come from a single record batch.
    *
    * Rejects if a partition cannot be read, or is unavailable for the client's `retryTimeoutMs`. No
    * record is skipped, and the consumer remains usable.

@@ -106,6 +106,8 @@ export class Reader<K, V> implements AsyncDisposable {
       if (!drained.has(pending.cursor)) onBatch?.(pending.cursor)
       drained.set(pending.cursor, records)
       advance(pending, records.at(-1))
+      // Only `next` charges the budget for what it decodes.
+      if (this.#options.budget !== undefined) break
     }
     this.#fetcher.sendFetches()
     return [...drained].map(([cursor, records]) => batchOf(cursor, records))
