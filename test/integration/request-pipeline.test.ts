@@ -9,7 +9,6 @@ import { type Broker, resolveConfig } from '@naru/broker'
 import { startBroker } from '@naru/broker/node'
 import { buildBatch, type Client, connect } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { identityOfKey } from '@naru/partition'
 import {
   anonymous,
   type InterceptedRequest,
@@ -17,6 +16,7 @@ import {
   onTopic,
   type PrincipalBuilder,
 } from '@naru/pipeline'
+import { identityOfKey } from '@naru/records'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { GrpcStub, type ServiceName } from '../support/grpc-stub.ts'
 import { reservePorts } from '../support/reserved-ports.ts'

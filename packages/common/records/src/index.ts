@@ -41,6 +41,7 @@ export type {
   TransactionRange,
 } from './control-batch.ts'
 export { decodeMarker, encodeMarker } from './control-batch.ts'
+export { identityOfKey, isKeyed } from './keyed-producer.ts'
 export type { Record, RecordHeader } from './record.ts'
 export type { BatchOptions, StoredRecord } from './record-batch.ts'
 export {

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { isError } from '@naru/model'
-import { encodeBatch, readBatchHeader } from '@naru/records'
+import { encodeBatch, identityOfKey, isKeyed, readBatchHeader } from '@naru/records'
 import { expect, it } from 'vitest'
-import { identityOfKey, isKeyed, keyRetentionMs, keysPerGeneration } from './keyed-batches.ts'
+import { keyRetentionMs, keysPerGeneration } from './keyed-batches.ts'
 import { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
 import { ProducerState } from './producer-state.ts'
 

@@ -1,32 +1,14 @@
 /**
  * Deduplicates batches by idempotency key, even when retried through another broker. Each batch is
- * the only one of a synthetic producer whose ID is derived from the key. These IDs occupy the upper
- * half of the ID space; allocated IDs start at 0. Retention is bounded by time and count.
+ * the only one of a synthetic producer whose ID is derived from the key. Retention is bounded by
+ * time and count.
  */
 import type { ProducerEntry } from './producer-entry.ts'
 
-const firstKeyedId = 1n << 62n
 /** Measured on the broker's clock, because record timestamps are arbitrary. */
 export const keyRetentionMs = 120_000n
 /** Keys per generation. Up to two generations are retained. */
 export const keysPerGeneration = 50_000
-
-export function isKeyed(producerId: bigint): boolean {
-  return producerId >= firstKeyedId
-}
-
-/** `digest`: at least 12 bytes of a cryptographic hash of the key. */
-export function identityOfKey(digest: Buffer): {
-  readonly producerId: bigint
-  readonly producerEpoch: number
-  readonly baseSequence: number
-} {
-  return {
-    producerId: firstKeyedId | (digest.readBigUInt64BE(0) >> 2n),
-    producerEpoch: 0,
-    baseSequence: digest.readUInt32BE(8) >>> 1,
-  }
-}
 
 /** A two-generation cache: rotation evicts the entire older generation. */
 export class KeyedBatches {

@@ -8,13 +8,14 @@ import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import {
   type BatchHeader,
   type ControlRecord,
+  isKeyed,
   isTransactional,
   noProducerId,
   type ProducerIdAndEpoch,
   type TransactionMarker,
   type TransactionRange,
 } from '@naru/records'
-import { isKeyed, KeyedBatches } from './keyed-batches.ts'
+import { KeyedBatches } from './keyed-batches.ts'
 import type { AppendedBatch, ProducerEntry } from './producer-entry.ts'
 import { UnstableTransactions } from './unstable-transactions.ts'
 

@@ -1,37 +1,31 @@
 /** Idempotency keys: the key selects a producer id, and the payload its sequence number. */
-import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import type { Clock } from '@naru/base'
-import { buildBatch, type Client, NaruError, type TopicPartition } from '@naru/client'
-import { isError, kafkaErrors } from '@naru/model'
-import { identityOfKey, keyRetentionMs } from '@naru/partition'
+import { type Client, IdempotencyKey, NaruError, type TopicPartition } from '@naru/client'
+import { keyRetentionMs } from '@naru/partition'
 import { anonymous, type Principal } from '@naru/pipeline'
 import type { Record } from '@naru/records'
 import type { ProduceRequest } from './codec-types.ts'
 import type { WriteOptions } from './write-options.ts'
 
-/** Never occurs in UTF-8, so no key can imitate another principal's. */
-const separator = Buffer.of(0xff)
 const recentKeysPerGeneration = 25_000
 
 /** The writes of one Produce call that has an idempotency key. */
 export class KeyedWrite {
   readonly #key: string
-  readonly #identity: ReturnType<typeof identityOfKey>
+  readonly #producer: IdempotencyKey
   readonly #fingerprint: number
   readonly #recentKeys: RecentKeys
   readonly #recentId: string
 
   /** Throws NARU_INVALID if this broker has seen the key with a different payload. */
   constructor(request: ProduceRequest, principal: Principal, recentKeys: RecentKeys) {
-    const hash = createHash('sha256')
-    // Anonymous keys keep the ids that brokers without principals derive.
-    if (principal !== anonymous) hash.update(principal).update(separator)
     this.#key = request.idempotencyKey
-    this.#identity = identityOfKey(hash.update(this.#key).digest())
+    // Anonymous keys keep the ids that brokers without principals derive.
+    this.#producer = new IdempotencyKey(this.#key, principal === anonymous ? undefined : principal)
     this.#fingerprint = fingerprintOf(request)
     this.#recentKeys = recentKeys
-    this.#recentId = `${this.#identity.producerId} ${request.topic}`
+    this.#recentId = `${this.#producer.identity.producerId} ${request.topic}`
     const previous = recentKeys.get(this.#recentId)
     if (previous !== undefined && previous !== this.#fingerprint) throw this.#reuseError()
   }
@@ -40,20 +34,16 @@ export class KeyedWrite {
   async write(
     client: Client,
     target: TopicPartition,
-    batch: readonly Record[],
+    records: readonly Record[],
     { compression, acks }: WriteOptions,
   ): Promise<bigint> {
     // Older brokers derive the sequence from the key alone, and may have written the original.
-    for (const baseSequence of [this.#fingerprint, this.#identity.baseSequence]) {
-      const records = await buildBatch(batch, { compression, ...this.#identity, baseSequence })
-      try {
-        const baseOffset = await client.writeBatch(target, { records, acks })
-        this.#recentKeys.set(this.#recentId, this.#fingerprint)
-        return baseOffset
-      } catch (error) {
-        if (!NaruError.is(error) || !isError(error.kafka, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER))
-          throw error
-      }
+    for (const fingerprint of [this.#fingerprint, this.#producer.identity.baseSequence]) {
+      const batch = { records, fingerprint, compression, acks }
+      const baseOffset = await this.#producer.write(client, target, batch)
+      if (baseOffset === undefined) continue
+      this.#recentKeys.set(this.#recentId, this.#fingerprint)
+      return baseOffset
     }
     throw this.#reuseError()
   }

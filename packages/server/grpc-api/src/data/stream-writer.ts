@@ -3,7 +3,7 @@
 import type { Clock } from '@naru/base'
 import { buildBatch, type Client, formatPartition, type ProducerIdentity } from '@naru/client'
 import { isError, type Result } from '@naru/model'
-import { isKeyed } from '@naru/partition'
+import { isKeyed } from '@naru/records'
 import { invalidField } from '../calls/rejection.ts'
 import type { ProduceBatch, ProduceStart } from './codec-types.ts'
 import { withTimestamps } from './record-message.ts'

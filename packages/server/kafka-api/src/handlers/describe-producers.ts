@@ -1,7 +1,7 @@
 import { isError, type KafkaError, kafkaErrors, type Result, validateTopicName } from '@naru/model'
 import { defineHandler } from '@naru/network'
-import { isKeyed } from '@naru/partition'
 import { apis, type ResponseOf } from '@naru/protocol'
+import { isKeyed } from '@naru/records'
 import { type LocalReplica, storageError } from '@naru/services'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'

@@ -6,8 +6,8 @@ import {
   type Result,
   type TopicPartition,
 } from '@naru/model'
-import { isKeyed } from '@naru/partition'
 import type { ProducerIdAndEpoch } from '@naru/records'
+import { isKeyed } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 
 export interface VerificationRequest extends ProducerIdAndEpoch {

@@ -1,6 +1,6 @@
 import { isError, kafkaErrors, offsetsTopic, type Result, type TopicPartition } from '@naru/model'
-import { isKeyed } from '@naru/partition'
 import type { TransactionMarker } from '@naru/records'
+import { isKeyed } from '@naru/records'
 import type { GroupCoordinators } from '../groups/group-coordinators.ts'
 import { appendMarker } from '../partitions/leader-append.ts'
 import type { Partitions } from '../partitions/partitions.ts'

@@ -1,0 +1,19 @@
+/** Ids derived from idempotency keys occupy the upper half of the producer id space. */
+const firstKeyedId = 1n << 62n
+
+export function isKeyed(producerId: bigint): boolean {
+  return producerId >= firstKeyedId
+}
+
+/** `digest`: at least 12 bytes of a cryptographic hash of the key. */
+export function identityOfKey(digest: Buffer): {
+  readonly producerId: bigint
+  readonly producerEpoch: number
+  readonly baseSequence: number
+} {
+  return {
+    producerId: firstKeyedId | (digest.readBigUInt64BE(0) >> 2n),
+    producerEpoch: 0,
+    baseSequence: digest.readUInt32BE(8) >>> 1,
+  }
+}

@@ -1,0 +1,53 @@
+import { createHash } from 'node:crypto'
+import { isError, kafkaErrors } from '@naru/model'
+import { type CompressionType, identityOfKey, type Record } from '@naru/records'
+import type { Client } from '../client.ts'
+import type { Acks } from '../encoded-batch.ts'
+import { NaruError } from '../errors.ts'
+import type { TopicPartition } from '../partition-views.ts'
+import { buildBatch } from './build-batch.ts'
+
+/** Never occurs in UTF-8, so no key can imitate one of another scope. */
+const separator = Buffer.of(0xff)
+
+export interface KeyedBatch {
+  readonly records: readonly Record[]
+  /** A 31-bit checksum of the payload, which becomes the sequence number. */
+  readonly fingerprint: number
+  readonly compression?: CompressionType
+  readonly acks?: Acks
+}
+
+/**
+ * A producer whose id is derived from a key, and which writes one batch per partition. The leader
+ * recognizes a retry from any process. Use it only with Naru, which expires such ids after minutes.
+ */
+export class IdempotencyKey {
+  readonly identity: ReturnType<typeof identityOfKey>
+
+  constructor(key: string, scope?: string) {
+    const hash = createHash('sha256')
+    if (scope !== undefined) hash.update(scope).update(separator)
+    this.identity = identityOfKey(hash.update(key).digest())
+  }
+
+  /**
+   * Resolves with the base offset, which for a retry is that of the original batch, or with
+   * undefined if the partition has a different batch under this key.
+   */
+  async write(
+    client: Client,
+    target: TopicPartition,
+    batch: KeyedBatch,
+  ): Promise<bigint | undefined> {
+    const { fingerprint: baseSequence, compression = 'none', acks = 'all' } = batch
+    const records = await buildBatch(batch.records, { compression, ...this.identity, baseSequence })
+    try {
+      return await client.writeBatch(target, { records, acks })
+    } catch (error) {
+      if (NaruError.is(error) && isError(error.kafka, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER))
+        return undefined
+      throw error
+    }
+  }
+}
