@@ -70,11 +70,19 @@ services:
 
   registry:
     <<: *service
-    profiles: [registry, all]
+    profiles: [registry, rest, all]
     command: [registry, start, --host, 0.0.0.0]
     ports: ['127.0.0.1:8081:8081']
     healthcheck:
       test: [CMD, node, /opt/naru/deploy/probe.js, '8081']
+
+  rest:
+    <<: *service
+    profiles: [rest, all]
+    command: [rest, start, --host, 0.0.0.0, --set, 'schema.registry.url=http://registry:8081']
+    ports: ['127.0.0.1:8082:8082']
+    healthcheck:
+      test: [CMD, node, /opt/naru/deploy/probe.js, '8082']
 
 volumes:
   broker-1:

@@ -5,6 +5,7 @@ export { type DeserializerOptions, SchemaDeserializer } from './deserializer.ts'
 export { SchemaError, SchemaRegistryError, SerializationError } from './errors.ts'
 export { type RecordCodec, schemaIdOf } from './record-codec.ts'
 export { SchemaRegistryClient, type SchemaRegistryOptions } from './registry/client.ts'
+export { LoadingCache } from './registry/loading-cache.ts'
 export type {
   RegistryConfig,
   RegistryMode,

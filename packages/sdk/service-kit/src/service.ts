@@ -1,7 +1,7 @@
 import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import { type Clock, type Logger, type Random, silentLogger } from '@naru/base'
-import { type Client, connect } from '@naru/client'
+import { type Client, type ConnectOptions, connect } from '@naru/client'
 import { systemClock, systemRandom } from '@naru/platform'
 import type { Registry } from 'prom-client'
 import {
@@ -18,6 +18,7 @@ export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
   readonly name: string
   /** The title of the OpenAPI document. */
   readonly title: string
+  readonly clientOptions?: ConnectOptions
   /** Loads state and adds routes. The port stays closed until this resolves. */
   start(context: ServiceContext<Keys>): Promise<ServiceHooks>
 }
@@ -81,7 +82,12 @@ export async function startService<Keys extends ServiceKeys>(
   const resources = new AsyncDisposableStack()
   const bootstrap = config['bootstrap.servers'].replaceAll('PLAINTEXT://', '')
   const client = resources.use(
-    await connect(bootstrap, { clientId: `naru-${name}`, clock, random }),
+    await connect(bootstrap, {
+      ...definition.clientOptions,
+      clientId: `naru-${name}`,
+      clock,
+      random,
+    }),
   )
   stack.defer(() => withDeadline(resources.disposeAsync(), () => void client.destroy()))
 

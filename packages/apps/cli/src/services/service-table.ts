@@ -18,4 +18,11 @@ export const services: readonly ServiceEntry[] = [
     defaultPort: 8081,
     load: async () => (await import('@naru/registry')).schemaRegistry,
   },
+  {
+    name: 'rest',
+    description: 'REST proxy',
+    defaultPort: 8082,
+    links: { registry: 'schema.registry.url' },
+    load: async () => (await import('@naru/rest-proxy')).restProxy,
+  },
 ]

@@ -1,0 +1,110 @@
+import type { Timer } from '@naru/base'
+import { HttpError } from '@naru/service-kit'
+import type { ProxyContext } from '../context.ts'
+import { codes } from '../errors.ts'
+import { addGauge } from '../gauge.ts'
+import { ConsumerInstance, type InstanceOptions } from './consumer-instance.ts'
+
+export interface InstanceId {
+  readonly group: string
+  readonly instance: string
+}
+
+interface Entry {
+  readonly id: InstanceId
+  readonly consumer: ConsumerInstance
+  readonly deletion: AbortController
+  /** Resolves when the queued requests have completed. */
+  queue: Promise<unknown>
+  queueLength: number
+  expiry?: Timer
+}
+
+const maxQueueLength = 16
+
+/** The consumers of this process. Runs the requests of each in order, and expires idle ones. */
+export class ConsumerInstances implements AsyncDisposable {
+  readonly #context: ProxyContext
+  readonly #entries = new Map<string, Entry>()
+
+  constructor(context: ProxyContext) {
+    this.#context = context
+    addGauge(context, 'consumers', 'Consumer instances.', () => this.#entries.size)
+  }
+
+  create(id: InstanceId, options: InstanceOptions): void {
+    if (this.#entries.has(keyOf(id)))
+      throw new HttpError(codes.consumerExists, `Consumer instance ${id.instance} already exists`)
+    if (this.#entries.size >= this.#context.config['max.consumers'])
+      throw new HttpError(429, 'Too many consumer instances exist (max.consumers)')
+    const consumer = new ConsumerInstance(this.#context, options)
+    const entry = {
+      id,
+      consumer,
+      deletion: new AbortController(),
+      queue: Promise.resolve(),
+      queueLength: 0,
+    }
+    this.#entries.set(keyOf(id), entry)
+    this.#scheduleExpiry(entry)
+  }
+
+  /** `deleted` aborts if the instance is deleted meanwhile. */
+  async use<T>(
+    id: InstanceId,
+    run: (consumer: ConsumerInstance, deleted: AbortSignal) => T | Promise<T>,
+  ): Promise<T> {
+    const entry = this.#require(id)
+    if (entry.queueLength >= maxQueueLength)
+      throw new HttpError(429, `Consumer instance ${id.instance} has too many requests in flight`)
+    entry.queueLength++
+    entry.expiry?.cancel()
+    const { signal } = entry.deletion
+    const result = entry.queue.then(() => run(entry.consumer, signal))
+    const leave = () => {
+      if (--entry.queueLength === 0 && !signal.aborted) this.#scheduleExpiry(entry)
+    }
+    entry.queue = result.then(leave, leave)
+    return result
+  }
+
+  /** Unlike an expiry or a shutdown, a deletion acknowledges the last records. */
+  async delete(id: InstanceId): Promise<void> {
+    const entry = this.#require(id)
+    entry.queue = entry.queue.then(() => entry.consumer.autoCommit())
+    await this.#close(entry)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#entries.values()].map((entry) => this.#close(entry)))
+  }
+
+  /** The entry counts toward the limit until its connections are closed. */
+  async #close({ id, consumer, deletion, expiry, queue }: Entry): Promise<void> {
+    deletion.abort()
+    expiry?.cancel()
+    await queue
+    await consumer.close()
+    this.#entries.delete(keyOf(id))
+  }
+
+  #scheduleExpiry(entry: Entry): void {
+    const { clock, config, logger } = this.#context
+    entry.expiry = clock.setTimer(config['consumer.instance.timeout.ms'], () => {
+      logger.info('consumer-expired', { ...entry.id })
+      void this.#close(entry)
+    })
+  }
+
+  #require(id: InstanceId): Entry {
+    const entry = this.#entries.get(keyOf(id))
+    if (entry !== undefined && !entry.deletion.signal.aborted) return entry
+    const timeoutMs = this.#context.config['consumer.instance.timeout.ms']
+    const message = `Consumer instance not found. An instance exists only on the proxy that created it, and expires after ${timeoutMs} ms without requests`
+    throw new HttpError(codes.consumerNotFound, message)
+  }
+}
+
+function keyOf({ group, instance }: InstanceId): string {
+  return JSON.stringify([group, instance])
+}

@@ -1,0 +1,201 @@
+import { type MemoryHolder, type MemoryKind, sleep } from '@naru/base'
+import {
+  type ConsumedBatch,
+  formatPartition,
+  NaruError,
+  type PartitionConsumer,
+  type TopicPartition,
+} from '@naru/client'
+import { type ProxyContext, stages } from '../context.ts'
+import { type Format, schemaTypes } from '../formats.ts'
+import { renderRecord } from './render.ts'
+import { SheddingBudget } from './shedding-budget.ts'
+
+export interface ReadPosition extends TopicPartition {
+  /** The offset of the next record to return. */
+  readonly offset: bigint
+  readonly leaderEpoch?: number
+}
+
+export interface ReaderOptions {
+  readonly format: Format
+  readonly autoOffsetReset: 'earliest' | 'latest' | 'none'
+  readonly fetchMinBytes?: number
+}
+
+export interface ReadLimits {
+  readonly timeoutMs: number
+  /** Limits the JSON text, except for the first record. */
+  readonly maxBytes: number
+  readonly maxRecords?: number
+  readonly signal: AbortSignal
+}
+
+/** Everything that was fetched beyond the positions. */
+interface ReadAhead {
+  readonly consumer: PartitionConsumer
+  readonly budget: SheddingBudget
+  batch?: ConsumedBatch | undefined
+  /** The number of records of `batch` that were taken. */
+  taken: number
+}
+
+const fetchMaxBytes = 1 << 20
+const memoryBackoffMs = 250
+
+/**
+ * Reads records as JSON. Its positions pass only the records that `read` has returned, so that the
+ * read-ahead can be dropped at any time: on a seek, after an error, or when memory is scarce.
+ */
+export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
+  transferredBytes = 0
+  readonly #context: ProxyContext
+  readonly #options: ReaderOptions
+  readonly #positions = new Map<string, ReadPosition>()
+  readonly #unwatch: () => void
+  #ahead: ReadAhead | undefined
+  #isReading = false
+
+  constructor(context: ProxyContext, options: ReaderOptions) {
+    if (schemaTypes[options.format] !== undefined) context.schemas.requireRegistry()
+    this.#context = context
+    this.#options = options
+    this.#unwatch = context.memory.watch(this)
+  }
+
+  get positions(): ReadPosition[] {
+    return [...this.#positions.values()]
+  }
+
+  has(partition: TopicPartition): boolean {
+    return this.#positions.has(formatPartition(partition))
+  }
+
+  /** Adds partitions, or moves their positions. May be called during a `read`. */
+  seek(positions: readonly ReadPosition[]): void {
+    this.#advance(positions)
+    this.#dropReadAhead()
+  }
+
+  remove(partitions: readonly TopicPartition[] = this.positions): void {
+    for (const partition of partitions) this.#positions.delete(formatPartition(partition))
+    this.#dropReadAhead()
+  }
+
+  /** Waits for records; there are none after a timeout or an abort. One call at a time. */
+  async read(limits: ReadLimits): Promise<string[]> {
+    const { clock } = this.#context
+    const deadlineMs = clock.monotonic() + limits.timeoutMs
+    const remainingMs = () => Math.max(0, deadlineMs - clock.monotonic())
+    do {
+      this.#isReading = true
+      try {
+        const records = await this.#readOnce({ ...limits, timeoutMs: remainingMs() })
+        if (records.length > 0) return records
+      } catch (error) {
+        if (!NaruError.is(error, 'NARU_OVERLOADED')) throw error
+        await sleep(clock, Math.min(memoryBackoffMs, remainingMs()), limits.signal)
+      } finally {
+        this.#isReading = false
+      }
+    } while (remainingMs() > 0 && !limits.signal.aborted)
+    return []
+  }
+
+  heldBytes(kind: MemoryKind): number {
+    return this.#isReading ? 0 : (this.#ahead?.budget.heldBytes(kind) ?? 0)
+  }
+
+  /** The reader stays usable, and may be evicted again. */
+  evict(): void {
+    this.#dropReadAhead()
+    this.#context.memory.watch(this)
+  }
+
+  [Symbol.dispose](): void {
+    this.#unwatch()
+    this.remove()
+  }
+
+  async #readOnce({
+    timeoutMs,
+    maxBytes,
+    maxRecords = Infinity,
+    signal,
+  }: ReadLimits): Promise<string[]> {
+    const { memory, schemas, slicer } = this.#context
+    const ahead = this.#ahead ?? (await this.#startReadAhead())
+    const records: string[] = []
+    const passed: ReadPosition[] = []
+    using rendered = memory.charge(stages.sending, 0)
+    let failure: unknown
+    try {
+      while (records.length < maxRecords) {
+        const { batch } = ahead
+        const record = batch?.records[ahead.taken]
+        if (batch === undefined || record === undefined) {
+          if (await refill(ahead, records.length > 0 ? 0 : timeoutMs, signal)) continue
+          // These also pass transaction markers and follow offset resets.
+          passed.push(...ahead.consumer.positions())
+          break
+        }
+        if (slicer.shouldYield()) await slicer.yield()
+        const json = await renderRecord(batch, record, this.#options.format, schemas)
+        const bytes = rendered.bytes + Buffer.byteLength(json)
+        if (bytes > maxBytes && records.length > 0) break
+        rendered.resize(bytes)
+        records.push(json)
+        ahead.taken++
+        const { topic, partition, leaderEpoch } = batch
+        passed.push({ topic, partition, offset: record.offset + 1n, leaderEpoch })
+      }
+    } catch (error) {
+      failure = error
+    }
+    if (signal.aborted) this.#dropReadAhead()
+    if (ahead !== this.#ahead) return []
+    if (failure !== undefined) this.#dropReadAhead()
+    // The records before a failure are returned first. The next call encounters it again.
+    if (failure !== undefined && records.length === 0) throw failure
+    this.#advance(passed)
+    this.transferredBytes += rendered.bytes
+    return records
+  }
+
+  #advance(positions: readonly ReadPosition[]): void {
+    for (const position of positions) this.#positions.set(formatPartition(position), position)
+  }
+
+  async #startReadAhead(): Promise<ReadAhead> {
+    const { client, config, memory } = this.#context
+    const { autoOffsetReset, fetchMinBytes } = this.#options
+    const budget = new SheddingBudget(memory)
+    const isolationLevel = config['consumer.isolation.level']
+    const consumer = client.partitionConsumer({
+      autoOffsetReset,
+      isolationLevel,
+      fetchMinBytes,
+      fetchMaxBytes,
+      budget,
+    })
+    const ahead = { consumer, budget, taken: 0 }
+    this.#ahead = ahead
+    await consumer.assign(this.positions)
+    return ahead
+  }
+
+  #dropReadAhead(): void {
+    void this.#ahead?.consumer.close()
+    this.#ahead?.budget[Symbol.dispose]()
+    this.#ahead = undefined
+  }
+}
+
+/** Returns whether another batch has arrived. */
+async function refill(ahead: ReadAhead, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+  ahead.batch = undefined
+  ahead.taken = 0
+  // With a budget, a poll returns at most one batch.
+  ahead.batch = (await ahead.consumer.poll({ timeoutMs, signal }))[0]
+  return ahead.batch !== undefined
+}

@@ -1,0 +1,49 @@
+import type { MemoryKind, MemoryLease, MemoryPool } from '@naru/base'
+import type { Budgeted, ReadBudget } from '@naru/client'
+import { stages } from '../context.ts'
+import { outOfMemory } from '../errors.ts'
+
+/** Charges the buffers of a consumer. Rejects instead of waiting: records can be fetched again. */
+export class SheddingBudget implements ReadBudget, Disposable {
+  readonly allowsPrefetch = false
+  readonly maxBatchBytes = 32 << 20
+  readonly #pool: MemoryPool
+  readonly #fetched: MemoryLease
+  readonly #decoded: MemoryLease
+
+  constructor(pool: MemoryPool) {
+    this.#pool = pool
+    this.#fetched = pool.charge(stages.fetched, 0)
+    this.#decoded = pool.charge(stages.sending, 0)
+  }
+
+  heldBytes(kind: MemoryKind): number {
+    if (kind === stages.fetched) return this.#fetched.bytes
+    return kind === stages.sending ? this.#decoded.bytes : 0
+  }
+
+  /** Charges after the fetch, so that an idle long poll holds nothing. */
+  async fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>> {
+    const value = await run()
+    const bytes = sizeOf(value)
+    if (bytes > 0 && this.#pool.available(stages.fetched) === 0) throw outOfMemory()
+    const lease = this.#fetched
+    lease.resize(lease.bytes + bytes)
+    return { value, [Symbol.dispose]: () => lease.resize(lease.bytes - bytes) }
+  }
+
+  async decode<T>(run: () => T, sizeOf: (value: T) => number): Promise<T> {
+    this.#decoded.resize(0)
+    // Not `available`, which this consumer's own fetch may have used up. That shortage would end
+    // with each rejection, so that stalled clients would never be evicted.
+    if (this.#pool.isOverdrawn(stages.sending)) throw outOfMemory()
+    const value = run()
+    this.#decoded.resize(sizeOf(value))
+    return value
+  }
+
+  [Symbol.dispose](): void {
+    this.#fetched.release()
+    this.#decoded.release()
+  }
+}

@@ -1,0 +1,62 @@
+/** Embedded formats: how the bytes of a key or value appear in JSON. */
+import { isUtf8 } from 'node:buffer'
+import { type RecordCodec, type SchemaType, SerializationError, schemaIdOf } from '@naru/serdes'
+import type { Schemas } from './schemas.ts'
+
+export const formats = ['binary', 'string', 'json', 'avro', 'jsonschema', 'protobuf'] as const
+export type Format = (typeof formats)[number]
+
+export const schemaTypes: Readonly<Partial<Record<Format, SchemaType>>> = {
+  avro: 'AVRO',
+  jsonschema: 'JSON',
+  protobuf: 'PROTOBUF',
+}
+
+/** Null is an absent key or a tombstone in every format. Throws `SerializationError`. */
+export function encode(data: unknown, format: Format, codec?: RecordCodec): Buffer | null {
+  if (data === undefined || data === null) return null
+  if (codec !== undefined) return codec.fromJson(JSON.stringify(data))
+  if (format === 'json') return Buffer.from(JSON.stringify(data))
+  if (typeof data !== 'string') throw new SerializationError(`${format} data must be a string`)
+  if (format === 'string') return Buffer.from(data)
+  // `Buffer.from` would silently skip what is not base64.
+  if (!/^[A-Za-z\d+/]*={0,2}$/.test(data) || data.replace(/=+$/, '').length % 4 === 1)
+    throw new SerializationError('binary data must be base64')
+  return Buffer.from(data, 'base64')
+}
+
+/** Returns one line of JSON; a promise only while a schema is being fetched. */
+export function decode(
+  data: Buffer | null,
+  format: Format,
+  schemas: Schemas,
+): string | Promise<string> {
+  if (data === null) return 'null'
+  if (format === 'binary') return `"${data.toString('base64')}"`
+  if (format === 'string') return JSON.stringify(textOf(data))
+  if (format === 'json') return jsonLineOf(textOf(data))
+  const id = schemaIdOf(data)
+  if (id === undefined) throw new SerializationError('the data has no schema id')
+  const codec = schemas.requireRegistry().codec(id)
+  return codec instanceof Promise ? codec.then((loaded) => loaded.toJson(data)) : codec.toJson(data)
+}
+
+/** Topics with a value schema often have plain strings as keys. */
+export function keyFormatOf(key: Buffer | null, format: Format): Format {
+  return schemaTypes[format] && key !== null && schemaIdOf(key) === undefined ? 'string' : format
+}
+
+function textOf(data: Buffer): string {
+  if (!isUtf8(data)) throw new SerializationError('the data is not UTF-8')
+  return data.toString()
+}
+
+/** Keeps the stored text, and so every digit. In valid JSON, a line break is only whitespace. */
+function jsonLineOf(text: string): string {
+  try {
+    JSON.parse(text)
+  } catch {
+    throw new SerializationError('the data is not JSON')
+  }
+  return text.replace(/[\r\n]/g, '')
+}

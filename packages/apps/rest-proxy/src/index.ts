@@ -1,0 +1,1 @@
+export { restProxy } from './service.ts'

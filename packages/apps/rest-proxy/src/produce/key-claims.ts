@@ -1,0 +1,108 @@
+/**
+ * A leader deduplicates a key only within its partition. A request therefore first claims its key
+ * in a partition that depends on the key alone. The first claim wins and fixes where each record
+ * goes, even if a retry sees more partitions or a newer key schema.
+ */
+import { crc32 } from 'node:zlib'
+import { IdempotencyKey, NaruError } from '@naru/client'
+import { isError, kafkaErrors } from '@naru/model'
+import { compileParser, HttpError, type HttpRequest, type Static, Type } from '@naru/service-kit'
+import type { ProxyContext } from '../context.ts'
+import { codes } from '../errors.ts'
+
+export interface KeyedRequest {
+  readonly key: IdempotencyKey
+  readonly fingerprint: number
+}
+
+const planShape = Type.Object({ timestamp: Type.Integer(), partitions: Type.Array(Type.Integer()) })
+const parsePlan = compileParser(planShape)
+
+/** The default timestamp of a request, and the partition of each of its records. */
+export type WritePlan = Static<typeof planShape>
+
+export const idempotencyHeader = Type.Object({
+  'idempotency-key': Type.Optional(Type.String({ minLength: 1, maxLength: 128 })),
+})
+
+/** Undefined without an Idempotency-Key header. `index` is the position within a stream. */
+export function keyedRequestOf(
+  { headers }: Pick<HttpRequest, 'headers'>,
+  topic: string,
+  payload: unknown,
+  index = 0,
+): KeyedRequest | undefined {
+  const key = headers['idempotency-key']
+  if (typeof key !== 'string') return undefined
+  return {
+    key: new IdempotencyKey(key, `rest ${topic} ${index}`),
+    fingerprint: crc32(JSON.stringify(payload)) >>> 1,
+  }
+}
+
+export function keyReused(): HttpError {
+  const message = 'The Idempotency-Key was recently used with a different payload'
+  return new HttpError(codes.idempotencyKeyReused, message)
+}
+
+export class KeyClaims {
+  readonly #context: ProxyContext
+  #preparation: Promise<void> | undefined
+
+  constructor(context: ProxyContext) {
+    this.#context = context
+  }
+
+  /** Returns the plan of the first request with this key. Rejects if its payload was different. */
+  async claim(request: KeyedRequest, proposal: WritePlan): Promise<WritePlan> {
+    try {
+      this.#preparation ??= this.#prepare()
+      await this.#preparation
+      return await this.#claim(request, proposal)
+    } catch (error) {
+      if (!NaruError.is(error)) throw error
+      this.#preparation = undefined
+      throw unavailable(error.message)
+    }
+  }
+
+  async #claim({ key, fingerprint }: KeyedRequest, proposal: WritePlan): Promise<WritePlan> {
+    const { client, config } = this.#context
+    const topic = config['idempotency.topic']
+    const { partitions } = await client.topic(topic)
+    const target = { topic, partition: Number(key.identity.producerId % BigInt(partitions.length)) }
+    const value = Buffer.from(JSON.stringify(proposal))
+    const records = [{ key: null, value, headers: [], timestamp: BigInt(proposal.timestamp) }]
+    const offset = await key.write(client, target, { records, fingerprint })
+    if (offset === undefined) throw keyReused()
+    const [first] = (await client.fetch({ ...target, offset }, { maxBytes: 1 })).records
+    if (first?.offset !== offset) throw unavailable('the claim is not readable yet')
+    return parsePlan(JSON.parse(String(first.value)))
+  }
+
+  async #prepare(): Promise<void> {
+    const { client, config } = this.#context
+    const { admin } = client
+    if (!(await admin.cluster.features()).some(({ feature }) => feature === 'naru.version')) {
+      const message =
+        'Idempotency-Key requires Naru brokers: others would keep every key in memory for a day'
+      throw new HttpError(codes.idempotencyUnsupported, message)
+    }
+    const { brokers } = await admin.cluster.describe()
+    try {
+      await admin.createTopic(config['idempotency.topic'], {
+        partitions: 8,
+        replicas: Math.min(3, brokers.length),
+        configs: { 'cleanup.policy': 'delete', 'retention.ms': '3600000', 'segment.ms': '3600000' },
+      })
+    } catch (error) {
+      if (!NaruError.is(error) || !isError(error.kafka, kafkaErrors.TOPIC_ALREADY_EXISTS))
+        throw error
+    }
+  }
+}
+
+function unavailable(reason: string): HttpError {
+  const message = `Cannot claim the Idempotency-Key: ${reason}`
+  return new HttpError(codes.kafkaRetriable, message, { statusCode: 503 })
+}

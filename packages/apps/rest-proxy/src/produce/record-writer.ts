@@ -1,0 +1,98 @@
+import { type Producer, partitionForKey, type TopicView } from '@naru/client'
+import type { Record } from '@naru/records'
+import type { ProxyContext } from '../context.ts'
+import { requirePartition, requireTopic } from '../topics.ts'
+import { KeyClaims, type KeyedRequest, keyReused } from './key-claims.ts'
+
+export interface OutgoingRecord extends Omit<Record, 'timestamp'> {
+  readonly partition: number | undefined
+  readonly timestamp: bigint | undefined
+}
+
+export interface WrittenRecord {
+  readonly partition: number
+  readonly offset: bigint
+  readonly timestamp: bigint
+}
+
+/** Writes records with acks=all. All requests without a key share one idempotent producer. */
+export class RecordWriter {
+  readonly #context: ProxyContext
+  readonly #producer: Producer
+  readonly #claims: KeyClaims
+
+  constructor(context: ProxyContext) {
+    this.#context = context
+    this.#claims = new KeyClaims(context)
+    // Requests are charged before they get here, so the producer needs no limit of its own.
+    this.#producer = context.client.producer({ acks: 'all', bufferMemory: Infinity })
+  }
+
+  /**
+   * Resolves, once later records cannot overtake these, with the acknowledgement of each. The
+   * caller must handle all of them at once. If this rejects, no record was written.
+   */
+  async submit(
+    name: string,
+    records: readonly OutgoingRecord[],
+    keyed?: KeyedRequest,
+  ): Promise<Promise<WrittenRecord>[]> {
+    const topic = await this.topic(name, records)
+    if (keyed !== undefined) return this.#writeOnce(topic, records, keyed)
+    const now = BigInt(this.#context.clock.now())
+    return records.map(async (record) => {
+      if (record.partition !== undefined) requirePartition(topic, record.partition)
+      const { timestamp = now } = record
+      const { partition, offset } = await this.#producer.send({ ...record, topic: name, timestamp })
+      return { partition, offset, timestamp }
+    })
+  }
+
+  /** Cached metadata, unless a record names a partition that may have been added since. */
+  async topic(
+    name: string,
+    records: readonly Pick<OutgoingRecord, 'partition'>[],
+  ): Promise<TopicView> {
+    const { client } = this.#context
+    const cached = await client.topic(name)
+    const isSufficient = records.every(({ partition = 0 }) => partition < cached.partitions.length)
+    return isSufficient ? cached : requireTopic(client, name)
+  }
+
+  async #writeOnce(topic: TopicView, records: readonly OutgoingRecord[], keyed: KeyedRequest) {
+    const { client, clock, random } = this.#context
+    const count = topic.partitions.length
+    const keyless = random.uint32() % count
+    const plan = await this.#claims.claim(keyed, {
+      timestamp: clock.now(),
+      partitions: records.map(({ partition, key }) => {
+        if (partition !== undefined) return requirePartition(topic, partition).partition
+        return key === null ? keyless : partitionForKey(key, count)
+      }),
+    })
+    if (plan.partitions.length !== records.length) throw keyReused()
+    const planned = records.map((record, index) => ({
+      ...record,
+      index,
+      timestamp: record.timestamp ?? BigInt(plan.timestamp),
+    }))
+    const acknowledgements = new Array<Promise<WrittenRecord>>(records.length)
+    const { key, fingerprint } = keyed
+    for (const [partition, batch] of Map.groupBy(
+      planned,
+      ({ index }) => plan.partitions[index] as number,
+    )) {
+      const target = { topic: topic.name, partition }
+      const write = key.write(client, target, { records: batch, fingerprint })
+      batch.forEach(({ index, timestamp }, offsetDelta) => {
+        acknowledgements[index] = write.then((baseOffset) => {
+          if (baseOffset === undefined) throw keyReused()
+          return { partition, offset: baseOffset + BigInt(offsetDelta), timestamp }
+        })
+      })
+    }
+    // Each key is a separate producer, so only completion orders it before the next.
+    await Promise.allSettled(acknowledgements)
+    return acknowledgements
+  }
+}

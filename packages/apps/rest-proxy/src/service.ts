@@ -1,0 +1,48 @@
+import { MemoryPool, TimeSlicer } from '@naru/base'
+import { defineService, type HttpApp } from '@naru/service-kit'
+import { proxyKeys } from './config.ts'
+import { addEventStream } from './consume/event-stream.ts'
+import type { ProxyContext } from './context.ts'
+import { addGauge } from './gauge.ts'
+import { allowGetBodies } from './http/json-api.ts'
+import { RecordWriter } from './produce/record-writer.ts'
+import { Schemas } from './schemas.ts'
+import { addV2 } from './v2/index.ts'
+import { addV3 } from './v3/index.ts'
+
+export const restProxy = defineService({
+  name: 'rest',
+  title: 'Naru REST Proxy',
+  environmentPrefix: 'KAFKA_REST',
+  keys: proxyKeys,
+  // Long enough for a topic to be created automatically, and short enough for a 404.
+  clientOptions: { unknownTopicTimeoutMs: 3000 },
+  async start(service) {
+    const { config, client, clock } = service
+    let advertisedUrl = config['advertised.listeners']
+    const context: ProxyContext = {
+      ...service,
+      clusterId: (await client.admin.cluster.describe()).clusterId,
+      schemas: new Schemas(config['schema.registry.url'], clock),
+      memory: new MemoryPool(config['max.in.flight.bytes'], clock),
+      slicer: new TimeSlicer(clock),
+      baseUrl: ({ host }) => advertisedUrl || `http://${host.slice(0, 260)}`,
+    }
+    addGauge(
+      context,
+      'buffered_bytes',
+      'Use of max.in.flight.bytes.',
+      () => context.memory.usedBytes,
+    )
+    allowGetBodies(service.app)
+    const writer = new RecordWriter(context)
+    // Each API has its own scope, and thus its own media types and error codes.
+    for (const addApi of [addV2, addV3, addEventStream])
+      await service.app.register(async (app: HttpApp) => addApi({ ...context, app }, writer))
+    return {
+      async onListening(url) {
+        if (config['host.name'] !== '') advertisedUrl ||= url
+      },
+    }
+  },
+})

@@ -1,0 +1,143 @@
+import { NaruError } from '@naru/client'
+import { HttpError, type HttpRequest, type Static, Type } from '@naru/service-kit'
+import type { ProxyContext } from '../context.ts'
+import { codes, toProxyError } from '../errors.ts'
+import { encode, type Format, schemaTypes } from '../formats.ts'
+import {
+  acts,
+  int32,
+  int64,
+  listOf,
+  nullable,
+  optional,
+  recordHeaders,
+  strict,
+  toHeaders,
+  toInt64,
+} from '../http/shapes.ts'
+import { idempotencyHeader, keyedRequestOf } from '../produce/key-claims.ts'
+import type { OutgoingRecord, RecordWriter, WrittenRecord } from '../produce/record-writer.ts'
+import { requirePartition } from '../topics.ts'
+import { embeddedTypes, formatsIn } from './media-types.ts'
+import { partitionParams, topicParams } from './metadata-routes.ts'
+
+const recordShape = strict({
+  key: Type.Optional(Type.Unknown()),
+  value: Type.Optional(Type.Unknown()),
+  partition: optional(int32),
+  headers: optional(recordHeaders),
+  timestamp: optional(int64),
+})
+const statusShape = Type.Object({
+  partition: nullable(int32),
+  offset: nullable(int64),
+  error_code: nullable(int32),
+  error: nullable(Type.String()),
+})
+const schema = {
+  summary: 'Produce records',
+  consumes: embeddedTypes,
+  headers: idempotencyHeader,
+  body: strict({
+    records: listOf(recordShape, 1),
+    key_schema: optional(Type.String()),
+    key_schema_id: optional(int32),
+    value_schema: optional(Type.String()),
+    value_schema_id: optional(int32),
+  }),
+  response: {
+    200: Type.Object({
+      offsets: Type.Array(statusShape),
+      key_schema_id: nullable(int32),
+      value_schema_id: nullable(int32),
+    }),
+  },
+}
+
+interface ProduceRequest extends Pick<HttpRequest, 'headers'> {
+  readonly params: { readonly topic: string; readonly partition?: number }
+  readonly body: Static<typeof schema.body>
+}
+
+export function addProduceRoutes(context: ProxyContext, writer: RecordWriter): void {
+  const { app } = context
+  const config = acts('write', 'topic', 'topic')
+  app.post('/topics/:topic', { config, schema: { ...schema, params: topicParams } }, (request) =>
+    produce(context, writer, request),
+  )
+  app.post(
+    '/topics/:topic/partitions/:partition',
+    { config, schema: { ...schema, params: partitionParams } },
+    (request) => produce(context, writer, request),
+  )
+}
+
+/** Writes nothing unless every record can be encoded. */
+async function produce(context: ProxyContext, writer: RecordWriter, request: ProduceRequest) {
+  const {
+    params: { topic, partition },
+    body,
+  } = request
+  const [format = 'binary'] = formatsIn(request.headers['content-type'])
+  requirePartition(await writer.topic(topic, [{ partition }]), partition ?? 0)
+  const keyCodec = await selectCodec(context, request, format, 'key')
+  const valueCodec = await selectCodec(context, request, format, 'value')
+  const records: OutgoingRecord[] = []
+  for (const { key, value, headers, timestamp = null, partition: requested } of body.records) {
+    if (context.slicer.shouldYield()) await context.slicer.yield()
+    try {
+      records.push({
+        key: encode(key, format, keyCodec),
+        value: encode(value, format, valueCodec),
+        headers: toHeaders(headers),
+        partition: partition ?? requested ?? undefined,
+        timestamp: timestamp === null ? undefined : toInt64('timestamp', timestamp),
+      })
+    } catch (cause) {
+      const { errorCode, message } = toProxyError(cause)
+      throw new HttpError(errorCode, `Invalid records[${records.length}]: ${message}`, { cause })
+    }
+  }
+  const keyed = keyedRequestOf(request, topic, [format, partition, body])
+  const results = await Promise.allSettled(await writer.submit(topic, records, keyed))
+  return {
+    offsets: results.map(statusOf),
+    key_schema_id: keyCodec?.id ?? null,
+    value_schema_id: valueCodec?.id ?? null,
+  }
+}
+
+async function selectCodec(
+  { schemas }: ProxyContext,
+  { params: { topic }, body }: ProduceRequest,
+  format: Format,
+  part: 'key' | 'value',
+) {
+  const schemaType = schemaTypes[format]
+  const id = body[`${part}_schema_id`] ?? undefined
+  const schema = body[`${part}_schema`] ?? undefined
+  if (id === undefined && schema === undefined) {
+    if (!schemaType || body.records.every((record) => (record[part] ?? null) === null))
+      return undefined
+    const message = `Records with a ${part} require ${part}_schema or ${part}_schema_id`
+    throw new HttpError(codes[`${part}SchemaMissing`], message)
+  }
+  if (!schemaType) throw new HttpError(codes.invalidPayload, `The ${format} format takes no schema`)
+  return (await schemas.select({ topic, isKey: part === 'key', schemaType, id, schema })).codec
+}
+
+function statusOf(result: PromiseSettledResult<WrittenRecord>): Static<typeof statusShape> {
+  if (result.status === 'fulfilled') {
+    const { partition, offset } = result.value
+    return { partition, offset, error_code: null, error: null }
+  }
+  const { errorCode, statusCode, message } = toProxyError(result.reason)
+  // v2 has one code for all the reasons for which a broker rejects a record.
+  const isRejected = NaruError.is(result.reason) && (statusCode === 400 || statusCode === 413)
+  return {
+    partition: null,
+    offset: null,
+    error_code: isRejected ? codes.kafkaError : errorCode,
+    error: message,
+  }
+}

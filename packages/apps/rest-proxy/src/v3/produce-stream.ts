@@ -1,0 +1,148 @@
+/** Streaming produce: concatenated records in, one status per record out, in the same order. */
+import { PassThrough } from 'node:stream'
+import type { MemoryHolder, MemoryKind, MemoryLease } from '@naru/base'
+import { stringifyJson } from '@naru/serdes'
+import { type HttpRequest, Type } from '@naru/service-kit'
+import { type ProxyContext, stages } from '../context.ts'
+import { type JsonDocument, JsonSplitter, parseDocument } from '../http/json-splitter.ts'
+import { ResponseStream } from '../http/response-stream.ts'
+import { acts, bodyParser, int32 } from '../http/shapes.ts'
+import { idempotencyHeader, keyedRequestOf } from '../produce/key-claims.ts'
+import type { RecordWriter, WrittenRecord } from '../produce/record-writer.ts'
+import { failureOf, prepareRecord, receiptShape, recordShape } from './produce-record.ts'
+import { clusterRoute, paramsOf } from './resources.ts'
+
+const route = `${clusterRoute}/topics/:topic_name/records`
+const schema = {
+  summary: 'Produce one record, or a stream of concatenated records',
+  params: paramsOf(route),
+  headers: idempotencyHeader,
+  body: recordShape,
+  response: { 200: Type.Object({ error_code: int32, ...receiptShape.properties }) },
+}
+const parseRecord = bodyParser(recordShape, 400)
+/** The footprint of the records of one stream whose status has not been sent. */
+const maxInFlightBytes = 4 << 20
+/** An incomplete record beyond this size reserves memory for the largest possible one. */
+const smallRecordBytes = 64 << 10
+
+export function addStreamingRoute(context: ProxyContext, writer: RecordWriter): void {
+  const { app } = context
+  app.removeAllContentTypeParsers()
+  // The handler reads and validates the records. The empty one satisfies the route's schema.
+  app.addContentTypeParser(['application/json', 'application/x-ndjson'], async () => ({}))
+  const config = { ...acts('write', 'topic', 'topic_name'), isStreaming: true }
+  app.post(route, { config, schema }, async (request, reply) => {
+    const { name: topic } = await writer.topic(request.params.topic_name, [])
+    using response = new ResponseStream(context, reply)
+    response.begin('application/json')
+    await new ProduceStream({ context, writer, topic, request, response }).run()
+  })
+}
+
+interface StreamPorts {
+  readonly context: ProxyContext
+  readonly writer: RecordWriter
+  readonly topic: string
+  readonly request: HttpRequest
+  readonly response: ResponseStream
+}
+
+class ProduceStream implements MemoryHolder<MemoryKind> {
+  transferredBytes = 0
+  readonly #ports: StreamPorts
+  /** Resolves when all statuses so far are sent. */
+  #reported: Promise<void> = Promise.resolve()
+  #inFlightBytes = 0
+  #recordCount = 0
+  #reservation: MemoryLease | undefined
+  #isAwaitingInput = false
+
+  constructor(ports: StreamPorts) {
+    this.#ports = ports
+  }
+
+  async run(): Promise<void> {
+    const { context, request, response } = this.#ports
+    const unwatch = context.memory.watch(this)
+    // Ending the iteration destroys only this stream, so the remaining statuses can be sent.
+    const body = request.raw.pipe(new PassThrough({ signal: response.signal }))
+    try {
+      await this.#read(body)
+    } catch (error) {
+      if (!response.signal.aborted) this.#report(failureOf(context, error))
+      request.raw.unpipe(body).resume()
+    }
+    this.#releaseReservation()
+    await this.#reported
+    unwatch()
+  }
+
+  heldBytes(kind: MemoryKind): number {
+    const { isWriting } = this.#ports.response
+    if (kind === stages.writing) return isWriting ? this.#inFlightBytes : 0
+    const isHeld = kind === stages.receiving && (isWriting || this.#isAwaitingInput)
+    return isHeld ? (this.#reservation?.bytes ?? 0) : 0
+  }
+
+  evict(): void {
+    this.#ports.response.evict()
+  }
+
+  async #read(body: AsyncIterable<Buffer>): Promise<void> {
+    const { memory, config } = this.#ports.context
+    const { signal } = this.#ports.response
+    const maxBytes = config['max.request.bytes']
+    const splitter = new JsonSplitter(maxBytes)
+    for await (const chunk of body) {
+      this.#isAwaitingInput = false
+      this.transferredBytes += chunk.length
+      for (const document of splitter.push(chunk)) {
+        const lease = await memory.acquire(stages.writing, document.footprint, signal)
+        if (lease === undefined) throw signal.reason
+        this.#releaseReservation()
+        await this.#submit(document, lease)
+        if (this.#inFlightBytes > maxInFlightBytes) await this.#reported
+      }
+      // Reserving step by step could leave every stream waiting with half a record.
+      if (splitter.bufferedBytes > smallRecordBytes)
+        this.#reservation ??= await memory.acquire(stages.receiving, maxBytes, signal)
+      this.#isAwaitingInput = true
+    }
+    splitter.end()
+  }
+
+  async #submit(document: JsonDocument, lease: MemoryLease): Promise<void> {
+    const { context, writer, topic, request } = this.#ports
+    const index = this.#recordCount++
+    try {
+      const input = parseRecord(parseDocument(document))
+      const record = await prepareRecord(context, topic, input)
+      const keyed = keyedRequestOf(request, topic, input, index)
+      const [acknowledgement] = await writer.submit(topic, [record], keyed)
+      const status = (acknowledgement as Promise<WrittenRecord>).then(
+        (written) => ({ error_code: 200, ...record.receipt(written) }),
+        (error: unknown) => failureOf(context, error),
+      )
+      this.#report(status, lease)
+    } catch (error) {
+      this.#report(failureOf(context, error), lease)
+    }
+  }
+
+  #report(status: object | Promise<object>, lease?: MemoryLease): void {
+    const bytes = lease?.bytes ?? 0
+    this.#inFlightBytes += bytes
+    this.#reported = this.#reported.then(async () => {
+      await this.#ports.response.write(`${stringifyJson(await status)}\r\n`)
+      this.#inFlightBytes -= bytes
+      this.transferredBytes += bytes
+      lease?.release()
+    })
+  }
+
+  #releaseReservation(): void {
+    this.#reservation?.release()
+    this.#reservation = undefined
+  }
+}

@@ -1,0 +1,223 @@
+// The proxy under `naru dev --with`. The tests share its state and run in order.
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { get, request } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { restProxy } from '@naru/rest-proxy'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { eventually } from '../support/eventually.ts'
+import { runCurlExamples } from '../support/guide-examples.ts'
+import { isInstalled } from '../support/installed.ts'
+import { startNaru } from '../support/naru.ts'
+import { fuzzOpenApi } from '../support/openapi-fuzz.ts'
+import { embedded, RestClient, startProxy } from '../support/rest-client.ts'
+import { root } from '../support/sources.ts'
+
+const guide = 'docs/guides/REST-PROXY.md'
+const directory = mkdtempSync(join(tmpdir(), 'naru-rest-'))
+const schemas = {
+  avro: '{"type":"record","name":"R","fields":[{"name":"id","type":"long"}]}',
+  jsonschema: '{"title":"R","type":"object","properties":{"id":{"type":"integer"}}}',
+  protobuf: 'syntax = "proto3"; message R { int64 id = 1; }',
+}
+let launcher: ReturnType<typeof startNaru>
+let bootstrap: string
+let proxy: RestClient
+let v3: RestClient
+let clusterId: string
+
+beforeAll(async () => {
+  for (const name of ['registry', 'rest']) {
+    const listeners = `listeners=http://127.0.0.1:${(await leasePorts(1)).basePort}`
+    writeFileSync(join(directory, `${name}.properties`), listeners)
+  }
+  const { basePort } = await leasePorts(1)
+  launcher = startNaru(
+    ['dev', '-n1', `--port=${basePort}`, `--directory=${directory}`, '--with=registry,rest'],
+    { env: { NARU_GROUP_INITIAL_REBALANCE_DELAY_MS: '0' }, timeoutMs: 600_000 },
+  )
+  await launcher.until('cluster-ready')
+  const ready = JSON.parse(launcher.output.stdout.trim().split('\n').at(-1)!)
+  bootstrap = ready.bootstrap
+  proxy = new RestClient(ready.services[1].url)
+  v3 = await proxy.v3()
+  clusterId = v3.url.split('/').at(-1)!
+})
+
+afterAll(async () => {
+  launcher.child.kill('SIGTERM')
+  await launcher.ended
+  rmSync(directory, { recursive: true, force: true })
+})
+
+it.skipIf(!isInstalled('curl'))("the guide's examples print the documented output", () =>
+  runCurlExamples(guide, { 'localhost:8082': new URL(proxy.url).host, CLUSTER: clusterId }),
+)
+
+it('the guide lists every config key', () => {
+  const text = readFileSync(join(root, guide), 'utf8')
+  for (const key of Object.keys(restProxy.keys)) expect(text).toContain(`| \`${key}\` |`)
+})
+
+it.each(Object.entries(schemas))('round-trips an exact int64 in %s', async (format, schema) => {
+  const data = '{"id":9223372036854775807}'
+  const post = (selector: string, value = data) =>
+    proxy.call(
+      `POST /topics/${format}`,
+      `{${selector},"records":[{"value":${value}}]}`,
+      embedded(format),
+    )
+  const id = (await post(`"value_schema":${JSON.stringify(schema)}`)).body.value_schema_id
+  expect((await post(`"value_schema_id":${id}`)).status).toBe(200)
+  expect((await post(`"value_schema_id":${id}`, '{"id":"x"}')).body.error_code).toBe(42203)
+  expect((await post('"value_schema":"{"')).body.error_code).toBe(42205)
+  const type = format.toUpperCase()
+  const selectors = [
+    '',
+    '"schema_version":1,',
+    `"schema_id":${id},`,
+    `"type":"${type}","subject_name_strategy":"TOPIC_RECORD_NAME","schema":${JSON.stringify(schema)},`,
+  ]
+  const stream = selectors.map(
+    (selector) => `{"key":{"type":"STRING","data":"k"},"value":{${selector}"data":${data}}}`,
+  )
+  expect((await v3.call(`POST /topics/${format}/records`, stream.join(''))).lines).toMatchObject(
+    ['value', 'value', 'value', 'R'].map((suffix) => ({
+      value: { type, subject: `${format}-${suffix}`, schema_id: id, schema_version: 1 },
+    })),
+  )
+  const { text } = await proxy.events(format, `format=${format}&from=earliest&limit=6`)
+  expect(text.match(/"id":"?9223372036854775807/g)).toHaveLength(6)
+})
+
+describe('limits', () => {
+  const recordCount = 200
+  const record = JSON.stringify({ value: { type: 'STRING', data: 'x'.repeat(100_000) } })
+  const scarce = { 'max.in.flight.bytes': 1 << 20 }
+
+  it('bounds consumers and streams, and frees abandoned ones', async () => {
+    await using small = await startProxy(bootstrap, {
+      'max.consumers': 1,
+      'max.streams': 1,
+      'consumer.instance.timeout.ms': 2000,
+    })
+    const creations = await Promise.all([1, 2].map(() => small.errorCode('POST /consumers/g')))
+    expect(creations.sort()).toEqual([429, undefined])
+    const stream = await fetch(`${small.url}/topics/avro/events`)
+    expect(await small.errorCode('GET /topics/avro/events')).toBe(429)
+    await stream.body?.cancel()
+    await small.untilGauge('streams', 0)
+    await small.untilGauge('consumers', 0)
+  })
+
+  it('streams more than its memory past an upload that stalls within a record', async () => {
+    await using small = await startProxy(bootstrap, scarce)
+    const api = await small.v3()
+    await api.call('POST /topics', { topic_name: 'large', partitions_count: 1 })
+    const stalled = request(`${api.url}/topics/large/records`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+    })
+    const evicted = once(stalled, 'error')
+    stalled.write(record.slice(0, -1))
+    await eventually(
+      'the reservation',
+      async () => (await small.gauge('buffered_bytes')) || undefined,
+    )
+    const { lines } = await api.call('POST /topics/large/records', record.repeat(recordCount))
+    expect(lines.map(({ offset }) => offset)).toEqual([...Array(recordCount).keys()])
+    await evicted
+    await small.untilGauge('buffered_bytes', 0)
+  })
+
+  it('buffers little for a reader that pauses, and loses nothing', async () => {
+    const query = `from=earliest&limit=${recordCount}`
+    const { records } = await proxy.events('large', query, '', async () => {
+      expect((await proxy.events('large', query)).records).toHaveLength(recordCount)
+      expect(await proxy.gauge('streams')).toBe(1)
+      expect(await proxy.gauge('buffered_bytes')).toBeLessThan(4 << 20)
+    })
+    expect(records.map(({ offset }) => offset)).toEqual([...Array(recordCount).keys()])
+  })
+
+  it('takes scarce memory from idle consumers and stalled streams', async () => {
+    await using small = await startProxy(bootstrap, scarce)
+    const idle = await small.consumer('idle', { format: 'string' })
+    await idle.call('POST /assignments', { partitions: [{ topic: 'large', partition: 0 }] })
+    await idle.read(1, 'max_bytes=1')
+    const stalled = [1, 2, 3].map(() =>
+      get(`${small.url}/topics/large/events?from=earliest`, () => {}).on('error', () => {}),
+    )
+    const { records } = await small.events('large', `from=earliest&limit=${recordCount}`)
+    expect(records.map(({ offset }) => offset)).toEqual([...Array(recordCount).keys()])
+    for (const stream of stalled) stream.destroy()
+    await small.untilGauge('buffered_bytes', 0)
+    expect(await idle.read(1, 'max_bytes=1')).toMatchObject([{ offset: 1 }])
+  })
+})
+
+it('responds to fuzzed requests without a 5xx', async () => {
+  const member = await proxy.consumer('stable')
+  await member.call('POST /subscription', { topics: ['avro'] })
+  const consumerId = await eventually(
+    'the member',
+    async () =>
+      (await v3.call('GET /consumer-groups/stable/consumers')).body.data?.[0]?.consumer_id,
+  )
+  const deleteTopic = 'DELETE /v3/clusters/{cluster_id}/topics/{topic_name}'
+  const texts = Object.values(schemas)
+  const data = ['YQ==', { id: 1 }, null]
+  const { failures, unreached } = await fuzzOpenApi({
+    url: proxy.url,
+    seed: Number(process.env['SEED'] ?? 1),
+    requests: 2000,
+    values: {
+      cluster_id: [clusterId],
+      broker_id: [1],
+      topic: ['avro'],
+      topic_name: ['avro'],
+      partition: [0],
+      partition_id: [0],
+      group: ['g'],
+      instance: ['a', 'b'],
+      consumer_group_id: ['stable'],
+      consumer_id: [consumerId],
+      name: ['compression.type'],
+      timeout: [0],
+      schema: texts,
+      key_schema: [null, null, ...texts],
+      value_schema: [null, null, ...texts],
+      value: [
+        'producer',
+        'producer',
+        { data: { id: 1 } },
+        ...Object.entries(schemas).map(([type, schema]) => ({
+          type: type.toUpperCase(),
+          schema,
+          data: { id: 1 },
+        })),
+      ],
+      records: data.map((value) => [{ value }]),
+      data: [...data, [{ name: 'compression.type', value: 'producer' }]],
+      'POST /v3/clusters/{cluster_id}/topics': [
+        { topic_name: 'new', validate_only: true, replicas_assignments: { 0: [1] } },
+      ],
+    },
+    // A write to a deleted topic waits seconds for it to appear.
+    weight: (operation) => (operation === deleteTopic ? 0 : operation.startsWith('GET') ? 1 : 2),
+    async restore() {
+      for (const name of ['a', 'b'])
+        await proxy.call('POST /consumers/g', { name, 'consumer.request.timeout.ms': 0 })
+      await proxy.call('POST /consumers/g/instances/a/assignments', {
+        partitions: [{ topic: 'avro', partition: 0 }],
+      })
+    },
+  })
+  expect(failures).toEqual([])
+  expect(unreached.filter((operation) => !operation.endsWith('/reassignment'))).toEqual([])
+  // A fault of a single record does not show in the HTTP status.
+  expect(readFileSync(join(directory, 'rest.log'), 'utf8')).not.toMatch(/(record|stream)-failed/)
+  expect((await v3.call('DELETE /topics/avro')).status).toBe(204)
+})
