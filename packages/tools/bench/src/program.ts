@@ -46,6 +46,7 @@ export function program(): Command {
   addClientsBench(bench)
   addTransactionsBench(bench)
   addRegistryBench(bench)
+  addRestBench(bench)
   return bench
 }
 
@@ -111,6 +112,15 @@ function addPartitionsBench(bench: Command): void {
     'npm run bench -- partitions',
     'npm run bench -- partitions -p 10,10000 --timeout 1m',
   ]).action(async ({ partitions, ...options }) => (await load()).run(partitions, options))
+}
+
+function addRestBench(bench: Command): void {
+  const command = bench
+    .command('rest')
+    .description('measure produce latency through a temporary REST proxy and three replicas')
+    .option('--rate <n>', 'requests per second', integer('--rate', 1, 10_000), 500)
+    .addOption(durationOption('--duration', 'length of each warm-up and measurement', '10s'))
+  defineCommand(command, formats, () => import('./commands/rest.ts'), ['npm run bench -- rest'])
 }
 
 function addRegistryBench(bench: Command): void {

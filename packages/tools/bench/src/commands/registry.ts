@@ -1,10 +1,9 @@
-import { fork } from 'node:child_process'
-import { once } from 'node:events'
 import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
-import { entryPoint, Failure, type Format, printRows, quantile, type View } from '@naru/cli/toolkit'
+import { entryPoint, type Format, printRows, quantile, type View } from '@naru/cli/toolkit'
 import { serviceFlags } from '@naru/platform/v8-flags'
 import { repeatLookup } from '../lookup-load.ts'
-import { cpuSeconds, residentMb } from '../process-usage.ts'
+import { cpuSeconds } from '../process-usage.ts'
+import { startServer } from '../server-process.ts'
 
 interface RegistryOptions {
   readonly connections: number
@@ -64,8 +63,14 @@ export async function run(options: RegistryOptions): Promise<void> {
   for (const { url } of [bare, registry]) {
     for (let lookups = 0; lookups < warmUpLookups; ) lookups += await load(url)
   }
+  const sampled = (server: typeof bare) => ({
+    ...server,
+    rates: [] as number[],
+    costs: [] as number[],
+  })
+  const servers = [sampled(bare), sampled(registry)] as const
   for (let round = 0; round < options.rounds; round++) {
-    for (const { url, pid, rates, costs } of [bare, registry]) {
+    for (const { url, pid, rates, costs } of servers) {
       const cpuBefore = await cpuSeconds(pid)
       const lookups = await load(url)
       rates.push((lookups / options.duration) * 1000)
@@ -73,40 +78,12 @@ export async function run(options: RegistryOptions): Promise<void> {
     }
   }
   const median = (samples: readonly number[]) => quantile(samples, 0.5) ?? 0
-  const rows = [bare, registry].map(({ server, rates, costs, idleMb }) => ({
+  const rows = servers.map(({ server, rates, costs, idleMb }) => ({
     server,
     lookupsPerSecond: median(rates),
-    ratio: median(rates) / median(bare.rates),
+    ratio: median(rates) / median(servers[0].rates),
     cpuMicros: median(costs),
     idleMb,
   }))
   await printRows(view, rows, options)
-}
-
-async function startServer(
-  server: string,
-  script: string | URL,
-  args: readonly string[],
-  flags: readonly string[] = [],
-) {
-  const child = fork(script, args, {
-    execArgv: [...flags],
-    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-  })
-  const exited = once(child, 'exit')
-  const [ready] = await Promise.race([once(child, 'message'), exited])
-  if (!ready?.url) throw new Failure('SERVICE_EXITED', `The ${server} server exited during startup`)
-  const pid = child.pid as number
-  return {
-    server,
-    pid,
-    url: ready.url as string,
-    idleMb: await residentMb(pid),
-    rates: [] as number[],
-    costs: [] as number[],
-    async [Symbol.asyncDispose]() {
-      child.kill()
-      await exited
-    },
-  }
 }

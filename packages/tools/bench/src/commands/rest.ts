@@ -1,0 +1,93 @@
+import { randomUUID } from 'node:crypto'
+import { Agent, type IncomingMessage, request } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { scheduler } from 'node:timers/promises'
+import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
+import { entryPoint, type Format, printRows, quantile, type View } from '@naru/cli/toolkit'
+import { connect } from '@naru/client'
+import { serviceFlags } from '@naru/platform/v8-flags'
+import { startServer } from '../server-process.ts'
+
+interface RestOptions {
+  readonly rate: number
+  readonly duration: number
+  readonly format: Format
+}
+
+interface Row {
+  readonly api: string
+  /** Of the acknowledged requests. */
+  readonly latenciesMs: readonly number[]
+  readonly errors: number
+  readonly idleMb: number
+}
+
+const latencyAt = (fraction: number) => (row: Row) =>
+  Number((quantile(row.latenciesMs, fraction) ?? Number.NaN).toFixed(1))
+
+export const view: View<Row> = {
+  kind: 'RestReport',
+  name: ({ api }) => api,
+  fields: [
+    { name: 'api', type: 'string', value: (row) => row.api },
+    { name: 'acknowledged', type: 'int32', value: (row) => row.latenciesMs.length },
+    { name: 'errors', type: 'int32', value: (row) => row.errors },
+    { name: 'p50Ms', type: 'double', value: latencyAt(0.5) },
+    { name: 'p99Ms', type: 'double', value: latencyAt(0.99) },
+    { name: 'idleMb', type: 'int32', value: (row) => row.idleMb },
+  ],
+}
+
+const agent = new Agent({ keepAlive: true, maxSockets: 256 })
+const data = Buffer.alloc(100).toString('base64')
+
+export async function run(options: RestOptions): Promise<void> {
+  await using cluster = await launchTemporaryCluster({ brokers: 3 })
+  await using client = await connect(cluster.bootstrap)
+  await client.admin.createTopic('bench', { partitions: 1, replicas: 3 })
+  const { clusterId } = await client.admin.cluster.describe()
+  await using proxy = await startServer(
+    'rest',
+    entryPoint,
+    ['rest', 'start', '--port=0', `--bootstrap=${cluster.bootstrap}`],
+    serviceFlags,
+  )
+  const v2 = (headers = {}) =>
+    post(`${proxy.url}/topics/bench`, { records: [{ value: data }] }, headers)
+  const v3 = () =>
+    post(`${proxy.url}/v3/clusters/${clusterId}/topics/bench/records`, {
+      value: { type: 'BINARY', data },
+    })
+  const keyed = () => v2({ 'idempotency-key': randomUUID() })
+  const rows: Row[] = []
+  for (const [api, send] of Object.entries({ v2, v3, 'v2-keyed': keyed })) {
+    await measure(send, options)
+    rows.push({ api, idleMb: proxy.idleMb, ...(await measure(send, options)) })
+  }
+  await printRows(view, rows, options)
+}
+
+/** An open loop: latency counts from when a request was due, even if it was sent later. */
+async function measure(send: () => Promise<string>, { rate, duration }: RestOptions) {
+  const latenciesMs: number[] = []
+  const requests: Promise<unknown>[] = []
+  const startMs = performance.now()
+  for (let dueMs = startMs; dueMs < startMs + duration; dueMs += 1000 / rate) {
+    while (performance.now() < dueMs) await scheduler.wait(1)
+    const record = (response: string) => {
+      if (/"offset":\d/.test(response)) latenciesMs.push(performance.now() - dueMs)
+    }
+    requests.push(send().then(record, () => {}))
+  }
+  await Promise.all(requests)
+  return { latenciesMs, errors: requests.length - latenciesMs.length }
+}
+
+function post(url: string, body: object, extraHeaders = {}): Promise<string> {
+  const headers = { 'content-type': 'application/json', ...extraHeaders }
+  return new Promise<IncomingMessage>((resolve, reject) => {
+    request(url, { method: 'POST', agent, headers }, resolve)
+      .on('error', reject)
+      .end(JSON.stringify(body))
+  }).then(text)
+}
