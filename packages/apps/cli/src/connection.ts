@@ -1,7 +1,7 @@
 import { brokerError, type Client, connect, type TopicView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
+import { keepAlive } from '@naru/platform'
 import { type Bootstrap, clientFailure } from './client-failure.ts'
-import { keepAlive } from './keep-alive.ts'
 import type { Format } from './output/output.ts'
 import { suggestion } from './suggestion.ts'
 

@@ -1,7 +1,6 @@
 /** Logging and signal handling of a process that runs a broker or a service. */
 import type { Logger } from '@naru/base'
-import { createPinoLogger } from '@naru/platform'
-import { keepAlive } from './keep-alive.ts'
+import { createPinoLogger, keepAlive } from '@naru/platform'
 
 /** Ends a shutdown that hangs with no launcher left to kill it. Above the launcher's timeout. */
 const orphanTimeoutMs = 35_000

@@ -1,5 +1,6 @@
 export { bootId } from './boot-id.ts'
 export { startBufferCollector } from './garbage-collection.ts'
+export { keepAlive } from './keep-alive.ts'
 export { listenOn } from './listening.ts'
 export { maxDescriptors } from './max-descriptors.ts'
 export { MessageSocket } from './message-socket.ts'

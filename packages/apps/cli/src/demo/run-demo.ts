@@ -1,8 +1,9 @@
 /** Runs a demo against a temporary cluster, a running local cluster or containers. */
+
+import { keepAlive } from '@naru/platform'
 import { clientFailure } from '../client-failure.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
-import { keepAlive } from '../keep-alive.ts'
 import type { Format } from '../output/output.ts'
 import { interruptSignal } from '../terminal/interruption.ts'
 import { findComposeCluster } from './compose-cluster.ts'
