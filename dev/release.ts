@@ -4,7 +4,13 @@ import { cpSync, globSync, readdirSync, readFileSync, writeFileSync } from 'node
 import { dirname, join } from 'node:path'
 
 const root = join(import.meta.dirname, '..')
-const publicPackages = ['@naru/cli', '@naru/client', '@naru/serdes', '@naru/testing']
+const publicPackages = [
+  '@naru/cli',
+  '@naru/client',
+  '@naru/serdes',
+  '@naru/streams',
+  '@naru/testing',
+]
 
 interface Manifest {
   readonly name: string

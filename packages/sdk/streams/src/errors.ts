@@ -1,4 +1,4 @@
-/** The topology is invalid, or does not fit the topics that it reads. */
+/** The topology or its options are invalid, or do not fit the topics in the cluster. */
 export class TopologyError extends Error {
   override readonly name = 'TopologyError'
 }
@@ -6,6 +6,11 @@ export class TopologyError extends Error {
 /** Local state is unusable. Always stops the task, because no record is at fault. */
 export class StateStoreError extends Error {
   override readonly name = 'StateStoreError'
+}
+
+/** A queried store partition is moving, restoring or unreachable. The query may be repeated. */
+export class StoreUnavailableError extends Error {
+  override readonly name = 'StoreUnavailableError'
 }
 
 export interface RecordPosition {
@@ -39,4 +44,10 @@ export class ProcessingError extends Error implements RecordPosition {
 export function checkInteger(name: string, value: number, min: number): number {
   if (Number.isSafeInteger(value) && value >= min) return value
   throw new TopologyError(`${name} must be an integer >= ${min}, got ${value}`)
+}
+
+/** Validates the result of a custom partitioner for a topic or store. */
+export function checkPartition(subject: string, partition: number, count: number): number {
+  if (Number.isInteger(partition) && partition >= 0 && partition < count) return partition
+  throw new RangeError(`The partition of ${subject} must be in [0, ${count}), got ${partition}`)
 }

@@ -17,8 +17,15 @@ export type {
 } from './dsl/options.ts'
 export { StreamsBuilder } from './dsl/streams-builder.ts'
 export type { ProcessingStage, RecordPosition } from './errors.ts'
-export { ProcessingError, StateStoreError, TopologyError } from './errors.ts'
+export { ProcessingError, StateStoreError, StoreUnavailableError, TopologyError } from './errors.ts'
+export { KafkaStreams, type StreamsEvents, type StreamsState } from './kafka-streams.ts'
 export type { ProcessingOptions, TaskMetrics } from './processor/ports.ts'
+export type { DistributedStore, QueryOptions } from './queries/distributed-store.ts'
+export type { QueryServerOptions } from './queries/query-server.ts'
+export type { StreamsOptions } from './runtime/config.ts'
+export type { RestoreProgress } from './runtime/local-state.ts'
+export { type ApplicationReset, type ResetOptions, resetApplication } from './runtime/reset.ts'
+export type { TaskStatus } from './runtime/task-set.ts'
 export { countSerde } from './state/codec.ts'
 export type {
   KeyValueStore,

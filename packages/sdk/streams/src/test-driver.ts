@@ -1,4 +1,5 @@
 import { type Serde, serdes } from '@naru/client'
+import { systemClock } from '@naru/platform'
 import type { RecordHeader } from '@naru/records'
 import { checkInteger, TopologyError } from './errors.ts'
 import type { OutputRecord, ProcessingOptions, TaskMetrics } from './processor/ports.ts'
@@ -72,7 +73,11 @@ export class TopologyTestDriver implements Disposable {
           partition: 0,
           stores: this.#stores,
           collector: { send: (record) => this.#collect(record) },
-          clock: { now: () => this.#now, monotonic: () => this.#now },
+          clock: {
+            now: () => this.#now,
+            monotonic: () => this.#now,
+            setTimer: systemClock.setTimer,
+          },
           maxTaskIdleMs: -1,
           onReady: () => this.#ready.resolve(),
         }),

@@ -13,6 +13,7 @@ import { addReference } from './reference-commands.ts'
 import { createProgram } from './run-program.ts'
 import { addSchemaCommands } from './schema-commands.ts'
 import { addServiceCommands } from './service-commands.ts'
+import { addStreamsCommands } from './streams-commands.ts'
 import { addTopicCommands } from './topic-commands.ts'
 import { addTransactionCommands } from './transaction-commands.ts'
 
@@ -36,6 +37,7 @@ export function program(): Command {
   addPartitionCommands(naru)
   addGroupCommands(naru)
   addTransactionCommands(naru)
+  addStreamsCommands(naru)
   addClusterCommands(naru)
   addBrokerViews(naru)
   addQuorumCommands(naru)

@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events'
 import { serdes } from '@naru/client'
 import { checkInteger } from '../errors.ts'
 import type { NodeContext } from '../processor/node-context.ts'
@@ -28,23 +27,23 @@ class AsyncProcessor<K, V> implements Processor<K, V>, AsyncStage {
   readonly #mapper: AsyncMapper<K, V, unknown>
   readonly #concurrency: number
   readonly #keys: Codec<unknown>
-  readonly #abort = new AbortController()
+  readonly #timeoutMs: number
   readonly #calls: Call<K, V>[] = []
   readonly #unstarted = new Set<Call<K, V>>()
-  /** The identities of the calls in flight. */
-  readonly #inFlight = new Set<unknown>()
+  /** The calls in flight, by identity. */
+  readonly #inFlight = new Map<unknown, AbortController>()
 
   constructor(
     context: NodeContext,
     mapper: AsyncMapper<K, V, unknown>,
-    concurrency: number,
+    { concurrency, timeoutMs }: Required<Omit<AsyncOptions, 'name'>>,
     keys: Codec<unknown>,
   ) {
     this.#context = context
     this.#mapper = mapper
     this.#concurrency = concurrency
+    this.#timeoutMs = timeoutMs
     this.#keys = keys
-    setMaxListeners(0, this.#abort.signal)
     context.task.asyncStages.push(this)
   }
 
@@ -86,7 +85,7 @@ class AsyncProcessor<K, V> implements Processor<K, V>, AsyncStage {
   }
 
   close(): void {
-    this.#abort.abort()
+    for (const abort of this.#inFlight.values()) abort.abort()
   }
 
   #identityOf(key: K): unknown {
@@ -94,12 +93,26 @@ class AsyncProcessor<K, V> implements Processor<K, V>, AsyncStage {
     return typeof key === 'object' ? this.#keys.encode(key) : key
   }
 
+  /** Rejects at the timeout even if the mapper ignores its signal. */
+  #invoke({ key, value }: StreamRecord<K, V>, abort: AbortController): Promise<unknown> {
+    const { promise, resolve, reject } = Promise.withResolvers()
+    const timer = this.#context.task.options.clock.setTimer(this.#timeoutMs, () => {
+      const message = `${this.#context.name} timed out after ${this.#timeoutMs} ms`
+      const error = new DOMException(message, 'TimeoutError')
+      reject(error)
+      abort.abort(error)
+    })
+    Promise.try(this.#mapper, value, key, abort.signal).then(resolve, reject)
+    return promise.finally(() => timer.cancel())
+  }
+
   async #start(call: Call<K, V>): Promise<void> {
     const { record, identity } = call
     this.#unstarted.delete(call)
-    this.#inFlight.add(identity)
+    const abort = new AbortController()
+    this.#inFlight.set(identity, abort)
     try {
-      const value = await Promise.try(this.#mapper, record.value, record.key, this.#abort.signal)
+      const value = await this.#invoke(record, abort)
       call.finish = () => this.#context.emit(derive(record, record.key, value))
     } catch (error) {
       call.finish = () => {
@@ -117,8 +130,14 @@ export function mapAsync<K, V>(
   options: AsyncOptions = {},
 ): StreamFlow {
   const concurrency = checkInteger('concurrency', options.concurrency ?? 16, 1)
+  const timeoutMs = checkInteger('timeoutMs', options.timeoutMs ?? 30_000, 1)
   const keySerde = stream.keySerde ?? serdes.json()
   const operator = (context: NodeContext) =>
-    new AsyncProcessor(context, mapper, concurrency, context.codec(keySerde, context.name, 'key'))
+    new AsyncProcessor(
+      context,
+      mapper,
+      { concurrency, timeoutMs },
+      context.codec(keySerde, context.name, 'key'),
+    )
   return apply(stream, { kind: 'map-async', changes: 'value', operator }, options)
 }

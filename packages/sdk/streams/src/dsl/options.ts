@@ -63,6 +63,8 @@ export interface Connected extends Named {
 export interface AsyncOptions extends Named {
   /** The maximum number of calls in flight per task. Default: 16. */
   readonly concurrency?: number
+  /** The time after which a call is aborted and its record fails. Default: 30 s. */
+  readonly timeoutMs?: number
 }
 
 /** A right record matches from `beforeMs` before a left record until `afterMs` after it. */

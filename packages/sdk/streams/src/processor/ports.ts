@@ -25,6 +25,9 @@ export interface OutputRecord {
 /** Receives a task's sink, repartition, changelog and dead-letter records, in order. */
 export interface RecordCollector {
   send(record: OutputRecord): void
+  /** Whether the sender should await `drain`. An unbounded collector has neither. */
+  readonly isFull?: boolean
+  drain?(): Promise<void>
 }
 
 /** The consumer's progress in a partition after a fetch. */
@@ -70,7 +73,7 @@ export interface TaskOptions extends ProcessingOptions {
   /** The sub-topology's restored stores and the global stores, by name. The caller closes them. */
   readonly stores: ReadonlyMap<string, StateStore>
   readonly collector: RecordCollector
-  readonly clock: Pick<Clock, 'now' | 'monotonic'>
+  readonly clock: Pick<Clock, 'now' | 'monotonic' | 'setTimer'>
   /** The committed offsets of the input partitions. */
   readonly committed?: readonly Pick<TaskOffset, 'topic' | 'offset' | 'metadata'>[]
   /**

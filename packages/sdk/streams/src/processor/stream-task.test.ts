@@ -256,6 +256,41 @@ describe('asynchronous serdes', () => {
   })
 })
 
+describe('flush', () => {
+  it('waits whenever the collector is full', async () => {
+    const drained: number[] = []
+    let count = 0
+    const collector = {
+      send: () => count++,
+      get isFull() {
+        return count >= 2
+      },
+      async drain() {
+        await tick()
+        drained.push(count)
+        count = 0
+      },
+    }
+    const harness = new TaskHarness(sums(), { collector })
+    for (const key of 'abcd') harness.add('in', [key, '1'])
+    await harness.commit()
+    expect(drained).toEqual([2, 2, 2, 2])
+  })
+
+  it('fits the stream times of the largest sub-topology into offset metadata', async () => {
+    const windows = (count: number) =>
+      topologyOf((stream) => {
+        const windowed = stream.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 1 })
+        for (let index = 0; index < count; index++)
+          windowed.count({ store: `${index}`.padEnd(200, 'x') })
+      })
+    const harness = new TaskHarness(windows(150))
+    harness.add('in', ['k', '1', 2 ** 52])
+    expect((await harness.commit())[0]?.metadata.length).toBeLessThanOrEqual(4096)
+    expect(() => new TaskHarness(windows(151))).toThrow('at most 150 windowed operators')
+  })
+})
+
 describe('mapAsync', () => {
   function setUp() {
     const calls = new Map<number, PromiseWithResolvers<number> & { signal: AbortSignal }>()
@@ -292,6 +327,16 @@ describe('mapAsync', () => {
     harness.task.close()
     await expect(commit).rejects.toThrow('closed')
     expect(calls.get(0)?.signal.aborted).toBe(true)
+  })
+
+  it('fails a call at its timeout, even if it ignores its signal', async () => {
+    const signals: AbortSignal[] = []
+    const hang = (_value: number, _key: string, signal: AbortSignal) =>
+      new Promise(() => signals.push(signal))
+    const harness = new TaskHarness(topologyOf((stream) => stream.mapAsync(hang, { timeoutMs: 1 })))
+    harness.add('in', ['k', '1'])
+    await expect(harness.commit()).rejects.toThrow(/in-3 at offset 0: .* timed out after 1 ms/)
+    expect(signals[0]?.aborted).toBe(true)
   })
 
   it('requests no wake-up for a punctuator that cannot run yet', () => {

@@ -138,16 +138,12 @@ export class StreamTask {
     const { collector, partition } = options
     this.#checkOpen()
     this.#state = 'committing'
-    while (!this.#drain()) {
-      await new Promise<void>((resolve) => {
-        this.#resumeFlush = resolve
-      })
-      this.#checkOpen()
-    }
+    while (!this.#drain()) await this.#awaitProgress()
     for (const store of this.#stores) {
       const { topic } = store.definition
       for (const { key, value, timestamp } of store.drainChangelog()) {
         collector.send({ topic, partition, key, value, timestamp, headers: noHeaders })
+        if (collector.isFull) await this.#awaitProgress()
       }
     }
     this.#hasUncommittedWork = false
@@ -167,7 +163,10 @@ export class StreamTask {
   async checkpoint(endOffsetOf: (changelogTopic: string) => bigint | undefined): Promise<void> {
     assert(this.#state === 'committing', `Task ${this.id} must be flushed before a checkpoint`)
     await Promise.all(
-      this.#stores.map((store) => store.checkpoint(endOffsetOf(store.definition.topic))),
+      this.#stores.map((store) => {
+        const endOffset = endOffsetOf(store.definition.topic)
+        return store.checkpoint(endOffset === undefined ? undefined : [endOffset])
+      }),
     )
     if (this.#state === 'committing') this.#state = 'running'
   }
@@ -221,10 +220,20 @@ export class StreamTask {
     return false
   }
 
-  /** Returns false if asynchronous work remains. */
+  async #awaitProgress(): Promise<void> {
+    const { collector } = this.#scope.options
+    if (collector.isFull) await collector.drain?.()
+    else
+      await new Promise<void>((resolve) => {
+        this.#resumeFlush = resolve
+      })
+    this.#checkOpen()
+  }
+
+  /** Returns false if asynchronous work remains, or the collector is full. */
   #drain(): boolean {
-    const { runner, asyncStages, updateBuffers } = this.#scope
-    while (!runner.isWaiting) {
+    const { runner, asyncStages, updateBuffers, options } = this.#scope
+    while (!runner.isWaiting && !options.collector.isFull) {
       if (this.#continueWork()) continue
       if (asyncStages.some((stage) => !stage.isEmpty)) return false
       const buffer = updateBuffers.find(({ isEmpty }) => !isEmpty)

@@ -1,3 +1,5 @@
+import { hash } from 'node:crypto'
+import { TopologyError } from '../errors.ts'
 import type { Journal } from '../state/codec.ts'
 
 /** An event time that only advances. */
@@ -23,12 +25,15 @@ export class Watermark {
 
 const version = 'naru1'
 
+/** A field takes at most 26 bytes, and brokers accept 4096 (`offset.metadata.max.bytes`). */
+const maxWatermarks = 150
+
 /**
  * The watermarks of a task's operators. They are committed as offset metadata, so that a closed
  * window stays closed when the task restarts or moves.
  */
 export class Watermarks {
-  readonly #byName = new Map<string, Watermark>()
+  readonly #byId = new Map<string, Watermark>()
   readonly #journal: Journal
 
   constructor(journal: Journal) {
@@ -36,13 +41,17 @@ export class Watermarks {
   }
 
   named(name: string): Watermark {
-    const watermark = this.#byName.get(name) ?? new Watermark(this.#journal)
-    this.#byName.set(name, watermark)
-    return watermark
+    const id = hash('sha256', name, 'base64url').slice(0, 8)
+    const watermark = this.#byId.get(id) ?? new Watermark(this.#journal)
+    this.#byId.set(id, watermark)
+    if (this.#byId.size <= maxWatermarks) return watermark
+    throw new TopologyError(
+      `A sub-topology can have at most ${maxWatermarks} windowed operators. Call repartition() before ${name}`,
+    )
   }
 
   encode(partitionTime: number): string {
-    const fields = this.#byName.entries().map(([name, { time }]) => `${name}=${time}`)
+    const fields = this.#byId.entries().map(([id, { time }]) => `${id}=${time}`)
     return [version, partitionTime, ...fields].join(' ')
   }
 
@@ -51,8 +60,8 @@ export class Watermarks {
     const [tag, partitionTime, ...fields] = metadata.split(' ')
     if (tag !== version) return -1
     for (const field of fields) {
-      const [name = '', time] = field.split('=')
-      this.#byName.get(name)?.advance(parseTime(time))
+      const [id = '', time] = field.split('=')
+      this.#byId.get(id)?.advance(parseTime(time))
     }
     return parseTime(partitionTime)
   }

@@ -71,12 +71,12 @@ describe('key-value store', () => {
     const first = open(definition)
     first.rows.put('a1', 1)
     expect([...first.raw.drainChangelog()]).toHaveLength(1)
-    await first.raw.checkpoint(1n)
+    await first.raw.checkpoint([1n])
     first.rows.put('a2', 2)
     const tail = [...first.raw.drainChangelog()]
     first.rows.put('a1', 'uncommitted')
     const second = open(definition, first.bytes)
-    expect([second.raw.changelogOffset, second.rows.get('a2')]).toEqual([1n, null])
+    expect([second.raw.offsets[0], second.rows.get('a2')]).toEqual([1n, null])
     second.raw.restore(tail)
     expect(await valuesOf(second.rows.prefixScan('a'))).toEqual([1, 2])
     expect([...second.raw.drainChangelog()]).toEqual([])
@@ -90,7 +90,7 @@ describe('key-value store', () => {
 
   it('rejects data that was written without its index', async () => {
     const { raw, bytes } = open({ ...definition, keyIndex: false })
-    await raw.checkpoint(1n)
+    await raw.checkpoint([1n])
     expect(() => open(definition, bytes)).toThrow('has layout')
   })
 })

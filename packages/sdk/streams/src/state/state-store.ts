@@ -52,12 +52,27 @@ export interface ChangelogRecord {
 interface Checkpoint {
   readonly layout: string
   readonly segmentMs: number
-  changelogOffset?: string
+  offsets: string[]
   segments: number[]
   /** The latest window start or session end. */
   maxTime: number
   pageCount: number
   sequence: number
+}
+
+function readCheckpoint(bytes: ByteStore): Checkpoint | undefined {
+  const stored = bytes.get(toBuffer(checkpointKey))
+  return stored && JSON.parse(stored.toString())
+}
+
+/** The `offsets` of a store that is not open. */
+export function checkpointedOffsets(bytes: ByteStore): bigint[] {
+  return readCheckpoint(bytes)?.offsets.map(BigInt) ?? []
+}
+
+/** Stores with equal layouts can read each other's local data. */
+export function layoutOf({ kind, keyIndex = true, timeIndex = true }: PlannedStore): string {
+  return `v1 ${kind} keyIndex=${keyIndex} timeIndex=${timeIndex && kind !== 'keyValue'}`
 }
 
 /** A time slice of a store, which expires as a whole. A key-value store has only segment 0. */
@@ -89,12 +104,17 @@ export class StateStore {
     this.#isTimed = kind !== 'keyValue'
     this.#hasKeyIndex = keyIndex
     this.#hasTimeIndex = timeIndex && this.#isTimed
-    const layout = `v1 ${kind} keyIndex=${keyIndex} timeIndex=${this.#hasTimeIndex}`
+    const layout = layoutOf(definition)
     const segmentMs = Math.max(minSegmentMs, Math.ceil(retentionMs / 2))
-    const stored = bytes.get(toBuffer(checkpointKey))
-    this.#state = stored
-      ? JSON.parse(stored.toString())
-      : { layout, segmentMs, segments: [], maxTime: -1, pageCount: 0, sequence: 0 }
+    this.#state = readCheckpoint(bytes) ?? {
+      layout,
+      segmentMs,
+      offsets: [],
+      segments: [],
+      maxTime: -1,
+      pageCount: 0,
+      sequence: 0,
+    }
     if (this.#state.layout !== layout) {
       throw new StateStoreError(
         `Store ${name} has layout ${this.#state.layout}, expected ${layout}`,
@@ -103,10 +123,9 @@ export class StateStore {
     this.#cache = new WriteBehindCache(bytes, cache)
   }
 
-  /** The offset at which restoration resumes, as of the last checkpoint. */
-  get changelogOffset(): bigint | undefined {
-    const { changelogOffset } = this.#state
-    return changelogOffset === undefined ? undefined : BigInt(changelogOffset)
+  /** Where restoration resumes: in the changelog, or in each partition of a global topic. */
+  get offsets(): bigint[] {
+    return this.#state.offsets.map(BigInt)
   }
 
   /** Whether the shared cache needs a checkpoint before it takes more writes. */
@@ -144,16 +163,16 @@ export class StateStore {
   }
 
   /**
-   * Persists all writes atomically with the offset that follows their last changelog record, then
+   * Persists all writes atomically with the offsets that follow their last changelog record, then
    * deletes expired segments. The store must not be written until this resolves.
    */
-  async checkpoint(changelogOffset = this.changelogOffset): Promise<void> {
-    if (this.#cache.dirty.length === 0 && changelogOffset === this.changelogOffset) return
+  async checkpoint(offsets: readonly bigint[] = this.offsets): Promise<void> {
+    if (this.#cache.dirty.length === 0 && offsets.join() === this.#state.offsets.join()) return
     const state = this.#state
     const firstLive = this.#segmentAt(this.minLiveTime)
     const expired = state.segments.filter((segment) => segment < firstLive)
     state.segments = state.segments.slice(expired.length)
-    if (changelogOffset !== undefined) state.changelogOffset = String(changelogOffset)
+    state.offsets = offsets.map(String)
     const value = Buffer.from(JSON.stringify(state))
     await this.#cache.persist({ key: toBuffer(checkpointKey), value })
     if (expired.length === 0) return

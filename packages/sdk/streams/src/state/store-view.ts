@@ -2,7 +2,7 @@ import type { Windowed } from '../windowed.ts'
 import { type Binary, successor, toBinary, toBuffer } from './binary.ts'
 import { keyOfId, keyValueEnd, keyValueId, parseTimedId, segmentPrefix } from './key-layout.ts'
 import type { Entry, StateStore } from './state-store.ts'
-import type { StoreOptions } from './store-definition.ts'
+import type { StoreDefinition, StoreOptions } from './store-definition.ts'
 import { type StoreEntry, windowOfId } from './typed-store.ts'
 
 /**
@@ -24,14 +24,14 @@ export class StoreView<K = unknown, V = unknown> {
   }
 
   async getEntry(key: K): Promise<StoreEntry<K, V> | null> {
-    this.#expectWindows(false)
+    expectWindows(this.#store.definition, false)
     const entry = this.#store.entry(keyValueId(await this.#encode(key)))
     return (await this.#decode(key, entry)) ?? null
   }
 
   /** The entries in the byte order of their keys. An undefined bound is open. */
   async *range(from?: K, to?: K): AsyncGenerator<StoreEntry<K, V>> {
-    this.#expectWindows(false)
+    expectWindows(this.#store.definition, false)
     const start = keyValueId(from === undefined ? '' : await this.#encode(from))
     const end = to === undefined ? keyValueEnd : successor(keyValueId(await this.#encode(to)))
     for await (const entry of this.#store.scanAsync(start, end)) {
@@ -42,14 +42,14 @@ export class StoreView<K = unknown, V = unknown> {
 
   /** The windows of `key` that start in `[from, to]`, or its sessions that overlap it, by time. */
   async *fetch(key: K, from = 0, to = Infinity): AsyncGenerator<StoreEntry<Windowed<K>, V>> {
-    this.#expectWindows(true)
+    expectWindows(this.#store.definition, true)
     const ranges = this.#store.keyRanges(await this.#encode(key), from, this.#maxTime(to))
     for (const { start, end } of ranges) yield* this.#windows(start, end, from, to)
   }
 
   /** Like `fetch` for all keys, in no particular order. */
   async *fetchAll(from = 0, to = Infinity): AsyncGenerator<StoreEntry<Windowed<K>, V>> {
-    this.#expectWindows(true)
+    expectWindows(this.#store.definition, true)
     for (const segment of this.#store.segmentsBetween(from, this.#maxTime(to))) {
       const prefix = segmentPrefix(segment)
       yield* this.#windows(prefix + keyValueId(''), prefix + keyValueEnd, from, to)
@@ -88,11 +88,10 @@ export class StoreView<K = unknown, V = unknown> {
   #context(isKey: boolean) {
     return { topic: this.#store.definition.topic, isKey }
   }
+}
 
-  #expectWindows(hasWindows: boolean): void {
-    const { name, kind } = this.#store.definition
-    if ((kind !== 'keyValue') === hasWindows) return
-    const methods = hasWindows ? 'get or range' : 'fetch or fetchAll'
-    throw new TypeError(`Store ${name} is a ${kind} store: query it with ${methods}`)
-  }
+export function expectWindows({ name, kind }: StoreDefinition, hasWindows: boolean): void {
+  if ((kind !== 'keyValue') === hasWindows) return
+  const methods = hasWindows ? 'get or range' : 'fetch or fetchAll'
+  throw new TypeError(`Store ${name} is a ${kind} store: query it with ${methods}`)
 }

@@ -1,3 +1,4 @@
+import { systemClock } from '@naru/platform'
 import type { OutputRecord, TaskOptions } from '../processor/ports.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
@@ -31,12 +32,12 @@ export class TaskHarness {
       return [definition.name, store] as const
     })
     this.task = new StreamTask({
-      ...options,
       subtopology,
       partition: 3,
       stores: new Map(stores),
       collector: { send: (record) => this.sent.push(record) },
-      clock: { now: () => this.now, monotonic: () => this.now },
+      clock: { now: () => this.now, monotonic: () => this.now, setTimer: systemClock.setTimer },
+      ...options,
     })
   }
 

@@ -1,0 +1,201 @@
+import { EventEmitter } from 'node:events'
+import { randomId, sleep } from '@naru/base'
+import { connect } from '@naru/client'
+import { keepAlive } from '@naru/platform'
+import { StoreUnavailableError, TopologyError } from './errors.ts'
+import { DistributedStore, type QueryOptions } from './queries/distributed-store.ts'
+import { startQueryServer } from './queries/query-server.ts'
+import {
+  deploy,
+  isRecoverable,
+  type RestoreProgress,
+  resolveConfig,
+  Session,
+  type SessionOptions,
+  StateDirectory,
+  type StreamsConfig,
+  type StreamsOptions,
+  type TaskStatus,
+} from './runtime/index.ts'
+import type { PlannedStore } from './state/store-definition.ts'
+import type { TopologyPlan } from './topology/plan.ts'
+import type { Topology } from './topology/topology.ts'
+
+const recoveryDelayMs = 1000
+
+export type StreamsState =
+  | 'created'
+  | 'rebalancing'
+  | 'restoring'
+  | 'running'
+  | 'recovering'
+  | 'closed'
+  | 'failed'
+
+export interface StreamsEvents {
+  state: [state: StreamsState]
+  restore: [progress: RestoreProgress]
+  /** After an outage or fencing, the instance has discarded its uncommitted work and will rejoin. */
+  recovery: [cause: unknown]
+  /** The instance has stopped. Without a listener, the error is thrown as uncaught. */
+  error: [error: unknown]
+}
+
+/** One instance of an application. Instances with the same `applicationId` share its tasks. */
+export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDisposable {
+  readonly #plan: TopologyPlan
+  readonly #config: StreamsConfig
+  readonly #stopping = new AbortController()
+  #state: StreamsState = 'created'
+  /** Set while `start` is pending. */
+  #starting: PromiseWithResolvers<void> | undefined
+  #running: Promise<void> | undefined
+  #session: Session | undefined
+
+  /** @throws TopologyError if an option is invalid. */
+  constructor(topology: Topology, options: StreamsOptions) {
+    super()
+    this.#config = resolveConfig(options)
+    this.#plan = topology.plan(options.applicationId)
+  }
+
+  get state(): StreamsState {
+    return this.#state
+  }
+
+  /** The tasks of this instance. */
+  get tasks(): TaskStatus[] {
+    const tasks = this.#session?.tasks.status() ?? []
+    return tasks.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
+  }
+
+  /**
+   * Resolves when the first assignment is restored and running, or the instance is closed. Rejects
+   * if the cluster is unreachable, or with a `TopologyError` if a startup check fails.
+   */
+  async start(): Promise<void> {
+    if (this.#running !== undefined || this.#state !== 'created')
+      throw new Error('An instance can start only once')
+    this.#starting = Promise.withResolvers()
+    this.#running = this.#run().then(
+      () => this.#setState('closed'),
+      (error) => this.#fail(error),
+    )
+    await this.#starting.promise
+  }
+
+  /** Commits, leaves the group and releases the state directory. */
+  async close(): Promise<void> {
+    this.#stopping.abort()
+    if (this.#running === undefined) this.#setState('closed')
+    await this.#running
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** Returns a handle for interactive queries, which stays valid across rebalances. */
+  store<K = unknown, V = unknown>(
+    name: string,
+    options: QueryOptions<K> = {},
+  ): DistributedStore<K, V> {
+    const { subtopologies, globalStores } = this.#plan
+    const stores = subtopologies.flatMap((subtopology) => subtopology.stores).concat(globalStores)
+    const definition = stores.find((store) => store.name === name)
+    if (definition === undefined) {
+      const names = stores.map((store) => store.name).join(', ')
+      throw new TopologyError(`Unknown store ${name}, expected one of: ${names}`)
+    }
+    const routing = {
+      definition,
+      clock: this.#config.clock,
+      partitionCount: () =>
+        globalStores.includes(definition) ? 1 : this.#tasksOf(definition).length,
+      locate: (partition: number) => this.#locate(definition, partition),
+    }
+    return new DistributedStore(routing, options)
+  }
+
+  #tasksOf(store: PlannedStore) {
+    if (this.#session === undefined) {
+      throw new StoreUnavailableError(`Cannot query ${store.name} in state ${this.#state}`)
+    }
+    return this.#session.deployment.tasks.filter((task) => task.subtopology.stores.includes(store))
+  }
+
+  #locate(store: PlannedStore, partition: number) {
+    const task = this.#tasksOf(store)[partition]
+    const owner = task && this.#session?.group.ownerOf(task.id)
+    if (owner === undefined) return this.#session?.tasks.store(store.name, partition)
+    if (owner.endpoint !== undefined) return owner.endpoint
+    throw new TopologyError(
+      `Partition ${partition} of ${store.name} is on an instance without the queryServer option`,
+    )
+  }
+
+  async #run(): Promise<void> {
+    const config = this.#config
+    using _alive = keepAlive()
+    await using directory = await StateDirectory.open(config)
+    await using server =
+      config.queryServer &&
+      (await startQueryServer(config.queryServer, randomId(config.random), (name, partition) =>
+        this.#session?.tasks.store(name, partition),
+      ))
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
+      try {
+        await this.#runSession({
+          config,
+          directory,
+          endpoint: server?.endpoint,
+          onState: (state) => this.#setState(state),
+          onRestore: (progress) => this.emit('restore', progress),
+        })
+      } catch (err) {
+        if (this.#session === undefined || !isRecoverable(err)) throw err
+        config.logger.warn('streams-recovering', { err })
+        this.#setState('recovering')
+        this.emit('recovery', err)
+        await sleep(config.clock, recoveryDelayMs, signal)
+      }
+    }
+  }
+
+  async #runSession(options: SessionOptions): Promise<void> {
+    const { bootstrap, applicationId: clientId, clock, random, logger } = this.#config
+    const client = await connect(bootstrap, {
+      clientId,
+      unknownTopicTimeoutMs: 5000,
+      ...this.#config.client,
+      clock,
+      random,
+      logger,
+    })
+    try {
+      this.#session = new Session(client, await deploy(client, this.#plan, this.#config), options)
+      await this.#session.run(this.#stopping.signal)
+    } finally {
+      await client.destroy()
+    }
+  }
+
+  #setState(state: StreamsState): void {
+    if (state === this.#state) return
+    this.#state = state
+    if (state === 'closed' || state === 'failed') this.#session = undefined
+    if (state === 'closed' || state === 'running') {
+      this.#starting?.resolve()
+      this.#starting = undefined
+    }
+    this.emit('state', state)
+  }
+
+  #fail(err: unknown): void {
+    this.#config.logger.error('streams-failed', { err })
+    this.#setState('failed')
+    if (this.#starting === undefined) this.emit('error', err)
+    else this.#starting.reject(err)
+  }
+}

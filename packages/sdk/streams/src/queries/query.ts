@@ -1,0 +1,42 @@
+/** A query of one store partition. Keys and values are bytes, so only the caller runs serdes. */
+import type { Binary } from '../state/binary.ts'
+import { binarySerde } from '../state/codec.ts'
+import type { StateStore } from '../state/state-store.ts'
+import { StoreView } from '../state/store-view.ts'
+import type { StoreEntry } from '../state/typed-store.ts'
+import type { Window } from '../windowed.ts'
+
+export interface QueryEndpoint {
+  readonly url: string
+  /** A secret that the instance shares only through its group. */
+  readonly token: string
+}
+
+export type Selection =
+  | { readonly type: 'key'; readonly key: Binary }
+  | { readonly type: 'range'; readonly from: Binary | undefined; readonly to: Binary | undefined }
+  | { readonly type: 'windows'; readonly key?: Binary; readonly from: number; readonly to: number }
+
+export interface Query {
+  readonly store: string
+  readonly partition: number
+  readonly selection: Selection
+}
+
+export interface Row extends StoreEntry<Binary, Binary> {
+  readonly window?: Window
+}
+
+export async function* select(store: StateStore, selection: Selection): AsyncGenerator<Row> {
+  const view = new StoreView(store, { keySerde: binarySerde, valueSerde: binarySerde })
+  if (selection.type === 'key') {
+    const entry = await view.getEntry(selection.key)
+    if (entry !== null) yield entry
+  } else if (selection.type === 'range') {
+    yield* view.range(selection.from, selection.to)
+  } else {
+    const { key, from, to } = selection
+    const entries = key === undefined ? view.fetchAll(from, to) : view.fetch(key, from, to)
+    for await (const entry of entries) yield { ...entry, ...entry.key }
+  }
+}

@@ -1,0 +1,96 @@
+import { type Clock, type Logger, type Random, silentLogger } from '@naru/base'
+import type { ConnectOptions, FetchOptions, ProducerOptions } from '@naru/client'
+import { systemClock, systemRandom } from '@naru/platform'
+import { checkInteger, TopologyError } from '../errors.ts'
+import type { ProcessingOptions } from '../processor/ports.ts'
+import type { QueryServerOptions } from '../queries/query-server.ts'
+
+interface Settings {
+  /** Default: `at_least_once`. */
+  readonly processingGuarantee: 'at_least_once' | 'exactly_once'
+  /** Default: 1 s, or 100 ms under exactly-once. */
+  readonly commitIntervalMs: number
+  /** Instances on one machine may share it. Default: `.naru-streams`. */
+  readonly stateDir: string
+  /** The cache of all stores of this instance. Default: 32 MiB. */
+  readonly cacheMaxBytes: number
+  /** Additional copies of each task's state on other instances. Default: 0. */
+  readonly standbyReplicas: number
+  /** The changelog lag, in records, up to which an instance may take a task. Default: 10,000. */
+  readonly acceptableRecoveryLag: number
+  /** Of internal topics. Default: -1, the cluster's default. */
+  readonly replicationFactor: number
+  /** Where to start in an input partition without a committed offset. Default: `earliest`. */
+  readonly autoOffsetReset: 'earliest' | 'latest'
+  /** How long a task waits for an empty, caught-up input. -1 never waits. Default: 0. */
+  readonly maxTaskIdleMs: number
+  /** The time after which the tasks of an unresponsive instance move. Default: 10 s. */
+  readonly sessionTimeoutMs: number
+  /** Bounds a commit interval, and how long a crashed instance blocks readers. Default: 10 s. */
+  readonly transactionTimeoutMs: number
+  /** How often to purge repartition topics and look for new partitions. Default: 30 s. */
+  readonly maintenanceIntervalMs: number
+  /** How long the local state of an unassigned task is kept. Default: 10 minutes. */
+  readonly stateCleanupDelayMs: number
+  /** Starts even if the topology no longer uses some of its internal topics. Default: false. */
+  readonly allowOrphanedState: boolean
+  readonly logger: Logger
+  readonly clock: Clock
+  readonly random: Random
+}
+
+export interface StreamsOptions extends ProcessingOptions, Partial<Settings> {
+  /** Names the group and prefixes the internal topics. */
+  readonly applicationId: string
+  /** `host:port,host:port`. */
+  readonly bootstrap: string
+  /** Lets other instances query the stores of this one. */
+  readonly queryServer?: QueryServerOptions
+  readonly client?: Omit<ConnectOptions, keyof Settings>
+  readonly consumer?: Omit<FetchOptions, 'isolationLevel' | 'budget'>
+  readonly producer?: Pick<
+    ProducerOptions,
+    'compression' | 'lingerMs' | 'batchSize' | 'bufferMemory'
+  >
+}
+
+export type StreamsConfig = StreamsOptions & Settings
+
+type NumericSetting = {
+  [N in keyof Settings]: Settings[N] extends number ? N : never
+}[keyof Settings]
+
+/** Applies the defaults. Throws a `TopologyError` for an invalid option. */
+export function resolveConfig(options: StreamsOptions): StreamsConfig {
+  const integer = (name: NumericSetting, fallback: number, min = 0) =>
+    checkInteger(name, options[name] ?? fallback, min)
+  const oneOf = <N extends keyof Settings>(name: N, ...choices: Settings[N][]) => {
+    const value = (options[name] ?? choices[0]) as Settings[N]
+    if (choices.includes(value)) return value
+    throw new TopologyError(`${name} must be ${choices.join(' or ')}, got ${value}`)
+  }
+  const processingGuarantee = oneOf('processingGuarantee', 'at_least_once', 'exactly_once')
+  const isExactlyOnce = processingGuarantee === 'exactly_once'
+  const commitIntervalMs = integer('commitIntervalMs', isExactlyOnce ? 100 : 1000, 1)
+  const minTransactionMs = isExactlyOnce ? 2 * commitIntervalMs : 1
+  return {
+    ...options,
+    processingGuarantee,
+    commitIntervalMs,
+    stateDir: options.stateDir ?? '.naru-streams',
+    cacheMaxBytes: integer('cacheMaxBytes', 32 << 20),
+    standbyReplicas: integer('standbyReplicas', 0),
+    acceptableRecoveryLag: integer('acceptableRecoveryLag', 10_000),
+    replicationFactor: integer('replicationFactor', -1, -1),
+    autoOffsetReset: oneOf('autoOffsetReset', 'earliest', 'latest'),
+    maxTaskIdleMs: integer('maxTaskIdleMs', 0, -1),
+    sessionTimeoutMs: integer('sessionTimeoutMs', 10_000, 1),
+    transactionTimeoutMs: integer('transactionTimeoutMs', 10_000, minTransactionMs),
+    maintenanceIntervalMs: integer('maintenanceIntervalMs', 30_000, 1),
+    stateCleanupDelayMs: integer('stateCleanupDelayMs', 600_000),
+    allowOrphanedState: options.allowOrphanedState ?? false,
+    logger: options.logger ?? silentLogger,
+    clock: options.clock ?? systemClock,
+    random: options.random ?? systemRandom,
+  }
+}

@@ -1,0 +1,228 @@
+import { min } from '@naru/base'
+import {
+  type Client,
+  type ConsumedBatch,
+  formatPartition,
+  type PartitionConsumer,
+  type TopicPartition,
+} from '@naru/client'
+import { type ByteStore, MemoryByteStore } from '../state/byte-store.ts'
+import { StateCache } from '../state/state-cache.ts'
+import { checkpointedOffsets, layoutOf, StateStore } from '../state/state-store.ts'
+import type { PlannedStore } from '../state/store-definition.ts'
+import type { Deployment } from './deployment.ts'
+import type { StateDirectory } from './state-directory.ts'
+
+export interface RestoreProgress extends TopicPartition {
+  readonly store: string
+  /** Where the local state ended. */
+  readonly startOffset: bigint
+  /** Restoration is complete when this equals `endOffset`. */
+  readonly offset: bigint
+  readonly endOffset: bigint
+}
+
+/** An open store partition, or a global store. */
+export interface Replica {
+  readonly keyspace: string
+  readonly store: StateStore
+  /** The partitions that it is restored from. Empty if logging is disabled. */
+  readonly sources: readonly TopicPartition[]
+}
+
+/** Tracks replicas on their way to fixed end offsets. */
+export interface Restoration {
+  /** Reports progress, and returns whether all have arrived. */
+  advance(): boolean
+}
+
+interface LocalStateOptions {
+  readonly client: Client
+  readonly consumer: PartitionConsumer
+  readonly deployment: Deployment
+  readonly directory: StateDirectory
+  readonly cacheMaxBytes: number
+  readonly onRestore: (progress: RestoreProgress) => void
+}
+
+const keyspaceOf = ({ name }: PlannedStore, partition: number | 'global') => `${name}/${partition}`
+
+/**
+ * The stores of an instance. A replica either follows its topic, as standby, restoring and global
+ * stores do, or is written by a running task.
+ */
+export class LocalState {
+  readonly cache: StateCache
+  readonly #options: LocalStateOptions
+  readonly #replicas = new Map<string, Replica>()
+  /** By source partition. */
+  readonly #followers = new Map<string, Replica>()
+
+  constructor(options: LocalStateOptions) {
+    this.#options = options
+    this.cache = new StateCache(options.cacheMaxBytes)
+  }
+
+  /** Discards local data from which the topic cannot be resumed. */
+  async open(definition: PlannedStore, partition: number | 'global'): Promise<Replica> {
+    const keyspace = keyspaceOf(definition, partition)
+    const sources = this.#sourcesOf(definition, partition)
+    const bytes =
+      definition.storage === 'memory'
+        ? new MemoryByteStore()
+        : await this.#acquire(keyspace, definition, sources)
+    const replica = { keyspace, sources, store: new StateStore(definition, bytes, this.cache) }
+    this.#replicas.set(keyspace, replica)
+    return replica
+  }
+
+  /** Discards the writes since the last checkpoint. */
+  close(replicas: Iterable<Replica> = this.#replicas.values()): void {
+    for (const replica of replicas) {
+      this.#unfollow(replica)
+      replica.store.close()
+      this.#replicas.delete(replica.keyspace)
+      this.#options.directory.release(replica.keyspace)
+    }
+  }
+
+  async follow(replicas: readonly Replica[]): Promise<void> {
+    const starts = replicas.flatMap(({ store, sources }) =>
+      sources.map((source, index) => ({
+        ...source,
+        offset: store.offsets[index] ?? ('earliest' as const),
+      })),
+    )
+    await this.#options.consumer.assign(starts)
+    for (const replica of replicas) {
+      for (const source of replica.sources) this.#followers.set(formatPartition(source), replica)
+    }
+  }
+
+  /** Stops following, so that a task can write. */
+  async promote(replicas: readonly Replica[]): Promise<void> {
+    await this.checkpoint(replicas)
+    for (const replica of replicas) this.#unfollow(replica)
+  }
+
+  /** Ignores a batch that no replica follows. */
+  apply(batch: ConsumedBatch): void {
+    this.#followers.get(formatPartition(batch))?.store.restore(batch.records)
+  }
+
+  async checkpoint(
+    followers: readonly Replica[] = [...new Set(this.#followers.values())],
+  ): Promise<void> {
+    const { consumer } = this.#options
+    await Promise.all(
+      followers.map(({ store, sources }) =>
+        store.checkpoint(sources.map((source) => consumer.position(source))),
+      ),
+    )
+  }
+
+  /**
+   * Restores followers up to their high watermarks. The last stable offset would not do: committed
+   * records may follow the open transaction of an earlier owner (KAFKA-10167).
+   * @param barrier Resolves when earlier owners can commit nothing more.
+   */
+  async restore(followers: readonly Replica[], barrier?: Promise<unknown>): Promise<Restoration> {
+    const { consumer, onRestore } = this.#options
+    const lookups = followers.map(async ({ store, sources }) => {
+      const starts = sources.map((source) => ({
+        ...source,
+        startOffset: consumer.position(source),
+      }))
+      await barrier
+      const ends = await this.#offsets(sources, 'latest')
+      const { name } = store.definition
+      return starts.map((start, index) => ({
+        ...start,
+        store: name,
+        offset: -1n,
+        endOffset: ends[index] ?? 0n,
+      }))
+    })
+    const partitions = (await Promise.all(lookups)).flat()
+    return {
+      advance() {
+        for (const progress of partitions) {
+          const offset = min(consumer.position(progress), progress.endOffset)
+          if (offset === progress.offset) continue
+          progress.offset = offset
+          onRestore({ ...progress })
+        }
+        return partitions.every(({ offset, endOffset }) => offset === endOffset)
+      },
+    }
+  }
+
+  /** By task, the number of changelog offsets beyond the local checkpoints. */
+  async lags(): Promise<Record<string, number>> {
+    const { client, deployment } = this.#options
+    const logged = deployment.plan.subtopologies
+      .flatMap(({ stores }) => stores)
+      .filter((store) => store.changelogConfig !== undefined)
+    const ends = new Map(
+      await Promise.all(
+        logged.map(async (store) => [store, await client.offsets(store.topic, 'latest')] as const),
+      ),
+    )
+    const lags = deployment.tasks.map(({ id, subtopology, partition }) => {
+      const lagOf = (store: PlannedStore) =>
+        Math.max(
+          0,
+          Number((ends.get(store)?.get(partition) ?? 0n) - this.#offsetOf(store, partition)),
+        )
+      return [id, subtopology.stores.reduce((sum, store) => sum + lagOf(store), 0)]
+    })
+    return Object.fromEntries(lags)
+  }
+
+  #offsetOf(definition: PlannedStore, partition: number): bigint {
+    const keyspace = keyspaceOf(definition, partition)
+    const bytes = this.#options.directory.peek(keyspace, this.#originOf(definition))
+    const offsets =
+      this.#replicas.get(keyspace)?.store.offsets ?? (bytes && checkpointedOffsets(bytes))
+    return offsets?.[0] ?? 0n
+  }
+
+  async #acquire(
+    keyspace: string,
+    definition: PlannedStore,
+    sources: readonly TopicPartition[],
+  ): Promise<ByteStore> {
+    const [starts, ends] = await Promise.all([
+      this.#offsets(sources, 'earliest'),
+      this.#offsets(sources, 'latest'),
+    ])
+    const isInLog = (offset: bigint, index: number) =>
+      offset >= (starts[index] ?? 0n) && offset <= (ends[index] ?? 0n)
+    return this.#options.directory.acquire(keyspace, this.#originOf(definition), (bytes) =>
+      checkpointedOffsets(bytes).every(isInLog),
+    )
+  }
+
+  #originOf(definition: PlannedStore): string {
+    const { topics, incarnation } = this.#options.deployment
+    return `${topics.get(definition.topic)?.topicId ?? incarnation} ${layoutOf(definition)}`
+  }
+
+  #sourcesOf({ topic }: PlannedStore, scope: number | 'global'): TopicPartition[] {
+    return (this.#options.deployment.topics.get(topic)?.partitions ?? [])
+      .filter(({ partition }) => scope === 'global' || partition === scope)
+      .map(({ partition }) => ({ topic, partition }))
+  }
+
+  async #offsets(sources: readonly TopicPartition[], position: 'earliest' | 'latest') {
+    if (sources[0] === undefined) return []
+    const partitions = sources.map(({ partition }) => partition)
+    const offsets = await this.#options.client.offsets(sources[0].topic, position, partitions)
+    return partitions.map((partition) => offsets.get(partition))
+  }
+
+  #unfollow({ sources }: Replica): void {
+    this.#options.consumer.unassign(sources)
+    for (const source of sources) this.#followers.delete(formatPartition(source))
+  }
+}

@@ -1,0 +1,55 @@
+import { brokerError, type Client, type OffsetReset, type Position } from '@naru/client'
+import { kafkaErrors } from '@naru/model'
+import { ignoring } from './failures.ts'
+import { manifestTopicOf, readManifest } from './manifest.ts'
+
+export interface ResetOptions {
+  /** Where to resume in the input topics. Default: `earliest`. */
+  readonly to?: Position
+  readonly dryRun?: boolean
+}
+
+export interface ApplicationReset {
+  readonly offsets: readonly OffsetReset[]
+  readonly deletedTopics: readonly string[]
+}
+
+/**
+ * Rewinds the inputs of a stopped application and deletes its internal topics. Instances discard
+ * their local state when they next start. An interrupted reset must be repeated.
+ *
+ * @throws NaruError with NON_EMPTY_GROUP if an instance is running, or GROUP_ID_NOT_FOUND.
+ */
+export async function resetApplication(
+  client: Client,
+  applicationId: string,
+  { to = 'earliest', dryRun = false }: ResetOptions = {},
+): Promise<ApplicationReset> {
+  const { admin } = client
+  const manifestTopic = manifestTopicOf(applicationId)
+  if ((await admin.findTopic(manifestTopic)) === undefined) {
+    const message = `topic ${manifestTopic} does not exist`
+    throw brokerError(kafkaErrors.GROUP_ID_NOT_FOUND, `reset application ${applicationId}`, {
+      message,
+    })
+  }
+  const internal = await readManifest(client, applicationId)
+  const consumed = new Set((await admin.groups.offsets(applicationId)).map(({ topic }) => topic))
+  const topics = [...consumed.difference(internal)].map((topic) => ({ topic }))
+  const offsets =
+    topics.length === 0
+      ? []
+      : await admin.groups.resetOffsets(applicationId, { to, topics }, { dryRun: true })
+  const deletedTopics = [...internal.keys(), manifestTopic]
+  // Also drops the stream times, and the offsets of repartition topics.
+  await admin.groups
+    .delete(applicationId, { dryRun })
+    .catch(ignoring(kafkaErrors.GROUP_ID_NOT_FOUND))
+  if (dryRun) return { offsets, deletedTopics }
+  await admin.groups.commit(
+    applicationId,
+    offsets.map((reset) => ({ ...reset, offset: reset.after, leaderEpoch: -1, metadata: '' })),
+  )
+  for (const topic of deletedTopics) await admin.deleteTopic(topic)
+  return { offsets, deletedTopics }
+}

@@ -1,0 +1,216 @@
+import { sleep } from '@naru/base'
+import type { Client, ConsumerGroupMetadata, PartitionConsumer } from '@naru/client'
+import type { QueryEndpoint } from '../queries/query.ts'
+import type { StreamsConfig } from './config.ts'
+import type { Deployment } from './deployment.ts'
+import { StaleAssignmentError } from './failures.ts'
+import { LocalState, type RestoreProgress } from './local-state.ts'
+import { Maintenance } from './maintenance.ts'
+import type { StateDirectory } from './state-directory.ts'
+import { StreamsGroup } from './streams-group.ts'
+import { StreamsProducer } from './streams-producer.ts'
+import { TaskSet } from './task-set.ts'
+
+/** Small polls let records die in the young generation. */
+const pollLimits = { maxRecords: 1000, maxBytes: 1 << 20 }
+const minProbeIntervalMs = 1000
+const leaveTimeoutMs = 5000
+
+export interface SessionOptions {
+  readonly config: StreamsConfig
+  readonly directory: StateDirectory
+  readonly endpoint: QueryEndpoint | undefined
+  readonly onState: (state: 'rebalancing' | 'restoring' | 'running') => void
+  readonly onRestore: (progress: RestoreProgress) => void
+}
+
+/**
+ * Polls, processes and commits, from joining the group until the first failure. Nothing is repaired
+ * in place: the disk holds only committed state, so a new session recovers as a restart would.
+ */
+export class Session {
+  readonly deployment: Deployment
+  readonly tasks: TaskSet
+  readonly group: StreamsGroup
+  readonly #options: SessionOptions
+  readonly #consumer: PartitionConsumer
+  readonly #producer: StreamsProducer
+  readonly #maintenance: Maintenance
+  readonly #ended = new AbortController()
+  #wakeUp = new AbortController()
+  /** A group callback that waits for its turn in the loop. */
+  #interruption: { readonly run: () => Promise<void>; readonly done: () => void } | undefined
+  /** Undefined during a rebalance. */
+  #member: ConsumerGroupMetadata | undefined
+  #isLeaving = false
+  #commitAt = 0
+  #probeAt = 0
+
+  constructor(client: Client, deployment: Deployment, options: SessionOptions) {
+    const { config, directory, onRestore } = options
+    const consumer = client.partitionConsumer({
+      fetchMaxWaitMs: 100,
+      fetchMaxBytes: 4 << 20,
+      ...config.consumer,
+      groupId: config.applicationId,
+      isolationLevel: 'read_committed',
+      autoOffsetReset: 'earliest',
+    })
+    const producer = new StreamsProducer(client, consumer, config, directory.processId)
+    const { cacheMaxBytes } = config
+    const state = new LocalState({
+      client,
+      consumer,
+      deployment,
+      directory,
+      cacheMaxBytes,
+      onRestore,
+    })
+    this.deployment = deployment
+    this.#options = options
+    this.#consumer = consumer
+    this.#producer = producer
+    this.#maintenance = new Maintenance(client, deployment)
+    this.tasks = new TaskSet({
+      config,
+      deployment,
+      consumer,
+      producer,
+      state,
+      wake: this.#wake,
+      fail: this.#fail,
+    })
+    this.group = new StreamsGroup(client, deployment, options, {
+      lags: () => state.lags(),
+      onRebalance: () =>
+        this.#interrupt(async () => {
+          await this.#commit()
+          this.#member = undefined
+        }),
+      onAssigned: (tasks, member) =>
+        this.#interrupt(async () => {
+          this.#member = member
+          await this.#commit()
+          await this.tasks.assign(tasks)
+          this.#probeAt = config.clock.monotonic() + minProbeIntervalMs
+          config.logger.info('streams-assigned', { generationId: member.generationId, ...tasks })
+        }),
+      onLost: () =>
+        this.#fail(
+          new StaleAssignmentError(`Lost the membership of group ${config.applicationId}`),
+        ),
+    })
+  }
+
+  /** Runs until `stop` aborts, then commits and leaves the group. */
+  async run(stop: AbortSignal): Promise<void> {
+    const { config, directory } = this.#options
+    stop.addEventListener('abort', this.#wake, { signal: this.#ended.signal })
+    try {
+      await this.#producer.initialize()
+      await this.tasks.openGlobalStores()
+      this.group.run().catch(this.#fail)
+      this.#maintenance.run(config, directory, this.#ended.signal).catch(this.#fail)
+      // The last commit may have to wait for the end of a rebalance.
+      while (!stop.aborted || (this.#member === undefined && this.tasks.hasUncommittedWork)) {
+        await this.#runOnce()
+      }
+      await this.#commit()
+    } finally {
+      await this.#close()
+    }
+  }
+
+  async #runOnce(): Promise<void> {
+    const { config, onState } = this.#options
+    const { clock } = config
+    const { tasks } = this
+    await new Promise<void>((resolve) => clock.setImmediate(resolve))
+    this.#ended.signal.throwIfAborted()
+    this.#resetWakeUp()
+    if (this.#interruption !== undefined) {
+      await this.#interruption.run()
+      this.#interruption.done()
+      this.#interruption = undefined
+    }
+    await tasks.startRestored()
+    const isRebalancing = this.#member === undefined
+    if (isRebalancing) onState('rebalancing')
+    else onState(tasks.isRestoring ? 'restoring' : 'running')
+    // A transaction could time out in a rebalance, and its output would be invisible until the end.
+    if (isRebalancing && (this.#producer.isTransactional || tasks.isCommitRequested)) {
+      return sleep(clock, config.sessionTimeoutMs, this.#wakeUp.signal)
+    }
+    let hasWork = await tasks.process()
+    if (tasks.isCommitRequested || clock.monotonic() >= this.#commitAt) {
+      await this.#commit()
+      this.#probeWarmups()
+      hasWork = true
+    }
+    const idleMs = Math.min(this.#commitAt - clock.monotonic(), tasks.wakeUpDelayMs)
+    const timeoutMs = this.#resetWakeUp() || hasWork ? 0 : Math.max(0, idleMs)
+    tasks.addRecords(
+      await this.#consumer.poll({ ...pollLimits, timeoutMs, signal: this.#wakeUp.signal }),
+    )
+  }
+
+  async #commit(): Promise<void> {
+    const { clock, commitIntervalMs } = this.#options.config
+    if (this.#member !== undefined)
+      this.#maintenance.onCommitted(await this.tasks.commit(this.#member))
+    this.#commitAt = clock.monotonic() + commitIntervalMs
+  }
+
+  /** Claims the warm-up tasks as soon as all of them have caught up. */
+  #probeWarmups(): void {
+    const { clock, acceptableRecoveryLag } = this.#options.config
+    const { warmup } = this.group.tasks
+    if (warmup.length === 0 || this.#member === undefined || clock.monotonic() < this.#probeAt)
+      return
+    const warming = this.tasks.status().filter(({ id }) => warmup.includes(id))
+    if (warming.every(({ lag = Infinity }) => lag <= acceptableRecoveryLag))
+      this.group.requestRebalance()
+  }
+
+  async #interrupt(run: () => Promise<void>): Promise<void> {
+    if (this.#isLeaving) return
+    await new Promise<void>((done) => {
+      this.#interruption = { run, done }
+      this.#wake()
+    })
+  }
+
+  /** Returns whether a wake-up was pending. */
+  #resetWakeUp(): boolean {
+    const { aborted } = this.#wakeUp.signal
+    if (aborted) this.#wakeUp = new AbortController()
+    return aborted
+  }
+
+  /** An explicit reason spares the stack trace of the default one. */
+  readonly #wake = () => this.#wakeUp.abort(null)
+
+  readonly #fail = (error: unknown) => {
+    this.#ended.abort(error)
+    this.#wake()
+  }
+
+  async #close(): Promise<void> {
+    this.#ended.abort()
+    try {
+      this.tasks.close()
+    } finally {
+      // Best effort: the transaction and the membership also end by their timeouts.
+      const timeout = sleep(this.#options.config.clock, leaveTimeoutMs)
+      // Leaving lets another instance write the changelogs, so the writes of this one end first.
+      await Promise.race([
+        Promise.allSettled([this.#producer.close(), this.#consumer.close()]),
+        timeout,
+      ])
+      this.#isLeaving = true
+      const left = this.group.close()
+      this.#interruption?.done()
+      await Promise.race([left, timeout])
+    }
+  }
+}

@@ -1,0 +1,186 @@
+import { mkdir, realpath } from 'node:fs/promises'
+import { join } from 'node:path'
+import { type Clock, randomId } from '@naru/base'
+import type { Level } from 'level'
+import { StateStoreError } from '../errors.ts'
+import { int32, toBuffer } from '../state/binary.ts'
+import type { ByteRange, ByteStore, ByteWrite } from '../state/byte-store.ts'
+import type { StreamsConfig } from './config.ts'
+
+type Database = Level<Buffer, Buffer>
+
+const prefixOf = (keyspaceId: number) => toBuffer(int32(keyspaceId))
+const catalogKey = prefixOf(0)
+const maxInstancesPerDirectory = 256
+
+/** A second attempt to lock a file would release the POSIX lock that this process holds on it. */
+const lockedPaths = new Set<string>()
+
+class LevelByteStore implements ByteStore {
+  readonly #database: Database
+  readonly #prefix: Buffer
+
+  constructor(database: Database, keyspaceId: number) {
+    this.#database = database
+    this.#prefix = prefixOf(keyspaceId)
+  }
+
+  get(key: Buffer): Buffer | undefined {
+    return this.#database.getSync(this.#qualify(key))
+  }
+
+  async write(writes: Iterable<ByteWrite>): Promise<void> {
+    const batch = this.#database.batch()
+    for (const { key, value } of writes) {
+      if (value === null) batch.del(this.#qualify(key))
+      else batch.put(this.#qualify(key), value)
+    }
+    // Otherwise a power failure could keep a checkpoint but lose an earlier batch.
+    await batch.write({ sync: true })
+  }
+
+  async *keys(range: ByteRange): AsyncIterable<Buffer> {
+    for await (const key of this.#database.keys(this.#qualifyRange(range))) {
+      yield key.subarray(this.#prefix.length)
+    }
+  }
+
+  clear(range: ByteRange): Promise<void> {
+    return this.#database.clear(this.#qualifyRange(range))
+  }
+
+  #qualify(key: Buffer): Buffer {
+    return Buffer.concat([this.#prefix, key])
+  }
+
+  #qualifyRange({ gte, lt }: ByteRange): ByteRange {
+    return { gte: this.#qualify(gte), lt: this.#qualify(lt) }
+  }
+}
+
+interface Keyspace {
+  readonly id: number
+  /** Identifies what the data was derived from. Null from the start of its deletion. */
+  origin: string | null
+}
+
+/**
+ * The local state of one instance: a LevelDB with a keyspace per store partition. With a single
+ * database, memory and file descriptors do not grow with the number of tasks.
+ */
+export class StateDirectory implements AsyncDisposable {
+  /** Stable across restarts, so that an instance can abort the transaction it left open. */
+  readonly processId: string
+  readonly #database: Database
+  readonly #clock: Clock
+  readonly #keyspaces: Map<string, Keyspace>
+  readonly #unusedSince: Map<string, number>
+  #lastChange: Promise<unknown> = Promise.resolve()
+
+  /** Locks the first `<stateDir>/<applicationId>/<n>` that no other instance is using. */
+  static async open(config: StreamsConfig): Promise<StateDirectory> {
+    const parent = join(config.stateDir, config.applicationId)
+    await mkdir(parent, { recursive: true, mode: 0o700 })
+    for (let slot = 0; slot < maxInstancesPerDirectory; slot++) {
+      const database = await openUnlessLocked(join(await realpath(parent), String(slot)))
+      if (database === undefined) continue
+      const directory = new StateDirectory(database, config)
+      await directory.#saveCatalog()
+      return directory
+    }
+    throw new StateStoreError(`Cannot lock a state directory in ${parent}`)
+  }
+
+  private constructor(database: Database, { clock, random }: StreamsConfig) {
+    const catalog = JSON.parse(database.getSync(catalogKey)?.toString() ?? '{}')
+    this.processId = catalog.processId ?? randomId(random)
+    this.#database = database
+    this.#clock = clock
+    this.#keyspaces = new Map(catalog.keyspaces)
+    this.#unusedSince = new Map(this.#keyspaces.keys().map((name) => [name, clock.monotonic()]))
+  }
+
+  /** Returns the keyspace for reading, if it holds data of this origin. */
+  peek(name: string, origin: string): ByteStore | undefined {
+    const keyspace = this.#keyspaces.get(name)
+    return keyspace?.origin === origin ? new LevelByteStore(this.#database, keyspace.id) : undefined
+  }
+
+  /** Returns the keyspace, emptied unless its data has this origin and `isValid`. */
+  acquire(
+    name: string,
+    origin: string,
+    isValid: (bytes: ByteStore) => boolean,
+  ): Promise<ByteStore> {
+    return this.#inOrder(async () => {
+      this.#unusedSince.delete(name)
+      const existing = this.peek(name, origin)
+      if (existing !== undefined && isValid(existing)) return existing
+      await this.#wipe(name)
+      const id = this.#keyspaces.get(name)?.id ?? this.#keyspaces.size + 1
+      this.#keyspaces.set(name, { id, origin })
+      await this.#saveCatalog()
+      return new LevelByteStore(this.#database, id)
+    })
+  }
+
+  release(name: string): void {
+    this.#unusedSince.set(name, this.#clock.monotonic())
+  }
+
+  deleteUnused(delayMs: number): Promise<void> {
+    return this.#inOrder(async () => {
+      for (const [name, since] of this.#unusedSince) {
+        if (this.#clock.monotonic() - since < delayMs) continue
+        this.#unusedSince.delete(name)
+        await this.#wipe(name)
+      }
+    })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#inOrder(() => this.#database.close())
+    lockedPaths.delete(this.#database.location)
+  }
+
+  async #wipe(name: string): Promise<void> {
+    const keyspace = this.#keyspaces.get(name)
+    if (keyspace === undefined) return
+    keyspace.origin = null
+    await this.#saveCatalog()
+    await this.#database.clear({ gte: prefixOf(keyspace.id), lt: prefixOf(keyspace.id + 1) })
+  }
+
+  #saveCatalog(): Promise<void> {
+    const catalog = { processId: this.processId, keyspaces: [...this.#keyspaces] }
+    return this.#database.put(catalogKey, Buffer.from(JSON.stringify(catalog)), { sync: true })
+  }
+
+  #inOrder<T>(change: () => Promise<T>): Promise<T> {
+    const result = this.#lastChange.then(change)
+    this.#lastChange = result.catch(() => {})
+    return result
+  }
+}
+
+async function openUnlessLocked(path: string): Promise<Database | undefined> {
+  const { Level } = await import('level')
+  if (lockedPaths.has(path)) return undefined
+  lockedPaths.add(path)
+  const database: Database = new Level(path, {
+    keyEncoding: 'buffer',
+    valueEncoding: 'buffer',
+    writeBufferSize: 8 << 20,
+    // LevelDB maps its open tables into memory. This is its minimum: 64 tables of 2 MiB.
+    maxOpenFiles: 74,
+  })
+  try {
+    await database.open()
+    return database
+  } catch (error) {
+    lockedPaths.delete(path)
+    const { cause } = error as { cause?: { code?: string } }
+    if (cause?.code === 'LEVEL_LOCKED') return undefined
+    throw new StateStoreError(`Cannot open local state in ${path}: ${cause ?? error}`, { cause })
+  }
+}

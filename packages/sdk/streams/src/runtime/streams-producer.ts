@@ -1,0 +1,141 @@
+import {
+  type Client,
+  type ConsumerGroupMetadata,
+  formatPartition,
+  type PartitionConsumer,
+  type Producer,
+  type ProducerRecord,
+  type RecordMetadata,
+  type TopicPartition,
+  type Transaction,
+} from '@naru/client'
+import { checkPartition } from '../errors.ts'
+import type { OutputRecord, RecordCollector, TaskOffset } from '../processor/ports.ts'
+import type { StreamsConfig } from './config.ts'
+
+const maxCollectedBytes = 256 << 10
+const recordOverheadBytes = 128
+
+/** Sends the output of all tasks in bulk, and commits it with their offsets. */
+export class StreamsProducer implements RecordCollector {
+  readonly isTransactional: boolean
+  readonly #client: Client
+  readonly #consumer: PartitionConsumer
+  readonly #producer: Producer
+  readonly #endOffsets = new Map<string, bigint>()
+  #collected: OutputRecord[] = []
+  #collectedBytes = 0
+  #transaction: Transaction | undefined
+  #lastDrain: Promise<void> = Promise.resolve()
+  #sends: Promise<void>[] = []
+  #failure: unknown
+
+  constructor(
+    client: Client,
+    consumer: PartitionConsumer,
+    config: StreamsConfig,
+    processId: string,
+  ) {
+    this.isTransactional = config.processingGuarantee === 'exactly_once'
+    this.#client = client
+    this.#consumer = consumer
+    this.#producer = client.producer({
+      bufferMemory: 4 << 20,
+      ...config.producer,
+      transactionalId: this.isTransactional ? `${config.applicationId}-${processId}` : undefined,
+      transactionTimeoutMs: config.transactionTimeoutMs,
+    })
+  }
+
+  /** Completes the transaction that this instance left open, if any. */
+  async initialize(): Promise<void> {
+    if (this.isTransactional) await this.#producer.initTransactions()
+  }
+
+  get isFull(): boolean {
+    return this.#collectedBytes >= maxCollectedBytes
+  }
+
+  send(record: OutputRecord): void {
+    this.#collected.push(record)
+    this.#collectedBytes +=
+      recordOverheadBytes + (record.key?.length ?? 0) + (record.value?.length ?? 0)
+  }
+
+  drain(): Promise<void> {
+    this.#lastDrain = this.#lastDrain.then(() => this.#sendCollected())
+    return this.#lastDrain
+  }
+
+  /**
+   * The offsets fence an instance that has lost its tasks (KIP-447), so every commit needs some.
+   * @returns A lookup of the offset after the last record that this commit wrote to a partition.
+   */
+  async commit(offsets: readonly TaskOffset[], member: ConsumerGroupMetadata) {
+    await this.drain()
+    const transaction = await this.#currentTransaction()
+    await Promise.all([
+      transaction?.sendOffsets(offsets, member),
+      this.#producer.flush(),
+      ...this.#sends,
+    ])
+    if (this.#failure !== undefined) throw this.#failure
+    await (transaction?.commit() ?? this.#consumer.commit(offsets, member))
+    const endOffsets = new Map(this.#endOffsets)
+    this.#endOffsets.clear()
+    this.#transaction = undefined
+    this.#sends = []
+    return (partition: TopicPartition) => endOffsets.get(formatPartition(partition))
+  }
+
+  /** Aborts the open transaction. */
+  close(): Promise<void> {
+    return this.#producer.close()
+  }
+
+  async #currentTransaction(): Promise<Transaction | undefined> {
+    if (this.isTransactional) this.#transaction ??= await this.#producer.beginTransaction()
+    return this.#transaction
+  }
+
+  async #sendCollected(): Promise<void> {
+    if (this.#failure !== undefined) throw this.#failure
+    const collected = this.#collected
+    if (collected.length === 0) return
+    this.#collected = []
+    this.#collectedBytes = 0
+    const counts = new Map<string, number>()
+    for (const { topic, partition } of collected) {
+      if (typeof partition !== 'function' || counts.has(topic)) continue
+      counts.set(topic, (await this.#client.topic(topic)).partitions.length)
+    }
+    const sink = (await this.#currentTransaction()) ?? this.#producer
+    const sent = sink.sendAll(collected.map((record) => toProducerRecord(record, counts)))
+    this.#sends.push(sent.then(this.#onSent, this.#onFailed))
+    await this.#producer.ready()
+  }
+
+  readonly #onSent = (lastRecords: readonly RecordMetadata[]) => {
+    for (const last of lastRecords) {
+      const name = formatPartition(last)
+      // Sends that span several partitions can settle out of order.
+      if (last.offset >= (this.#endOffsets.get(name) ?? 0n))
+        this.#endOffsets.set(name, last.offset + 1n)
+    }
+  }
+
+  readonly #onFailed = (error: unknown) => {
+    this.#failure ??= error
+  }
+}
+
+function toProducerRecord(
+  { topic, partition, key, value, headers, timestamp }: OutputRecord,
+  partitionCounts: ReadonlyMap<string, number>,
+): ProducerRecord {
+  if (typeof partition === 'function') {
+    const count = partitionCounts.get(topic) as number
+    partition = checkPartition(topic, partition(count), count)
+  }
+  return { topic, partition, key, value, headers, timestamp: BigInt(timestamp) }
+}

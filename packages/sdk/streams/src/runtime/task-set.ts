@@ -1,0 +1,283 @@
+import {
+  type CommittedOffset,
+  type ConsumedBatch,
+  type ConsumerGroupMetadata,
+  formatPartition,
+  type PartitionConsumer,
+} from '@naru/client'
+import type { TaskMetrics, TaskOffset } from '../processor/ports.ts'
+import { StreamTask } from '../processor/stream-task.ts'
+import type { StateStore } from '../state/state-store.ts'
+import type { TaskAssignment } from './assignor.ts'
+import type { StreamsConfig } from './config.ts'
+import type { Deployment, TaskSpec } from './deployment.ts'
+import type { LocalState, Replica, Restoration } from './local-state.ts'
+import type { StreamsProducer } from './streams-producer.ts'
+
+/** A partition is paused while its task holds this many unprocessed records. */
+const maxBufferedRecords = 1000
+/** How long one task may occupy the event loop, checked every `stepsPerCheck` steps. */
+const timeSliceMs = 10
+const stepsPerCheck = 64
+
+export interface TaskStatus {
+  /** `<sub-topology>_<partition>`. */
+  readonly id: string
+  readonly state: 'standby' | 'restoring' | 'running'
+  /** The offsets left to read: in the inputs if running, else in the changelogs. */
+  readonly lag: number | undefined
+  /** Since the task started running on this instance. */
+  readonly metrics: Readonly<TaskMetrics> | undefined
+}
+
+interface RestoringPhase {
+  readonly state: 'restoring'
+  /** Undefined until the transaction of the previous owner has ended. */
+  target?: readonly [readonly CommittedOffset[], Restoration]
+}
+
+interface LocalTask {
+  readonly spec: TaskSpec
+  readonly replicas: readonly Replica[]
+  phase:
+    | { readonly state: 'standby' }
+    | RestoringPhase
+    | { readonly state: 'running'; readonly task: StreamTask }
+}
+
+interface TaskSetOptions {
+  readonly config: StreamsConfig
+  readonly deployment: Deployment
+  readonly consumer: PartitionConsumer
+  readonly producer: StreamsProducer
+  readonly state: LocalState
+  readonly wake: () => void
+  readonly fail: (error: unknown) => void
+}
+
+/** The tasks of an instance. Calls of its asynchronous methods must not overlap. */
+export class TaskSet {
+  readonly #options: TaskSetOptions
+  readonly #tasks = new Map<string, LocalTask>()
+  #globals: readonly Replica[] = []
+  #globalRestoration: Restoration | undefined
+  #areGlobalsRestored = false
+
+  constructor(options: TaskSetOptions) {
+    this.#options = options
+  }
+
+  get isRestoring(): boolean {
+    return (
+      !this.#areGlobalsRestored ||
+      this.#tasks.values().some(({ phase }) => phase.state === 'restoring')
+    )
+  }
+
+  get hasUncommittedWork(): boolean {
+    return this.#running().some(({ task }) => task.hasUncommittedWork)
+  }
+
+  get isCommitRequested(): boolean {
+    return (
+      this.#options.state.cache.isFull || this.#running().some(({ task }) => task.isCommitRequested)
+    )
+  }
+
+  get wakeUpDelayMs(): number {
+    return Math.min(...this.#running().map(({ task }) => task.wakeUpDelayMs))
+  }
+
+  status(): TaskStatus[] {
+    const { consumer } = this.#options
+    const lags = new Map(
+      consumer.assignment.map((source) => [formatPartition(source), consumer.lag(source)]),
+    )
+    return [...this.#tasks.values()].map(({ spec, replicas, phase }) => {
+      const task = phase.state === 'running' ? phase.task : undefined
+      let lag = 0
+      for (const source of task ? spec.inputs : replicas.flatMap(({ sources }) => sources)) {
+        lag +=
+          Number(lags.get(formatPartition(source))) + (task?.bufferedRecords(source.topic) ?? 0)
+      }
+      const metrics = task && { ...task.metrics }
+      return { id: spec.id, state: phase.state, lag: Number.isNaN(lag) ? undefined : lag, metrics }
+    })
+  }
+
+  /** Returns a store of a running task, or a restored global store. */
+  store(name: string, partition: number): StateStore | undefined {
+    return this.#running()
+      .flatMap(({ spec, replicas }) => (spec.partition === partition ? replicas : []))
+      .concat(this.#areGlobalsRestored ? this.#globals : [])
+      .find(({ store }) => store.definition.name === name)?.store
+  }
+
+  async openGlobalStores(): Promise<void> {
+    const { state, deployment } = this.#options
+    this.#globals = await Promise.all(
+      deployment.plan.globalStores.map((store) => state.open(store, 'global')),
+    )
+    await state.follow(this.#globals)
+    this.#globalRestoration = await state.restore(this.#globals)
+  }
+
+  /** Must directly follow a commit. Tasks that keep their role are not disturbed. */
+  async assign({ active, standby, warmup }: TaskAssignment): Promise<void> {
+    const { state, deployment } = this.#options
+    const assigned = new Set([...active, ...standby, ...warmup])
+    for (const [id, local] of this.#tasks) {
+      if (!active.includes(id)) await this.#demote(local)
+      if (assigned.has(id)) continue
+      state.close(local.replicas)
+      this.#tasks.delete(id)
+    }
+    for (const spec of deployment.tasks.filter(({ id }) => assigned.has(id))) {
+      const local = this.#tasks.get(spec.id) ?? (await this.#open(spec))
+      if (active.includes(spec.id) && local.phase.state === 'standby') void this.#restore(local)
+    }
+  }
+
+  /** Distributes the result of a poll. */
+  addRecords(batches: readonly ConsumedBatch[]): void {
+    const { consumer, state } = this.#options
+    for (const batch of batches) state.apply(batch)
+    for (const { spec, task } of this.#running()) {
+      for (const input of spec.inputs) {
+        const batch = batches.find(
+          ({ topic, partition }) => partition === input.partition && topic === input.topic,
+        )
+        const progress = {
+          nextOffset: consumer.position(input),
+          isCaughtUp: consumer.lag(input) === 0n,
+        }
+        task.addRecords(input.topic, batch?.records ?? [], progress)
+      }
+    }
+  }
+
+  async startRestored(): Promise<void> {
+    this.#areGlobalsRestored ||= this.#globalRestoration?.advance() === true
+    for (const local of this.#tasks.values()) {
+      if (local.phase.state !== 'restoring' || local.phase.target === undefined) continue
+      const [committed, restoration] = local.phase.target
+      if (restoration.advance() && this.#areGlobalsRestored) await this.#start(local, committed)
+    }
+  }
+
+  /** Gives each task a time slice. Returns whether any of them could have continued. */
+  async process(): Promise<boolean> {
+    const { config, consumer, producer } = this.#options
+    let hasMore = false
+    for (const { spec, task } of this.#running()) {
+      const deadline = config.clock.monotonic() + timeSliceMs
+      let isBusy: boolean
+      do {
+        isBusy = task.process(stepsPerCheck) === stepsPerCheck
+        if (producer.isFull) await producer.drain()
+      } while (isBusy && config.clock.monotonic() < deadline)
+      hasMore ||= isBusy
+      for (const input of spec.inputs) {
+        if (task.bufferedRecords(input.topic) >= maxBufferedRecords) consumer.pause([input])
+        else consumer.resume([input])
+      }
+    }
+    await producer.drain()
+    this.#rotate()
+    return hasMore
+  }
+
+  /** Commits output and offsets, and only then writes state to disk. Returns the offsets. */
+  async commit(member: ConsumerGroupMetadata): Promise<TaskOffset[]> {
+    const { producer, state } = this.#options
+    const changed = this.#running().filter(({ task }) => task.hasUncommittedWork)
+    const offsets = (await Promise.all(changed.map(({ task }) => task.flush()))).flat()
+    const endOffsetOf = changed.length > 0 ? await producer.commit(offsets, member) : undefined
+    const checkpoints = changed.map(({ spec: { partition }, task }) =>
+      task.checkpoint((topic) => endOffsetOf?.({ topic, partition })),
+    )
+    await Promise.all([...checkpoints, state.checkpoint()])
+    return offsets
+  }
+
+  /** Discards uncommitted work. */
+  close(): void {
+    using closing = new DisposableStack()
+    closing.defer(() => this.#options.state.close())
+    for (const { task } of this.#running()) closing.defer(() => task.close())
+    this.#tasks.clear()
+    this.#areGlobalsRestored = false
+  }
+
+  #running() {
+    return [...this.#tasks.values()].flatMap(({ spec, replicas, phase }) =>
+      phase.state === 'running' ? { spec, replicas, task: phase.task } : [],
+    )
+  }
+
+  /** Changes which task goes first, so that one task cannot always fill the cache. */
+  #rotate(): void {
+    const [first] = this.#tasks.values()
+    if (first === undefined) return
+    this.#tasks.delete(first.spec.id)
+    this.#tasks.set(first.spec.id, first)
+  }
+
+  async #open(spec: TaskSpec): Promise<LocalTask> {
+    const { state } = this.#options
+    const replicas = await Promise.all(
+      spec.subtopology.stores.map((store) => state.open(store, spec.partition)),
+    )
+    await state.follow(replicas)
+    const local: LocalTask = { spec, replicas, phase: { state: 'standby' } }
+    this.#tasks.set(spec.id, local)
+    return local
+  }
+
+  /** Runs in the background, because an open transaction delays the committed offsets. */
+  async #restore(local: LocalTask): Promise<void> {
+    const { consumer, state, wake, fail } = this.#options
+    const phase: RestoringPhase = { state: 'restoring' }
+    local.phase = phase
+    try {
+      const committed = consumer.committed(local.spec.inputs)
+      phase.target = await Promise.all([committed, state.restore(local.replicas, committed)])
+      wake()
+    } catch (error) {
+      fail(error)
+    }
+  }
+
+  async #start(local: LocalTask, committed: readonly CommittedOffset[]): Promise<void> {
+    const { config, consumer, deployment, producer, state, wake } = this.#options
+    const { subtopology, partition, inputs } = local.spec
+    await state.promote(local.replicas)
+    const startOf = (topic: string) =>
+      committed.find((offset) => offset.topic === topic)?.offset ??
+      (deployment.plan.repartitionTopics.has(topic) ? 'earliest' : config.autoOffsetReset)
+    await consumer.assign(inputs.map((input) => ({ ...input, offset: startOf(input.topic) })))
+    const replicas = [...local.replicas, ...this.#globals]
+    const task = new StreamTask({
+      ...config,
+      subtopology,
+      partition,
+      committed,
+      topics: inputs.map(({ topic }) => topic),
+      stores: new Map(replicas.map(({ store }) => [store.definition.name, store])),
+      collector: producer,
+      onReady: wake,
+    })
+    local.phase = { state: 'running', task }
+    // Gives the task offsets to commit, even if only its punctuators produce output.
+    this.addRecords([])
+  }
+
+  async #demote(local: LocalTask): Promise<void> {
+    const { phase } = local
+    local.phase = { state: 'standby' }
+    if (phase.state !== 'running') return
+    phase.task.close()
+    this.#options.consumer.unassign(local.spec.inputs)
+    await this.#options.state.follow(local.replicas)
+  }
+}

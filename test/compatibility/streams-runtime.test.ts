@@ -1,0 +1,257 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { serdes } from '@naru/client'
+import {
+  KafkaStreams,
+  type KStream,
+  type RestoreProgress,
+  StreamsBuilder,
+  type StreamsOptions,
+} from '@naru/streams'
+import { expect, it, onTestFinished } from 'vitest'
+import { naru } from '../support/naru.ts'
+import { describeOnNaruAndKafka, uniqueName } from '../support/naru-and-kafka.ts'
+import { root } from '../support/sources.ts'
+
+type Definition = (input: KStream<string, number>, builder: StreamsBuilder) => unknown
+
+const poll = <T>(read: () => T) => expect.poll(read, { timeout: 60_000 })
+const keys = [...'abcdefgh']
+const exactlyOnce = { processingGuarantee: 'exactly_once' } as const
+const count: Definition = (input) => input.groupByKey().count({ store: 'counts' })
+const regroup: Definition = (input) =>
+  input.groupBy((key) => key, { name: 'by-key' }).count({ store: 'counts' })
+const tasksIn = (streams: KafkaStreams, state: string) =>
+  streams.tasks.filter((task) => task.state === state)
+
+async function countsOf(streams: KafkaStreams) {
+  return Array.fromAsync(streams.store('counts').range(), ({ key, value }) => [key, value])
+}
+
+const expectCounts = (streams: KafkaStreams, expected: number) =>
+  poll(() => countsOf(streams)).toEqual(keys.map((key) => [key, expected]))
+
+function temporaryDirectory(): string {
+  const path = mkdtempSync(join(tmpdir(), 'naru-streams-'))
+  onTestFinished(() => rmSync(path, { recursive: true }))
+  return path
+}
+
+describeOnNaruAndKafka((broker) => {
+  const cli = (args: string[], input = '') =>
+    naru([...args, '--bootstrap', broker.bootstrap], { input })
+
+  async function application(id = uniqueName('app')) {
+    const topic = `${id}-input`
+    const stateDir = temporaryDirectory()
+    await broker.client.admin.createTopic(topic, { partitions: 2 })
+    const producer = broker.client.producer()
+    const restores: RestoreProgress[] = []
+    return {
+      id,
+      topic,
+      restores,
+      send: (value = '1', to = topic) =>
+        producer.sendAll(keys.map((key) => ({ topic: to, key, value }))),
+      async start(define: Definition, options: Partial<StreamsOptions> = {}) {
+        const builder = new StreamsBuilder()
+        define(builder.stream(topic), builder)
+        const { bootstrap } = broker
+        const streams = new KafkaStreams(builder.build(), {
+          applicationId: id,
+          bootstrap,
+          stateDir,
+          commitIntervalMs: 50,
+          ...options,
+        })
+        onTestFinished(() => streams.close())
+        restores.length = 0
+        await streams.on('restore', (progress) => restores.push(progress)).start()
+        return streams
+      },
+    }
+  }
+
+  it("runs the guide's word count as printed", async () => {
+    const guide = readFileSync(join(root, 'docs/guides/STREAMS.md'), 'utf8')
+    const program = /```ts\n(.*?)```/s.exec(guide)![1]!
+    const cwd = temporaryDirectory()
+    symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'))
+    writeFileSync(join(cwd, 'word-count.ts'), program.replace('localhost:9092', broker.bootstrap))
+    for (const [, input, command] of guide.matchAll(/^(?:echo '(.*)' \| )?naru (.* lines.*)$/gm)) {
+      expect(await cli(command!.split(' '), input)).toMatchObject({ code: 0 })
+    }
+    const child = spawn(process.execPath, ['word-count.ts'], {
+      cwd,
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
+    onTestFinished(() => void child.kill('SIGKILL'))
+    let output = ''
+    child.stdout.on('data', (chunk) => {
+      output += chunk
+    })
+    await poll(() => output.trim().split('\n').sort()).toEqual([
+      'be: 2',
+      'not: 1',
+      'or: 1',
+      'to: 2',
+    ])
+    child.kill('SIGINT')
+    expect(await once(child, 'exit')).toEqual([0, null])
+  })
+
+  it('stops at a bad record, then resumes from its checkpoint with a dead-letter topic', async () => {
+    const app = await application()
+    await app.send()
+    const first = await app.start(count, exactlyOnce)
+    await expectCounts(first, 1)
+    await first.close()
+    const failing = await app.start(count, { ...exactlyOnce, commitIntervalMs: 5000 })
+    const failure = once(failing, 'error')
+    await app.send()
+    await expectCounts(failing, 2)
+    await app.send('{')
+    expect(await failure).toMatchObject([{ name: 'ProcessingError', topic: app.topic }])
+    await app.send()
+    const resumed = await app.start(count, { ...exactlyOnce, deadLetterTopic: `${app.id}-dead` })
+    await expectCounts(resumed, 3)
+    expect(resumed.tasks.reduce((sum, task) => sum + task.metrics!.failedRecords, 0)).toBe(
+      keys.length,
+    )
+    // At most a commit marker follows the checkpoint.
+    expect(Math.max(...app.restores.map((at) => Number(at.endOffset - at.startOffset)))).toBeOneOf([
+      0, 1,
+    ])
+    await resumed.close()
+    const wiped = await app.start(count, { ...exactlyOnce, stateDir: temporaryDirectory() })
+    expect(await countsOf(wiped)).toEqual(keys.map((key) => [key, 3]))
+    expect(new Set(app.restores.map((at) => at.startOffset))).toEqual(new Set([0n]))
+  })
+
+  it('scales out after a warm-up, routes queries, and fails over to standbys', async () => {
+    const app = await application()
+    const define: Definition = (input, builder) => {
+      count(input, builder)
+      input
+        .groupBy((name) => ({ name }), { keySerde: serdes.json<{ name: string }>() })
+        .windowedBy({ type: 'tumbling', sizeMs: 2 ** 45 })
+        .count({ store: 'windows' })
+    }
+    const options = {
+      standbyReplicas: 1,
+      acceptableRecoveryLag: 0,
+      queryServer: { host: '127.0.0.1' },
+    }
+    await app.send()
+    const first = await app.start(define, options)
+    await expectCounts(first, 1)
+    const second = await app.start(define, options)
+    await poll(() => tasksIn(second, 'running').length).toBe(2)
+    expect(tasksIn(first, 'running').map((task) => task.metrics!.processedRecords)).not.toContain(0)
+    await app.send()
+    for (const streams of [first, second]) {
+      await expectCounts(streams, 2)
+      const [counts, windows] = [streams.store('counts'), streams.store('windows')]
+      await poll(() => Array.fromAsync(windows.fetchAll(), ({ value }) => value)).toEqual(
+        keys.map(() => 2),
+      )
+      expect(await Array.fromAsync(counts.range('b', 'e'), ({ key }) => key)).toEqual([...'bcde'])
+      expect(await counts.get('z')).toBeNull()
+      for (const name of keys) {
+        expect(await counts.get(name)).toBe(2)
+        expect(await Array.fromAsync(windows.fetch({ name }))).toMatchObject([
+          { key: { key: { name }, window: { start: 0, end: 2 ** 45 } }, value: 2 },
+        ])
+      }
+    }
+    await poll(() => tasksIn(second, 'standby').map(({ lag }) => lag)).toEqual([0, 0])
+    app.restores.length = 0
+    await first.close()
+    expect(await countsOf(second)).toEqual(keys.map((key) => [key, 2]))
+    expect(app.restores.map(({ startOffset }) => startOffset)).not.toContain(0n)
+  })
+
+  it('discards uncommitted work and rejoins after it is removed from the group', async () => {
+    const app = await application()
+    const streams = await app.start(count, { ...exactlyOnce, commitIntervalMs: 5000 })
+    await app.send()
+    await expectCounts(streams, 1)
+    await Promise.all([once(streams, 'recovery'), cli(['group', 'kick', app.id, '--all'])])
+    await app.send()
+    await poll(() => tasksIn(streams, 'running').map(({ lag }) => lag)).toEqual([0, 0])
+    await expectCounts(streams, 2)
+  })
+
+  it('loads and follows a global table, and picks up new partitions', async () => {
+    const app = await application()
+    const rates = `${app.id}-rates`
+    await broker.client.admin.createTopic(rates, { partitions: 3 })
+    await Promise.all([app.send('10', rates), app.send('2')])
+    const products: number[] = []
+    const define: Definition = (input, builder) =>
+      input
+        .join(builder.globalTable<string, number>(rates, { store: 'rates' }), (a, b) => a * b, {
+          key: (key) => key,
+        })
+        .mapAsync(async (product) => products.push(product))
+    const streams = await app.start(define, { maintenanceIntervalMs: 100 })
+    await poll(() => products).toEqual(keys.map(() => 20))
+    await app.send('11', rates)
+    await poll(() => streams.store('rates').get('h')).toBe(11)
+    await broker.client.admin.createPartitions(app.topic, 3)
+    await poll(() => tasksIn(streams, 'running').length).toBe(3)
+  })
+
+  it('rejects a topology that does not fit its inputs, its peers or its state', async () => {
+    const app = await application()
+    const other = `${app.id}-other`
+    await broker.client.admin.createTopic(other, { partitions: 1 })
+    const joined: Definition = (input, builder) =>
+      input.join(builder.table<string, number>(other), (a) => a)
+    await expect(app.start(joined)).rejects.toThrow('must be co-partitioned')
+    await app.start(count)
+    const renamed: Definition = (input) => input.groupByKey().count({ store: 'totals' })
+    const windowed: Definition = (input) =>
+      input.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 5 }).count({ store: 'counts' })
+    await expect(app.start(windowed)).rejects.toThrow(
+      'holds a keyValue store, expected windows of 5 ms',
+    )
+    await expect(app.start(renamed)).rejects.toThrow(
+      `orphan the state in ${app.id}-counts-changelog`,
+    )
+    await expect(app.start(renamed, { allowOrphanedState: true })).rejects.toThrow(
+      'other sources or stores',
+    )
+  })
+
+  it('purges repartition topics, and starts from nothing after a reset', async () => {
+    const { client } = broker
+    const app = await application()
+    const foreign = `${app.id}-v2-counts-changelog`
+    await client.admin.createTopic(foreign, { partitions: 1 })
+    await app.send()
+    const first = await app.start(regroup, { maintenanceIntervalMs: 100 })
+    const logStarts = () => client.offsets(`${app.id}-by-key-repartition`, 'earliest')
+    await poll(async () => (await logStarts()).values().reduce((a, b) => a + b)).toBe(
+      BigInt(keys.length),
+    )
+    const reset = () => cli(['streams', 'reset', app.id, '--yes'])
+    expect((await reset()).stderr).toContain('NON_EMPTY_GROUP')
+    await first.close()
+    expect(await reset()).toMatchObject({ code: 0 })
+    const topics = async () =>
+      (await client.admin.listTopics())
+        .map(({ name }) => name)
+        .filter((name) => name.startsWith(app.id))
+    await poll(topics).toEqual([app.topic, foreign])
+    const doubled: Definition = (input, builder) =>
+      regroup(
+        input.flatMapValues((value) => [value, value]),
+        builder,
+      )
+    await expectCounts(await app.start(doubled), 2)
+  })
+})
