@@ -1,10 +1,14 @@
 import { ByteReader, DecodeError } from '@naru/base'
 
-/** Keeps the slowest request far below the broker session timeout. */
-const maxElements = 100_000
+const clientLimits = {
+  /** Keeps the slowest request far below the broker session timeout. */
+  maxElements: 100_000,
+  /** Allows the longest valid topic name with `maxElements` partitions. */
+  maxExpandedBytes: 32 << 20,
+}
+/** One message of a broker may cover all its partitions, or many client requests. */
+const brokerLimits = { maxElements: 1_000_000, maxExpandedBytes: Number.POSITIVE_INFINITY }
 const stringBytesPerElement = 128
-/** Allows the longest valid topic name with `maxElements` partitions. */
-const maxExpandedBytes = 32 << 20
 
 /**
  * A reader for client input that limits what is decoded. The frame size does not: one byte can be
@@ -14,6 +18,14 @@ export class BoundedReader extends ByteReader {
   #elements = 0
   #stringBytes = 0
   #longestString = 0
+  #limits = clientLimits
+
+  /** A reader with the higher limits of inter-broker messages. */
+  static interBroker(bytes: Buffer): BoundedReader {
+    const reader = new BoundedReader(bytes)
+    reader.#limits = brokerLimits
+    return reader
+  }
 
   /** Array elements and tagged fields read so far. Strings count by their size. */
   get cost(): number {
@@ -35,6 +47,7 @@ export class BoundedReader extends ByteReader {
   }
 
   #check(): void {
+    const { maxElements, maxExpandedBytes } = this.#limits
     if (this.cost > maxElements) {
       throw new DecodeError(`Message must have at most ${maxElements} elements, got ${this.cost}`)
     }

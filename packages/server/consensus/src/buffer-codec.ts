@@ -1,6 +1,6 @@
 /** Encodes inter-broker requests and responses using Kafka protocol types. */
-import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
-import type { Codec, Type } from '@naru/protocol'
+import { ByteWriter, DecodeError } from '@naru/base'
+import { BoundedReader, type Codec, type Type } from '@naru/protocol'
 
 export interface BufferCodec<T> {
   encode(value: T): Buffer
@@ -18,7 +18,7 @@ export function bufferCodec<T>(type: Type<T>): BufferCodec<T> {
       codec.write(writer, value)
       return Buffer.concat(writer.finishChunks())
     },
-    decode: (bytes) => codec.read(new ByteReader(bytes)),
+    decode: (bytes) => codec.read(BoundedReader.interBroker(bytes)),
     tryDecode(bytes) {
       try {
         return this.decode(bytes)

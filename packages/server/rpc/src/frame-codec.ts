@@ -1,4 +1,9 @@
-import { loadService } from '@naru/proto'
+import { DecodeError } from '@naru/base'
+import { loadDefinitions, loadService } from '@naru/proto'
+import { maxElements, maxVarints } from './limits.ts'
+import { countElements, shapeOf } from './wire/message-scan.ts'
+
+const peerService = 'naru.internal.v1.PeerService'
 
 /**
  * Encodes and decodes a frame in its protobuf envelope. An undefined frame marks the end of the
@@ -24,21 +29,26 @@ export interface FrameCodecs {
  * undefined. Oneof fields are present only when set.
  */
 export function loadFrameCodecs(): FrameCodecs {
-  const connect = loadService('naru.internal.v1.PeerService').Connect
+  const connect = loadService(peerService).Connect
   return {
     path: connect.path,
-    request: codecOf(connect.requestSerialize, connect.requestDeserialize),
-    response: codecOf(connect.responseSerialize, connect.responseDeserialize),
+    request: codecOf('ConnectRequest', connect.requestSerialize, connect.requestDeserialize),
+    response: codecOf('ConnectResponse', connect.responseSerialize, connect.responseDeserialize),
   }
 }
 
 function codecOf(
+  type: string,
   serialize: (wrapper: object) => Buffer,
   deserialize: (bytes: Buffer) => object,
 ): Codec {
+  const shape = shapeOf(loadDefinitions(peerService), `naru.internal.v1.${type}`)
   return {
     encode: (frame) => serialize({ frame }),
     decode: (bytes) => {
+      // Each element occupies at least one byte.
+      if (bytes.length > maxElements && countElements(bytes, shape, maxVarints) > maxElements)
+        throw new DecodeError(`Frame must have at most ${maxElements} elements`)
       const { frame } = deserialize(bytes) as { frame: object | null }
       if (frame === null) return undefined
       replaceNulls(frame)

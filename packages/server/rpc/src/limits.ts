@@ -4,6 +4,12 @@ import { maxBatchBytes } from '@naru/model'
 /** The largest message: the largest batch, plus other partitions' records and offsets. */
 export const maxReceivedBytes = maxBatchBytes + (32 << 20)
 
+/** Tags, lengths and numbers in one message: enough to subscribe to 100,000 partitions. */
+export const maxVarints = 1 << 21
+
+/** Strings, nested messages and list items in a peer frame, and the items of any other list. */
+export const maxElements = 250_000
+
 /** The first message of an inbound stream, which is decoded before its sender is known. */
 export const maxHandshakeBytes = 512 << 10
 

@@ -2,9 +2,9 @@
  * Encodes commands and their results with a name and version. New fields that older controllers may
  * ignore are tagged. Other changes need a new version, which older controllers reject.
  */
-import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
+import { assert, type ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import { isError, kafkaErrorByCode, kafkaErrors, type Result } from '@naru/model'
-import { type Codec, string, type Type } from '@naru/protocol'
+import { BoundedReader, type Codec, string, type Type } from '@naru/protocol'
 import { type Command, type CommandType, type ResponseOf, schemasOf } from './commands.ts'
 
 /** All commands are still at version 0. */
@@ -47,7 +47,7 @@ export function encodeCommand(command: Command): Buffer {
 
 /** Throws DecodeError if the bytes are corrupt or the command type or version is unknown. */
 export function decodeCommand(bytes: Buffer): Command {
-  const reader = new ByteReader(bytes)
+  const reader = BoundedReader.interBroker(bytes)
   const type = stringCodec.read(reader)
   const { request } = codecsOf(type)
   readVersion(reader, type)
@@ -74,7 +74,7 @@ export function encodeResult(type: CommandType, result: object): Buffer {
 
 /** Throws DecodeError if the bytes are corrupt or have a newer version. */
 export function decodeResult<T extends CommandType>(type: T, bytes: Buffer): Result<ResponseOf<T>> {
-  const reader = new ByteReader(bytes)
+  const reader = BoundedReader.interBroker(bytes)
   readVersion(reader, type)
   const code = reader.int16()
   const isSuccess = code === kafkaErrors.NONE.code

@@ -1,10 +1,10 @@
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import { isError } from '@naru/model'
 import { protoDirectory } from '@naru/proto'
+import { countElements, shapeOf } from '@naru/rpc'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { consumerCodecs, producerCodecs } from '../data/record-codecs.ts'
-import { countElements, shapeOf } from './message-scan.ts'
 import { withValidatingDecoder } from './request-decoder.ts'
 import type { MethodCodecs } from './service.ts'
 

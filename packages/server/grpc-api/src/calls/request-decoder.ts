@@ -1,6 +1,6 @@
 import type { MethodDefinition, PackageDefinition } from '@grpc/proto-loader'
 import { type KafkaError, kafkaErrors } from '@naru/model'
-import { countElements, findInvalidUtf8, shapeOf } from './message-scan.ts'
+import { countElements, findInvalidUtf8, shapeOf } from '@naru/rpc'
 import { invalidField } from './rejection.ts'
 
 /** Limit on the strings, nested messages and packed numbers in one request. */

@@ -1,5 +1,6 @@
 /** Builds protobuf message codecs from field tables. */
 import { assert, DecodeError } from '@naru/base'
+import { maxVarints } from '../limits.ts'
 import type { Field } from './wire-fields.ts'
 import { delimitedSize, type Kind } from './wire-kinds.ts'
 import { WireReader, wireTypes } from './wire-reader.ts'
@@ -37,7 +38,7 @@ export function message<In extends object, Out extends object>(
       assert(writer.position === 0, 'encoded message is smaller than its computed size')
       return writer.buffer
     },
-    decode: (bytes) => body.read(new WireReader(bytes)),
+    decode: (bytes) => body.read(new WireReader(bytes, maxVarints)),
   }
 }
 

@@ -1,4 +1,6 @@
 /** Protobuf field codecs. Default values are not encoded (proto3). */
+import { DecodeError } from '@naru/base'
+import { maxElements } from '../limits.ts'
 import {
   bytesKind,
   int32Kind,
@@ -69,6 +71,8 @@ export function repeated<In, Out>(
     },
     read(reader, previous, _) {
       const list = previous as Out[]
+      if (list.length === maxElements)
+        throw new DecodeError(`Field ${number} must have at most ${maxElements} items`)
       list.push(kind.read(reader))
       return list
     },
@@ -83,7 +87,11 @@ export function int32s(number: number): Field<readonly number[], readonly number
     read(reader, previous, wireType) {
       const decoded =
         wireType === wireTypes.varint ? [reader.int32()] : packedInt32Kind.read(reader)
-      return previous.length === 0 ? decoded : [...previous, ...decoded]
+      // The empty default is shared between messages.
+      if (previous.length === 0) return decoded
+      const list = previous as number[]
+      for (const value of decoded) list.push(value)
+      return list
     },
   }
 }

@@ -17,8 +17,12 @@ export class WireReader {
   #middle = 0
   #high = 0
   #hasContinuation = false
+  #varints = 0
+  readonly #maxVarints: number
 
-  constructor(buffer: Buffer) {
+  /** Every tag, length and number is a varint, so `maxVarints` bounds the cost of decoding. */
+  constructor(buffer: Buffer, maxVarints = Number.POSITIVE_INFINITY) {
+    this.#maxVarints = maxVarints
     this.buffer = buffer
     this.end = buffer.length
   }
@@ -87,6 +91,8 @@ export class WireReader {
   }
 
   #varint(): void {
+    if (++this.#varints > this.#maxVarints)
+      throw new DecodeError(`Message must have at most ${this.#maxVarints} varints`)
     this.#low = this.#septets(4)
     this.#middle = this.#hasContinuation ? this.#septets(4) : 0
     this.#high = this.#hasContinuation ? this.#septets(2) & 0xff : 0

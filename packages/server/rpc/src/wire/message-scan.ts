@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { MessageTypeDefinition, PackageDefinition } from '@grpc/proto-loader'
 import { DecodeError } from '@naru/base'
-import protobuf from 'protobufjs/minimal.js'
+import { WireReader, wireTypes } from './wire-reader.ts'
 
 /** A message's fields by number. */
 export type Shape = ReadonlyMap<number, FieldShape>
@@ -60,7 +60,7 @@ export function shapeOf(definitions: PackageDefinition, typeName: string): Shape
   return shapeOfFields(fields)
 }
 
-/** Requests have no fixed-width numbers. */
+/** Scanned messages have no fixed-width numbers. */
 function scalarOf(type: string): FieldShape['decodesTo'] {
   if (type === 'TYPE_STRING') return 'text'
   if (type === 'TYPE_BYTES') return 'bytes'
@@ -76,9 +76,9 @@ function isNumeric(type: FieldShape['decodesTo']): boolean {
  * An empty record is 2 bytes on the wire but about 200 on the heap, so decoding a 16 MB message
  * could block the broker for seconds and exhaust its memory. Throws on malformed input.
  */
-export function countElements(bytes: Buffer, shape: Shape): number {
+export function countElements(bytes: Buffer, shape: Shape, maxVarints?: number): number {
   let elements = 0
-  scan(protobuf.Reader.create(bytes), shape, '', ({ decodesTo }, start, end) => {
+  scan(new WireReader(bytes, maxVarints), shape, '', ({ decodesTo }, start, end) => {
     elements += isNumeric(decodesTo) ? end - start : 1
   })
   return elements
@@ -90,30 +90,28 @@ export function countElements(bytes: Buffer, shape: Shape): number {
  */
 export function findInvalidUtf8(bytes: Buffer, shape: Shape): string | undefined {
   let path: string | undefined
-  scan(protobuf.Reader.create(bytes), shape, '', ({ name, decodesTo }, start, end, prefix) => {
+  scan(new WireReader(bytes), shape, '', ({ name, decodesTo }, start, end, prefix) => {
     if (decodesTo === 'text' && !isUtf8(bytes.subarray(start, end))) path ??= prefix + name
   })
   return path
 }
 
-const varint = 0
-const lengthDelimited = 2
-const startGroup = 3
+const { varint, delimited: lengthDelimited } = wireTypes
 
 /** Visits each string, message and repeated field, at any depth, with the range of its payload. */
 function scan(
-  reader: protobuf.Reader,
+  reader: WireReader,
   shape: Shape,
   prefix: string,
   visit: (field: FieldShape, start: number, end: number, prefix: string) => void,
-  end = reader.len,
+  end = reader.end,
 ): void {
-  while (reader.pos < end) {
+  while (reader.position < end) {
     const tag = readUint32(reader)
     const wireType = tag & 7
     const field = shape.get(tag >>> 3)
-    const start = skipPayload(reader, wireType)
-    const fieldEnd = reader.pos
+    const start = skipPayload(reader, tag)
+    const fieldEnd = reader.position
     if (fieldEnd > end) throw new DecodeError(`Field ${tag >>> 3} extends past its message`)
     if (field === undefined) continue
     const { name, decodesTo, isRepeated } = field
@@ -122,19 +120,18 @@ function scan(
     }
     if (typeof decodesTo === 'object') {
       visit(field, start, fieldEnd, prefix)
-      reader.pos = start
+      reader.position = start
       scan(reader, decodesTo, `${prefix}${name}.`, visit, fieldEnd)
     } else if (isRepeated || decodesTo === 'text') visit(field, start, fieldEnd, prefix)
   }
 }
 
 /** Returns where the payload starts. */
-function skipPayload(reader: protobuf.Reader, wireType: number): number {
-  if (wireType === startGroup) throw new DecodeError('proto3 has no groups')
-  const length = wireType === lengthDelimited ? readUint32(reader) : undefined
-  const start = reader.pos
-  if (length === undefined) reader.skipType(wireType)
-  else reader.pos += length
+function skipPayload(reader: WireReader, tag: number): number {
+  const length = (tag & 7) === lengthDelimited ? readUint32(reader) : undefined
+  const start = reader.position
+  if (length === undefined) reader.skip(tag)
+  else reader.position += length
   return start
 }
 
@@ -145,7 +142,7 @@ function skipPayload(reader: protobuf.Reader, wireType: number): number {
 function isEncodingOf(
   { decodesTo, isRepeated }: FieldShape,
   wireType: number,
-  { buf, pos: end }: protobuf.Reader,
+  { buffer, position: end }: WireReader,
   start: number,
 ): boolean {
   if (!isNumeric(decodesTo)) return wireType === lengthDelimited
@@ -153,7 +150,7 @@ function isEncodingOf(
   let size = 0
   for (let position = start; position < end; position++) {
     size++
-    if ((buf[position] as number) >= 0x80) continue
+    if ((buffer[position] as number) >= 0x80) continue
     if (decodesTo === 'varint32' && size > 5 && size !== 10) return false
     size = 0
   }
@@ -161,9 +158,9 @@ function isEncodingOf(
 }
 
 /** Rejects overlong varints, because decoders disagree on where they end. */
-function readUint32(reader: protobuf.Reader): number {
-  const start = reader.pos
+function readUint32(reader: WireReader): number {
+  const start = reader.position
   const value = reader.uint32()
-  if (reader.pos - start > 5) throw new DecodeError(`Varint at byte ${start} exceeds 5 bytes`)
+  if (reader.position - start > 5) throw new DecodeError(`Varint at byte ${start} exceeds 5 bytes`)
   return value
 }
