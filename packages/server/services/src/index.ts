@@ -46,7 +46,7 @@ export type {
   FollowerReads,
 } from './records/fetch.ts'
 export { fetch } from './records/fetch.ts'
-export { FetchMemory } from './records/fetch-memory.ts'
+export { FetchMemory, relayFootprint } from './records/fetch-memory.ts'
 export type { SessionPartition, SessionPlan } from './records/fetch-sessions.ts'
 export { FetchSessions } from './records/fetch-sessions.ts'
 export type { ProduceResult } from './records/produce.ts'

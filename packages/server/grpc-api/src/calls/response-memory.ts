@@ -15,6 +15,7 @@ import type {
 } from '@naru/base'
 import { type Budgeted, NaruError, type ReadBudget, unlimitedBudget } from '@naru/client'
 import { internalsOf, resetStream } from '@naru/rpc'
+import { relayFootprint } from '@naru/services'
 
 /** Reserved before decoding a batch, whose size is known only afterwards. */
 const estimatedBatchBytes = 1 << 20
@@ -24,7 +25,6 @@ const smallBatchBytes = 256 << 10
 const smallResponseBytes = 64 << 10
 /** The lowest limit on a decompressed batch. Covers whatever a gRPC client can produce. */
 const minBatchLimitBytes = 32 << 20
-const largeBufferBytes = 4 << 20
 
 /** The request metadata is the only object that both an interceptor and a handler see. */
 const budgets = new WeakMap<Metadata, ReadBudget>()
@@ -111,10 +111,10 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     return Math.max(minBatchLimitBytes, Math.floor(this.#pool.capacityBytes / 8))
   }
 
-  /** Reserves after the fetch, so that an idle long poll holds nothing. */
+  /** An idle long poll holds nothing: the leader reserves for the records until they arrive. */
   async fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>> {
     const keptOrBytes = await run().then((value) => {
-      const bytes = footprintOf(sizeOf(value))
+      const bytes = relayFootprint(sizeOf(value))
       if (bytes === 0) return { value, [Symbol.dispose]() {} }
       const lease = this.#pool.tryAcquire('grpc-fetch', bytes)
       return lease === undefined ? bytes : this.#keep(value, lease)
@@ -123,7 +123,7 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     const lease = await this.#acquire('grpc-fetch', keptOrBytes)
     try {
       const value = await run()
-      lease.resize(footprintOf(sizeOf(value)))
+      lease.resize(relayFootprint(sizeOf(value)))
       return this.#keep(value, lease)
     } catch (error) {
       lease.release()
@@ -156,7 +156,7 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     const isUnreserved = this.transferredBytes === 0 && this.#decoded === undefined
     const isExcess = isUnreserved && bytes > smallResponseBytes
     if (isExcess && this.#pool.isOverdrawn('grpc-response')) this.evict()
-    else this.#unsent.resize(footprintOf(bytes))
+    else this.#unsent.resize(relayFootprint(bytes))
   }
 
   sent(): void {
@@ -204,9 +204,4 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     this.#onDrained?.()
     for (const lease of [this.#unsent, this.#decoded, ...this.#fetched]) lease?.release()
   }
-}
-
-/** Fetching and sending each copy the records, and large copies linger until a full collection. */
-function footprintOf(bytes: number): number {
-  return bytes > largeBufferBytes ? 3 * bytes : bytes
 }

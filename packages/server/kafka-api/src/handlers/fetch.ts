@@ -35,7 +35,7 @@ export function fetch(ports: FetchPorts) {
     if (plan.error !== kafkaErrors.NONE) return toResponse(plan, [])
     const isReadCommitted = request.isolationLevel === 1
     const followers = followerReads(ports, request, context)
-    const memory = new FetchMemory(ports.memory, bufferPool)
+    const memory = new FetchMemory(ports.memory, bufferPool, context)
     const results = await read(ports, {
       partitions: plan.partitions.map((partition) =>
         resolvePartition(ports, partition, { apiVersion, followers }),

@@ -1,5 +1,12 @@
 import type { BufferPool, MemoryLease, MemoryPool } from '@naru/base'
 
+const largeBufferBytes = 4 << 20
+
+/** A broker copies the records that it relays, and large copies linger until a full collection. */
+export function relayFootprint(bytes: number): number {
+  return bytes > largeBufferBytes ? 4 * bytes : bytes
+}
+
 /**
  * The record buffers of one fetch response. Only the first read waits for the pool, while nothing
  * is held. Later reads take what is available, so responses shrink under pressure.
@@ -8,19 +15,29 @@ export class FetchMemory {
   readonly #pool: MemoryPool
   readonly #bufferPool: BufferPool
   readonly #buffers: Buffer[] = []
+  readonly #footprint: (bytes: number) => number
   #allocatedBytes = 0
+  /** Record bytes that the lease covers. */
+  #reservedBytes = 0
   #lease: MemoryLease | undefined
   #wait: AbortController | undefined
   #isCancelled = false
 
-  constructor(pool: MemoryPool, bufferPool: BufferPool) {
+  /**
+   * A forwarded fetch also reserves for the copies in transit, since the broker that relays it to a
+   * gRPC client learns their size only on arrival.
+   */
+  constructor(pool: MemoryPool, bufferPool: BufferPool, { isForwarded = false } = {}) {
+    this.#footprint = isForwarded ? relayFootprint : (bytes) => bytes
     this.#pool = pool
     this.#bufferPool = bufferPool
   }
 
   /** Reserves `bytes` unless there is a reservation. False if that requires `acquire`. */
   tryAcquire(bytes: number): boolean {
-    this.#lease ??= this.#pool.tryAcquire('response', bytes)
+    if (this.#lease !== undefined) return true
+    this.#reservedBytes = bytes
+    this.#lease = this.#pool.tryAcquire('response', this.#footprint(bytes))
     return this.#lease !== undefined
   }
 
@@ -28,7 +45,8 @@ export class FetchMemory {
   async acquire(bytes: number): Promise<boolean> {
     if (this.#isCancelled) return false
     this.#wait = new AbortController()
-    this.#lease = await this.#pool.acquire('response', bytes, this.#wait.signal)
+    this.#reservedBytes = bytes
+    this.#lease = await this.#pool.acquire('response', this.#footprint(bytes), this.#wait.signal)
     return this.#lease !== undefined
   }
 
@@ -42,7 +60,7 @@ export class FetchMemory {
    * A response leaves as much to others as it takes.
    */
   extend(bytes: number): number {
-    const reservedBytes = this.#lease?.bytes ?? 0
+    const reservedBytes = this.#reservedBytes
     const fairShare = Math.floor((reservedBytes + this.#pool.available('response')) / 2)
     const granted = Math.min(bytes, Math.max(reservedBytes, fairShare) - this.#allocatedBytes)
     this.#reserveAtLeast(this.#allocatedBytes + granted)
@@ -59,7 +77,7 @@ export class FetchMemory {
 
   /** Returns the lease, reduced to what was allocated. */
   finish(): MemoryLease | undefined {
-    this.#lease?.resize(this.#allocatedBytes)
+    this.#lease?.resize(this.#footprint(this.#allocatedBytes))
     return this.#lease
   }
 
@@ -72,6 +90,8 @@ export class FetchMemory {
   }
 
   #reserveAtLeast(bytes: number): void {
-    if (this.#lease !== undefined && this.#lease.bytes < bytes) this.#lease.resize(bytes)
+    if (bytes <= this.#reservedBytes) return
+    this.#reservedBytes = bytes
+    this.#lease?.resize(this.#footprint(bytes))
   }
 }
