@@ -2,10 +2,12 @@
 import { type Command, Option } from 'commander'
 import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
-import { integer } from './options.ts'
+import { featureLevel, integer } from './options.ts'
 
 export function addClusterCommands(naru: Command): void {
-  const cluster = naru.command('cluster').description('the cluster: info, health, id, features')
+  const cluster = naru
+    .command('cluster')
+    .description('the cluster: info, health, id, features, upgrade')
   const info = () => import('../commands/cluster-info.ts')
   defineClientCommand(
     cluster.command('info').description('show the cluster id, controller and brokers'),
@@ -40,6 +42,22 @@ export function addClusterCommands(naru: Command): void {
   defineClientCommand(featuresCommand, formats, features, [
     'naru cluster features',
     'naru cluster features --format json',
+  ])
+
+  const upgrade = () => import('../commands/cluster-upgrade.ts')
+  const upgradeCommand = cluster
+    .command('upgrade')
+    .description('raise feature levels once all brokers run the new version')
+    .option(
+      '--feature <name=level>',
+      'repeatable (default: all, to the highest level)',
+      featureLevel,
+    )
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .option('--dry-run', 'validate and print the changes without applying them')
+  defineClientCommand(upgradeCommand, formats, upgrade, [
+    'naru cluster upgrade --dry-run',
+    'naru cluster upgrade --feature naru.version=3 --yes',
   ])
 }
 

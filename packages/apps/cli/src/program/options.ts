@@ -60,6 +60,16 @@ export function keyValue(flag: string) {
   }
 }
 
+/** Accumulating parser for `--feature name=level`. */
+export function featureLevel(
+  text: string,
+  previous: Readonly<Record<string, number>> = {},
+): Record<string, number> {
+  const [, name, level] = /^([^=]+)=(.+)$/.exec(text) ?? []
+  if (name && level) return { ...previous, [name]: integer(name, 1, 32_767)(level) }
+  throw usageError(`--feature must be name=level, got "${text}"`)
+}
+
 /** Accumulating parser for a repeatable `NAME://host:port` option. */
 export function endpoint(flag: string) {
   return (text: string, previous: readonly Endpoint[] = []): Endpoint[] => {

@@ -46,7 +46,7 @@ export function validateTransactionsEnabled(image: MetadataImage): KafkaError | 
   const level = image.features.get(naruVersion) ?? 0
   if (level >= transactionsLevel) return undefined
   return kafkaErrors.UNSUPPORTED_VERSION.withMessage(
-    `Transactions require ${naruVersion} ${transactionsLevel}, but the cluster is at ${level}. Upgrade all brokers, then run: kafka-features.sh --bootstrap-server HOST:PORT upgrade --feature ${naruVersion}=${transactionsLevel} --feature ${transactionVersion}=2`,
+    `Transactions require ${naruVersion} ${transactionsLevel}, but the cluster is at ${level}. Upgrade all brokers, then run: naru cluster upgrade`,
   )
 }
 
