@@ -9,9 +9,10 @@ interface TopicLag {
   readonly group: string
   readonly topic: string
   readonly partitions: number
-  readonly lag: bigint
+  /** Like `maxLag`, undefined if the end offset of a partition is unavailable. */
+  readonly lag: bigint | undefined
   /** Largest lag of any partition. */
-  readonly maxLag: bigint
+  readonly maxLag: bigint | undefined
 }
 
 export const view: View<TopicLag> = {
@@ -45,11 +46,13 @@ async function consumerGroups({ admin }: Client): Promise<string[]> {
   )
 }
 
-function lagsOf(group: string, partitions: readonly PartitionLag[]): TopicLag[] {
+export function lagsOf(group: string, partitions: readonly PartitionLag[]): TopicLag[] {
   return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, topicPartitions]) => {
-    const lags = topicPartitions.map(({ lag }) => lag ?? 0n)
+    const row = { group, topic, partitions: topicPartitions.length }
+    const lags = topicPartitions.flatMap(({ lag }) => lag ?? [])
+    if (lags.length < row.partitions) return { ...row, lag: undefined, maxLag: undefined }
     const lag = lags.reduce((sum, entry) => sum + entry, 0n)
     const maxLag = lags.reduce((highest, lag) => max(highest, lag), 0n)
-    return { group, topic, partitions: topicPartitions.length, lag, maxLag }
+    return { ...row, lag, maxLag }
   })
 }
