@@ -10,10 +10,10 @@ beforeEach(() => {
 })
 
 /** The partition as seen by broker 1. */
-function view({ isLocalOnline = true } = {}) {
+function view({ isLocalOnline = true, listener = 'PLAINTEXT' } = {}) {
   const partitions = { get: () => ({ isOnline: isLocalOnline }) } as unknown as Ports['partitions']
   const metadata = { image: cluster.image } as Ports['metadata']
-  return replicaView('orders', cluster.partition, { nodeId: 1, metadata, partitions })
+  return replicaView('orders', cluster.partition, { nodeId: 1, metadata, partitions, listener })
 }
 
 it('reports no offline replicas in a healthy cluster', () => {
@@ -41,4 +41,14 @@ it('reports replicas in failed local and remote log directories as offline', () 
 it('reports LEADER_NOT_AVAILABLE for a leaderless partition', () => {
   cluster.fence(1, 2, 3)
   expect(view({ isLocalOnline: false })).toMatchObject({ errorCode: 5, leaderId: -1 })
+})
+
+it('reports no leader if the leader lacks the listener of the client', () => {
+  cluster.fence(1)
+  expect(view().leaderId).toBe(2)
+  expect(view({ listener: 'ADDED' })).toEqual({
+    errorCode: 5,
+    leaderId: -1,
+    offlineReplicas: [2, 3],
+  })
 })

@@ -10,7 +10,7 @@ import { defineHandler, type ResponseBody } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { authorizedOperationsOmitted, topicOperations } from '../authorized-operations.ts'
 import type { Ports } from '../ports.ts'
-import { replicaView } from '../replica-view.ts'
+import { type ReplicaViewContext, replicaView } from '../replica-view.ts'
 
 type Request = RequestOf<typeof apis.describeTopicPartitions>
 type Response = ResponseBody<ResponseOf<typeof apis.describeTopicPartitions>>
@@ -23,10 +23,10 @@ export function describeTopicPartitions({
   partitions,
   limits,
 }: Pick<Ports, 'nodeId' | 'metadata' | 'partitions' | 'limits'>) {
-  return defineHandler(apis.describeTopicPartitions, (request) => {
+  return defineHandler(apis.describeTopicPartitions, (request, { listener }) => {
     const { image } = metadata
     if (!isCursorValid(request)) return errorResponse(request)
-    const ports = { nodeId, metadata, partitions }
+    const ports = { nodeId, metadata, partitions, listener }
     let remaining = Math.max(
       1,
       Math.min(request.responsePartitionLimit, limits.maxDescribedPartitions),
@@ -102,7 +102,7 @@ function errorTopic(name: string, error: KafkaError): Topic {
 function describeTopic(
   topic: TopicImage,
   partitions: readonly PartitionImage[],
-  ports: Pick<Ports, 'nodeId' | 'metadata' | 'partitions'>,
+  ports: ReplicaViewContext,
 ): Topic {
   return {
     errorCode: kafkaErrors.NONE.code,

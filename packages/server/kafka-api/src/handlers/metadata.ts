@@ -18,7 +18,7 @@ import {
 } from '../authorized-operations.ts'
 import { advertisedControllerId, listedBrokers } from '../brokers.ts'
 import type { Ports } from '../ports.ts'
-import { replicaView } from '../replica-view.ts'
+import { type ReplicaViewContext, replicaView } from '../replica-view.ts'
 
 /** Bounds how long topic auto-creation can block later responses on the connection. */
 const autoCreateTimeoutMs = 5_000
@@ -30,7 +30,9 @@ type Topic = Response['topics'][number]
 
 type RequestedTopic = { readonly name: string | null; readonly topicId: TopicId }
 
-export function metadata(ports: Pick<Ports, 'cluster'> & CreationPorts & ReplicaPorts) {
+export function metadata(
+  ports: Pick<Ports, 'cluster' | 'nodeId' | 'metadata' | 'partitions'> & CreationPorts,
+) {
   const { image } = ports.metadata
   return defineHandler(apis.metadata, async (request, { apiVersion, listener }) => {
     if (usesUnsupportedTopicIds(request, apiVersion)) return errorResponse(request)
@@ -41,7 +43,8 @@ export function metadata(ports: Pick<Ports, 'cluster'> & CreationPorts & Replica
     const missing =
       ports.autoCreateTopics && request.allowAutoTopicCreation ? creatable(ports, requested) : []
     const creationErrors = missing.length > 0 ? await autoCreate(ports, missing) : undefined
-    const topics = requested.map((topic) => describe(ports, topic, creationErrors))
+    const context = { ...ports, listener }
+    const topics = requested.map((topic) => describe(context, topic, creationErrors))
     const brokers = listedBrokers(image, listener, ports.nodeId)
     // This broker was unregistered. The client keeps the brokers it knows and tries another.
     if (brokers.length === 0) return closeConnection
@@ -98,7 +101,7 @@ function requestedTopics(
 }
 
 function describe(
-  ports: ReplicaPorts,
+  ports: ReplicaViewContext,
   requested: RequestedTopic,
   creationErrors: ReadonlyMap<string, KafkaError> | undefined,
 ): Topic {
@@ -170,9 +173,7 @@ function errorTopic(name: string | null, topicId: string, error: KafkaError): To
   }
 }
 
-type ReplicaPorts = Pick<Ports, 'nodeId' | 'metadata' | 'partitions'>
-
-function describeTopic(topic: TopicImage, ports: ReplicaPorts): Topic {
+function describeTopic(topic: TopicImage, ports: ReplicaViewContext): Topic {
   return {
     errorCode: kafkaErrors.NONE.code,
     name: topic.name,
@@ -186,7 +187,7 @@ function describeTopic(topic: TopicImage, ports: ReplicaPorts): Topic {
 function partitionOf(
   topic: TopicImage,
   partition: PartitionImage,
-  ports: ReplicaPorts,
+  ports: ReplicaViewContext,
 ): Topic['partitions'][number] {
   const { errorCode, leaderId, offlineReplicas } = replicaView(topic.name, partition, ports)
   return {
