@@ -169,3 +169,24 @@ it('max.connections can be lowered at runtime, but not to 0', async () => {
   expect(await setLimit('1')).toMatchObject({ responses: [{ errorCode: 0 }] })
   await expect(createTopic(broker, 'orders')).rejects.toThrow(/closed|ECONNRESET/)
 })
+
+it('serves new clients and probes while stalled and keep-alive sockets fill the pools', async () => {
+  const http = await freePort()
+  await using broker = await BrokerProcess.start([`naru.http.listeners=127.0.0.1:${http}`], {
+    maxDescriptors: 256,
+  })
+  using sockets = new DisposableStack()
+  const open = (port: number, text: string) => {
+    const socket = net.connect(port, '127.0.0.1').on('error', () => {})
+    sockets.defer(() => void socket.destroy())
+    socket.write(text)
+    return socket
+  }
+  for (let count = 0; count < 100; count++) {
+    open(broker.port, '\0')
+    const probe = open(http, 'GET /healthz/ready HTTP/1.1\r\nHost: broker\r\n\r\n')
+    const response = await new Promise((resolve) => probe.on('data', resolve).on('close', resolve))
+    expect(String(response)).toContain('HTTP/1.1')
+  }
+  expect((await createTopic(broker, 'orders')).topics).toMatchObject([{ errorCode: 0 }])
+})

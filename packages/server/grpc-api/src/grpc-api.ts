@@ -16,6 +16,8 @@ export interface GrpcApi extends AsyncDisposable {
 
 /** How long connections may take to close after their calls have completed. */
 const lingerTimeoutMs = 200
+/** The HTTP/2 client connection preface (RFC 9113 §3.4). */
+const prefaceBytes = 24
 
 /**
  * Listens for clients of the public gRPC API. The gRPC library is expensive to load, so it is
@@ -26,7 +28,7 @@ export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
   let server: Promise<ApiServer> | undefined
   const listener = net.createServer({ noDelay: true, keepAlive: true }, (socket) => {
     socket.on('error', () => {})
-    if (!admitSocket(options.quota, socket, () => socket.bytesRead > 0)) return
+    if (!admitSocket(options.quota, socket, () => socket.bytesRead >= prefaceBytes)) return
     sockets.add(socket)
     socket.on('close', () => sockets.delete(socket))
     server ??= load(options)

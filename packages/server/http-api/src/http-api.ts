@@ -38,15 +38,14 @@ export async function createHttpApi({
 }: HttpApiOptions): Promise<HttpApi> {
   const { maxHeaderBytes, requestTimeoutMs } = limits
   const options = { maxHeaderSize: maxHeaderBytes, requestTimeout: requestTimeoutMs }
-  const established = new WeakSet<object>()
   const server = createServer(options, (request, response) => {
-    established.add(request.socket)
     handleRequest({ health, pipeline }, request, response).catch((error: unknown) => {
       logger.error('http-failed', { path: request.url, err: error })
       response.destroy()
     })
   })
-  server.on('connection', (socket) => admitSocket(quota, socket, () => established.has(socket)))
+  // Every connection may be evicted, or a few keep-alive clients would lock out the probes.
+  server.on('connection', (socket) => admitSocket(quota, socket, () => false))
   return {
     address: await listenOn(server, address),
     [Symbol.asyncDispose]: () =>

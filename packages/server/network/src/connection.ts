@@ -47,6 +47,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   #isFlushScheduled = false
   #isReadScheduled = false
   #isDeferred = false
+  #hasSentRequest = false
 
   constructor(options: ConnectionOptions) {
     const { socket, memory } = options
@@ -76,6 +77,11 @@ export class Connection implements MemoryHolder<MemoryKind> {
 
   get transferredBytes(): number {
     return this.#reader.receivedBytes + this.#writer.sentBytes
+  }
+
+  /** Whether the client has sent a complete request. */
+  get isEstablished(): boolean {
+    return this.#hasSentRequest
   }
 
   /** Whether the client is waiting for the broker. */
@@ -147,6 +153,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
     try {
       next = this.#reader.next()
       if (next === undefined) return false
+      this.#hasSentRequest = true
       const { dispatcher, session } = this.#options
       this.#requests.add(dispatcher.prepare(next.frame, session), next.reservation)
       return true

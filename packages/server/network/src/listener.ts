@@ -99,7 +99,7 @@ export class Listener {
     const { limits, logger, dispatcher, name, clock } = this.#options
     const release = (this.#options.quota ?? unlimitedConnections).admit({
       host: socket.remote.host,
-      isEstablished: () => connection.transferredBytes > 0,
+      isEstablished: () => connection.isEstablished,
       close: () => connection.reset(),
     })
     if (release === undefined) {
