@@ -12,7 +12,7 @@ import type { Log } from './log.ts'
 import { readableRange, segmentOf } from './log-view.ts'
 import type { Segment } from './segment.ts'
 import { restoreLatestSnapshot } from './snapshot-loader.ts'
-import { scanIntactBatches } from './verified-scan.ts'
+import { maxUnconfirmedBatchBytes, scanIntactBatches } from './verified-scan.ts'
 
 /**
  * Loads the log for appends and reads. A log with corrupt headers is reported through `onCorrupt`
@@ -84,12 +84,16 @@ async function replaySegment(
   try {
     if (segment === log.activeSegment) await restoreAge(log, segment, lease.file)
     await resumeIndexes(log, segment, from)
+    const lastHeaders = new Map<bigint, BatchHeader>()
     await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position) => {
-      const control = readControlBatch(lease.file, header, position)
-      if (control !== undefined && !isCrcValid(control, 0, control.length)) return false
+      const batch = needsCrcCheck(header, lastHeaders.get(header.producerId))
+        ? readBatch(lease.file, header, position)
+        : undefined
+      if (batch !== undefined && !isCrcValid(batch, 0, batch.length)) return false
+      lastHeaders.set(header.producerId, header)
       segment.sizeBytes = position
       segment.append(header, log.config.indexIntervalBytes)
-      if (header.baseOffset >= from) derived.replay(header, control)
+      if (header.baseOffset >= from) derived.replay(header, batch)
       return true
     })
   } finally {
@@ -103,9 +107,21 @@ async function replaySegment(
   log.storage.persistIndexes(log, segment)
 }
 
-/** The header of a marker does not say whether it commits or aborts. */
-function readControlBatch(file: File, header: BatchHeader, position: number): Buffer | undefined {
-  if (!isControl(header.attributes)) return undefined
+/**
+ * Keeps corrupt headers out of the producer state without reading the whole log: a header that
+ * continues its producer's previous batch is confirmed by it. Markers are read for their outcome.
+ */
+function needsCrcCheck(header: BatchHeader, previous: BatchHeader | undefined): boolean {
+  if (isControl(header.attributes)) return true
+  if (header.producerId === -1n || header.sizeBytes > maxUnconfirmedBatchBytes) return false
+  return (
+    header.producerEpoch !== previous?.producerEpoch ||
+    header.attributes !== previous.attributes ||
+    header.baseSequence !== previous.baseSequence + previous.lastOffsetDelta + 1
+  )
+}
+
+function readBatch(file: File, header: BatchHeader, position: number): Buffer {
   const batch = Buffer.allocUnsafe(header.sizeBytes)
   file.readSync(batch, position)
   return batch

@@ -46,3 +46,20 @@ it('timestamp lookup does not skip a batch whose timestamp is corrupt', async ()
   const lookup = batchForTimestamp(test.log, { timestamp: 1_001n, from: 0n, upTo: 6n })
   await expect(test.clock.drive(lookup)).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
 })
+
+it.each([
+  ['transactional flag', 22],
+  ['producer id', 50],
+  ['producer epoch', 52],
+  ['sequence', 56],
+])('replay keeps a corrupt %s out of the producer state', async (_, byte) => {
+  const test = await TestLog.open()
+  for (const baseSequence of [0, 1, 2])
+    await test.append('k', 1_000n, { producerId: 7n, producerEpoch: 0, baseSequence })
+  test.disk.file(test.log.activeSegment.path)?.flipBit(batchBytes + byte, 4)
+  // Truncation replays the log, as a startup after a crash does.
+  await test.clock.drive(test.directory.truncate(test.log, 2n))
+  expect(test.log.corruption).toBeDefined()
+  expect(test.lastStableOffset()).toBe(2n)
+  expect([...test.state.producers.entries()]).toHaveLength(1)
+})
