@@ -5,8 +5,8 @@ function createClock(keepsProcessAlive: boolean): Clock {
     now: () => Date.now(),
     monotonic: () => performance.now(),
     setTimer(delayMs, callback) {
-      // setTimeout fires immediately for delays that overflow int32.
-      const timer = setTimeout(callback, Math.min(delayMs, 2 ** 31 - 1))
+      // setTimeout warns about negative delays, and fires immediately for those above int32.
+      const timer = setTimeout(callback, Math.min(Math.max(0, delayMs), 2 ** 31 - 1))
       if (!keepsProcessAlive) timer.unref()
       return { cancel: () => clearTimeout(timer) }
     },
