@@ -191,7 +191,7 @@ export const groupKeys: readonly ConfigKey[] = [
     name: 'offsets.topic.segment.bytes',
     ...int,
     default: '104857600',
-    min: 1,
+    min: 1_048_576,
     documentation: 'Segment size of `__consumer_offsets`.',
   },
 ]

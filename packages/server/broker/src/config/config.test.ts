@@ -182,3 +182,10 @@ describe('existing Kafka configurations', () => {
     })
   })
 })
+
+it.each(['offsets.topic.segment.bytes', 'transaction.state.log.segment.bytes'])(
+  'rejects %s below the minimum segment size of a topic',
+  (name) => {
+    expect(() => resolveConfig([set(name, '1048575')])).toThrow('1048576')
+  },
+)
