@@ -5,10 +5,11 @@ import { join } from 'node:path'
 import { crc32c, silentLogger } from '@naru/base'
 import { resolveConfig } from '@naru/broker'
 import { startBroker } from '@naru/broker/node'
+import { supportedFeatures } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
-import { tcpTransport } from '@naru/platform'
+import { nodeFileSystem, tcpTransport } from '@naru/platform'
 import { apis } from '@naru/protocol'
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { BrokerDriver } from '../support/broker-driver.ts'
 import { snapshotTree, writeFileWithParents } from '../support/file-tree.ts'
 import { batch, listOffsets, metadata } from '../support/requests.ts'
@@ -27,13 +28,18 @@ const setProperty = (directory: string, key: string, value: string) => {
 const partitionIn = (directory: string) => (fs.existsSync(pathOf(`${directory}/orders-0`)) ? 0 : 1)
 
 /** Starts a broker in this process, runs `use`, and stops it. */
-async function withBroker(settings: Settings, use?: (client: BrokerDriver) => Promise<void>) {
+async function withBroker(
+  settings: Settings,
+  use?: (client: BrokerDriver) => Promise<void>,
+  features = supportedFeatures,
+) {
   const all = { listeners: 'PLAINTEXT://127.0.0.1:0', ...logDirs('a', 'b'), ...settings }
   const config = resolveConfig(
     Object.entries(all).map(([name, value]) => ({ name, value, where: 'test' })),
   )
   await using broker = await startBroker({
     config,
+    features,
     logger: silentLogger,
     onFatal: (error) => {
       throw error
@@ -123,6 +129,12 @@ it.each<[string, () => void, string, string]>([
   ],
   ['an unmounted disk', () => unmount('b'), 'DIRECTORY_MISSING', 'last seen at'],
   ['an unmounted metadata disk', () => unmount('a'), 'DIRECTORY_MISSING', 'metadata log'],
+  [
+    'a lost vote',
+    () => writeFileWithParents(pathOf('a/__cluster_metadata/hard-state')),
+    'METADATA_CORRUPT',
+    'term and vote',
+  ],
   ['wiped metadata', () => remove('a/__cluster_metadata'), 'DIRECTORY_MISSING', 'metadata log'],
 ])('rejects a directory without writing: %s', async (_, mistake, code, message) => {
   mistake()
@@ -161,7 +173,7 @@ it('does not bootstrap a new cluster over an emptied metadata log', async () => 
   remove('a/__cluster_metadata')
   const foreign = ['snapshots', 'timeline'].map((name) => `a/__cluster_metadata/${name}/notes`)
   for (const name of foreign) writeFileWithParents(pathOf(name))
-  await expect(withBroker({})).rejects.toMatchObject({ code: 'DIRECTORY_MISSING' })
+  await expectRejection({}, 'DIRECTORY_MISSING', 'metadata log')
   expect(foreign.map(read)).toEqual(['precious', 'precious'])
 })
 
@@ -169,6 +181,7 @@ it('detects an unmounted disk from the registration when there is no manifest', 
   for (const name of 'ab') remove(`${name}/naru-directories.json`)
   unmount('b')
   await expect(withBroker({})).rejects.toMatchObject({ code: 'DIRECTORY_MISSING' })
+  expect(fs.readdirSync(pathOf('b'))).toEqual(['lost+found'])
   mount('b')
   await withBroker({}, expectAllRecords)
 })
@@ -221,4 +234,17 @@ it('rejects a log that was moved to another log directory, but ignores a copy', 
   await expectRejection({}, 'DIRECTORY_MISSING', `was moved to ${pathOf(`b/${name}`)}`)
   fs.cpSync(pathOf(`b/${name}`), pathOf(`a/${name}`), { recursive: true })
   await withBroker({}, expectAllRecords)
+})
+
+it('rejects an unsupported feature level before it recovers the logs', async () => {
+  const checkpoint = read('b/naru-checkpoint')
+  await expect(withBroker({}, undefined, [])).rejects.toThrow('does not support the feature')
+  expect(read('b/naru-checkpoint')).toBe(checkpoint)
+  expect(fs.existsSync(pathOf('b/.journal'))).toBe(false)
+})
+
+it('fsyncs the parent of each directory that it creates', async () => {
+  using sync = vi.spyOn(nodeFileSystem, 'syncDirectory')
+  await withBroker(logDirs('new/data'))
+  for (const parent of ['', 'new']) expect(sync).toHaveBeenCalledWith(pathOf(parent))
 })

@@ -2,6 +2,7 @@ export type { LivenessOutput, LivenessTiming } from './brokers/broker-liveness.t
 export { BrokerLiveness, defaultTiming } from './brokers/broker-liveness.ts'
 export type { SessionHeartbeat, SessionState } from './brokers/broker-session.ts'
 export type { RegisteredDirectory, ShutdownKind } from './brokers/registration.ts'
+export { validateFeatureLevels } from './brokers/registration.ts'
 export {
   decodeCommand,
   decodeResult,

@@ -1,10 +1,11 @@
-import type { MetadataRuntime } from '@naru/consensus'
+import { type MetadataRuntime, SessionError } from '@naru/consensus'
 import {
   LogDirectory,
   OpenFiles,
   type RecoveryProgress,
   topicPartitionOfDirectory,
 } from '@naru/log'
+import { validateFeatureLevels } from '@naru/metadata'
 import { isAssignedLog, type TopicConfigs } from '@naru/services'
 import type { BrokerContext } from './context.ts'
 import { markCleanShutdown } from './membership.ts'
@@ -28,6 +29,9 @@ export async function openLogDirectories(
   disposables.defer(() => openFiles.closeAll())
   const { image } = metadata
   const { nodeId } = config
+  // The registration checks this too, but recovery must not modify logs of a newer format.
+  const unsupported = validateFeatureLevels(image, { nodeId, features: metadata.features })
+  if (unsupported !== undefined) throw new SessionError(unsupported)
   const paths = await storage.claim(image.clusterId, image.brokers.get(nodeId))
   const directories = new Map<string, LogDirectory>()
   const handleFailure = (directory: LogDirectory, error: unknown) => {

@@ -23,6 +23,15 @@ export async function replaceFile(
   await fileSystem.syncDirectory(dirname(path))
 }
 
+/** Creates a directory and its missing ancestors, and fsyncs the parent of each. */
+export async function makeDurableDirectory(fileSystem: FileSystem, path: string): Promise<void> {
+  if (path === '' || (await fileSystem.stat(path)) !== undefined) return
+  const parent = dirname(path)
+  await makeDurableDirectory(fileSystem, parent)
+  await fileSystem.makeDirectory(path)
+  await fileSystem.syncDirectory(parent || '/')
+}
+
 /** Reads a small file. Returns undefined on ENOENT; an existence check would race with deletion. */
 export async function readFileIfPresent(
   fileSystem: FileSystem,

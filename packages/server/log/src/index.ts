@@ -1,4 +1,4 @@
-export { readFileIfPresent, replaceFile } from './atomic-file.ts'
+export { makeDurableDirectory, readFileIfPresent, replaceFile } from './atomic-file.ts'
 export type {
   CompactionLimits,
   CompactionRequest,

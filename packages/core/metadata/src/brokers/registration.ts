@@ -104,9 +104,9 @@ function validateNotDuplicate(
   return kafkaErrors.DUPLICATE_BROKER_REGISTRATION.withMessage(message)
 }
 
-function validateFeatureLevels(
+export function validateFeatureLevels(
   image: MetadataImage,
-  request: Registration,
+  request: Pick<Registration, 'nodeId' | 'features'>,
 ): KafkaError | undefined {
   for (const [name, level] of image.features) {
     if (level === 0) continue

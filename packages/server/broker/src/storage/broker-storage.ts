@@ -1,6 +1,6 @@
 import { type FileSystem, type Logger, type Random, randomId } from '@naru/base'
-import { assertUnlocked, lockDirectory } from '@naru/consensus'
-import { findMovedLogs, readFileIfPresent, replaceFile } from '@naru/log'
+import { assertHardStateIntact, assertUnlocked, lockDirectory } from '@naru/consensus'
+import { findMovedLogs, makeDurableDirectory, readFileIfPresent, replaceFile } from '@naru/log'
 import type { BrokerImage } from '@naru/metadata'
 import { listOf } from '@naru/model'
 import type { BrokerConfig } from '../config/config.ts'
@@ -10,6 +10,7 @@ import {
   formatMetaProperties,
   type ManifestEntry,
   manifestName,
+  metadataLogName,
   metaPropertiesName,
 } from './directory-files.ts'
 import { type InspectedDirectory, inspectDirectories, isDiskFailure } from './inspection.ts'
@@ -31,6 +32,7 @@ export async function checkStorage({
   const directories = await inspectDirectories(fileSystem, config)
   for (const { path } of directories) await assertUnlocked(fileSystem, path)
   validateDirectories(directories, expectationsOf(config))
+  await assertHardStateIntact(fileSystem, `${config.metadataDir}/${metadataLogName}`)
   const [moved] = await findMovedLogs(fileSystem, config.logDirs)
   if (moved !== undefined) {
     throw new DirectoryValidationError(
@@ -46,6 +48,7 @@ export async function checkStorage({
 export class BrokerStorage implements AsyncDisposable {
   readonly #options: StorageOptions
   readonly #locks = new AsyncDisposableStack()
+  readonly #lockedPaths = new Set<string>()
   readonly #failedPaths = new Set<string>()
   #entries: ManifestEntry[] = []
   #missing: readonly ManifestEntry[] = []
@@ -73,17 +76,11 @@ export class BrokerStorage implements AsyncDisposable {
   async lock(
     checked: readonly InspectedDirectory[],
   ): Promise<{ directoryId: string; clusterId: string | undefined }> {
-    const { config, fileSystem, random, testHooks } = this.#options
-    const lock = testHooks?.lockDirectory ?? lockDirectory
+    const { config, fileSystem, random } = this.#options
     const ordered = checked.toSorted((a, b) => Number(b.isMetadataDir) - Number(a.isMetadataDir))
     this.#metadataPath = (ordered[0] as InspectedDirectory).path
-    for (const { path, error } of ordered) {
-      await this.attempt(path, async () => {
-        if (error) throw error
-        await fileSystem.makeDirectory(path)
-        this.#locks.use(await lock(path))
-      })
-    }
+    // A blank directory may be the mount point of a missing disk, until `claim` rules that out.
+    await this.#lockAll(ordered.filter(({ isMetadataDir, meta }) => isMetadataDir || meta))
     // Again, because another process may have used the directories before they were locked.
     const directories = await inspectDirectories(fileSystem, config)
     const {
@@ -94,6 +91,7 @@ export class BrokerStorage implements AsyncDisposable {
     const directoryId = metadataDirId ?? randomId(random)
     if (metadataDirId === undefined)
       await this.#write(path, metaPropertiesName, formatMetaProperties(config.nodeId, directoryId))
+    await makeDurableDirectory(fileSystem, `${path}/${metadataLogName}`)
     return { directoryId, clusterId }
   }
 
@@ -106,13 +104,16 @@ export class BrokerStorage implements AsyncDisposable {
     registration?: Pick<BrokerImage, 'metadataDirectory' | 'directories'>,
   ): Promise<Map<string, string>> {
     const { config, fileSystem, random, logger } = this.#options
-    const directories = await inspectDirectories(fileSystem, config)
+    const inspected = await inspectDirectories(fileSystem, config)
     // A node that has lost all its disks is not bound by the registration of its predecessor.
-    const isOwn = directories.some(
+    const isOwn = inspected.some(
       ({ meta }) => meta?.directoryId === registration?.metadataDirectory,
     )
     const registeredIds = registration && isOwn ? registration.directories : []
     const expected = { ...expectationsOf(config), clusterId, registeredIds }
+    validateDirectories(inspected, expected)
+    await this.#lockAll(inspected)
+    const directories = await inspectDirectories(fileSystem, config)
     this.#missing = validateDirectories(directories, expected).missing
     const entries: (ManifestEntry & { path: string })[] = []
     for (const { path, meta, isLogDir, isMetadataDir, error } of directories) {
@@ -158,6 +159,20 @@ export class BrokerStorage implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#locks.disposeAsync()
+  }
+
+  async #lockAll(directories: readonly InspectedDirectory[]): Promise<void> {
+    const { fileSystem, testHooks } = this.#options
+    const lock = testHooks?.lockDirectory ?? lockDirectory
+    for (const { path, error } of directories) {
+      if (this.#lockedPaths.has(path)) continue
+      await this.attempt(path, async () => {
+        if (error) throw error
+        await makeDurableDirectory(fileSystem, path)
+        this.#locks.use(await lock(path))
+        this.#lockedPaths.add(path)
+      })
+    }
   }
 
   /** Skips unchanged files, which needs neither an fsync nor free space. */

@@ -32,6 +32,9 @@ export interface InspectedDirectory extends Contents {
   readonly isMetadataDir: boolean
 }
 
+/** What remains of a metadata log after `rm *`. */
+const metadataSubdirectories = ['snapshots', 'timeline']
+
 const kafkaFiles = [
   '__cluster_metadata-0',
   'bootstrap.checkpoint',
@@ -93,7 +96,9 @@ async function readContents(fileSystem: FileSystem, path: string): Promise<Conte
     meta,
     manifest,
     hasLogs: checkpoint !== undefined,
-    hasMetadataLog: (await list(`${path}/${metadataLogName}`)).length > 0,
+    hasMetadataLog: (await list(`${path}/${metadataLogName}`)).some(
+      (name) => !metadataSubdirectories.includes(name),
+    ),
     isNewerFormat:
       Math.max(meta?.version ?? 0, manifest?.version ?? 0) > formatVersion ||
       (checkpoint !== undefined && isNewerCheckpoint(checkpoint)),

@@ -39,9 +39,13 @@ export class HardStateFile implements AsyncDisposable {
   }
 
   /** Undefined if the file exists and both slots are corrupt: term and vote are lost. */
-  static async open(fileSystem: FileSystem, path: string): Promise<HardStateFile | undefined> {
+  static async open(
+    fileSystem: FileSystem,
+    path: string,
+    mode: 'read' | 'write' = 'write',
+  ): Promise<HardStateFile | undefined> {
     const isNew = (await fileSystem.stat(path)) === undefined
-    const file = await fileSystem.open(path, 'write')
+    const file = await fileSystem.open(path, mode)
     const slots: { sequence: bigint; record: HardStateRecord }[] = []
     for (const position of [0, slotBytes]) {
       const slot = Buffer.alloc(slotBytes)

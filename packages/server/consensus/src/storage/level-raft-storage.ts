@@ -80,8 +80,8 @@ export class LevelRaftStorage implements RaftStorage {
     await fileSystem.makeDirectory(directory)
     const hardState = await HardStateFile.open(fileSystem, `${directory}/hard-state`)
     if (hardState === undefined) throw hardStateLostError(directory)
-    await fileSystem.syncDirectory(directory)
     const snapshots = await SnapshotFiles.open(fileSystem, `${directory}/snapshots`)
+    await fileSystem.syncDirectory(directory)
     const isLogCorrupt = await isLevelLogCorrupt(fileSystem, directory)
     await ensureSpace?.()
     const level = await openLevel(directory)
@@ -251,6 +251,17 @@ function decodeNext(
     if (error instanceof DecodeError) return undefined
     throw error
   }
+}
+
+/** Throws METADATA_CORRUPT if term and vote are lost. Writes nothing. */
+export async function assertHardStateIntact(
+  fileSystem: FileSystem,
+  directory: string,
+): Promise<void> {
+  const path = `${directory}/hard-state`
+  if ((await fileSystem.stat(path)) === undefined) return
+  await using file = await HardStateFile.open(fileSystem, path, 'read')
+  if (file === undefined) throw hardStateLostError(directory)
 }
 
 function hardStateLostError(directory: string): MetadataStoreError {
