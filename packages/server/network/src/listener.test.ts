@@ -8,9 +8,11 @@ import {
 } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { RequestPipeline } from '@naru/pipeline'
+import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import { type ClientConnectionLimits, ConnectionQuotas } from './connection-quotas.ts'
 import { Dispatcher } from './dispatcher.ts'
+import { defineHandler, noResponse } from './handler.ts'
 import { Listener } from './listener.ts'
 
 class FakeSocket implements ByteSocket {
@@ -31,6 +33,10 @@ class FakeSocket implements ByteSocket {
   /** Sends a partial frame, like a slow but active client. */
   sendByte(): void {
     this.#events?.data(Buffer.of(0))
+  }
+
+  sendApiVersions(): void {
+    this.#events?.data(Buffer.of(0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0, 0))
   }
 
   write(): boolean {
@@ -87,7 +93,13 @@ async function startListener(limits: Partial<ClientConnectionLimits> = {}) {
     clock,
     logger: silentLogger,
     dispatcher: new Dispatcher({
-      routes: [],
+      routes: [
+        {
+          ...defineHandler(apis.apiVersions, () => noResponse),
+          actions: () => [],
+          deny: () => noResponse,
+        },
+      ],
       pipeline: new RequestPipeline(),
       logger: silentLogger,
     }),
@@ -137,7 +149,8 @@ it('frees the slot of a closed connection', async () => {
 it('evicts the oldest unused connection when descriptors run out', async () => {
   const { connect } = await startListener()
   const sockets = [connect(), connect(), connect(), connect()]
-  sockets[0]?.sendByte()
+  sockets[0]?.sendApiVersions()
+  sockets[1]?.sendByte()
   sockets.push(connect())
   expect(sockets.map(({ state }) => state)).toEqual(['open', 'reset', 'open', 'open', 'open'])
 })
