@@ -7,7 +7,7 @@ export interface Logger {
   info(event: string, fields?: LogFields): void
   warn(event: string, fields?: LogFields): void
   error(event: string, fields?: LogFields): void
-  /** A logger that adds `component` to every line. */
+  /** A logger that adds `component` to every line. Nested components are joined with dots. */
   child(component: string): Logger
 }
 

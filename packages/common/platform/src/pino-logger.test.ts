@@ -27,3 +27,12 @@ it('logs the message and stack of an exception under any field name', () => {
   const error = { type: 'TypeError', message: 'boom', stack: expect.stringContaining('boom') }
   expect(JSON.parse(String(line))).toMatchObject({ err: error, error, reason: error, count: 1 })
 })
+
+it('joins nested components into a single key', () => {
+  const script = `
+    import { createPinoLogger } from '${new URL('./pino-logger.ts', import.meta.url)}'
+    const logger = await createPinoLogger({ level: 'info', isPretty: false })
+    logger.child('groups').child('offsets-0').info('loaded')`
+  const line = execFileSync(process.execPath, ['--input-type=module', '-e', script])
+  expect(String(line).match(/"component":"[^"]*"/g)).toEqual(['"component":"groups.offsets-0"'])
+})

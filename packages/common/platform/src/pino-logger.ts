@@ -47,10 +47,15 @@ async function prettyStream(output: pino.DestinationStream): Promise<pino.Destin
 }
 
 class PinoLogger implements Logger {
+  readonly #root: pino.Logger
+  readonly #path: readonly string[]
   readonly #pino: pino.Logger
 
-  constructor(logger: pino.Logger) {
-    this.#pino = logger
+  constructor(root: pino.Logger, path: readonly string[] = []) {
+    this.#root = root
+    this.#path = path
+    // Pino appends a child's bindings to its parent's, so nesting would repeat the key.
+    this.#pino = path.length === 0 ? root : root.child({ component: path.join('.') })
   }
 
   debug(event: string, fields: LogFields = {}): void {
@@ -70,6 +75,6 @@ class PinoLogger implements Logger {
   }
 
   child(component: string): Logger {
-    return new PinoLogger(this.#pino.child({ component }))
+    return new PinoLogger(this.#root, [...this.#path, component])
   }
 }
