@@ -28,7 +28,7 @@ const recoveryTimeoutMs = 180_000
 
 export interface RunOptions {
   readonly seed: number
-  /** The output directory for the history and the broker logs. */
+  /** The output directory for the history and the broker and client logs. */
   readonly directory: string
   /** The faults to inject. Defaults to all that this machine supports. */
   readonly faults?: readonly FaultName[] | undefined
@@ -108,7 +108,7 @@ async function runWorkload(context: FaultContext, file: string, options: RunOpti
   await using history = new RecordedHistory(file, partitions)
   const { bootstrap } = cluster
   const target = { bootstrap, name: topic, partitions }
-  await using clients = await startClients(target, groups, history)
+  await using clients = await startClients(target, groups, history, options.directory)
   await waitForProducers(history)
   await waitForGroups(history)
   const stats = await injectFaults(context, clients, history, options)

@@ -1,19 +1,21 @@
 /** A client subprocess that reports its operations on stdout, one per line. */
 import { type ChildProcess, spawn } from 'node:child_process'
+import { appendFileSync } from 'node:fs'
+
+export type Command = readonly [program: string, ...args: string[]]
 
 export class ClientProcess {
   readonly #child: ChildProcess
   readonly #exited: Promise<void>
   readonly #firstOutput = Promise.withResolvers<void>()
-  #stderr = ''
 
-  /** An incomplete final line is discarded. */
-  constructor(program: string, args: readonly string[], onLine: (line: string) => void) {
+  /** Appends stderr and the exit status to `logFile`. Discards an incomplete final stdout line. */
+  constructor([program, ...args]: Command, logFile: string, onLine: (line: string) => void) {
     const child = spawn(program, args, { stdio: 'pipe' })
     this.#child = child
-    child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      this.#stderr = `${this.#stderr}${text}`.slice(-4_000)
-    })
+    const log = (text: string) => appendFileSync(logFile, `${new Date().toISOString()} ${text}\n`)
+    log(`started as process ${child.pid}`)
+    child.stderr.on('data', (bytes: Buffer) => appendFileSync(logFile, bytes))
     let partialLine = ''
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       const lines = `${partialLine}${text}`.split('\n')
@@ -24,7 +26,8 @@ export class ClientProcess {
     const kill = () => child.kill('SIGKILL')
     process.once('exit', kill)
     this.#exited = new Promise((resolve) => {
-      child.once('close', () => {
+      child.once('close', (code, signal) => {
+        log(`exited with ${signal ?? code}`)
         process.off('exit', kill)
         resolve()
       })
@@ -39,11 +42,6 @@ export class ClientProcess {
   /** Resolves once the process has exited and all of its output has been handled. */
   get exited(): Promise<void> {
     return this.#exited
-  }
-
-  /** The tail of stderr. */
-  get stderr(): string {
-    return this.#stderr
   }
 
   /** Closes stdin, which makes the client shut down gracefully. */

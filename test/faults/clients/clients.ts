@@ -6,7 +6,7 @@ import { run } from '../../support/run.ts'
 import { root } from '../../support/sources.ts'
 import type { HistoryLine } from '../checker/history.ts'
 import type { RecordedHistory } from '../recorded-history.ts'
-import { ClientProcess } from './client-process.ts'
+import { ClientProcess, type Command } from './client-process.ts'
 import { GroupMember } from './group-member.ts'
 import type { Group } from './groups.ts'
 import { nonIdempotentClient } from './kafkajs-writer.ts'
@@ -15,6 +15,15 @@ import { hasLibrdkafka, LibrdkafkaConsumer } from './librdkafka-consumer.ts'
 
 /** kafkajs reports one result per batch and Java one per record, hence the lower rate. */
 const recordsPerSecond = { kafkajs: 750, java: 300 }
+
+/** Warnings, plus the consumer's membership, coordinator and position changes. */
+const javaLogOptions = [
+  'log.org.apache.kafka=warn',
+  'log.org.apache.kafka.clients.consumer.internals=info',
+  'showShortLogName=true',
+  'showDateTime=true',
+  "dateTimeFormat=yyyy-MM-dd'T'HH:mm:ss.SSSXXX",
+].map((option) => `-Dorg.slf4j.simpleLogger.${option}`)
 
 export interface Clients extends AsyncDisposable {
   /** The members of all groups. */
@@ -33,46 +42,47 @@ export function hasStandaloneConsumer(): boolean {
   return hasJavaTools() || isInstalled('kcat')
 }
 
+/** Each client's stderr goes to `client-NAME.log` in `directory`. */
 export async function startClients(
   topic: Topic,
   groups: readonly Group[],
   history: RecordedHistory,
+  directory: string,
 ): Promise<Clients> {
-  const librdkafka = (await hasLibrdkafka()) ? new LibrdkafkaConsumer(topic) : undefined
-  const topicArgs = [topic.bootstrap, topic.name]
+  const logFile = (client: string) => join(directory, `client-${client}.log`)
+  const librdkafka = (await hasLibrdkafka())
+    ? new LibrdkafkaConsumer(topic, logFile('librdkafka'))
+    : undefined
   /** Starts a program that prints history lines. */
-  const start = (program: string, ...args: string[]) => {
-    const child = new ClientProcess(program, args, (line) =>
+  const start = (program: Command, client: string, ...args: string[]) => {
+    const command: Command = [...program, topic.bootstrap, topic.name, client, ...args]
+    return new ClientProcess(command, logFile(client), (line) =>
       history.add(JSON.parse(line) as HistoryLine),
     )
-    void child.exited.then(() => {
-      history.add({ kind: 'note', atMs: Date.now(), text: `${args}: ${child.stderr}` })
-    })
-    return child
   }
-  const startProducer = (client: string, rate: number, ...program: Program) => {
+  const startProducer = (client: string, rate: number, program: Command) => {
     history.expectProducer(client)
-    return start(...program, ...topicArgs, client, String(rate))
+    return start(program, client, String(rate))
   }
-  const kafkajs = (name: string): Program => [process.execPath, source(name)]
+  const kafkajs = (name: string): Command => [process.execPath, source(name)]
   const startKafkajsProducer = (client: string) =>
-    startProducer(client, recordsPerSecond.kafkajs, ...kafkajs('kafkajs-writer.ts'))
+    startProducer(client, recordsPerSecond.kafkajs, kafkajs('kafkajs-writer.ts'))
   const producers = [startKafkajsProducer('kafkajs'), startKafkajsProducer(nonIdempotentClient)]
   const consumers: { kill(): Promise<void> }[] = librdkafka === undefined ? [] : [librdkafka]
-  if (isInstalled('kcat')) consumers.push(new KcatReader('kcat', topic, history))
+  if (isInstalled('kcat')) consumers.push(new KcatReader('kcat', topic, history, logFile('kcat')))
   const classes = hasJavaTools() ? await compileJava() : ''
-  const java = (name: string): Program => ['java', ...javaOptions([classes]), name]
+  const java = (name: string): Command => javaCommand(name, [classes])
   if (classes !== '') {
-    producers.push(startProducer('java', recordsPerSecond.java, ...java('IdempotentWriter')))
+    producers.push(startProducer('java', recordsPerSecond.java, java('IdempotentWriter')))
     history.expectConsumer('java-reader')
-    consumers.push(start(...java('AssignedReader'), ...topicArgs, 'java-reader'))
+    consumers.push(start(java('AssignedReader'), 'java-reader'))
   }
   const members = groups.flatMap((group) => {
     const { name, size, sessionTimeoutMs, protocol } = group
     history.expectGroup(name)
     const program = protocol === 'kafkajs' ? kafkajs('kafkajs-member.ts') : java('GroupMember')
     const join = (client: string) =>
-      start(...program, ...topicArgs, client, name, String(sessionTimeoutMs), protocol)
+      start(program, client, name, String(sessionTimeoutMs), protocol)
     const slots = Array.from({ length: size }, (_, index) => index + 1)
     return slots.map((slot) => new GroupMember(group, slot, history, join))
   })
@@ -86,7 +96,10 @@ export async function startClients(
   }
 }
 
-type Program = [program: string, ...args: string[]]
+/** Runs a class from the `classes` directories, or a source file. */
+export function javaCommand(main: string, classes: readonly string[] = []): Command {
+  return ['java', ...javaOptions(classes), ...javaLogOptions, main]
+}
 
 /** Compiles all sources up front; launching each JVM from source would take seconds. */
 async function compileJava(): Promise<string> {

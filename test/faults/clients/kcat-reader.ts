@@ -13,15 +13,17 @@ export class KcatReader {
   readonly #client: string
   readonly #topic: Topic
   readonly #history: RecordedHistory
+  readonly #logFile: string
   /** The records printed during the current event-loop tick, by partition. */
   readonly #buffered = new Map<number, [number, string][]>()
   #process: ClientProcess
   #isRunning = true
 
-  constructor(client: string, topic: Topic, history: RecordedHistory) {
+  constructor(client: string, topic: Topic, history: RecordedHistory, logFile: string) {
     this.#client = client
     this.#topic = topic
     this.#history = history
+    this.#logFile = logFile
     this.#process = this.#start()
   }
 
@@ -42,7 +44,7 @@ export class KcatReader {
     const flags = ['-C', '-q', '-u', '-E', '-o', 'beginning', '-f', '%p %o %s\\n']
     const settings = ['-X', 'reconnect.backoff.max.ms=500', '-X', 'socket.timeout.ms=5000']
     const args = [...flags, ...settings, '-b', bootstrap, '-t', name]
-    const child = new ClientProcess('kcat', args, (line) => this.#onLine(line))
+    const child = new ClientProcess(['kcat', ...args], this.#logFile, (line) => this.#onLine(line))
     void child.exited.then(() => {
       if (this.#isRunning) this.#process = this.#start()
     })

@@ -18,6 +18,10 @@ class AssignedReader {
     public static void main(String[] args) throws Exception {
         var pollThread = new Thread(() -> read(args[0], args[1], args[2]));
         pollThread.setDaemon(true);
+        pollThread.setUncaughtExceptionHandler((thread, error) -> {
+            error.printStackTrace();
+            System.exit(1);
+        });
         pollThread.start();
         System.in.readAllBytes();
     }

@@ -31,6 +31,13 @@ class GroupMember {
     public static void main(String[] args) throws Exception {
         var member = new GroupMember(args);
         var pollThread = new Thread(member::read);
+        // Exit on any failure, so that the member is replaced. With group.protocol=consumer, poll()
+        // of 4.3.1 throws IllegalStateException if the background thread invalidates a position
+        // while FetchCollector is advancing it.
+        pollThread.setUncaughtExceptionHandler((thread, error) -> {
+            error.printStackTrace();
+            System.exit(1);
+        });
         pollThread.start();
         System.in.readAllBytes();
         isStopping = true;
@@ -63,9 +70,6 @@ class GroupMember {
                     commit(partition, records.nextOffsets().get(partition));
                 }
             }
-        } catch (KafkaException error) {
-            error.printStackTrace();
-            System.exit(1);
         }
     }
 
