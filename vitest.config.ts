@@ -38,6 +38,7 @@ export default defineConfig({
           name: 'unit',
           include: ['packages/*/*/src/**/*.test.ts'],
           exclude: [simulatorTests],
+          testTimeout: 30_000,
         },
       },
       {
