@@ -93,8 +93,8 @@ describeOnNaruAndKafka((broker) => {
     const types = new Set<string>()
     await using client = await connect(broker.bootstrap, { onEvent: ({ type }) => types.add(type) })
     await write(topic, [1])
-    await using outsider = broker.client.partitionConsumer({ groupId })
-    await outsider.commit([{ topic, partition: 0, offset: 99n }])
+    await using nonMember = broker.client.partitionConsumer({ groupId })
+    await nonMember.commit([{ topic, partition: 0, offset: 99n }])
     const reader = new GroupReader(client, { groupId, ...fast }, topic)
     await reader.until('the record', () => reader.values.length === 1)
     await reader[Symbol.asyncDispose]()
@@ -107,7 +107,7 @@ describeOnNaruAndKafka((broker) => {
       'commit',
     ]
     expect([...types].filter((type) => expected.includes(type))).toEqual(expected)
-    expect(await outsider.committed([{ topic, partition: 0 }])).toMatchObject([
+    expect(await nonMember.committed([{ topic, partition: 0 }])).toMatchObject([
       { offset: 1n, leaderEpoch: 0 },
     ])
   })

@@ -48,11 +48,11 @@ async function waitForProgress(): Promise<void> {
   await eventually('all examples make progress', () => {
     const failure = runs.find((run) => run.failure !== '')?.failure
     if (failure !== undefined) throw new Error(failure)
-    const isMet = runs.every(({ written, read }, index) => {
+    const isSatisfied = runs.every(({ written, read }, index) => {
       const [writtenBefore, readBefore] = baselines[index] as (typeof baselines)[number]
       return written.length >= writtenBefore + minProgress && read.size >= readBefore + minProgress
     })
-    return isMet || undefined
+    return isSatisfied || undefined
   })
 }
 

@@ -137,9 +137,9 @@ describe.skipIf(!hasJavaTools())('the quorum of Apache Kafka', () => {
     const removed = await command('quorum', 'remove', '2', '--yes', '--format', 'json')
     expect(removed.json()).toMatchObject({ applied: true, items: [{ id: 2, voters: [1] }] })
     expect((await client.admin.cluster.quorum()).observers).toMatchObject([{ nodeId: 2 }])
-    const again = await command('quorum', 'remove', '2', '--yes')
-    expect(again.code).toBe(1)
-    expect(again.stderr).toContain('(VOTER_NOT_FOUND, 127)')
+    const repeated = await command('quorum', 'remove', '2', '--yes')
+    expect(repeated.code).toBe(1)
+    expect(repeated.stderr).toContain('(VOTER_NOT_FOUND, 127)')
   })
 
   it('naru cluster health: exits with 0, or with 10 and a reason when a broker is down', async () => {

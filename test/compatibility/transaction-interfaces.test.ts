@@ -104,14 +104,14 @@ describe('the CLI', () => {
     ['interrupt', 130],
   ])('produce aborts on an %s', async (topic, code) => {
     await createTopic(topic)
-    const { child, ended, until } = startNaru(
+    const { child, exited, until } = startNaru(
       argsOf(`produce ${topic} --transactional-id ${topic} --key-separator : --format ndjson`),
     )
     child.stdin.write('k:written\n')
     await until('offset')
     if (topic === 'interrupt') child.kill('SIGINT')
     else child.stdin.end('no separator\n')
-    expect(await ended).toMatchObject({
+    expect(await exited).toMatchObject({
       code,
       stderr: expect.stringContaining('nothing was committed'),
     })

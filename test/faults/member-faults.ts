@@ -30,7 +30,7 @@ export async function injectMemberFaults(
     if (fault === 'freeze') {
       member.freeze()
       await sleep(member.sessionTimeoutMs + durationMs)
-      member.thaw()
+      member.unfreeze()
     } else {
       await member[fault]()
       await sleep(durationMs)

@@ -62,7 +62,7 @@ export class Session {
   /** By topic name; shared by all sessions. */
   readonly #topicIds: Map<string, string>
   /** The last value of each role in a response. */
-  readonly #learned = new Map<string, unknown>()
+  readonly #observedValues = new Map<string, unknown>()
   #topic = ''
   #group = ''
   #instanceId: string | null = null
@@ -90,9 +90,9 @@ export class Session {
     this.#sequence = 0
     // Classic members get their id from the coordinator; others choose their own (KIP-1082).
     const memberId = random.chance(0.7) ? '' : `member-${random.below(4)}`
-    this.#learned.set('memberId', memberId).set('memberEpoch', 0).set('pageToken', '')
-    this.#learned.set('offset', 0).set('sessionId', 0)
-    this.#learned.set('producerId', -1n).set('producerEpoch', -1)
+    this.#observedValues.set('memberId', memberId).set('memberEpoch', 0).set('pageToken', '')
+    this.#observedValues.set('offset', 0).set('sessionId', 0)
+    this.#observedValues.set('producerId', -1n).set('producerEpoch', -1)
   }
 
   /** Reuses an extreme id, so that later requests exercise any state stored under it. */
@@ -102,7 +102,7 @@ export class Session {
   }
 
   get hasProducerId(): boolean {
-    return this.#learned.get('producerId') !== -1n
+    return this.#observedValues.get('producerId') !== -1n
   }
 
   nextSequence(recordCount: number): number {
@@ -141,13 +141,13 @@ export class Session {
         return String(random.pick(oneOf ?? [defaultValue, defaultValue, min, max, 2 ** 31 - 1]))
       }
       case 'offset':
-        return random.chance(0.5) ? 0 : this.#learned.get(role)
+        return random.chance(0.5) ? 0 : this.#observedValues.get(role)
       case 'usuallyEmpty':
         return random.chance(0.9) ? null : undefined
       case 'memberAssignment':
-        return this.#learned.get('memberEpoch') === 0 ? [] : this.#learned.get(role)
+        return this.#observedValues.get('memberEpoch') === 0 ? [] : this.#observedValues.get(role)
       default:
-        return constants[role] ? random.pick(constants[role]) : this.#learned.get(role)
+        return constants[role] ? random.pick(constants[role]) : this.#observedValues.get(role)
     }
   }
 
@@ -155,7 +155,7 @@ export class Session {
   learn(path: string, value: unknown): void {
     if (value === null || Buffer.isBuffer(value)) return
     if (Array.isArray(value)) {
-      if (roleOf(path) === 'memberAssignment') this.#learned.set('memberAssignment', value)
+      if (roleOf(path) === 'memberAssignment') this.#observedValues.set('memberAssignment', value)
       if (value.length > 0) this.learn(path, this.random.pick(value))
     } else if (typeof value === 'object') {
       const fields = value as Record<string, unknown>
@@ -167,7 +167,7 @@ export class Session {
       if (Number(fields['producerEpoch']) >= 0) this.#sequence = 0
       // Backwards, so that a member's own id wins over those in the member list after it.
       for (const key of Object.keys(fields).reverse()) this.learn(`${path}.${key}`, fields[key])
-    } else if (value !== -1 && value !== -1n) this.#learned.set(roleOf(path), value)
+    } else if (value !== -1 && value !== -1n) this.#observedValues.set(roleOf(path), value)
   }
 
   #pickTopic(): string {

@@ -24,7 +24,7 @@ export class RawStringWriter extends ByteWriter {
   }
 }
 
-const oddStrings = [
+const edgeCaseStrings = [
   ['', ' ', '.', '..', '../x', 'a/b', 'a:b', ',', '*', '%', '\0', '\n', 'ä', '😀', '\ufeff'],
   ['__proto__', 'constructor', 'toString', 'code', invalidByte, `a${invalidByte}`],
   [offsetsTopic, offsetsTopic, '__cluster_metadata', '__transaction_state'],
@@ -124,7 +124,7 @@ export class Values {
     const { random } = this
     const unit = random.pick(stringUnits)
     const value = random.chance(0.8)
-      ? random.pick(random.pick(oddStrings))
+      ? random.pick(random.pick(edgeCaseStrings))
       : unit.repeat(random.pick(stringSizes) / Buffer.byteLength(unit))
     this.session.adopt(role, value)
     return value

@@ -138,7 +138,7 @@ it(
     await using other = await BrokerProcess.start()
     await using client = await connect(other.bootstrap, { retryTimeoutMs: maxRunMs })
     const args = ['failover', '-b', other.bootstrap, '--duration', '1h', '--format', 'json']
-    const { child, ended } = startNaru(args, { script, timeoutMs: maxRunMs })
+    const { child, exited } = startNaru(args, { script, timeoutMs: maxRunMs })
     const written = await waitForEndOffsetAbove(client, 0n)
     await other.kill()
     await other.restart()
@@ -146,7 +146,7 @@ it(
     const resumed = await waitForEndOffsetAbove(client, written)
     await waitForEndOffsetAbove(client, resumed + 100n)
     child.kill('SIGINT')
-    const { code, stdout } = await ended
+    const { code, stdout } = await exited
     expect(code).toBe(0)
     const { items } = JSON.parse(stdout)
     expect(items.map(({ load }: { load: string }) => load)).toEqual(['steady', 'awaited'])

@@ -12,7 +12,7 @@ interface EventItem {
   readonly index: string
   readonly time: string
   readonly event: string
-  readonly about: string
+  readonly subject: string
   readonly text: string
   readonly cause: string
   readonly details: Readonly<Record<string, unknown>>
@@ -60,8 +60,8 @@ it('lists fencing and leader elections in order after the controller is killed',
   const [survivor] = survivors as [ClusterBroker]
   const fenced = await eventually('the old controller is fenced', async () => {
     const events = await eventsAt(survivor.bootstrap, '--since', '10m')
-    const fencings = eventsForNode(events, 'brokerFenced', controller.id)
-    return fencings.length > 0 ? events : undefined
+    const fenceEvents = eventsForNode(events, 'brokerFenced', controller.id)
+    return fenceEvents.length > 0 ? events : undefined
   })
   const [successor, ...subsequent] = fenced.filter(({ time }) => Date.parse(time) >= killedMs)
   expect(successor).toMatchObject({ event: 'quorumLeaderElected', cause: 'election' })
@@ -71,10 +71,10 @@ it('lists fencing and leader elections in order after the controller is killed',
   // The old controller led one partition and was in the ISR of all three.
   expect(elected).toHaveLength(1)
   const [election] = elected as [EventItem]
-  expect(after.map(({ event, about: subject }) => `${event} ${subject}`)).toEqual([
+  expect(after.map(({ event, subject }) => `${event} ${subject}`)).toEqual([
     `brokerFenced broker ${controller.id}`,
     ...['orders:0', 'orders:1', 'orders:2'].flatMap((name) => [
-      ...(name === election.about ? [`leaderElected ${name}`] : []),
+      ...(name === election.subject ? [`leaderElected ${name}`] : []),
       `isrShrunk ${name}`,
     ]),
   ])
@@ -131,14 +131,14 @@ it('--follow fails over to another voter', async () => {
   const follower = startNaru(['events', ...args])
   await follower.until('"broker 3","text":"unfenced"')
   await createTopic(cluster, 'before')
-  await follower.until('"about":"before"')
+  await follower.until('"subject":"before"')
   // The CLI connects to the voter with the lowest id first.
   await first.kill()
   await follower.until('"broker 1","text":"fenced"')
   expect((await naru(['topic', 'create', 'after', '-b', second.bootstrap])).code).toBe(0)
-  await follower.until('"about":"after"')
+  await follower.until('"subject":"after"')
   follower.child.kill('SIGINT')
-  const { code, stdout, stderr } = await follower.ended
+  const { code, stdout, stderr } = await follower.exited
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
   const streamed = stdout
     .trim()
@@ -169,7 +169,7 @@ it('reads from a voter when bootstrapped at an observer, and fails if no voter s
   await createTopic(cluster, 'later')
   const stored = await eventually('the new voter has stored the topic event', async () => {
     const current = await eventsAt(observer.bootstrap)
-    return current.some(({ about: name }) => name === 'later') ? current : undefined
+    return current.some(({ subject: name }) => name === 'later') ? current : undefined
   })
   expect(stored[0]).toMatchObject({
     event: 'eventsMissing',

@@ -40,8 +40,8 @@ describe('naru cluster', () => {
       [
         `cluster ${id} · controller 1 · 1 broker · 1 topic · 3 partitions`,
         '',
-        `ID  ADDRESS${' '.repeat(broker.bootstrap.length - 7)}  STATE  CONTROLLER  LEADS  REPLICAS  IN SYNC`,
-        ` 1  ${broker.bootstrap}  alive  yes             3         3        3`,
+        `ID  ADDRESS${' '.repeat(broker.bootstrap.length - 7)}  STATE  CONTROLLER  LEADERS  REPLICAS  IN SYNC`,
+        ` 1  ${broker.bootstrap}  alive  yes               3         3        3`,
         '',
       ].join('\n'),
     )
@@ -100,7 +100,7 @@ describe('naru broker', () => {
       address: broker.bootstrap,
       state: 'alive',
       controller: 'yes',
-      leads: 3,
+      leaders: 3,
       replicas: 3,
       inSync: 3,
       rack: null,

@@ -163,12 +163,18 @@ describe('produce', () => {
     await using other = await BrokerProcess.start()
     const flags = ['-b', other.bootstrap, '--timeout', '600ms']
     expect((await naru(['topic', 'create', 'outage', ...flags])).code).toBe(0)
-    const { child, ended, until } = startNaru(['produce', 'outage', '--format', 'ndjson', ...flags])
+    const { child, exited, until } = startNaru([
+      'produce',
+      'outage',
+      '--format',
+      'ndjson',
+      ...flags,
+    ])
     child.stdin.write('1\n2\n')
     await until('"line":"2"')
     process.kill(other.pid, 'SIGSTOP')
     child.stdin.write('3\n')
-    const { code, stderr } = await ended
+    const { code, stderr } = await exited
     process.kill(other.pid, 'SIGCONT')
     expect(stderr).toContain('✗ Cannot write line 3 to outage: ')
     expect(stderr).toContain(
@@ -182,38 +188,38 @@ describe('produce', () => {
     await using other = await BrokerProcess.start()
     const flags = ['-b', other.bootstrap]
     expect((await naru(['topic', 'create', 'again', ...flags])).code).toBe(0)
-    const { child, ended, until } = startNaru(['produce', 'again', '--format', 'ndjson', ...flags])
+    const { child, exited, until } = startNaru(['produce', 'again', '--format', 'ndjson', ...flags])
     child.stdin.write('1\n')
     await until('"line":"1"')
     await other.kill()
     child.stdin.end('2\n')
     await other.restart()
-    expect((await ended).code).toBe(0)
+    expect((await exited).code).toBe(0)
     const { stdout } = await naru(['consume', 'again', '-e', '-f', '%v ', ...flags])
     expect(stdout).toBe('1 2 ')
   })
 
   it('fails if stdout is closed before all records are written', async () => {
     await createTopicWith('closed-pipe', [])
-    const { child, ended, until } = startNaru(['produce', 'closed-pipe', '--format', 'ndjson'], {
+    const { child, exited, until } = startNaru(['produce', 'closed-pipe', '--format', 'ndjson'], {
       env,
     })
     child.stdin.write('1\n')
     await until('"line":"1"')
     child.stdout.destroy()
     child.stdin.write('2\n')
-    expect((await ended).code).toBe(1)
+    expect((await exited).code).toBe(1)
   })
 
   it('reports progress and exits with 130 when interrupted', async () => {
     await createTopicWith('interrupted', [])
-    const { child, ended, until } = startNaru(['produce', 'interrupted', '--format', 'ndjson'], {
+    const { child, exited, until } = startNaru(['produce', 'interrupted', '--format', 'ndjson'], {
       env,
     })
     child.stdin.write('1\n2\n')
     await until('"line":"2"')
     child.kill('SIGINT')
-    const { code, stderr } = await ended
+    const { code, stderr } = await exited
     expect(code).toBe(130)
     expect(stderr).toContain('✗ Interrupted after line 2: 2 records written')
   })
@@ -222,12 +228,12 @@ describe('produce', () => {
     await createTopicWith('typed', [])
     for (const end of ['\x03', '\x04']) {
       const args = ['produce', 'typed', '--format', 'ndjson']
-      const { child, ended, until } = startNaruOnTerminal(args, { env })
+      const { child, exited, until } = startNaruOnTerminal(args, { env })
       await until('Type records, one per line')
       child.stdin.write('hello\n')
       await until('"line":"1"')
       child.stdin.write(end)
-      expect((await ended).code).toBe(0)
+      expect((await exited).code).toBe(0)
     }
     expect(await ok(['consume', 'typed', '-e', '-f', '%v '])).toBe('hello hello ')
   })
@@ -314,12 +320,12 @@ describe('consume', () => {
       const topic = `followed-${signal}`
       await createTopicWith(topic, ['before'])
       const args = ['consume', topic, '-o', 'start', '--format', 'json']
-      const { child, ended, until } = startNaru(args, { env })
+      const { child, exited, until } = startNaru(args, { env })
       await until('"before"')
       await ok(['produce', topic], 'after\n')
       await until('"after"')
       child.kill(signal)
-      const { code, stdout, stderr } = await ended
+      const { code, stdout, stderr } = await exited
       expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
       const { items } = JSON.parse(stdout)
       expect(items.map(({ value }: { value: string }) => value)).toEqual(['before', 'after'])
@@ -332,10 +338,10 @@ describe('consume', () => {
     expect((await naru(['topic', 'create', 'outage', ...flags])).code).toBe(0)
     expect((await naru(['produce', 'outage', ...flags], { input: 'x\n' })).code).toBe(0)
     const args = ['consume', 'outage', '-o', 'start', '--format', 'json', ...flags]
-    const { ended, until } = startNaru(args)
+    const { exited, until } = startNaru(args)
     await until('"x"')
     await other.kill()
-    const { code, stdout, stderr } = await ended
+    const { code, stdout, stderr } = await exited
     expect(code).toBe(3)
     const { kind, items, errors } = JSON.parse(stdout)
     expect({ kind, count: items.length, code: errors[0].code }).toEqual({

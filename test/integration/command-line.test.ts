@@ -296,9 +296,9 @@ describe('topics', () => {
     expect(dry).toMatchObject({ kind: 'TopicCreation', applied: false })
     const done = JSON.parse(await ok([...args, '--format', 'json']))
     expect(done).toEqual({ ...dry, applied: true })
-    const again = await run(args)
-    expect(again.code).toBe(1)
-    expect(again.stderr).toContain('(TOPIC_ALREADY_EXISTS, 36)')
+    const repeated = await run(args)
+    expect(repeated.code).toBe(1)
+    expect(repeated.stderr).toContain('(TOPIC_ALREADY_EXISTS, 36)')
   })
 
   it('describe shows leaders, replicas, offsets and non-default configs', async () => {
@@ -368,10 +368,10 @@ describe.skipIf(!isInstalled('script'))('on a terminal', () => {
     ['\x04', 5, 'Not confirmed: no changes were made'],
     ['\x03', 130, 'Interrupted: no changes were made'],
   ])('input %j at the prompt aborts a deletion', async (input, code, message) => {
-    const { child, ended, until } = startNaruOnTerminal(['topic', 'delete', 'sales'], { env })
+    const { child, exited, until } = startNaruOnTerminal(['topic', 'delete', 'sales'], { env })
     await until('Type the name of the topic')
     child.stdin.write(input)
-    const { code: exitCode, stdout } = await ended
+    const { code: exitCode, stdout } = await exited
     expect(stdout).toContain('This would delete topic sales, which has 3 partitions and 5 records')
     expect(stdout).toContain(message)
     expect(exitCode).toBe(code)
@@ -385,17 +385,17 @@ describe.skipIf(!isInstalled('script'))('on a terminal', () => {
       ['empty', 'y\n'],
       ['full', 'full\n'],
     ] as const) {
-      const { child, ended, until } = startNaruOnTerminal(['topic', 'delete', topic], { env })
+      const { child, exited, until } = startNaruOnTerminal(['topic', 'delete', topic], { env })
       await until(topic === 'empty' ? 'Delete it? (y/n)' : 'Type the name')
       child.stdin.write(input)
-      expect((await ended).code).toBe(0)
+      expect((await exited).code).toBe(0)
     }
     expect(await ok(['topic', 'list', '--format', 'name'])).toBe('sales\n')
   })
 
   it('uses color unless disabled', async () => {
     const onTerminal = async (args: string[], vars: Record<string, string> = {}) =>
-      (await startNaruOnTerminal(['topic', 'list', ...args], { env: { ...env, ...vars } }).ended)
+      (await startNaruOnTerminal(['topic', 'list', ...args], { env: { ...env, ...vars } }).exited)
         .stdout
     const [plain, never, noColor, always] = await Promise.all([
       onTerminal([]),
@@ -444,12 +444,12 @@ describe('start', () => {
   it('tolerates client environment variables and exits with 0 on SIGTERM', async () => {
     const settings = ['listeners=PLAINTEXT://127.0.0.1:0', `log.dirs=${broker.directory}/started`]
     const flags = settings.flatMap((setting) => ['--set', setting])
-    const { child, ended, until } = startNaru(['start', ...flags], {
+    const { child, exited, until } = startNaru(['start', ...flags], {
       env: { ...env, NARU_NONSENSE: '1' },
     })
     await until('broker-ready')
     child.kill('SIGTERM')
-    const { code, stdout } = await ended
+    const { code, stdout } = await exited
     expect(code).toBe(0)
     expect(stdout).toContain('"NARU_NONSENSE":')
     expect(stdout).toContain('broker-stopped')
@@ -466,11 +466,11 @@ describe('start', () => {
       `log.dirs=${broker.directory}/kafka`,
     ]
     writeFileSync(file, lines.join('\n'))
-    const { child, ended, until } = startNaru(['start', '-c', file], { env })
+    const { child, exited, until } = startNaru(['start', '-c', file], { env })
     await until('broker-ready')
     child.kill('SIGTERM')
-    const { code, stdout } = await ended
+    const { code, stdout } = await exited
     expect(code).toBe(0)
-    expect(stdout).not.toContain('keys-without-effect')
+    expect(stdout).not.toContain('configs-ignored')
   })
 })

@@ -48,7 +48,7 @@ it('kills the combined leader and controller without data loss, and cleans up', 
 
 it('exits and cleans up when interrupted during a broker restart', async () => {
   const args = ['demo', 'failover', '--rounds', '9']
-  const { child, ended, until } = startNaru(args, {
+  const { child, exited, until } = startNaru(args, {
     env: { TMPDIR: directory },
     timeoutMs: maxRunMs,
   })
@@ -56,7 +56,7 @@ it('exits and cleans up when interrupted during a broker restart', async () => {
   // Wait until the second round has killed its broker.
   await new Promise((resolve) => setTimeout(resolve, 600))
   child.kill('SIGTERM')
-  const { code, stderr } = await ended
+  const { code, stderr } = await exited
   expect(code).toBe(130)
   expect(stderr).toContain('✗ The demo was interrupted')
   expect(readdirSync(directory)).toEqual([])
@@ -81,10 +81,10 @@ it('fails when acknowledged records are deleted, and restarts the killed broker 
   expect(items).toMatchObject([{ ...clean, lost: [0, 1, 2, 3, 4, 5, 6] }])
   const [{ killed }] = items[0].rounds
   expect(launcher.output.stdout).toMatch(
-    new RegExp(`"ended","nodeId":${killed[0]}.*"ready","nodeId":${killed[0]}`, 's'),
+    new RegExp(`"exited","nodeId":${killed[0]}.*"ready","nodeId":${killed[0]}`, 's'),
   )
   launcher.child.kill('SIGINT')
-  expect(await launcher.ended).toMatchObject({ code: 0 })
+  expect(await launcher.exited).toMatchObject({ code: 0 })
 }, 240_000)
 
 it('--compose prints a hint when no container is running', async () => {
@@ -92,7 +92,7 @@ it('--compose prints a hint when no container is running', async () => {
   const env = { PATH: `${directory}:${process.env['PATH']}` }
   const { code, stderr } = await naru(['demo', 'failover', '--compose'], { env })
   expect(code).toBe(1)
-  expect(stderr).toContain('hint: docker compose up --wait starts them')
+  expect(stderr).toContain('hint: Start the brokers with docker compose up --wait')
 })
 
 it('exits with the broker error when every record is rejected', async () => {
@@ -126,7 +126,7 @@ it('performs a rolling restart without errors while `naru top` shows the load', 
   expect(audit).toMatchObject(clean)
   expect(restarts.map(({ broker }: { broker: number }) => broker).toSorted()).toEqual([1, 2, 3])
   launcher.child.kill('SIGINT')
-  expect(await launcher.ended).toMatchObject({ code: 0 })
+  expect(await launcher.exited).toMatchObject({ code: 0 })
 }, 240_000)
 
 /** Deletes the first `count` records of the demo topic once they exist. */

@@ -23,7 +23,7 @@ beforeEach(async () => {
 
 afterEach(async () => {
   for (const { child } of launchers) child.kill('SIGKILL')
-  await Promise.all(launchers.map(({ ended }) => ended))
+  await Promise.all(launchers.map(({ exited }) => exited))
   rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
 })
 
@@ -44,7 +44,7 @@ function start(...flags: string[]) {
 
 /** Starts a launcher and waits until all brokers are ready. */
 async function startCluster(...flags: string[]) {
-  const { child, ended, until, output } = start(...flags)
+  const { child, exited, until, output } = start(...flags)
   await until('cluster-ready')
   const events = () =>
     output.stdout
@@ -54,7 +54,7 @@ async function startCluster(...flags: string[]) {
   const readyEvents = events().filter(({ event }) => event === 'ready')
   const stop = async () => {
     child.kill('SIGINT')
-    const { code, stderr } = await ended
+    const { code, stderr } = await exited
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     expect(events().at(-1)).toEqual({ event: 'stopped' })
   }
@@ -78,10 +78,10 @@ it('starts a three-broker cluster and preserves it across restarts', async () =>
 })
 
 it('prints the brokers and the quorum in text mode', async () => {
-  const { child, ended, until } = start('-n', '3', '--port', String(port), '--no-json')
+  const { child, exited, until } = start('-n', '3', '--port', String(port), '--no-json')
   await until('Press Ctrl-C to stop')
   child.kill('SIGINT')
-  const { code, stdout } = await ended
+  const { code, stdout } = await exited
   expect(code).toBe(0)
   for (const nodeId of [1, 2, 3]) {
     expect(stdout).toContain(`✓ broker ${nodeId}   kafka localhost:${port + nodeId - 1}`)
@@ -98,9 +98,9 @@ it('reports a killed broker and keeps running', async () => {
   )
   const victim = readyEvents.find(({ nodeId }) => nodeId === cluster?.quorum?.leaderId) as Event
   process.kill(victim.pid, 'SIGKILL')
-  await until('"event":"ended"')
+  await until('"event":"exited"')
   expect(events().at(-1)).toMatchObject({
-    event: 'ended',
+    event: 'exited',
     nodeId: victim.nodeId,
     signal: 'SIGKILL',
   })
@@ -122,15 +122,15 @@ it('expands a single-broker cluster', async () => {
   const list = ['topic', 'list', '-b', `localhost:${port + 2}`, '--format', 'name']
   expect((await naru(list)).stdout).toBe('kept\n')
   await expanded.stop()
-  const fewer = await start('-n', '1').ended
-  expect(fewer.code).toBe(2)
-  expect(fewer.stderr).toContain('has 3')
+  const scaleDown = await start('-n', '1').exited
+  expect(scaleDown.code).toBe(2)
+  expect(scaleDown.stderr).toContain('has 3')
 })
 
 it('stops all brokers and reports the cause when one fails to start', async () => {
   const other = net.createServer().listen(port + 1, '127.0.0.1')
   await once(other, 'listening')
-  const { code, stdout, stderr } = await start('-n', '3', '--port', String(port)).ended
+  const { code, stdout, stderr } = await start('-n', '3', '--port', String(port)).exited
   other.close()
   expect(code).toBe(1)
   expect(stdout).not.toContain('cluster-ready')
@@ -139,10 +139,10 @@ it('stops all brokers and reports the cause when one fails to start', async () =
 })
 
 it('stops all brokers when interrupted during startup', async () => {
-  const { child, ended, until } = start('-n', '3', '--port', String(port), '--no-json')
+  const { child, exited, until } = start('-n', '3', '--port', String(port), '--no-json')
   await until('data in')
   child.kill('SIGINT')
-  expect(await ended).toMatchObject({ code: 0, stderr: '' })
+  expect(await exited).toMatchObject({ code: 0, stderr: '' })
 })
 
 it('lists dead brokers as unreachable when no controller is left to fence them', async () => {

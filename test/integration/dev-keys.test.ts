@@ -18,7 +18,7 @@ afterEach(() => {
 
 it('kills a broker, shows the resulting events, restarts it and quits', async () => {
   const args = ['dev', '--directory', directory, '--port', String((await leasePorts(3)).basePort)]
-  const { child, ended, until, output } = startNaruOnTerminal(args, { timeoutMs: 100_000 })
+  const { child, exited, until, output } = startNaruOnTerminal(args, { timeoutMs: 100_000 })
   const press = (keys: string) => child.stdin.write(keys)
   await until('k kill a broker')
   press('k')
@@ -39,7 +39,7 @@ it('kills a broker, shows the resulting events, restarts it and quits', async ()
   press('k')
   await until('broker 1 is the last one')
   press('q')
-  expect(await ended).toMatchObject({ code: 0 })
+  expect(await exited).toMatchObject({ code: 0 })
   expect(output.stdout).toContain('stopped; data is preserved')
   expect(output.stdout).not.toContain('broker 2 was killed')
 }, 120_000)

@@ -29,12 +29,12 @@ function fileOf(nodeId: number): string {
 it('prints example commands and preserves the port and data across restarts', async () => {
   const port = await freePort()
   const dev = async (...flags: string[]) => {
-    const { child, ended, until } = start('--no-json', ...flags)
+    const { child, exited, until } = start('--no-json', ...flags)
     await until('Press Ctrl-C to stop')
     const result = await naru(['topic', 'list', '-b', `localhost:${port}`, '--format', 'name'])
     await naru(['topic', 'create', 'kept', '-b', `localhost:${port}`])
     child.kill('SIGINT')
-    return { topics: result.stdout, ...(await ended) }
+    return { topics: result.stdout, ...(await exited) }
   }
   const first = await dev('--port', String(port))
   expect(first).toMatchObject({ code: 0, topics: '', stderr: '' })
@@ -51,10 +51,10 @@ it('prints example commands and preserves the port and data across restarts', as
 it('does not overwrite an existing config file', async () => {
   const port = await freePort()
   const dev = async () => {
-    const { child, ended, until } = start('--port', String(port))
+    const { child, exited, until } = start('--port', String(port))
     await until('cluster-ready')
     child.kill('SIGINT')
-    await ended
+    await exited
   }
   await dev()
   const written = readFileSync(fileOf(1), 'utf8')
@@ -67,10 +67,10 @@ it('does not overwrite an existing config file', async () => {
 
 it('prints one JSON line per event without a terminal', async () => {
   const port = await freePort()
-  const { child, ended, until } = start('--port', String(port))
+  const { child, exited, until } = start('--port', String(port))
   await until('cluster-ready')
   child.kill('SIGINT')
-  const { code, stdout, stderr } = await ended
+  const { code, stdout, stderr } = await exited
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
   const bootstrap = `localhost:${port}`
   const listeners = [{ listener: 'PLAINTEXT', host: 'localhost', port }]
@@ -87,10 +87,10 @@ it('prints one JSON line per event without a terminal', async () => {
 })
 
 it('exits with 0 when interrupted during startup', async () => {
-  const { child, ended, until } = start('--port', String(await freePort()), '--no-json')
+  const { child, exited, until } = start('--port', String(await freePort()), '--no-json')
   await until('data in')
   child.kill('SIGINT')
-  const { code, stdout, stderr } = await ended
+  const { code, stdout, stderr } = await exited
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
   expect(stdout).toContain('stopped; data is preserved')
 })
@@ -99,17 +99,17 @@ it('reports why the broker failed to start', async () => {
   const other = await occupyPort()
   // Make the HTTP port collide: see port-layout.ts.
   const port = String(other.port - 300)
-  const { code, stdout, stderr } = await start('--port', port).ended
+  const { code, stdout, stderr } = await start('--port', port).exited
   other.close()
   expect(code).toBe(1)
   expect(stderr).toContain('✗ The broker exited with code 1')
   expect(stderr).toContain(`Socket error on 127.0.0.1:${other.port}: EADDRINUSE`)
-  expect(JSON.parse(stdout)).toMatchObject({ event: 'ended', nodeId: 1, code: 1, signal: null })
+  expect(JSON.parse(stdout)).toMatchObject({ event: 'exited', nodeId: 1, code: 1, signal: null })
 })
 
 it('fails early if the port is in use', async () => {
   const other = await occupyPort()
-  const { code, stderr } = await start('--port', String(other.port)).ended
+  const { code, stderr } = await start('--port', String(other.port)).exited
   other.close()
   expect(code).toBe(1)
   expect(stderr).toContain(`localhost:${other.port} is in use`)
@@ -117,21 +117,21 @@ it('fails early if the port is in use', async () => {
 })
 
 it('reports the exit of its only broker and exits', async () => {
-  const { ended, until, output } = start('--port', String(await freePort()))
+  const { exited, until, output } = start('--port', String(await freePort()))
   await until('cluster-ready')
   process.kill(JSON.parse(output.stdout.split('\n')[0] as string).pid, 'SIGKILL')
-  const { code, stdout, stderr } = await ended
+  const { code, stdout, stderr } = await exited
   expect(code).toBe(1)
   expect(stderr).toContain('✗ The broker exited on SIGKILL')
-  expect(stdout).toContain('"event":"ended","nodeId":1,"code":null,"signal":"SIGKILL"')
+  expect(stdout).toContain('"event":"exited","nodeId":1,"code":null,"signal":"SIGKILL"')
 })
 
 it('stops the broker when the launcher is killed', async () => {
   const port = await freePort()
-  const { child, ended, until } = start('--port', String(port))
+  const { child, exited, until } = start('--port', String(port))
   await until('cluster-ready')
   child.kill('SIGKILL')
-  await ended
+  await exited
   await expect
     .poll(
       async () => {
@@ -152,12 +152,12 @@ it('rejects a lower broker count and malformed config files', async () => {
     mkdirSync(join(directory, `broker-${nodeId}`))
     writeFileSync(fileOf(nodeId), `node.id=${nodeId}\n`)
   }
-  const fewer = await start('-n', '1').ended
-  expect(fewer).toMatchObject({ code: 2, stdout: '' })
-  expect(fewer.stderr).toContain(`✗ Cannot run one broker: ${directory} has 2`)
-  expect(fewer.stderr).toContain('hint: -n 2 runs all of them')
+  const scaleDown = await start('-n', '1').exited
+  expect(scaleDown).toMatchObject({ code: 2, stdout: '' })
+  expect(scaleDown.stderr).toContain(`✗ Cannot run one broker: ${directory} has 2`)
+  expect(scaleDown.stderr).toContain('hint: -n 2 runs all of them')
   writeFileSync(fileOf(1), '\nnonsense\n')
-  const unreadable = await start().ended
+  const unreadable = await start().exited
   expect(unreadable).toMatchObject({ code: 2, stdout: '' })
   expect(unreadable.stderr).toContain(
     `✗ Cannot parse "nonsense": expected key=value (${fileOf(1)}, line 2)`,

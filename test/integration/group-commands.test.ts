@@ -69,7 +69,7 @@ it('consume -g commits the printed records when interrupted', async () => {
   const reader = startNaru(args, { env: env() })
   await eventually('all records', () => reader.output.stdout.length === 10 || undefined)
   reader.child.kill('SIGINT')
-  expect(await reader.ended).toEqual({ code: 0, stdout: expect.any(String), stderr: '' })
+  expect(await reader.exited).toEqual({ code: 0, stdout: expect.any(String), stderr: '' })
   expect(await committed('stopped')).toEqual({ 0: 3, 1: 2 })
 })
 
@@ -100,7 +100,7 @@ it('consume -g balances partitions across members, and members lists them', asyn
   expect(rejected.stderr).toContain('the group has active members: naru-cli at')
   expect(planned).toMatchObject({ applied: false, items: [{ member: name }] })
   for (const reader of readers) reader.child.kill('SIGINT')
-  for (const reader of readers) expect((await reader.ended).code).toBe(0)
+  for (const reader of readers) expect((await reader.exited).code).toBe(0)
 })
 
 it('kick removes a stopped static member', async () => {

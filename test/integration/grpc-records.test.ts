@@ -304,10 +304,10 @@ describe('a group member', () => {
     const [first, second] = cluster.brokers.filter(({ id }) => id !== coordinator)
     const start = { group: 'moved', topics: ['moved'], memberId: 'a' }
     using member = new GrpcMember(addressOf(first?.id ?? 0), start)
-    using bystander = new GrpcMember(addressOf(second?.id ?? 0), { ...start, memberId: 'b' })
+    using otherMember = new GrpcMember(addressOf(second?.id ?? 0), { ...start, memberId: 'b' })
     await member.until(
       'one partition per member',
-      () => member.partitions.length === 1 && bystander.partitions.length === 1,
+      () => member.partitions.length === 1 && otherMember.partitions.length === 1,
     )
     await first?.kill()
     expect(await member.stream.ended).toMatchObject({ code: 14 })
@@ -316,15 +316,15 @@ describe('a group member', () => {
     expect(moved.partitions).toEqual(member.partitions)
     await first?.start()
 
-    const assignmentCount = bystander.stream.all('assigned').length
+    const assignmentCount = otherMember.stream.all('assigned').length
     moved.stream.call.cancel()
     using retried = new GrpcMember(addressOf(first?.id ?? 0), start)
     await retried.until('an assignment', () => retried.partitions.length > 0)
     expect(retried.partitions).toEqual(member.partitions)
     await write('moved', numbers(0, 10), 2)
-    const read = () => [retried.values.length, bystander.values.length]
+    const read = () => [retried.values.length, otherMember.values.length]
     await retried.until('five records per member', () => read().every((count) => count === 5))
-    expect(bystander.stream.all('assigned').length).toBe(assignmentCount)
+    expect(otherMember.stream.all('assigned').length).toBe(assignmentCount)
   })
 })
 

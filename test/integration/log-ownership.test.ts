@@ -105,7 +105,7 @@ it('recovery leaves foreign entries untouched', async () => {
   await directory.checkpoint()
   expect([...directory.logs.keys()]).toEqual(['orders-0'])
   expect(fs.readdirSync(pathOf('data'))).toEqual(names)
-  for (const file of files) expect(fs.readFileSync(pathOf('data', file), 'utf8')).toBe('precious')
+  for (const file of files) expect(fs.readFileSync(pathOf('data', file), 'utf8')).toBe('user data')
 })
 
 it.each(['current', 'nameless'])(

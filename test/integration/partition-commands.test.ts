@@ -254,7 +254,7 @@ it.skipIf(!isInstalled('script'))(
     expect(await partition('why', 'risky:0')).toContain(
       'has no leader: no ELR member is available (broker 3)',
     )
-    const { child, ended, until } = startNaruOnTerminal(
+    const { child, exited, until } = startNaruOnTerminal(
       ['partition', 'elect', 'risky:0', '--unclean'],
       {
         env: env(),
@@ -262,7 +262,7 @@ it.skipIf(!isInstalled('script'))(
     )
     await until('Type the name of the partition')
     child.stdin.write('risky:0\n')
-    const { code, stdout } = await ended
+    const { code, stdout } = await exited
     expect(stdout).toContain('which may lose acknowledged records')
     expect(stdout).toContain('risky:0: elected leader 1, previously none')
     expect(code).toBe(0)

@@ -46,9 +46,9 @@ it.each(['controller', 'follower'])('a %s completes controlled shutdown promptly
   await using cluster = await startCluster()
   const controller = await cluster.controller()
   const [follower] = cluster.others(controller) as [ClusterBroker]
-  const departing = role === 'controller' ? controller : follower
+  const removedVoter = role === 'controller' ? controller : follower
   // Shorter than the controlled shutdown timeout.
-  expect(await within(8_000, 'a clean shutdown', departing.stop())).toBe(0)
+  expect(await within(8_000, 'a clean shutdown', removedVoter.stop())).toBe(0)
   await cluster.controller()
 })
 
@@ -57,7 +57,7 @@ it('logs that it is waiting for a controller until a majority is up', async () =
   await cluster.killAll()
   const [first, second] = cluster.brokers
   first?.launch()
-  await first?.process.waitForEvent('metadata-waits-for-controller')
+  await first?.process.waitForEvent('metadata-awaiting-controller')
   expect(first?.process.events('broker-ready')).toEqual([])
   second?.launch()
   await Promise.all([first?.ready(), second?.ready()])

@@ -34,7 +34,7 @@ it('rejects a broker from another cluster', async () => {
   foreignBroker.launch()
   await eventually('the cluster id mismatch is detected', () => {
     const logged = [foreignBroker, ...cluster.brokers].flatMap(({ process }) =>
-      process.events('peer-of-another-cluster'),
+      process.events('peer-cluster-id-mismatch'),
     )
     return logged.length > 0 || !foreignBroker.isRunning || undefined
   })
@@ -61,7 +61,7 @@ it('a node with a mismatched voter address fails startup and blocks the bootstra
       `controller.quorum.voters lists this node as ${broker.id}@`,
     )
   }
-  const logged = await first.process.waitForEvent('quorum-waits-for-nodes')
+  const logged = await first.process.waitForEvent('quorum-awaiting-voters')
   expect(logged).toMatchObject({ missing: [2, 3] })
   await first.kill()
   for (const broker of cluster.brokers)
@@ -89,7 +89,7 @@ it('logs the missing voters while waiting to bootstrap', async () => {
   const [first, second, third] = cluster.brokers
   first?.launch()
   second?.launch()
-  const logged = await first?.process.waitForEvent('quorum-waits-for-nodes')
+  const logged = await first?.process.waitForEvent('quorum-awaiting-voters')
   expect(logged).toMatchObject({ missing: expect.arrayContaining([3]) })
   third?.launch()
   await Promise.all(cluster.brokers.map((broker) => broker.ready()))

@@ -27,7 +27,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   launcher.child.kill('SIGINT')
-  await launcher.ended
+  await launcher.exited
   rmSync(directory, { recursive: true, force: true })
 })
 

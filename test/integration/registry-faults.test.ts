@@ -58,12 +58,12 @@ it('kills and pauses of the writer lose no schema and duplicate no id', {
 
   async function verify(entry: Registered): Promise<void> {
     const available = instances.filter(isAvailable)
-    const found = await callJson(
+    const response = await callJson(
       available[randomInt(available.length)]!,
       `GET /schemas/ids/${entry.id}`,
     ).catch(() => undefined)
-    if (found && !(found.error_code > 50000) && found.schema !== entry.schema)
-      violations.push({ entry, found })
+    if (response && !(response.error_code > 50000) && response.schema !== entry.schema)
+      violations.push({ entry, response })
   }
   const reads: Promise<void>[] = []
   const clients = [0, 1, 2, 0, 1, 2].map(async (index) => {

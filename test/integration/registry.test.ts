@@ -46,7 +46,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   launcher.child.kill('SIGTERM')
-  await launcher.ended
+  await launcher.exited
   rmSync(directory, { recursive: true, force: true })
 })
 
@@ -116,12 +116,12 @@ it('a killed registry is restarted, and its first response has all schemas', asy
   const list = () => callJson(registry, 'GET /schemas?deleted=true')
   const before = await list()
   process.kill(registry.pid, 'SIGKILL')
-  await launcher.until('service-ended')
+  await launcher.until('service-exited')
   expect(await eventually('a response', () => list().catch(() => undefined))).toEqual(before)
 })
 
 it('the registry stops with the cluster', async () => {
   launcher.child.kill('SIGINT')
-  expect(await launcher.ended).toMatchObject({ code: 0, stderr: '' })
+  expect(await launcher.exited).toMatchObject({ code: 0, stderr: '' })
   await expect(fetch(registry.url)).rejects.toThrow()
 })

@@ -48,7 +48,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   launcher.child.kill('SIGTERM')
-  await launcher.ended
+  await launcher.exited
   rmSync(directory, { recursive: true, force: true })
 })
 

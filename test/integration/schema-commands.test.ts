@@ -102,7 +102,7 @@ describe('naru schema', () => {
     expect(await stdoutOf('schema get sizes 1')).toBe('"long"\n')
   })
 
-  it('deletes only after confirmation, and softly by default', async () => {
+  it('deletes only after confirmation, and soft-deletes by default', async () => {
     const id = await registry.register('flags', { schema: '"boolean"' })
     expect((await cli('schema delete flags')).code).toBe(5)
     await stdoutOf('schema delete flags 1 --yes')

@@ -136,8 +136,8 @@ it.each<[string, () => void, string, string]>([
     'term and vote',
   ],
   ['wiped metadata', () => remove('a/__cluster_metadata'), 'DIRECTORY_MISSING', 'metadata log'],
-])('rejects a directory without writing: %s', async (_, mistake, code, message) => {
-  mistake()
+])('rejects a directory without writing: %s', async (_, misconfigure, code, message) => {
+  misconfigure()
   await expectRejection(logDirs('a', 'b', 'c'), code, message)
 })
 
@@ -174,7 +174,7 @@ it('does not bootstrap a new cluster over an emptied metadata log', async () => 
   const foreign = ['snapshots', 'timeline'].map((name) => `a/__cluster_metadata/${name}/notes`)
   for (const name of foreign) writeFileWithParents(pathOf(name))
   await expectRejection({}, 'DIRECTORY_MISSING', 'metadata log')
-  expect(foreign.map(read)).toEqual(['precious', 'precious'])
+  expect(foreign.map(read)).toEqual(['user data', 'user data'])
 })
 
 it('detects an unmounted disk from the registration when there is no manifest', async () => {

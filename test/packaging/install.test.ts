@@ -51,8 +51,8 @@ it.each(releasedPackages())('$name has a release manifest', ({ name, version, sc
 it('ships protos, but no TypeScript sources, tests or test helpers', () => {
   const files = fs.globSync('**/*.*', { cwd: installed, exclude: ['*/node_modules'] })
   expect(files).toContain('proto/proto/naru/v1/producer.proto')
-  const unwanted = /(?<!\.d)\.ts$|\.(test|contract)\.|testdata|fake|fixture|harness|\/testing\//
-  expect(files.filter((file) => unwanted.test(file))).toEqual([])
+  const excluded = /(?<!\.d)\.ts$|\.(test|contract)\.|testdata|fake|fixture|harness|\/testing\//
+  expect(files.filter((file) => excluded.test(file))).toEqual([])
   expect(
     files.filter((file) => /from .(vitest|fast-check|@naru\/fakes)/.test(read(installed, file))),
   ).toEqual([])

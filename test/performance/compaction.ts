@@ -29,7 +29,7 @@ interface Compacted {
   readonly log: string
   readonly ms: number
   readonly bytes: number
-  readonly bytesNow: number
+  readonly bytesAfter: number
 }
 
 await using broker = await BrokerProcess.start(['log.cleaner.backoff.ms=100'])
@@ -48,10 +48,10 @@ const change = alter('big', [['cleanup.policy', operations.set, 'compact']])
 await target.requestRaw(apis.incrementalAlterConfigs, 1, change)
 const compacted = eventually('the log is compacted', compactedLog, timeoutMs)
 printLatencies('meanwhile', await writeLatencies(broker.bootstrap, 'probe', compacted))
-const { ms, bytes, bytesNow } = await compacted
+const { ms, bytes, bytesAfter } = await compacted
 const probeCpu = ((cpuAtStart - cpuBefore) / baselineMs) * (performance.now() - startedMs)
 const cpu = (await cpuSeconds(broker.pid)) - cpuAtStart - probeCpu
-const [from, to] = [bytes / 1e6, bytesNow / 1e6]
+const [from, to] = [bytes / 1e6, bytesAfter / 1e6]
 console.log(`compacted ${from.toFixed(0)} MB to ${to.toFixed(0)} MB in ${(ms / 1e3).toFixed(1)} s`)
 console.log(`${(from / (ms / 1e3)).toFixed(0)} MB/s, ${(from / cpu).toFixed(0)} MB per CPU second`)
 console.log(`memory: ${residentMb} MB before, ${(await memory(broker.pid)).peakMb} MB peak`)

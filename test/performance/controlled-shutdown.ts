@@ -60,7 +60,7 @@ async function produceWhile(stopLeader: () => Promise<unknown>): Promise<number>
   }
   const argv = Object.entries(args).flatMap(([name, value]) => [name, String(value)])
   const child = spawn('java', javaArguments('producer-perf', argv), { stdio: 'pipe' })
-  const ended = once(child, 'close')
+  const exited = once(child, 'close')
   let reports = 0
   let summary = ''
   let stopping: Promise<unknown> | undefined
@@ -69,7 +69,7 @@ async function produceWhile(stopLeader: () => Promise<unknown>): Promise<number>
     if (++reports === warmupSeconds + 1) stopping = stopLeader()
   })
   createInterface({ input: child.stderr }).on('line', (line) => warnings.push(line))
-  await ended
+  await exited
   await stopping
   const match = /([\d.]+) ms max latency/.exec(summary)
   if (match === null) throw new Error(`Cannot parse the producer-perf summary: ${summary}`)

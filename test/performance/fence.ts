@@ -61,7 +61,7 @@ function registration(nodeId: number, incarnation: number): Command {
     endpoints: [{ listener: 'PLAINTEXT', host: 'localhost', port: 9_091 + nodeId }],
     directories: [{ directoryId: id(nodeId), shutdownKind: 'process-crash', brokerEpoch }],
     features: [...supportedFeatures],
-    isPreviousSilent: true,
+    isPreviousUnresponsive: true,
   }
 }
 
@@ -121,11 +121,11 @@ function createTopics(): void {
 function rejoin(nodeId: number): void {
   const all = [...controllerImage.topics.values()].flatMap((topic) => topic.partitions)
   for (const leader of brokers) {
-    const led = all.filter(
+    const leaderPartitions = all.filter(
       (partition) => partition.leader === leader && !partition.isr.includes(nodeId),
     )
-    for (let from = 0; from < led.length; from += 1_000) {
-      const proposed = led.slice(from, from + 1_000).map((partition) => ({
+    for (let from = 0; from < leaderPartitions.length; from += 1_000) {
+      const proposed = leaderPartitions.slice(from, from + 1_000).map((partition) => ({
         ...partition,
         isr: [
           ...partition.isr.map((member) => ({ ...key(member), brokerEpoch: -1n })),
@@ -175,11 +175,11 @@ function timed(label: string, command: Command): void {
   let bytes = 0
   let batches = 0
   let blockedMs = 0
-  for (let isPart = true; isPart; batches++) {
+  for (let isPartial = true; isPartial; batches++) {
     stages.begin()
     const decision = decide(controllerImage, command, context())
     if (isError(decision.response)) throw new Error(decision.response.message)
-    isPart = decision.isPartial ?? false
+    isPartial = decision.isPartial ?? false
     let ms = stages.end('decide')
     const { records } = decision
     const payload = encodeMetadataRecords(records, encodingLevel(controllerImage, records))

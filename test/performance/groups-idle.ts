@@ -34,10 +34,10 @@ await using cluster = await TestCluster.start({
 await report('without groups')
 const members: Member[] = []
 for (let from = 0; from < groups; from += concurrency) {
-  const formed = Array.from({ length: Math.min(concurrency, groups - from) }, (_, position) =>
+  const joins = Array.from({ length: Math.min(concurrency, groups - from) }, (_, position) =>
     formGroup(from + position),
   )
-  members.push(...(await Promise.all(formed)).flat())
+  members.push(...(await Promise.all(joins)).flat())
 }
 let failedHeartbeats = 0
 const timers = members.map((member, position) => {
@@ -56,11 +56,11 @@ async function formGroup(index: number): Promise<Member[]> {
   const address = await coordinatorOf(groupId)
   const clients = Array.from({ length: size }, () => new WireClient(address))
   const joined = await Promise.all(clients.map((client) => join(client, groupId)))
-  const formed = clients.map((client, position) => {
+  const joins = clients.map((client, position) => {
     const { memberId = '', generationId = -1 } = joined[position] ?? {}
     return { client, identity: { groupId, memberId, generationId, groupInstanceId: null } }
   })
-  const synced = formed.map(({ client, identity }) =>
+  const synced = joins.map(({ client, identity }) =>
     client.request(apis.syncGroup, 3, {
       ...identity,
       protocolType: null,
@@ -69,7 +69,7 @@ async function formGroup(index: number): Promise<Member[]> {
     }),
   )
   await Promise.all(synced)
-  return formed
+  return joins
 }
 
 /** Retries, because the coordinator may still be loading. */

@@ -116,12 +116,12 @@ function keyOf({ topic, partition }: PartitionInfo): string {
 }
 
 async function failover(broker: ClusterBroker): Promise<void> {
-  const led = (await describePartitions()).filter(({ leader }) => leader === broker.id)
+  const leaderPartitions = (await describePartitions()).filter(({ leader }) => leader === broker.id)
   const { id: controller } = await cluster.controller()
   await broker.kill()
-  const ms = await writeAll(led)
+  const ms = await writeAll(leaderPartitions)
   const role = controller === broker.id ? ' (controller)' : ''
-  const written = `${led.length} partitions writable after ${Math.round(ms)} ms`
+  const written = `${leaderPartitions.length} partitions writable after ${Math.round(ms)} ms`
   await broker.start()
   const restartedMs = performance.now()
   await waitForFullIsr()

@@ -65,9 +65,9 @@ async function measure(size: number, bytes: number): Promise<void> {
 async function report(size: number, count: number, leader: ChildProcess, port: number) {
   const pids = [leader.pid as number, process.pid]
   const cpuBefore = await Promise.all(pids.map(cpuSeconds))
-  const beganMs = performance.now()
+  const startedMs = performance.now()
   await follow(port, count)
-  const seconds = (performance.now() - beganMs) / 1_000
+  const seconds = (performance.now() - startedMs) / 1_000
   const [leaderCpu, followerCpu] = (await Promise.all(pids.map(cpuSeconds))).map(
     (total, index) => total - (cpuBefore[index] as number),
   )

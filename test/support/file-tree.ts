@@ -12,7 +12,7 @@ export function snapshotTree(directory: string): Record<string, string> {
 }
 
 /** Writes a file, and creates its parents. */
-export function writeFileWithParents(path: string, content: string | Buffer = 'precious'): void {
+export function writeFileWithParents(path: string, content: string | Buffer = 'user data'): void {
   mkdirSync(dirname(path), { recursive: true })
   writeFileSync(path, content)
 }

@@ -19,12 +19,12 @@ export async function runCurlExamples(
     ...text.matchAll(/^\$ (curl (?:'[^']*'|\\\n|[^'\n])*)\n([\s\S]*?)(?=^\$ |^```)/gm),
   ]
   expect(examples.length).toBe(text.match(/^(\$ )?curl /gm)?.length)
-  const squeeze = (output: string) => output.replace(/\s/g, '')
+  const stripWhitespace = (output: string) => output.replace(/\s/g, '')
   for (const [, command = '', expected = ''] of examples) {
     const { stdout } = await promisify(execFile)('sh', ['-c', command], {
       env: { ...process.env, no_proxy: '*' },
     })
-    const pattern = squeeze(expected).split('...').map(RegExp.escape).join('.*')
-    expect(squeeze(stdout), `${command}\n${stdout}`).toMatch(new RegExp(`^${pattern}$`))
+    const pattern = stripWhitespace(expected).split('...').map(RegExp.escape).join('.*')
+    expect(stripWhitespace(stdout), `${command}\n${stdout}`).toMatch(new RegExp(`^${pattern}$`))
   }
 }

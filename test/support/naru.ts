@@ -26,9 +26,9 @@ export interface NaruOptions {
 
 /** Runs a command to completion. */
 export function naru(args: readonly string[], options: NaruOptions = {}): Promise<CommandResult> {
-  const { child, ended } = startNaru(args, options)
+  const { child, exited } = startNaru(args, options)
   child.stdin.end(options.input ?? '')
-  return ended
+  return exited
 }
 
 /** Starts a long-running or interactive command. */
@@ -64,7 +64,7 @@ function monitor(child: ChildProcessWithoutNullStreams, timeoutMs = defaultTimeo
   }
   child.stdin.on('error', () => {})
   const timer = setTimeout(() => child.kill('SIGKILL'), timeoutMs)
-  const ended = once(child, 'close').then(([code]): CommandResult => {
+  const exited = once(child, 'close').then(([code]): CommandResult => {
     clearTimeout(timer)
     return { code, ...output }
   })
@@ -78,11 +78,11 @@ function monitor(child: ChildProcessWithoutNullStreams, timeoutMs = defaultTimeo
       }
       listeners.add(check)
       check()
-      void ended.then((result) =>
+      void exited.then((result) =>
         reject(new Error(`naru exited without printing "${text}": ${JSON.stringify(result)}`)),
       )
     })
-  return { child, ended, until, output }
+  return { child, exited, until, output }
 }
 
 /** The environment without the variables that affect addresses, colors and directories. */

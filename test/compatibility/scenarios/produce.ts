@@ -28,8 +28,8 @@ function stored(target: BrokerDriver, topic: string, version = 12) {
 /** A batch whose header declares `codec`, with an arbitrary payload. */
 function batchWithPayload(codec: number, content: Buffer): Buffer {
   const header = batch(['x']).subarray(0, 61)
-  const whole = Buffer.concat([header, content])
-  return tamper(whole, (bytes) => {
+  const batchBytes = Buffer.concat([header, content])
+  return tamper(batchBytes, (bytes) => {
     bytes.writeInt32BE(bytes.length - 12, 8)
     bytes.writeInt16BE(codec, headerOffsets.attributes)
   })

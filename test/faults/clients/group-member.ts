@@ -61,7 +61,7 @@ export class GroupMember {
     this.#process?.signal('SIGSTOP')
   }
 
-  thaw(): void {
+  unfreeze(): void {
     this.#process?.signal('SIGCONT')
   }
 

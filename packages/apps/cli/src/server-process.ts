@@ -17,7 +17,7 @@ export function createLogger(level: string, format: string): Promise<Logger> {
 export function stopRequested(): Disposable & { readonly reason: Promise<string> } {
   const { promise: reason, resolve } = Promise.withResolvers<string>()
   const onLauncherExit = () => {
-    resolve('launcher gone')
+    resolve('launcher exited')
     setTimeout(() => process.kill(process.pid, 'SIGKILL'), orphanTimeoutMs).unref()
   }
   process.on('SIGTERM', () => resolve('SIGTERM'))

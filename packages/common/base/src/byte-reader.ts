@@ -74,7 +74,7 @@ export class ByteReader {
         return value >>> 0
       }
     }
-    throw new DecodeError('Varint is longer than 32 bits')
+    throw new DecodeError(`Varint ending at position ${this.position} exceeds 32 bits`)
   }
 
   varint(): number {
@@ -98,7 +98,7 @@ export class ByteReader {
         return unzigzag64(value)
       }
     }
-    throw new DecodeError('Varlong is longer than 64 bits')
+    throw new DecodeError(`Varlong ending at position ${this.position} exceeds 64 bits`)
   }
 
   /** Returns a zero-copy view of the next `size` bytes, which retains the underlying buffer. */

@@ -68,26 +68,26 @@ it('serves the smallest, the newest and the oldest waiter in turn', async () => 
   expect(order).toEqual([5_000, 6_000, 8_000, 7_000, 7_000])
 })
 
-it('evicts only slow holders of scarce memory, and only under pressure', () => {
+it('evicts only slow clients whose kind of memory is under pressure', () => {
   const { pool, timers, exhaust } = createPool()
   const evicted: string[] = []
-  const holder = (name: string, held: string, rate: number) => ({
+  const createClient = (name: string, held: string, rate: number) => ({
     rate,
     transferredBytes: 0,
     heldBytes: (kind: string) => (kind === held ? 1_000 : 0),
     evict: () => evicted.push(name),
   })
-  const holders = [
-    holder('silent', 'request', 0),
-    holder('trickling', 'request', 1),
-    holder('steady', 'request', 50),
-    holder('unrelated', 'response', 0),
+  const clients = [
+    createClient('silent', 'request', 0),
+    createClient('trickling', 'request', 1),
+    createClient('steady', 'request', 50),
+    createClient('unrelated', 'response', 0),
   ]
-  for (const client of holders) pool.watch(client)
+  for (const client of clients) pool.watch(client)
   expect(timers).toEqual([])
   const held = exhaust()
   for (let sample = 0; sample < 20; sample++) {
-    for (const client of holders) client.transferredBytes += client.rate
+    for (const client of clients) client.transferredBytes += client.rate
     timers.shift()?.()
   }
   expect(evicted).toEqual(['silent', 'trickling'])

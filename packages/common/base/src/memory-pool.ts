@@ -60,7 +60,9 @@ export class MemoryPool {
     this.capacityBytes = capacityBytes
     this.#reserveBytes = Math.floor(capacityBytes / 2 / kinds.length)
     this.#sharedFreeBytes = capacityBytes - kinds.length * this.#reserveBytes
-    this.#monitor = new SlowClientMonitor(clock, () => kinds.filter((kind) => this.isScarce(kind)))
+    this.#monitor = new SlowClientMonitor(clock, () =>
+      kinds.filter((kind) => this.isUnderPressure(kind)),
+    )
   }
 
   get usedBytes(): number {
@@ -74,7 +76,7 @@ export class MemoryPool {
   }
 
   /** Whether the kind is nearly exhausted. Slow clients that hold it are evicted meanwhile. */
-  isScarce(kind: MemoryKind): boolean {
+  isUnderPressure(kind: MemoryKind): boolean {
     return this.available(kind) < this.#reserveBytes / 4
   }
 
@@ -124,9 +126,9 @@ export class MemoryPool {
     return this.#lease(this.#accounts[kind], bytes)
   }
 
-  /** Makes `holder` subject to eviction until the returned function is called. */
-  watch(holder: MemoryHolder<MemoryKind>): () => void {
-    return this.#monitor.watch(holder)
+  /** Makes `client` subject to eviction until the returned function is called. */
+  watch(client: MemoryHolder<MemoryKind>): () => void {
+    return this.#monitor.watch(client)
   }
 
   #freeBytes({ usedBytes }: Account): number {
@@ -174,10 +176,10 @@ export class MemoryPool {
  * other two let a healthy client pass a backlog of stalled ones, which drains only by eviction.
  */
 function nextWaiter({ waiters, grants }: Account): Waiter {
-  const turn = grants % 3
-  if (turn === 0)
+  const slot = grants % 3
+  if (slot === 0)
     return waiters.reduce((best, waiter) => (waiter.bytes < best.bytes ? waiter : best))
-  return waiters.at(turn === 1 ? -1 : 0) as Waiter
+  return waiters.at(slot === 1 ? -1 : 0) as Waiter
 }
 
 class Lease implements MemoryLease {

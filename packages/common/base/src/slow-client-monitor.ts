@@ -24,18 +24,18 @@ interface Progress {
 /** Evicts clients that hold scarce memory and make too little progress. Idle without pressure. */
 export class SlowClientMonitor<Kind> {
   readonly #clock: Pick<Clock, 'setTimer'>
-  readonly #scarceKinds: () => readonly Kind[]
-  readonly #holders = new Map<MemoryHolder<Kind>, Progress>()
+  readonly #kindsUnderPressure: () => readonly Kind[]
+  readonly #clients = new Map<MemoryHolder<Kind>, Progress>()
   #isRunning = false
 
-  constructor(clock: Pick<Clock, 'setTimer'>, scarceKinds: () => readonly Kind[]) {
+  constructor(clock: Pick<Clock, 'setTimer'>, kindsUnderPressure: () => readonly Kind[]) {
     this.#clock = clock
-    this.#scarceKinds = scarceKinds
+    this.#kindsUnderPressure = kindsUnderPressure
   }
 
-  watch(holder: MemoryHolder<Kind>): () => void {
-    this.#holders.set(holder, { transferredBytes: holder.transferredBytes, samples: 0 })
-    return () => this.#holders.delete(holder)
+  watch(client: MemoryHolder<Kind>): () => void {
+    this.#clients.set(client, { transferredBytes: client.transferredBytes, samples: 0 })
+    return () => this.#clients.delete(client)
   }
 
   /** Samples until no memory is scarce. */
@@ -47,16 +47,16 @@ export class SlowClientMonitor<Kind> {
 
   #sample(): void {
     this.#isRunning = false
-    const scarce = this.#scarceKinds()
-    if (scarce.length > 0) this.start()
-    for (const [holder, progress] of this.#holders) {
-      const heldBytes = scarce.reduce((sum, kind) => sum + holder.heldBytes(kind), 0)
-      if (holder.transferredBytes - progress.transferredBytes >= heldBytes * minProgress) {
-        progress.transferredBytes = holder.transferredBytes
+    const underPressure = this.#kindsUnderPressure()
+    if (underPressure.length > 0) this.start()
+    for (const [client, progress] of this.#clients) {
+      const heldBytes = underPressure.reduce((sum, kind) => sum + client.heldBytes(kind), 0)
+      if (client.transferredBytes - progress.transferredBytes >= heldBytes * minProgress) {
+        progress.transferredBytes = client.transferredBytes
         progress.samples = 0
       } else if (++progress.samples >= graceSamples) {
-        this.#holders.delete(holder)
-        holder.evict()
+        this.#clients.delete(client)
+        client.evict()
       }
     }
   }

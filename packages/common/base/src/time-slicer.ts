@@ -2,7 +2,7 @@ import type { Clock } from './clock.ts'
 
 /** Far below the election and session timeouts, even when several slicers are busy. */
 const sliceMs = 20
-/** Bounds the callbacks that are scheduled in vain when the first task uses up the slice. */
+/** Bounds the callbacks that are scheduled needlessly when the first task uses up the slice. */
 const maxResumedPerTick = 256
 
 /**

@@ -10,9 +10,12 @@ const maxLagMs = 5_000
  * Undefined means never or unknown.
  */
 export function isCaughtUp(voter: {
-  readonly silentMs: number | undefined
-  readonly behindMs: number | undefined
+  readonly sinceLastContactMs: number | undefined
+  readonly sinceCaughtUpMs: number | undefined
 }): boolean {
-  const { silentMs = Number.POSITIVE_INFINITY, behindMs = Number.POSITIVE_INFINITY } = voter
-  return silentMs <= contactTimeoutMs && behindMs <= maxLagMs
+  const {
+    sinceLastContactMs = Number.POSITIVE_INFINITY,
+    sinceCaughtUpMs = Number.POSITIVE_INFINITY,
+  } = voter
+  return sinceLastContactMs <= contactTimeoutMs && sinceCaughtUpMs <= maxLagMs
 }

@@ -39,7 +39,7 @@ function toFileSystemError(
 }
 
 /** Resolves to undefined when the operation fails with one of `codes`. */
-async function ignoring<T>(
+async function ignoreErrorCodes<T>(
   codes: readonly string[],
   operation: Promise<T>,
 ): Promise<T | undefined> {
@@ -86,7 +86,7 @@ export const nodeFileSystem: FileSystem = {
     ),
 
   removeDirectoryIfEmpty: (path) =>
-    ignoring(
+    ignoreErrorCodes(
       ['ENOENT', 'ENOTEMPTY', 'EEXIST'],
       operate<void>('remove directory', path, (done) => fs.rmdir(path, done as fs.NoParamCallback)),
     ),
@@ -101,7 +101,7 @@ export const nodeFileSystem: FileSystem = {
   },
 
   async stat(path) {
-    const stats = await ignoring(
+    const stats = await ignoreErrorCodes(
       ['ENOENT'],
       operate<fs.Stats>('stat', path, (done) => fs.stat(path, done)),
     )
@@ -110,7 +110,7 @@ export const nodeFileSystem: FileSystem = {
   },
 
   async lstat(path) {
-    const stats = await ignoring(
+    const stats = await ignoreErrorCodes(
       ['ENOENT'],
       operate<fs.Stats>('stat', path, (done) => fs.lstat(path, done)),
     )
@@ -124,7 +124,7 @@ export const nodeFileSystem: FileSystem = {
   },
 
   async realPath(path) {
-    const resolved = await ignoring(
+    const resolved = await ignoreErrorCodes(
       dirname(path) === path ? [] : ['ENOENT'],
       operate<string>('resolve', path, (done) => fs.realpath.native(path, done)),
     )

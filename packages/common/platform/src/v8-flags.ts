@@ -37,8 +37,8 @@ export const serviceFlags: readonly string[] = process.versions.node.startsWith(
  */
 export function relaunchWithFlags(flags: readonly string[]): void {
   const { argv, argv0, env, execArgv, execPath, platform } = process
-  const given = [...execArgv, ...(env['NODE_OPTIONS']?.split(/\s+/) ?? [])].map(flagName)
-  const missing = flags.filter((flag) => !given.includes(flagName(flag)))
+  const activeFlags = [...execArgv, ...(env['NODE_OPTIONS']?.split(/\s+/) ?? [])].map(flagName)
+  const missing = flags.filter((flag) => !activeFlags.includes(flagName(flag)))
   if (missing.length === 0 || process.send !== undefined || platform === 'win32') return
   process.execve?.(execPath, [argv0, ...missing, ...execArgv, ...argv.slice(1)], env)
 }

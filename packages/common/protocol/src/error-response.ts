@@ -48,11 +48,11 @@ function fill({ shape }: Codec<unknown>, value: unknown, error: Fields): unknown
   // Empty rather than null, which some clients fail to parse even where the schema allows it.
   if (shape.kind !== 'struct') return value ?? placeholders[shape.kind]
   if (shape.isNullable) return null
-  const given: Fields = { ...error, ...(value as Fields | undefined) }
+  const overrides: Fields = { ...error, ...(value as Fields | undefined) }
   return Object.fromEntries(
     shape.fields.map((field) => [
       field.name,
-      'tag' in field ? field.absent : fill(field.codec, given[field.name], error),
+      'tag' in field ? field.absent : fill(field.codec, overrides[field.name], error),
     ]),
   )
 }

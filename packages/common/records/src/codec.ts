@@ -31,6 +31,15 @@ export interface Codec {
   createCompressor(): Compressor
 }
 
+/** Consumes the little-endian magic number of a frame. Throws DecodeError on a mismatch. */
+export function readMagic(reader: ByteReader, format: string, expected: number): void {
+  const magic = reader.buffer.readUInt32LE(reader.advance(4))
+  if (magic === expected) return
+  throw new DecodeError(
+    `${format} frame magic must be 0x${expected.toString(16)}, got 0x${magic.toString(16)}`,
+  )
+}
+
 /** Skips a frame of user data, if one is next. zstd and LZ4 share its format (RFC 8878 §3.1.2). */
 export function skipSkippableFrame(reader: ByteReader): boolean {
   const { buffer, position, remaining } = reader

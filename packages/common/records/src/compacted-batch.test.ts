@@ -22,22 +22,22 @@ const deleteHorizonMs = 90_000n
 /** Filters a copy, since the input may be overwritten. Returns `batch` itself if unchanged. */
 function retain(batch: Buffer, keys: string): Buffer | undefined {
   const copy = Buffer.from(batch)
-  const kept = retainRecords(copy, readBatchHeader(copy), {
+  const retained = retainRecords(copy, readBatchHeader(copy), {
     shouldRetain: ({ bytes, keyStart, keyEnd }) =>
       keys.includes(bytes.toString('latin1', keyStart, keyEnd)),
     deleteHorizonMs,
   })
-  if (kept !== undefined) expect(isCrcValid(kept, 0, kept.length)).toBe(true)
-  return kept === copy ? batch : kept
+  if (retained !== undefined) expect(isCrcValid(retained, 0, retained.length)).toBe(true)
+  return retained === copy ? batch : retained
 }
 
 it.each(compressionTypes)(
   'retains the selected records unchanged with %s compression',
   (compression) => {
     const batch = encodeBatch(records, { ...position, ...producer, compression })
-    const kept = retain(batch, 'c') as Buffer
-    expect([...recordsOf(kept)]).toEqual([{ ...records[2], offset: 102n }])
-    const { sizeBytes, ...header } = readBatchHeader(kept)
+    const retained = retain(batch, 'c') as Buffer
+    expect([...recordsOf(retained)]).toEqual([{ ...records[2], offset: 102n }])
+    const { sizeBytes, ...header } = readBatchHeader(retained)
     expect(sizeBytes).toBeLessThan(batch.length)
     expect({ ...readBatchHeader(batch), ...header }).toMatchObject({
       ...position,

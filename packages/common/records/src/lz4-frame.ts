@@ -1,6 +1,12 @@
 /** The LZ4 frame format. The library decodes one whole frame at a time, with no output limit. */
-import { ByteReader, DecodeError } from '@naru/base'
-import { type Codec, type CompressedPart, skipSkippableFrame, slicesOf } from './codec.ts'
+import { ByteReader } from '@naru/base'
+import {
+  type Codec,
+  type CompressedPart,
+  readMagic,
+  skipSkippableFrame,
+  slicesOf,
+} from './codec.ts'
 import { lz4 } from './native-codecs.ts'
 
 const flagBits = { contentChecksum: 4, contentSize: 8, blockChecksum: 16, independentBlocks: 32 }
@@ -27,7 +33,7 @@ export const lz4Codec: Codec = {
 
 function* splitFrame(reader: ByteReader): Generator<CompressedPart> {
   const { buffer, position: start } = reader
-  if (reader.uint32() !== frameHeader.readUInt32BE()) throw new DecodeError('Not an LZ4 frame')
+  readMagic(reader, 'LZ4', frameHeader.readUInt32LE())
   const flags = reader.int8()
   const maxBlockBytes = 256 << (2 * ((reader.int8() >> 4) & 7))
   reader.advance(flags & flagBits.contentSize ? 9 : 1)

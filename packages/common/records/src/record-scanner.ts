@@ -48,7 +48,8 @@ export class RecordScanner implements ScannedRecord {
 
   end(chunk: Buffer = empty): void {
     this.#scan(chunk, 0)
-    if (this.#position > 0) throw new DecodeError('The last record is truncated')
+    if (this.#position > 0)
+      throw new DecodeError(`The last record is truncated by at least ${this.#position} bytes`)
     if (this.index < this.#recordCount) throw this.#error('is truncated')
   }
 

@@ -65,11 +65,11 @@ describe('validateBatch()', () => {
 
   it('rejects a record count that does not match the records', () => {
     expect(errorAfter((batch) => batch.writeInt32BE(2, 57))).toBe('INVALID_RECORD')
-    const fewer = (batch: Buffer) => {
+    const lowerRecordCount = (batch: Buffer) => {
       batch.writeInt32BE(1, 23)
       batch.writeInt32BE(2, 57)
     }
-    expect(errorAfter(fewer)).toBe('INVALID_RECORD')
+    expect(errorAfter(lowerRecordCount)).toBe('INVALID_RECORD')
     const more = (batch: Buffer) => {
       batch.writeInt32BE(3, 23)
       batch.writeInt32BE(4, 57)
@@ -125,10 +125,13 @@ describe('validateBatch()', () => {
       expect(rejectionOf(2, 3)?.details.records?.map(({ index }) => index)).toEqual([1])
       expect(rejectionOf(0, 2)).toBeUndefined()
       expect(rejectionOf(0, 4)).toBeUndefined()
-      const beyond = [record('x'), { ...record('x'), timestamp: -(2n ** 62n) }]
+      const extremeRecords = [record('x'), { ...record('x'), timestamp: -(2n ** 62n) }]
       const wide = { ...timestamps, beforeMaxMs: 2n ** 63n - 1n }
-      const far = validateBatch(encodeBatch(beyond), { ...rules, timestamps: wide })!
-      expect(errorOf(far)?.name).toBe('INVALID_TIMESTAMP')
+      const extremeResult = validateBatch(encodeBatch(extremeRecords), {
+        ...rules,
+        timestamps: wide,
+      })!
+      expect(errorOf(extremeResult)?.name).toBe('INVALID_TIMESTAMP')
     },
   )
 
@@ -145,11 +148,11 @@ describe('validateBatch()', () => {
   })
 
   it('rejects a client-set LogAppendTime attribute on a LogAppendTime topic', () => {
-    const stamped = (options: Partial<ValidationRules>) =>
+    const validateWithRules = (options: Partial<ValidationRules>) =>
       errorAfter((batch) => batch.writeInt16BE(8, 21), options)
-    expect(stamped({ timestamps: undefined })).toBe('INVALID_TIMESTAMP')
+    expect(validateWithRules({ timestamps: undefined })).toBe('INVALID_TIMESTAMP')
     const timestamps = { nowMs: 1_000n, beforeMaxMs: 100n, afterMaxMs: 100n }
-    expect(stamped({ timestamps })).toBeUndefined()
+    expect(validateWithRules({ timestamps })).toBeUndefined()
   })
 
   it('accepts zstd only from Produce version 7 (KIP-110)', () => {

@@ -108,7 +108,9 @@ function checkStructure(bytes: Buffer, rules: ValidationRules): KafkaError | und
     )
   }
   if (size < bytes.length)
-    return invalid('Produce requests must contain exactly one record batch per partition')
+    return invalid(
+      `Produce requests must contain exactly one record batch per partition, got ${bytes.length - size} trailing bytes`,
+    )
   if (baseOffsetAt(bytes, 0) !== 0n)
     return invalid(`Record batch base offset must be 0, got ${baseOffsetAt(bytes, 0)}`)
   if (size > rules.maxMessageBytes) return tooLarge(size, rules.maxMessageBytes)

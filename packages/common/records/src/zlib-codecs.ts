@@ -1,11 +1,12 @@
 /** The codecs that Node provides. */
 
 import zlib from 'node:zlib'
-import { ByteReader, DecodeError } from '@naru/base'
+import { ByteReader } from '@naru/base'
 import {
   type Codec,
   type CompressedPart,
   DecompressionLimitError,
+  readMagic,
   skipSkippableFrame,
 } from './codec.ts'
 
@@ -71,8 +72,7 @@ function zlibPart(
 /** RFC 8878 §3.1.1 */
 function skipZstdFrame(reader: ByteReader): void {
   const { buffer } = reader
-  if (buffer.readUInt32LE(reader.advance(4)) !== zstdMagic)
-    throw new DecodeError('Not a zstd frame')
+  readMagic(reader, 'zstd', zstdMagic)
   const descriptor = buffer.readUInt8(reader.advance(1))
   const isSingleSegment = (descriptor & 0x20) !== 0
   const sizeFlag = descriptor >> 6

@@ -42,19 +42,19 @@ describe.each([
 ])('a group of %s classic members', (_, isEager) => {
   it('upgrades when a consumer-protocol member joins, and downgrades when it leaves', () => {
     const harness = createHarness()
-    const classics = [
+    const classicMembers = [
       new ClassicConsumer(harness, { isEager }),
       new ClassicConsumer(harness, { isEager }),
     ]
-    converge(harness, classics)
+    converge(harness, classicMembers)
     expect(harness.state).toBe('Stable')
     const consumer = new Consumer(harness, 'c')
-    const assignments = converge(harness, [...classics, consumer])
+    const assignments = converge(harness, [...classicMembers, consumer])
     expect(assignments.map((assignment) => assignment.split(',').length)).toEqual([2, 2, 2])
     expect(harness.consumerGroup).toMatchObject({ state: 'Stable' })
     expect(harness.state).toBe('none')
     consumer.leave()
-    converge(harness, classics)
+    converge(harness, classicMembers)
     expect(harness.state).toBe('Stable')
   })
 
@@ -79,17 +79,17 @@ describe.each([
 
   it('can be converted in the middle of a rebalance', () => {
     const harness = createHarness()
-    const classics = [
+    const classicMembers = [
       new ClassicConsumer(harness, { isEager }),
       new ClassicConsumer(harness, { isEager }),
     ]
-    converge(harness, classics)
+    converge(harness, classicMembers)
     const late = new ClassicConsumer(harness, { isEager })
     expect(late.step()).toBe('pending')
-    expect(classics[0]?.step()).toBe('REBALANCE_IN_PROGRESS')
-    classics[0]?.step()
+    expect(classicMembers[0]?.step()).toBe('REBALANCE_IN_PROGRESS')
+    classicMembers[0]?.step()
     expect(harness.state).toBe('PreparingRebalance')
-    converge(harness, [new Consumer(harness, 'c'), ...classics, late])
+    converge(harness, [new Consumer(harness, 'c'), ...classicMembers, late])
     expect(harness.consumerGroup).toMatchObject({ state: 'Stable' })
   })
 })

@@ -86,7 +86,7 @@ class Simulation {
         const metadataDirectory = pick % 16 === 0 ? idOf(77) : directoryOfBroker(nodeId)
         const directories = [cluster.directory(nodeId, { shutdownKind })]
         const registration = cluster.registration(nodeId, { directories, metadataDirectory })
-        return { type: 'registerBroker', ...registration, isPreviousSilent: pick % 8 !== 0 }
+        return { type: 'registerBroker', ...registration, isPreviousUnresponsive: pick % 8 !== 0 }
       }
       case 'fence':
         return { type: 'fenceBroker', ...key, cause: 'test' }

@@ -68,8 +68,12 @@ export function decodeProducerSnapshot(bytes: Buffer): ProducerSnapshot {
   const storedVersion = reader.int16()
   if (storedVersion !== version)
     throw new DecodeError(`Producer snapshot version must be ${version}, got ${storedVersion}`)
-  if (reader.uint32() !== crc32c(bytes.subarray(headerBytes))) {
-    throw new DecodeError('Producer snapshot checksum mismatch')
+  const storedCrc = reader.uint32()
+  const crc = crc32c(bytes.subarray(headerBytes))
+  if (storedCrc !== crc) {
+    throw new DecodeError(
+      `Producer snapshot checksum mismatch: stored ${storedCrc}, computed ${crc}`,
+    )
   }
   const count = reader.int32()
   if (count < 0 || count * entryBytes > reader.remaining) {

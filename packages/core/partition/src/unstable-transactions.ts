@@ -55,7 +55,7 @@ export class UnstableTransactions {
   }
 
   /**
-   * Forgets transactions whose records are all deleted. A follower that skips to the leader's log
+   * Removes transactions whose records are all deleted. A follower that skips to the leader's log
    * start offset never receives the markers below it.
    */
   #firstOpenOffset(logStartOffset: bigint): bigint | undefined {

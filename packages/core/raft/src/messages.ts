@@ -14,7 +14,7 @@ interface LastEntry {
 }
 
 /** Bodies by type, without the envelope. */
-interface Bodies {
+interface MessageBodies {
   /**
    * Polls whether the receiver would grant a vote, without changing its term or vote (Raft thesis
    * §9.6).
@@ -75,13 +75,15 @@ interface Bodies {
   redirect: { readonly leader: ReplicaKey }
 }
 
-export type MessageType = keyof Bodies
+export type MessageType = keyof MessageBodies
 export type Message = {
-  [T in MessageType]: Envelope & { readonly type: T } & Bodies[T]
+  [T in MessageType]: Envelope & { readonly type: T } & MessageBodies[T]
 }[MessageType]
 export type MessageOf<T extends MessageType> = Extract<Message, { type: T }>
 /** A message without its envelope. */
-export type MessageBody = { [T in MessageType]: { readonly type: T } & Bodies[T] }[MessageType]
+export type MessageBody = {
+  [T in MessageType]: { readonly type: T } & MessageBodies[T]
+}[MessageType]
 
 /** Only the leader of a term sends these. */
 export function isFromLeader(

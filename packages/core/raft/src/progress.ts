@@ -88,7 +88,7 @@ export class Progress {
     if (hasAdvanced) this.matchIndex = matchIndex
     if (this.nextIndex <= matchIndex) this.nextIndex = matchIndex + 1n
     if (this.#state === 'probe') this.#become('replicate')
-    else if (this.#state === 'snapshot') this.#leaveSnapshot()
+    else if (this.#state === 'snapshot') this.#exitSnapshotState()
     else this.#release(matchIndex)
     return hasAdvanced
   }
@@ -129,7 +129,7 @@ export class Progress {
     this.transfer = { snapshot, offset: 0, sentMs: undefined }
   }
 
-  #leaveSnapshot(): void {
+  #exitSnapshotState(): void {
     const { transfer } = this
     assert(transfer !== undefined, 'Progress in the snapshot state has no snapshot transfer')
     if (this.matchIndex < transfer.snapshot.index) return

@@ -332,8 +332,8 @@ describe('RaftLog queries', () => {
 
   it('isUpToDate compares the last term, then the last index (Raft §5.4.1)', () => {
     fc.assert(
-      fc.property(terms, terms, (ours, theirs) => {
-        const [log, other] = [logOf(ours), logOf(theirs)]
+      fc.property(terms, terms, (localTerms, leaderTerms) => {
+        const [log, other] = [logOf(localTerms), logOf(leaderTerms)]
         const isAhead =
           log.lastTerm > other.lastTerm ||
           (log.lastTerm === other.lastTerm && log.lastIndex > other.lastIndex)

@@ -91,8 +91,8 @@ describe('a transfer', () => {
   it('blocks proposals and voter changes, but not reads', () => {
     const leader = createLeader()
     leader.raft.transferLeadership('2')
-    expect(leader.propose('x')).toBe('handingOver')
-    expect(leader.raft.changeVoters({ remove: '3' })).toBe('handingOver')
+    expect(leader.propose('x')).toBe('transferInProgress')
+    expect(leader.raft.changeVoters({ remove: '3' })).toBe('transferInProgress')
     expect(leader.raft.read(1)).toBeUndefined()
     leader.run()
     leader.receive('2', { type: 'heartbeatReply', round: 1 })
@@ -113,7 +113,7 @@ describe('a transfer', () => {
     leader.raft.transferLeadership('2')
     leader.run()
     for (let elapsedMs = 0; elapsedMs < electionBaseMs; elapsedMs += heartbeatMs) {
-      expect(leader.propose('x')).toBe('handingOver')
+      expect(leader.propose('x')).toBe('transferInProgress')
       leader.advance(heartbeatMs)
       leader.receive('3', { type: 'heartbeatReply', round: 0 })
       leader.run()

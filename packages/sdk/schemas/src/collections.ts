@@ -23,10 +23,10 @@ export function* join<K, V>(
   for (const [key, value] of right) if (!left.has(key)) yield [key, undefined, value]
 }
 
-export function checkUnique<T>(values: Iterable<T>, what: string, owner: string): Set<T> {
+export function checkUnique<T>(values: Iterable<T>, subject: string, owner: string): Set<T> {
   const seen = new Set<T>()
   for (const value of values) {
-    if (seen.has(value)) invalid(`Duplicate ${what} ${value} in ${owner}`)
+    if (seen.has(value)) invalid(`Duplicate ${subject} ${value} in ${owner}`)
     seen.add(value)
   }
   return seen

@@ -80,11 +80,12 @@ export function compareGraphs<Node>(
   function compare(writer: Node, reader: Node): Report {
     budget.spend(stepsPerPair)
     const byReader = getOrCreate(pairs, writer, () => new Map<Node, Pair>())
-    const known = byReader.get(reader)
-    if (known?.report && (known.pass === pass || !known.report.isCompatible)) return known.report
+    const cached = byReader.get(reader)
+    if (cached?.report && (cached.pass === pass || !cached.report.isCompatible))
+      return cached.report
     const report = new Report(budget)
-    if (known?.pass === pass) {
-      known.isAssumedCompatible = true
+    if (cached?.pass === pass) {
+      cached.isAssumedCompatible = true
       return report
     }
     const pair: Pair = { isAssumedCompatible: false, pass }

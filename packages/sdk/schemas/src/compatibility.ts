@@ -33,7 +33,7 @@ export function checkCompatibility(
   const versions = [...previous.entries()].slice(level.endsWith('_TRANSITIVE') ? 0 : -1)
   const total = new Budget(limits.maxStepsPerHistory)
   for (const [previousIndex, other] of versions.reverse()) {
-    const found = directions.flatMap((direction) => {
+    const incompatibilities = directions.flatMap((direction) => {
       const isReader = direction === 'BACKWARD'
       const [writer, reader] = isReader ? [other, candidate] : [candidate, other]
       const budget = new Budget()
@@ -46,7 +46,7 @@ export function checkCompatibility(
         return { kind, path: abbreviate(path, 2000), reason, fix, direction, previousIndex }
       })
     })
-    if (found.length > 0) return found.slice(0, limits.maxIncompatibilities)
+    if (incompatibilities.length > 0) return incompatibilities.slice(0, limits.maxIncompatibilities)
   }
   return []
 }

@@ -107,9 +107,9 @@ describe('mutated schemas', { timeout: 60_000 }, () => {
       throw error
     }
     for (const form of ['canonical', 'normalized'] as const) {
-      const again = parseSchema({ schemaType, schema: parsed[form] })
-      expect(again[form]).toBe(parsed[form])
-      expect(checkCompatibility({ level: 'FULL' }, again, [parsed]), schema).toEqual([])
+      const reparsed = parseSchema({ schemaType, schema: parsed[form] })
+      expect(reparsed[form]).toBe(parsed[form])
+      expect(checkCompatibility({ level: 'FULL' }, reparsed, [parsed]), schema).toEqual([])
     }
   }
 
@@ -118,7 +118,9 @@ describe('mutated schemas', { timeout: 60_000 }, () => {
     const tokens = samples[schemaType].match(/"[^"]*"|\w+|\S/g)!
     const print = (list: string[]) => list.join(schemaType === 'PROTOBUF' ? ' ' : '')
     fc.assert(
-      fc.property(edits, (each) => expectRejectedOrStable(original, print(mutate(tokens, each)))),
+      fc.property(edits, (changes) =>
+        expectRejectedOrStable(original, print(mutate(tokens, changes))),
+      ),
       runs,
     )
   })
@@ -127,8 +129,8 @@ describe('mutated schemas', { timeout: 60_000 }, () => {
     const original = parseSchema({ schemaType: 'PROTOBUF', schema: samples.PROTOBUF })
     const bytes = [...Buffer.from(formatSchema(original, 'serialized'), 'base64')]
     fc.assert(
-      fc.property(edits, (each) =>
-        expectRejectedOrStable(original, Buffer.from(mutate(bytes, each)).toString('base64')),
+      fc.property(edits, (changes) =>
+        expectRejectedOrStable(original, Buffer.from(mutate(bytes, changes)).toString('base64')),
       ),
       runs,
     )

@@ -90,8 +90,8 @@ export function printJson(json: Json, style: JsonStyle = {}): string {
 }
 
 export function unexpected(subject: string, expected: string, value: Json | undefined): never {
-  const found = value === undefined ? 'nothing' : abbreviate(printJson(value))
-  return invalid(`${abbreviate(subject)} must be ${expected}, got ${found}`)
+  const actual = value === undefined ? 'nothing' : abbreviate(printJson(value))
+  return invalid(`${abbreviate(subject)} must be ${expected}, got ${actual}`)
 }
 
 export function asString(value: Json | undefined, subject: string): string {

@@ -7,12 +7,12 @@ export type References = ReadonlyMap<string, string>
 /** If several references have the same name, the first one wins, as in Confluent's registry. */
 export function flattenReferences(source: SchemaSource, budget: Budget): References {
   const texts = new Map<string, string>()
-  const entered = new Set<string>()
+  const visited = new Set<string>()
   let bytes = checkSize('Schema', source.schema)
   function visit({ name, schema, references }: ResolvedReference): void {
     if (texts.has(budget.text(checkNameLength(name)))) return
-    if (entered.has(name)) invalid(`Reference ${name} is cyclic`)
-    if (entered.add(name).size > limits.maxReferences) {
+    if (visited.has(name)) invalid(`Reference ${name} is cyclic`)
+    if (visited.add(name).size > limits.maxReferences) {
       invalid(`Schema must have at most ${limits.maxReferences} transitive references`)
     }
     bytes += checkSize(`Reference ${name}`, schema)

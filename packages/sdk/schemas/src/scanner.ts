@@ -61,8 +61,8 @@ export class Scanner {
     const line = before.split('\n').length
     const column = before.length - before.lastIndexOf('\n')
     const next = this.#text.slice(this.#position, this.#position + 20)
-    const found = next === '' ? 'the end of the schema' : JSON.stringify(next)
-    return invalid(`Expected ${expected} at line ${line}, column ${column}, got ${found}`)
+    const actual = next === '' ? 'the end of the schema' : JSON.stringify(next)
+    return invalid(`Expected ${expected} at line ${line}, column ${column}, got ${actual}`)
   }
 
   #advance(count: number): void {

@@ -62,7 +62,7 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   const { config, logger } = options
   await using disposables = new AsyncDisposableStack()
   if (config.ignoredKeys.length > 0) {
-    logger.warn('keys-without-effect', { keys: config.ignoredKeys })
+    logger.warn('configs-ignored', { keys: config.ignoredKeys })
   }
   const { storage, identity } = await acquireStorage(options, disposables)
   const health = new BrokerHealth({ nodeId: config.nodeId, clock: options.clock })

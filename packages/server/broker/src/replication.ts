@@ -97,16 +97,16 @@ export function createReplication(
   }
   const scheduleLagCheck = (partitions: Partitions) => {
     state.lagTimer = clock.setTimer(maxLagMs / 2, () => {
-      for (const leading of partitions.replicated()) leading.tick()
+      for (const leaderReplica of partitions.replicated()) leaderReplica.tick()
       scheduleLagCheck(partitions)
     })
   }
   return {
     deps,
     serve: (partitions) => {
-      const leading = (topicId: string, partition: number) =>
-        partitions.leadingReplica(topicId, partition)
-      const replicas = { leading }
+      const leaderReplica = (topicId: string, partition: number) =>
+        partitions.leaderReplica(topicId, partition)
+      const replicas = { leaderReplica }
       const throttle = throttles.leader
       const server = new ReplicationServer({ clock, logger, self, replicas, throttle })
       state.server = server

@@ -9,6 +9,8 @@ import { replaceFile } from '@naru/log'
 import type { BrokerImage, ShutdownKind } from '@naru/metadata'
 
 const fileName = 'session.json'
+/** The key of the registration attempts in the file format. */
+const attemptsKey = 'applicants'
 /** Only the most recent registration attempts are kept. */
 const maxAttempts = 32
 
@@ -19,11 +21,8 @@ export interface Session {
   readonly incarnationId: string
   /** Whether the process shut down cleanly. */
   readonly isClean: boolean
-  /**
-   * Incarnation ids of later registration attempts. Those processes wrote no log data. The name is
-   * part of the file format.
-   */
-  readonly applicants?: readonly string[]
+  /** Incarnation ids of later registration attempts. Those processes wrote no log data. */
+  readonly [attemptsKey]?: readonly string[]
 }
 
 export async function writeSession(
@@ -53,10 +52,10 @@ export async function recordRegistrationAttempt(
 ): Promise<{ readonly shutdownKind: ShutdownKind; readonly brokerEpoch: bigint }> {
   const session = await readSession(fileSystem, directory)
   if (session === undefined) return { shutdownKind: 'unknown', brokerEpoch: -1n }
-  const earlierAttempts = session.applicants ?? []
+  const earlierAttempts = session[attemptsKey] ?? []
   const others = earlierAttempts.filter((id) => id !== incarnationId)
-  const applicants = [...others, incarnationId].slice(-maxAttempts)
-  await writeSession(fileSystem, directory, { ...session, applicants })
+  const attempts = [...others, incarnationId].slice(-maxAttempts)
+  await writeSession(fileSystem, directory, { ...session, [attemptsKey]: attempts })
   const isEarlierAttempt =
     registered !== undefined && earlierAttempts.includes(registered.incarnationId)
   const { brokerEpoch } = isEarlierAttempt ? registered : session
@@ -85,16 +84,19 @@ function isSession(
   value: unknown,
 ): value is Omit<Session, 'brokerEpoch'> & { brokerEpoch: string } {
   if (typeof value !== 'object' || value === null) return false
-  const { brokerEpoch, bootId, incarnationId, isClean, applicants } = value as Record<
-    string,
-    unknown
-  >
+  const {
+    brokerEpoch,
+    bootId,
+    incarnationId,
+    isClean,
+    [attemptsKey]: attempts,
+  } = value as Record<string, unknown>
   const isEpoch = typeof brokerEpoch === 'string' && /^\d{1,19}$/.test(brokerEpoch)
   return (
     isEpoch &&
     typeof bootId === 'string' &&
     typeof incarnationId === 'string' &&
     typeof isClean === 'boolean' &&
-    (applicants === undefined || Array.isArray(applicants))
+    (attempts === undefined || Array.isArray(attempts))
   )
 }

@@ -212,7 +212,7 @@ export class BrokerMembership {
       clusterId,
       ...(await this.#registration()),
       features,
-      isPreviousSilent: false,
+      isPreviousUnresponsive: false,
     } as const
   }
 }

@@ -24,7 +24,12 @@ import { ConsensusError } from './errors.ts'
 import { MetadataNode } from './metadata-node.ts'
 import type { MetadataNodeOptions } from './metadata-node-options.ts'
 import type { MetadataFollower } from './metadata-state-machine.ts'
-import { type QuorumChange, type QuorumView, quorumCodecs } from './quorum/quorum-operations.ts'
+import {
+  decodeRejection,
+  type QuorumChange,
+  type QuorumView,
+  quorumCodecs,
+} from './quorum/quorum-operations.ts'
 
 /** Upper bound for a command, including controller elections. */
 const commandTimeoutMs = 30_000
@@ -257,8 +262,7 @@ export class MetadataRuntime implements AsyncDisposable {
       return quorumCodecs.change.encode({ ...change, maxWaitMs })
     }
     const { payload } = await this.#send('quorumChange', request, limits)
-    const { reason } = quorumCodecs.response.decode(payload)
-    return reason === '' ? undefined : (reason as RaftRejection)
+    return decodeRejection(payload)
   }
 
   /** Sends a heartbeat to a new controller. */
@@ -315,7 +319,7 @@ export class MetadataRuntime implements AsyncDisposable {
         return
       } catch (error) {
         if (!isControllerUnavailable(error)) throw error
-        logger.warn('metadata-waits-for-controller', { reason: error.message })
+        logger.warn('metadata-awaiting-controller', { reason: error.message })
       }
     }
   }

@@ -246,14 +246,14 @@ describe('an exception', () => {
     const failures: unknown[] = []
     env.onFailed = (error) => void failures.push(error)
     await env.run()
-    return { world: env, failures }
+    return { env, failures }
   }
 
   it.each([
     ['a command', (core: SumStateMachine) => core.add(bug(), () => {})],
     ['the codec', (core: SumStateMachine) => core.add(0.5, () => {})],
   ])('in %s fails that request, has others retry, and writes nothing', async (_, command) => {
-    const { world: env, failures } = await setup()
+    const { env, failures } = await setup()
     const other = env.add(1)
     expect(await env.coordination.execute(command)).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
     await env.run()
@@ -263,7 +263,7 @@ describe('an exception', () => {
   })
 
   it('in a timer closes the coordinator', async () => {
-    const { world: env, failures } = await setup()
+    const { env, failures } = await setup()
     env.core.nextDeadlineMs = env.clock.monotonic() + 1
     env.core.expire = bug
     env.add(0)

@@ -286,9 +286,15 @@ describe('PartitionService', () => {
     const change = { timestampMs: 1_700_000_000_123, cause: 'stopped' }
     const election = { leader: -1, previous: 0, leaderEpoch: 4, isUnclean: false, ...change }
     const isrChange = { left: [2], joined: [], ...change }
-    const past = { election, isrChange }
+    const lastChanges = { election, isrChange }
     const sentences = ['The partition has no leader.']
-    const explanation = { topic: 'orders', partition: image, replicas: [replica], past, sentences }
+    const explanation = {
+      topic: 'orders',
+      partition: image,
+      replicas: [replica],
+      lastChanges,
+      sentences,
+    }
     const explain = (topicPartition: object) => {
       expect(topicPartition).toEqual({ topic: 'orders', partition: 3 })
       return explanation
@@ -641,7 +647,7 @@ describe('the server', () => {
       const { once } = await import('node:events')
       const net = await import('node:net')
       const loaded = () =>
-        Object.keys(createRequire(import.meta.url).cache).some((each) => each.includes('@grpc/'))
+        Object.keys(createRequire(import.meta.url).cache).some((path) => path.includes('@grpc/'))
       const api = await createGrpcApi({
         address: { host: '127.0.0.1', port: 0 }, admin: {},
         quota: { admit: () => () => {} }, maxIdleMs: 600000,

@@ -1,7 +1,7 @@
 import { type Action, onCluster } from '@naru/pipeline'
 import type { BrokerHealth, HealthReport } from '@naru/services'
 
-export type Health = Pick<BrokerHealth, 'readiness' | 'clusterHealth' | 'stopSafety'>
+export type Health = Pick<BrokerHealth, 'readiness' | 'clusterHealth' | 'checkSafeToStop'>
 
 export interface HealthRoute {
   actions(): readonly Action[]
@@ -21,5 +21,8 @@ export const healthPaths: Readonly<Record<string, HealthRoute>> = {
   },
   '/healthz/ready': { actions: unrestricted, check: (health) => health.readiness() },
   '/healthz/cluster': { actions: describeCluster, check: (health) => health.clusterHealth() },
-  '/healthz/safe-to-stop': { actions: describeCluster, check: (health) => health.stopSafety() },
+  '/healthz/safe-to-stop': {
+    actions: describeCluster,
+    check: (health) => health.checkSafeToStop(),
+  },
 }

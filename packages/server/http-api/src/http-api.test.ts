@@ -12,7 +12,7 @@ const recovering: HealthReport = {
   isHealthy: false,
   status: 'recovering',
   reasons: ['Log recovery is in progress'],
-  recovery: { found: 9, recovered: 3, leftMs: 20 },
+  recovery: { total: 9, recovered: 3, remainingMs: 20 },
 }
 
 let api: HttpApi
@@ -22,12 +22,12 @@ beforeEach(async () => {
   reports = {
     readiness: () => healthy,
     clusterHealth: async () => healthy,
-    stopSafety: async () => healthy,
+    checkSafeToStop: async () => healthy,
   }
   const health: Health = {
     readiness: () => reports.readiness(),
     clusterHealth: () => reports.clusterHealth(),
-    stopSafety: () => reports.stopSafety(),
+    checkSafeToStop: () => reports.checkSafeToStop(),
   }
   const address = { host: '127.0.0.1', port: 0 }
   api = await createHttpApi({
@@ -68,7 +68,7 @@ it('checks cluster health and shutdown safety independently', async () => {
   reports = { ...reports, clusterHealth: unhealthy }
   expect((await request('/healthz/cluster')).status).toBe(503)
   expect((await request('/healthz/safe-to-stop')).status).toBe(200)
-  reports = { ...reports, clusterHealth: async () => healthy, stopSafety: unhealthy }
+  reports = { ...reports, clusterHealth: async () => healthy, checkSafeToStop: unhealthy }
   expect((await request('/healthz/safe-to-stop')).status).toBe(503)
 })
 
@@ -81,7 +81,7 @@ it('lists its paths on 404 and rejects POST', async () => {
 })
 
 it('survives handler errors and malformed requests, and shuts down with open connections', async () => {
-  reports = { ...reports, stopSafety: () => Promise.reject(new Error('a bug')) }
+  reports = { ...reports, checkSafeToStop: () => Promise.reject(new Error('a bug')) }
   await expect(request('/healthz/safe-to-stop')).rejects.toThrow()
   const malformed = net.connect(api.address.port, '127.0.0.1')
   malformed.on('error', () => {}).resume()

@@ -21,7 +21,7 @@ type ActionTable = {
 
 type TopicRef = ({ name: string | null } | { topic: string }) & { topicId?: TopicId }
 /** Null stands for all topics. */
-type OnTopics = (operation: AclOperation, topics: readonly TopicRef[] | null) => Action[]
+type TopicActionFactory = (operation: AclOperation, topics: readonly TopicRef[] | null) => Action[]
 
 /** Key type of FindCoordinator. */
 const transactionKeyType = 1
@@ -33,7 +33,7 @@ export function declareActions(
     'name' in ref ? ref.name : ref.topic,
     ref.topicId && ports.partitions.topicName(ref.topicId),
   ]
-  const onTopics: OnTopics = (operation, topics) =>
+  const onTopics: TopicActionFactory = (operation, topics) =>
     topics === null
       ? [onEach(operation, 'TOPIC')]
       : topics.flatMap(namesOf).flatMap((name) => (name ? [onTopic(operation, name)] : []))
@@ -47,7 +47,10 @@ export function declareActions(
   }
 }
 
-function topicActions(onTopics: OnTopics, isAutoCreated: (name: string | null) => boolean) {
+function topicActions(
+  onTopics: TopicActionFactory,
+  isAutoCreated: (name: string | null) => boolean,
+) {
   return {
     produce: ({ topicData, transactionalId }) => [
       ...(transactionalId === null ? [] : [onTransactionalId('WRITE', transactionalId)]),
@@ -83,7 +86,7 @@ function topicActions(onTopics: OnTopics, isAutoCreated: (name: string | null) =
   } satisfies Partial<ActionTable>
 }
 
-function groupActions(onTopics: OnTopics) {
+function groupActions(onTopics: TopicActionFactory) {
   const asMember = ({ groupId }: { groupId: string }) => [onGroup('READ', groupId)]
   return {
     findCoordinator: ({ key, keyType, coordinatorKeys }, apiVersion) => {
@@ -119,7 +122,7 @@ function groupActions(onTopics: OnTopics) {
   } satisfies Partial<ActionTable>
 }
 
-function transactionActions(onTopics: OnTopics) {
+function transactionActions(onTopics: TopicActionFactory) {
   return {
     addPartitionsToTxn: (request, apiVersion) =>
       apiVersion >= 4

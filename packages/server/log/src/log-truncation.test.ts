@@ -94,11 +94,11 @@ describe.each(modes)('truncation in flush mode %s', (mode) => {
     const env = await setup(mode, { segments: 2 })
     const model = env.models.get('a-0')
     const log = env.log('a-0')
-    const inside = [...Array(Number(log.logEndOffset)).keys()].find(
+    const midBatchOffset = [...Array(Number(log.logEndOffset)).keys()].find(
       (offset) => model?.boundaryAt(offset) !== offset,
     ) as number
-    const end = await env.clock.drive(env.directory.truncate(log, BigInt(inside)))
-    expect(Number(end)).toBe(model?.boundaryAt(inside))
+    const end = await env.clock.drive(env.directory.truncate(log, BigInt(midBatchOffset)))
+    expect(Number(end)).toBe(model?.boundaryAt(midBatchOffset))
   })
 
   it.each(failureModes)(
@@ -223,7 +223,7 @@ describe('truncation of a journaled log', () => {
   )
 
   it.each(failureModes)(
-    'accounts for a file that ends before its recovery point (%s, 3.3)',
+    'accounts for a file that ends before its recovery point (%s)',
     async (failureMode) => {
       const env = await setup('ack')
       await env.idle()
@@ -235,7 +235,7 @@ describe('truncation of a journaled log', () => {
     },
   )
 
-  it('does not mask a file that ends before the truncation point (3.3)', async () => {
+  it('does not mask a file that ends before the truncation point', async () => {
     const env = await setup('ack', { segments: 1 })
     for (let i = 0; i < 5; i++) env.append('a-0')
     await env.waitForConfirmation()
@@ -252,7 +252,7 @@ describe('truncation of a journaled log', () => {
     expect(await env.audit(() => 'flagged loss')).toEqual([])
   })
 
-  it('deletes the segments that replay recreated before it (3.3)', async () => {
+  it('deletes the segments that replay recreated before it', async () => {
     const env = await setup('ack', { segments: 1 })
     while (env.log('a-0').segments.length < 3) env.append('a-0')
     await env.waitForConfirmation()
@@ -264,7 +264,7 @@ describe('truncation of a journaled log', () => {
     expect(await restartAndAudit(env)).toEqual([])
   })
 
-  it('deletes stale segments on recovery, even if the log has grown past them (3.4)', async () => {
+  it('deletes stale segments on recovery, even if the log has grown past them', async () => {
     const env = await setup('ack')
     const stale = env.log('a-0').segments[1]?.path as string
     const staleContent = await env.clock.drive(env.disk.readFile(stale))
@@ -298,7 +298,7 @@ describe('truncation of a journaled log', () => {
     expect(await restartAndAudit(env)).toEqual([])
   })
 
-  it('deletes stale snapshots on recovery, even if the log has grown past them (3.4)', async () => {
+  it('deletes stale snapshots on recovery, even if the log has grown past them', async () => {
     const env = await setup('ack')
     const stale = Number(env.log('a-0').segments[2]?.baseOffset)
     const name = `/data/a-0/${String(stale).padStart(20, '0')}.snapshot`

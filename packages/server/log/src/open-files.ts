@@ -128,7 +128,7 @@ export class OpenFiles {
 
   #evictEntry(entry: Entry): void {
     this.#drop(entry)
-    // Durability rests on the later fsync of the segment, not on close.
+    // Durability depends on the later fsync of the segment, not on close.
     this.#close(entry).catch(() => {})
   }
 

@@ -129,13 +129,18 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   #read(): void {
-    while (this.#state === 'open' && !this.#isFull && this.#hasTime() && this.#acceptNext());
+    while (
+      this.#state === 'open' &&
+      !this.#isFull &&
+      this.#isWithinTimeSlice() &&
+      this.#acceptNext()
+    );
     this.#startRequests()
     this.#updatePause()
   }
 
   /** Once this event-loop tick's time slice is used up, defers the connection to a later tick. */
-  #hasTime(): boolean {
+  #isWithinTimeSlice(): boolean {
     const { slicer } = this.#options
     if (!this.#isDeferred && slicer.shouldYield()) {
       this.#isDeferred = true
@@ -178,7 +183,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
       this.#isResponding &&
       !this.#writer.isBlocked &&
       !this.#requests.isEmpty &&
-      this.#hasTime() &&
+      this.#isWithinTimeSlice() &&
       this.#requests.startNext()
     );
   }
@@ -242,13 +247,13 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   #handleClose(): void {
-    if (this.#state === 'open') this.#startLastWrites()
+    if (this.#state === 'open') this.#dispatchQueuedWrites()
     this.#close()
     this.#options.onClose()
   }
 
   /** A producer with acks=0 may disconnect while its requests are still queued. */
-  #startLastWrites(): void {
+  #dispatchQueuedWrites(): void {
     this.#state = 'closing'
     this.#requests.interrupt()
     this.#reader.stopWaiting()

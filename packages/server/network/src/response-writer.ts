@@ -13,7 +13,7 @@ export interface ResponseResources {
   readonly onSent: (() => void) | undefined
 }
 
-interface Unsent extends ResponseResources {
+interface UnsentResponse extends ResponseResources {
   readonly lease: MemoryLease
   /** End position of the response in the output stream. */
   readonly end: number
@@ -26,7 +26,7 @@ export class ResponseWriter {
   readonly #onProgress: () => void
   /** Not yet written to the socket. */
   readonly #chunks: Buffer[] = []
-  readonly #unsent: Unsent[] = []
+  readonly #unsent: UnsentResponse[] = []
   /** Positions in the output stream: sentBytes <= writtenBytes <= enqueuedBytes. */
   sentBytes = 0
   #writtenBytes = 0
@@ -46,7 +46,9 @@ export class ResponseWriter {
   /** Whether the client must read before it gets more responses. */
   get isBlocked(): boolean {
     const unsentBytes = this.#enqueuedBytes - this.sentBytes
-    return unsentBytes > maxUnsentBytes || (unsentBytes > 0 && this.#memory.isScarce('response'))
+    return (
+      unsentBytes > maxUnsentBytes || (unsentBytes > 0 && this.#memory.isUnderPressure('response'))
+    )
   }
 
   get isFlushed(): boolean {
@@ -85,7 +87,7 @@ export class ResponseWriter {
   #handleSent(end: number): void {
     this.sentBytes = end
     while (this.#unsent[0] !== undefined && this.#unsent[0].end <= end) {
-      const { lease, onSent } = this.#unsent.shift() as Unsent
+      const { lease, onSent } = this.#unsent.shift() as UnsentResponse
       lease.release()
       onSent?.()
     }

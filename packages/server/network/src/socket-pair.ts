@@ -48,7 +48,7 @@ class SocketEnd implements ByteSocket {
   write(buffers: readonly Uint8Array[], onFlushed?: () => void): boolean {
     if (this.#isClosed || this.#isEnding) return false
     const { peer } = this
-    // A single chunk spares the frame splitter another copy.
+    // A single chunk avoids another copy in the frame splitter.
     const chunk = Buffer.concat(buffers)
     peer.#inbound.push({ chunk, onFlushed })
     peer.#inboundBytes += chunk.length

@@ -43,8 +43,8 @@ function feedOf(
   id: number,
   state: { isReading?: boolean; isAwaited?: boolean } = {},
 ): FollowerFeed {
-  const leading = { isThrottled: true }
-  const feed = { id, leading, hasMore: true, isReading: false, isAwaited: false, ...state }
+  const leaderReplica = { isThrottled: true }
+  const feed = { id, leaderReplica, hasMore: true, isReading: false, isAwaited: false, ...state }
   return feed as unknown as FollowerFeed
 }
 
@@ -95,7 +95,7 @@ it.each<[string, (limits: FeedLimits, feed: FollowerFeed) => void]>([
   [
     'its replica is no longer throttled',
     (limits, feed) => {
-      feed.leading.isThrottled = false
+      feed.leaderReplica.isThrottled = false
       expect(limits.allowedBytes(feed, frameBytes)).toBe(frameBytes)
     },
   ],
@@ -109,12 +109,12 @@ it.each<[string, (limits: FeedLimits, feed: FollowerFeed) => void]>([
 ])('a feed releases its grant and queue position when %s', (_, leave) => {
   const harness = new Harness()
   const [limits] = harness.limits as [FeedLimits]
-  const [holder, waiting, last] = [feedOf(1, { isReading: true }), feedOf(2), feedOf(3)]
-  expect(limits.allowedBytes(holder, frameBytes)).toBe(rate)
+  const [active, waiting, last] = [feedOf(1, { isReading: true }), feedOf(2), feedOf(3)]
+  expect(limits.allowedBytes(active, frameBytes)).toBe(rate)
   expect(limits.allowedBytes(waiting, frameBytes)).toBe(0)
   expect(limits.allowedBytes(last, frameBytes)).toBe(0)
   leave(limits, waiting)
-  leave(limits, holder)
+  leave(limits, active)
   expect(harness.ready).toEqual([last])
   expect(limits.allowedBytes(last, frameBytes)).toBe(rate)
 })
@@ -124,7 +124,7 @@ it("sends up to the follower's credit, then waits for more", () => {
   harness.throttle.setRate(Number.POSITIVE_INFINITY)
   const [limits] = harness.limits as [FeedLimits]
   const feed = feedOf(1)
-  feed.leading.isThrottled = false
+  feed.leaderReplica.isThrottled = false
   limits.setCredit(feed.id, 500)
   expect(limits.allowedBytes(feed, frameBytes)).toBe(500)
   limits.onSent(feed, 400)

@@ -22,7 +22,7 @@ export class FeedLimits {
 
   /** Bytes that may be sent now, at most `maxBytes`. If 0, the feed must wait to become ready. */
   allowedBytes(feed: FollowerFeed, maxBytes: number): number {
-    const { isThrottled } = feed.leading
+    const { isThrottled } = feed.leaderReplica
     const credit = this.#credits.get(feed.id)
     const isLimited = isThrottled || credit !== undefined
     if (!isLimited || feed.isAwaited || !feed.hasMore) {

@@ -30,7 +30,7 @@ interface Chunk {
 
 export class FollowerFeed implements Feed {
   readonly id: number
-  readonly leading: LeaderReplica
+  readonly leaderReplica: LeaderReplica
   readonly progress: FollowerProgress
   readonly #events: FeedEvents
   #nextOffset: bigint
@@ -44,20 +44,20 @@ export class FollowerFeed implements Feed {
 
   constructor(options: {
     id: number
-    leading: LeaderReplica
+    leaderReplica: LeaderReplica
     progress: FollowerProgress
     /** The follower's log end offset. */
     nextOffset: bigint
     events: FeedEvents
   }) {
-    const { leading } = options
+    const { leaderReplica } = options
     this.id = options.id
-    this.leading = leading
+    this.leaderReplica = leaderReplica
     this.progress = options.progress
     this.#events = options.events
     this.#nextOffset = options.nextOffset
-    this.#sentHighWatermark = leading.core.highWatermark
-    this.#sentStartOffset = leading.core.logStartOffset
+    this.#sentHighWatermark = leaderReplica.core.highWatermark
+    this.#sentStartOffset = leaderReplica.core.logStartOffset
   }
 
   get nextOffset(): bigint {
@@ -70,7 +70,7 @@ export class FollowerFeed implements Feed {
 
   /** Whether the high watermark depends on this follower. */
   get isAwaited(): boolean {
-    return this.leading.core.isAwaited(this.progress)
+    return this.leaderReplica.core.isAwaited(this.progress)
   }
 
   /** Whether a disk read is in flight. `ready` is called when it completes. */
@@ -81,19 +81,19 @@ export class FollowerFeed implements Feed {
   /** Whether the next batches must be read from disk. */
   get mustRead(): boolean {
     if (this.#bufferedRead !== undefined || !this.hasMore) return false
-    const { startOffset } = this.leading.recent
+    const { startOffset } = this.leaderReplica.recent
     return startOffset === undefined || this.#nextOffset < startOffset
   }
 
   /** Whether a read is in flight or its result is buffered. */
-  get holdsRead(): boolean {
+  get hasOutstandingRead(): boolean {
     return this.#isReading || this.#bufferedRead !== undefined
   }
 
   /** Returns the next message, with about `maxBytes` of records, or undefined if none is ready. */
   take(maxBytes: number): OutgoingBatches | undefined {
     const chunk = maxBytes > 0 ? this.#nextChunk(maxBytes) : undefined
-    const { highWatermark, logStartOffset } = this.leading.core
+    const { highWatermark, logStartOffset } = this.leaderReplica.core
     const hasNewOffsets =
       highWatermark !== this.#sentHighWatermark || logStartOffset !== this.#sentStartOffset
     if (chunk === undefined && !hasNewOffsets) return undefined
@@ -105,7 +105,7 @@ export class FollowerFeed implements Feed {
 
   /** Whether the leader has batches that have not been sent. */
   get hasMore(): boolean {
-    return this.#nextOffset < this.leading.core.logEndOffset
+    return this.#nextOffset < this.leaderReplica.core.logEndOffset
   }
 
   onAppend(): void {
@@ -132,7 +132,7 @@ export class FollowerFeed implements Feed {
       // The in-flight window has capacity again.
       this.onAppend()
     }
-    this.leading.onAcknowledgement(this.progress, { logEndOffset, flushedOffset })
+    this.leaderReplica.onAcknowledgement(this.progress, { logEndOffset, flushedOffset })
   }
 
   get #isFull(): boolean {
@@ -146,13 +146,13 @@ export class FollowerFeed implements Feed {
       return read
     }
     if (this.#isReading || this.#isFull || !this.hasMore) return undefined
-    const recent = this.leading.recent.from(this.#nextOffset, maxBytes)
+    const recent = this.leaderReplica.recent.from(this.#nextOffset, maxBytes)
     if (recent === undefined) void this.#readNext(maxBytes)
     return recent
   }
 
   #recordSent({ batches, nextOffset }: Chunk): void {
-    const { log, core } = this.leading
+    const { log, core } = this.leaderReplica
     assert(
       nextOffset <= core.logEndOffset,
       () => `Batches sent from ${log.name} must end by ${core.logEndOffset}, got ${nextOffset}`,
@@ -162,18 +162,18 @@ export class FollowerFeed implements Feed {
     this.#nextOffset = nextOffset
     this.#unacknowledged.push({ endOffset: nextOffset, bytes })
     this.#unacknowledgedBytes += bytes
-    this.leading.evictSentBatches()
+    this.leaderReplica.evictSentBatches()
   }
 
   /** The error for an empty read: out of range if the records were deleted, else retriable. */
   get #emptyReadError(): KafkaError {
-    const isDeleted = this.#nextOffset < this.leading.log.logStartOffset
+    const isDeleted = this.#nextOffset < this.leaderReplica.log.logStartOffset
     return isDeleted ? kafkaErrors.OFFSET_OUT_OF_RANGE : kafkaErrors.KAFKA_STORAGE_ERROR
   }
 
   /** Reads up to the confirmed offset. Later batches are read once they have been written. */
   async #readNext(maxBytes: number): Promise<void> {
-    const { log } = this.leading
+    const { log } = this.leaderReplica
     const upTo = log.confirmedOffset
     if (this.#nextOffset >= upTo) return
     this.#isReading = true

@@ -68,7 +68,7 @@ export class FollowerReplica {
   #id: number | undefined
   /** An in-flight truncation or reset of the log. */
   #pendingChange: Promise<void> | undefined
-  #isMovingStart = false
+  #isAdvancingStartOffset = false
   /** The last log start offset received from the leader. */
   #leaderStartOffset = 0n
   #isClosed = false
@@ -243,14 +243,14 @@ export class FollowerReplica {
     for (const batch of batchesOf(records)) {
       const header = readValidatedHeader(batch)
       const range = { baseOffset: header.baseOffset, nextOffset: header.lastOffset + 1n }
-      const verdict = this.core.validateBatch(id, range, this.#log)
-      if (verdict === 'stale') return
-      if (verdict === 'duplicate') continue
-      if (verdict === 'within') {
+      const validation = this.core.validateBatch(id, range, this.#log)
+      if (validation === 'stale') return
+      if (validation === 'duplicate') continue
+      if (validation === 'within') {
         this.#resetToBatch(batch, header)
         return
       }
-      if (verdict === 'gap') {
+      if (validation === 'gap') {
         this.#link?.subscribe(this)
         return
       }
@@ -334,8 +334,8 @@ export class FollowerReplica {
 
   /** Advances the log start offset to the leader's. A failure means the directory is offline. */
   async #advanceStartOffset(): Promise<void> {
-    if (this.#isMovingStart) return
-    this.#isMovingStart = true
+    if (this.#isAdvancingStartOffset) return
+    this.#isAdvancingStartOffset = true
     try {
       // The leader's start offset may advance again in the meantime.
       for (
@@ -350,7 +350,7 @@ export class FollowerReplica {
     } catch (error) {
       if (!(error instanceof LogDirectoryError)) throw error
     } finally {
-      this.#isMovingStart = false
+      this.#isAdvancingStartOffset = false
     }
   }
 }

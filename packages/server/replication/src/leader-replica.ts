@@ -180,8 +180,8 @@ export class LeaderReplica {
     this.#afterUpdate(this.core.brokersChanged(this.#nowMs()))
   }
 
-  wantFlushed(isWanted: boolean): void {
-    if (isWanted) this.core.enableFlushOnAck()
+  setFlushOnAck(isEnabled: boolean): void {
+    if (isEnabled) this.core.enableFlushOnAck()
     else this.core.disableFlushOnAck()
     this.#maybePropose()
   }

@@ -9,7 +9,7 @@ import { Throttle } from './throttle.ts'
 /** A follower broker whose leader, broker 2, is scripted by the test. */
 class Harness {
   readonly sent: OutgoingFollowerFrame[] = []
-  readonly taken: string[] = []
+  readonly received: string[] = []
   isReset = false
   #events!: Parameters<MessageStream['handle']>[0]
   readonly #timers: { readonly delayMs: number; readonly run: () => void }[] = []

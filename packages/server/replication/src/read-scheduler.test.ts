@@ -4,7 +4,7 @@ import { ReadScheduler } from './read-scheduler.ts'
 
 interface State {
   mustRead: boolean
-  holdsRead: boolean
+  hasOutstandingRead: boolean
 }
 
 function setup(max: number) {
@@ -35,18 +35,18 @@ function setup(max: number) {
 
 /** The feed of a lagging follower. */
 function feed(): FollowerFeed & State {
-  return { mustRead: true, holdsRead: false } as State as FollowerFeed & State
+  return { mustRead: true, hasOutstandingRead: false } as State as FollowerFeed & State
 }
 
 function startRead(scheduler: ReadScheduler, target: FollowerFeed & State): boolean {
   if (!scheduler.tryAcquire(target)) return false
-  target.holdsRead = true
+  target.hasOutstandingRead = true
   scheduler.maybeRelease(target, 0)
   return true
 }
 
 function finishRead(scheduler: ReadScheduler, target: FollowerFeed & State, bytes = 1_000): void {
-  target.holdsRead = false
+  target.hasOutstandingRead = false
   scheduler.maybeRelease(target, bytes)
 }
 

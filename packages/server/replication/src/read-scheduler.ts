@@ -37,7 +37,7 @@ export class ReadScheduler {
 
   /** Called after the feed's `take` returned `bytes`. Frees its slot unless it started a read. */
   maybeRelease(feed: FollowerFeed, bytes: number): void {
-    if (!feed.holdsRead && this.#active.delete(feed)) this.#onRelease(bytes)
+    if (!feed.hasOutstandingRead && this.#active.delete(feed)) this.#onRelease(bytes)
   }
 
   drop(feed: FollowerFeed): void {

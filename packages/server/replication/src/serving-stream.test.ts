@@ -18,7 +18,7 @@ class FakeLeader {
     logEndOffset: 9n,
     isAwaited: () => true,
   }
-  readonly leading = {
+  readonly leaderReplica = {
     core: this.core,
     recent: { from: () => ({ batches: [this.batch], nextOffset: this.core.logEndOffset }) },
     subscribe: () => ({ kind: 'accepted', progress: {} }),
@@ -56,7 +56,8 @@ class Harness {
         return { cancel() {} }
       },
     }
-    const leading = (_: unknown, partition: number) => this.partitions[partition]?.leading
+    const leaderReplica = (_: unknown, partition: number) =>
+      this.partitions[partition]?.leaderReplica
     let events!: Parameters<MessageStream['handle']>[0]
     const stream: MessageStream = {
       handle: (handlers) => {
@@ -70,7 +71,7 @@ class Harness {
       stream,
       clock,
       self: () => leader,
-      replicas: { leading },
+      replicas: { leaderReplica },
       throttle: new Throttle(clock),
       onHandshake() {},
       onClosed() {},

@@ -20,7 +20,7 @@ export type BrokerIdentity = Omit<Handshake, 'expectedNodeId'>
 
 export interface LeaderLookup {
   /** Undefined when this broker does not lead the partition, or not yet. */
-  leading(topicId: TopicId, partition: number): LeaderReplica | undefined
+  leaderReplica(topicId: TopicId, partition: number): LeaderReplica | undefined
 }
 
 /** Record bytes per frame. Kept small to limit head-of-line blocking between partitions. */
@@ -145,17 +145,17 @@ export class ServingStream {
   #subscribe(subscription: Subscription): void {
     const { nodeId, brokerEpoch } = this.#peer as Handshake
     const { id, topicId, partition } = subscription
-    const leading = this.#options.replicas.leading(topicId, partition)
-    const response = leading?.subscribe({ ...subscription, nodeId, brokerEpoch })
+    const leaderReplica = this.#options.replicas.leaderReplica(topicId, partition)
+    const response = leaderReplica?.subscribe({ ...subscription, nodeId, brokerEpoch })
     if (
-      leading === undefined ||
+      leaderReplica === undefined ||
       response === undefined ||
       (!isError(response) && response.kind === 'early')
     ) {
       this.#deferred.set(id, subscription)
       return
     }
-    const { logStartOffset, highWatermark } = leading.core
+    const { logStartOffset, highWatermark } = leaderReplica.core
     if (isError(response)) {
       this.#outbox.rejected.push({ id, errorCode: response.code, logStartOffset })
     } else if (response.kind === 'diverging') {
@@ -164,9 +164,15 @@ export class ServingStream {
     } else {
       const { progress } = response
       const nextOffset = subscription.logEndOffset
-      const feed = new FollowerFeed({ id, leading, progress, nextOffset, events: this.#feedEvents })
+      const feed = new FollowerFeed({
+        id,
+        leaderReplica,
+        progress,
+        nextOffset,
+        events: this.#feedEvents,
+      })
       this.#feeds.set(id, feed)
-      leading.addFeed(feed)
+      leaderReplica.addFeed(feed)
       this.#outbox.accepted.push({ id, logStartOffset, highWatermark })
       feed.onAppend()
     }
@@ -177,9 +183,9 @@ export class ServingStream {
   #acknowledge(acknowledgement: Acknowledgement): boolean {
     const feed = this.#feeds.get(acknowledgement.id)
     if (feed === undefined) return true
-    if (acknowledgement.logEndOffset > feed.leading.core.logEndOffset) {
+    if (acknowledgement.logEndOffset > feed.leaderReplica.core.logEndOffset) {
       this.#options.onViolation(
-        `Node ${this.nodeId} acknowledged offset ${acknowledgement.logEndOffset}, beyond the log end offset ${feed.leading.core.logEndOffset}`,
+        `Node ${this.nodeId} acknowledged offset ${acknowledgement.logEndOffset}, beyond the log end offset ${feed.leaderReplica.core.logEndOffset}`,
       )
       this.reset()
       return false
@@ -213,7 +219,7 @@ export class ServingStream {
     this.#limits.drop(feed.id, feed)
     this.#reads.drop(feed)
     this.#unacknowledgedBytes -= feed.unacknowledgedBytes
-    feed.leading.removeFeed(feed, feed.progress)
+    feed.leaderReplica.removeFeed(feed, feed.progress)
   }
 
   #markReady(feed: FollowerFeed): void {
@@ -240,7 +246,7 @@ export class ServingStream {
     if (error === undefined) return
     // Use the log's start offset. The state machine sees a new one only once it is durable, but the
     // log stops serving lower offsets immediately.
-    const { logStartOffset } = feed.leading.log
+    const { logStartOffset } = feed.leaderReplica.log
     this.#outbox.rejected.push({ id: feed.id, errorCode: error.code, logStartOffset })
     this.#schedule()
   }
@@ -273,8 +279,10 @@ export class ServingStream {
     for (const feed of this.#ready) {
       if (bytes >= frameBytes || this.#unacknowledgedBytes >= maxUnacknowledgedBytes) break
       this.#ready.delete(feed)
-      const mayTake = this.#reads.tryAcquire(feed)
-      const message = feed.take(mayTake ? this.#limits.allowedBytes(feed, frameBytes - bytes) : 0)
+      const isAcquired = this.#reads.tryAcquire(feed)
+      const message = feed.take(
+        isAcquired ? this.#limits.allowedBytes(feed, frameBytes - bytes) : 0,
+      )
       const before = bytes
       for (const buffer of message?.records ?? []) bytes += buffer.length
       this.#reads.maybeRelease(feed, bytes - before)
@@ -305,7 +313,8 @@ export class ServingStream {
     const feeds = [...this.#feeds.values()]
     for (const feed of feeds) this.#drop(feed)
     this.#options.clock.setTimer(reconnectGraceMs, () => {
-      for (const { leading, progress } of feeds) leading.onFollowerDisconnected(progress)
+      for (const { leaderReplica, progress } of feeds)
+        leaderReplica.onFollowerDisconnected(progress)
     })
     this.#options.onClosed(this)
   }

@@ -53,9 +53,9 @@ export async function createBenchContext(
   return {
     client,
     topic,
-    leaders: [...leaders].map(([nodeId, led]) => {
+    leaders: [...leaders].map(([nodeId, leaderPartitions]) => {
       const broker = brokers.find((candidate) => candidate.nodeId === nodeId) as BrokerView
-      return { broker, partitions: led.map(({ partition }) => partition) }
+      return { broker, partitions: leaderPartitions.map(({ partition }) => partition) }
     }),
     processes: await findBrokerProcesses(brokers, target.pids),
   }

@@ -22,8 +22,8 @@ export class SimulatedDirectory {
 
   /** A random subset of the unsynced changes survives. */
   losePower(random: SeededRandom): void {
-    const survival = random.pick([0, 0.5, 0.5, 1])
-    for (const apply of this.#changes) if (random.chance(survival)) apply(this.#durable)
+    const persistChance = random.pick([0, 0.5, 0.5, 1])
+    for (const apply of this.#changes) if (random.chance(persistChance)) apply(this.#durable)
     this.#changes = []
     this.names = new Map(this.#durable)
     for (const node of this.names.values()) node.losePower(random)

@@ -71,10 +71,10 @@ export class SimulatedFile {
 
   /** Keeps a random subset of the unsynced changes; individual writes may be torn. */
   losePower(random: SeededRandom): void {
-    const survival = random.pick(['nothing', 'everything', 'parts', 'parts'])
+    const persistMode = random.pick(['nothing', 'everything', 'parts', 'parts'])
     for (const change of this.#changes) {
       const outcome =
-        survival === 'parts' ? random.pick(['nothing', 'everything', 'torn']) : survival
+        persistMode === 'parts' ? random.pick(['nothing', 'everything', 'torn']) : persistMode
       if (outcome === 'nothing') continue
       if (outcome === 'torn' && change.kind === 'write') tearWrite(this.#durable, change, random)
       else apply(this.#durable, change)

@@ -90,9 +90,9 @@ describe('stream', () => {
     const ends = Array.from({ length: 8 }, () => open())
     for (const [index, end] of ends.entries()) end.send(index)
     await run(1_000)
-    const arrived = accepted.map(({ numbers }) => numbers[0])
-    expect([...arrived].sort()).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
-    expect(arrived).not.toEqual([0, 1, 2, 3, 4, 5, 6, 7])
+    const received = accepted.map(({ numbers }) => numbers[0])
+    expect([...received].sort()).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
+    expect(received).not.toEqual([0, 1, 2, 3, 4, 5, 6, 7])
   })
 
   it('delivers pending messages before ending, and closes once at each end', async () => {
@@ -174,11 +174,11 @@ describe('connection failures', () => {
     await run(20)
     expect(toUnboundPort.closes).toEqual(['refused'])
     network.kill('b', 40)
-    const during = open()
+    const openedDuringFault = open()
     await run(20)
-    expect(during.closes).toEqual([])
+    expect(openedDuringFault.closes).toEqual([])
     await run(40)
-    expect(during.closes).toEqual(['refused'])
+    expect(openedDuringFault.closes).toEqual(['refused'])
   })
 
   it('connection to a powered-off host times out', async () => {

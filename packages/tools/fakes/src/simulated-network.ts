@@ -26,7 +26,7 @@ const firstFreePort = 40_000
 interface Host {
   readonly name: string
   process: SimulatedProcess | undefined
-  isOff: boolean
+  isPoweredOff: boolean
   /** The time at which the kernel finishes tearing down a killed process. */
   busyUntilMs: number
   nextPort: number
@@ -96,7 +96,7 @@ export class SimulatedNetwork {
   start(name: string, skewMs = 0): { process: SimulatedProcess; network: MessageNetwork } {
     const host = this.#getOrCreateHost(name)
     if (host.process !== undefined) throw new Error(`Host ${name} is already running a process`)
-    if (host.isOff) this.powerOn(name)
+    if (host.isPoweredOff) this.powerOn(name)
     // The kernel has cleaned up after the previous process.
     host.busyUntilMs = 0
     const process = new SimulatedProcess(this.#clock, skewMs)
@@ -123,13 +123,13 @@ export class SimulatedNetwork {
   /** Powers off the host, leaving its streams half-open at the peers. */
   powerLoss(name: string): void {
     const host = this.#getOrCreateHost(name)
-    host.isOff = true
+    host.isPoweredOff = true
     this.#terminate(host, undefined)
   }
 
   /** Boots the host without starting a process. */
   powerOn(name: string): void {
-    this.#getOrCreateHost(name).isOff = false
+    this.#getOrCreateHost(name).isPoweredOff = false
     this.trace.event(this.#clock.monotonic(), 'power on', name)
     this.#retry((from, to) => from === name || to === name, false)
   }
@@ -218,7 +218,7 @@ export class SimulatedNetwork {
     const host: Host = {
       name,
       process: undefined,
-      isOff: true,
+      isPoweredOff: true,
       busyUntilMs: 0,
       nextPort: firstFreePort,
     }
@@ -243,11 +243,11 @@ export class SimulatedNetwork {
     this.#retry((_, to) => to === name, false)
   }
 
-  #retry(isAffected: (from: string, to: string) => boolean, mayBreak: boolean): void {
+  #retry(isAffected: (from: string, to: string) => boolean, mayReset: boolean): void {
     for (const stream of this.streams) {
       const [a, b] = stream.hosts
       if (!isAffected(a, b) && !isAffected(b, a)) continue
-      stream.retry(mayBreak && this.#random.chance(this.faults.resetOnHealChance))
+      stream.retry(mayReset && this.#random.chance(this.faults.resetOnHealChance))
     }
   }
 
@@ -329,7 +329,7 @@ export class SimulatedNetwork {
     item: Item,
   ): BlockReason | undefined {
     const host = this.#hosts.get(to)
-    if (host === undefined || host.isOff) return 'off'
+    if (host === undefined || host.isPoweredOff) return 'off'
     if (this.isBlocked(from, to)) return 'blocked'
     const remainingStallMs =
       (this.#stalledLinks.get(`${from}>${to}`) ?? 0) - this.#clock.monotonic()

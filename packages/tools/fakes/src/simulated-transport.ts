@@ -35,8 +35,10 @@ export class SimulatedTransport {
       segment: (bytes) => {
         trace?.event(clock.monotonic(), 'bytes', crc32(bytes))
         if (random.chance(this.lossChance)) return undefined
-        const cut = random.chance(fragmentChance) ? random.below(bytes.length) : 0
-        return cut === 0 ? [bytes] : [bytes.subarray(0, cut), bytes.subarray(cut)]
+        const splitPosition = random.chance(fragmentChance) ? random.below(bytes.length) : 0
+        return splitPosition === 0
+          ? [bytes]
+          : [bytes.subarray(0, splitPosition), bytes.subarray(splitPosition)]
       },
     }
   }

@@ -6,15 +6,15 @@ it('delivers after a stall shorter than the floating-point resolution of the clo
   const clock = new SimulatedClock()
   await clock.drive(clock.sleep(1e6))
   const untilMs = 1e6 + 1e-10
-  const arrived: string[] = []
+  const delivered: string[] = []
   const queue = new StreamQueue({
     clock,
     delayMs: () => 0,
     // The remaining delay is rounded away when added to the current time.
     blockReason: () => (clock.monotonic() < untilMs + 1e-9 ? 1e-11 : undefined),
-    deliver: ({ kind }) => arrived.push(kind),
+    deliver: ({ kind }) => delivered.push(kind),
   })
   queue.push({ kind: 'close', reason: 'ended' })
   for (let step = 0; step < 10; step++) await clock.step()
-  expect(arrived).toEqual(['close'])
+  expect(delivered).toEqual(['close'])
 })

@@ -5,7 +5,7 @@ export interface BrokerRow extends BrokerView {
   readonly state: 'alive' | 'fenced' | 'unreachable'
   readonly isController: boolean
   /** Number of partitions that the broker leads. */
-  readonly leads: number
+  readonly leaders: number
   /** Number of hosted replicas; `inSync` counts those in the ISR. */
   readonly replicas: number
   readonly inSync: number
@@ -23,7 +23,7 @@ export const brokerView: View<BrokerRow> = {
       type: 'string',
       value: ({ isController }) => (isController ? 'yes' : 'no'),
     },
-    { name: 'leads', type: 'int32', value: ({ leads }) => leads },
+    { name: 'leaders', type: 'int32', value: ({ leaders }) => leaders },
     { name: 'replicas', type: 'int32', value: ({ replicas }) => replicas },
     { name: 'inSync', type: 'int32', value: ({ inSync }) => inSync },
     { name: 'rack', type: 'string', in: 'wide', value: ({ rack }) => rack },
@@ -44,7 +44,7 @@ export function brokerRows(
       ...broker,
       state: broker.isFenced ? 'fenced' : liveness,
       isController: nodeId === controller,
-      leads: hosted.filter(({ leader }) => leader === nodeId).length,
+      leaders: hosted.filter(({ leader }) => leader === nodeId).length,
       replicas: hosted.length,
       inSync: hosted.filter(({ isr }) => isr.includes(nodeId)).length,
     }

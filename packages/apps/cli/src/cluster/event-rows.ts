@@ -10,7 +10,7 @@ export const eventView: View<ClusterEvent> = {
     { name: 'index', type: 'int64', in: 'wide', value: ({ index }) => index },
     { name: 'time', type: 'string or null, RFC 3339', value: timeOf },
     { name: 'event', type: 'string', value: ({ type }) => type },
-    { name: 'about', type: 'string', value: subjectOf },
+    { name: 'subject', type: 'string', value: subjectOf },
     { name: 'text', type: 'string', value: formatText },
     { name: 'cause', type: 'string', value: ({ cause }) => cause },
     {

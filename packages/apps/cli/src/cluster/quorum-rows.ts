@@ -40,9 +40,9 @@ function rowOf(
   // The replica's log end may have been sampled later than the leader's.
   const lag = isKnown ? max((leader.logEnd as bigint) - logEnd, 0n) : undefined
   const ago = (ms: number | undefined) => (ms === undefined ? undefined : Math.max(0, nowMs - ms))
-  const behindMs = ago(caughtUpMs)
+  const sinceCaughtUpMs = ago(caughtUpMs)
   // The local clock may be skewed by seconds, so only the leader's clock is trusted here.
-  const silentMs = leader?.lastContactMs === undefined ? 0 : ago(lastContactMs)
+  const sinceLastContactMs = leader?.lastContactMs === undefined ? 0 : ago(lastContactMs)
   return {
     id: nodeId,
     role: isLeader ? 'leader' : 'voter',
@@ -50,8 +50,8 @@ function rowOf(
     logEnd,
     lag,
     lastContactMs: ago(lastContactMs),
-    caughtUpMs: behindMs,
-    isCaughtUp: isLeader || isCaughtUp({ silentMs, behindMs }),
+    caughtUpMs: sinceCaughtUpMs,
+    isCaughtUp: isLeader || isCaughtUp({ sinceLastContactMs, sinceCaughtUpMs }),
   }
 }
 

@@ -78,7 +78,7 @@ function formatText({ broker, partitions }: BrokerDescription, format: Format): 
     state,
     ...(isController ? ['controller'] : []),
     ...(rack === null ? [] : [`rack ${rack}`]),
-    `leads ${broker.leads} of ${pluralize(broker.replicas, 'partition')}`,
+    `leads ${broker.leaders} of ${pluralize(broker.replicas, 'partition')}`,
   ]
   const head = `${styled('bold', `broker ${nodeId}`)} · ${attributes.join(' · ')}\n`
   if (partitions.length === 0) return head

@@ -28,8 +28,11 @@ export function run(group: string, options: ChangeOptions): Promise<void> {
     const offsets = (await groups.offsets(group)).length
     const subject = `${group} · offsets in ${pluralize(offsets, 'partition')}`
     const plan = `${operation} and its committed offsets for ${pluralize(offsets, 'partition')}`
-    const question = { expectedInput: group, prompt: 'Type the name of the group to delete it:' }
-    await confirm(options, plan, question)
+    const confirmation = {
+      expectedInput: group,
+      prompt: 'Type the name of the group to delete it:',
+    }
+    await confirm(options, plan, confirmation)
     if (!isDryRun) await groups.delete(group)
     const text = () => (isDryRun ? `would delete ${subject}\n` : successLine(`deleted ${subject}`))
     await printRows(view, [{ group, offsets }], { format, text, document: { applied: !isDryRun } })

@@ -36,7 +36,7 @@ export const view: View<PartitionExplanation> = {
     { name: 'leaderEpoch', type: 'int32', value: ({ leaderEpoch }) => leaderEpoch },
     { name: 'partitionEpoch', type: 'int32', value: ({ partitionEpoch }) => partitionEpoch },
     { name: 'minIsr', type: 'int32', value: ({ minIsr }) => minIsr },
-    { name: 'sentences', type: 'string[]', in: 'json', value: ({ sentences }) => sentences },
+    { name: 'explanation', type: 'string[]', in: 'json', value: ({ sentences }) => sentences },
     { name: 'lastElection', type: 'object', in: 'json', value: electionOf },
     { name: 'lastIsrChange', type: 'object', in: 'json', value: isrChangeOf },
   ],

@@ -160,8 +160,8 @@ function acknowledgements(format: string): Pick<LineSender, 'onSent' | 'onFailed
 
 function warnAutoCreated(topic: string, names: readonly string[]): void {
   const nearest = nearestName(topic, names)
-  const question = nearest === undefined ? '' : `; did you mean ${nearest}?`
-  warn(`topic ${topic} did not exist and was created${question}`)
+  const suggestion = nearest === undefined ? '' : `; did you mean ${nearest}?`
+  warn(`topic ${topic} did not exist and was created${suggestion}`)
 }
 
 async function printResult(

@@ -22,8 +22,8 @@ export function run(
   return withRegistry(options, `delete from ${subject}`, async (registry) => {
     const scope = { deleted: permanent }
     const versions = version === undefined ? await registry.listVersions(subject, scope) : [version]
-    const rows = await Array.fromAsync(versions, (each) =>
-      registry.getVersion(subject, each, scope),
+    const rows = await Array.fromAsync(versions, (number) =>
+      registry.getVersion(subject, number, scope),
     )
     const selection =
       version === undefined ? pluralize(rows.length, 'version') : `version ${version}`
@@ -41,7 +41,7 @@ export function run(
         : registry.deleteVersion(subject, version, flags)
     if (!dryRun) {
       const live = await liveVersions(registry, subject)
-      if (versions.some((each) => live.includes(each))) await remove({})
+      if (versions.some((number) => live.includes(number))) await remove({})
       if (permanent) await remove({ permanent })
     }
     const text = () => (dryRun ? `would delete ${plan}\n` : successLine(`deleted ${plan}`))

@@ -16,7 +16,7 @@ export async function start(
   const { config, ignoredVariables } = await readConfig(options)
   const logger = await createLogger(config.text('naru.log.level'), config.text('naru.log.format'))
   if (ignoredVariables.length > 0) {
-    logger.warn('variables-without-effect', Object.fromEntries(ignoredVariables))
+    logger.warn('variables-ignored', Object.fromEntries(ignoredVariables))
   }
   // Install signal handlers first: without a quorum, startup can block indefinitely.
   using stop = stopRequested()

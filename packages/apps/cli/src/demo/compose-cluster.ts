@@ -76,7 +76,9 @@ function containerForPort(containers: readonly Container[], port: number): Conta
 
 function containerNotFound(condition: string): Failure {
   const message = `No container of the compose project in ${resolveUserPath('.')} ${condition}`
-  return new Failure('BROKERS_NOT_LOCAL', message, { hint: 'docker compose up --wait starts them' })
+  return new Failure('BROKERS_NOT_LOCAL', message, {
+    hint: 'Start the brokers with docker compose up --wait',
+  })
 }
 
 async function docker(...args: readonly string[]): Promise<string> {

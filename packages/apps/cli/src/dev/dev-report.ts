@@ -107,10 +107,10 @@ export function jsonReport(directory: string): DevReport {
       print({ event: 'overdue', brokers })
     },
     onBrokerExit(exit) {
-      print({ event: 'ended', ...exit })
+      print({ event: 'exited', ...exit })
     },
     onServiceExit(name, exit) {
-      print({ event: 'service-ended', name, ...exit })
+      print({ event: 'service-exited', name, ...exit })
     },
     onStopped() {
       print({ event: 'stopped' })

@@ -12,10 +12,10 @@ import {
 } from '../records/offset-range.ts'
 import { parseTemplate, templateGrammar } from '../records/record-template.ts'
 
-const int32Max = 2 ** 31 - 1
+const maxInt32 = 2 ** 31 - 1
 
 /** Parses an integer in [`min`, `max`]. `flag` names the option in errors. */
-export function integer(flag: string, min: number, max = int32Max): (text: string) => number {
+export function integer(flag: string, min: number, max = maxInt32): (text: string) => number {
   return (text) => {
     const number = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN
     if (number >= min && number <= max) return number
@@ -41,7 +41,7 @@ export function brokerIds(flag: string): (text: string) => number[] {
 export function duration(flag: string): (text: string) => number {
   return (text) => {
     const ms = parseDuration(text)
-    if (ms !== undefined && ms > 0 && ms <= int32Max) return ms
+    if (ms !== undefined && ms > 0 && ms <= maxInt32) return ms
     throw usageError(`${flag} must be a duration such as 500ms, 10s or 1m30s, got "${text}"`)
   }
 }

@@ -71,7 +71,9 @@ export function parseArchive(text: string): Archive | undefined {
     const subjects = new Set(archive.subjects.map(({ subject }) => subject))
     const isValid = ({ subject, version, id, references }: SubjectVersion) =>
       subjects.has(subject) &&
-      [version, id, ...(references ?? []).map((each) => each.version)].every(Number.isInteger)
+      [version, id, ...(references ?? []).map((reference) => reference.version)].every(
+        Number.isInteger,
+      )
     const hasNames = subjects.values().every((subject) => typeof subject === 'string')
     return archive.kind === 'SchemaArchive' && hasNames && archive.versions.every(isValid)
       ? archive

@@ -11,7 +11,7 @@ const brokerView: View<BrokerStats> = {
     { name: 'broker', type: 'int32', value: ({ nodeId }) => nodeId },
     { name: 'state', type: 'string', value: ({ state }) => state },
     { name: 'quorum', type: 'string', value: ({ quorum }) => quorum },
-    { name: 'leads', type: 'int32', value: ({ leads }) => leads },
+    { name: 'leaders', type: 'int32', value: ({ leaders }) => leaders },
     { name: 'inSync', type: 'int32', value: ({ inSync }) => inSync },
     { name: 'replicas', type: 'int32', value: ({ replicas }) => replicas },
     { name: 'recordsPerS', type: 'int32', value: ({ rate }) => Math.round(rate.records) },
@@ -77,8 +77,9 @@ export function renderSnapshot(
     Math.max(minEventRows, remainingRows - topics.length - 2),
   )
   const topicRows = Math.max(0, remainingRows - eventRows - 2)
-  const shown = topics.slice(0, topicRows)
-  const topicLines = shown.length === 0 ? [] : [...linesOf(table(topicView, shown, 'table')), '']
+  const visibleTopics = topics.slice(0, topicRows)
+  const topicLines =
+    visibleTopics.length === 0 ? [] : [...linesOf(table(topicView, visibleTopics, 'table')), '']
   return [...head, ...topicLines, ...events.slice(events.length - eventRows)].slice(0, rows - 1)
 }
 

@@ -57,16 +57,16 @@ describe('uniform', () => {
     const topics = new Set(Array.from({ length: 10_000 }, (_, index) => `t${index}`))
     const counts = new Map([...topics].map((topic) => [topic, 1]))
     const target = new Map([...topics].map((topic) => [topic, new Set([0])]))
-    const fewer = new Set([...topics].slice(1))
+    const reducedTopics = new Set([...topics].slice(1))
     let searches = 0
-    fewer[Symbol.iterator] = () => {
+    reducedTopics[Symbol.iterator] = () => {
       searches++
-      return fewer.values()
+      return reducedTopics.values()
     }
     const assignments = assignors.uniform(
       [
         { memberId: 'a', instanceId: null, topics, target },
-        { memberId: 'b', instanceId: null, topics: fewer, target: noPartitions },
+        { memberId: 'b', instanceId: null, topics: reducedTopics, target: noPartitions },
       ],
       counts,
     )

@@ -56,10 +56,10 @@ class Simulation {
   }
 
   start(instanceId: string | null, names: readonly string[]): void {
-    const holder = this.#clients.find(
+    const owner = this.#clients.find(
       (consumer) => consumer.isRunning && instanceId !== null && consumer.instanceId === instanceId,
     )
-    if (holder !== undefined) return
+    if (owner !== undefined) return
     const joinFields = { instanceId, topicNames: names }
     this.#clients.push(new SlowConsumer(this.harness, `m${++this.#count}`, joinFields))
   }

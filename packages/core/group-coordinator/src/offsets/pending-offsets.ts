@@ -30,27 +30,27 @@ export class PendingOffsets {
   }
 
   has(key: OffsetKey): boolean {
-    return this.#ofKey(key).length > 0
+    return this.#entriesFor(key).length > 0
   }
 
   add(producerId: bigint, key: OffsetKey, value: CommittedOffset): void {
-    const previous = this.#ofKey(key).find((offset) => offset.producerId === producerId)
+    const previous = this.#entriesFor(key).find((offset) => offset.producerId === producerId)
     if (previous !== undefined) this.#remove(previous)
     const offset = { ...key, producerId, value, isSuperseded: false }
-    this.#set(key, [...this.#ofKey(key), offset])
+    this.#set(key, [...this.#entriesFor(key), offset])
     this.#byProducer.set(producerId, (this.#byProducer.get(producerId) ?? new Set()).add(offset))
   }
 
   /** Marks the offsets of `key` that precede `winner`, or all of them. */
   supersede(key: OffsetKey, winner?: PendingOffset): void {
-    for (const offset of this.#ofKey(key)) {
+    for (const offset of this.#entriesFor(key)) {
       if (offset === winner) return
       offset.isSuperseded = true
     }
   }
 
   delete(key: OffsetKey): void {
-    for (const offset of this.#ofKey(key)) this.#remove(offset)
+    for (const offset of this.#entriesFor(key)) this.#remove(offset)
   }
 
   /** Ends a transaction, and returns the offsets that take effect. */
@@ -62,14 +62,14 @@ export class PendingOffsets {
     return winners
   }
 
-  #ofKey(key: OffsetKey): readonly PendingOffset[] {
+  #entriesFor(key: OffsetKey): readonly PendingOffset[] {
     return this.#byGroup.get(key.groupId)?.get(partitionKey(key)) ?? []
   }
 
   #remove(offset: PendingOffset): void {
     this.#set(
       offset,
-      this.#ofKey(offset).filter((other) => other !== offset),
+      this.#entriesFor(offset).filter((other) => other !== offset),
     )
     const offsets = this.#byProducer.get(offset.producerId)
     offsets?.delete(offset)

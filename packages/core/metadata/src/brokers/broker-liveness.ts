@@ -5,6 +5,7 @@
  */
 import type { NodeId } from '@naru/model'
 import type { Command } from '../commands/commands.ts'
+import { fenceRequestedCause } from '../events/cause.ts'
 import type { BrokerImage } from '../image.ts'
 import {
   type BrokerSession,
@@ -242,7 +243,7 @@ export class BrokerLiveness {
       this.#submit(session, { type: 'unfenceBroker', nodeId, brokerEpoch })
     } else if (wantFence) {
       // This cause is stored in existing metadata logs and matched by `naru partition why`.
-      this.#fence(session, 'asked for it')
+      this.#fence(session, fenceRequestedCause)
     } else if (wantShutdown && session.shutdown?.transferable !== 0) {
       this.#submit(session, { type: 'controlledShutdown', nodeId, brokerEpoch })
     }

@@ -27,7 +27,7 @@ describe('broker registration', () => {
 
   it('replaces a fenced incarnation', () => {
     cluster.fence(1)
-    cluster.start(1, { metadataDirectory: idOf(99), isPreviousSilent: false })
+    cluster.start(1, { metadataDirectory: idOf(99), isPreviousUnresponsive: false })
     expect(cluster.image.brokers.get(1)?.brokerEpoch).toBe(cluster.index)
   })
 
@@ -39,7 +39,10 @@ describe('broker registration', () => {
 
   it.each([
     ['on another disk while the previous session is active', { metadataDirectory: idOf(99) }],
-    ['on a cloned disk while the previous process sends heartbeats', { isPreviousSilent: false }],
+    [
+      'on a cloned disk while the previous process sends heartbeats',
+      { isPreviousUnresponsive: false },
+    ],
   ])('is rejected %s', (_, changes) => {
     const registration = cluster.registration(1, changes)
     expect(cluster.errorOf({ type: 'registerBroker', ...registration })).toBe(

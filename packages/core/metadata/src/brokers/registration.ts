@@ -43,7 +43,7 @@ export interface Registration {
   readonly directories: readonly RegisteredDirectory[]
   readonly features: readonly SupportedFeature[]
   /** The previous process has closed its stream, or missed a heartbeat. */
-  readonly isPreviousSilent: boolean
+  readonly isPreviousUnresponsive: boolean
 }
 
 /**
@@ -99,7 +99,7 @@ function validateNotDuplicate(
   if (stored === undefined || stored.isFenced) return undefined
   const isSameDisk = stored.metadataDirectory === request.metadataDirectory
   // The lock on the directory proves that the old process is gone, unless the disk was cloned.
-  if (isSameDisk && request.isPreviousSilent) return undefined
+  if (isSameDisk && request.isPreviousUnresponsive) return undefined
   const message = `Another process is registered as broker ${request.nodeId} and its session is still active`
   return kafkaErrors.DUPLICATE_BROKER_REGISTRATION.withMessage(message)
 }

@@ -43,7 +43,7 @@ export const brokerCommands = {
       ),
       features: array(struct({ name: string, min: int16, max: int16 })),
       /** Set by the controller, from its sessions. */
-      isPreviousSilent: boolean,
+      isPreviousUnresponsive: boolean,
     }),
     response: struct({ brokerEpoch: int64 }),
     isIdempotent: true,

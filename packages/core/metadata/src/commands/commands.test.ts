@@ -133,8 +133,8 @@ it('corrupt or truncated commands fail with DecodeError', () => {
     }
   }
   const corrupted = fc
-    .record({ command: fc.constantFrom(...commands), at: fc.nat(), byte: fc.nat(255) })
-    .map(({ command, at: index, byte }) => {
+    .record({ command: fc.constantFrom(...commands), index: fc.nat(), byte: fc.nat(255) })
+    .map(({ command, index, byte }) => {
       const bytes = encodeCommand(command)
       bytes[index % bytes.length] = byte
       return bytes

@@ -139,7 +139,7 @@ it('does not write partitionStates below its feature level', () => {
 
 it('arbitrary bytes either decode or throw DecodeError', () => {
   const corrupted = (original: Buffer) =>
-    fc.record({ at: fc.nat(original.length - 1), byte: fc.nat(255) }).map(({ at: index, byte }) => {
+    fc.record({ index: fc.nat(original.length - 1), byte: fc.nat(255) }).map(({ index, byte }) => {
       const bytes = Buffer.from(original)
       bytes[index] = byte
       return bytes

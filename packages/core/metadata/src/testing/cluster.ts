@@ -97,7 +97,7 @@ export class TestCluster {
       endpoints: [{ listener: 'PLAINTEXT', host: `host-${nodeId}`, port: 9092 }],
       directories: [this.directory(nodeId)],
       features: supportedFeatures,
-      isPreviousSilent: true,
+      isPreviousUnresponsive: true,
       ...changes,
     }
   }

@@ -16,7 +16,7 @@ export type LeaderRejection =
   /** Too many uncommitted proposals or waiting reads: retry later. */
   | 'busy'
   /** A leadership transfer is in progress. */
-  | 'handingOver'
+  | 'transferInProgress'
   /** The leader has not committed an entry in its term yet. */
   | 'notReady'
   | 'changeInProgress'
@@ -149,7 +149,7 @@ export class Leader implements RoleBehavior {
   }
 
   propose(proposals: readonly Proposal[]): { index: bigint } | LeaderRejection {
-    if (this.#leadershipTransfer !== undefined) return 'handingOver'
+    if (this.#leadershipTransfer !== undefined) return 'transferInProgress'
     const limit = this.#replica.options.limits.uncommittedBytes
     if (this.#uncommittedBytes >= limit) return 'busy'
     return { index: this.#append(proposals) }
@@ -164,7 +164,7 @@ export class Leader implements RoleBehavior {
     change: { add: ReplicaKey } | { remove: ReplicaKey },
   ): { index: bigint } | LeaderRejection {
     const { membership, log } = this.#replica
-    if (this.#leadershipTransfer !== undefined) return 'handingOver'
+    if (this.#leadershipTransfer !== undefined) return 'transferInProgress'
     if (!this.#hasCommittedInTerm) return 'notReady'
     if (membership.index > log.commitIndex) return 'changeInProgress'
     const voters =

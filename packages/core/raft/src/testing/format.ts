@@ -64,7 +64,7 @@ function detailOf(message: Message): string {
     case 'snapshot':
       return ` of ${message.snapshot.index}/${message.snapshot.term} bytes ${message.offset}+${message.data.length}${message.isLast ? ' last' : ''}`
     case 'snapshotReply':
-      return ` of ${message.index} wants ${message.nextOffset}`
+      return ` of ${message.index} nextOffset ${message.nextOffset}`
     case 'redirect':
       return ` to ${message.leader}`
     default:

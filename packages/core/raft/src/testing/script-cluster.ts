@@ -183,10 +183,11 @@ export class ScriptCluster {
     const targets = keys.length > 0 ? keys : [...this.#nodes.keys()]
     for (let runs = 0; runs < maxRuns; runs++) {
       this.#run(targets)
-      const arriving = this.#queued.filter(({ to }) => targets.includes(to))
-      if (arriving.length === 0) return
+      const deliverable = this.#queued.filter(({ to }) => targets.includes(to))
+      if (deliverable.length === 0) return
       this.#queued = this.#queued.filter(({ to }) => !targets.includes(to))
-      for (const message of arriving) this.#nodes.get(message.to)?.raft.step(message, this.#nowMs)
+      for (const message of deliverable)
+        this.#nodes.get(message.to)?.raft.step(message, this.#nowMs)
     }
     throw new Error(`The cluster did not stabilize within ${maxRuns} rounds`)
   }

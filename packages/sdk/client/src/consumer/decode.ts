@@ -67,14 +67,14 @@ function* chunksOf(
   maxBytes: number | undefined,
 ): Generator<Chunk> {
   const { offset: fromOffset, stopOffset } = position
-  const isCut = stopOffset !== undefined && header.lastOffset >= stopOffset
+  const crossesStopOffset = stopOffset !== undefined && header.lastOffset >= stopOffset
   try {
     for (const all of recordChunksOf(batch, header, {
       fromOffset,
       maxRecords: maxDecodedRecords,
       maxBytes,
     })) {
-      const records = isCut ? all.filter(({ offset }) => offset < stopOffset) : all
+      const records = crossesStopOffset ? all.filter(({ offset }) => offset < stopOffset) : all
       if (records.length > 0) yield { records, leaderEpoch: header.leaderEpoch }
     }
   } catch (error) {

@@ -41,7 +41,7 @@ export class FetchState {
   }
 
   /** Whether the partition may have records to fetch as soon as it is prepared or resumed. */
-  get isHeldBack(): boolean {
+  get isFetchDeferred(): boolean {
     const { isPaused, endOffset = 0n } = this.cursor
     return this.phase === 'preparing' || (isPaused && this.target.offset < endOffset)
   }

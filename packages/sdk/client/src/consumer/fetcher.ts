@@ -90,7 +90,7 @@ export class Fetcher {
     this.#reconcile()
     const ready = this.#states.values().filter(({ isReady }) => isReady)
     for (const [channel, states] of Map.groupBy(ready, (state) => this.#channelOf(state))) {
-      if (!channel.isBusy && this.#hasRoom(channel)) void this.#send(channel, states)
+      if (!channel.isBusy && this.#hasBufferCapacity(channel)) void this.#send(channel, states)
     }
   }
 
@@ -105,9 +105,9 @@ export class Fetcher {
 
   #reconcile(): void {
     // A paused partition keeps its records, unless other readers share the memory.
-    const isWanted = (cursor: Cursor) =>
+    const isAssigned = (cursor: Cursor) =>
       this.#budget === unlimitedBudget ? cursor.isCurrent : isReadable(cursor)
-    for (const cursor of this.#states.keys()) if (!isWanted(cursor)) this.#discard(cursor)
+    for (const cursor of this.#states.keys()) if (!isAssigned(cursor)) this.#discard(cursor)
     for (const cursor of this.#assignment.cursors) {
       if (this.#states.has(cursor) || this.#failures.has(cursor) || !isReadable(cursor)) continue
       const state = new FetchState(cursor)
@@ -137,7 +137,7 @@ export class Fetcher {
     return channel
   }
 
-  #hasRoom(channel: FetchChannel): boolean {
+  #hasBufferCapacity(channel: FetchChannel): boolean {
     const [bytes, prefetched] = this.#buffer.sizesFrom(channel)
     if (bytes === undefined) return true
     return (
@@ -215,7 +215,7 @@ export class Fetcher {
 
   #maxWaitMs({ idlePolls }: FetchChannel): number {
     const { fetchMaxWaitMs = fetchDefaults.fetchMaxWaitMs, maxIdleWaitMs } = this.#options
-    if (this.#states.values().some(({ isHeldBack }) => isHeldBack))
+    if (this.#states.values().some(({ isFetchDeferred }) => isFetchDeferred))
       return Math.min(fetchMaxWaitMs, shortWaitMs)
     return maxIdleWaitMs === undefined
       ? fetchMaxWaitMs

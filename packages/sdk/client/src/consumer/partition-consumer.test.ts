@@ -243,11 +243,15 @@ describe('follower fetching (KIP-392)', () => {
 
 describe('truncation detection (KIP-320)', () => {
   /** Consumes two batches, then elects a leader that has only `kept` of them and appends more. */
-  async function elect(kept: number, options: PartitionConsumerOptions) {
+  async function elect(retainedCount: number, options: PartitionConsumerOptions) {
     for (const value of 'ab') logs[0].append(value)
     await start(options)
     for (const value of 'ab') expect(await next()).toEqual([value])
-    Object.assign(logs[0], { leader: 2, leaderEpoch: 6, batches: logs[0].batches.slice(0, kept) })
+    Object.assign(logs[0], {
+      leader: 2,
+      leaderEpoch: 6,
+      batches: logs[0].batches.slice(0, retainedCount),
+    })
     logs[0].append('x', 'y')
   }
 

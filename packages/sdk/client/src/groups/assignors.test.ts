@@ -62,8 +62,8 @@ describe('cooperative sticky', () => {
     const old = member('old', ['a'], { owned, generationId: 1 })
     const first = assign([old, member('new', ['a'])], counts)
     expect(format(first)).toEqual({ old: ['a:0', 'a:1'], new: [] })
-    const kept = { owned: first.get('old') as TopicPartition[], generationId: 2 }
-    const second = assign([member('old', ['a'], kept), member('new', ['a'])], counts)
+    const previous = { owned: first.get('old') as TopicPartition[], generationId: 2 }
+    const second = assign([member('old', ['a'], previous), member('new', ['a'])], counts)
     expect(format(second)).toEqual({ old: ['a:0', 'a:1'], new: ['a:2', 'a:3'] })
   })
 

@@ -120,8 +120,12 @@ export class ClassicMember implements Membership, GroupProtocol {
   onRevoked(reason: 'rebalance' | 'leave'): Promise<void> {
     // The group may select any listed strategy, so one eager strategy forces eager revocation.
     const isCooperative = this.#assignors.every((assignor) => assignor.isCooperative)
-    const kept = new Set(reason === 'rebalance' && isCooperative ? this.#subscription.topics : [])
-    return this.#handler.revoke(this.#handler.partitions.filter(({ topic }) => !kept.has(topic)))
+    const retainedTopics = new Set(
+      reason === 'rebalance' && isCooperative ? this.#subscription.topics : [],
+    )
+    return this.#handler.revoke(
+      this.#handler.partitions.filter(({ topic }) => !retainedTopics.has(topic)),
+    )
   }
 
   onLost(): Promise<void> {

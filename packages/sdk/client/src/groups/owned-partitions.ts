@@ -170,7 +170,7 @@ export class OwnedPartitions {
   }
 
   async idle(): Promise<void> {
-    await this.#awaitEnd([...this.#inFlight])
+    await this.#awaitDeliveries([...this.#inFlight])
   }
 
   /** Commits everything that was processed. */
@@ -217,12 +217,12 @@ export class OwnedPartitions {
     this.#options.onRevoking?.(partitions, remainingMs)
     const timeout = new AbortController()
     const timer = this.#cluster.clock.setTimer(remainingMs, () => timeout.abort())
-    await this.#awaitEnd(inFlight, timeout.signal)
+    await this.#awaitDeliveries(inFlight, timeout.signal)
     timer.cancel()
     return !timeout.signal.aborted
   }
 
-  async #awaitEnd(deliveries: readonly Delivery[], signal?: AbortSignal): Promise<void> {
+  async #awaitDeliveries(deliveries: readonly Delivery[], signal?: AbortSignal): Promise<void> {
     for (const delivery of deliveries) {
       while (this.#inFlight.has(delivery) && !delivery.isAbandoned && !signal?.aborted)
         await this.#deliveryEnded.wait(signal)

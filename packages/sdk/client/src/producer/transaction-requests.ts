@@ -157,16 +157,16 @@ export class TransactionRequests {
     key: string,
     attempt: (connection: Connection, nodeId: number) => Promise<T>,
   ): Promise<T> {
-    const known = this.#coordinators[type]
+    const cached = this.#coordinators[type]
     const locateAndAttempt = async () => {
-      const nodeId = known.get(key) ?? (await this.#cluster.coordinatorOf(key, type))
-      known.set(key, nodeId)
+      const nodeId = cached.get(key) ?? (await this.#cluster.coordinatorOf(key, type))
+      cached.set(key, nodeId)
       try {
         return await attempt(await this.#cluster.broker(nodeId, this.#connections), nodeId)
       } catch (error) {
         const isBusy =
           NaruError.is(error) && isError(error.kafka, kafkaErrors.CONCURRENT_TRANSACTIONS)
-        if (!isBusy) known.delete(key)
+        if (!isBusy) cached.delete(key)
         throw error
       }
     }

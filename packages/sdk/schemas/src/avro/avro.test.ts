@@ -98,13 +98,21 @@ describe('compatibility', () => {
     ['FULL', 'double', 'FORWARD 1'],
     ['FULL_TRANSITIVE', 'long', 'BACKWARD 0,FORWARD 0'],
   ])('applies %s to %s after string and long', (level, candidate, expected) => {
-    const found = checkCompatibility({ level }, parse(candidate), ['string', 'long'].map(parse))
-    expect(found.map((each) => `${each.direction} ${each.previousIndex}`).join()).toBe(expected)
+    const incompatibilities = checkCompatibility(
+      { level },
+      parse(candidate),
+      ['string', 'long'].map(parse),
+    )
+    expect(
+      incompatibilities.map((entry) => `${entry.direction} ${entry.previousIndex}`).join(),
+    ).toBe(expected)
   })
 
   it('suggests a change to the candidate in either direction', () => {
-    const having = (name: string) => parse(record([field(name, 'int')]))
-    const [backward, forward] = checkCompatibility({ level: 'FULL' }, having('b'), [having('a')])
+    const recordWithField = (name: string) => parse(record([field(name, 'int')]))
+    const [backward, forward] = checkCompatibility({ level: 'FULL' }, recordWithField('b'), [
+      recordWithField('a'),
+    ])
     expect(backward?.fix).toContain('Add a default to field b')
     expect(forward?.fix).toContain('Keep field a')
   })

@@ -48,7 +48,9 @@ function compareTypes(writer: AvroType, reader: AvroType, context: Context): voi
 function compareWithUnion(writer: AvroType, branches: readonly AvroType[], context: Context): void {
   const { report, compare, budget } = context
   budget.spend(branches.length * (1 + typeName(writer).length / 256))
-  const candidates = branches.filter((each) => kindsMatch(writer, each) && namesMatch(writer, each))
+  const candidates = branches.filter(
+    (branch) => kindsMatch(writer, branch) && namesMatch(writer, branch),
+  )
   if (candidates.some((branch) => compare(writer, branch).isCompatible)) return
   report.add('MISSING_UNION_BRANCH', '', {
     reason: `no branch of the reader's union can read ${describe(writer)}`,

@@ -91,7 +91,9 @@ export class AvroParser {
     const type = namedType(kind, json, {
       name,
       doc: stringAt(json, 'doc'),
-      aliases: new Set(aliasesOf(json, name).map((each) => this.#qualify(each, namespaceOf(name)))),
+      aliases: new Set(
+        aliasesOf(json, name).map((alias) => this.#qualify(alias, namespaceOf(name))),
+      ),
       properties: omit(json, kind === 'enum' ? enumKeys : typeKeys),
     })
     this.types.set(name, type)

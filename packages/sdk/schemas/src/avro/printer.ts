@@ -114,11 +114,11 @@ function relativeName(name: string, namespace: string): string {
 /** The attributes of a logical type come first, except for a scale of zero. */
 function sortProperties(properties: JsonObject): JsonObject {
   const isDecimal = properties.get('logicalType') === 'decimal'
-  const leads = (key: string, value: Json) =>
+  const isLeadingKey = (key: string, value: Json) =>
     key === 'logicalType' ||
     (isDecimal && (key === 'precision' || (key === 'scale' && printJson(value) !== '0')))
   const sorted = sortedBy(properties, ([key]) => key)
-  return new Map([...sorted.filter(([key, value]) => leads(key, value)), ...sorted])
+  return new Map([...sorted.filter(([key, value]) => isLeadingKey(key, value)), ...sorted])
 }
 
 /** Integers stay exact. Other numbers follow Java's `Double.toString`. */

@@ -11,14 +11,14 @@ type Bounds = ReadonlyMap<string, JsonNumber>
 export const kindPrefix = (keyword: string) => keyword.replace(/[A-Z]/g, '_$&').toUpperCase()
 
 export function compareBounds(writer: Bounds, reader: Bounds, { report, budget }: Context): void {
-  for (const [keyword, written, read] of join(writer, reader)) {
+  for (const [keyword, writerValue, readerValue] of join(writer, reader)) {
     const [prefix, path] = [kindPrefix(keyword), `/${keyword}`]
-    const problem = read && tightened(keyword, written?.text, read.text)
-    if (!written || !read) {
-      report.add(`${prefix}_${read ? 'ADDED' : 'REMOVED'}`, path, problem)
+    const problem = readerValue && tightened(keyword, writerValue?.text, readerValue.text)
+    if (!writerValue || !readerValue) {
+      report.add(`${prefix}_${readerValue ? 'ADDED' : 'REMOVED'}`, path, problem)
       continue
     }
-    const [before, after] = onCommonScale(written, read, budget)
+    const [before, after] = onCommonScale(writerValue, readerValue, budget)
     const isUpper = prefix.includes('MAX')
     if (after > before) report.add(`${prefix}_INCREASED`, path, isUpper ? undefined : problem)
     if (after < before) report.add(`${prefix}_DECREASED`, path, isUpper ? problem : undefined)
@@ -26,14 +26,14 @@ export function compareBounds(writer: Bounds, reader: Bounds, { report, budget }
 }
 
 export function compareStrings(
-  { pattern: written }: StringNode,
-  { pattern: read }: StringNode,
+  { pattern: writerValue }: StringNode,
+  { pattern: readerValue }: StringNode,
   { report }: Context,
 ): void {
-  if (written === read) return
-  const kind = written === undefined ? 'PATTERN_ADDED' : 'PATTERN_CHANGED'
-  if (read === undefined) report.add('PATTERN_REMOVED', '/pattern')
-  else report.add(kind, '/pattern', tightened('pattern', written, read))
+  if (writerValue === readerValue) return
+  const kind = writerValue === undefined ? 'PATTERN_ADDED' : 'PATTERN_CHANGED'
+  if (readerValue === undefined) report.add('PATTERN_REMOVED', '/pattern')
+  else report.add(kind, '/pattern', tightened('pattern', writerValue, readerValue))
 }
 
 export function compareNumbers(writer: NumberNode, reader: NumberNode, context: Context): void {
@@ -44,17 +44,18 @@ export function compareNumbers(writer: NumberNode, reader: NumberNode, context: 
 }
 
 function compareMultiples(
-  written: JsonNumber | undefined,
-  read: JsonNumber | undefined,
+  writerValue: JsonNumber | undefined,
+  readerValue: JsonNumber | undefined,
   { report, budget }: Context,
 ): void {
   const path = '/multipleOf'
-  const problem = read && tightened('multipleOf', written?.text, read.text)
-  if (!written || !read) {
-    if (written !== read) report.add(`MULTIPLE_OF_${read ? 'ADDED' : 'REMOVED'}`, path, problem)
+  const problem = readerValue && tightened('multipleOf', writerValue?.text, readerValue.text)
+  if (!writerValue || !readerValue) {
+    if (writerValue !== readerValue)
+      report.add(`MULTIPLE_OF_${readerValue ? 'ADDED' : 'REMOVED'}`, path, problem)
     return
   }
-  const [before, after] = onCommonScale(written, read, budget)
+  const [before, after] = onCommonScale(writerValue, readerValue, budget)
   if (before === after) return
   if (before !== 0n && after % before === 0n) report.add('MULTIPLE_OF_EXPANDED', path, problem)
   else if (after !== 0n && before % after === 0n) report.add('MULTIPLE_OF_REDUCED', path)
@@ -68,15 +69,15 @@ export function compareValues(
   { report, budget }: Context,
 ): void {
   const missing = [...writer].filter((value) => !reader.has(budget.text(value)))
-  const hasGained = reader.size > writer.size - missing.length
+  const hasAddedValues = reader.size > writer.size - missing.length
   if (missing.length > 0) {
     const values = abbreviate(missing.join(', '))
-    report.add(hasGained ? 'ENUM_ARRAY_CHANGED' : 'ENUM_ARRAY_NARROWED', `/${keyword}`, {
+    report.add(hasAddedValues ? 'ENUM_ARRAY_CHANGED' : 'ENUM_ARRAY_NARROWED', `/${keyword}`, {
       reason: `the reader's ${keyword} does not allow ${values}`,
       readerFix: `Keep allowing ${values}`,
       writerFix: `Remove ${values}`,
     })
-  } else if (hasGained) {
+  } else if (hasAddedValues) {
     report.add('ENUM_ARRAY_EXTENDED', `/${keyword}`)
   }
 }

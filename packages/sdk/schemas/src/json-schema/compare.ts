@@ -73,8 +73,8 @@ function compareKinds(writer: SchemaNode, reader: SchemaNode, { report, compare 
   if (wrapper) {
     const isReader = wrapper === reader
     const isSingleton = wrapper.members.length === 1
-    const isOneEnough = isSingleton || isReader === (wrapper.combinator !== 'allOf')
-    for (const member of isOneEnough ? wrapper.members : []) {
+    const acceptsAnyMatch = isSingleton || isReader === (wrapper.combinator !== 'allOf')
+    for (const member of acceptsAnyMatch ? wrapper.members : []) {
       const nested = isReader ? compare(writer, member) : compare(member, reader)
       if (!nested.isCompatible) continue
       report.include('', nested)

@@ -53,14 +53,14 @@ export class Loader {
   #node(json: Json, outer: Scope, path: string): SchemaNode {
     if (typeof json === 'boolean') return { kind: json ? 'any' : 'false' }
     if (!(json instanceof Map)) return unexpected(path, 'a schema (an object or a boolean)', json)
-    const known = this.#nodes.get(json)
-    if (known) return known
+    const cached = this.#nodes.get(json)
+    if (cached) return cached
     const budget = this.#budget
     budget.spend(stepsPerSchema)
     const scope = this.#enter(json, outer)
     this.#register({ json, scope: outer }, scope)
     const isModern = /\/draft\/(2019-09|2020-12)\//.test(scope.dialect)
-    const load = (child: Json, at: string) => this.#node(child, scope, at)
+    const load = (child: Json, childPath: string) => this.#node(child, scope, childPath)
     const constraints = new Keywords(json, { path, isModern, budget, load }).constraints()
     const refs = (isModern ? ['$ref', '$dynamicRef', '$recursiveRef'] : ['$ref'])
       .filter((key) => json.has(key))

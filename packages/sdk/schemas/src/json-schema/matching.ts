@@ -14,10 +14,10 @@ export function maximumMatching<T>(
   const free = new Set(right)
 
   function augment(item: T, visited: Set<T>): boolean {
-    const canVacate = ([taken, partner]: [T, T]) => {
+    const canVacate = ([matched, partner]: [T, T]) => {
       budget.spend()
-      if (visited.has(taken) || !isEdge(item, taken)) return false
-      return budget.nested(() => augment(partner, visited.add(taken)))
+      if (visited.has(matched) || !isEdge(item, matched)) return false
+      return budget.nested(() => augment(partner, visited.add(matched)))
     }
     const match =
       free.values().find((other) => isEdge(item, other)) ?? partners.entries().find(canVacate)?.[0]

@@ -112,8 +112,10 @@ function compareOneofs(
     // The writer can set one field of each origin at once, and the reader would keep only one.
     const origins = new Set(sources.map(({ oneof, field }) => oneof ?? field.number))
     if (origins.size > 1) {
-      const isSeveral = sources.filter(({ oneof }) => !oneof).length > 1
-      const kind = isSeveral ? 'MULTIPLE_FIELDS_MOVED_TO_ONEOF' : 'FIELD_MOVED_TO_EXISTING_ONEOF'
+      const hasMultipleSources = sources.filter(({ oneof }) => !oneof).length > 1
+      const kind = hasMultipleSources
+        ? 'MULTIPLE_FIELDS_MOVED_TO_ONEOF'
+        : 'FIELD_MOVED_TO_EXISTING_ONEOF'
       report.add(kind, `${path}/${name}`, {
         reason: `the reader's oneof ${name} has fields that the writer can set together`,
         readerFix: `Leave the existing fields where they were, and use new numbers in oneof ${name}`,

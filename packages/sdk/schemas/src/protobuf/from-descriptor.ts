@@ -88,9 +88,9 @@ function message(node: MessageValue, isProto2: boolean): Message {
     messages: [...scope.messages.values()],
     enums: children(node, 'enum_type').map(enumeration),
     reserved: reserved(node, 1),
-    extensions: children(node, 'extension_range').map((each) => ({
-      ranges: [range(each, 1)],
-      options: options(each),
+    extensions: children(node, 'extension_range').map((element) => ({
+      ranges: [range(element, 1)],
+      options: options(element),
     })),
   }
 }
@@ -129,8 +129,8 @@ function defaultValue(node: MessageValue, kind: string): Buffer | string {
 }
 
 function extensions(parent: MessageValue, scope: Scope): Extend[] {
-  const byExtendee = Map.groupBy(children(parent, 'extension'), (each) =>
-    typeName(each, 'extendee'),
+  const byExtendee = Map.groupBy(children(parent, 'extension'), (element) =>
+    typeName(element, 'extendee'),
   )
   return [...byExtendee].map(([extendee, nodes]) => ({
     extendee,
@@ -157,7 +157,7 @@ function service(node: MessageValue): Service {
 
 function reserved(node: MessageValue, endOffset: number): Reserved[] {
   return [
-    ...children(node, 'reserved_range').map((each) => [range(each, endOffset)]),
+    ...children(node, 'reserved_range').map((element) => [range(element, endOffset)]),
     ...listOf(node.get('reserved_name')).map((name) => [String(name)]),
   ]
 }

@@ -33,7 +33,7 @@ export class Linker {
   readonly #budget: Budget
   readonly #parse: (text: string) => ProtoFile
   readonly #loaded = new Map<string, ProtoFile>()
-  readonly #entered = new Set<string>()
+  readonly #visited = new Set<string>()
 
   constructor(references: References, budget: Budget, parse: (text: string) => ProtoFile) {
     this.#references = references
@@ -49,8 +49,8 @@ export class Linker {
   #loadImports({ imports }: ProtoFile): void {
     for (const { path } of imports) {
       if (this.#loaded.has(path)) continue
-      if (this.#entered.has(path)) invalid(`Import ${path} is cyclic`)
-      this.#entered.add(path)
+      if (this.#visited.has(path)) invalid(`Import ${path} is cyclic`)
+      this.#visited.add(path)
       const text = this.#references.get(path)
       const file = text === undefined ? builtIn(path) : inReference(path, () => this.#parse(text))
       this.#budget.nested(() => this.#loadImports(file))

@@ -47,8 +47,8 @@ function container(parent: ProtoFile | Message, context: Context): Container {
   return {
     options: options(parent.options, parent.kind === 'file' ? 'File' : 'Message', context),
     messages: parent.messages
-      .filter((each) => !isMapEntry(each))
-      .map((each) => message(each, context)),
+      .filter((element) => !isMapEntry(element))
+      .map((element) => message(element, context)),
     enums: parent.enums.map((type) => enumeration(type, context)),
     extends: [...byExtendee].map(([extendee, blocks]) => ({
       extendee,
@@ -67,8 +67,8 @@ function message(type: Message, outer: Context): Message {
     fields: fields(oneof.fields, context),
   }))
   const extensions = type.extensions.flatMap((statement) =>
-    statement.ranges.map((each) => ({
-      ranges: [range(each)],
+    statement.ranges.map((element) => ({
+      ranges: [range(element)],
       options: options(statement.options, 'ExtensionRange', context),
     })),
   )

@@ -97,7 +97,7 @@ class Printer {
 
   #message(header: string, message: Message): string {
     const extensions = message.extensions.map(({ ranges, options }) => {
-      const numbers = ranges.map((each) => range(each, maxFieldNumber)).join(', ')
+      const numbers = ranges.map((element) => range(element, maxFieldNumber)).join(', ')
       return `extensions ${numbers}${this.#bracketed(options)};\n`
     })
     return this.#block(header, [

@@ -116,8 +116,8 @@ function resolve<T>(
 ): T | undefined {
   if (name.startsWith('.')) return table.get(budget.text(name.slice(1)))
   for (let end = scope.length; end > 0; end = scope.lastIndexOf('.', end - 1)) {
-    const found = table.get(budget.text(`${scope.slice(0, end)}.${name}`))
-    if (found) return found
+    const match = table.get(budget.text(`${scope.slice(0, end)}.${name}`))
+    if (match) return match
   }
   return table.get(name)
 }

@@ -44,9 +44,9 @@ export function toDescriptor({ file, symbols }: LinkedFile): Buffer {
     name: text('default'),
     package: text(file.package),
     dependency: imports.map(({ path }) => Buffer.from(path)),
-    message_type: messagesOf(file).map((each) => message(each, context)),
-    enum_type: file.enums.map((each) => enumeration(each, context)),
-    service: file.services.map((each) => service(each, context)),
+    message_type: messagesOf(file).map((element) => message(element, context)),
+    enum_type: file.enums.map((element) => enumeration(element, context)),
+    service: file.services.map((element) => service(element, context)),
     extension: extensions(file, context),
     options: options(file.options, 'File', context),
     public_dependency: indexesOf('public'),
@@ -61,29 +61,31 @@ function message(type: Message, outer: Context): MessageValue {
   const context = { ...outer, scope: qualify(outer.scope, type.name) }
   const names = new Set([...fieldsOf(type), ...type.oneofs].map(({ name }) => name))
   const synthetic = type.fields
-    .filter((each) => isProto3Optional(each, context))
-    .map((each) => {
-      let name = each.name.replace(/^_?/, '_')
+    .filter((element) => isProto3Optional(element, context))
+    .map((element) => {
+      let name = element.name.replace(/^_?/, '_')
       while (names.has(name)) name = `X${name}`
       names.add(name)
-      return { name, options: [], fields: [each] }
+      return { name, options: [], fields: [element] }
     })
   const oneofs = [...type.oneofs, ...synthetic]
   const indexes = new Map(
-    oneofs.flatMap(({ fields }, index) => fields.map((each) => [each, index])),
+    oneofs.flatMap(({ fields }, index) => fields.map((element) => [element, index])),
   )
   return build({
     ...declaration(type, 'Message', context),
-    field: fieldsOf(type).map((each) =>
-      build({ ...field(each, context), oneof_index: indexes.get(each) }),
+    field: fieldsOf(type).map((element) =>
+      build({ ...field(element, context), oneof_index: indexes.get(element) }),
     ),
     // Implicit types come last, so that the message indexes in records also apply to the text.
-    nested_type: [...messagesOf(type), ...mapEntriesOf(type)].map((each) => message(each, context)),
-    enum_type: type.enums.map((each) => enumeration(each, context)),
+    nested_type: [...messagesOf(type), ...mapEntriesOf(type)].map((element) =>
+      message(element, context),
+    ),
+    enum_type: type.enums.map((element) => enumeration(element, context)),
     extension_range: type.extensions.flatMap((statement) =>
-      statement.ranges.map((each) =>
+      statement.ranges.map((element) =>
         build({
-          ...range(each, 1),
+          ...range(element, 1),
           options: options(statement.options, 'ExtensionRange', context),
         }),
       ),
@@ -129,7 +131,9 @@ function isProto3Optional({ label }: Field, { file }: Context): boolean {
 
 function extensions(parent: ProtoFile | Message, context: Context): MessageValue[] {
   return parent.extends.flatMap(({ extendee, fields }) =>
-    fields.map((each) => build({ ...field(each, context), extendee: typeName(extendee, context) })),
+    fields.map((element) =>
+      build({ ...field(element, context), extendee: typeName(extendee, context) }),
+    ),
   )
 }
 
@@ -144,13 +148,13 @@ function enumeration(type: Enum, context: Context): MessageValue {
 }
 
 function service(node: Service, context: Context): MessageValue {
-  const method = node.methods.map((each) =>
+  const method = node.methods.map((element) =>
     build({
-      ...declaration(each, 'Method', context),
-      input_type: typeName(each.input.type, context),
-      output_type: typeName(each.output.type, context),
-      client_streaming: each.input.isStream,
-      server_streaming: each.output.isStream,
+      ...declaration(element, 'Method', context),
+      input_type: typeName(element.input.type, context),
+      output_type: typeName(element.output.type, context),
+      client_streaming: element.input.isStream,
+      server_streaming: element.output.isStream,
     }),
   )
   return build({ ...declaration(node, 'Service', context), method })
@@ -160,7 +164,7 @@ function reserved(items: Reserved, endOffset: number): Attributes {
   return {
     reserved_range: items
       .filter((item) => typeof item !== 'string')
-      .map((each) => build(range(each, endOffset))),
+      .map((element) => build(range(element, endOffset))),
     reserved_name: items
       .filter((item) => typeof item === 'string')
       .map((name) => Buffer.from(name)),

@@ -63,7 +63,7 @@ function validateScope(parent: ProtoFile | Message, scope: string, context: Cont
   for (const type of parent.enums) validateEnum(type, qualify(scope, type.name), context)
   for (const { extendee, fields } of parent.extends) {
     const ranges = requireMessage(extendee, scope, context).extensions.flatMap(
-      (each) => each.ranges,
+      (element) => element.ranges,
     )
     context.budget.spend(ranges.length * (fields.length + 1))
     for (const field of fields) {

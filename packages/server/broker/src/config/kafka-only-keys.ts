@@ -154,8 +154,8 @@ export function isKafkaOnlyKey(name: string): boolean {
 /** Why the setting cannot be honored, or undefined if it requests nothing that is missing. */
 export function unsupportedReason(name: string, value: string): string | undefined {
   const rule = unsupportedKeys.find((candidate) => matches(candidate, name))
-  const isOff = ['', rule?.off?.toLowerCase()].includes(value.trim().toLowerCase())
-  return isOff ? undefined : rule?.reason
+  const isDisabled = ['', rule?.off?.toLowerCase()].includes(value.trim().toLowerCase())
+  return isDisabled ? undefined : rule?.reason
 }
 
 function matches({ names }: KeyRule, name: string): boolean {

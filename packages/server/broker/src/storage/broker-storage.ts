@@ -106,10 +106,10 @@ export class BrokerStorage implements AsyncDisposable {
     const { config, fileSystem, random, logger } = this.#options
     const inspected = await inspectDirectories(fileSystem, config)
     // A node that has lost all its disks is not bound by the registration of its predecessor.
-    const isOwn = inspected.some(
+    const matchesRegistration = inspected.some(
       ({ meta }) => meta?.directoryId === registration?.metadataDirectory,
     )
-    const registeredIds = registration && isOwn ? registration.directories : []
+    const registeredIds = registration && matchesRegistration ? registration.directories : []
     const expected = { ...expectationsOf(config), clusterId, registeredIds }
     validateDirectories(inspected, expected)
     await this.#lockAll(inspected)

@@ -43,7 +43,7 @@ export interface StoragePlan {
 
 type Directories = readonly InspectedDirectory[]
 
-/** Throws DirectoryValidationError, or the FileSystemError of an indispensable directory. */
+/** Throws DirectoryValidationError, or the FileSystemError of a required directory. */
 export function validateDirectories(directories: Directories, expected: Expectations): StoragePlan {
   const metadataDir = directories.find((dir) => dir.isMetadataDir) as InspectedDirectory
   const logDirs = directories.filter((dir) => dir.isLogDir)
@@ -139,12 +139,12 @@ function validateEmptyMetadata(
   logDirs: Directories,
   { hasPeers, clusterId }: { hasPeers: boolean; clusterId: string | undefined },
 ): void {
-  const holder = logDirs.find((dir) => dir.hasMetadataLog)
-  if (holder !== undefined) {
+  const metadataLogDir = logDirs.find((dir) => dir.hasMetadataLog)
+  if (metadataLogDir !== undefined) {
     throw new DirectoryValidationError(
       'DIRECTORY_MISSING',
-      `The metadata log is in ${holder.path}, but is expected in ${path}`,
-      `Set metadata.log.dir=${holder.path}. It defaults to the first entry of log.dirs`,
+      `The metadata log is in ${metadataLogDir.path}, but is expected in ${path}`,
+      `Set metadata.log.dir=${metadataLogDir.path}. It defaults to the first entry of log.dirs`,
     )
   }
   if (clusterId !== undefined && !hasPeers) throw metadataLogMissing(path, clusterId)

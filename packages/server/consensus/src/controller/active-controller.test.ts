@@ -242,7 +242,7 @@ it('rejects a command whose log entry or response is too large, and changes noth
     })),
     directories: [],
     features: [...supportedFeatures],
-    isPreviousSilent: true,
+    isPreviousUnresponsive: true,
   }
   const unknown = { topicId: idOf(9), partition: 0, replicas: null }
   const commands: Command[] = [

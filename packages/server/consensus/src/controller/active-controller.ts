@@ -93,8 +93,8 @@ export class ActiveController {
     const image = await this.#ready
     const { node } = this.#options
     // These take time in proportion to the partitions that they add, and clients send many at once.
-    const isCostly = command.type === 'createTopic' || command.type === 'createPartitions'
-    if (isCostly && this.#slicer.shouldYield()) {
+    const isExpensive = command.type === 'createTopic' || command.type === 'createPartitions'
+    if (isExpensive && this.#slicer.shouldYield()) {
       await this.#slicer.yield()
       this.#ensureActive()
     }
@@ -232,7 +232,7 @@ export class ActiveController {
     const isLocalBroker = incarnationId === this.#options.incarnationId
     return {
       ...command,
-      isPreviousSilent: isLocalBroker || (this.#sessions?.isSilent(nodeId) ?? true),
+      isPreviousUnresponsive: isLocalBroker || (this.#sessions?.isUnresponsive(nodeId) ?? true),
     }
   }
 

@@ -21,7 +21,7 @@ it('retries rejected commands with backoff during a leadership transfer', async 
     probe: async () => 'lost' as const,
     submit: async () => {
       submitCount++
-      throw new ConsensusError('REFUSED', 'Leadership transfer in progress', 'handingOver')
+      throw new ConsensusError('REFUSED', 'Leadership transfer in progress', 'transferInProgress')
     },
   })
   const end = clock.monotonic() + defaultTiming.sessionTimeoutMs + 1_000

@@ -54,7 +54,7 @@ export class ControllerSessions {
     this.#processOutputs()
   }
 
-  isSilent(nodeId: number): boolean {
+  isUnresponsive(nodeId: number): boolean {
     return this.#liveness.isUnresponsive(nodeId, this.#nowMs)
   }
 

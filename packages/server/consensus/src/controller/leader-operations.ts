@@ -5,7 +5,11 @@ import { kafkaErrors } from '@naru/model'
 import { ConsensusError } from '../errors.ts'
 import type { CallOutcome } from '../peers/frame.ts'
 import type { QuorumMember } from '../quorum/quorum-member.ts'
-import { type QuorumChangeRequest, quorumCodecs } from '../quorum/quorum-operations.ts'
+import {
+  encodeRejection,
+  type QuorumChangeRequest,
+  quorumCodecs,
+} from '../quorum/quorum-operations.ts'
 import { quorumView } from '../quorum/quorum-view.ts'
 import type { ActiveController } from './active-controller.ts'
 
@@ -89,6 +93,6 @@ export class LeaderOperations {
     const member = this.#options.member()
     const rejection = member === undefined ? 'notLeader' : await member.change(change)
     if (rejection === 'notLeader') return notLeader
-    return { index: 0n, payload: quorumCodecs.response.encode({ reason: rejection ?? '' }) }
+    return { index: 0n, payload: encodeRejection(rejection) }
   }
 }

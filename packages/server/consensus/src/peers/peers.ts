@@ -181,7 +181,7 @@ export class Peers implements AsyncDisposable {
     if (problem !== undefined) {
       this.#options.logger.error(problem, {
         peer: handshake.nodeId,
-        at: `${handshake.host}:${handshake.port}`,
+        address: `${handshake.host}:${handshake.port}`,
       })
       return false
     }
@@ -224,10 +224,10 @@ export class Peers implements AsyncDisposable {
 
   #validatePeer(handshake: PeerHandshake): string | undefined {
     const { clusterId, nodeId } = this.#options.self()
-    if (handshake.nodeId === nodeId) return 'peer-with-own-id'
+    if (handshake.nodeId === nodeId) return 'peer-duplicate-node-id'
     const isOtherCluster =
       clusterId !== '' && handshake.clusterId !== '' && clusterId !== handshake.clusterId
-    return isOtherCluster ? 'peer-of-another-cluster' : undefined
+    return isOtherCluster ? 'peer-cluster-id-mismatch' : undefined
   }
 
   #handleClose(link: PeerLink, reason: LinkCloseReason): void {

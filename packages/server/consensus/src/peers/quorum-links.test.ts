@@ -39,7 +39,7 @@ async function twoNodes() {
         frame() {},
         handshake() {},
         down() {},
-        gone() {},
+        exited() {},
       },
     })
     await clock.drive(links.listen())

@@ -34,7 +34,7 @@ export interface LinksEvents {
   handshake(peer: PeerHandshake): void
   down(peer: PeerHandshake, reason: LinkCloseReason): void
   /** A peer process has definitely exited. */
-  gone(peer: PeerHandshake): void
+  exited(peer: PeerHandshake): void
 }
 
 export class QuorumLinks implements AsyncDisposable {
@@ -72,7 +72,7 @@ export class QuorumLinks implements AsyncDisposable {
     this.#exitDetector = new PeerExitDetector({
       clock,
       handshake: ({ nodeId }) => this.handshake(nodeId),
-      onExit: (peer) => events.gone(peer),
+      onExit: (peer) => events.exited(peer),
     })
     this.#discovery = new LeaderDiscovery({
       clock,

@@ -3,8 +3,8 @@ import { DecodeError } from '@naru/base'
 import type * as proto from '@naru/proto/internal'
 import type { Entry, Message, MessageBody, MessageType, Snapshot } from '@naru/raft'
 
-type Bodies = { [T in MessageType]: Omit<Extract<MessageBody, { type: T }>, 'type'> }
-type Codec<T extends MessageType> = Converter<Bodies[T], NonNullable<proto.RaftMessage[T]>>
+type MessageBodies = { [T in MessageType]: Omit<Extract<MessageBody, { type: T }>, 'type'> }
+type Codec<T extends MessageType> = Converter<MessageBodies[T], NonNullable<proto.RaftMessage[T]>>
 interface Converter<Body, Wire> {
   toWire(body: Body): Wire
   fromWire(wire: Wire): Body
@@ -12,12 +12,12 @@ interface Converter<Body, Wire> {
 
 const empty = { toWire: () => ({}), fromWire: () => ({}) }
 
-const lastEntry: Converter<Bodies['vote'], proto.LastEntry> = {
+const lastEntry: Converter<MessageBodies['vote'], proto.LastEntry> = {
   toWire: ({ lastIndex, lastTerm }) => ({ lastIndex: `${lastIndex}`, lastTerm: `${lastTerm}` }),
   fromWire: (wire) => ({ lastIndex: BigInt(wire.lastIndex), lastTerm: BigInt(wire.lastTerm) }),
 }
 
-const vote: Converter<Bodies['voteReply'], proto.Vote> = {
+const vote: Converter<MessageBodies['voteReply'], proto.Vote> = {
   toWire: ({ granted }) => ({ granted }),
   fromWire: (wire) => ({ granted: wire.granted }),
 }
@@ -131,7 +131,8 @@ export function raftToWire(message: Message): proto.RaftMessage {
 /** Throws DecodeError if the message is malformed. */
 export function raftFromWire(wire: proto.RaftMessage): Message {
   const type = types.find((candidate) => wire[candidate] !== undefined)
-  if (type === undefined) throw new DecodeError('Raft message has no body of a known type')
+  if (type === undefined)
+    throw new DecodeError(`Raft message from ${wire.from} has no body of a known type`)
   const envelope = { from: wire.from, to: wire.to, term: BigInt(wire.term) }
   const codec = codecs[type] as Codec<MessageType>
   return { ...envelope, type, ...codec.fromWire(required(wire[type], type)) } as Message
@@ -162,7 +163,7 @@ function positionFromWire(wire: proto.SnapshotPosition): Snapshot {
   return { index: BigInt(wire.index), term: BigInt(wire.term), voters }
 }
 
-type Rejection = NonNullable<Bodies['appendReply']['rejected']>
+type Rejection = NonNullable<MessageBodies['appendReply']['rejected']>
 
 function rejectionToWire({ prevIndex, hintIndex, hintTerm }: Rejection): proto.Rejection {
   return { prevIndex: `${prevIndex}`, hintIndex: `${hintIndex}`, hintTerm: `${hintTerm}` }

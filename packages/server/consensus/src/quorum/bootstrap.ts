@@ -72,7 +72,7 @@ async function initialVoters(
     if (clock.monotonic() - lastLoggedMs >= logIntervalMs) {
       lastLoggedMs = clock.monotonic()
       const missing = others.filter((id) => !reachable.some((handshake) => handshake.nodeId === id))
-      logger.info('quorum-waits-for-nodes', { missing })
+      logger.info('quorum-awaiting-voters', { missing })
     }
     await sleep(clock, retryBackoffMs)
   }

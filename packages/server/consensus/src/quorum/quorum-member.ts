@@ -52,7 +52,7 @@ export interface QuorumMemberOptions {
   readonly onFatal: (error: unknown) => void
 }
 
-export interface QuorumEvents extends Omit<LinksEvents, 'gone'> {
+export interface QuorumEvents extends Omit<LinksEvents, 'exited'> {
   raft(event: RaftEvent): void
   /** Added to each heartbeat reply to the leader. */
   heartbeatPiggyback(): Frame
@@ -94,7 +94,7 @@ export class QuorumMember implements AsyncDisposable {
         },
         handshake: (peer) => events.handshake(peer),
         down: (peer, end) => events.down(peer, end),
-        gone: (peer) => this.#node?.onPeerExit(replicaKey(peer)),
+        exited: (peer) => this.#node?.onPeerExit(replicaKey(peer)),
       },
     })
   }

@@ -1,5 +1,6 @@
 /** Codecs for quorum administration requests and responses. */
 import { array, boolean, int32, int64, string, struct, tagged, type ValueOf } from '@naru/protocol'
+import type { RejectionReason } from '@naru/raft'
 import { bufferCodec } from '../buffer-codec.ts'
 
 const status = struct({
@@ -36,11 +37,23 @@ export type QuorumChangeRequest = ValueOf<typeof change> & {
 }
 export type QuorumChange = Omit<QuorumChangeRequest, 'maxWaitMs'>
 
-/** The rejection reason; empty on success. */
-const response = struct({ reason: string })
-
 export const quorumCodecs = {
   status: bufferCodec(status),
   change: bufferCodec(change),
-  response: bufferCodec(response),
+}
+
+/** The rejection reason; empty on success. */
+const response = bufferCodec(struct({ reason: string }))
+const transferWireName = 'handingOver'
+
+export function encodeRejection(reason: RejectionReason | undefined): Buffer {
+  return response.encode({
+    reason: reason === 'transferInProgress' ? transferWireName : (reason ?? ''),
+  })
+}
+
+export function decodeRejection(payload: Buffer): RejectionReason | undefined {
+  const { reason } = response.decode(payload)
+  if (reason === '') return undefined
+  return reason === transferWireName ? 'transferInProgress' : (reason as RejectionReason)
 }

@@ -89,7 +89,7 @@ export class LevelRaftStorage implements RaftStorage {
     const last = scanned.entries.at(-1)?.entry.index ?? snapshots.newest?.index ?? 0n
     const hasLostTail = last < hardState.record.flushedIndex
     if (isLogCorrupt || scanned.isCorrupt || hasLostTail) {
-      logger.error('metadata-log-corrupt', { directory, usableTo: last })
+      logger.error('metadata-log-corrupt', { directory, lastValidIndex: last })
       // Stored before anything is changed, so that a crash does not hide the loss.
       const { recoveryEpoch } = hardState.record
       await hardState.write({

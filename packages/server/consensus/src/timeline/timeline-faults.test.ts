@@ -19,15 +19,15 @@ function simulatedEnvironment(random = new SeededRandom(7)) {
     clock,
     drive: (promise) => clock.drive(promise),
   }
-  return { clock, disk, world: env }
+  return { clock, disk, env }
 }
 
 describe('on a simulated disk', () => {
-  timelineContract(() => simulatedEnvironment().world)
+  timelineContract(() => simulatedEnvironment().env)
 })
 
 it('flushes early when a reader is waiting', async () => {
-  const { clock, world: env } = simulatedEnvironment()
+  const { clock, env } = simulatedEnvironment()
   const harness = new TimelineHarness(env)
   await harness.start({ isEmpty: true })
   const changed = harness.timeline.changed(harness.timeline.version, new AbortController().signal)
@@ -39,7 +39,7 @@ it('flushes early when a reader is waiting', async () => {
 
 describe('a disk fault', () => {
   async function setup(logged: unknown[] = [], maxBytes = 64 << 20) {
-    const { disk, world: env } = simulatedEnvironment()
+    const { disk, env } = simulatedEnvironment()
     const record = (event: string) => void logged.push(event)
     const logger: Logger = { ...silentLogger, warn: record, info: record }
     const harness = new TimelineHarness(env, { segmentBytes: 500, maxBytes }, logger)
@@ -127,7 +127,7 @@ describe('a disk fault', () => {
  */
 async function simulate(seed: number): Promise<void> {
   const random = new SeededRandom(seed)
-  const { clock, disk, world: env } = simulatedEnvironment(random.split())
+  const { clock, disk, env } = simulatedEnvironment(random.split())
   const limits = {
     segmentBytes: random.pick([300, 2_000]),
     maxBytes: random.pick([1_500, 100_000]),

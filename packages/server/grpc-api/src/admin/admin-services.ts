@@ -12,7 +12,7 @@ import { topicService } from './topic-service.ts'
 export interface AdminPorts extends ClusterServices {
   readonly localMetadata: LocalMetadata
   readonly partitions: PartitionExplainer
-  readonly health: Pick<BrokerHealth, 'stopSafety'>
+  readonly health: Pick<BrokerHealth, 'checkSafeToStop'>
 }
 
 export function adminServices(ports: AdminPorts): AnyService[] {

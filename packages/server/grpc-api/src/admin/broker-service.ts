@@ -9,7 +9,7 @@ import type { CallContext } from '../calls/unary-call.ts'
 
 export interface BrokerPorts {
   readonly image: MetadataImage
-  readonly health: Pick<BrokerHealth, 'stopSafety'>
+  readonly health: Pick<BrokerHealth, 'checkSafeToStop'>
 }
 
 export function brokerService({
@@ -39,7 +39,7 @@ export function brokerService({
         return { broker: summary, logDirectories: directories.map(directoryMessage) }
       }),
       CheckSafeToStop: withBroker(async ({ nodeId }) => {
-        const { isHealthy, reasons } = await health.stopSafety(nodeId)
+        const { isHealthy, reasons } = await health.checkSafeToStop(nodeId)
         return { isSafe: isHealthy, reasons }
       }),
       UnregisterBroker: withBroker(async ({ nodeId }, admin, { validateOnly }) => {

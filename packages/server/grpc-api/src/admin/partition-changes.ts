@@ -93,7 +93,7 @@ export async function movePartition(
   if (validateOnly) {
     const reassignment = { topic, partition, replicas: replicaIds }
     const outcomes = await dryRun.reassign([reassignment], {
-      allowsOtherFactor: true,
+      allowReplicationFactorChange: true,
       remainingMs: dryRunTimeoutMs,
     })
     const rejection = isError(outcomes) ? outcomes : outcomes[0]?.rejection

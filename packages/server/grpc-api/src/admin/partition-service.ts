@@ -1,4 +1,4 @@
-import type { MetadataImage } from '@naru/metadata'
+import { formatCause, type MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
 import type { ExplainPartitionResponse, ReplicaState } from '@naru/proto/admin'
 import type {
@@ -66,10 +66,10 @@ function explanationMessage({
   topic,
   partition,
   replicas,
-  past,
+  lastChanges,
   sentences,
 }: PartitionExplanation): ExplainPartitionResponse {
-  const { election, isrChange } = past
+  const { election, isrChange } = lastChanges
   return {
     topic,
     partition: partition.partition,
@@ -83,14 +83,14 @@ function explanationMessage({
       previousLeaderId: nodeIdOf(election.previous),
       leaderEpoch: election.leaderEpoch,
       time: timestampOf(election.timestampMs),
-      cause: election.cause,
+      cause: formatCause(election.cause),
       isUnclean: election.isUnclean,
     },
     lastIsrChange: isrChange && {
       leftIds: isrChange.left,
       joinedIds: isrChange.joined,
       time: timestampOf(isrChange.timestampMs),
-      cause: isrChange.cause,
+      cause: formatCause(isrChange.cause),
     },
     explanation: sentences,
   }

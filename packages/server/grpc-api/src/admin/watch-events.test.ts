@@ -171,6 +171,13 @@ it('streams every event type with its index, time and cause', async () => {
   expect(Object.keys(leaderless?.leaderElected ?? {})).not.toContain('leaderId')
 })
 
+it('reports a requested fencing under its display name', async () => {
+  const event: ClusterEvent = { type: 'brokerFenced', nodeId: 1, ...change, cause: 'asked for it' }
+  const items: Item[] = [{ kind: 'events', index: 5n, isLast: true, events: [event] }]
+  const { messages } = await read(watch(await serve(watcherOf({ items, nextIndex: 6n }).events)))
+  expect(messages[0]?.['events']).toMatchObject([{ cause: 'fencing requested' }])
+})
+
 it('reports gaps with their reason and first index, and omits unknown timestamps', async () => {
   const event: ClusterEvent = { type: 'brokerFenced', nodeId: 1, timestampMs: -1, cause: '' }
   const items: Item[] = [

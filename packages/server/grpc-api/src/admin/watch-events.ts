@@ -1,5 +1,6 @@
 /** `WatchEvents`: converts cluster events to protobuf messages. */
 
+import { formatCause } from '@naru/metadata'
 import { isError, type Result } from '@naru/model'
 import type {
   ClusterEvent as EventMessage,
@@ -34,7 +35,7 @@ function eventsOf(item: Item): EventMessage[] {
   if (item.kind === 'gap') return [{ index, cause: '', eventsMissing: gapMessage(item) }]
   return item.events.map((event) => {
     const { timestampMs, cause } = event
-    return { index, time: timestampOf(timestampMs), cause, ...detailsOf(event) }
+    return { index, time: timestampOf(timestampMs), cause: formatCause(cause), ...detailsOf(event) }
   })
 }
 

@@ -113,14 +113,14 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
 
   /** An idle long poll holds nothing: the leader reserves for the records until they arrive. */
   async fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>> {
-    const keptOrBytes = await run().then((value) => {
+    const resultOrRequiredBytes = await run().then((value) => {
       const bytes = relayFootprint(sizeOf(value))
       if (bytes === 0) return { value, [Symbol.dispose]() {} }
       const lease = this.#pool.tryAcquire('grpc-fetch', bytes)
       return lease === undefined ? bytes : this.#keep(value, lease)
     })
-    if (typeof keptOrBytes !== 'number') return keptOrBytes
-    const lease = await this.#acquire('grpc-fetch', keptOrBytes)
+    if (typeof resultOrRequiredBytes !== 'number') return resultOrRequiredBytes
+    const lease = await this.#acquire('grpc-fetch', resultOrRequiredBytes)
     try {
       const value = await run()
       lease.resize(relayFootprint(sizeOf(value)))

@@ -11,15 +11,15 @@ import type { WriteMessage } from './write-options.ts'
 type With<Message, Fields> = {
   [Name in keyof Message]: Name extends keyof Fields ? Fields[Name] : Message[Name]
 }
-type Produced = { records: readonly ProducerRecord[] }
-type Stored = { records: readonly StoredRecord[] }
+type WithProducerRecords = { records: readonly ProducerRecord[] }
+type WithStoredRecords = { records: readonly StoredRecord[] }
 
-export type ProduceRequest = With<v1.ProduceRequest, Produced & WriteMessage>
+export type ProduceRequest = With<v1.ProduceRequest, WithProducerRecords & WriteMessage>
 export type RecordMetadata = With<v1.RecordMetadata, { offset: bigint }>
 export type ProduceResponse = With<v1.ProduceResponse, { records: readonly RecordMetadata[] }>
 
 export type ProduceStart = With<v1.ProduceStart, WriteMessage & { producerId: bigint | undefined }>
-export type ProduceBatch = With<v1.ProduceBatch, Produced & { id: bigint }>
+export type ProduceBatch = With<v1.ProduceBatch, WithProducerRecords & { id: bigint }>
 export type ProduceStreamRequest = With<
   v1.ProduceStreamRequest,
   { start: ProduceStart; batch: ProduceBatch }
@@ -27,10 +27,10 @@ export type ProduceStreamRequest = With<
 
 export type FetchResponse = With<
   v1.FetchResponse,
-  Stored & { nextOffset: bigint; highWatermark: bigint; logStartOffset: bigint }
+  WithStoredRecords & { nextOffset: bigint; highWatermark: bigint; logStartOffset: bigint }
 >
 
-export type PartitionRecords = With<v1.PartitionRecords, Stored>
+export type PartitionRecords = With<v1.PartitionRecords, WithStoredRecords>
 /** An entry of the `next_offsets` map. */
 export type NextOffset = { readonly key: number; readonly value: bigint }
 export type TailResponse = With<
@@ -43,13 +43,13 @@ export type Processed = With<v1.Processed, { offsets: readonly ProcessedOffset[]
 export type ConsumeRequest = With<v1.ConsumeRequest, { processed: Processed }>
 export type ConsumedBatch = With<
   v1.ConsumedBatch,
-  Stored & { creditBytes: bigint; member: MemberEpoch | undefined }
+  WithStoredRecords & { creditBytes: bigint; member: MemberEpoch | undefined }
 >
 export type ConsumeResponse = With<v1.ConsumeResponse, { batch: ConsumedBatch }>
 
 export type MemberEpoch = v1.MemberEpoch
 export type TransactStart = With<v1.TransactStart, { compression: number }>
-export type TopicWrite = With<v1.TopicWrite, Produced>
+export type TopicWrite = With<v1.TopicWrite, WithProducerRecords>
 export type TransactStep = With<
   v1.TransactStep,
   {

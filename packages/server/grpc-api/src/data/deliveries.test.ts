@@ -50,8 +50,8 @@ it('frees the credit of discarded partitions without reporting them', async () =
 })
 
 it('returns credit that is no longer needed once it is granted', async () => {
-  const unwanted = deliveries.acquireCredit(30, () => false)
+  const cancelled = deliveries.acquireCredit(30, () => false)
   deliveries.discard([topicPartition])
-  expect(await unwanted).toBe(false)
+  expect(await cancelled).toBe(false)
   expect(await hasCredit(30)).toBe(true)
 })

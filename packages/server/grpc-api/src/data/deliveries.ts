@@ -23,9 +23,9 @@ export class Deliveries {
   }
 
   /** Waits for credit. Returns false, holding no credit, if `isWanted` is false by then. */
-  async acquireCredit(bytes: number, isWanted: () => boolean): Promise<boolean> {
+  async acquireCredit(bytes: number, isStillNeeded: () => boolean): Promise<boolean> {
     await this.#credit.acquire(bytes)
-    if (isWanted()) return true
+    if (isStillNeeded()) return true
     this.#credit.release(bytes)
     return false
   }

@@ -126,9 +126,9 @@ export class StreamMember {
     const token = this.#fetchTokens.get(key)
     const { signal } = this.#leaving
     for (const { records: chunk, bytes } of chunkRecords(records)) {
-      const isWanted = () =>
+      const isStillNeeded = () =>
         token !== undefined && this.#fetchTokens.get(key) === token && !signal.aborted
-      if (!(await this.#deliveries.acquireCredit(bytes, isWanted))) return
+      if (!(await this.#deliveries.acquireCredit(bytes, isStillNeeded))) return
       const nextOffset = (chunk.at(-1) as StoredRecord).offset + 1n
       this.#deliveries.add({ topic, partition }, { nextOffset, bytes, processed })
       const creditBytes = BigInt(bytes)
@@ -221,8 +221,8 @@ export class StreamMember {
    */
   async #handleLost(partitions: readonly TopicPartition[]): Promise<void> {
     const notified = this.#handleRevoked(partitions, true)
-    const isSilent = this.#clock.monotonic() - this.#lastReceivedMs >= this.#maxPollIntervalMs
-    if (isSilent) this.#timedOut.resolve(processingTimedOut)
+    const isUnresponsive = this.#clock.monotonic() - this.#lastReceivedMs >= this.#maxPollIntervalMs
+    if (isUnresponsive) this.#timedOut.resolve(processingTimedOut)
     else await notified
   }
 

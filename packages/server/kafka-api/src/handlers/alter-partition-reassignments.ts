@@ -17,7 +17,7 @@ export function alterPartitionReassignments({
       }),
     )
     const outcomes = await partitionAdmin.reassign(reassignments, {
-      allowsOtherFactor: allowReplicationFactorChange,
+      allowReplicationFactorChange,
       remainingMs: timeLeft(clock, timeoutMs),
     })
     const topLevelError = isError(outcomes) ? outcomes : undefined

@@ -102,8 +102,8 @@ async function find(
       return { offset, timestamp: -1n, leaderEpoch: replica.epochOf(offset) }
     }
     case maxTimestamp: {
-      const found = await offsetForMaxTimestamp(replica, timeoutMs)
-      return isolation === 1 && found.offset >= replica.lastStableOffset ? notFound : found
+      const result = await offsetForMaxTimestamp(replica, timeoutMs)
+      return isolation === 1 && result.offset >= replica.lastStableOffset ? notFound : result
     }
     case latestTiered:
     case earliestPendingUpload:

@@ -30,8 +30,8 @@ const partitionAdmin: Ports['partitionAdmin'] = {
     calls.push([kind, partitions, remainingMs()])
     return stubResult
   },
-  reassign: async (reassignments, { allowsOtherFactor, remainingMs }) => {
-    calls.push([reassignments, allowsOtherFactor, remainingMs()])
+  reassign: async (reassignments, { allowReplicationFactorChange, remainingMs }) => {
+    calls.push([reassignments, allowReplicationFactorChange, remainingMs()])
     return stubResult
   },
   reassignments: (partitions) => {

@@ -92,13 +92,13 @@ export class Compaction {
     const dirty = closed.filter(({ endOffset }) => endOffset > cleanOffset)
     const request = { ...job, cleanOffset, indexIntervalBytes: config.indexIntervalBytes }
     const end = await this.#withLiveSegments(log, dirty, async () => {
-      const found = await log.derived?.aborted.overlapping(
+      const overlapping = await log.derived?.aborted.overlapping(
         cleanOffset,
         job.endOffset,
         maxAbortsPerPass,
       )
-      if (found === undefined) return undefined
-      const { aborted, to: endOffset } = found
+      if (overlapping === undefined) return undefined
+      const { aborted, to: endOffset } = overlapping
       return compactor.begin({ ...request, aborted, endOffset, dirty: dirty.map(fileOf) })
     })
     if (end === undefined) return 'changed'

@@ -27,8 +27,8 @@ export async function finishSwaps(
   path: string,
   names: readonly string[],
 ): Promise<readonly string[]> {
-  const isLeftOver = (name: string) => name.endsWith(cleanedSuffix) || swapFile.test(name)
-  if (!names.some(isLeftOver)) return names
+  const isTemporaryFile = (name: string) => name.endsWith(cleanedSuffix) || swapFile.test(name)
+  if (!names.some(isTemporaryFile)) return names
   for (const name of names) {
     const range = swapFile.exec(name)
     if (range !== null) {

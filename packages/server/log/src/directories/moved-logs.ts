@@ -48,7 +48,7 @@ function ownershipOf(checkpoint: DirectoryCheckpoint | undefined): (log: LogIden
     logIds.has(logId) || (!checkpoint.isClean && runId === checkpoint.runId.toString('hex'))
 }
 
-/** Recovery deals with failed disks and foreign entries. */
+/** Recovery handles failed disks and foreign entries. */
 function ignoreUnreadable(error: unknown): undefined {
   if (!(error instanceof FileSystemError)) throw error
 }

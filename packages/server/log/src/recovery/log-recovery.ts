@@ -98,7 +98,7 @@ export class LogRecovery {
 
   /** Checks that the files reach the checkpointed end, before the replay could hide a loss. */
   async checkEnd(): Promise<void> {
-    this.#isShort = !(await this.#reaches(this.#end))
+    this.#isShort = !(await this.#segmentCovers(this.#end))
   }
 
   /** Queues a journal entry unless the checkpoint covers it. */
@@ -163,7 +163,7 @@ export class LogRecovery {
     if (this.#isShort) {
       // The gap remains unless this truncation goes below the unreachable end.
       if (nextOffset >= this.#end.endOffset) return
-      this.#isShort = !(await this.#reaches(end))
+      this.#isShort = !(await this.#segmentCovers(end))
     }
     this.#end = end
     const dropped = [...this.#replayEnds.keys()].filter((base) => base > segmentBaseOffset)
@@ -174,7 +174,7 @@ export class LogRecovery {
     this.#lowestTruncation = min(nextOffset, lowest)
   }
 
-  async #reaches({ segmentBaseOffset, position }: LogEnd): Promise<boolean> {
+  async #segmentCovers({ segmentBaseOffset, position }: LogEnd): Promise<boolean> {
     if (position === 0) return true
     return ((await this.#sizeOf(segmentBaseOffset)) ?? 0) >= position
   }

@@ -44,7 +44,7 @@ export interface RecoveredDirectory {
 
 /** Recovery progress, counted in logs. */
 export interface RecoveryProgress {
-  readonly found: number
+  readonly total: number
   readonly recovered: number
 }
 
@@ -72,7 +72,7 @@ export async function recoverDirectory(options: RecoveryOptions): Promise<Recove
   }
   const kind = await classifyStartup(fileSystem, { checkpoint, journalPath, partitions })
   const recoveries = [...logs.values()]
-  const progress = { found: recoveries.length, recovered: 0 }
+  const progress = { total: recoveries.length, recovered: 0 }
   onRecovering({ ...progress })
   let retained = new RetainedRounds()
   if (kind === 'crash') {

@@ -31,7 +31,7 @@ export class WireReader {
   uint32(): number {
     this.#varint()
     if (this.#high !== 0 || this.#middle > 0xf)
-      throw new DecodeError('Varint tag or length exceeds 32 bits')
+      throw new DecodeError(`Tag or length ending at position ${this.position} exceeds 32 bits`)
     return (this.#low | (this.#middle << 28)) >>> 0
   }
 
@@ -96,7 +96,8 @@ export class WireReader {
     this.#low = this.#septets(4)
     this.#middle = this.#hasContinuation ? this.#septets(4) : 0
     this.#high = this.#hasContinuation ? this.#septets(2) & 0xff : 0
-    if (this.#hasContinuation) throw new DecodeError('Varint is longer than 10 bytes')
+    if (this.#hasContinuation)
+      throw new DecodeError(`Varint at position ${this.position - 10} exceeds 10 bytes`)
   }
 
   /** Reads up to `count` 7-bit groups of a varint. */

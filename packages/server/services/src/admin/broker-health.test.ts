@@ -111,15 +111,15 @@ describe('readiness()', () => {
     expect(health.readiness()).toMatchObject({ isHealthy: false, status: 'starting' })
     health.stage = 'recovering'
     clockMs = 1_000
-    health.onRecoveryProgress({ found: 90, recovered: 0 })
-    expect(health.readiness().recovery).toEqual({ found: 90, recovered: 0 })
+    health.onRecoveryProgress({ total: 90, recovered: 0 })
+    expect(health.readiness().recovery).toEqual({ total: 90, recovered: 0 })
     clockMs = 4_000
-    health.onRecoveryProgress({ found: 90, recovered: 30 })
-    const recovery = { found: 90, recovered: 30, leftMs: 6_000 }
+    health.onRecoveryProgress({ total: 90, recovered: 30 })
+    const recovery = { total: 90, recovered: 30, remainingMs: 6_000 }
     expect(health.readiness()).toMatchObject({ isHealthy: false, status: 'recovering', recovery })
-    health.onRecoveryProgress({ found: 90, recovered: 90 })
+    health.onRecoveryProgress({ total: 90, recovered: 90 })
     const { recovery: last, reasons } = health.readiness()
-    expect(last).toEqual({ found: 90, recovered: 90 })
+    expect(last).toEqual({ total: 90, recovered: 90 })
     expect(reasons).toEqual(['Recovery is complete; the broker is opening its logs'])
     health.stage = 'joining'
     expect(health.readiness().recovery).toBeUndefined()
@@ -148,13 +148,13 @@ it('the cluster is healthy while the quorum and all partitions have leaders', as
   expect(await health.clusterHealth()).toMatchObject({ isHealthy: false, status: 'unhealthy' })
 })
 
-describe('stopSafety()', () => {
-  const reasons = async () => (await health.stopSafety()).reasons
+describe('checkSafeToStop()', () => {
+  const reasons = async () => (await health.checkSafeToStop()).reasons
 
   it('is safe while enough replicas and voters remain', async () => {
     addPartition(0, [1, 2, 3], [1, 2, 3])
     join()
-    expect(await health.stopSafety()).toEqual({ isHealthy: true, status: 'safe', reasons: [] })
+    expect(await health.checkSafeToStop()).toEqual({ isHealthy: true, status: 'safe', reasons: [] })
   })
 
   it('lists partitions that would be under min ISR, even if this broker is out of sync', async () => {

@@ -12,8 +12,8 @@ export interface HealthReport {
   readonly status: string
   /** Human-readable reasons for a failed check. */
   readonly reasons: readonly string[]
-  /** Progress of the log directory being recovered. `leftMs` estimates the remaining time. */
-  readonly recovery?: RecoveryProgress & { readonly leftMs?: number }
+  /** Progress of the log directory being recovered. `remainingMs` estimates the remaining time. */
+  readonly recovery?: RecoveryProgress & { readonly remainingMs?: number }
 }
 
 /** Lifecycle stages in which the broker does not serve requests. */
@@ -76,7 +76,7 @@ export class BrokerHealth {
   }
 
   /** Whether acks=all writes and the quorum stay available if the broker is stopped now. */
-  async stopSafety(nodeId = this.#nodeId): Promise<HealthReport> {
+  async checkSafeToStop(nodeId = this.#nodeId): Promise<HealthReport> {
     if (this.#access === undefined) return this.readiness()
     const { metadata, cluster } = this.#access
     const quorum = await cluster.quorum()
@@ -96,13 +96,13 @@ export class BrokerHealth {
   #stageReport(stage: keyof typeof stages): HealthReport {
     const report = { isHealthy: false, status: stage, reasons: [stages[stage]] }
     if (stage !== 'recovering' || this.#recovery === undefined) return report
-    const { found, recovered, sinceMs } = this.#recovery
-    if (recovered === found) {
+    const { total, recovered, sinceMs } = this.#recovery
+    if (recovered === total) {
       const reasons = ['Recovery is complete; the broker is opening its logs']
-      return { ...report, reasons, recovery: { found, recovered } }
+      return { ...report, reasons, recovery: { total, recovered } }
     }
     const elapsedMs = this.#clock.monotonic() - sinceMs
-    const leftMs = Math.round((elapsedMs / recovered) * (found - recovered))
-    return { ...report, recovery: { found, recovered, ...(recovered > 0 && { leftMs }) } }
+    const remainingMs = Math.round((elapsedMs / recovered) * (total - recovered))
+    return { ...report, recovery: { total, recovered, ...(recovered > 0 && { remainingMs }) } }
   }
 }

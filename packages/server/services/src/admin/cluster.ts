@@ -31,7 +31,7 @@ const quorumErrors: Readonly<Record<QuorumRejection, KafkaError>> = {
   busy: kafkaErrors.REQUEST_TIMED_OUT.withMessage(
     'The quorum leader has too many pending proposals; retry later',
   ),
-  handingOver: kafkaErrors.REQUEST_TIMED_OUT.withMessage(
+  transferInProgress: kafkaErrors.REQUEST_TIMED_OUT.withMessage(
     'A quorum leadership transfer is in progress; retry later',
   ),
   notReady: kafkaErrors.REQUEST_TIMED_OUT.withMessage(

@@ -62,7 +62,7 @@ describe('elect', () => {
   it('returns a result for each requested entry and deduplicates the controller command', async () => {
     cluster.topic([1, 2])
     await admin.reassign([{ ...orders, replicas: [2, 1] }], {
-      allowsOtherFactor: true,
+      allowReplicationFactorChange: true,
       remainingMs,
     })
     const outcomes = await admin.elect('preferred', [unknownPartition, orders, orders], remainingMs)
@@ -137,7 +137,7 @@ it('a dry run reports outcomes without changing state', async () => {
   const before = structuredClone(cluster.partition)
   const { dryRun } = admin
   const elected = await dryRun.elect('preferred', [orders, unknownPartition], remainingMs)
-  const options = { allowsOtherFactor: true, remainingMs }
+  const options = { allowReplicationFactorChange: true, remainingMs }
   const reassigned = await dryRun.reassign([{ ...orders, replicas: [3, 9] }], options)
   expect([...summarize(elected), ...summarize(reassigned)]).toEqual([
     'orders/0 PREFERRED_LEADER_NOT_AVAILABLE',
@@ -152,8 +152,8 @@ it('a dry run reports outcomes without changing state', async () => {
 })
 
 describe('reassign', () => {
-  const reassign = (replicas: number[] | null, allowsOtherFactor = true) =>
-    admin.reassign([{ ...orders, replicas }], { allowsOtherFactor, remainingMs })
+  const reassign = (replicas: number[] | null, allowReplicationFactorChange = true) =>
+    admin.reassign([{ ...orders, replicas }], { allowReplicationFactorChange, remainingMs })
 
   it('starts, lists and cancels a reassignment', async () => {
     cluster.topic([1, 2])
@@ -175,7 +175,10 @@ describe('reassign', () => {
   it('applies the last of duplicate entries', async () => {
     cluster.topic([1, 2])
     const targets = [[3, 2], null, [4, 2]].map((replicas) => ({ ...orders, replicas }))
-    const outcomes = await admin.reassign(targets, { allowsOtherFactor: true, remainingMs })
+    const outcomes = await admin.reassign(targets, {
+      allowReplicationFactorChange: true,
+      remainingMs,
+    })
     expect(summarize(outcomes)).toEqual(['orders/0 done', 'orders/0 done', 'orders/0 done'])
     expect(cluster.partition).toMatchObject({ addingReplicas: [4] })
   })

@@ -97,7 +97,10 @@ export class PartitionAdmin {
   /** Starts or cancels reassignments. The last entry for a partition wins. */
   reassign(
     reassignments: readonly ReassignmentTarget[],
-    { allowsOtherFactor, remainingMs }: { allowsOtherFactor: boolean; remainingMs: () => number },
+    {
+      allowReplicationFactorChange,
+      remainingMs,
+    }: { allowReplicationFactorChange: boolean; remainingMs: () => number },
   ): Promise<Result<PartitionOutcome[]>> {
     const targets = new Map(reassignments.map((target) => [keyOf(target), target.replicas]))
     return this.#submitInBatches(reassignments, (resolved) => {
@@ -108,7 +111,7 @@ export class PartitionAdmin {
       }))
       const command = {
         type: 'reassignPartitions',
-        allowReplicationFactorChange: allowsOtherFactor,
+        allowReplicationFactorChange,
         partitions,
       } as const
       return this.#options.metadata.submit(command, remainingMs())
@@ -139,9 +142,9 @@ export class PartitionAdmin {
     if (resolved === undefined) return unknownPartitionError(topicPartition)
     const { topic, partition, image } = resolved
     const { history, metadata, topicConfigs } = this.#options
-    const past = history.of(image.topicId, partition)
+    const lastChanges = history.of(image.topicId, partition)
     const allowsUnclean = topicConfigs.setting(topic, uncleanElectionKey) === 'true'
-    return explainPartition(metadata.image, { topic, partition: image, allowsUnclean }, past)
+    return explainPartition(metadata.image, { topic, partition: image, allowsUnclean }, lastChanges)
   }
 
   /** Replication progress of the partitions that this broker leads. */

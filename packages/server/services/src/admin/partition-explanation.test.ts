@@ -15,8 +15,8 @@ beforeEach(() => {
 
 function explain() {
   const { image, partition } = cluster
-  const past = history.of(partition.topicId, partition.partition)
-  return explainPartition(image, { topic: 'orders', partition, allowsUnclean }, past)
+  const lastChanges = history.of(partition.topicId, partition.partition)
+  return explainPartition(image, { topic: 'orders', partition, allowsUnclean }, lastChanges)
 }
 
 /** Applies a change and records its events in the history. */

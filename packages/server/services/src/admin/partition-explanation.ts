@@ -1,7 +1,7 @@
 /**
  * A human-readable explanation of a partition's state. Derived from metadata, so all brokers agree.
  */
-import type { MetadataImage, PartitionImage } from '@naru/metadata'
+import { fenceRequestedCause, type MetadataImage, type PartitionImage } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
 import type { LastChanges } from './partition-history.ts'
 import { explainReplica, type ReplicaExplanation } from './replica-explanation.ts'
@@ -10,7 +10,7 @@ export interface PartitionExplanation {
   readonly topic: string
   readonly partition: PartitionImage
   readonly replicas: readonly ReplicaExplanation[]
-  readonly past: LastChanges
+  readonly lastChanges: LastChanges
   /** Covers the leader, the ISR, any reassignment and the latest changes. */
   readonly sentences: readonly string[]
 }
@@ -23,7 +23,7 @@ export function explainPartition(
     /** The topic's effective `unclean.leader.election.enable`. */
     readonly allowsUnclean: boolean
   },
-  past: LastChanges,
+  lastChanges: LastChanges,
 ): PartitionExplanation {
   const { topic, partition, allowsUnclean } = target
   const replicas = partition.replicas.map((id) => explainReplica(image, partition, id))
@@ -34,10 +34,10 @@ export function explainPartition(
     describeIsr(partition),
     ...describeElr(partition),
     ...describeReassignment(partition),
-    ...lastElection(past),
-    ...lastIsrChange(past),
+    ...lastElection(lastChanges),
+    ...lastIsrChange(lastChanges),
   ]
-  return { topic, partition, replicas, past, sentences }
+  return { topic, partition, replicas, lastChanges, sentences }
 }
 
 function describeLeader(
@@ -151,7 +151,7 @@ const causes: Readonly<Record<string, string>> = {
   stopped: 'a broker stopped',
   'session timeout': 'a broker session timed out',
   'connection lost': 'the connection to a broker was lost',
-  'asked for it': 'a broker requested fencing',
+  [fenceRequestedCause]: 'a broker requested fencing',
 }
 
 function brokers(ids: readonly NodeId[]): string {

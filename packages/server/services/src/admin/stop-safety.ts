@@ -32,9 +32,9 @@ function votersMissing(nodeId: NodeId, { leaderId, voters }: QuorumStatus): numb
   // The leader's own entry carries its current time.
   const nowMs = voters.find((voter) => voter.nodeId === leaderId)?.lastFetchMs ?? 0
   const others = voters.filter((voter) => {
-    const silentMs = nowMs - voter.lastFetchMs
-    const behindMs = nowMs - voter.lastCaughtUpMs
-    return voter.nodeId !== nodeId && isCaughtUp({ silentMs, behindMs })
+    const sinceLastContactMs = nowMs - voter.lastFetchMs
+    const sinceCaughtUpMs = nowMs - voter.lastCaughtUpMs
+    return voter.nodeId !== nodeId && isCaughtUp({ sinceLastContactMs, sinceCaughtUpMs })
   })
   return Math.max(0, Math.floor(voters.length / 2) + 1 - others.length)
 }

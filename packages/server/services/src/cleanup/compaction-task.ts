@@ -125,7 +125,7 @@ export class CompactionTask {
       compactor,
     )
     const ms = Math.round(clock.monotonic() - startMs)
-    const details = { log: log.name, ms, bytes: before, bytesNow: log.sizeBytes }
+    const details = { log: log.name, ms, bytes: before, bytesAfter: log.sizeBytes }
     if (outcome === 'full') logger.warn('log-not-compacted', { ...details, reason: 'disk full' })
     else logger.info(outcome === 'done' ? 'log-compacted' : 'log-compaction-aborted', details)
   }

@@ -13,7 +13,7 @@ it('a broker defers ISR proposals until it is registered', async () => {
   const proposals = new IsrProposals({ nodeId: 1, metadata, clock, logger: silentLogger })
   let attempts = 0
   const core = { takeProposal: () => void attempts++ }
-  proposals.add({ leading: { core } } as unknown as LocalReplica)
+  proposals.add({ leaderReplica: { core } } as unknown as LocalReplica)
   let steps = 0
   for (; clock.monotonic() < 1_000 && steps < 100; steps++) await clock.step()
   expect(steps).toBeLessThan(100)
@@ -42,7 +42,7 @@ it('a rejected proposal is retried with backoff, however often the leader reques
     registration: { isRecovering: false },
     brokerEpochOf: () => -1n,
   }
-  const replica = { leading: { core, isClosed: false } } as unknown as LocalReplica
+  const replica = { leaderReplica: { core, isClosed: false } } as unknown as LocalReplica
   while (clock.monotonic() < 450) {
     proposals.add(replica)
     await clock.step()

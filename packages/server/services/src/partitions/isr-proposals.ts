@@ -20,7 +20,7 @@ export interface IsrProposalsOptions {
 
 interface PendingProposal {
   readonly replica: LocalReplica
-  readonly leading: LeaderReplica
+  readonly leaderReplica: LeaderReplica
   readonly proposal: IsrProposal
 }
 
@@ -70,9 +70,9 @@ export class IsrProposals {
     const response = await metadata.submit(request, requestTimeoutMs)
     // Accepted proposals are in the metadata by now, and adopted by the leaders.
     if (isError(response)) logger.warn('alter-partition-failed', { reason: response.name })
-    const unresolved = proposed.filter(({ leading, proposal }) => {
-      leading.core.onProposalFailed(proposal)
-      return leading.core.isProposalDue && !leading.isClosed
+    const unresolved = proposed.filter(({ leaderReplica, proposal }) => {
+      leaderReplica.core.onProposalFailed(proposal)
+      return leaderReplica.core.isProposalDue && !leaderReplica.isClosed
     })
     if (unresolved.length === 0) return
     for (const { replica } of unresolved) this.#backingOff.add(replica)
@@ -90,17 +90,17 @@ export class IsrProposals {
     for (const replica of this.#pending) {
       if (proposed.length >= maxPartitions) break
       this.#pending.delete(replica)
-      const { leading } = replica
-      const proposal = leading?.core.takeProposal(nowMs)
-      if (leading !== undefined && proposal !== undefined)
-        proposed.push({ replica, leading, proposal })
+      const { leaderReplica } = replica
+      const proposal = leaderReplica?.core.takeProposal(nowMs)
+      if (leaderReplica !== undefined && proposal !== undefined)
+        proposed.push({ replica, leaderReplica, proposal })
     }
     return proposed
   }
 }
 
-function toPartitionRequest({ replica, leading, proposal }: PendingProposal) {
-  const { core } = leading
+function toPartitionRequest({ replica, leaderReplica, proposal }: PendingProposal) {
+  const { core } = leaderReplica
   return {
     topicId: replica.topicId,
     partition: replica.partition,

@@ -30,16 +30,16 @@ export function appendFromClient(
   prepared: PreparedBatch,
   acks: Acks,
 ): Result<AppendInfo> {
-  const leading = writableLeader(replica, acks)
-  if (isError(leading)) return leading
+  const leaderReplica = writableLeader(replica, acks)
+  if (isError(leaderReplica)) return leaderReplica
   if (isError(prepared)) return prepared
-  const verdict = replica.state.producers.check(prepared.header)
-  if (isError(verdict)) return verdict
-  if (verdict.kind !== 'duplicate') {
+  const sequenceCheck = replica.state.producers.check(prepared.header)
+  if (isError(sequenceCheck)) return sequenceCheck
+  if (sequenceCheck.kind !== 'duplicate') {
     if (!replica.directory.admit(replica.log, prepared.batch.length)) return diskFull(replica)
-    return write(replica, leading, prepared.batch, replica.deps.clock.now())
+    return write(replica, leaderReplica, prepared.batch, replica.deps.clock.now())
   }
-  const { baseOffset, lastOffset, timestamp } = verdict.original
+  const { baseOffset, lastOffset, timestamp } = sequenceCheck.original
   return { baseOffset, endOffset: lastOffset + 1n, logAppendTimeMs: timestamp }
 }
 
@@ -51,17 +51,17 @@ export function appendFromCoordinator(
   replica: LocalReplica,
   batch: Buffer,
 ): AppendInfo | undefined {
-  const leading = replica.leading
-  if (leading === undefined || !replica.isOnline) return undefined
+  const leaderReplica = replica.leaderReplica
+  if (leaderReplica === undefined || !replica.isOnline) return undefined
   // Only accounted for: offset commits are rejected before they reach the coordinator.
   replica.directory.admit(replica.log, batch.length)
-  return write(replica, leading, batch, replica.deps.clock.now())
+  return write(replica, leaderReplica, batch, replica.deps.clock.now())
 }
 
 /** Appends a marker, unless its producer or coordinator is fenced. */
 export function appendMarker(replica: LocalReplica, marker: TransactionMarker): Result<AppendInfo> {
-  const leading = writableLeader(replica, -1)
-  if (isError(leading)) return leading
+  const leaderReplica = writableLeader(replica, -1)
+  if (isError(leaderReplica)) return leaderReplica
   const fenced = replica.state.producers.checkMarker(marker)
   if (fenced !== undefined) return fenced
   const { directory, log, deps } = replica
@@ -71,24 +71,24 @@ export function appendMarker(replica: LocalReplica, marker: TransactionMarker): 
   if (!directory.admit(log, batch.length) && directory.reserve?.isExhausted)
     return diskFull(replica)
   replica.verifications.onMarker(marker)
-  return write(replica, leading, batch, nowMs)
+  return write(replica, leaderReplica, batch, nowMs)
 }
 
 function writableLeader(replica: LocalReplica, acks: Acks): Result<LeaderReplica> {
-  const leading = replica.leading
+  const leaderReplica = replica.leaderReplica
   if (!replica.isOnline)
     return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(replica.directory.offline?.message ?? '')
-  if (leading === undefined) {
+  if (leaderReplica === undefined) {
     return kafkaErrors.NOT_LEADER_OR_FOLLOWER.withMessage(
       `Broker ${replica.deps.nodeId} is not the leader of ${replica.log.name}`,
     )
   }
-  if (acks === -1 && !leading.core.hasMinIsr) {
-    const { members } = leading.core.isr
-    const message = `ISR size of ${replica.log.name} is ${members.length}, but min.insync.replicas is ${leading.core.registration.minIsr}`
+  if (acks === -1 && !leaderReplica.core.hasMinIsr) {
+    const { members } = leaderReplica.core.isr
+    const message = `ISR size of ${replica.log.name} is ${members.length}, but min.insync.replicas is ${leaderReplica.core.registration.minIsr}`
     return kafkaErrors.NOT_ENOUGH_REPLICAS.withMessage(message)
   }
-  return leading
+  return leaderReplica
 }
 
 function diskFull({ directory, log }: LocalReplica): KafkaError {
@@ -98,19 +98,19 @@ function diskFull({ directory, log }: LocalReplica): KafkaError {
 
 function write(
   replica: LocalReplica,
-  leading: LeaderReplica,
+  leaderReplica: LeaderReplica,
   batch: Buffer,
   nowMs: number,
 ): AppendInfo {
   const usesLogAppendTime = replica.config.hasLogAppendTime
-  const { leaderEpoch, logEndOffset: baseOffset } = leading.core
+  const { leaderEpoch, logEndOffset: baseOffset } = leaderReplica.core
   assignOffset(batch, 0, { baseOffset, leaderEpoch })
   if (usesLogAppendTime) assignLogAppendTime(batch, 0, batch.length, BigInt(nowMs))
   const header = readBatchHeader(batch)
   try {
     replica.log.append(batch, header)
     replica.state.replay(header, batch)
-    leading.onAppend(batch, header)
+    leaderReplica.onAppend(batch, header)
   } catch (error) {
     crashOnAssertion(error)
     throw error

@@ -55,8 +55,8 @@ export class LocalReplica {
   readonly deps: ReplicaDependencies
   readonly state = new PartitionState()
   #assignment: PartitionAssignment | undefined
-  #leading: LeaderReplica | undefined
-  #following: FollowerReplica | undefined
+  #leaderReplica: LeaderReplica | undefined
+  #followerReplica: FollowerReplica | undefined
   /** Carried over across role transitions. */
   #highWatermark: bigint
   #verifications: Verifications | undefined
@@ -89,22 +89,22 @@ export class LocalReplica {
     this.deps = options.deps
     this.#highWatermark = options.log.logStartOffset
     options.log.onCorrupt = () => this.deps.onCorruption(this)
-    options.log.onConfirmed = () => (this.#leading ?? this.#following)?.onLogConfirmed()
+    options.log.onConfirmed = () => (this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
   }
 
   /**
    * Undefined until the log is loaded, which happens on first use: idle partitions cost no memory.
    */
   get leader(): PartitionLeader | undefined {
-    return this.#leading?.core
+    return this.#leaderReplica?.core
   }
 
-  get leading(): LeaderReplica | undefined {
-    return this.#leading
+  get leaderReplica(): LeaderReplica | undefined {
+    return this.#leaderReplica
   }
 
-  get following(): FollowerReplica | undefined {
-    return this.#following
+  get followerReplica(): FollowerReplica | undefined {
+    return this.#followerReplica
   }
 
   /** Of the current leader epoch. */
@@ -142,14 +142,14 @@ export class LocalReplica {
     if (!this.isOnline) return kafkaErrors.KAFKA_STORAGE_ERROR
     const endOfEpoch = (epoch: number) => this.endOfEpoch(epoch)
     if (this.isLeading) {
-      const core = this.#leading?.core
+      const core = this.#leaderReplica?.core
       if (core === undefined) return kafkaErrors.KAFKA_STORAGE_ERROR
       return readableLeader(core, this.state.producers, endOfEpoch)
     }
-    const following = this.#following
-    const isFollowing = following !== undefined && !following.isClosed
+    const followerReplica = this.#followerReplica
+    const isFollowing = followerReplica !== undefined && !followerReplica.isClosed
     if (!allowFollower || !isFollowing) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    return readableFollower(following, this.state.producers, endOfEpoch)
+    return readableFollower(followerReplica, this.state.producers, endOfEpoch)
   }
 
   /** Stops following and blocks role transitions after corruption is detected. */
@@ -175,14 +175,18 @@ export class LocalReplica {
     this.#assignment = assignment
     this.#maybeReportCorruption(assignment)
     const { leader, leaderEpoch } = assignment
-    const leading = this.#leading
-    if (leading !== undefined && this.isLeading && leading.core.leaderEpoch === leaderEpoch) {
-      leading.updateRegistration(assignment)
+    const leaderReplica = this.#leaderReplica
+    if (
+      leaderReplica !== undefined &&
+      this.isLeading &&
+      leaderReplica.core.leaderEpoch === leaderEpoch
+    ) {
+      leaderReplica.updateRegistration(assignment)
       this.deps.onLeadership(this)
       return
     }
     this.#stopLeading(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    const followed = this.#following?.core
+    const followed = this.#followerReplica?.core
     if (followed?.leader !== leader || followed.leaderEpoch !== leaderEpoch) this.#stopFollowing()
     this.#transition()
     this.#throttle()
@@ -193,8 +197,8 @@ export class LocalReplica {
     this.#opening ??= this.#load()
     await this.#opening
     // Wait for any truncation that was started as a follower.
-    await this.#following?.pendingChange
-    return this.#leading?.core
+    await this.#followerReplica?.pendingChange
+    return this.#leaderReplica?.core
   }
 
   /**
@@ -206,11 +210,11 @@ export class LocalReplica {
     { acks, timeoutMs }: { acks: 1 | -1; timeoutMs: number },
     done: WaitCallback,
   ): void {
-    const leading = this.#leading
+    const leaderReplica = this.#leaderReplica
     if (!this.isOnline) done(kafkaErrors.KAFKA_STORAGE_ERROR)
-    else if (leading === undefined) done(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    else if (acks === 1) leading.whenWritten(endOffset, timeoutMs, done)
-    else leading.whenCommitted(endOffset, timeoutMs, done)
+    else if (leaderReplica === undefined) done(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    else if (acks === 1) leaderReplica.whenWritten(endOffset, timeoutMs, done)
+    else leaderReplica.whenCommitted(endOffset, timeoutMs, done)
   }
 
   /** Calls back whenever the high watermark moves, until the returned function is called. */
@@ -255,8 +259,8 @@ export class LocalReplica {
   onConfigChanged(): void {
     this.#throttle()
     // The new flush mode changes what counts as confirmed.
-    ;(this.#leading ?? this.#following)?.onLogConfirmed()
-    this.#leading?.wantFlushed(this.config.isFlushGuaranteed)
+    ;(this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
+    this.#leaderReplica?.setFlushOnAck(this.config.isFlushGuaranteed)
   }
 
   /** Permanently stops the replica, even if its log is still loading or being truncated. */
@@ -286,21 +290,21 @@ export class LocalReplica {
   }
 
   #stopLeading(error: KafkaError): void {
-    const leading = this.#leading
-    if (leading === undefined) return
-    this.#highWatermark = leading.core.highWatermark
-    this.#leading = undefined
+    const leaderReplica = this.#leaderReplica
+    if (leaderReplica === undefined) return
+    this.#highWatermark = leaderReplica.core.highWatermark
+    this.#leaderReplica = undefined
     this.#verifications = undefined
-    leading.end(error)
+    leaderReplica.end(error)
     this.#wakeWatchers()
   }
 
   /** A truncation may still be in progress; `#transition` waits for it. */
   #stopFollowing(): void {
-    const following = this.#following
-    if (following === undefined || following.isClosed) return
-    this.deps.unfollow(following)
-    following.end()
+    const followerReplica = this.#followerReplica
+    if (followerReplica === undefined || followerReplica.isClosed) return
+    this.deps.unfollow(followerReplica)
+    followerReplica.end()
     this.#wakeWatchers()
   }
 
@@ -319,7 +323,7 @@ export class LocalReplica {
     const assignment = this.#assignment
     if (!this.#isLoaded || assignment === undefined || !this.isOnline || this.#isRemoved) return
     if (this.#isSuspended) return
-    const previous = this.#following
+    const previous = this.#followerReplica
     if (previous !== undefined) {
       if (!previous.isClosed) return
       if (previous.pendingChange !== undefined) {
@@ -327,7 +331,7 @@ export class LocalReplica {
         return
       }
       this.#highWatermark = previous.core.highWatermark
-      this.#following = undefined
+      this.#followerReplica = undefined
     }
     const onMoved = () => this.#onMoved()
     const start = { assignment, highWatermark: this.#highWatermark, onMoved }
@@ -336,33 +340,38 @@ export class LocalReplica {
   }
 
   #makeLeader(start: RoleStart): void {
-    if (this.#leading !== undefined) return
-    this.#leading = createLeader(this, start, () => this.deps.onProposalDue(this))
+    if (this.#leaderReplica !== undefined) return
+    this.#leaderReplica = createLeader(this, start, () => this.deps.onProposalDue(this))
     this.onConfigChanged()
     this.deps.onLeadership(this)
   }
 
   #makeFollower(start: RoleStart): void {
-    assert(this.#leading === undefined, () => `Cannot follow ${this.log.name} while leading it`)
-    this.#following = createFollower(this, start)
+    assert(
+      this.#leaderReplica === undefined,
+      () => `Cannot follow ${this.log.name} while leading it`,
+    )
+    this.#followerReplica = createFollower(this, start)
     this.#throttle()
-    this.deps.follow(this.#following)
+    this.deps.follow(this.#followerReplica)
   }
 
   /** Throttles the replicas listed in the topic config (KIP-73). In-sync followers are exempt. */
   #throttle(): void {
     const { partition, config } = this
     const { nodeId } = this.deps
-    if (this.#leading !== undefined) {
-      this.#leading.isThrottled = config.throttledLeaders.has(partition, nodeId)
+    if (this.#leaderReplica !== undefined) {
+      this.#leaderReplica.isThrottled = config.throttledLeaders.has(partition, nodeId)
     }
     const isInSync = this.#assignment?.isr.includes(nodeId) ?? false
-    this.#following?.setThrottled(!isInSync && config.throttledFollowers.has(partition, nodeId))
+    this.#followerReplica?.setThrottled(
+      !isInSync && config.throttledFollowers.has(partition, nodeId),
+    )
   }
 
   #onMoved(): void {
     // Completed transactions must be released even if the partition has no consumers.
-    const highWatermark = this.leader?.highWatermark ?? this.#following?.readableEnd
+    const highWatermark = this.leader?.highWatermark ?? this.#followerReplica?.readableEnd
     if (highWatermark !== undefined) {
       this.state.producers.unstable.advance(this.log.logStartOffset, highWatermark)
     }

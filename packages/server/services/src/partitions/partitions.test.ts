@@ -204,7 +204,7 @@ describe('partition lookup', () => {
     const env = new TestEnvironment()
     const partitions = await env.start()
     await env.clock.drive(Promise.resolve(partitions.get('orders', 0)?.open()))
-    expect(partitions.leadingReplica(topicId, 0)).toBeDefined()
+    expect(partitions.leaderReplica(topicId, 0)).toBeDefined()
     const topic = env.image.topics.get('orders')
     const [first] = topic?.partitions ?? []
     if (topic === undefined || first === undefined) throw new Error('Expected orders-0 to exist')
@@ -213,7 +213,7 @@ describe('partition lookup', () => {
     env.image.topics.set('orders', { ...other, partitions: [{ ...first, topicId: otherId }] })
     env.image.topicsById.set(otherId, other)
     expect(partitions.getLeader('orders', 0)).toBe(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    expect(partitions.leadingReplica(otherId, 0)).toBeUndefined()
+    expect(partitions.leaderReplica(otherId, 0)).toBeUndefined()
   })
 
   it('returns NOT_LEADER_OR_FOLLOWER until this incarnation is registered', async () => {
@@ -222,7 +222,7 @@ describe('partition lookup', () => {
     const partitions = await env.start()
     expect(partitions.getLeader('orders', 0)).toBe(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
     await env.clock.drive(Promise.resolve(partitions.get('orders', 0)?.open()))
-    expect(partitions.leadingReplica(topicId, 0)).toBeUndefined()
+    expect(partitions.leaderReplica(topicId, 0)).toBeUndefined()
   })
 
   it('returns NOT_LEADER_OR_FOLLOWER if the partition has another leader or none', async () => {
@@ -307,7 +307,7 @@ describe('a replica that is removed while its log is loading', () => {
     await env.clock.drive(partitions.applyRecords([record]))
     await env.clock.drive(opened.catch(() => {}))
     expect(partitions.get('orders', 0)).toBeUndefined()
-    expect(replica.leading).toBeUndefined()
+    expect(replica.leaderReplica).toBeUndefined()
   })
 
   it('does not become a follower', async () => {
@@ -337,7 +337,7 @@ it('DeleteRecords reports only a durable log start offset, even across leader ep
   await env.clock.drive(replica.open())
   const bytes = encodeBatch([{ key: null, value: Buffer.alloc(9), headers: [], timestamp: 0n }])
   produce(replica, { bytes, produceVersion: 9, acks: 1, timeoutMs: 30_000 }, () => {})
-  while (replica.leading?.core.highWatermark !== 1n) await env.clock.step()
+  while (replica.leaderReplica?.core.highWatermark !== 1n) await env.clock.step()
   env.disk.delay = (operation, path) =>
     operation === 'rename' && path.endsWith('naru-checkpoint.tmp') ? 500 : 0
   void replica.deleteRecords(1n)
@@ -361,7 +361,8 @@ it('recovery ignores a producer snapshot below the first segment', async () => {
       { bytes: encodeBatch(records, producer), produceVersion: 9, acks: -1, timeoutMs: 30_000 },
       () => {},
     )
-    while (replica.leading?.core.highWatermark !== BigInt(sequence + 1)) await env.clock.step()
+    while (replica.leaderReplica?.core.highWatermark !== BigInt(sequence + 1))
+      await env.clock.step()
   }
   const pause = () => new Promise<void>((resolve) => env.clock.setTimer(2_500, resolve))
   await env.clock.drive(pause())
@@ -491,13 +492,13 @@ describe('a corrupt replica', () => {
     env.disk.file('/data/orders-0/00000000000000000000.log')?.flipBit(70)
     const read = () => replica.log.read({ offset: 0n, maxBytes: 1, upTo: 9n, minOneBatch: true })
     await expect(env.clock.drive(read())).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
-    return { world: env, partitions, replica }
+    return { env, partitions, replica }
   }
 
   const code = (replica: LocalReplica) => replica.toClientError(replica.log.corruption).name
 
   it('is recreated empty, and its log is quarantined', async () => {
-    const { world: env, partitions, replica } = await setupCorruptReplica()
+    const { env, partitions, replica } = await setupCorruptReplica()
     expect(env.corruptReplicas).toEqual([replica])
     replica.suspend()
     await env.clock.drive(partitions.recreate(replica))
@@ -516,21 +517,21 @@ describe('a corrupt replica', () => {
   })
 
   it('assumes no new role until the controller responds', async () => {
-    const { world: env, replica } = await setupCorruptReplica()
+    const { env, replica } = await setupCorruptReplica()
     const [state] = env.image.topics.get('orders')?.partitions ?? []
     const next = { ...(state as NonNullable<typeof state>), leaderEpoch: 1, partitionEpoch: 1 }
     replica.suspend()
-    expect(replica.leading).toBeDefined()
+    expect(replica.leaderReplica).toBeDefined()
     expect(code(replica)).toBe('KAFKA_STORAGE_ERROR')
     replica.applyAssignment(next)
-    expect(replica.leading).toBeUndefined()
+    expect(replica.leaderReplica).toBeUndefined()
     replica.retain()
-    expect(replica.leading?.core.leaderEpoch).toBe(1)
+    expect(replica.leaderReplica?.core.leaderEpoch).toBe(1)
     expect(code(replica)).toBe('CORRUPT_MESSAGE')
   })
 
   it('is reported again when another replica joins the ISR', async () => {
-    const { world: env, replica } = await setupCorruptReplica()
+    const { env, replica } = await setupCorruptReplica()
     const [state] = env.image.topics.get('orders')?.partitions ?? []
     replica.suspend()
     replica.retain()
@@ -581,7 +582,7 @@ it('expands the ISR when a metadata snapshot unfences a follower', async () => {
     lastEpoch: -1,
     logStartOffset: 0n,
   }
-  expect(replica.leading?.subscribe(subscription)).toMatchObject({ kind: 'accepted' })
+  expect(replica.leaderReplica?.subscribe(subscription)).toMatchObject({ kind: 'accepted' })
   expect(env.proposals).toBe(0)
   env.isActive = true
   await env.clock.drive(partitions.applySnapshot())

@@ -66,15 +66,16 @@ export class Partitions {
   }
 
   /** Lookup for replication streams. Undefined if this broker is not the leader. */
-  leadingReplica(topicId: TopicId, partition: number): LeaderReplica | undefined {
+  leaderReplica(topicId: TopicId, partition: number): LeaderReplica | undefined {
     const name = this.topicName(topicId)
     const replica = name === undefined ? undefined : this.get(name, partition)
-    return replica?.topicId === topicId ? replica.leading : undefined
+    return replica?.topicId === topicId ? replica.leaderReplica : undefined
   }
 
   /** Local leaders that have followers. */
   *replicated(): Generator<LeaderReplica> {
-    for (const { leading } of this.all()) if (leading?.core.isReplicated) yield leading
+    for (const { leaderReplica } of this.all())
+      if (leaderReplica?.core.isReplicated) yield leaderReplica
   }
 
   topicName(topicId: TopicId): string | undefined {
@@ -125,7 +126,8 @@ export class Partitions {
     for (const topicId of removed) changed.add(this.#replicas.nameOf(topicId))
     await this.#inSlices(reconfigured, (names) => this.#replicas.configure(names))
     await this.#inSlices(changed, (names) => this.#replicas.reconcile(names))
-    if (haveBrokersChanged) for (const leading of this.replicated()) leading.onBrokersChanged()
+    if (haveBrokersChanged)
+      for (const leaderReplica of this.replicated()) leaderReplica.onBrokersChanged()
     this.#replicas.confirmDeletions(removed)
   }
 
@@ -138,7 +140,7 @@ export class Partitions {
       await this.#replicas.configure(names)
     })
     // A snapshot does not identify which brokers changed.
-    for (const leading of this.replicated()) leading.onBrokersChanged()
+    for (const leaderReplica of this.replicated()) leaderReplica.onBrokersChanged()
     this.#replicas.confirmDeletions(image.deletedTopics.keys())
   }
 

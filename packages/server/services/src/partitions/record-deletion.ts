@@ -13,7 +13,7 @@ interface Replica {
   readonly log: Log
   readonly directory: LogDirectory
   readonly state: PartitionState
-  readonly leading: LeaderReplica | undefined
+  readonly leaderReplica: LeaderReplica | undefined
   open(): Promise<PartitionLeader | undefined>
 }
 
@@ -34,12 +34,12 @@ export async function deleteRecordsBefore(
 
 /** Leader only: followers adopt the leader's log start offset. */
 export async function advanceStartOffset(replica: Replica, offset: bigint): Promise<void> {
-  const leading = replica.leading
-  if (leading === undefined) return
+  const leaderReplica = replica.leaderReplica
+  if (leaderReplica === undefined) return
   try {
     // Needed even if the log already starts there: an earlier call may not be durable yet.
     await replica.directory.advanceStartOffset(replica.log, offset)
-    leading.onStartOffsetChanged(offset)
+    leaderReplica.onStartOffsetChanged(offset)
     replica.state.epochs.truncateStart(offset)
   } catch (error) {
     crashOnAssertion(error)

@@ -110,8 +110,8 @@ export async function fetch(
       continue
     }
     const remainingMs = deadline - clock.monotonic()
-    const isEnough = bytes >= minBytes || results.length === 0
-    if (isEnough || mustComplete || remainingMs <= 0 || waiter.isClosed) return results
+    const isSatisfied = bytes >= minBytes || results.length === 0
+    if (isSatisfied || mustComplete || remainingMs <= 0 || waiter.isClosed) return results
     // Waiting does not help if the size limits already excluded records.
     if (bytes > 0 && results.some((result, i) => isSizeLimited(result, request, i))) return results
     // A parked fetch holds no records.
@@ -236,10 +236,10 @@ function awaitRecords(
   { remainingMs, waiter }: { remainingMs: number; waiter: { wake: (() => void) | undefined } },
 ): Promise<void> {
   return new Promise((resolve) => {
-    const unwatchers: (() => void)[] = []
+    const unsubscribeCallbacks: (() => void)[] = []
     const wake = () => {
       timer.cancel()
-      for (const unwatch of unwatchers.splice(0)) unwatch()
+      for (const unwatch of unsubscribeCallbacks.splice(0)) unwatch()
       waiter.wake = undefined
       resolve()
     }
@@ -247,7 +247,7 @@ function awaitRecords(
     waiter.wake = wake
     for (const [index, { replica }] of request.partitions.entries()) {
       if (replica === undefined) continue
-      unwatchers.push(replica.watch(wake))
+      unsubscribeCallbacks.push(replica.watch(wake))
       // The partition may have changed while others were read.
       const view = replica.readable({ allowFollower: request.followers !== undefined })
       const hasChanged = isError(view) || view.highWatermark !== highWatermarks[index]

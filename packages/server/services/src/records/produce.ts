@@ -64,7 +64,7 @@ export function produce(replica: LocalReplica, request: ProduceRequest, done: Do
 
 /** Rule D18. As in Kafka, only acks=all waits for followers. */
 function isPaced(replica: LocalReplica, { acks }: ProduceRequest): boolean {
-  return acks === -1 && replica.leading?.isBacklogged === true
+  return acks === -1 && replica.leaderReplica?.isBacklogged === true
 }
 
 async function appendAfter(
@@ -83,7 +83,7 @@ async function appendAfter(
     return done(produceError(storageError(error), `Cannot open the log of ${replica.log.name}`))
   }
   // A batch that times out here is still appended, so that later batches leave no gap.
-  if (isPaced(replica, request)) await replica.leading?.window.wait(remainingMs())
+  if (isPaced(replica, request)) await replica.leaderReplica?.window.wait(remainingMs())
   const { slicer } = replica.deps.streamer
   if (slicer.shouldYield()) await slicer.yield()
   await validateAndAppend(replica, { ...request, timeoutMs: remainingMs() }, done)

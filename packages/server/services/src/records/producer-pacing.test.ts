@@ -16,10 +16,10 @@ async function startLeader(minIsr = 1) {
   const clock = new SimulatedClock()
   const assigned = { ...assignment, leader: 1, minIsr }
   const { replica } = await clock.drive(startReplica(clock, assigned))
-  const { leading } = replica
-  assert(leading !== undefined, 'Expected broker 1 to be the leader')
+  const { leaderReplica } = replica
+  assert(leaderReplica !== undefined, 'Expected broker 1 to be the leader')
   const follower = { nodeId: 2, brokerEpoch: 1n, leaderEpoch: 4, lastEpoch: -1, ...offsets(0n) }
-  const subscription = leading.subscribe(follower)
+  const subscription = leaderReplica.subscribe(follower)
   assert(
     !isError(subscription) && subscription.kind === 'accepted',
     'Expected the subscription to be accepted',
@@ -41,11 +41,11 @@ async function startLeader(minIsr = 1) {
     /** Advances the clock and returns whether an ISR change is due. */
     async run(ms: number) {
       await clock.drive(clock.sleep(ms))
-      leading.tick()
-      return leading.core.isProposalDue
+      leaderReplica.tick()
+      return leaderReplica.core.isProposalDue
     },
     replicate: (offset: bigint) =>
-      leading.onAcknowledgement(subscription.progress, offsets(offset)),
+      leaderReplica.onAcknowledgement(subscription.progress, offsets(offset)),
     change: (overrides: Partial<typeof assignment>) =>
       replica.applyAssignment({ ...assigned, partitionEpoch: 1, ...overrides }),
   }

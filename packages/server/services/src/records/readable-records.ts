@@ -82,14 +82,14 @@ export function hasRecords(bytes: Buffer): boolean {
 
 /** Works in place, and keeps the last batch even if it is empty. */
 function dropEmptyBatches(bytes: Buffer): Buffer {
-  let keptBytes = 0
+  let retainedBytes = 0
   for (let position = 0; position < bytes.length; ) {
     const end = position + batchSizeAt(bytes, position)
     if (recordCountAt(bytes, position) > 0 || end === bytes.length) {
-      if (keptBytes < position) bytes.copyWithin(keptBytes, position, end)
-      keptBytes += end - position
+      if (retainedBytes < position) bytes.copyWithin(retainedBytes, position, end)
+      retainedBytes += end - position
     }
     position = end
   }
-  return keptBytes === bytes.length ? bytes : bytes.subarray(0, keptBytes)
+  return retainedBytes === bytes.length ? bytes : bytes.subarray(0, retainedBytes)
 }

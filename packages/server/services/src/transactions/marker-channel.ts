@@ -52,8 +52,10 @@ export class MarkerChannel {
     let failures = 0
     while (!signal.aborted) {
       const byLeader = Map.groupBy(remaining, (partition) => this.#leaderOf(partition))
-      const attempts = Array.from(byLeader, ([leader, led]) =>
-        leader === undefined ? this.#withoutDeleted(led) : this.#send(leader, marker, led),
+      const attempts = Array.from(byLeader, ([leader, leaderPartitions]) =>
+        leader === undefined
+          ? this.#withoutDeleted(leaderPartitions)
+          : this.#send(leader, marker, leaderPartitions),
       )
       remaining = (await Promise.all(attempts)).flat()
       if (remaining.length === 0) return

@@ -4,7 +4,7 @@ import type { Clock } from '@naru/base'
 const initialDelayMs = 5
 const maxDelayMs = 250
 
-/** Exponential backoff that a metadata change cuts short. */
+/** Exponential backoff that a metadata change interrupts. */
 export class RetryBackoff {
   readonly #clock: Clock
   readonly #sleepers = new Set<() => void>()

@@ -47,7 +47,8 @@ function checkFirstBatch(
   { verifyOnly }: TransactionContext,
 ): KafkaError | undefined {
   const { producerId, baseSequence } = header
-  if (replica.leading === undefined || replica.state.producers.has(producerId)) return undefined
+  if (replica.leaderReplica === undefined || replica.state.producers.has(producerId))
+    return undefined
   if (verifyOnly) return replica.verifications.checkFirstBatch(header)
   // In version 2, every transaction has its own epoch.
   if (baseSequence === 0) return undefined

@@ -19,7 +19,7 @@ async function writeAborts(test: TestLog, count: number): Promise<number[]> {
 
 /** The offsets of all stable records, markers and aborted transactions. */
 async function read(test: TestLog) {
-  const found = { records: [] as number[], markers: [] as number[] }
+  const offsets = { records: [] as number[], markers: [] as number[] }
   const aborted = new Set<number>()
   const upTo = test.lastStableOffset()
   for (let offset = test.log.logStartOffset; offset < upTo; ) {
@@ -29,11 +29,11 @@ async function read(test: TestLog) {
     for (const batch of batchesOf(result.records)) {
       const { attributes, baseOffset, recordCount } = readBatchHeader(batch)
       if (recordCount > 0)
-        found[isControl(attributes) ? 'markers' : 'records'].push(Number(baseOffset))
+        offsets[isControl(attributes) ? 'markers' : 'records'].push(Number(baseOffset))
     }
     offset = endOffsetOf(result.records)!
   }
-  return { ...found, aborted: [...aborted] }
+  return { ...offsets, aborted: [...aborted] }
 }
 
 async function pagesOf({ clock, disk, log }: TestLog): Promise<string[]> {

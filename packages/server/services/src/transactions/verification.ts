@@ -42,8 +42,8 @@ export async function withVerification<T>(
   write: (validate: () => KafkaError | undefined) => Result<T> | Promise<Result<T>>,
 ): Promise<Result<T>> {
   const { producers } = replica.state
-  const { verifications, leading } = replica
-  if (leading === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+  const { verifications, leaderReplica } = replica
+  if (leaderReplica === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
   // No marker could end a transaction of a reserved id, and verification may be disabled.
   if (producer.producerId < 0n || isKeyed(producer.producerId))
     return kafkaErrors.INVALID_PRODUCER_ID_MAPPING
@@ -62,7 +62,7 @@ export async function withVerification<T>(
       if (error !== undefined) return error
     }
     return await write(() => {
-      if (replica.leading !== leading) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+      if (replica.leaderReplica !== leaderReplica) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
       const raced = verifications.isValid(guard) ? undefined : kafkaErrors.CONCURRENT_TRANSACTIONS
       return producers.checkEpoch(producer) ?? raced
     })

@@ -12,7 +12,7 @@ export class TopicComparison {
 
   constructor(image: MetadataImage) {
     this.#image = image
-    for (const topic of image.topics.values()) this.#remember(topic)
+    for (const topic of image.topics.values()) this.#track(topic)
   }
 
   /** `records` must already be applied to the image. */
@@ -32,14 +32,14 @@ export class TopicComparison {
     const current = this.#image.topicsById.get(topicId)
     if (current !== undefined && (before === undefined || !topicsEqual(before, current))) {
       changes[before === undefined ? 'created' : 'changed'].push(current.name)
-      this.#remember(current)
+      this.#track(current)
     } else if (current === undefined && before !== undefined) {
       changes.deleted.push(before.name)
       this.#previous.delete(topicId)
     }
   }
 
-  #remember(topic: TopicImage): void {
+  #track(topic: TopicImage): void {
     this.#previous.set(topic.topicId, { ...topic, partitions: [...topic.partitions] })
   }
 }

@@ -26,14 +26,14 @@ export const driver: Driver = {
     const eachBatch: EachBatchHandler = async ({ batch }) => {
       for (const { value } of batch.messages) onValue(value)
     }
-    const ended = new Promise((resolve, reject) => {
+    const stopped = new Promise((resolve, reject) => {
       signal.addEventListener('abort', resolve)
       consumer.on('consumer.crash', ({ payload }) => payload.restart || reject(payload.error))
     })
     await consumer.connect()
     await consumer.subscribe({ topic, fromBeginning: true })
     const handler = operation === 'consume' ? { eachMessage } : { eachBatch }
-    await Promise.all([consumer.run({ autoCommit: false, ...handler }), ended])
+    await Promise.all([consumer.run({ autoCommit: false, ...handler }), stopped])
     await consumer.disconnect()
   },
 }

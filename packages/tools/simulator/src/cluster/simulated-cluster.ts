@@ -284,10 +284,10 @@ export class SimulatedCluster implements NodeEnvironment {
     const latestTerm = [...this.#leaders.keys()].reduce((a, b) => (a > b ? a : b), term)
     this.#lastCommittedByTerm.set(latestTerm, item)
     const isOnMajority = (voters: readonly string[]) => {
-      const holders = voters.filter(
+      const votersWithEntry = voters.filter(
         (voter) => this.disks.get(voter)?.contains(index, term) === true,
       )
-      return 2 * holders.length > voters.length
+      return 2 * votersWithEntry.length > voters.length
     }
     const voterSets = [previous?.voters ?? [], entryVoters]
     // A leader uses a voter set as soon as it is appended, even before it is durable. If the entry

@@ -67,8 +67,8 @@ function armFault({ disk, random, directory }: LogEnvironment): void {
   const isStarting = directory.offline !== undefined
   disk.fault = (diskOperation, path) => {
     // Failed journal growth and ENOSPC during compaction leave the directory online.
-    const isGrowth = /\.journal(\/.*\.new)?$/.test(path) && !isStarting
-    const isExempt = isGrowth || (code === 'ENOSPC' && path.endsWith('.cleaned'))
+    const isJournalPreallocation = /\.journal(\/.*\.new)?$/.test(path) && !isStarting
+    const isExempt = isJournalPreallocation || (code === 'ENOSPC' && path.endsWith('.cleaned'))
     if (diskOperation !== operation || !path.includes(part) || isExempt || remaining < 0)
       return undefined
     return remaining-- === 0 ? code : undefined

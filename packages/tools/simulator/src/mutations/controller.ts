@@ -57,7 +57,7 @@ export const controllerMutations: readonly Mutation[] = [
     to: "shutdownKind === 'os-crash' && partition.isFlushed",
   }),
   rule('a broker with a cloned disk does not replace a live broker', 'brokers/registration', {
-    from: 'if (isSameDisk && request.isPreviousSilent) return undefined',
+    from: 'if (isSameDisk && request.isPreviousUnresponsive) return undefined',
     to: 'if (isSameDisk) return undefined',
   }),
   rule('an ISR proposal must have the current partition epoch', 'partitions/alter-partition', {

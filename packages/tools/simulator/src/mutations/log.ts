@@ -353,8 +353,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'recovery expects segment data only up to a journaled truncation',
     file: log('recovery/log-recovery'),
-    from: '      this.#isShort = !(await this.#reaches(end))\n',
-    to: '      await this.#reaches(end)\n',
+    from: '      this.#isShort = !(await this.#segmentCovers(end))\n',
+    to: '      await this.#segmentCovers(end)\n',
   },
   {
     rule: 'recovery discards data removed by a journaled truncation',

@@ -52,7 +52,7 @@ const followerRules: readonly Mutation[] = [
   {
     rule: 'a follower acknowledges again when its flush mode has changed',
     file: services('partitions/local-replica'),
-    from: '    ;(this.#leading ?? this.#following)?.onLogConfirmed()\n',
+    from: '    ;(this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()\n',
     to: '',
   },
   {
@@ -117,13 +117,13 @@ const leaderRules: readonly Mutation[] = [
     rule: 'replication starts at the log end offset of the follower',
     file: replication('serving-stream'),
     from: '      const nextOffset = subscription.logEndOffset\n',
-    to: '      const nextOffset = leading.core.logEndOffset\n',
+    to: '      const nextOffset = leaderReplica.core.logEndOffset\n',
   },
   {
     rule: 'an out-of-range follower receives the current log start offset',
     file: replication('serving-stream'),
-    from: '    const { logStartOffset } = feed.leading.log\n',
-    to: '    const { logStartOffset } = feed.leading.core\n',
+    from: '    const { logStartOffset } = feed.leaderReplica.log\n',
+    to: '    const { logStartOffset } = feed.leaderReplica.core\n',
   },
   {
     rule: 'early subscriptions are retried on becoming leader',
@@ -134,8 +134,8 @@ const leaderRules: readonly Mutation[] = [
   {
     rule: 'early subscriptions are retried when the replica set changes',
     file: services('partitions/local-replica'),
-    from: '      leading.updateRegistration(assignment)\n      this.deps.onLeadership(this)\n',
-    to: '      leading.updateRegistration(assignment)\n',
+    from: '      leaderReplica.updateRegistration(assignment)\n      this.deps.onLeadership(this)\n',
+    to: '      leaderReplica.updateRegistration(assignment)\n',
   },
   {
     rule: 'a process does not assume leaderships of its previous incarnation',
@@ -178,8 +178,8 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'acks=all waits for all in-sync replicas',
     file: services('partitions/local-replica'),
-    from: '    else leading.whenCommitted(endOffset, timeoutMs, done)\n',
-    to: '    else leading.whenWritten(endOffset, timeoutMs, done)\n',
+    from: '    else leaderReplica.whenCommitted(endOffset, timeoutMs, done)\n',
+    to: '    else leaderReplica.whenWritten(endOffset, timeoutMs, done)\n',
   },
   {
     rule: 'a replica reassigned away and back uses its assigned directory',
@@ -239,8 +239,8 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'delayed fetches complete when the replica stops following',
     file: services('partitions/local-replica'),
-    from: '    following.end()\n    this.#wakeWatchers()\n',
-    to: '    following.end()\n',
+    from: '    followerReplica.end()\n    this.#wakeWatchers()\n',
+    to: '    followerReplica.end()\n',
     detectedBy: 'packages/server/services/src/records/follower-reads.test.ts',
   },
   {
@@ -267,8 +267,8 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'a recreated topic is distinguished by its topic id',
     file: services('partitions/partitions'),
-    from: '    return replica?.topicId === topicId ? replica.leading : undefined\n',
-    to: '    return replica?.leading\n',
+    from: '    return replica?.topicId === topicId ? replica.leaderReplica : undefined\n',
+    to: '    return replica?.leaderReplica\n',
     detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
   },
   {

@@ -25,7 +25,7 @@ export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'a leader change invalidates a verification in flight',
     file: services('transactions/verification'),
-    from: 'if (replica.leading !== leading)',
+    from: 'if (replica.leaderReplica !== leaderReplica)',
     to: 'if (false)',
     detectedBy: participantTests,
   },

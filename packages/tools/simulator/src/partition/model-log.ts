@@ -120,9 +120,9 @@ export class ModelLog {
   }
 
   /** Loses unflushed batches after `keptOffset`. */
-  loseUnflushed(keptOffset: bigint): boolean {
+  loseUnflushed(retainedOffset: bigint): boolean {
     const before = this.endOffset
-    this.truncate(max(keptOffset, this.#flushedOffset))
+    this.truncate(max(retainedOffset, this.#flushedOffset))
     return this.endOffset < before
   }
 

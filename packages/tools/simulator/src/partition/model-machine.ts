@@ -81,10 +81,10 @@ export class ModelMachine {
   }
 
   /** Drops the page cache. Data up to `keptOffset` reached the disk even without a flush. */
-  losePower(keptOffset: bigint): void {
+  losePower(retainedOffset: bigint): void {
     this.kill()
     this.#boot++
-    if (this.log.loseUnflushed(keptOffset)) this.hasLostData = true
+    if (this.log.loseUnflushed(retainedOffset)) this.hasLostData = true
     if (this.highWatermark > this.log.endOffset) this.highWatermark = this.log.endOffset
   }
 

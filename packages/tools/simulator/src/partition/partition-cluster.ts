@@ -242,7 +242,7 @@ export class PartitionCluster implements ReplicaDependencies {
       endpoints: [],
       directories: [machine.directory],
       features: supportedFeatures,
-      isPreviousSilent: true,
+      isPreviousUnresponsive: true,
     })
     if (isError(response)) return -1n
     const { brokerEpoch } = response

@@ -114,10 +114,10 @@ export class PartitionFaults {
   }
 
   #acknowledge(): void {
-    const following = processesOf(this.#cluster).filter(
+    const followers = processesOf(this.#cluster).filter(
       ({ replica }) => replica?.follower?.isAccepted || this.#cluster.random.chance(0.02),
     )
-    const process = this.#pick(following)
+    const process = this.#pick(followers)
     if (process !== undefined) acknowledge(this.#cluster, process)
   }
 
@@ -207,11 +207,11 @@ export class PartitionFaults {
    */
   #replaceJoiningDisk(): void {
     const cluster = this.#cluster
-    const joiners = cluster.messages.flatMap((message) =>
+    const addedReplicas = cluster.messages.flatMap((message) =>
       message.to === 'controller' ? message.pending.request.isr : [],
     )
-    const joiner = joiners.find(({ brokerEpoch }) => brokerEpoch !== -1n)
-    const machine = cluster.machines.get(joiner?.nodeId ?? -1)
+    const addedReplica = addedReplicas.find(({ brokerEpoch }) => brokerEpoch !== -1n)
+    const machine = cluster.machines.get(addedReplica?.nodeId ?? -1)
     if (machine === undefined) return
     cluster.terminate(machine, (target) => target.loseDisk())
     startAndRegister(cluster, machine)

@@ -19,11 +19,11 @@ export class PartitionHistory {
   /** Records a leader's new high watermark. All batches below it count as acknowledged. */
   recordCommit(leaderEpoch: number, log: ModelLog, highWatermark: bigint): void {
     if (leaderEpoch < this.#uncleanElectionEpoch) return
-    const tip = tipOf(log, highWatermark)
-    if (tip === undefined) return
+    const lastBatch = lastBatchBefore(log, highWatermark)
+    if (lastBatch === undefined) return
     const existing = this.last
     const added: Batch[] = []
-    let batch: Batch | undefined = tip
+    let batch: Batch | undefined = lastBatch
     while (batch !== undefined && batch.index >= this.#committed.length) {
       added.push(batch)
       batch = batch.previous
@@ -35,7 +35,7 @@ export class PartitionHistory {
         `got batch ${batch?.baseOffset}/${batch?.epoch}, expected ${existing?.baseOffset}/${existing?.epoch}`,
     )
     this.#committed.push(...added.reverse())
-    this.#checkCommitted(tip)
+    this.#checkCommitted(lastBatch)
   }
 
   /** Checks a follower's new high watermark. Consumers can read all batches below it. */
@@ -43,8 +43,8 @@ export class PartitionHistory {
     if (leaderEpoch < this.#uncleanElectionEpoch) return
     // A former leader may have returned with a higher watermark than the unclean leader.
     if (this.#uncleanElectionEpoch >= 0) this.recordCommit(leaderEpoch, log, highWatermark)
-    const tip = tipOf(log, highWatermark)
-    if (tip !== undefined) this.#checkCommitted(tip)
+    const lastBatch = lastBatchBefore(log, highWatermark)
+    if (lastBatch !== undefined) this.#checkCommitted(lastBatch)
   }
 
   isContainedIn(log: ModelLog): boolean {
@@ -59,21 +59,23 @@ export class PartitionHistory {
     while (this.#committed.length > 0 && !isRetained(this.last)) this.#committed.pop()
   }
 
-  #checkCommitted(tip: Batch): void {
-    const existing = this.#committed[tip.index]
+  #checkCommitted(lastBatch: Batch): void {
+    const existing = this.#committed[lastBatch.index]
     checkInvariant(
-      existing === tip,
+      existing === lastBatch,
       'readable batches never change',
       () =>
-        `got batch ${tip.baseOffset}/${tip.epoch}, acknowledged ${existing?.baseOffset}/${existing?.epoch}`,
+        `got batch ${lastBatch.baseOffset}/${lastBatch.epoch}, acknowledged ${existing?.baseOffset}/${existing?.epoch}`,
     )
   }
 }
 
-function tipOf(log: ModelLog, offset: bigint): Batch | undefined {
-  const tip = log.endingAt(offset)
-  checkInvariant(offset === 0n || tip !== undefined, 'high watermark is at a batch boundary', () =>
-    String(offset),
+function lastBatchBefore(log: ModelLog, offset: bigint): Batch | undefined {
+  const lastBatch = log.endingAt(offset)
+  checkInvariant(
+    offset === 0n || lastBatch !== undefined,
+    'high watermark is at a batch boundary',
+    () => String(offset),
   )
-  return tip
+  return lastBatch
 }

@@ -8,7 +8,7 @@ export type ReplicationMessage =
       readonly id: number
       readonly request: SubscriptionRequest
       /** The follower's last batch, used only by invariant checks. */
-      readonly tip: Batch | undefined
+      readonly lastBatch: Batch | undefined
     }
   | { readonly kind: 'accepted'; readonly id: number }
   | {

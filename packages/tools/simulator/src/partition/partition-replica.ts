@@ -213,7 +213,7 @@ export class PartitionReplica {
   ): ReplicationMessage | undefined {
     const { leader, log } = this
     if (leader === undefined) return undefined
-    const { id, request, tip } = message
+    const { id, request, lastBatch } = message
     const response = leader.subscribe(request, log.epochs, this.#nowMs)
     if (isError(response)) {
       const isOutOfRange = response.name === 'OFFSET_OUT_OF_RANGE'
@@ -226,13 +226,13 @@ export class PartitionReplica {
     }
     if (response.kind === 'early') return undefined
     // After an unclean election, an empty log may start inside one of the leader's batches.
-    if (request.lastEpoch === -1 && !log.contains(tip) && this.#deps.hadUncleanElection) {
+    if (request.lastEpoch === -1 && !log.contains(lastBatch) && this.#deps.hadUncleanElection) {
       return { kind: 'outOfRange', id, base: log.endingAt(log.startOffset) }
     }
     checkInvariant(
-      log.contains(tip),
+      log.contains(lastBatch),
       'follower log is a prefix of the leader log',
-      () => `${request.nodeId} has ${tip?.baseOffset}/${tip?.epoch}`,
+      () => `${request.nodeId} has ${lastBatch?.baseOffset}/${lastBatch?.epoch}`,
     )
     this.#subscribers.set(id, { id, progress: response.progress, sentTo: request.logEndOffset })
     this.#checkHighWatermark()
@@ -345,7 +345,7 @@ export class PartitionReplica {
     this.follower?.onSubscribed(id)
     const { lastEpoch, last } = log
     const request = { nodeId, brokerEpoch, leaderEpoch, lastEpoch, ...this.#offsets }
-    return { kind: 'subscribe', id, request, tip: last }
+    return { kind: 'subscribe', id, request, lastBatch: last }
   }
 
   onUnsubscribed(): void {
@@ -418,13 +418,13 @@ export class PartitionReplica {
     const { log } = this
     const { id } = message
     for (const batch of message.batches) {
-      const verdict = follower.validateBatch(id, batch, {
+      const validation = follower.validateBatch(id, batch, {
         logStartOffset: log.startOffset,
         logEndOffset: log.endOffset,
       })
-      if (verdict === 'append') log.append(batch)
-      else if (verdict === 'gap') follower.onUnsubscribed()
-      if (verdict === 'gap' || verdict === 'stale') break
+      if (validation === 'append') log.append(batch)
+      else if (validation === 'gap') follower.onUnsubscribed()
+      if (validation === 'gap' || validation === 'stale') break
     }
     if (isFlushed) log.flush()
     if (follower.updateHighWatermark(id, message.highWatermark, log.endOffset)) {

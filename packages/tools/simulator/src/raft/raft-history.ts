@@ -117,8 +117,10 @@ export class RaftHistory {
     term: bigint,
   ): void {
     const isOnMajority = (voters: readonly ReplicaKey[]) => {
-      const holders = voters.filter((voter) => diskOf(voter)?.contains(index, term) === true)
-      return holders.length >= majority(voters.length)
+      const votersWithEntry = voters.filter(
+        (voter) => diskOf(voter)?.contains(index, term) === true,
+      )
+      return votersWithEntry.length >= majority(voters.length)
     }
     checkInvariant(
       voterSets.some(isOnMajority),

@@ -185,12 +185,12 @@ function partitionNetwork(simulation: RaftSimulation): void {
 function isolateLeader(simulation: RaftSimulation): void {
   const { leader, queue } = simulation.cluster
   if (leader === undefined) return
-  const companion = simulation.randomReplica()?.key
+  const minorityPeer = simulation.randomReplica()?.key
   const others = simulation.cluster.running.filter(
-    ({ key }) => key !== leader.key && key !== companion,
+    ({ key }) => key !== leader.key && key !== minorityPeer,
   )
   for (const { key, raft } of others) {
-    for (const other of [leader.key, companion]) {
+    for (const other of [leader.key, minorityPeer]) {
       simulation.cluster.blockedLinks.add(`${key}>${other}`)
       simulation.cluster.blockedLinks.add(`${other}>${key}`)
     }

@@ -23,7 +23,7 @@ interface WatchedBroker {
   /** The process's event count at the last check. */
   eventCount: number
   /** Leaders at the last check, which may have committed more before resigning or deletion. */
-  readonly leading: Map<LocalReplica, LeaderReplica>
+  readonly leaders: Map<LocalReplica, LeaderReplica>
 }
 
 export interface InvariantsEnvironment {
@@ -211,12 +211,12 @@ export class ReplicaInvariants {
 
   #watch(broker: SimulatedBroker): void {
     if (this.#watched.has(broker)) return
-    this.#watched.set(broker, { eventCount: -1, leading: new Map() })
+    this.#watched.set(broker, { eventCount: -1, leaders: new Map() })
   }
 
-  #checkBroker(broker: SimulatedBroker, { leading }: WatchedBroker): void {
-    for (const [replica, existing] of leading) {
-      if (replica.leading !== existing) leading.delete(replica)
+  #checkBroker(broker: SimulatedBroker, { leaders }: WatchedBroker): void {
+    for (const [replica, existing] of leaders) {
+      if (replica.leaderReplica !== existing) leaders.delete(replica)
       this.#checkLeading(broker, replica, existing)
     }
     const { partitions, incarnation } = broker
@@ -224,12 +224,12 @@ export class ReplicaInvariants {
     for (const replica of partitions.all()) {
       if (!replica.isOnline) this.#checkFailed(replica.log)
       this.#checkStart(broker, replica)
-      if (replica.leading === undefined) continue
-      leading.set(replica, replica.leading)
-      this.#checkLeading(broker, replica, replica.leading)
+      if (replica.leaderReplica === undefined) continue
+      leaders.set(replica, replica.leaderReplica)
+      this.#checkLeading(broker, replica, replica.leaderReplica)
     }
-    for (const { following } of partitions.all())
-      if (following !== undefined) this.#checkFollower(broker, following)
+    for (const { followerReplica } of partitions.all())
+      if (followerReplica !== undefined) this.#checkFollower(broker, followerReplica)
   }
 
   #checkStart({ incarnation }: SimulatedBroker, { topicId, partition, log }: LocalReplica): void {
@@ -240,8 +240,12 @@ export class ReplicaInvariants {
     )
   }
 
-  #checkLeading(broker: SimulatedBroker, replica: LocalReplica, leading: LeaderReplica): void {
-    const { core, log } = leading
+  #checkLeading(
+    broker: SimulatedBroker,
+    replica: LocalReplica,
+    leaderReplica: LeaderReplica,
+  ): void {
+    const { core, log } = leaderReplica
     const checked = this.#checkedLeaders.get(core) ?? 0n
     const { highWatermark } = core
     if (highWatermark === checked) return
@@ -257,7 +261,7 @@ export class ReplicaInvariants {
     const committed = this.committedOf(replica.topicId, replica.partition)
     const isNew = highWatermark > committed.endOffset
     committed.recordCommit(source, this.#shadowOf(log), highWatermark)
-    if (isNew) this.#checkMembers(source, replica, leading)
+    if (isNew) this.#checkMembers(source, replica, leaderReplica)
   }
 
   /** Checks that every member of the maximal ISR has the committed prefix. */
@@ -319,10 +323,12 @@ export class ReplicaInvariants {
     follower: ReplicaTracker,
   ) {
     const { leader, leaderEpoch } = core
-    const leading = this.#cluster.brokerOf(leader)?.partitions?.leadingReplica(topicId, partition)
-    if (leading?.core.leaderEpoch !== leaderEpoch) return
+    const leaderReplica = this.#cluster
+      .brokerOf(leader)
+      ?.partitions?.leaderReplica(topicId, partition)
+    if (leaderReplica?.core.leaderEpoch !== leaderEpoch) return
     const { endOffset } = follower.shadow
-    const shadow = this.#shadowOf(leading.log)
+    const shadow = this.#shadowOf(leaderReplica.log)
     // The leader may have deleted this committed range in the meantime.
     const isDeleted = endOffset < shadow.startOffset
     const reference = isDeleted ? this.committedOf(topicId, partition) : shadow
@@ -358,9 +364,11 @@ export class ReplicaInvariants {
   /** A leader with current metadata must wait for every electable replica. */
   #checkMaximal({ topicId, partition, ...state }: PartitionImage, detail: () => string): void {
     const { leader, leaderEpoch, partitionEpoch, isr, elr, minIsr } = state
-    const leading = this.#cluster.brokerOf(leader)?.partitions?.leadingReplica(topicId, partition)
-    if (leading?.core.leaderEpoch !== leaderEpoch || isr.length < minIsr) return
-    const { isr: inSync } = leading.core
+    const leaderReplica = this.#cluster
+      .brokerOf(leader)
+      ?.partitions?.leaderReplica(topicId, partition)
+    if (leaderReplica?.core.leaderEpoch !== leaderEpoch || isr.length < minIsr) return
+    const { isr: inSync } = leaderReplica.core
     const isCovered = [...isr, ...elr].every((id) => inSync.maximal.includes(id))
     const isAhead = inSync.partitionEpoch > partitionEpoch
     checkInvariant(

@@ -51,7 +51,7 @@ function* problemsOfPartition(
   if (leader < 0) yield `no leader: ${detail}`
   if (isr.length !== replicas.length) yield `under-replicated: ${detail}`
   if (addingReplicas.length > 0) yield `reassignment in progress: ${detail}`
-  const core = cluster.brokerOf(leader)?.partitions?.leadingReplica(topicId, partition)?.core
+  const core = cluster.brokerOf(leader)?.partitions?.leaderReplica(topicId, partition)?.core
   if (core === undefined) yield `elected leader is not active: ${detail}`
   else if (core.highWatermark !== core.logEndOffset) {
     yield `high watermark ${core.highWatermark}, log end offset ${core.logEndOffset}: ${detail}`

@@ -193,9 +193,9 @@ export class SimulatedBroker implements NodeProgram {
       await restartAt(log, startOffset)
       cluster.onReset(log)
     }
-    const moveStart = directory.advanceStartOffset.bind(directory)
+    const advanceStartOffset = directory.advanceStartOffset.bind(directory)
     directory.advanceStartOffset = async (log, offset) => {
-      await moveStart(log, offset)
+      await advanceStartOffset(log, offset)
       cluster.onStartOffsetAdvanced(log)
     }
     const truncate = directory.truncate.bind(directory)

@@ -109,7 +109,7 @@ export class Bank implements AsyncDisposable {
       partitions.map((key) => ({ topic, key, value: { amount: 0 } })),
     )
     await Promise.all(
-      written.map(({ partition, offset }) => this.processors[partition]?.processed(offset)),
+      written.map(({ partition, offset }) => this.processors[partition]?.waitForOffset(offset)),
     )
   }
 }

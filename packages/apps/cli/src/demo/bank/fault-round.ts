@@ -28,7 +28,7 @@ export async function* injectFaults(
     await processor.nextCommit()
     return { round, killed, resumedMs: Date.now() - atMs }
   }
-  await Promise.all(processors.map((each) => each.nextCommit()))
+  await Promise.all(processors.map((processor) => processor.nextCommit()))
 
   await processor.crashBeforeCommit()
   yield await resumed(`processor ${index}, between write and commit`)

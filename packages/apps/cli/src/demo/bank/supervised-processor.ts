@@ -45,7 +45,7 @@ export class SupervisedProcessor implements AsyncDisposable {
     return this.#until('commit', () => this.#commits >= target)
   }
 
-  processed(offset: bigint): Promise<void> {
+  waitForOffset(offset: bigint): Promise<void> {
     return this.#until(`process offset ${offset}`, () => this.#committedOffset > offset)
   }
 
@@ -69,9 +69,9 @@ export class SupervisedProcessor implements AsyncDisposable {
       })
   }
 
-  async #until(action: string, isMet: () => boolean): Promise<void> {
+  async #until(action: string, condition: () => boolean): Promise<void> {
     const description = `processor ${this.#partition} to ${action}`
-    await this.#conditions.until(() => isMet() || undefined, {
+    await this.#conditions.until(() => condition() || undefined, {
       description,
       timeoutMs: recoveryTimeoutMs,
     })
