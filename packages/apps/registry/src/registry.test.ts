@@ -1,9 +1,11 @@
 import { createServer } from 'node:net'
-import { listenOn } from '@naru/platform'
+import { listenOn, systemClock } from '@naru/platform'
+import { Sandbox, SandboxUnavailableError } from '@naru/platform/isolation'
 import { describe, expect, it, vi } from 'vitest'
 import { RecordCodec } from './core/record-codec.ts'
+import { moduleUrl, type Tasks } from './core/schema-tasks.ts'
 import { RegistryState } from './core/state.ts'
-import { compacted, memoryRegistry } from './testing/memory-registry.ts'
+import { compacted, inProcess, memoryRegistry } from './testing/memory-registry.ts'
 
 vi.setConfig({ testTimeout: 30_000 })
 
@@ -240,11 +242,76 @@ describe('the topic', () => {
     )
   })
 
+  const stored = (subject: string, version: number, schema: string) => ({
+    key: JSON.stringify({ keytype: 'SCHEMA', subject, version, magic: 1 }),
+    value: JSON.stringify({ subject, version, id: 1, schema }),
+  })
+
+  it('keeps the first schema of an id that another registry assigned twice', async () => {
+    const { call, register } = await memoryRegistry([
+      stored('a', 2, int.schema),
+      stored('b', 1, long.schema),
+    ])
+    await call('DELETE /subjects/a')
+    expect(await call('GET /schemas/ids/1')).toEqual(int)
+    expect(await register('c', long)).toMatchObject({ id: 2 })
+    expect(await call('POST /subjects/b/versions?normalize=true', long)).toMatchObject({ id: 2 })
+  })
+
+  it('names a stored version that is invalid, and lets it be superseded', async () => {
+    const { call, register } = await memoryRegistry([stored('a', 1, '{')])
+    expect((await register('a', int)).message).toContain('Stored version 1 cannot be compared')
+    await call('PUT /config', { compatibility: 'NONE', normalize: true })
+    expect(await register('a', int)).toMatchObject({ version: 2 })
+  })
+
   it('reserves the id of a schema that cannot be read', () => {
     const state = new RegistryState({ defaultLevel: 'NONE', maxBytes: Infinity })
     const unsupported = { key, value: value.replace('{', '{"schemaType":"XML",') }
     expect(() => new RecordCodec().replay(unsupported, state)).toThrow('/schemaType')
     expect(state.maxId).toBe(1)
+  })
+})
+
+describe('an expensive schema', { timeout: 120_000 }, () => {
+  const config = { 'kafkastore.timeout.ms': 120_000 }
+  const json = (schema: object) => ({ schemaType: 'JSON', schema: JSON.stringify(schema) })
+  /** Comparing two disjoint unions takes the maximum number of steps. */
+  const union = (first: number) =>
+    json({ oneOf: Array.from({ length: 2000 }, (_, index) => ({ const: first + index })) })
+
+  it('gets its verdict from the sandbox', async () => {
+    using sandbox = new Sandbox<Tasks>({ moduleUrl, clock: systemClock })
+    const run = vi.spyOn(sandbox, 'run')
+    const { register } = await memoryRegistry([], config, sandbox)
+    await register('a', union(0))
+    expect(await register('a', union(5000))).toEqual({
+      error_code: 42201,
+      message: expect.stringContaining('too complex'),
+    })
+    expect(run.mock.lastCall?.[0]).toBe('check')
+    run.mockRejectedValue(new SandboxUnavailableError('busy'))
+    expect(await register('a', union(5000))).toMatchObject({ error_code: 429 })
+  })
+
+  it('blocks no other write, and is checked again if its subject has changed', async () => {
+    const checking = Promise.withResolvers<void>()
+    const verdict = Promise.withResolvers<unknown>()
+    const sandbox = { ...inProcess }
+    const { register, call } = await memoryRegistry([], config, sandbox)
+    await register('a', union(0))
+    sandbox.run = (name, input) => {
+      if (name !== 'check') return inProcess.run(name, input)
+      sandbox.run = inProcess.run
+      checking.resolve()
+      return verdict.promise as Promise<never>
+    }
+    const slow = register('a', union(5000))
+    await checking.promise
+    await call('DELETE /subjects/a')
+    expect(await register('a', int)).toMatchObject({ version: 2 })
+    verdict.resolve([])
+    expect(await slow).toMatchObject({ error_code: 409 })
   })
 })
 
@@ -264,7 +331,7 @@ describe('a follower', () => {
   })
 
   it('needs a leader only for new schemas', async () => {
-    const { register, election } = await memoryRegistry([], { 'kafkastore.timeout.ms': 10 })
+    const { register, election } = await memoryRegistry([], { 'kafkastore.timeout.ms': 500 })
     await register('a', int)
     election.leader = undefined
     expect(await register('a', int)).toMatchObject({ id: 1 })

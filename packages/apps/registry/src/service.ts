@@ -1,3 +1,4 @@
+import { Sandbox } from '@naru/platform/isolation'
 import type { CompatibilityLevel } from '@naru/schemas'
 import { CompactedTopic, defineService, FencedWriter } from '@naru/service-kit'
 import { Gauge } from 'prom-client'
@@ -6,6 +7,7 @@ import { Registry } from './cluster/registry.ts'
 import { type RegistryContext, registryKeys } from './config.ts'
 import { errors } from './core/errors.ts'
 import { noopRecord, RecordCodec } from './core/record-codec.ts'
+import { moduleUrl, type Tasks } from './core/schema-tasks.ts'
 import { RegistryState } from './core/state.ts'
 import { addApi } from './http/api.ts'
 
@@ -16,7 +18,7 @@ export const schemaRegistry = defineService({
   keys: registryKeys,
   aliases: { 'kafkastore.bootstrap.servers': 'bootstrap.servers' },
   async start(context) {
-    const { app, client, config, logger, resources } = context
+    const { app, client, clock, config, logger, resources } = context
     const codec = new RecordCodec()
     const state = new RegistryState({
       defaultLevel: config['schema.compatibility.level'].toUpperCase() as CompatibilityLevel,
@@ -40,7 +42,8 @@ export const schemaRegistry = defineService({
         writer.fence().catch((error) => logger.warn('fencing-failed', { err: error }))
       }),
     )
-    const registry = new Registry(context, { state, codec, topic, writer, election })
+    const sandbox = resources.use(new Sandbox<Tasks>({ moduleUrl, clock }))
+    const registry = new Registry(context, { state, codec, topic, writer, election, sandbox })
     const { clusterId } = await client.admin.cluster.describe()
     await addApi(app, registry, { config, clusterId })
     addMetrics(context, state, election)

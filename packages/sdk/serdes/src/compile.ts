@@ -1,7 +1,7 @@
+import { withTimeout } from '@naru/platform/isolation'
 import type { ParsedSchema, SchemaSource, SchemaType } from '@naru/schemas'
 import { messageOf, SchemaError } from './errors.ts'
 import { flattenReferences, type PayloadCodec } from './format.ts'
-import { withTimeout } from './watchdog.ts'
 
 /** The libraries take superlinear time on some large schemas. */
 const compileTimeoutMs = 5000

@@ -1,12 +1,12 @@
 import { sleep } from '@naru/base'
-import { NaruError } from '@naru/client'
-import { isError, kafkaErrors } from '@naru/model'
+import { Pacer } from '@naru/platform/isolation'
 import { type CompactedTopic, type FencedWriter, HttpError } from '@naru/service-kit'
 import type { RegistryContext } from '../config.ts'
-import { errors, unknownLeaderCode } from '../core/errors.ts'
+import { asStoreError, errors, unknownLeaderCode } from '../core/errors.ts'
 import type { Decision } from '../core/model.ts'
 import type { RecordCodec } from '../core/record-codec.ts'
 import type { RegistryState } from '../core/state.ts'
+import { DeferredTask, deferAll, type Query, type SchemaSandbox, withAnalysis } from './analysis.ts'
 import type { Election } from './election.ts'
 import { forward, forwardedHeader, type RawRequest } from './forward.ts'
 
@@ -16,12 +16,11 @@ interface Dependencies {
   readonly topic: Pick<CompactedTopic, 'catchUp'>
   readonly writer: Pick<FencedWriter, 'write'>
   readonly election: Pick<Election, 'leader'>
+  readonly sandbox: SchemaSandbox
 }
 
 type Context = Pick<RegistryContext, 'clock' | 'config'>
-type Query<T> = (state: RegistryState) => T
 
-const slowQueryMs = 20
 const retryBackoffMs = 50
 const requestOverheadBytes = 16_384
 
@@ -29,35 +28,48 @@ const requestOverheadBytes = 16_384
 export class Registry {
   readonly #context: Context
   readonly #dependencies: Dependencies
+  readonly #pacer: Pacer
   /** A waiting request stays in memory even if its client disconnects. */
   #waitingBytes = 0
-  #yielding: Promise<void> | undefined
 
   constructor(context: Context, dependencies: Dependencies) {
     this.#context = context
     this.#dependencies = dependencies
+    this.#pacer = new Pacer(context.clock)
   }
 
   /** Reads from memory. A rejection may be due to lag, so it is confirmed after catching up. */
   read<T>(request: RawRequest, query: Query<T>): T | Promise<T> {
-    if (this.#yielding !== undefined) return this.readLatest(request, query)
     try {
-      return this.#run(query)
+      return query(this.#dependencies.state, deferAll)
     } catch (error) {
+      if (error instanceof DeferredTask) return this.scan(request, query)
       if (!(error instanceof HttpError)) throw error
-      return this.readLatest(request, query)
     }
+    return this.#wait(request, async (signal) => {
+      await this.#dependencies.topic.catchUp(signal)
+      try {
+        return query(this.#dependencies.state, deferAll)
+      } catch (error) {
+        if (error instanceof DeferredTask) return this.#runPaced(query, signal)
+        throw error
+      }
+    })
+  }
+
+  /** Like `read`, for a query that may be slow. These take turns, and lookups overtake them. */
+  scan<T>(request: RawRequest, query: Query<T>): Promise<T> {
+    return this.#wait(request, (signal) => this.#runPaced(query, signal)).catch((error) => {
+      if (!(error instanceof HttpError) || error.statusCode === 429) throw error
+      return this.readLatest(request, query)
+    })
   }
 
   /** Observes every write that any instance has acknowledged. */
   readLatest<T>(request: RawRequest, query: Query<T>): Promise<T> {
     return this.#wait(request, async (signal) => {
       await this.#dependencies.topic.catchUp(signal)
-      while (this.#yielding !== undefined) {
-        await this.#yielding
-        if (signal.aborted) throw errors.overloaded('Too many complex schemas are being processed')
-      }
-      return this.#run(query)
+      return this.#runPaced(query, signal)
     })
   }
 
@@ -87,19 +99,14 @@ export class Registry {
     })
   }
 
-  /** After a slow query the others wait, so that a burst of them cannot starve heartbeats. */
-  #run<T>(query: Query<T>): T {
-    const { clock } = this.#context
-    const startedAt = clock.monotonic()
-    try {
-      return query(this.#dependencies.state)
-    } finally {
-      if (clock.monotonic() - startedAt > slowQueryMs) {
-        this.#yielding = sleep(clock, 1).then(() => {
-          this.#yielding = undefined
-        })
-      }
-    }
+  #runPaced<T>(query: Query<T>, signal: AbortSignal): Promise<T> {
+    const { state, sandbox } = this.#dependencies
+    return withAnalysis(sandbox, signal, (analyze) =>
+      this.#pacer.run(() => {
+        if (signal.aborted) throw errors.overloaded('Too many complex schemas are being processed')
+        return query(state, analyze)
+      }),
+    )
   }
 
   async #writeOnLeader<T>(
@@ -107,14 +114,16 @@ export class Registry {
     command: Query<Decision<T>>,
     deadline: AbortSignal,
   ): Promise<T> {
-    const { state, codec, topic, writer, election } = this.#dependencies
+    const { state, codec, topic, writer, election, sandbox } = this.#dependencies
     const { leader } = election
     if (leader === undefined) throw errors.unknownLeader('No leader is elected')
     if (leader.isLocal) {
-      return writer.write(() => {
-        const { changes, result } = command(state)
-        return { records: changes.flatMap((change) => codec.encode(change)), result }
-      }, deadline)
+      return withAnalysis(sandbox, deadline, (analyze) =>
+        writer.write(() => {
+          const { changes, result } = command(state, analyze)
+          return { records: changes.flatMap((change) => codec.encode(change)), result }
+        }, deadline),
+      )
     }
     if (forwardedHeader in request.headers) {
       throw errors.unknownLeader(
@@ -129,7 +138,9 @@ export class Registry {
   /** Bounds the time and memory of requests that depend on other processes. */
   async #wait<T>(request: RawRequest, operation: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock, config } = this.#context
-    if (this.#waitingBytes >= config['max.buffered.bytes']) {
+    // Requests with a large body cannot use up the room of the others.
+    const share = request.rawBody.length > requestOverheadBytes ? 0.5 : 1
+    if (this.#waitingBytes >= share * config['max.buffered.bytes']) {
       throw errors.overloaded('Too many requests are waiting for the brokers or the leader')
     }
     const bytes = request.rawBody.length + requestOverheadBytes
@@ -150,12 +161,4 @@ export class Registry {
       timer.cancel()
     }
   }
-}
-
-function asStoreError(error: unknown): unknown {
-  if (!NaruError.is(error)) return error
-  const create = isError(error.kafka, kafkaErrors.MESSAGE_TOO_LARGE)
-    ? errors.tooLarge
-    : errors.store
-  return create(error.message)
 }

@@ -1,8 +1,10 @@
-import { checkCompatibility, type ParsedSchema } from '@naru/schemas'
+import { isDeepStrictEqual } from 'node:util'
+import type { SchemaSource } from '@naru/schemas'
 import { errors } from './errors.ts'
-import { fingerprintOf, type SchemaContent, type SchemaVersion } from './model.ts'
+import type { Reference, SchemaContent, SchemaVersion } from './model.ts'
 import { findVersion, type Visibility, visible } from './queries.ts'
-import { rejectingInvalid, requireReferenced, SchemaParser } from './schema-parser.ts'
+import { ReferenceResolver, requireReferenced } from './references.ts'
+import type { Analyze } from './schema-tasks.ts'
 import { effectiveConfig, effectiveMode } from './settings.ts'
 import type { RegistryState } from './state.ts'
 
@@ -25,12 +27,14 @@ export class Candidate {
   readonly #state: RegistryState
   readonly #subject: string
   readonly #submitted: SchemaContent
-  readonly #parsed: ParsedSchema
+  readonly #source: SchemaSource
+  readonly #analyze: Analyze
   readonly #isNormalized: boolean
 
   /** Throws if the schema is invalid or too large. */
   constructor(
     state: RegistryState,
+    analyze: Analyze,
     request: SchemaRequest,
     options: Visibility & { readonly validate?: boolean } = {},
   ) {
@@ -44,15 +48,17 @@ export class Candidate {
     this.#state = state
     this.#subject = subject
     this.#submitted = checkSize({ schemaType, references, schema })
-    this.#parsed = new SchemaParser(state).parse(this.#submitted, isImport ? {} : options)
+    this.#source = new ReferenceResolver(state).sourceOf(this.#submitted)
+    this.#analyze = analyze
     this.#isNormalized =
       request.normalize === true ||
       (!isImport && effectiveConfig(state, subject).normalize === true)
-    this.content = checkSize(
-      this.#isNormalized
-        ? normalized(this.#submitted, this.#parsed)
-        : { schemaType, references, schema: this.#parsed.canonical },
-    )
+    const source = { ...this.#source, validate: !isImport && options.validate === true }
+    this.content = checkSize({
+      schemaType,
+      references: this.#isNormalized ? sorted(references) : references,
+      schema: analyze('print', { source, normalize: this.#isNormalized }),
+    })
   }
 
   /** The newest version of the subject that has this schema. */
@@ -62,13 +68,19 @@ export class Candidate {
     const matches = [...state.withContent(this.#submitted), ...state.withContent(this.content)]
     const exact = visible(matches, visibility).findLast(({ subject }) => subject === this.#subject)
     if (exact !== undefined || !this.#isNormalized) return exact
-    const parser = new SchemaParser(state)
-    const fingerprint = fingerprintOf(this.content)
-    return visible(state.versions(this.#subject), visibility).findLast(
-      (entry) =>
-        parser.parsedBytes < maxSearchBytes &&
-        fingerprintOf(normalized(entry, parser.parse(entry))) === fingerprint,
+    const similar = visible(state.versions(this.#subject), visibility)
+      .filter(
+        (entry) =>
+          entry.schemaType === this.content.schemaType &&
+          state.ownsId(entry) &&
+          isDeepStrictEqual(sorted(entry.references), this.content.references),
+      )
+      .reverse()
+    const resolver = new ReferenceResolver(state)
+    const sources = similar.flatMap((entry) =>
+      resolver.resolvedBytes < maxSearchBytes ? resolver.sourceOf(entry) : [],
     )
+    return similar[this.#analyze('findNormalized', { sources, text: this.content.schema })]
   }
 
   /** Describes each violation of the subject's compatibility level. `history` is oldest first. */
@@ -77,25 +89,22 @@ export class Candidate {
       this.#state,
       this.#subject,
     )
-    if (level === 'NONE') return []
+    if (level === 'NONE' || history.length === 0) return []
     const versions = level.endsWith('_TRANSITIVE') ? history : history.slice(-1)
-    const parser = new SchemaParser(this.#state)
-    const previous = versions.map((entry) => parser.parse(entry))
-    return rejectingInvalid(() =>
-      checkCompatibility({ level, policy }, this.#parsed, previous),
-    ).map(
+    const resolver = new ReferenceResolver(this.#state)
+    return this.#analyze('check', {
+      config: { level, policy },
+      source: this.#source,
+      history: versions.map((entry) => ({ ...resolver.sourceOf(entry), version: entry.version })),
+    }).map(
       ({ kind, path, reason, fix, previousIndex }) =>
         `${kind} at ${path} (${level}, against version ${versions[previousIndex]?.version}). ${reason}. Fix: ${fix}.`,
     )
   }
 }
 
-function normalized(
-  { schemaType, references }: SchemaContent,
-  parsed: ParsedSchema,
-): SchemaContent {
-  const sorted = references.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name))
-  return { schemaType, references: sorted, schema: parsed.normalized }
+function sorted(references: readonly Reference[]): Reference[] {
+  return references.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name))
 }
 
 function checkSize(content: SchemaContent): SchemaContent {

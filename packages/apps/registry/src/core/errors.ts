@@ -1,4 +1,6 @@
 /** Confluent's error codes. Clients also match on the wording of the 404 messages. */
+import { NaruError } from '@naru/client'
+import { isError, kafkaErrors } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
 
 const withCode = (code: number) => (message: string, cause?: unknown) =>
@@ -43,4 +45,12 @@ export const errors = {
   timeout: withCode(50002),
   forwarding: withCode(50003),
   unknownLeader: withCode(unknownLeaderCode),
+}
+
+export function asStoreError(error: unknown): unknown {
+  if (!NaruError.is(error)) return error
+  const create = isError(error.kafka, kafkaErrors.MESSAGE_TOO_LARGE)
+    ? errors.tooLarge
+    : errors.store
+  return create(error.message)
 }

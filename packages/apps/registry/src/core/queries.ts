@@ -70,7 +70,7 @@ export function requireVersion(
 }
 
 export function requireId(state: RegistryState, id: number): SchemaVersion {
-  const [entry] = state.withId(id)
+  const entry = state.schemaOf(id)
   if (entry === undefined) throw errors.schemaNotFound(id)
   return entry
 }

@@ -1,14 +1,14 @@
 import { Candidate, type SchemaRequest } from './candidate.ts'
 import { errors } from './errors.ts'
 import { type Decision, fingerprintOf, maxInt32, type SchemaVersion } from './model.ts'
+import type { Analyze } from './schema-tasks.ts'
 import { checkCapacity, checkWritable, effectiveMode } from './settings.ts'
 import type { RegistryState } from './state.ts'
 
 /** Returns the version that makes a registration unnecessary, if there is one. */
 export function findRegistered(
-  state: RegistryState,
+  candidate: Candidate,
   request: SchemaRequest,
-  candidate = new Candidate(state, request),
 ): SchemaVersion | undefined {
   const entry = candidate.find()
   const { id = entry?.id, version = entry?.version } = request
@@ -16,10 +16,14 @@ export function findRegistered(
 }
 
 /** Idempotent. Equal schemas share an id across subjects. */
-export function register(state: RegistryState, request: SchemaRequest): Decision<SchemaVersion> {
+export function register(
+  state: RegistryState,
+  analyze: Analyze,
+  request: SchemaRequest,
+): Decision<SchemaVersion> {
   const { subject } = request
-  const candidate = new Candidate(state, request, { validate: true })
-  const existing = findRegistered(state, request, candidate)
+  const candidate = new Candidate(state, analyze, request, { validate: true })
+  const existing = findRegistered(candidate, request)
   if (existing !== undefined) return { changes: [], result: existing }
   checkWritable(state, subject)
   checkCapacity(state)

@@ -33,6 +33,8 @@ export class RegistryState {
   readonly #modes = new Map<Scope, Mode>()
   /** The fingerprints of permanently deleted schemas. */
   readonly #retiredIds = new Map<number, string>()
+  /** Other registries have assigned ids twice. Such an id keeps the schema that it had first. */
+  readonly #owners = new Map<number, SchemaVersion>()
   #maxId = 0
   #versionBytes = 0
 
@@ -78,7 +80,17 @@ export class RegistryState {
   }
 
   withContent(content: SchemaContent): readonly SchemaVersion[] {
-    return this.#byFingerprint.get(fingerprintOf(content))
+    return this.#byFingerprint.get(fingerprintOf(content)).filter((entry) => this.ownsId(entry))
+  }
+
+  /** The schema that is served for an id. */
+  schemaOf(id: number): SchemaVersion | undefined {
+    return this.#owners.get(id)
+  }
+
+  /** False if the id of this version stands for another schema, so that it must not be used. */
+  ownsId({ id, schema }: SchemaVersion): boolean {
+    return this.schemaOf(id)?.schema === schema
   }
 
   referrers(target: SubjectVersion): readonly SchemaVersion[] {
@@ -87,7 +99,7 @@ export class RegistryState {
 
   /** The fingerprint of the schema that has, or once had, this id. */
   ownerOf(id: number): string | undefined {
-    const [current] = this.withId(id)
+    const current = this.schemaOf(id)
     return current === undefined ? this.#retiredIds.get(id) : fingerprintOf(current)
   }
 
@@ -128,6 +140,12 @@ export class RegistryState {
     if (entry !== null) this.#index('add', entry)
     setOrDelete(this.#versions, versionKey(target), entry)
     this.reserveId(entry?.id ?? 0)
+    if (entry !== null && !this.#owners.has(entry.id)) this.#owners.set(entry.id, entry)
+    if (previous !== undefined && previous === this.schemaOf(previous.id)) {
+      const uses = this.withId(previous.id)
+      const successor = uses.find((use) => this.ownsId(use)) ?? uses[0]
+      setOrDelete(this.#owners, previous.id, successor ?? null)
+    }
   }
 
   #index(operation: 'add' | 'remove', entry: SchemaVersion): void {

@@ -44,16 +44,19 @@ export function addRegistrationRoutes(app: HttpApp, registry: Registry): void {
     async handler(request) {
       const submitted = parseSchemaRequest(request)
       // Producers register their schema whenever they start, which must not need a leader.
-      const existing = await registry.readLatest(request, (state) => {
-        const entry = findRegistered(state, submitted)
-        return entry && formatted(state, entry, request.query)
+      const existing = await registry.readLatest(request, (state, analyze) => {
+        const entry = findRegistered(new Candidate(state, analyze, submitted), submitted)
+        return entry && formatted(state, analyze, entry, request.query)
       })
       if (existing !== undefined) return versionResponse(existing)
       return registry.write(
         request,
-        (state) => {
-          const { changes, result } = register(state, submitted)
-          return { changes, result: versionResponse(formatted(state, result, request.query)) }
+        (state, analyze) => {
+          const { changes, result } = register(state, analyze, submitted)
+          return {
+            changes,
+            result: versionResponse(formatted(state, analyze, result, request.query)),
+          }
         },
         { isIdempotent: true },
       )
@@ -70,11 +73,11 @@ export function addRegistrationRoutes(app: HttpApp, registry: Registry): void {
     handler(request) {
       const submitted = parseSchemaRequest(request)
       const visibility = { deleted: request.query.deleted === true }
-      return registry.read(request, (state) => {
+      return registry.scan(request, (state, analyze) => {
         requireSubject(state, submitted.subject, visibility)
-        const entry = new Candidate(state, submitted, visibility).find(visibility)
+        const entry = new Candidate(state, analyze, submitted, visibility).find(visibility)
         if (entry === undefined) throw errors.schemaNotFound()
-        return versionResponse(formatted(state, entry, request.query))
+        return versionResponse(formatted(state, analyze, entry, request.query))
       })
     },
   })
@@ -100,8 +103,8 @@ export function addCompatibilityRoutes(app: HttpApp, registry: Registry): void {
     config: access('read', 'subject'),
     schema: { summary: 'Check a schema as registration would', params: subjectParams, ...check },
     handler: (request) =>
-      registry.readLatest(request, (state) => {
-        const candidate = new Candidate(state, parseSchemaRequest(request), {
+      registry.readLatest(request, (state, analyze) => {
+        const candidate = new Candidate(state, analyze, parseSchemaRequest(request), {
           validate: true,
         })
         return verdict(candidate.incompatibilities(), request.query)
@@ -112,11 +115,11 @@ export function addCompatibilityRoutes(app: HttpApp, registry: Registry): void {
     config: access('read', 'subject'),
     schema: { summary: 'Check a schema against one version', params: versionParams, ...check },
     handler: (request) =>
-      registry.readLatest(request, (state) => {
+      registry.readLatest(request, (state, analyze) => {
         const target = parseSubjectVersion(request.params)
         const entry = findVersion(state, target)
         if (!entry && target.version !== latestVersion) throw errors.versionNotFound(target.version)
-        const candidate = new Candidate(state, parseSchemaRequest(request), {
+        const candidate = new Candidate(state, analyze, parseSchemaRequest(request), {
           validate: true,
         })
         return verdict(candidate.incompatibilities(entry ? [entry] : []), request.query)

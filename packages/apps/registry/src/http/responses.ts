@@ -1,17 +1,18 @@
-import { formatSchema } from '@naru/schemas'
 import { contentFields, type SchemaVersion } from '../core/model.ts'
-import { rejectingInvalid, SchemaParser } from '../core/schema-parser.ts'
+import { ReferenceResolver } from '../core/references.ts'
+import type { Analyze } from '../core/schema-tasks.ts'
 import type { RegistryState } from '../core/state.ts'
 
 /** Applies the `format` parameter. */
 export function formatted(
   state: RegistryState,
+  analyze: Analyze,
   entry: SchemaVersion,
   { format }: { readonly format?: string },
 ): SchemaVersion {
   if (!format) return entry
-  const parsed = new SchemaParser(state).parse(entry)
-  return { ...entry, schema: rejectingInvalid(() => formatSchema(parsed, format)) }
+  const source = new ReferenceResolver(state).sourceOf(entry)
+  return { ...entry, schema: analyze('format', { source, format }) }
 }
 
 export function versionResponse(entry: SchemaVersion) {

@@ -67,7 +67,7 @@ export function addSchemaRoutes(app: HttpApp, registry: Registry): void {
   app.get('/schemas/types', routes.types, () => [...schemaTypes])
 
   app.get('/schemas', routes.list, (request) =>
-    registry.read(request, (state) => {
+    registry.scan(request, (state) => {
       const { query } = request
       const matches = listSubjects(state, query).flatMap((subject) =>
         visible(state.versions(subject), query).slice(query.latestOnly ? -1 : 0),
@@ -81,11 +81,11 @@ export function addSchemaRoutes(app: HttpApp, registry: Registry): void {
   )
 
   app.get('/schemas/ids/:id', routes.get, (request, reply) =>
-    registry.read(request, (state) => {
+    registry.read(request, (state, analyze) => {
       const { params, query } = request
       const entry = requireId(state, params.id)
       if (!query.format && !query.fetchMaxId) void reply.serializer(() => serialized(entry))
-      const content = contentFields(formatted(state, entry, query))
+      const content = contentFields(formatted(state, analyze, entry, query))
       return query.fetchMaxId ? { ...content, maxId: state.maxId } : content
     }),
   )
@@ -93,7 +93,8 @@ export function addSchemaRoutes(app: HttpApp, registry: Registry): void {
   app.get('/schemas/ids/:id/schema', routes.text, (request) =>
     registry.read(
       request,
-      (state) => formatted(state, requireId(state, request.params.id), request.query).schema,
+      (state, analyze) =>
+        formatted(state, analyze, requireId(state, request.params.id), request.query).schema,
     ),
   )
 

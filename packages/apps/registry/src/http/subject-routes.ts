@@ -36,7 +36,7 @@ export function addSubjectRoutes(app: HttpApp, registry: Registry): void {
       response: { 200: Type.Array(Type.String()) },
     },
     handler: (request) =>
-      registry.read(request, (state) => page(listSubjects(state, request.query), request.query)),
+      registry.scan(request, (state) => page(listSubjects(state, request.query), request.query)),
   })
 
   app.get('/subjects/:subject/versions', {
@@ -77,9 +77,9 @@ export function addVersionRoutes(app: HttpApp, registry: Registry): void {
     config: access('read', 'subject'),
     schema: { summary: 'Get a version', ...lookup, response: { 200: versionShape } },
     handler: (request) =>
-      registry.read(request, (state) => {
+      registry.read(request, (state, analyze) => {
         const entry = requireVersion(state, parseSubjectVersion(request.params), request.query)
-        return versionResponse(formatted(state, entry, request.query))
+        return versionResponse(formatted(state, analyze, entry, request.query))
       }),
   })
 
@@ -87,9 +87,9 @@ export function addVersionRoutes(app: HttpApp, registry: Registry): void {
     config: access('read', 'subject'),
     schema: { summary: 'Get the text of a version', ...lookup, response: { 200: Type.String() } },
     handler: (request) =>
-      registry.read(request, (state) => {
+      registry.read(request, (state, analyze) => {
         const entry = requireVersion(state, parseSubjectVersion(request.params), request.query)
-        return formatted(state, entry, request.query).schema
+        return formatted(state, analyze, entry, request.query).schema
       }),
   })
 

@@ -1,18 +1,25 @@
 import { silentLogger } from '@naru/base'
 import { systemClock as clock } from '@naru/platform'
 import { createHttpServer, resolveConfig, type StoreRecord } from '@naru/service-kit'
+import type { SchemaSandbox } from '../cluster/analysis.ts'
 import type { Leader } from '../cluster/election.ts'
 import { Registry } from '../cluster/registry.ts'
 import type { RegistryContext } from '../config.ts'
 import { RecordCodec } from '../core/record-codec.ts'
+import { tasks } from '../core/schema-tasks.ts'
 import { RegistryState } from '../core/state.ts'
 import { addApi } from '../http/api.ts'
 import { schemaRegistry } from '../service.ts'
+
+export const inProcess: SchemaSandbox = {
+  run: async (name, input): Promise<never> => tasks[name](input as never) as never,
+}
 
 /** A registry on an array. It lags as far as it may: it reads the array only to catch up. */
 export async function memoryRegistry(
   log: StoreRecord[] = [],
   overrides: Partial<RegistryContext['config']> = {},
+  sandbox = inProcess,
 ) {
   const config = { ...resolveConfig(schemaRegistry, []), ...overrides }
   const state = new RegistryState({ defaultLevel: 'BACKWARD', maxBytes: config['max.store.bytes'] })
@@ -32,6 +39,7 @@ export async function memoryRegistry(
       state,
       codec,
       election,
+      sandbox,
       topic: { catchUp: async () => replay() },
       writer: {
         async write(update) {

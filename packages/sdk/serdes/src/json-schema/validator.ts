@@ -1,3 +1,4 @@
+import { withTimeout } from '@naru/platform/isolation'
 import {
   _,
   Ajv,
@@ -14,7 +15,6 @@ import formats, { type FormatName } from 'ajv-formats'
 import { RE2JS } from 're2js'
 import { SerializationError } from '../errors.ts'
 import { Decimal } from '../values/decimal.ts'
-import { withTimeout } from '../watchdog.ts'
 
 const validateTimeoutMs = 1000
 /** The worst-case number of steps that may run without the watchdog. */

@@ -1,34 +1,28 @@
-import {
-  InvalidSchemaError,
-  type ParsedSchema,
-  parseSchema,
-  type ResolvedReference,
-} from '@naru/schemas'
+import type { ResolvedReference, SchemaSource } from '@naru/schemas'
 import { errors } from './errors.ts'
 import type { Reference, SchemaContent, SchemaVersion } from './model.ts'
 import type { RegistryState } from './state.ts'
 
 /** Bounds the work of one request, which may parse a long history with many references. */
-const maxParsedBytes = 16 << 20
+const maxResolvedBytes = 16 << 20
 const overheadBytes = 64
 
-/** Parses schemas with their transitive references, for one request. */
-export class SchemaParser {
+/** Collects the transitive references of the schemas for one task. */
+export class ReferenceResolver {
   readonly #state: RegistryState
-  #parsedBytes = 0
+  #resolvedBytes = 0
 
   constructor(state: RegistryState) {
     this.#state = state
   }
 
-  get parsedBytes(): number {
-    return this.#parsedBytes
+  get resolvedBytes(): number {
+    return this.#resolvedBytes
   }
 
-  parse(content: SchemaContent, { validate = false } = {}): ParsedSchema {
+  sourceOf(content: SchemaContent): SchemaSource {
     const { schemaType, schema } = content
-    const references = this.#resolve(content)
-    return rejectingInvalid(() => parseSchema({ schemaType, schema, references, validate }))
+    return { schemaType, schema, references: this.#resolve(content), validate: false }
   }
 
   /** Visits each version once, without recursion. The parser rejects cycles and long chains. */
@@ -36,9 +30,11 @@ export class SchemaParser {
     const resolved: ResolvedReference[] = []
     const graph = new Map([[root, resolved]])
     for (const [{ schema, references }, children] of graph) {
-      this.#parsedBytes += schema.length + (1 + references.length) * overheadBytes
-      if (this.#parsedBytes > maxParsedBytes) {
-        throw errors.tooLarge(`The versions and references to check exceed ${maxParsedBytes} bytes`)
+      this.#resolvedBytes += schema.length + (1 + references.length) * overheadBytes
+      if (this.#resolvedBytes > maxResolvedBytes) {
+        throw errors.tooLarge(
+          `The versions and references to check exceed ${maxResolvedBytes} bytes`,
+        )
       }
       for (const reference of references) {
         const target = requireReferenced(reference, this.#state.version(reference))
@@ -62,12 +58,4 @@ export function requireReferenced(
   throw errors.invalidSchema(
     `Reference ${name} names version ${version} of subject ${subject}, which does not exist`,
   )
-}
-
-export function rejectingInvalid<T>(operation: () => T): T {
-  try {
-    return operation()
-  } catch (error) {
-    throw error instanceof InvalidSchemaError ? errors.invalidSchema(error.message) : error
-  }
 }

@@ -1,0 +1,79 @@
+import { hash } from 'node:crypto'
+import { serialize } from 'node:v8'
+import {
+  ResourceLimitError,
+  type Sandbox,
+  SandboxUnavailableError,
+  withTimeout,
+} from '@naru/platform/isolation'
+import { errors } from '../core/errors.ts'
+import { type Analyze, type Tasks, tasks } from '../core/schema-tasks.ts'
+import type { RegistryState } from '../core/state.ts'
+
+export type Query<T> = (state: RegistryState, analyze: Analyze) => T
+export type SchemaSandbox = Pick<Sandbox<Tasks>, 'run'>
+
+type Input = Parameters<Tasks[keyof Tasks]>[0]
+
+const inlineTimeoutMs = 25
+
+/** Unwinds a query that needs the result of a task. */
+export class DeferredTask extends Error {
+  readonly task: keyof Tasks
+  readonly input: Input
+
+  constructor(task: keyof Tasks, input: Input) {
+    super(`Task ${task} was deferred`)
+    this.task = task
+    this.input = input
+  }
+}
+
+export const deferAll: Analyze = (name, input) => {
+  throw new DeferredTask(name, input)
+}
+
+/**
+ * Calls `attempt` until it completes. A slow task ends the attempt and moves to the sandbox, and
+ * the next attempt gets its result if the input is still the same. Queries thus stay synchronous,
+ * see one consistent state, and never hold up the writer while they wait.
+ */
+export async function withAnalysis<T>(
+  sandbox: SchemaSandbox,
+  signal: AbortSignal,
+  attempt: (analyze: Analyze) => Promise<T>,
+): Promise<T> {
+  const results = new Map<keyof Tasks, { readonly digest: string; readonly value: unknown }>()
+  const analyze = (name: keyof Tasks, input: Input) => {
+    const known = results.get(name)
+    if (known !== undefined && known.digest === digestOf(input)) return known.value
+    try {
+      return withTimeout(name, inlineTimeoutMs, () => tasks[name](input as never))
+    } catch (error) {
+      if (error instanceof ResourceLimitError) throw new DeferredTask(name, input)
+      return rethrow(error as Error)
+    }
+  }
+  for (;;) {
+    try {
+      return await attempt(analyze as Analyze)
+    } catch (error) {
+      if (!(error instanceof DeferredTask)) throw error
+      const value = await sandbox.run(error.task, error.input, signal).catch(rethrow)
+      results.set(error.task, { digest: digestOf(error.input), value })
+    }
+  }
+}
+
+/** JSON would repeat a shared reference once for each path to it. */
+function digestOf(input: Input): string {
+  return hash('sha256', serialize(input))
+}
+
+function rethrow(error: Error): never {
+  if (error instanceof SandboxUnavailableError) {
+    throw errors.overloaded(`Cannot process a complex schema now: ${error.message}`)
+  }
+  const isInvalid = error instanceof ResourceLimitError || error.name === 'InvalidSchemaError'
+  throw isInvalid ? errors.invalidSchema(error.message) : error
+}
