@@ -2,9 +2,7 @@ import { withTimeout } from '@naru/platform/isolation'
 import type { ParsedSchema, SchemaSource, SchemaType } from '@naru/schemas'
 import { messageOf, SchemaError } from './errors.ts'
 import { flattenReferences, type PayloadCodec } from './format.ts'
-
-/** The libraries take superlinear time on some large schemas. */
-const compileTimeoutMs = 5000
+import { type CodecLimits, defaultLimits } from './limits.ts'
 
 export interface CompiledSchema {
   readonly schemaType: SchemaType
@@ -13,12 +11,14 @@ export interface CompiledSchema {
   /** The length of the schema's text and its references, as an estimate of its memory use. */
   readonly size: number
   readonly codec: PayloadCodec
+  readonly limits: CodecLimits
 }
 
 /** Validates and compiles a schema, loading the library of its format on first use. */
 export async function compileSchema(
   source: SchemaSource,
   messageName?: string,
+  limits = defaultLimits,
 ): Promise<CompiledSchema> {
   const { parseSchema } = await import('@naru/schemas')
   const { schemaType = 'AVRO' } = source
@@ -26,21 +26,36 @@ export async function compileSchema(
     throw new SchemaError(`messageName requires a PROTOBUF schema, got ${schemaType}`)
   }
   try {
-    const parsed = parseSchema({ ...source, validate: false })
     const references = flattenReferences(source.references ?? [])
-    const compile = await loadCompiler(parsed, references, messageName)
-    const codec = withTimeout('compilation', compileTimeoutMs, compile)
-    const size = references.values().reduce((sum, text) => sum + text.length, source.schema.length)
-    return { schemaType, name: messageName ?? parsed.name, size, codec }
+    const parsed = withTimeout('parsing', limits.compileTimeoutMs, () =>
+      parseSchema({ ...source, validate: false }),
+    )
+    const compile = await loadCompiler(parsed, references, messageName, limits)
+    const codec = withTimeout('compilation', limits.compileTimeoutMs, compile)
+    return {
+      schemaType,
+      name: messageName ?? parsed.name,
+      size: sourceLength(source),
+      codec,
+      limits,
+    }
   } catch (cause) {
     throw new SchemaError(`Invalid ${schemaType} schema: ${messageOf(cause)}`, { cause })
   }
+}
+
+/** The length of a schema's text and its references. */
+export function sourceLength({ schema, references = [] }: SchemaSource): number {
+  return flattenReferences(references)
+    .values()
+    .reduce((sum, text) => sum + text.length, schema.length)
 }
 
 async function loadCompiler(
   parsed: ParsedSchema,
   references: ReadonlyMap<string, string>,
   messageName: string | undefined,
+  { validateTimeoutMs }: CodecLimits,
 ): Promise<() => PayloadCodec> {
   switch (parsed.schemaType) {
     case 'AVRO': {
@@ -49,7 +64,7 @@ async function loadCompiler(
     }
     case 'JSON': {
       const { JsonSchemaCodec } = await import('./json-schema/json-schema-codec.ts')
-      return () => new JsonSchemaCodec(parsed.canonical, references)
+      return () => new JsonSchemaCodec(parsed.canonical, references, validateTimeoutMs)
     }
     case 'PROTOBUF': {
       const { ProtobufCodec } = await import('./protobuf/protobuf-codec.ts')

@@ -1,9 +1,10 @@
-export type { SchemaType } from '@naru/schemas'
+export type { SchemaSource, SchemaType } from '@naru/schemas'
 export { Temporal } from 'temporal-polyfill'
-export type { CompiledSchema } from './compile.ts'
+export { type CompiledSchema, compileSchema, sourceLength } from './compile.ts'
 export { type DeserializerOptions, SchemaDeserializer } from './deserializer.ts'
 export { SchemaError, SchemaRegistryError, SerializationError } from './errors.ts'
-export { type RecordCodec, schemaIdOf } from './record-codec.ts'
+export type { CodecLimits } from './limits.ts'
+export { RecordCodec, schemaIdOf } from './record-codec.ts'
 export { SchemaRegistryClient, type SchemaRegistryOptions } from './registry/client.ts'
 export { LoadingCache } from './registry/loading-cache.ts'
 export type {

@@ -24,22 +24,26 @@ export class RecordCodec {
   /** The length of the schema's text and its references. */
   readonly size: number
   readonly #codec: PayloadCodec
+  readonly #maxValues: number
 
-  constructor(id: number, { schemaType, name, size, codec }: CompiledSchema) {
+  constructor(id: number, { schemaType, name, size, codec, limits }: CompiledSchema) {
     this.id = id
     this.schemaType = schemaType
     this.name = name
     this.size = size
     this.#codec = codec
+    this.#maxValues = limits.maxValues
   }
 
   encode(value: unknown): Buffer {
-    return this.#frame(Traversal.run(Infinity, (traversal) => this.#codec.encode(value, traversal)))
+    return this.#frame(
+      Traversal.run(Infinity, this.#maxValues, (traversal) => this.#codec.encode(value, traversal)),
+    )
   }
 
   decode(data: Buffer, reader?: CompiledSchema): Value {
     const payload = this.#payloadOf(data)
-    return Traversal.run(data.length, (traversal) => {
+    return Traversal.run(data.length, this.#maxValues, (traversal) => {
       if (reader === undefined) return this.#codec.decode(payload, traversal)
       if (reader.schemaType !== this.schemaType) {
         throw new TypeError(`expected ${reader.schemaType} data, got ${this.schemaType}`)
@@ -51,14 +55,18 @@ export class RecordCodec {
   /** Encodes text in the format's own JSON encoding: Avro JSON, ProtoJSON or plain JSON. */
   fromJson(text: string): Buffer {
     return this.#frame(
-      Traversal.run(text.length, (traversal) => this.#codec.fromJson(text, traversal)),
+      Traversal.run(text.length, this.#maxValues, (traversal) =>
+        this.#codec.fromJson(text, traversal),
+      ),
     )
   }
 
   /** The inverse of `fromJson`. The result is a single line. */
   toJson(data: Buffer): string {
     const payload = this.#payloadOf(data)
-    return Traversal.run(data.length, (traversal) => this.#codec.toJson(payload, traversal))
+    return Traversal.run(data.length, this.#maxValues, (traversal) =>
+      this.#codec.toJson(payload, traversal),
+    )
   }
 
   #frame(payload: Uint8Array): Buffer {

@@ -1,7 +1,7 @@
+import { ResourceLimitError } from '@naru/platform/isolation'
 import { messageOf, SerializationError } from './errors.ts'
 
 const maxDepth = 200
-const maxValues = 4_000_000
 
 /** Tracks the position within one value for error messages, and bounds its depth and size. */
 export class Traversal {
@@ -13,8 +13,8 @@ export class Traversal {
    * Runs a conversion and reports any failure as a `SerializationError` at the current path. Nulls
    * and defaults take no space, so the number of values is limited relative to `inputBytes`.
    */
-  static run<T>(inputBytes: number, convert: (traversal: Traversal) => T): T {
-    const traversal = new Traversal(inputBytes)
+  static run<T>(inputBytes: number, maxValues: number, convert: (traversal: Traversal) => T): T {
+    const traversal = new Traversal(inputBytes, maxValues)
     try {
       return convert(traversal)
     } catch (cause) {
@@ -23,7 +23,7 @@ export class Traversal {
     }
   }
 
-  private constructor(inputBytes: number) {
+  private constructor(inputBytes: number, maxValues: number) {
     this.#maxValues = Math.min(maxValues, 50_000 + 64 * inputBytes)
   }
 
@@ -46,7 +46,7 @@ export class Traversal {
   count(values: number): void {
     this.#values += values
     if (this.#values <= this.#maxValues) return
-    throw new RangeError(`record expands to more than ${this.#maxValues} values`)
+    throw new ResourceLimitError(`record expands to more than ${this.#maxValues} values`)
   }
 
   /** Names from the schema are repeated in JSON output, so long ones count as several values. */

@@ -13,10 +13,10 @@ export class JsonSchemaCodec implements PayloadCodec {
   readonly #validator: Validator
   readonly #shape: Shape | undefined
 
-  constructor(text: string, references: ReadonlyMap<string, string>) {
+  constructor(text: string, references: ReadonlyMap<string, string>, timeoutMs: number) {
     const schema = JSON.parse(text)
     const documents = new Map([...references].map(([name, source]) => [name, JSON.parse(source)]))
-    this.#validator = new Validator(schema, documents)
+    this.#validator = new Validator(schema, documents, timeoutMs)
     this.#shape = shapeOf(schema, documents)
   }
 

@@ -16,7 +16,6 @@ import { RE2JS } from 're2js'
 import { SerializationError } from '../errors.ts'
 import { Decimal } from '../values/decimal.ts'
 
-const validateTimeoutMs = 1000
 /** The worst-case number of steps that may run without the watchdog. */
 const maxUnguardedCost = 100_000_000
 const divisionCost = 100_000
@@ -49,12 +48,14 @@ const formatNames: FormatName[] = [
 export class Validator {
   readonly #validate: ValidateFunction
   readonly #schemaLength: number
+  readonly #timeoutMs: number
   /** The worst-case cost of applying the schema once, without following references. */
   #passCost = 0
   #budget = 0
   #re2Instructions = 0
 
-  constructor(schema: unknown, references: ReadonlyMap<string, unknown>) {
+  constructor(schema: unknown, references: ReadonlyMap<string, unknown>, timeoutMs: number) {
+    this.#timeoutMs = timeoutMs
     const ajv = createAjv(schema, {
       strict: false,
       logger: false,
@@ -103,7 +104,7 @@ export class Validator {
     } catch (error) {
       if (error !== budgetExhausted) throw error
       this.#budget = Infinity
-      return withTimeout('validation', validateTimeoutMs, () => this.#validate(data))
+      return withTimeout('validation', this.#timeoutMs, () => this.#validate(data))
     }
   }
 

@@ -1,6 +1,6 @@
 import type { Clock } from '@naru/base'
 import { systemClock } from '@naru/platform'
-import type { CompatibilityLevel } from '@naru/schemas'
+import type { CompatibilityLevel, SchemaSource } from '@naru/schemas'
 import { type CompiledSchema, compileSchema } from '../compile.ts'
 import { SchemaError, SchemaRegistryError } from '../errors.ts'
 import { RecordCodec } from '../record-codec.ts'
@@ -47,10 +47,15 @@ export class SchemaRegistryClient {
 
   /** Fetches a schema's references and compiles it, without registering it. */
   async compile(schema: Schema, messageName?: string): Promise<CompiledSchema> {
+    return compileSchema(await this.resolve(schema), messageName)
+  }
+
+  /** Fetches the texts of a schema's direct and indirect references. */
+  async resolve(schema: Schema): Promise<SchemaSource> {
     const references = await resolveReferences(schema, ({ subject, version }) =>
       this.getVersion(subject, version, { deleted: true }),
     )
-    return compileSchema({ ...schema, references }, messageName)
+    return { ...schema, references }
   }
 
   /** Returns the id, also if already registered. `id` and `version` require IMPORT mode. */
