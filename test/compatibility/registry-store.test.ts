@@ -57,6 +57,20 @@ describeOnNaruAndKafka((broker) => {
     await expect(transaction.commit()).rejects.toThrow()
   })
 
+  it('a store neither reads nor writes a recreated topic', async () => {
+    const name = uniqueName('counter')
+    const stale = await openCounter(name)
+    await stale.increment()
+    const { admin } = broker.client
+    await admin.deleteTopic(name)
+    await expect.poll(() => admin.findTopic(name), { timeout: 60_000 }).toBeUndefined()
+    const fresh = await openCounter(name)
+    for (let count = 0; count < 3; count++) await fresh.increment()
+    await expect.poll(() => stale.topic.isReadable, { timeout: 60_000 }).toBe(false)
+    await expect(stale.increment()).rejects.toThrow('was deleted and recreated')
+    expect(stale.values).toEqual([1])
+  })
+
   it('a follower forwards writes, and takes over when the leader stops', async () => {
     const topic = uniqueName('schemas')
     await using leader = await start(topic)

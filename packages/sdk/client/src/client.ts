@@ -76,9 +76,9 @@ export class Client implements AsyncDisposable {
     return consumeBatches(this.#cluster, topic, options)
   }
 
-  /** Returns cached topic metadata. Auto-creates the topic if the cluster allows it. */
-  topic(name: string): Promise<TopicView> {
-    return this.#cluster.topic(name, { create: true })
+  /** Returns cached topic metadata. By default, creates the topic if the cluster allows it. */
+  topic(name: string, { create = true } = {}): Promise<TopicView> {
+    return this.#cluster.topic(name, { create })
   }
 
   /** Fetches once from an offset, for callers that keep track of offsets themselves. */

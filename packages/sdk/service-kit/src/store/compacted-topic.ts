@@ -32,6 +32,9 @@ export class CompactedTopic implements AsyncDisposable {
   readonly #closing = new AbortController()
   /** Settles with the outcome of the current poll. */
   #polled: Promise<void> = Promise.resolve()
+  /** Polled, but not yet known to be from the original topic. */
+  #unapplied: readonly ConsumedBatch[] | undefined
+  #topicId: string | undefined
   #position = 0n
   #isReadable = true
   #lastLookup: Promise<unknown> = Promise.resolve()
@@ -99,10 +102,21 @@ export class CompactedTopic implements AsyncDisposable {
     this.#nextLookup = this.#lastLookup.then(async () => {
       this.#nextLookup = undefined
       const offsets = await this.#context.client.offsets(this.name, 'latest', [0], isolationLevel)
+      await this.#checkTopicId()
       return offsets.get(0) as bigint
     })
     this.#lastLookup = this.#nextLookup.catch(() => {})
     return this.#nextLookup
+  }
+
+  /** A recreated topic has another history, which must not be merged with the caller's state. */
+  async #checkTopicId(): Promise<void> {
+    const { topicId } = await this.#context.client.topic(this.name, { create: false })
+    this.#topicId ??= topicId
+    if (topicId === this.#topicId) return
+    this.#isReadable = false
+    const message = `Topic ${this.name} was deleted and recreated; a restart discards its former contents`
+    throw new NaruError('NARU_INVALID', message)
   }
 
   async #follow(): Promise<void> {
@@ -125,9 +139,11 @@ export class CompactedTopic implements AsyncDisposable {
       // On an idle topic, a poll that has recovered would not return.
       this.#isReadable = (await this.#lastStableOffset()) === this.#position
     }
-    const batches = await this.#consumer.poll({ signal })
+    this.#unapplied ??= await this.#consumer.poll({ signal })
     if (signal.aborted) return
-    for (const batch of batches) this.#apply(batch)
+    await this.#checkTopicId()
+    for (const batch of this.#unapplied) this.#apply(batch)
+    this.#unapplied = undefined
     this.#position = this.#consumer.position({ topic: this.name, partition: 0 })
     this.#isReadable = true
   }

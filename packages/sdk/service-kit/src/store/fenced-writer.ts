@@ -33,7 +33,11 @@ export class FencedWriter {
 
   /** Fences all other writers now, instead of at the first write. */
   async fence(): Promise<void> {
-    await this.#enqueue(() => this.#takeOver())
+    await this.#enqueue(async () => {
+      // Fails if the topic was deleted, which the producer would recreate without compaction.
+      await this.#topic.catchUp()
+      await this.#takeOver()
+    })
   }
 
   /** Resolves when the records are committed and applied. After an abort they may still be. */
