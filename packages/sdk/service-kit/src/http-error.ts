@@ -28,6 +28,9 @@ export class HttpError extends Error {
 export function toHttpError(error: Error & { readonly statusCode?: number }): HttpError {
   if (error instanceof HttpError) return error
   const { statusCode = 500, message } = error
+  if (statusCode === 415) {
+    return new HttpError(415, `${message}; set Content-Type to a type such as application/json`)
+  }
   if (statusCode >= 400 && statusCode < 500) return new HttpError(statusCode, message)
   if (NaruError.is(error) && error.isRetriable) return new HttpError(503, message)
   return new HttpError(500, 'Internal Server Error')

@@ -71,6 +71,16 @@ it('converts parameters but not bodies, and reports all errors in one format', a
   expect(await call('/bug')).toBe('500 {"error_code":500,"message":"Internal Server Error"}')
 })
 
+it('explains an invalid nullable value and an unsupported media type', async () => {
+  const { app } = await create()
+  const body = Type.Union([Type.Object({ a: Type.String() }), Type.Null()])
+  app.post('/', { config, schema: { body } }, () => '')
+  const post = async (payload: object | string) =>
+    (await app.inject({ method: 'POST', url: '/', payload })).json().message
+  expect(await post({ a: {} })).toBe('Invalid body/a: Expected string')
+  expect(await post('a=1')).toContain('set Content-Type')
+})
+
 it('serves health, metrics and OpenAPI', async () => {
   const { call } = await serve()
   await call('/sum/1', '{"b":2}')

@@ -1,4 +1,5 @@
 /** How a route is declared, typed and validated. */
+
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Static, TSchema } from '@sinclair/typebox'
 import { TypeCompiler } from '@sinclair/typebox/compiler'
@@ -11,6 +12,7 @@ import type {
   FastifyTypeProvider,
 } from 'fastify'
 import { HttpError } from './http-error.ts'
+import { firstProblem } from './parser.ts'
 
 /** What a route does, in the terms of Kafka's ACLs. */
 export interface Access {
@@ -62,7 +64,7 @@ export const compileValidator: FastifySchemaCompiler<TSchema> = ({ schema, httpP
       if (value[name] !== undefined) value[name] = convert(parameter, value[name])
     }
     if (checker.Check(value)) return true
-    const problem = checker.Errors(value).First()
+    const problem = firstProblem(checker, value)
     const message = `Invalid ${httpPart}${problem?.path}: ${problem?.message}`
     return { error: new HttpError(isBody ? 422 : 400, message) }
   }
