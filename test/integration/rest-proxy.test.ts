@@ -61,6 +61,13 @@ it('the guide lists every config key', () => {
   for (const key of Object.keys(restProxy.keys)) expect(text).toContain(`| \`${key}\` |`)
 })
 
+it('rejects a small request that defaults would expand a thousandfold', async () => {
+  const fields = [{ name: 'a', type: 'string', default: 'x'.repeat(60_000) }]
+  const value_schema = JSON.stringify({ type: 'record', name: 'R', fields })
+  const body = { value_schema, records: Array(10_000).fill({ value: {} }) }
+  expect(await proxy.errorCode('POST /topics/expanding', body, embedded('avro'))).toBe(413)
+})
+
 it.each(Object.entries(schemas))('round-trips an exact int64 in %s', async (format, schema) => {
   const data = '{"id":9223372036854775807}'
   const post = (selector: string, value = data) =>

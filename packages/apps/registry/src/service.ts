@@ -1,7 +1,6 @@
 import { Sandbox } from '@naru/platform/isolation'
 import type { CompatibilityLevel } from '@naru/schemas'
-import { CompactedTopic, defineService, FencedWriter } from '@naru/service-kit'
-import { Gauge } from 'prom-client'
+import { addGauge, CompactedTopic, defineService, FencedWriter } from '@naru/service-kit'
 import { Election } from './cluster/election.ts'
 import { Registry } from './cluster/registry.ts'
 import { type RegistryContext, registryKeys } from './config.ts'
@@ -53,14 +52,7 @@ export const schemaRegistry = defineService({
 
 function addMetrics({ metrics }: RegistryContext, state: RegistryState, election: Election): void {
   const gauge = (name: string, help: string, read: () => number) =>
-    new Gauge({
-      name: `naru_registry_${name}`,
-      help,
-      registers: [metrics],
-      collect() {
-        this.set(read())
-      },
-    })
+    addGauge(metrics, `naru_registry_${name}`, help, read)
   gauge('leader', 'Whether this instance is the leader.', () => (election.leader?.isLocal ? 1 : 0))
   gauge('max_id', 'The highest schema id.', () => state.maxId)
   gauge('store_bytes', 'Estimated size of the state.', () => state.bytes)

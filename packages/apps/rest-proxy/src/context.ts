@@ -1,7 +1,7 @@
 import type { MemoryKind, MemoryPool, TimeSlicer } from '@naru/base'
 import type { HttpRequest, ServiceContext } from '@naru/service-kit'
 import type { proxyKeys } from './config.ts'
-import type { Schemas } from './schemas.ts'
+import type { Schemas } from './schemas/schemas.ts'
 
 export interface ProxyContext extends ServiceContext<typeof proxyKeys> {
   readonly clusterId: string

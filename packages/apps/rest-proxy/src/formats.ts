@@ -1,7 +1,9 @@
 /** Embedded formats: how the bytes of a key or value appear in JSON. */
+
 import { isUtf8 } from 'node:buffer'
-import { type RecordCodec, type SchemaType, SerializationError, schemaIdOf } from '@naru/serdes'
-import type { Schemas } from './schemas.ts'
+import { type SchemaType, SerializationError, schemaIdOf } from '@naru/serdes'
+import type { Codec } from './schemas/codec-compiler.ts'
+import type { Schemas } from './schemas/schemas.ts'
 
 export const formats = ['binary', 'string', 'json', 'avro', 'jsonschema', 'protobuf'] as const
 export type Format = (typeof formats)[number]
@@ -13,11 +15,11 @@ export const schemaTypes: Readonly<Partial<Record<Format, SchemaType>>> = {
 }
 
 /** Null is an absent key or a tombstone in every format. Throws `SerializationError`. */
-export function encode(data: unknown, format: Format, codec?: RecordCodec): Buffer | null {
+export function encode(data: unknown, format: Format): Buffer | null {
   if (data === undefined || data === null) return null
-  if (codec !== undefined) return codec.fromJson(JSON.stringify(data))
   if (format === 'json') return Buffer.from(JSON.stringify(data))
-  if (typeof data !== 'string') throw new SerializationError(`${format} data must be a string`)
+  if (typeof data !== 'string')
+    throw new SerializationError(`${format} data must be a string; use the json format for others`)
   if (format === 'string') return Buffer.from(data)
   // `Buffer.from` would silently skip what is not base64.
   if (!/^[A-Za-z\d+/]*={0,2}$/.test(data) || data.replace(/=+$/, '').length % 4 === 1)
@@ -25,7 +27,23 @@ export function encode(data: unknown, format: Format, codec?: RecordCodec): Buff
   return Buffer.from(data, 'base64')
 }
 
-/** Returns one line of JSON; a promise only while a schema is being fetched. */
+/** Accounts for the bytes by which encoded data exceeds its JSON. Throws if they do not fit. */
+export type ChargeExpansion = (bytes: number) => void
+
+export async function encodeWithSchema(
+  data: unknown,
+  codec: Codec,
+  charge: ChargeExpansion,
+): Promise<Buffer | null> {
+  if (data === undefined || data === null) return null
+  const text = JSON.stringify(data)
+  const bytes = await codec.fromJson(text)
+  const expansion = bytes.length - Buffer.byteLength(text)
+  if (expansion > 0) charge(expansion)
+  return bytes
+}
+
+/** Returns one line of JSON; a promise only in the schema formats. */
 export function decode(
   data: Buffer | null,
   format: Format,
@@ -37,7 +55,7 @@ export function decode(
   if (format === 'json') return jsonLineOf(textOf(data))
   const id = schemaIdOf(data)
   if (id === undefined) throw new SerializationError('the data has no schema id')
-  const codec = schemas.requireRegistry().codec(id)
+  const codec = schemas.codec(id)
   return codec instanceof Promise ? codec.then((loaded) => loaded.toJson(data)) : codec.toJson(data)
 }
 

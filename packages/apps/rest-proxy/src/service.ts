@@ -1,12 +1,11 @@
 import { MemoryPool, TimeSlicer } from '@naru/base'
-import { defineService, type HttpApp } from '@naru/service-kit'
+import { addGauge, defineService, type HttpApp } from '@naru/service-kit'
 import { proxyKeys } from './config.ts'
 import { addEventStream } from './consume/event-stream.ts'
 import type { ProxyContext } from './context.ts'
-import { addGauge } from './gauge.ts'
 import { allowGetBodies } from './http/json-api.ts'
 import { RecordWriter } from './produce/record-writer.ts'
-import { Schemas } from './schemas.ts'
+import { Schemas } from './schemas/schemas.ts'
 import { addV2 } from './v2/index.ts'
 import { addV3 } from './v3/index.ts'
 
@@ -23,14 +22,14 @@ export const restProxy = defineService({
     const context: ProxyContext = {
       ...service,
       clusterId: (await client.admin.cluster.describe()).clusterId,
-      schemas: new Schemas(config['schema.registry.url'], clock),
+      schemas: service.resources.use(new Schemas(config['schema.registry.url'], clock)),
       memory: new MemoryPool(config['max.in.flight.bytes'], clock),
       slicer: new TimeSlicer(clock),
       baseUrl: ({ host }) => advertisedUrl || `http://${host.slice(0, 260)}`,
     }
     addGauge(
-      context,
-      'buffered_bytes',
+      context.metrics,
+      'naru_rest_buffered_bytes',
       'Use of max.in.flight.bytes.',
       () => context.memory.usedBytes,
     )

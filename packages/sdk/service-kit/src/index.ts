@@ -1,6 +1,7 @@
 export { type Static, type TProperties, type TSchema, Type } from '@sinclair/typebox'
 export type { ServiceConfig, ServiceKeys } from './config.ts'
 export { commonKeys, environmentSettings, resolveConfig } from './config.ts'
+export { addGauge } from './gauge.ts'
 export { errorResponse, HttpError } from './http-error.ts'
 export { createHttpServer } from './http-server.ts'
 export { compileParser } from './parser.ts'

@@ -1,8 +1,7 @@
 import type { Timer } from '@naru/base'
-import { HttpError } from '@naru/service-kit'
+import { addGauge, HttpError } from '@naru/service-kit'
 import type { ProxyContext } from '../context.ts'
 import { codes } from '../errors.ts'
-import { addGauge } from '../gauge.ts'
 import { ConsumerInstance, type InstanceOptions } from './consumer-instance.ts'
 
 export interface InstanceId {
@@ -29,7 +28,12 @@ export class ConsumerInstances implements AsyncDisposable {
 
   constructor(context: ProxyContext) {
     this.#context = context
-    addGauge(context, 'consumers', 'Consumer instances.', () => this.#entries.size)
+    addGauge(
+      context.metrics,
+      'naru_rest_consumers',
+      'Consumer instances.',
+      () => this.#entries.size,
+    )
   }
 
   create(id: InstanceId, options: InstanceOptions): void {

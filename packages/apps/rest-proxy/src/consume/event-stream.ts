@@ -1,10 +1,9 @@
 /** A topic as Server-Sent Events. The proxy keeps no state between connections. */
 import type { Position, TopicView } from '@naru/client'
-import { HttpError, type Static, Type } from '@naru/service-kit'
+import { addGauge, HttpError, type Static, Type } from '@naru/service-kit'
 import type { ProxyContext } from '../context.ts'
 import { codes, errorBody, toProxyError } from '../errors.ts'
 import { formats } from '../formats.ts'
-import { addGauge } from '../gauge.ts'
 import { ResponseStream } from '../http/response-stream.ts'
 import { acts, int32, listOf, name, oneOf, toTimestamp } from '../http/shapes.ts'
 import { requirePartition, requireTopic } from '../topics.ts'
@@ -34,7 +33,7 @@ type Query = Static<typeof schema.querystring>
 export function addEventStream(context: ProxyContext): void {
   const { app, client, config } = context
   let streamCount = 0
-  addGauge(context, 'streams', 'Open event streams.', () => streamCount)
+  addGauge(context.metrics, 'naru_rest_streams', 'Open event streams.', () => streamCount)
   const route = { config: acts('read', 'topic', 'topic'), schema }
   app.get('/topics/:topic/events', route, async ({ params, query, headers }, reply) => {
     if (streamCount >= config['max.streams'])

@@ -2,7 +2,7 @@ import { type BatchRecord, formatPartition, type TopicPartition } from '@naru/cl
 import { HttpError } from '@naru/service-kit'
 import { codes, toProxyError } from '../errors.ts'
 import { decode, type Format, keyFormatOf } from '../formats.ts'
-import type { Schemas } from '../schemas.ts'
+import type { Schemas } from '../schemas/schemas.ts'
 
 /** A consumed record as one line of JSON. */
 export async function renderRecord(
@@ -26,7 +26,7 @@ export async function renderRecord(
     )
   } catch (error) {
     const { statusCode, message } = toProxyError(error)
-    if (statusCode >= 500) throw error
+    if (statusCode >= 500 || statusCode === 429) throw error
     const subject = `${formatPartition(source)} at offset ${offset}`
     throw new HttpError(
       codes.serializationFailed,

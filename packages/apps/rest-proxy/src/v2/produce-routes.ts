@@ -2,7 +2,7 @@ import { NaruError } from '@naru/client'
 import { HttpError, type HttpRequest, type Static, Type } from '@naru/service-kit'
 import type { ProxyContext } from '../context.ts'
 import { codes, toProxyError } from '../errors.ts'
-import { encode, type Format, schemaTypes } from '../formats.ts'
+import { encode, encodeWithSchema, type Format, schemaTypes } from '../formats.ts'
 import {
   acts,
   int32,
@@ -15,6 +15,7 @@ import {
   toHeaders,
   toInt64,
 } from '../http/shapes.ts'
+import { Expansion } from '../produce/expansion.ts'
 import { idempotencyHeader, keyedRequestOf } from '../produce/key-claims.ts'
 import type { OutgoingRecord, RecordWriter, WrittenRecord } from '../produce/record-writer.ts'
 import { requirePartition } from '../topics.ts'
@@ -82,13 +83,18 @@ async function produce(context: ProxyContext, writer: RecordWriter, request: Pro
   requirePartition(await writer.topic(topic, [{ partition }]), partition ?? 0)
   const keyCodec = await selectCodec(context, request, format, 'key')
   const valueCodec = await selectCodec(context, request, format, 'value')
+  using expansion = new Expansion(context)
   const records: OutgoingRecord[] = []
   for (const { key, value, headers, timestamp = null, partition: requested } of body.records) {
     if (context.slicer.shouldYield()) await context.slicer.yield()
     try {
       records.push({
-        key: encode(key, format, keyCodec),
-        value: encode(value, format, valueCodec),
+        key: keyCodec
+          ? await encodeWithSchema(key, keyCodec, expansion.charge)
+          : encode(key, format),
+        value: valueCodec
+          ? await encodeWithSchema(value, valueCodec, expansion.charge)
+          : encode(value, format),
         headers: toHeaders(headers),
         partition: partition ?? requested ?? undefined,
         timestamp: timestamp === null ? undefined : toInt64('timestamp', timestamp),

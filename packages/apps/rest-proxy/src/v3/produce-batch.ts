@@ -2,6 +2,7 @@ import { errorResponse, HttpError, type Static, Type } from '@naru/service-kit'
 import type { ProxyContext } from '../context.ts'
 import { codes } from '../errors.ts'
 import { acts, listOf, strict } from '../http/shapes.ts'
+import { Expansion } from '../produce/expansion.ts'
 import { idempotencyHeader, keyedRequestOf } from '../produce/key-claims.ts'
 import type { RecordWriter } from '../produce/record-writer.ts'
 import {
@@ -41,10 +42,11 @@ export function addBatchRoute(context: ProxyContext, writer: RecordWriter): void
     const { name: topic } = await writer.topic(request.params.topic_name, [])
     const keyed = keyedRequestOf(request, topic, entries)
     const result: Static<typeof resultShape> = { successes: [], failures: [] }
+    using expansion = new Expansion(context)
     const records: Entry[] = []
     for (const { id, ...record } of entries) {
       try {
-        records.push({ id, ...(await prepareRecord(context, topic, record)) })
+        records.push({ id, ...(await prepareRecord(context, topic, record, expansion.charge)) })
       } catch (error) {
         const failure = failureOf(context, error)
         // A retry is recognized only if it writes the same records as the original.

@@ -2,7 +2,14 @@
 import { HttpError, type Static, Type } from '@naru/service-kit'
 import type { ProxyContext } from '../context.ts'
 import { errorBody, toV3Error } from '../errors.ts'
-import { encode, type Format, formats, schemaTypes } from '../formats.ts'
+import {
+  type ChargeExpansion,
+  encode,
+  encodeWithSchema,
+  type Format,
+  formats,
+  schemaTypes,
+} from '../formats.ts'
 import {
   int32,
   int64,
@@ -61,10 +68,11 @@ export async function prepareRecord(
   context: ProxyContext,
   topic: string,
   record: Static<typeof recordShape>,
+  charge: ChargeExpansion,
 ): Promise<PreparedRecord> {
   if (context.slicer.shouldYield()) await context.slicer.yield()
-  const key = record.key && (await encodeData(context, topic, true, record.key))
-  const value = record.value && (await encodeData(context, topic, false, record.value))
+  const key = record.key && (await encodeData(context, topic, true, record.key, charge))
+  const value = record.value && (await encodeData(context, topic, false, record.value, charge))
   return {
     key: key?.bytes ?? null,
     value: value?.bytes ?? null,
@@ -96,6 +104,7 @@ async function encodeData(
   topic: string,
   isKey: boolean,
   input: Static<typeof dataShape>,
+  charge: ChargeExpansion,
 ) {
   const {
     type,
@@ -134,7 +143,7 @@ async function encodeData(
   })
   const { codec } = selected
   const actual = formats.find((entry) => schemaTypes[entry] === codec.schemaType) as Format
-  const bytes = encode(data, actual, codec)
+  const bytes = await encodeWithSchema(data, codec, charge)
   return {
     bytes,
     summary: {

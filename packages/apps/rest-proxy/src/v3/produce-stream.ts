@@ -117,7 +117,9 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
     const index = this.#recordCount++
     try {
       const input = parseRecord(parseDocument(document))
-      const record = await prepareRecord(context, topic, input)
+      const record = await prepareRecord(context, topic, input, (bytes) =>
+        lease.resize(lease.bytes + bytes),
+      )
       const keyed = keyedRequestOf(request, topic, input, index)
       const [acknowledgement] = await writer.submit(topic, [record], keyed)
       const status = (acknowledgement as Promise<WrittenRecord>).then(

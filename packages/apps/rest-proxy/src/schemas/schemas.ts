@@ -1,14 +1,14 @@
 import { hash } from 'node:crypto'
 import type { Clock } from '@naru/base'
+import { NaruError } from '@naru/client'
 import {
   LoadingCache,
-  type RecordCodec,
-  type Schema,
   SchemaError,
   SchemaRegistryClient,
   type SchemaType,
   subjectName,
 } from '@naru/serdes'
+import { type Codec, CodecCompiler } from './codec-compiler.ts'
 
 /** Selects the schema of a key or value: by `id`, by text, by `version`, or else the latest. */
 export interface SchemaSelector {
@@ -23,7 +23,7 @@ export interface SchemaSelector {
 }
 
 export interface SelectedSchema {
-  readonly codec: RecordCodec
+  readonly codec: Codec
   readonly subject: string
   readonly version: number
   /** The weight in the cache. */
@@ -31,16 +31,35 @@ export interface SelectedSchema {
 }
 
 const cacheCapacity = 1000
+const maxLoadsInFlight = 64
 const refreshIntervalMs = 10_000
 
+/** A small request can name a large schema, which the loads in flight hold in memory. */
+class SheddingCache<V extends { readonly size: number }> extends LoadingCache<V> {
+  #loadsInFlight = 0
+
+  override get(key: string | number, load: () => Promise<V>): V | Promise<V> {
+    return super.get(key, async () => {
+      if (this.#loadsInFlight >= maxLoadsInFlight)
+        throw new NaruError('NARU_OVERLOADED', `${maxLoadsInFlight} schemas are already loading`)
+      this.#loadsInFlight++
+      return load().finally(() => this.#loadsInFlight--)
+    })
+  }
+}
+
 /** The proxy's cached view of the schema registry. */
-export class Schemas {
+export class Schemas implements Disposable {
   readonly #registry: SchemaRegistryClient | undefined
   readonly #selections: LoadingCache<SelectedSchema>
+  readonly #codecs: LoadingCache<Codec>
+  readonly #compiler: CodecCompiler
 
   constructor(urls: string, clock: Clock) {
     if (urls !== '') this.#registry = new SchemaRegistryClient({ urls, clock, retries: 3 })
-    this.#selections = new LoadingCache(clock, cacheCapacity, refreshIntervalMs)
+    this.#selections = new SheddingCache(clock, cacheCapacity, refreshIntervalMs)
+    this.#codecs = new SheddingCache(clock, cacheCapacity)
+    this.#compiler = new CodecCompiler(clock)
   }
 
   requireRegistry(): SchemaRegistryClient {
@@ -48,16 +67,28 @@ export class Schemas {
     throw new SchemaError('Formats with a schema require the proxy to have a schema.registry.url')
   }
 
+  codec(id: number): Codec | Promise<Codec> {
+    return this.#codecs.get(id, async () => {
+      const registry = this.requireRegistry()
+      const source = await registry.resolve(await registry.getSchema(id))
+      return this.#compiler.codec({ id, source })
+    })
+  }
+
   /** Registers a schema that is given as text. An id must be registered under the subject. */
   async select(selector: SchemaSelector): Promise<SelectedSchema> {
     return this.#selections.get(hash('sha256', JSON.stringify(selector)), async () => {
       const { id, subject, version } = await this.#findVersion(selector)
-      const codec = await this.requireRegistry().codec(selector.id ?? id)
+      const codec = await this.codec(selector.id ?? id)
       const { schemaType = codec.schemaType } = selector
       if (schemaType !== codec.schemaType)
         throw new SchemaError(`Schema ${codec.id} must be ${schemaType}, got ${codec.schemaType}`)
       return { codec, subject, version, size: codec.size }
     })
+  }
+
+  [Symbol.dispose](): void {
+    this.#compiler[Symbol.dispose]()
   }
 
   async #findVersion(selector: SchemaSelector) {
@@ -67,12 +98,12 @@ export class Schemas {
       (selector.subject ?? subjectName(strategy, selector, recordName)).toWellFormed()
     if (id !== undefined) {
       const { schema, schemaType, references } = await registry.getSchema(id)
-      const subject = subjectOf((await registry.codec(id)).name)
+      const subject = subjectOf((await this.codec(id)).name)
       return registry.lookup(subject, { schema, schemaType, references })
     }
     if (selector.schema === undefined) return registry.getVersion(subjectOf(), selector.version)
-    const schema: Schema = { schemaType, schema: selector.schema }
-    const subject = subjectOf((await registry.compile(schema)).name)
+    const schema = { schemaType, schema: selector.schema }
+    const subject = subjectOf(await this.#compiler.nameOf(schema))
     await registry.register(subject, schema)
     return registry.lookup(subject, schema)
   }

@@ -1,0 +1,31 @@
+import { systemClock } from '@naru/platform'
+import { Sandbox } from '@naru/platform/isolation'
+import { afterAll, expect, it, vi } from 'vitest'
+import { CodecCompiler } from './codec-compiler.ts'
+
+vi.setConfig({ testTimeout: 120_000 })
+
+const compiler = new CodecCompiler(systemClock)
+afterAll(() => compiler[Symbol.dispose]())
+
+it.each([
+  ['a large schema', 1, { type: 'long', x: 'x'.repeat(70_000) }, '9223372036854775807'],
+  ['a record with many values', 2, { type: 'array', items: 'int' }, `[${Array(100_001).fill(1)}]`],
+])('converts %s in the sandbox', async (_, id, schema, text) => {
+  const codec = await compiler.codec({ id, source: { schema: JSON.stringify(schema) } })
+  using run = vi.spyOn(Sandbox.prototype, 'run')
+  expect(await codec.toJson(await codec.fromJson(text))).toBe(text)
+  expect(run.mock.calls.map(([name]) => name)).toEqual(['fromJson', 'toJson'])
+})
+
+it('reports invalid schemas and slow validations from the sandbox as client errors', async () => {
+  await expect(compiler.nameOf({ schema: '['.repeat(70_000) })).rejects.toMatchObject({
+    errorCode: 42205,
+  })
+  const source = { schemaType: 'JSON', schema: '{"pattern":"^(?=a)(a+)+$"}' } as const
+  const codec = await compiler.codec({ id: 3, source })
+  await expect(codec.fromJson(`"${'a'.repeat(50)}!"`)).rejects.toMatchObject({
+    errorCode: 42203,
+    message: '$: validation took more than 1000 ms',
+  })
+})

@@ -1,0 +1,132 @@
+import { type Clock, TimeSlicer } from '@naru/base'
+import { NaruError } from '@naru/client'
+import {
+  Pacer,
+  ResourceLimitError,
+  Sandbox,
+  SandboxUnavailableError,
+} from '@naru/platform/isolation'
+import {
+  type CodecLimits,
+  compileSchema,
+  RecordCodec,
+  type SchemaSource,
+  type SchemaType,
+  sourceLength,
+} from '@naru/serdes'
+import { HttpError } from '@naru/service-kit'
+import { codes } from '../errors.ts'
+import { moduleUrl, type RegisteredSource, type Tasks } from './codec-tasks.ts'
+
+export interface Codec {
+  readonly id: number
+  readonly schemaType: SchemaType
+  readonly name: string | undefined
+  /** The weight in a cache. */
+  readonly size: number
+  fromJson(text: string): Promise<Buffer>
+  toJson(data: Buffer): Promise<string>
+}
+
+const inlineLimits: CodecLimits = {
+  compileTimeoutMs: 250,
+  validateTimeoutMs: 25,
+  maxValues: 100_000,
+}
+/** The timeout does not cover code that is generated on first use. */
+const maxInlineSchemaLength = 64 << 10
+const maxInlineRecordLength = 1 << 20
+/** Generated code can be far larger than its schema, but takes time in proportion. */
+const weightPerCompileMs = 2048
+
+/** Compiles and converts on the event loop within tight limits, and otherwise in the sandbox. */
+export class CodecCompiler implements Disposable {
+  readonly #clock: Clock
+  readonly #compilations: Pacer
+  /** For codecs that have exceeded a limit, so that the others do not queue behind them. */
+  readonly #slowConversions: Pacer
+  readonly #slicer: TimeSlicer
+  readonly #sandbox: Sandbox<Tasks>
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#compilations = new Pacer(clock)
+    this.#slowConversions = new Pacer(clock)
+    this.#slicer = new TimeSlicer(clock)
+    this.#sandbox = new Sandbox({ moduleUrl, clock })
+  }
+
+  /** Returns the record name. Rejects a schema that cannot be used. */
+  async nameOf(source: SchemaSource): Promise<string | undefined> {
+    return (await this.#compile(source)).name
+  }
+
+  async codec({ id, source }: RegisteredSource): Promise<Codec> {
+    const { name, size, compiled } = await this.#compile(source)
+    const inline = compiled && new RecordCodec(id, compiled)
+    let isSlow = false
+    const tryInline = async <T>(length: number, convert: (codec: RecordCodec) => T) => {
+      if (inline === undefined || length > maxInlineRecordLength) return undefined
+      if (!isSlow && this.#slicer.shouldYield()) await this.#slicer.yield()
+      try {
+        return isSlow ? await this.#slowConversions.run(() => convert(inline)) : convert(inline)
+      } catch (error) {
+        ignoreLimit(error as Error)
+        isSlow = true
+        return undefined
+      }
+    }
+    const rethrow = rethrowAs(codes.conversionFailed)
+    return {
+      id,
+      schemaType: source.schemaType ?? 'AVRO',
+      name,
+      size,
+      fromJson: async (text) =>
+        (await tryInline(text.length, (codec) => codec.fromJson(text))) ??
+        this.#sandbox.run('fromJson', { id, source, text }).catch(rethrow),
+      toJson: async (data) =>
+        (await tryInline(data.length, (codec) => codec.toJson(data))) ??
+        this.#sandbox.run('toJson', { id, source, data }).catch(rethrow),
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#sandbox[Symbol.dispose]()
+  }
+
+  async #compile(source: SchemaSource) {
+    const size = sourceLength(source)
+    if (size <= maxInlineSchemaLength) {
+      const inline = await this.#compilations
+        .run(() => this.#compileInline(source))
+        .catch(ignoreLimit)
+      if (inline !== undefined) return inline
+    }
+    const name = await this.#sandbox.run('nameOf', source).catch(rethrowAs(codes.invalidSchema))
+    return { name, size, compiled: undefined }
+  }
+
+  async #compileInline(source: SchemaSource) {
+    const startedAt = this.#clock.monotonic()
+    const compiled = await compileSchema(source, undefined, inlineLimits)
+    const elapsedMs = Math.min(this.#clock.monotonic() - startedAt, inlineLimits.compileTimeoutMs)
+    const size = compiled.size + Math.ceil(elapsedMs * weightPerCompileMs)
+    return { name: compiled.name, size, compiled }
+  }
+}
+
+function ignoreLimit(error: Error): undefined {
+  if (!(error.cause instanceof ResourceLimitError)) throw error
+}
+
+function rethrowAs(errorCode: number): (error: Error) => never {
+  return (error) => {
+    const { name, message } = error
+    if (error instanceof SandboxUnavailableError) {
+      throw new NaruError('NARU_OVERLOADED', `Cannot process a complex schema now: ${message}`)
+    }
+    const isInvalid = ['SchemaError', 'SerializationError', 'ResourceLimitError'].includes(name)
+    throw isInvalid ? new HttpError(errorCode, message) : error
+  }
+}

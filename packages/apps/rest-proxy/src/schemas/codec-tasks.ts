@@ -1,0 +1,40 @@
+/** The conversions that run in the sandbox. Each has its schema, so a restart loses nothing. */
+import { systemClock } from '@naru/platform'
+import {
+  type CompiledSchema,
+  compileSchema,
+  LoadingCache,
+  RecordCodec,
+  type SchemaSource,
+  SerializationError,
+} from '@naru/serdes'
+
+export const moduleUrl = import.meta.url
+
+export type Tasks = typeof tasks
+
+export interface RegisteredSource {
+  readonly id: number
+  readonly source: SchemaSource
+}
+
+const maxOutputLength = 64 << 20
+const cacheCapacity = 8
+const compiled = new LoadingCache<CompiledSchema>(systemClock, cacheCapacity)
+
+export const tasks = {
+  nameOf: async (source: SchemaSource) => (await compileSchema(source)).name,
+  fromJson: async (input: RegisteredSource & { text: string }) =>
+    checkLength((await codecOf(input)).fromJson(input.text)),
+  toJson: async (input: RegisteredSource & { data: Buffer }) =>
+    checkLength((await codecOf(input)).toJson(input.data)),
+}
+
+async function codecOf({ id, source }: RegisteredSource): Promise<RecordCodec> {
+  return new RecordCodec(id, await compiled.get(id, () => compileSchema(source)))
+}
+
+function checkLength<T extends string | Buffer>(output: T): T {
+  if (output.length <= maxOutputLength) return output
+  throw new SerializationError(`record expands to more than ${maxOutputLength} bytes`)
+}
