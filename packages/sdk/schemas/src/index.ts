@@ -1,6 +1,7 @@
 export type { AvroSchema } from './avro/schema.ts'
 export { checkCompatibility, diffSchemas } from './compatibility.ts'
 export type { JsonSchema } from './json-schema/schema.ts'
+export { preloadLibraries } from './libraries.ts'
 export { limits as schemaLimits } from './limits.ts'
 export { formatSchema, type ParsedSchema, parseSchema } from './parse.ts'
 export type { ProtobufSchema } from './protobuf/schema.ts'

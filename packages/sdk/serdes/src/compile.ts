@@ -20,7 +20,8 @@ export async function compileSchema(
   messageName?: string,
   limits = defaultLimits,
 ): Promise<CompiledSchema> {
-  const { parseSchema } = await import('@naru/schemas')
+  const { parseSchema, preloadLibraries } = await import('@naru/schemas')
+  preloadLibraries(source)
   const { schemaType = 'AVRO' } = source
   if (messageName !== undefined && schemaType !== 'PROTOBUF') {
     throw new SchemaError(`messageName requires a PROTOBUF schema, got ${schemaType}`)

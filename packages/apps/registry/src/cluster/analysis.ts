@@ -6,6 +6,7 @@ import {
   SandboxUnavailableError,
   withTimeout,
 } from '@naru/platform/isolation'
+import { preloadLibraries } from '@naru/schemas'
 import { errors } from '../core/errors.ts'
 import { type Analyze, type Tasks, tasks } from '../core/schema-tasks.ts'
 import type { RegistryState } from '../core/state.ts'
@@ -47,6 +48,8 @@ export async function withAnalysis<T>(
   const analyze = (name: keyof Tasks, input: Input) => {
     const known = results.get(name)
     if (known !== undefined && known.digest === digestOf(input)) return known.value
+    if ('source' in input) preloadLibraries(input.source)
+    if ('history' in input) input.history.forEach(preloadLibraries)
     try {
       return withTimeout(name, inlineTimeoutMs, () => tasks[name](input as never))
     } catch (error) {

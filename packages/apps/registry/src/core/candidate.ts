@@ -77,10 +77,10 @@ export class Candidate {
       )
       .reverse()
     const resolver = new ReferenceResolver(state)
-    const sources = similar.flatMap((entry) =>
+    const history = similar.flatMap((entry) =>
       resolver.resolvedBytes < maxSearchBytes ? resolver.sourceOf(entry) : [],
     )
-    return similar[this.#analyze('findNormalized', { sources, text: this.content.schema })]
+    return similar[this.#analyze('findNormalized', { history, text: this.content.schema })]
   }
 
   /** Describes each violation of the subject's compatibility level. `history` is oldest first. */

@@ -34,8 +34,8 @@ export const tasks = {
   },
 
   /** The index of the first source with this normalized text, or -1. */
-  findNormalized({ sources, text }: { sources: SchemaSource[]; text: string }): number {
-    return sources.findIndex((source) => {
+  findNormalized({ history, text }: { history: SchemaSource[]; text: string }): number {
+    return history.findIndex((source) => {
       try {
         return parseSchema(source).normalized === text
       } catch (error) {

@@ -8,7 +8,10 @@ export class ResourceLimitError extends RangeError {
   override readonly name = 'ResourceLimitError'
 }
 
-/** Interrupts a synchronous task after `timeoutMs`. Each call starts a thread. */
+/**
+ * Interrupts a synchronous task after `timeoutMs`. No `finally` block runs then, so the task must
+ * not load modules or leave shared state half updated. Each call starts a thread.
+ */
 export function withTimeout<T>(activity: string, timeoutMs: number, task: () => T): T {
   context['task'] = task
   try {

@@ -1,11 +1,11 @@
 /** Patterns come from clients, so they run only on RE2, which matches in linear time. */
-import { createRequire } from 'node:module'
+
 import type { RE2JS } from 're2js'
 import { getOrCreate } from '../collections.ts'
 import { unexpected } from '../json.ts'
+import { loadRe2 } from '../libraries.ts'
 import { abbreviate, type Budget, invalid } from '../limits.ts'
 
-const load = createRequire(import.meta.url)
 const maxPatternLength = 8192
 /** RE2's own limit on the product of nested repetition counts. */
 const maxRepetitions = 1000
@@ -44,7 +44,7 @@ function compile(pattern: string, budget: Budget): RE2JS {
   // Unicode classes and case folding expand to large tables.
   const stepsPerCharacter = /\\p|\(\?[a-z]*i/i.test(pattern) ? 10_000 : 100
   budget.spend(pattern.length * (stepsPerCharacter + 10 * Math.min(repetitions, maxRepetitions)))
-  const re2: typeof import('re2js') = load('re2js')
+  const re2 = loadRe2()
   try {
     return re2.RE2JS.compile(re2.RE2JS.translateRegExp(pattern))
   } catch (error) {

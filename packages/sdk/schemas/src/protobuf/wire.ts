@@ -2,8 +2,9 @@
  * Converts descriptors between text format values and bytes. Generated code would not do, because
  * their custom options have types that the schema itself defines.
  */
-import { createRequire } from 'node:module'
+
 import type { Reader, Writer } from 'protobufjs'
+import { loadProtobuf } from '../libraries.ts'
 import { type Budget, invalid } from '../limits.ts'
 import { descriptorSymbols } from './linker.ts'
 import { parseDouble, parseInteger, printDouble } from './literals.ts'
@@ -20,8 +21,6 @@ import type { Symbols, TypeSymbol } from './symbols.ts'
 type Int32Type = `${'int' | 'uint' | 'sint' | 'fixed' | 'sfixed'}32`
 type Int64Type = `${'int' | 'uint' | 'sint' | 'fixed' | 'sfixed'}64`
 
-const load = createRequire(import.meta.url)
-const runtime = (): typeof import('protobufjs') => load('protobufjs/minimal.js')
 const fileType = 'google.protobuf.FileDescriptorProto'
 const lengthDelimited = 2
 const wireTypes: Record<string, number> = { fixed64: 1, double: 1, bytes: 2, fixed32: 5, float: 5 }
@@ -79,7 +78,7 @@ export function encodeDescriptor(
   symbols: Symbols,
   budget: Budget,
 ): Buffer {
-  const writer = runtime().Writer.create()
+  const writer = loadProtobuf().Writer.create()
   function writeMessage(name: string, message: MessageValue): void {
     for (const [key, values] of message) {
       const member = findMember(symbols, name, key, budget)
@@ -106,7 +105,7 @@ export function encodeDescriptor(
 
 /** Unknown fields are skipped. */
 export function decodeDescriptor(bytes: Buffer, symbols: Symbols, budget: Budget): MessageValue {
-  const { Reader } = runtime()
+  const { Reader } = loadProtobuf()
   function readMessage(name: string, data: Uint8Array, message: MessageValue): MessageValue {
     for (const reader = Reader.create(data); reader.pos < reader.len; ) {
       budget.spend()
