@@ -35,7 +35,7 @@ export type StreamsState =
 export interface StreamsEvents {
   state: [state: StreamsState]
   restore: [progress: RestoreProgress]
-  /** After an outage or fencing, the instance has discarded its uncommitted work and will rejoin. */
+  /** After an outage or fencing, the instance discards its uncommitted work and rejoins. */
   recovery: [cause: unknown]
   /** The instance has stopped. Without a listener, the error is thrown as uncaught. */
   error: [error: unknown]

@@ -1,6 +1,5 @@
 import { type Serde, serdes } from '@naru/client'
 import { systemClock } from '@naru/platform'
-import type { RecordHeader } from '@naru/records'
 import { checkInteger, TopologyError } from './errors.ts'
 import type { OutputRecord, ProcessingOptions, TaskMetrics } from './processor/ports.ts'
 import { StreamTask } from './processor/stream-task.ts'
@@ -30,7 +29,7 @@ export interface TestRecord<K, V> {
   readonly value: V | null
   /** Default: the driver's wall-clock time. */
   readonly timestamp?: number
-  readonly headers?: readonly RecordHeader[]
+  readonly headers?: StreamRecord['headers']
 }
 
 export interface TestInputTopic<K, V> {

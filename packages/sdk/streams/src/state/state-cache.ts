@@ -4,6 +4,8 @@ import type { ByteStore, ByteWrite } from './byte-store.ts'
 
 /** Estimated heap cost of an item, its map slot and its string headers. */
 const itemOverheadBytes = 192
+/** Estimated heap cost of the update that a table holds back for a dirty item until the commit. */
+const pendingUpdateBytes = 320
 
 /** The decoded form of one value of a `ByteStore`. */
 export abstract class CacheItem {
@@ -145,12 +147,14 @@ export class WriteBehindCache {
     for (const item of this.#dirty) {
       item.isDirty = false
       this.budget.dirtyBytes -= item.chargedBytes
+      this.#charge(item)
     }
     this.#dirty = []
   }
 
   #charge(item: CacheItem): number {
-    const growth = itemOverheadBytes + item.id.length + item.sizeBytes - item.chargedBytes
+    const overheadBytes = itemOverheadBytes + (item.isDirty ? pendingUpdateBytes : 0)
+    const growth = overheadBytes + item.id.length + item.sizeBytes - item.chargedBytes
     item.chargedBytes += growth
     this.budget.usedBytes += growth
     return growth

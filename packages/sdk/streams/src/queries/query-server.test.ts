@@ -1,0 +1,14 @@
+import { systemClock } from '@naru/platform'
+import { expect, it } from 'vitest'
+import { queryRemote, startQueryServer } from './query-server.ts'
+
+it('rejects a wrong token, a malformed query and a partition that is not local', async () => {
+  await using server = await startQueryServer({ host: '127.0.0.1' }, 'secret', () => undefined)
+  const { url } = server.endpoint
+  const query = { store: 'counts', partition: 0, selection: { type: 'key', key: 'k' } } as const
+  const send = (token: string) => queryRemote({ url, token }, query, systemClock, 60_000).next()
+  await expect(send('guess')).rejects.toThrow('status 401')
+  const headers = { authorization: 'Bearer secret' }
+  await expect(fetch(url, { method: 'POST', headers, body: '{' })).rejects.toThrow()
+  await expect(send('secret')).rejects.toThrow('status 503')
+}, 30_000)
