@@ -26,6 +26,7 @@ export async function sharedKafka(): Promise<RunningBroker> {
   return ApacheKafka.start([
     ...suiteSettings,
     'offsets.topic.num.partitions=2',
+    'transaction.abort.timed.out.transaction.cleanup.interval.ms=500',
     'transaction.state.log.num.partitions=2',
     'transaction.state.log.replication.factor=1',
     'transaction.state.log.min.isr=1',
