@@ -233,3 +233,19 @@ it('`transactions` commits from concurrent producers', async () => {
   expect(code, stderr).toBe(0)
   expect(JSON.parse(stdout).items[0].p50Us).toBeGreaterThan(0)
 })
+
+it(
+  '`streams` measures a workload and deletes its topics',
+  async () => {
+    await using eager = await BrokerProcess.start(['group.initial.rebalance.delay.ms=0'])
+    const args = ['--workload', 'join', '--records', '20000', '--rounds', '1', '--json']
+    const { code, stdout, stderr } = await bench('streams', '-b', eager.bootstrap, ...args)
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+    expect(JSON.parse(stdout).items[0].recordsPerS).toBeGreaterThan(0)
+    await using client = await connect(eager.bootstrap)
+    expect((await client.admin.listTopics()).filter(({ name }) => !name.startsWith('__'))).toEqual(
+      [],
+    )
+  },
+  maxRunMs,
+)

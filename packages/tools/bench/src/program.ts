@@ -47,6 +47,7 @@ export function program(): Command {
   addTransactionsBench(bench)
   addRegistryBench(bench)
   addRestBench(bench)
+  addStreamsBench(bench)
   return bench
 }
 
@@ -188,6 +189,31 @@ function addClientsBench(bench: Command): void {
   defineClientCommand(addReplicasOption(addPartitionsOption(command, 6)), formats, load, [
     'npm run bench -- clients',
     'npm run bench -- clients --batch 1 --records 20000',
+  ])
+}
+
+function addStreamsBench(bench: Command): void {
+  const load = () => import('./commands/streams.ts')
+  const workloads = ['filter', 'windowed-count', 'join']
+  const command = bench
+    .command('streams')
+    .description('measure @naru/streams, optionally beside Kafka Streams')
+    .addOption(
+      new Option('--workload <name...>', 'topologies to run')
+        .choices([...workloads, 'count'])
+        .default(workloads),
+    )
+    .option('--kafka-libs <directory>', 'also run Kafka Streams from these jars; needs a JDK')
+    .option('--records <n>', 'records after the warm-up', integer('--records', 1, 1e8), 4_000_000)
+    .option('--keys <n>', 'distinct keys', integer('--keys', 1, 1e8), 10_000)
+    .option('--size <bytes>', 'record value size', integer('--size', 1, 1 << 16), 100)
+    .option('--node-flags <flags>', 'flags for Node, such as heap limits')
+    .option('--java-flags <flags>', 'flags for the JVM')
+    .option('--exactly-once', 'use transactions')
+    .option('--rounds <n>', 'rounds; medians are reported', integer('--rounds', 1, 1000), 3)
+  defineClientCommand(addReplicasOption(addPartitionsOption(command, 4)), formats, load, [
+    'npm run bench -- streams --kafka-libs /opt/kafka/libs',
+    'npm run bench -- streams --workload count --keys 10000000 --records 8000000 --rounds 1',
   ])
 }
 
