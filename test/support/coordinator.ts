@@ -1,16 +1,21 @@
-/** Looks up the coordinator and the committed offsets of a consumer group. */
+/** Looks up coordinators, and the committed offsets of a consumer group. */
 import { apis } from '@naru/protocol'
 import type { ClusterBroker } from './cluster-broker.ts'
 import { eventually } from './eventually.ts'
 import type { TestCluster } from './test-cluster.ts'
 
 const offsetFetchVersion = 7
+const keyTypes = { group: 0, transaction: 1 }
 
-/** Waits until the group has a live coordinator. */
-export function coordinatorOf(cluster: TestCluster, group: string): Promise<ClusterBroker> {
-  return eventually(`a coordinator of ${group}`, async () => {
+/** Waits until the group or transactional id has a live coordinator. */
+export function coordinatorOf(
+  cluster: TestCluster,
+  key: string,
+  type: keyof typeof keyTypes = 'group',
+): Promise<ClusterBroker> {
+  return eventually(`a coordinator of ${key}`, async () => {
     const [broker] = cluster.active
-    const request = { key: group, keyType: 0, coordinatorKeys: [group] }
+    const request = { key, keyType: keyTypes[type], coordinatorKeys: [key] }
     const response = await broker?.request(apis.findCoordinator, 4, request)
     return cluster.active.find(({ id }) => id === response?.coordinators[0]?.nodeId)
   })

@@ -15,6 +15,7 @@ import { hasLibrdkafka, LibrdkafkaConsumer } from './librdkafka-consumer.ts'
 
 /** kafkajs reports one result per batch and Java one per record, hence the lower rate. */
 const recordsPerSecond = { kafkajs: 750, java: 300 }
+const javaClients = ['AssignedReader', 'IdempotentWriter', 'GroupMember']
 
 /** Warnings, plus the consumer's membership, coordinator and position changes. */
 const javaLogOptions = [
@@ -70,7 +71,7 @@ export async function startClients(
   const producers = [startKafkajsProducer('kafkajs'), startKafkajsProducer(nonIdempotentClient)]
   const consumers: { kill(): Promise<void> }[] = librdkafka === undefined ? [] : [librdkafka]
   if (isInstalled('kcat')) consumers.push(new KcatReader('kcat', topic, history, logFile('kcat')))
-  const classes = hasJavaTools() ? await compileJava() : ''
+  const classes = hasJavaTools() ? await compileJava(javaClients) : ''
   const java = (name: string): Command => javaCommand(name, [classes])
   if (classes !== '') {
     producers.push(startProducer('java', recordsPerSecond.java, java('IdempotentWriter')))
@@ -101,10 +102,9 @@ export function javaCommand(main: string, classes: readonly string[] = []): Comm
   return ['java', ...javaOptions(classes), ...javaLogOptions, main]
 }
 
-/** Compiles all sources up front; launching each JVM from source would take seconds. */
-async function compileJava(): Promise<string> {
+/** Compiles the sources up front; launching each JVM from source would take seconds. */
+export async function compileJava(names: readonly string[]): Promise<string> {
   const classes = join(libraries, 'faults')
-  const names = ['AssignedReader', 'IdempotentWriter', 'GroupMember']
   const sources = names.map((name) => source(`java/${name}.java`))
   await run('javac', ['-cp', `${libraries}/*`, '-d', classes, ...sources], { timeoutMs: 300_000 })
   return classes
