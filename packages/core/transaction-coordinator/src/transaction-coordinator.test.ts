@@ -73,6 +73,16 @@ describe.each([0, 2])('transaction version %i', (version) => {
     expect(coordinator.log).toHaveLength(length)
   })
 
+  it('a replaced instance cannot resume while its successor waits or retries', () => {
+    const zombie = begin()
+    coordinator.init()
+    for (const step of ['commit', 'failOver', 'finishMarkers'] as const) {
+      coordinator[step]()
+      expect(coordinator.end(zombie, 'abort', version).outcome).toBe('PRODUCER_FENCED')
+      expect(coordinator.init(zombie).outcome).toBe('PRODUCER_FENCED')
+    }
+  })
+
   it('cannot commit without a transaction', () => {
     expect(coordinator.end(epoch(0), 'commit', version).outcome).toBe('INVALID_PRODUCER_ID_MAPPING')
     const { producer } = coordinator.init()

@@ -52,7 +52,7 @@ export function initProducer(
     if (hasMissedBump(current, request)) return withUsableEpoch(current, allocate)
     if (validateProducer(current, request) !== undefined) return PRODUCER_FENCED
   }
-  if (current?.state === 'Ongoing') return preparedWithBump(current, 'PrepareAbort')
+  if (current?.state === 'Ongoing') return fenced(current, request)
   const { producerId, producerEpoch } = current ?? noProducer
   const next: Transaction = {
     transactionalId: request.transactionalId,
@@ -72,6 +72,14 @@ export function initProducer(
   if (current !== undefined) return withUsableEpoch(next, allocate)
   const allocated = allocate()
   return isError(allocated) ? allocated : { ...next, producerId: allocated }
+}
+
+/** Only the requester may resume after this abort. An instance that it replaces may not. */
+function fenced(ongoing: Transaction, requester: ProducerIdAndEpoch): Transaction {
+  return {
+    ...preparedWithBump(ongoing, 'PrepareAbort'),
+    lastProducerEpoch: requester.producerEpoch,
+  }
 }
 
 export function addPartitions(
