@@ -37,6 +37,7 @@ export class TransactionRequests {
     transaction: new Map<string, number>(),
   }
   #version: 1 | 2 = 1
+  #hasLostRequest = false
 
   /** Uses the shared connections of the cluster unless `connections` is given. */
   constructor(cluster: Cluster, transactionalId: string, connections?: ConnectionPool) {
@@ -48,6 +49,11 @@ export class TransactionRequests {
   /** The transaction version, negotiated by `initProducerId`. */
   get version(): 1 | 2 {
     return this.#version
+  }
+
+  /** Whether a request of the current epoch got no response, and so may still reach a broker. */
+  get hasLostRequest(): boolean {
+    return this.#hasLostRequest
   }
 
   get maxProduceVersion(): number {
@@ -66,6 +72,7 @@ export class TransactionRequests {
         request,
       )
       this.#check(errorCode, 'initialize', connection)
+      this.#hasLostRequest = false
       this.#version =
         connection.featureLevel('transaction.version') >= 2 ? maxTransactionVersion : 1
       return { producerId, producerEpoch }
@@ -144,7 +151,9 @@ export class TransactionRequests {
       } catch (error) {
         throw mayHaveEnded(error) ? error.withUnknownOutcome() : error
       }
-      return response.producerId < 0n ? undefined : response
+      if (response.producerId < 0n) return undefined
+      this.#hasLostRequest = false
+      return response
     })
   }
 
@@ -167,6 +176,8 @@ export class TransactionRequests {
         const isBusy =
           NaruError.is(error) && isError(error.kafka, kafkaErrors.CONCURRENT_TRANSACTIONS)
         if (!isBusy) cached.delete(key)
+        this.#hasLostRequest ||=
+          NaruError.is(error) && error.kafka === undefined && error.outcome === 'unknown'
         throw error
       }
     }

@@ -173,6 +173,8 @@ export class TransactionalSession implements ProducerSession, TransactionScope {
   }
 
   #complete(): void {
+    // In version 1, a delayed EndTxn could end part of the next transaction (KAFKA-17754).
+    this.#needsNewEpoch ||= this.#requests.hasLostRequest
     this.#participants.clear()
     this.state.transition('ready')
   }
