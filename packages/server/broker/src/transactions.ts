@@ -55,6 +55,7 @@ export function createTransactions(
     writeLocal: (partition, marker) => writeMarker(components, partition, marker),
   })
   const transactions = new TransactionCoordinators({
+    nodeId,
     metadata,
     partitions,
     topic,

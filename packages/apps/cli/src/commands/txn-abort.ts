@@ -80,12 +80,12 @@ async function planForPartition(client: Client, partition: TopicPartition): Prom
   const oldest = await oldestOpen(admin, partition)
   if (oldest === undefined) throw notOpen(`${name} has no open transaction`)
   const { producerId, transactionStartOffset } = oldest
-  for (const { transactionalId } of await admin.list({ producerIds: [producerId] })) {
+  const transactionalId = await admin.findProducer(producerId)
+  if (transactionalId !== undefined) {
     const transaction = await admin.describe(transactionalId)
     if (transaction.partitions.map(formatPartition).includes(name))
       return planFencing(admin, transaction)
   }
-  await requireCoordinators(client)
   const apply = async () => {
     // The transaction may have ended normally before the coordinator was queried.
     const current = await oldestOpen(admin, partition)
@@ -101,16 +101,6 @@ async function oldestOpen(admin: TransactionAdmin, partition: TopicPartition) {
     ({ transactionStartOffset }) => transactionStartOffset !== undefined,
   )
   return open.sort((a, b) => Number(a.transactionStartOffset) - Number(b.transactionStartOffset))[0]
-}
-
-/** The transactions of an offline coordinator are not listed, but may yet commit. */
-async function requireCoordinators({ admin }: Client): Promise<void> {
-  const log = await admin.findTopic('__transaction_state')
-  if (log?.partitions.some(({ leader }) => leader < 0) === true)
-    throw new Failure(
-      kafkaErrors.COORDINATOR_NOT_AVAILABLE,
-      `Cannot ${operation}: its coordinator may be offline`,
-    )
 }
 
 function notOpen(reason: string): Failure {

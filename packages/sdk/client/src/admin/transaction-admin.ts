@@ -1,10 +1,12 @@
+import { kafkaErrors, transactionStateTopic, zeroTopicId } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
-import { checkErrorCode, NaruError } from '../errors.ts'
+import { brokerError, checkErrorCode, NaruError } from '../errors.ts'
 import { flattenPartitions, formatPartition, type TopicPartition } from '../partition-views.ts'
 import { noIdentity, type ProducerIdentity } from '../producer/producer-session.ts'
 import { TransactionRequests } from '../producer/transaction-requests.ts'
+import { topicViewOf } from '../topic-view.ts'
 import { listFromAllBrokers } from './all-brokers.ts'
 
 export interface TransactionListing {
@@ -46,31 +48,33 @@ export class TransactionAdmin {
     this.#cluster = cluster
   }
 
-  /** Lists the transactional ids of all coordinators, sorted. */
-  async list({
-    states = [],
-    producerIds = [],
-  }: TransactionFilter = {}): Promise<TransactionListing[]> {
-    const request = {
-      stateFilters: [...states],
-      producerIdFilters: [...producerIds],
-      durationFilter: -1n,
-      transactionalIdPattern: null,
-    }
-    const listings = await listFromAllBrokers(this.#cluster, async (connection, coordinator) => {
-      const response = await connection.request(apis.listTransactions, request)
-      checkErrorCode(response.errorCode, 'list transactions', { address: connection.address })
-      const [unknown] = response.unknownStateFilters
-      if (unknown !== undefined)
-        throw new NaruError(
-          'NARU_INVALID',
-          `Unknown transaction state ${unknown}: expected a name such as Ongoing or CompleteCommit`,
-        )
-      return response.transactionStates.map(({ transactionalId, transactionState, producerId }) => {
-        return { transactionalId, state: transactionState, producerId, coordinator }
-      })
-    })
+  /** Lists transactional ids, sorted. Omits those whose coordinator is offline or moving. */
+  async list(filter: TransactionFilter = {}): Promise<TransactionListing[]> {
+    const listings = await listFromAllBrokers(this.#cluster, (connection, nodeId) =>
+      listOn(connection, nodeId, filter),
+    )
     return listings.sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
+  }
+
+  /**
+   * Returns the transactional id of a producer. Unlike `list`, it waits for every coordinator, so
+   * undefined means that none knows the producer.
+   */
+  findProducer(producerId: bigint): Promise<string | undefined> {
+    return this.#cluster.retry(async () => {
+      const isListed = new Map<number, boolean>()
+      const [found] = await listFromAllBrokers(this.#cluster, async (connection, nodeId) => {
+        const before = await coordinatorsSeenBy(connection)
+        const listings = await listOn(connection, nodeId, { producerIds: [producerId] })
+        for (const { partition, leader, leaderEpoch } of await coordinatorsSeenBy(connection)) {
+          const wasCoordinator = leader === nodeId && leaderEpoch === before[partition]?.leaderEpoch
+          isListed.set(partition, isListed.get(partition) || wasCoordinator)
+        }
+        return listings
+      })
+      if (found !== undefined || isListed.values().every(Boolean)) return found?.transactionalId
+      throw brokerError(kafkaErrors.COORDINATOR_NOT_AVAILABLE, `find producer ${producerId}`)
+    })
   }
 
   /** Rejects with TRANSACTIONAL_ID_NOT_FOUND for an unknown id. */
@@ -162,6 +166,40 @@ export class TransactionAdmin {
       attempt(await this.#cluster.leader(topic, partition, { forceRefresh: retries > 0 })),
     )
   }
+}
+
+async function listOn(
+  connection: Connection,
+  coordinator: number,
+  { states = [], producerIds = [] }: TransactionFilter,
+): Promise<TransactionListing[]> {
+  const response = await connection.request(apis.listTransactions, {
+    stateFilters: [...states],
+    producerIdFilters: [...producerIds],
+    durationFilter: -1n,
+    transactionalIdPattern: null,
+  })
+  checkErrorCode(response.errorCode, 'list transactions', { address: connection.address })
+  const [unknown] = response.unknownStateFilters
+  if (unknown !== undefined)
+    throw new NaruError(
+      'NARU_INVALID',
+      `Unknown transaction state ${unknown}: expected a name such as Ongoing or CompleteCommit`,
+    )
+  return response.transactionStates.map(({ transactionalId, transactionState, producerId }) => {
+    return { transactionalId, state: transactionState, producerId, coordinator }
+  })
+}
+
+/** The partitions of the transaction log in one broker's metadata. */
+async function coordinatorsSeenBy(connection: Connection) {
+  const { topics } = await connection.request(apis.metadata, {
+    topics: [{ topicId: zeroTopicId, name: transactionStateTopic }],
+    allowAutoTopicCreation: false,
+    includeClusterAuthorizedOperations: false,
+    includeTopicAuthorizedOperations: false,
+  })
+  return topics.flatMap((topic) => topicViewOf(topic).partitions)
 }
 
 function topicsOf({ topic, partition }: TopicPartition) {

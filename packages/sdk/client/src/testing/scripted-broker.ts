@@ -33,6 +33,8 @@ export class ScriptedBroker {
   /** By API name, the fault for each request. */
   readonly faults: Record<string, () => Fault | undefined> = {}
   throttleTimeMs = 0
+  partitionCount = 3
+  leaderEpoch = 0
   readonly #transactionVersion: number
   #producerEpoch = -1
 
@@ -116,11 +118,12 @@ export class ScriptedBroker {
         brokers: [{ nodeId: 1, ...address, rack: null }],
         clusterId: null,
         controllerId: 1,
-        topics: topics?.map(({ name }) => topicMetadata(name, errorCode)),
+        topics: topics?.map(({ name }) => topicMetadata(name, this, errorCode)),
       }),
       FindCoordinator: (_, errorCode) => ({
         coordinators: [{ key: '', nodeId: 1, ...address, errorCode, errorMessage: null }],
       }),
+      ListTransactions: () => ({ unknownStateFilters: [], transactionStates: [] }),
       InitProducerId: (_, errorCode) => this.#identity(errorCode === 0),
       EndTxn: (_, errorCode, version) => this.#identity(errorCode === 0 && version >= 5),
       AddPartitionsToTxn: (_, partitionErrorCode) => ({
@@ -164,15 +167,19 @@ export class ScriptedBroker {
   }
 }
 
-function topicMetadata(name: string | null, errorCode: number) {
+function topicMetadata(
+  name: string | null,
+  { partitionCount: length, leaderEpoch }: ScriptedBroker,
+  errorCode: number,
+) {
   const replicas = {
     leaderId: 1,
-    leaderEpoch: 0,
+    leaderEpoch,
     replicaNodes: [1],
     isrNodes: [1],
     offlineReplicas: [],
   }
-  const partitions = [0, 1, 2].map((partitionIndex) => ({
+  const partitions = Array.from({ length }, (_, partitionIndex) => ({
     errorCode: 0,
     partitionIndex,
     ...replicas,

@@ -34,6 +34,7 @@ import type { PartitionErrors } from './batched-operation.ts'
 import type { MarkerChannel } from './marker-channel.ts'
 
 export interface TransactionCoordinatorsOptions extends CoordinatorHostOptions<TransactionRecord> {
+  readonly nodeId: NodeId
   readonly metadata: Pick<MetadataRuntime, 'image'>
   readonly settings: TransactionSettings
   readonly producerIds: ProducerIds
@@ -115,15 +116,20 @@ export class TransactionCoordinators {
     )
   }
 
+  /** Never omits a partition that this broker leads: its transactions would appear to hang. */
   async list(): Promise<Result<Transaction[]>> {
-    const results = await this.#host.executeAll<readonly Transaction[]>((core, respond) =>
-      core.list(respond),
-    )
-    // Where leadership has moved, the new coordinator lists the transactions.
-    const error = results
-      .filter((result) => isError(result))
-      .find((error) => !isError(error, kafkaErrors.NOT_COORDINATOR))
-    return error ?? results.flatMap((result) => (isError(result) ? [] : result))
+    const { topic, nodeId } = this.#options
+    const lists: (readonly Transaction[])[] = []
+    for (const { partition, leader } of topic.image?.partitions ?? []) {
+      if (leader !== nodeId) continue
+      const runtime = await this.#host.getRuntime(partition)
+      const result = await runtime?.execute<readonly Transaction[]>((core, respond) =>
+        core.list(respond),
+      )
+      if (result === undefined || isError(result)) return kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
+      lists.push(result)
+    }
+    return lists.flat()
   }
 
   /** Loads the coordinators eagerly at startup, so that unfinished transactions complete. */
