@@ -80,10 +80,13 @@ export class GroupAdmin {
     })
   }
 
-  /** Returns the committed offsets, sorted by partition. */
-  async offsets(groupId: string): Promise<CommittedOffset[]> {
+  /**
+   * Returns the committed offsets, sorted by partition. Waits for open transactions that have
+   * offsets of the group, unless `requireStable` is false.
+   */
+  async offsets(groupId: string, { requireStable = true } = {}): Promise<CommittedOffset[]> {
     const offsets = await this.#withCoordinator(groupId, (connection) =>
-      fetchOffsets(connection, groupId),
+      fetchOffsets(connection, groupId, { requireStable }),
     )
     return offsets.sort(byPartition)
   }
@@ -96,7 +99,10 @@ export class GroupAdmin {
   /** Like `lag`, for an already described group. */
   async lagOf({ groupId, members }: GroupView): Promise<PartitionLag[]> {
     const committed = new Map(
-      (await this.offsets(groupId)).map((entry) => [formatPartition(entry), entry]),
+      (await this.offsets(groupId, { requireStable: false })).map((entry) => [
+        formatPartition(entry),
+        entry,
+      ]),
     )
     const assigned = members.flatMap((member) => member.assigned)
     const all = new Map(
