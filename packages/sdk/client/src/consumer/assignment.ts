@@ -24,6 +24,8 @@ export interface Cursor extends PartitionPosition {
   stopOffset: bigint | undefined
   /** The high watermark of the last fetch, or its last stable offset under read_committed. */
   endOffset: bigint | undefined
+  /** The topic to which `offset` refers, once records were fetched from it. */
+  topicId: string | undefined
   /** False once the cursor is replaced or unassigned. */
   isCurrent: boolean
   isPaused: boolean
@@ -101,6 +103,7 @@ export class Assignment {
       initialOffset: previous?.initialOffset ?? offset,
       stopOffset: previous?.stopOffset,
       endOffset: previous?.endOffset,
+      topicId: undefined,
       isCurrent: true,
       isPaused: previous?.isPaused ?? false,
       isSuspended: previous?.isSuspended ?? false,
@@ -181,6 +184,7 @@ export class Assignment {
       isTruncated ? cause.divergentOffset : autoOffsetReset,
     )
     if (target === undefined || !cursor.isCurrent) return
+    cursor.topicId = undefined
     // An absolute `autoOffsetReset` beyond the end stays out of range until the log has grown.
     if (target.offset === cursor.offset) return this.#cluster.backOff(Infinity)
     this.set(cursor, target.offset)

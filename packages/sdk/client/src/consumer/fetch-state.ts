@@ -51,6 +51,14 @@ export class FetchState {
     return leaderEpoch >= 0 && currentLeaderEpoch > Math.max(leaderEpoch, this.#validatedEpoch)
   }
 
+  /** Throws OFFSET_OUT_OF_RANGE if the topic was recreated, which invalidates the position. */
+  requireSameTopic(): void {
+    if ((this.cursor.topicId ?? this.target.topicId) === this.target.topicId) return
+    throw brokerError(kafkaErrors.OFFSET_OUT_OF_RANGE, this.operation, {
+      message: 'the topic was deleted and recreated',
+    })
+  }
+
   markValidated(): void {
     this.#validatedEpoch = this.target.currentLeaderEpoch
   }
@@ -62,6 +70,7 @@ export class FetchState {
     if (last === undefined) return false
     const { lastOffset, leaderEpoch } = readBatchHeader(last)
     this.target = { ...this.target, offset: lastOffset + 1n, leaderEpoch }
+    if (this.target.topicId !== zeroTopicId) this.cursor.topicId = this.target.topicId
     this.markValidated()
     return true
   }

@@ -226,6 +226,7 @@ export class Fetcher {
     const { cursor } = state
     const { errorCode, preferredReadReplica, records: bytes } = result
     if (errorCode !== 0) throw brokerError(kafkaErrorByCode(errorCode), state.operation)
+    state.requireSameTopic()
     if (preferredReadReplica >= 0) this.#replicas.prefer(state.key, preferredReadReplica)
     const endOffset =
       this.#options.isolationLevel === 'read_committed'

@@ -24,13 +24,14 @@ export type Transformer<K, V, OutK, OutV> = (
   transaction: Transaction<OutK, OutV>,
 ) => unknown
 
-/** Besides fencing, the results of a rebalance or of a transaction timeout. */
+/** Besides fencing, the results of a rebalance, a transaction timeout or lost producer state. */
 const transientErrors = [
   kafkaErrors.REBALANCE_IN_PROGRESS,
   kafkaErrors.STALE_MEMBER_EPOCH,
   kafkaErrors.INVALID_PRODUCER_EPOCH,
   kafkaErrors.INVALID_TXN_STATE,
   kafkaErrors.TRANSACTION_ABORTABLE,
+  kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER,
 ]
 
 export async function runTransform<K, V, OutK, OutV>(
