@@ -1,7 +1,7 @@
-import { kafkaErrors } from '@naru/model'
+import { kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import type { EncodedBatch } from '../encoded-batch.ts'
-import { checkErrorCode } from '../errors.ts'
+import { brokerError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { type ProduceRequests, sendProduce } from './produce-requests.ts'
 import type { TransactionScope } from './producer-session.ts'
@@ -11,6 +11,13 @@ export interface WriteContext {
   readonly requests?: ProduceRequests | undefined
   readonly transaction?: TransactionScope | undefined
 }
+
+/** A leader also returns these for a batch that its successor may commit (KAFKA-13574). */
+const errorsAfterAppend = [
+  kafkaErrors.NOT_LEADER_OR_FOLLOWER.code,
+  kafkaErrors.KAFKA_STORAGE_ERROR.code,
+  kafkaErrors.UNKNOWN_SERVER_ERROR.code,
+]
 
 /** Writes an encoded batch, retrying across leader changes. Resolves with the base offset. */
 export function writeBatch(
@@ -41,10 +48,14 @@ export function writeBatch(
     const { errorCode, errorMessage, baseOffset, address } =
       (await appendLocal?.(target, { records, acks, timeoutMs })) ??
       (await writeToLeader(retries > 0))
+    if (errorCode === kafkaErrors.NONE.code) return baseOffset
     isStalled ||= errorCode === kafkaErrors.REQUEST_TIMED_OUT.code
     const operation = `write to ${formatPartition(target)}`
-    checkErrorCode(errorCode, operation, { message: errorMessage, ...(address && { address }) })
-    return baseOffset
+    const error = brokerError(kafkaErrorByCode(errorCode), operation, {
+      message: errorMessage,
+      ...(address && { address }),
+    })
+    throw errorsAfterAppend.includes(errorCode) ? error.withUnknownOutcome() : error
   }
   return cluster.retry(attempt, { isEager: transaction !== undefined })
 }
