@@ -4,6 +4,7 @@ import { apis } from '@naru/protocol'
 import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection/connection.ts'
 import { checkErrorCode, NaruError } from './errors.ts'
+import { invalidValue } from './validation.ts'
 
 /** Sentinel timestamps of ListOffsets. */
 const latestTimestamp = -1n
@@ -37,6 +38,8 @@ export async function resolvePosition(
   if (typeof position === 'bigint' && position >= 0n) {
     return new Map(target.partitions.map((partition) => [partition, position]))
   }
+  if (typeof position !== 'bigint' && typeof position !== 'object')
+    throw invalidValue('A position', 'earliest, latest, a bigint or an object', position)
   const ends = await listOffsets(cluster, target, latestTimestamp)
   if (typeof position === 'object' && 'timestamp' in position) {
     const result = await listOffsets(cluster, target, position.timestamp)

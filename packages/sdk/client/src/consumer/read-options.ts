@@ -1,6 +1,6 @@
-import { NaruError } from '../errors.ts'
 import type { IsolationLevel, Position } from '../offsets.ts'
 import type { Deserializer } from '../serde.ts'
+import { requireAtLeast, requireOneOf } from '../validation.ts'
 import type { DeserializationError, LogTruncationError } from './consumed.ts'
 import type { ReadBudget } from './read-budget.ts'
 
@@ -49,16 +49,7 @@ export const fetchDefaults = {
 
 /** Throws NARU_INVALID. A misspelled isolation level must not expose aborted records. */
 export function validateFetchOptions(options: FetchOptions): void {
-  const { isolationLevel = 'read_uncommitted' } = options
-  if (isolationLevel !== 'read_committed' && isolationLevel !== 'read_uncommitted') {
-    const message = `isolationLevel must be read_committed or read_uncommitted, got ${isolationLevel}`
-    throw new NaruError('NARU_INVALID', message)
-  }
+  requireOneOf('isolationLevel', options.isolationLevel, ['read_committed', 'read_uncommitted'])
   for (const name of Object.keys(fetchDefaults) as (keyof typeof fetchDefaults)[])
     requireAtLeast(name, options[name] ?? fetchDefaults[name], 0)
-}
-
-export function requireAtLeast(name: string, value: number, min: number): void {
-  if (!(value >= min))
-    throw new NaruError('NARU_INVALID', `${name} must be >= ${min}, got ${value}`)
 }

@@ -4,13 +4,14 @@
  */
 import type { StoredRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
+import { requireAtLeast } from '../validation.ts'
 import type { Assignment, Cursor } from './assignment.ts'
 import type { BatchRecord, ConsumedBatch } from './consumed.ts'
 import { type Chunk, decodeChunks, deserializeChunks } from './decode.ts'
 import type { CompletedFetch } from './fetch-buffer.ts'
 import { Fetcher, type FetcherOptions } from './fetcher.ts'
 import { retainedBytes } from './read-budget.ts'
-import { type Deserializers, requireAtLeast, validateFetchOptions } from './read-options.ts'
+import { type Deserializers, validateFetchOptions } from './read-options.ts'
 
 /** The next records of a partition. They are returned again until the cursor passes them. */
 export interface PendingRecords<K, V> extends Chunk<K, V> {

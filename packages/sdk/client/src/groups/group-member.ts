@@ -3,6 +3,7 @@ import type { Cluster } from '../cluster.ts'
 import type { Deserializers, FetchOptions } from '../consumer/read-options.ts'
 import { NaruError } from '../errors.ts'
 import type { TopicPartition } from '../partition-views.ts'
+import { requireOneOf } from '../validation.ts'
 import type { AssignorName } from './assignors.ts'
 import { ClassicMember } from './classic-member.ts'
 import { ConsumerMember } from './consumer-member.ts'
@@ -69,12 +70,14 @@ export type GroupSettings<K, V> = GroupConsumerOptions<K, V> &
     readonly topics: Exclude<Topics, string>
   }
 
-/** Throws NARU_INVALID for an assignor that the protocol cannot use. */
+/** Throws NARU_INVALID for an invalid option, or an assignor that the protocol cannot use. */
 export function resolveGroupSettings<K, V>(
   topics: Topics,
   options: GroupConsumerOptions<K, V> & SubscribeOptions,
 ): GroupSettings<K, V> {
   const { protocol = 'classic' } = options
+  requireOneOf('protocol', protocol, ['classic', 'consumer'])
+  requireOneOf('commit', options.commit, ['processed', 'manual'])
   const foreign = protocol === 'classic' ? 'serverAssignor' : 'strategies'
   if (options[foreign] !== undefined)
     throw new NaruError('NARU_INVALID', `${foreign} cannot be used with protocol ${protocol}`)

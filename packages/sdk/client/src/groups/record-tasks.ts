@@ -4,6 +4,7 @@ import type { Cluster } from '../cluster.ts'
 import { rawOf } from '../consumer/reader.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { Producer } from '../producer/index.ts'
+import { requireAtLeast, requireOneOf } from '../validation.ts'
 import type { GroupRecord, SubscribeOptions } from './group-record.ts'
 
 export interface ProcessOptions extends SubscribeOptions {
@@ -17,12 +18,10 @@ export interface ProcessOptions extends SubscribeOptions {
   readonly deadLetterTopic?: string
 }
 
-const defaults = { concurrency: 16, orderBy: 'partition', attempts: 1 } as const
-
 export class RecordTasks<K, V> {
   readonly #cluster: Cluster
   readonly #handle: (record: GroupRecord<K, V>) => unknown
-  readonly #options: ProcessOptions & typeof defaults
+  readonly #options: ProcessOptions & { readonly concurrency: number; readonly attempts: number }
   readonly #producer: Producer
   readonly #running = new Set<Promise<void>>()
   /** The most recent task of each ordering key. */
@@ -36,7 +35,11 @@ export class RecordTasks<K, V> {
   ) {
     this.#cluster = cluster
     this.#handle = handle
-    this.#options = { ...defaults, ...options } as ProcessOptions & typeof defaults
+    const { concurrency = 16, orderBy = 'partition', attempts = 1 } = options
+    this.#options = { ...options, concurrency, orderBy, attempts }
+    requireAtLeast('concurrency', concurrency, 1)
+    requireAtLeast('attempts', attempts, 1)
+    requireOneOf('orderBy', orderBy, ['partition', 'key'])
     this.#producer = new Producer(cluster)
   }
 

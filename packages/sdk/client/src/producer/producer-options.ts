@@ -1,6 +1,7 @@
-import type { CompressionType } from '@naru/records'
+import { type CompressionType, compressionTypes } from '@naru/records'
 import type { Acks } from '../encoded-batch.ts'
 import { NaruError } from '../errors.ts'
+import { requireAtLeast, requireOneOf } from '../validation.ts'
 import type { Partitioner } from './partitioner.ts'
 import type { Bytes, Serializers } from './producer-record.ts'
 
@@ -46,10 +47,13 @@ export function resolveSettings<K, V>(options: ProducerOptions<K, V>): ProducerS
     maxTransactionVersion: options.maxTransactionVersion ?? 2,
   }
   for (const [name, value] of Object.entries(settings)) {
-    if (typeof value === 'number' && !(value >= 0))
-      throw new NaruError('NARU_INVALID', `${name} must be >= 0, got ${value}`)
+    if (typeof value === 'number') requireAtLeast(name, value, 0)
   }
-  if (options.transactionalId === '')
+  requireAtLeast('transactionTimeoutMs', settings.transactionTimeoutMs, 1)
+  requireOneOf('compression', settings.compression, compressionTypes)
+  requireOneOf('acks', settings.acks, ['all', 'leader'])
+  requireOneOf('maxTransactionVersion', settings.maxTransactionVersion, [1, 2])
+  if (options.transactionalId === '' || options.transactionalId === null)
     throw new NaruError('NARU_INVALID', 'transactionalId must not be empty')
   if (options.transactionalId !== undefined && settings.acks !== 'all')
     throw new NaruError('NARU_INVALID', `acks must be all for transactions, got ${settings.acks}`)

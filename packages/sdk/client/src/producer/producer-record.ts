@@ -1,6 +1,7 @@
 import type { Record as KafkaRecord, RecordHeader } from '@naru/records'
 import { NaruError } from '../errors.ts'
 import type { SerdeContext, Serializer } from '../serde.ts'
+import { invalidValue } from '../validation.ts'
 
 /** A key or value that needs no serializer. Strings are encoded as UTF-8. */
 export type Bytes = Buffer | string
@@ -44,6 +45,7 @@ export function serializeRecord<K, V>(
   let headers: readonly RecordHeader[]
   try {
     headers = toHeaderArray(content.headers ?? noHeaders)
+    validateRecord(content.timestamp ?? undefined, headers)
   } catch (error) {
     return Promise.reject(error)
   }
@@ -53,6 +55,20 @@ export function serializeRecord<K, V>(
   if (key instanceof Promise || value instanceof Promise)
     return Promise.all([key, value]).then(([key, value]) => ({ key, value, headers, timestamp }))
   return { key, value, headers, timestamp }
+}
+
+/** A record that cannot be encoded would fail the other records of its batch. */
+function validateRecord(timestamp: bigint | undefined, headers: readonly RecordHeader[]): void {
+  if (
+    timestamp !== undefined &&
+    (typeof timestamp !== 'bigint' || BigInt.asIntN(64, timestamp) !== timestamp)
+  )
+    throw invalidValue('timestamp', 'a 64-bit bigint', timestamp)
+  for (const { key, value } of headers) {
+    if (typeof key !== 'string') throw invalidValue('A header key', 'a string', typeof key)
+    if (value !== null && !Buffer.isBuffer(value))
+      throw invalidValue(`Header ${key}`, 'a Buffer or null', typeof value)
+  }
 }
 
 function serialize<T>(

@@ -4,6 +4,7 @@ import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
 import { byPartition, type TopicPartition } from '../partition-views.ts'
 import { requirePartition, type TopicView } from '../topic-view.ts'
+import { invalidValue } from '../validation.ts'
 import type { Accumulator, Delivery } from './accumulator.ts'
 import { partitionForKey } from './partitioner.ts'
 import type { ProducerOptions } from './producer-options.ts'
@@ -63,8 +64,9 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
   }
 
   sendAll(records: readonly ProducerRecord<K, V>[]): Promise<RecordMetadata[]> {
-    if (records.length === 0) return Promise.resolve([])
     return this.#track((resolve, reject) => {
+      if (!Array.isArray(records)) throw invalidValue('records', 'an array', typeof records)
+      if (records.length === 0) return resolve([])
       const delivery = combinedDelivery(records.length, resolve, reject)
       const now = this.#now()
       for (const record of records) this.#submitRecord(record, now, delivery)
@@ -124,10 +126,15 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
     })
   }
 
+  /** Never throws: a call that settled early would leak its records into the next transaction. */
   #submitRecord(record: ProducerRecord<K, V>, now: bigint, delivery: Delivery): void {
-    const { topic, partition, key = null, value } = record
-    const records = allOf([serializeRecord(topic, record, this.#options, now)])
-    this.#submit(topic, { partition, key, value, records, delivery })
+    try {
+      const { topic, partition, key = null, value } = record
+      const records = allOf([serializeRecord(topic, record, this.#options, now)])
+      this.#submit(topic, { partition, key, value, records, delivery })
+    } catch (error) {
+      delivery.fail(error)
+    }
   }
 
   #submit(topic: string, submission: Submission<K, V>): void {
@@ -137,7 +144,8 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
     // The rejection is reported when the submission's turn comes.
     if (records instanceof Promise) records.catch(() => {})
     if (backlog !== undefined) backlog.push(submission)
-    else if (view === undefined || records instanceof Promise) void this.#drain(topic, [submission])
+    else if (view === undefined || lacksPartition(view, submission) || records instanceof Promise)
+      void this.#drain(topic, [submission])
     else this.#append(view, submission, records)
   }
 
@@ -146,7 +154,10 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
     this.#backlogged.add()
     try {
       while (backlog.length > 0) {
-        const view = await this.#cluster.topic(topic, autoCreate)
+        const cached = this.#cluster.cachedTopic(topic, autoCreate)
+        const forceRefresh =
+          cached !== undefined && backlog.some((next) => lacksPartition(cached, next))
+        const view = await this.#cluster.topic(topic, { ...autoCreate, forceRefresh })
         for (const submission of backlog.splice(0)) {
           const { records, delivery } = submission
           if (Array.isArray(records)) this.#append(view, submission, records)
@@ -164,6 +175,8 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
     try {
       const partition =
         submission.partition ?? this.#partition(view, submission, records[0] as KafkaRecord)
+      if (typeof partition !== 'number')
+        throw invalidValue('partition', 'a number', typeof partition)
       requirePartition(view, partition)
       this.#accumulator.append(view.name, partition, records, submission.delivery)
     } catch (error) {
@@ -186,6 +199,11 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
 }
 
 const autoCreate = { create: true }
+
+/** The partition may have been added since the metadata was cached. */
+function lacksPartition<K, V>(view: TopicView, { partition }: Submission<K, V>): boolean {
+  return partition !== undefined && partition >= view.partitions.length
+}
 
 /** Like `Promise.all`, but synchronous if no element is a promise. */
 function allOf<T>(values: (T | Promise<T>)[]): T[] | Promise<T[]> {

@@ -137,3 +137,33 @@ it.each([
 ] as const)('rejects the options %j', (options, message) => {
   expect(() => broker.client().producer(options)).toThrow(message)
 })
+
+it('sends to a partition that is newer than its metadata', async () => {
+  const producer = broker.client().producer()
+  await drive(producer.send(record))
+  broker.partitionCount = 4
+  expect(await drive(producer.send({ ...record, partition: 3 }))).toMatchObject({ partition: 3 })
+  await expect(drive(producer.send({ ...record, partition: 4 }))).rejects.toThrow('no partition 4')
+})
+
+it.each([
+  { timestamp: 1 },
+  { timestamp: 1n << 63n },
+  { headers: [{ key: 'a', value: 'text' }] },
+  { partition: '0' },
+])('rejects only the record with %o', async (fields) => {
+  const producer = broker.client().producer()
+  const sends = [record, { ...record, ...fields }].map((each) => producer.send(each as never))
+  expect(await drive(Promise.allSettled(sends))).toMatchObject([
+    { status: 'fulfilled' },
+    { reason: { code: 'NARU_INVALID' } },
+  ])
+})
+
+it.each([
+  ['NOT_LEADER_OR_FOLLOWER', 'unknown'],
+  ['NOT_ENOUGH_REPLICAS', 'not-applied'],
+] as const)('reports the outcome of a send that gets %s as %s', async (fault, outcome) => {
+  broker.faults['Produce'] = () => fault
+  await expect(drive(broker.client().producer().send(record))).rejects.toMatchObject({ outcome })
+})

@@ -104,6 +104,29 @@ describe.each([1, 2])('transaction version %i', (version) => {
     await expect(write()).rejects.toMatchObject({ kind, outcome })
   })
 
+  it.each(['EndTxn', 'TxnOffsetCommit'])(
+    'fences a lost %s before the next transaction (KAFKA-17754)',
+    async (api) => {
+      const { broker, write, count } = setUp(version)
+      broker.failNext(api, 'disconnect')
+      for (let round = 0; round < 3; round++) await write()
+      expect(broker.batches[1]).toBe('t:0 1/0 v')
+      expect(count('InitProducerId')).toBe(version === 1 ? 2 : 1)
+    },
+  )
+
+  it.each([[undefined], [[{ ...record, value: 'aborted' }, undefined]]])(
+    'aborts all of the malformed records %j',
+    async (records) => {
+      const { broker, producer, drive, write } = setUp(version)
+      const failing = producer.transaction((tx) => void tx.sendAll(records as never))
+      await expect(drive(failing)).rejects.toMatchObject({ kind: 'abortable' })
+      broker.batches.length = 0
+      await write()
+      expect(broker.batches).toEqual([expect.stringMatching(/ v$/)])
+    },
+  )
+
   it('repeats an abort that timed out before the next transaction', async () => {
     const { broker, write } = setUp(version)
     broker.failNext('Produce', 'INVALID_RECORD')
