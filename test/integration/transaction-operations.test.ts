@@ -1,6 +1,14 @@
 // What an operator may do to a cluster while a transaction is open.
-import { type Client, connect, type Producer, type Transaction } from '@naru/client'
+import {
+  type Client,
+  connect,
+  type IsolationLevel,
+  type Producer,
+  type Transaction,
+} from '@naru/client'
+import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { fetch } from '../support/requests.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const settings = {
@@ -74,6 +82,35 @@ describe.each([1, 2] as const)('an open transaction of version %i', (maxTransact
     open = await producer.beginTransaction()
     await open.send({ topic, value: 'first' })
     await open.sendOffsets([{ topic, partition: 0, offset: 1n }], topic)
+  })
+
+  it('holds back read_committed offsets, and fetch sessions on every replica', async () => {
+    const latest = async (level: IsolationLevel) =>
+      (await client.offsets(topic, 'latest', [0], level)).get(0)
+    expect([await latest('read_committed'), await latest('read_uncommitted')]).toEqual([0n, 1n])
+    const sessions = cluster.brokers.map((broker) => {
+      const session = { sessionId: 0, sessionEpoch: 0, isolationLevel: 1 }
+      return async () => {
+        const request = fetch(session.sessionEpoch === 0 ? [{ topic }] : [], session)
+        const { sessionId, responses } = (await broker.request(apis.fetch, 12, request))!
+        session.sessionId = sessionId
+        session.sessionEpoch++
+        return responses[0]?.partitions[0]
+      }
+    })
+    const unstable = { highWatermark: 1n, lastStableOffset: 0n, records: Buffer.alloc(0) }
+    for (const next of sessions) await expect.poll(next, polling).toMatchObject(unstable)
+    await open.abort()
+    const aborted = { lastStableOffset: 2n, abortedTransactions: [{ firstOffset: 0n }] }
+    for (const next of sessions) await expect.poll(next, polling).toMatchObject(aborted)
+    expect(await latest('read_committed')).toBe(2n)
+  })
+
+  it('is found by its producer id', async () => {
+    const admin = client.admin.transactions
+    const [active] = await admin.describeProducers({ topic, partition: 0 })
+    expect(await admin.findProducer(active!.producerId)).toBe(topic)
+    expect(await admin.findProducer(1n << 40n)).toBeUndefined()
   })
 
   it('commits in its other topics after one is deleted', async () => {

@@ -12,3 +12,25 @@ it('lists transactions only once it runs every coordinator that its metadata ass
   expect(await listOn(1)).toBe(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
   expect(await listOn(2)).toEqual([])
 })
+
+it('admits only EndTxn on an exhausted disk', async () => {
+  const topics = new Map([['orders', { partitions: [{}] }]])
+  const reserve = { isExhausted: true }
+  const coordinators = new TransactionCoordinators({
+    metadata: { image: { features: new Map([['naru.version', 3]]), topics } },
+    topic: { partitionFor: () => 0 },
+    partitions: { getTrustedLeader: () => ({ leader: {}, directory: { reserve } }) },
+  } as never)
+  const request = { transactionalId: 't', producerId: 1n, producerEpoch: 0, transactionVersion: 2 }
+  const partitions = [{ topic: 'orders', partition: 0 }]
+  const attempt = async () => [
+    await coordinators.initProducer({ ...request, timeoutMs: 1_000 }),
+    ...(await coordinators.addPartitions({ ...request, partitions, verifyOnly: false })),
+    await coordinators.endTransaction({ ...request, isCommit: true }),
+  ]
+  // No shard is loaded, so a request that passes the disk check gets NOT_COORDINATOR.
+  const { COORDINATOR_NOT_AVAILABLE: rejected, NOT_COORDINATOR: admitted } = kafkaErrors
+  expect(await attempt()).toEqual([rejected, rejected, admitted])
+  reserve.isExhausted = false
+  expect(await attempt()).toEqual([admitted, admitted, admitted])
+})
