@@ -1,9 +1,8 @@
 import { randomId } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
 import type { Deserializers, FetchOptions } from '../consumer/read-options.ts'
-import { NaruError } from '../errors.ts'
 import type { TopicPartition } from '../partition-views.ts'
-import { requireOneOf } from '../validation.ts'
+import { invalidValue, requireOneOf } from '../validation.ts'
 import type { AssignorName } from './assignors.ts'
 import { ClassicMember } from './classic-member.ts'
 import { ConsumerMember } from './consumer-member.ts'
@@ -80,7 +79,7 @@ export function resolveGroupSettings<K, V>(
   requireOneOf('commit', options.commit, ['processed', 'manual'])
   const foreign = protocol === 'classic' ? 'serverAssignor' : 'strategies'
   if (options[foreign] !== undefined)
-    throw new NaruError('NARU_INVALID', `${foreign} cannot be used with protocol ${protocol}`)
+    throw invalidValue(foreign, `unset with protocol ${protocol}`, options[foreign])
   return { ...groupDefaults, ...options, topics: typeof topics === 'string' ? [topics] : topics }
 }
 
