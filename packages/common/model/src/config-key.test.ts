@@ -3,7 +3,7 @@ import { type ConfigKey, canonicalValue, validateCanonicalValue } from './config
 import { validateTopicConfig } from './topic-config.ts'
 
 function key(type: ConfigKey['type'], overrides: Partial<ConfigKey> = {}): ConfigKey {
-  return { name: 'k', type, default: '', effect: 'works', documentation: '', ...overrides }
+  return { name: 'k', type, default: '', effect: 'supported', documentation: '', ...overrides }
 }
 
 describe('canonicalValue()', () => {

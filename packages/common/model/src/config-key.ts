@@ -22,7 +22,7 @@ export interface ConfigKey {
     | { readonly values: string; test(value: string, key: ConfigKey): boolean }
     | undefined
   /** An `accepted` key is stored and described but has no effect. */
-  readonly effect: 'works' | 'accepted'
+  readonly effect: 'supported' | 'accepted'
   readonly documentation: string
 }
 

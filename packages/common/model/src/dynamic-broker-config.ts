@@ -12,7 +12,7 @@ const dynamicOnlyKeys: readonly ConfigKey[] = [
     type: 'long',
     default: unlimited,
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Maximum bytes per second received by out-of-sync followers on this broker that are listed in `follower.replication.throttled.replicas`.',
   },
@@ -21,7 +21,7 @@ const dynamicOnlyKeys: readonly ConfigKey[] = [
     type: 'long',
     default: unlimited,
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Maximum bytes per second sent to out-of-sync followers by leaders on this broker that are listed in `leader.replication.throttled.replicas`.',
   },

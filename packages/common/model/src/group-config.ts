@@ -10,7 +10,7 @@ const key = (suffix: string, [defaultValue, min]: [string, number], documentatio
   ...({
     name: `consumer.${suffix}`,
     type: 'int',
-    effect: 'works',
+    effect: 'supported',
     default: defaultValue,
     min,
   } as const),

@@ -30,7 +30,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: 'delete',
     synonym: 'log.cleanup.policy',
     oneOf: ['delete', 'compact'],
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Cleanup policy: `delete` removes segments past retention, `compact` retains the latest record per key. An empty list retains everything.',
   },
@@ -59,7 +59,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: 'producer',
     synonym: 'compression.type',
     oneOf: ['uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer'],
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Compression codec of stored batches; `producer` retains the original codec.',
   },
   {
@@ -78,7 +78,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '86400000',
     synonym: 'log.cleaner.delete.retention.ms',
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Retention time of tombstones, counted from the first compaction that processes them.',
   },
@@ -88,7 +88,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '60000',
     synonym: 'log.segment.delete.delay.ms',
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Delay before the files of a deleted segment are removed, so that in-flight reads can finish.',
   },
@@ -98,7 +98,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: maxLong,
     synonym: 'log.flush.interval.messages',
     min: 1,
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Maximum number of unflushed records. With any limit, every write is flushed regardless of `naru.flush`.',
   },
@@ -109,7 +109,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.flush.interval.ms',
     isSynonymUnset: true,
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Maximum time before a record is flushed, regardless of `naru.flush`. Below 1 s every write is flushed; any other limit flushes at least as often as `async`.',
   },
@@ -119,7 +119,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '',
     synonym: '',
     format: replicaListFormat,
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Replicas throttled on the follower side by `follower.replication.throttled.rate`, as partition:broker pairs or `*`.',
   },
@@ -129,7 +129,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '4096',
     synonym: 'log.index.interval.bytes',
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Bytes of records between index entries.',
   },
   {
@@ -138,7 +138,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '',
     synonym: '',
     format: replicaListFormat,
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Replicas throttled on the leader side by `leader.replication.throttled.rate`, as partition:broker pairs or `*`.',
   },
@@ -166,7 +166,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: maxLong,
     synonym: 'log.cleaner.max.compaction.lag.ms',
     min: 1,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Maximum time that a record remains ineligible for compaction.',
   },
   {
@@ -175,7 +175,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '1048588',
     synonym: 'message.max.bytes',
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Largest record batch that is accepted. Batches above 128 MiB are always rejected.',
   },
@@ -185,7 +185,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '3600000',
     synonym: 'log.message.timestamp.after.max.ms',
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation: "How far a record's timestamp may be ahead of the broker's clock.",
   },
   {
@@ -194,7 +194,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: maxLong,
     synonym: 'log.message.timestamp.before.max.ms',
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation: "How far a record's timestamp may be behind the broker's clock.",
   },
   {
@@ -203,7 +203,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: 'CreateTime',
     synonym: 'log.message.timestamp.type',
     oneOf: ['CreateTime', 'LogAppendTime'],
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Whether record timestamps are the create time or the log append time.',
   },
   {
@@ -213,7 +213,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.cleaner.min.cleanable.ratio',
     min: 0,
     max: 1,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Minimum dirty ratio at which a log is eligible for compaction.',
   },
   {
@@ -222,7 +222,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '0',
     synonym: 'log.cleaner.min.compaction.lag.ms',
     min: 0,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Minimum time that a record remains uncompacted.',
   },
   {
@@ -231,7 +231,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '2',
     synonym: 'min.insync.replicas',
     min: 1,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Minimum ISR size for writes with acks=all, capped at the replication factor.',
   },
   {
@@ -240,7 +240,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: 'ack',
     synonym: 'naru.flush',
     oneOf: ['ack', 'async', 'never'],
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'When writes are acknowledged: after fsync (`ack`), or once in the page cache (`async`, `never`). `async` flushes within 100 ms.',
   },
@@ -273,7 +273,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     type: 'boolean',
     default: 'false',
     synonym: '',
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Enables tiered storage. Only `false` is supported.',
   },
   {
@@ -281,7 +281,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     type: 'long',
     default: '-1',
     synonym: 'log.retention.bytes',
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Retention size per partition; negative for no limit.',
   },
   {
@@ -291,7 +291,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.retention.ms',
     isSynonymUnset: true,
     min: -1,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Retention time; -1 for no limit.',
   },
   {
@@ -300,7 +300,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '1073741824',
     synonym: 'log.segment.bytes',
     min: 1048576,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Size at which a segment is rolled.',
   },
   {
@@ -309,7 +309,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     default: '10485760',
     synonym: 'log.index.size.max.bytes',
     min: 4,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Offset index size at which a segment is rolled.',
   },
   {
@@ -329,7 +329,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     synonym: 'log.roll.ms',
     isSynonymUnset: true,
     min: 1,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Age at which a segment is rolled.',
   },
   {
@@ -337,7 +337,7 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     type: 'boolean',
     default: 'false',
     synonym: 'unclean.leader.election.enable',
-    effect: 'works',
+    effect: 'supported',
     documentation:
       'Whether an out-of-sync replica may be elected leader as a last resort, at the risk of data loss. The reachable replica with the longest log is elected.',
   },

@@ -121,7 +121,7 @@ export function resolveConfig<Keys extends ServiceKeys>(
     const name = aliases.get(setting.name) ?? setting.name
     const key = keys.get(name)
     if (key === undefined) throw unknownKey(setting, [...keys.keys(), ...aliases.keys()])
-    return [name, parseValue({ ...key, name, effect: 'works' }, setting)]
+    return [name, parseValue({ ...key, name, effect: 'supported' }, setting)]
   })
   return Object.fromEntries(entries)
 }

@@ -1,8 +1,8 @@
 /** Log cleaner configs. */
 import type { ConfigKey } from '../config-key.ts'
 
-const long = { type: 'long', effect: 'works' } as const
-const double = { type: 'double', effect: 'works' } as const
+const long = { type: 'long', effect: 'supported' } as const
+const double = { type: 'double', effect: 'supported' } as const
 const maxLong = '9223372036854775807'
 
 export const cleanerKeys: readonly ConfigKey[] = [
@@ -10,7 +10,7 @@ export const cleanerKeys: readonly ConfigKey[] = [
     name: 'log.cleaner.enable',
     type: 'boolean',
     default: 'true',
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Enables the log cleaner. If disabled, compacted topics grow without bound.',
   },
   {
@@ -19,7 +19,7 @@ export const cleanerKeys: readonly ConfigKey[] = [
     default: '1',
     min: 0,
     max: 64,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Number of log cleaner threads, each compacting one log at a time.',
   },
   {
@@ -43,7 +43,7 @@ export const cleanerKeys: readonly ConfigKey[] = [
     type: 'int',
     default: '524288',
     min: 1024,
-    effect: 'works',
+    effect: 'supported',
     documentation: 'Total I/O buffer memory across all cleaner threads.',
   },
   {

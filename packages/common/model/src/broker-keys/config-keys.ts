@@ -7,11 +7,11 @@ import { networkKeys } from './network-keys.ts'
 import { quorumKeys } from './quorum-keys.ts'
 import { transactionKeys } from './transaction-keys.ts'
 
-const int = { type: 'int', effect: 'works' } as const
-const long = { type: 'long', effect: 'works' } as const
-const string = { type: 'string', effect: 'works' } as const
-const boolean = { type: 'boolean', effect: 'works' } as const
-const list = { type: 'list', effect: 'works' } as const
+const int = { type: 'int', effect: 'supported' } as const
+const long = { type: 'long', effect: 'supported' } as const
+const string = { type: 'string', effect: 'supported' } as const
+const boolean = { type: 'boolean', effect: 'supported' } as const
+const list = { type: 'list', effect: 'supported' } as const
 /** Kafka's class names for `replica.selector.class`. */
 export const replicaSelectors = {
   leader: 'org.apache.kafka.common.replica.LeaderSelector',

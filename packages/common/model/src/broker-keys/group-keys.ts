@@ -1,8 +1,8 @@
 /** Group coordinator and `__consumer_offsets` configs. */
 import type { ConfigKey } from '../config-key.ts'
 
-const int = { type: 'int', effect: 'works' } as const
-const long = { type: 'long', effect: 'works' } as const
+const int = { type: 'int', effect: 'supported' } as const
+const long = { type: 'long', effect: 'supported' } as const
 
 export const groupKeys: readonly ConfigKey[] = [
   {
@@ -45,7 +45,7 @@ export const groupKeys: readonly ConfigKey[] = [
   {
     name: 'group.consumer.assignors',
     type: 'list',
-    effect: 'works',
+    effect: 'supported',
     default: 'uniform,range',
     oneOf: ['uniform', 'range'],
     format: { pattern: /[^\s,]/, description: 'a list of at least one assignor' },
@@ -89,7 +89,7 @@ export const groupKeys: readonly ConfigKey[] = [
   {
     name: 'group.consumer.migration.policy',
     type: 'string',
-    effect: 'works',
+    effect: 'supported',
     default: 'bidirectional',
     isCaseInsensitive: true,
     oneOf: ['bidirectional', 'upgrade', 'downgrade', 'disabled'],
@@ -181,7 +181,7 @@ export const groupKeys: readonly ConfigKey[] = [
   {
     name: 'offsets.topic.replication.factor',
     type: 'short',
-    effect: 'works',
+    effect: 'supported',
     default: '3',
     min: 1,
     documentation:

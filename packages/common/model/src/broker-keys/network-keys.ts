@@ -2,9 +2,9 @@
 import type { ConfigKey } from '../config-key.ts'
 import { parseConnectionOverrides } from './connection-overrides.ts'
 
-const int = { type: 'int', effect: 'works' } as const
-const long = { type: 'long', effect: 'works' } as const
-const string = { type: 'string', effect: 'works' } as const
+const int = { type: 'int', effect: 'supported' } as const
+const long = { type: 'long', effect: 'supported' } as const
+const string = { type: 'string', effect: 'supported' } as const
 
 export const networkKeys: readonly ConfigKey[] = [
   {

@@ -1,8 +1,8 @@
 /** Configs of the metadata quorum and of the internal, gRPC and HTTP listeners. */
 import type { ConfigKey } from '../config-key.ts'
 
-const int = { type: 'int', effect: 'works' } as const
-const list = { type: 'list', effect: 'works' } as const
+const int = { type: 'int', effect: 'supported' } as const
+const list = { type: 'list', effect: 'supported' } as const
 
 export const quorumKeys: readonly ConfigKey[] = [
   {

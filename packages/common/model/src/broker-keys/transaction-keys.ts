@@ -5,7 +5,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'add.partitions.to.txn.retry.backoff.max.ms',
     type: 'int',
-    effect: 'works',
+    effect: 'supported',
     default: '100',
     min: 0,
     documentation:
@@ -14,7 +14,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'naru.transaction.state.max.bytes',
     type: 'int',
-    effect: 'works',
+    effect: 'supported',
     default: '134217728',
     min: 1,
     documentation:
@@ -23,7 +23,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'transaction.max.timeout.ms',
     type: 'int',
-    effect: 'works',
+    effect: 'supported',
     default: '900000',
     min: 1,
     documentation: 'Maximum transaction timeout that a producer may request.',
@@ -31,7 +31,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'transaction.partition.verification.enable',
     type: 'boolean',
-    effect: 'works',
+    effect: 'supported',
     default: 'true',
     documentation:
       'Whether a leader verifies that a partition was added to a transaction before its first write. Disabling it allows hanging transactions in transaction version 1.',
@@ -39,7 +39,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'transaction.remove.expired.transaction.cleanup.interval.ms',
     type: 'int',
-    effect: 'works',
+    effect: 'supported',
     default: '3600000',
     min: 1,
     documentation: 'Interval between checks for expired transactional ids.',
@@ -47,7 +47,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'transaction.state.log.min.isr',
     type: 'int',
-    effect: 'works',
+    effect: 'supported',
     default: '2',
     min: 1,
     documentation:
@@ -56,7 +56,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'transaction.state.log.num.partitions',
     type: 'int',
-    effect: 'works',
+    effect: 'supported',
     default: '50',
     min: 1,
     documentation:
@@ -65,7 +65,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'transaction.state.log.replication.factor',
     type: 'short',
-    effect: 'works',
+    effect: 'supported',
     default: '3',
     min: 1,
     documentation:
@@ -74,7 +74,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'transaction.state.log.segment.bytes',
     type: 'int',
-    effect: 'works',
+    effect: 'supported',
     default: '1048576',
     min: 1_048_576,
     documentation:
@@ -83,7 +83,7 @@ export const transactionKeys: readonly ConfigKey[] = [
   {
     name: 'transactional.id.expiration.ms',
     type: 'int',
-    effect: 'works',
+    effect: 'supported',
     default: '604800000',
     min: 1,
     documentation: 'How long a transactional id is retained after its last transaction.',

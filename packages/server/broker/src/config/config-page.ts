@@ -73,7 +73,7 @@ function codeList(names: readonly string[]): string {
 
 function table(keys: readonly ConfigKey[]): string[] {
   const rows = keys.map((key) => {
-    const effect = key.effect === 'works' ? '' : ' (accepted without effect)'
+    const effect = key.effect === 'supported' ? '' : ' (accepted without effect)'
     const choice = key.oneOf === undefined ? '' : ` One of ${key.oneOf.join(', ')}.`
     return `| \`${key.name}\` | ${key.type} | ${key.default || '(none)'} | ${key.documentation}${choice}${effect} |`
   })

@@ -78,7 +78,7 @@ const brokerId: ConfigKey = {
   name: 'broker.id',
   type: 'int',
   default: '-1',
-  effect: 'works',
+  effect: 'supported',
   documentation: 'Alias of node.id.',
 }
 const aliases = new Map([[brokerId.name, 'node.id']])
@@ -130,7 +130,7 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     logDirs: [...new Set(logDirs)],
     metadataDir: text('metadata.log.dir') || (logDirs[0] as string),
     connectionsMaxIdleMs: idleMs < 0 ? Number.POSITIVE_INFINITY : idleMs,
-    ignoredKeys: [...explicit.keys()].filter((name) => byName.get(name)?.effect !== 'works'),
+    ignoredKeys: [...explicit.keys()].filter((name) => byName.get(name)?.effect !== 'supported'),
     topicDefaults: topicDefaultsOf(values),
     text,
     number: (name) => Number(text(name)),
