@@ -16,7 +16,9 @@ const name = 'committed'
 const records = [0, 1, 2].map((partition) => ({ topic: name, partition, value: 'x' }))
 const warmUpMs = 1_000
 
-await using cluster = await TestCluster.start()
+await using cluster = await TestCluster.prepare()
+await cluster.enableGrpc()
+await cluster.startAll()
 await createReplicated(cluster, name, records.length)
 await using client = await connect(cluster.bootstrap)
 await using producer = client.producer({ transactionalId: name, maxTransactionVersion })
