@@ -88,8 +88,9 @@ export class Sender {
   }
 }
 
+/** False if an earlier attempt may have stored the batch, which would have used its sequences. */
 function isTooLarge(error: unknown): boolean {
-  if (!NaruError.is(error, 'NARU_BROKER')) return false
+  if (!NaruError.is(error, 'NARU_BROKER') || error.outcome === 'unknown') return false
   const { MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE } = kafkaErrors
   return isError(error.kafka, MESSAGE_TOO_LARGE) || isError(error.kafka, RECORD_LIST_TOO_LARGE)
 }

@@ -167,3 +167,11 @@ it.each([
   broker.faults['Produce'] = () => fault
   await expect(drive(broker.client().producer().send(record))).rejects.toMatchObject({ outcome })
 })
+
+it('takes a new producer id if a batch that may be stored is rejected as too large', async () => {
+  const producer = broker.client().producer()
+  broker.failNext('Produce', 'REQUEST_TIMED_OUT', 'MESSAGE_TOO_LARGE')
+  await expect(drive(producer.send(record))).rejects.toMatchObject({ outcome: 'unknown' })
+  await drive(producer.send(record))
+  expect(broker.requests.slice(-2)).toEqual(['InitProducerId v5', 'Produce v12'])
+})
