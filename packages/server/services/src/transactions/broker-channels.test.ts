@@ -35,7 +35,8 @@ function setUp(leaders: number[]) {
   )
   const isVerificationEnabled = vi.fn(() => true)
   const shared = { nodeId: 1, clock, metadata: { image: image as never, callBroker, isCurrent } }
-  const markers = new MarkerChannel({ ...shared, logger: silentLogger, writeLocal })
+  const warn = vi.fn()
+  const markers = new MarkerChannel({ ...shared, logger: { ...silentLogger, warn }, writeLocal })
   const topic = { image: {} as never, leaderOf: () => partitions[0]!.leader }
   const verifier = new PartitionVerifier({
     ...shared,
@@ -47,6 +48,7 @@ function setUp(leaders: number[]) {
   return {
     clock,
     lifetime,
+    warn,
     callBroker,
     isCurrent,
     writeLocal,
@@ -76,6 +78,18 @@ describe('markers', () => {
     await Promise.all([write(0, 1, 2), write(1)])
     expect(callBroker).toHaveBeenCalledTimes(1)
     expect(writeLocal.mock.calls).toEqual([0, 1, 2, 1].map((index) => [orders(index), marker]))
+  })
+
+  it('that keep failing are logged once', async () => {
+    const { write, clock, writeLocal, warn } = setUp([2])
+    writeLocal.mockResolvedValue(kafkaErrors.TRANSACTION_COORDINATOR_FENCED)
+    void write(0)
+    await clock.drive(clock.sleep(90_000))
+    expect(warn).toHaveBeenCalledExactlyOnceWith('transaction-markers-stalled', {
+      ...orders(0),
+      producerId: '7',
+      remainingPartitions: 1,
+    })
   })
 
   it('are retried only where a retry can succeed', async () => {

@@ -26,6 +26,9 @@ const markerRequest = struct({
   partitions: partitionList,
 })
 
+/** Much longer than a failover. Until then, retries are not logged. */
+const stallWarningMs = 30_000
+
 export class MarkerChannel {
   readonly #options: MarkerChannelOptions
   readonly #operation: BatchedOperation<ValueOf<typeof markerRequest>>
@@ -48,6 +51,8 @@ export class MarkerChannel {
     partitions: readonly TopicPartition[],
     signal: AbortSignal,
   ): Promise<void> {
+    const { clock, logger } = this.#options
+    let warnAtMs = clock.monotonic() + stallWarningMs
     let remaining = partitions
     let failures = 0
     while (!signal.aborted) {
@@ -59,6 +64,14 @@ export class MarkerChannel {
       )
       remaining = (await Promise.all(attempts)).flat()
       if (remaining.length === 0) return
+      if (clock.monotonic() >= warnAtMs) {
+        warnAtMs = Number.POSITIVE_INFINITY
+        logger.warn('transaction-markers-stalled', {
+          ...remaining[0],
+          producerId: `${marker.producerId}`,
+          remainingPartitions: remaining.length,
+        })
+      }
       failures = await this.#backoff.wait(failures)
     }
   }
