@@ -45,6 +45,8 @@ const names = [
   ...combine('stream-stream inner', '|grace|grace asymmetric rekeyed|self'),
   ...combine('stream-stream', 'left|outer', '|grace|grace asymmetric|grace rekeyed|self', 'bursts'),
   ...combine('stream-stream', 'left|outer', 'long-grace', '|asymmetric', 'earlier'),
+  // Without the optimization that causes Java's delay, the output is identical on any input.
+  ...combine('stream-stream', 'left|outer', '|grace|long-grace', '|asymmetric', 'corrected'),
   ...combine('stream-table', 'inner|left', '|rekeyed derived'),
   ...combine('stream-global', 'inner|left'),
   ...combine('table-table', 'inner|left|outer', '|derived|regrouped'),
@@ -84,6 +86,19 @@ const cases = names.map((name, index) => ({
   topics: ['out', 'other', ...(name.includes('cached') ? ['test-store-changelog'] : [])],
 }))
 
+/** The window of the second record closes at 9, but Java emits it only with the last record. */
+const delayedJoin = {
+  name: 'stream-stream left',
+  index: cases.length,
+  input: [0, 3, 5, 6, 9, 10, 11].map((timestamp) => ({
+    topic: 'a',
+    key: 'k',
+    value: 'v',
+    timestamp,
+  })),
+  topics: ['out'],
+}
+
 async function runNaru({ name, input, topics }: (typeof cases)[number]): Promise<string[]> {
   using driver = new TopologyTestDriver(topologyNamed(name), { caching: name.includes('cached') })
   const hex = (data: Buffer | null) => data?.toString('hex') ?? 'null'
@@ -119,7 +134,7 @@ describe.skipIf(!hasJavaTools())(`Streams matches Kafka Streams (NARU_SEED=${see
   let reference: string[]
 
   beforeAll(async () => {
-    const lines = cases.map(({ name, topics, input }) => {
+    const lines = [...cases, delayedJoin].map(({ name, topics, input }) => {
       const records = input.map(
         ({ topic, key, value, timestamp }) => `${topic},${key},${value},${timestamp}`,
       )
@@ -134,6 +149,13 @@ describe.skipIf(!hasJavaTools())(`Streams matches Kafka Streams (NARU_SEED=${see
       rmSync(directory, { recursive: true })
     }
   }, 300_000)
+
+  it('emits an unmatched record when its window closes, whereas Java delays it', async () => {
+    const emissionTime = (output: string[]) =>
+      delayedJoin.input[Number.parseInt(output[1]!, 10)]!.timestamp
+    expect(emissionTime(await runNaru(delayedJoin))).toBe(9)
+    expect(emissionTime(reference[delayedJoin.index]!.split(';'))).toBe(11)
+  })
 
   it.each(cases)('$name', async (testCase) => {
     const expected = reference[testCase.index]!.split(';')

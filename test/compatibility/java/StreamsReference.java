@@ -10,6 +10,7 @@ import org.apache.kafka.streams.processor.PunctuationType;
 import org.apache.kafka.streams.processor.StateStore;
 import org.apache.kafka.streams.processor.api.*;
 import org.apache.kafka.streams.processor.api.Record;
+import org.apache.kafka.streams.processor.internals.ProcessorTopology;
 import org.apache.kafka.streams.state.*;
 
 /**
@@ -26,7 +27,7 @@ public class StreamsReference {
     words = List.of(name.split(" "));
   }
 
-  public static void main(String[] args) throws IOException {
+  public static void main(String[] args) throws Exception {
     var lines = new BufferedReader(new InputStreamReader(System.in));
     for (String line; (line = lines.readLine()) != null; ) {
       var fields = line.split(";");
@@ -34,7 +35,7 @@ public class StreamsReference {
     }
   }
 
-  String run(String[] fields, String stateDirectory) {
+  String run(String[] fields, String stateDirectory) throws ReflectiveOperationException {
     define();
     var config = new Properties();
     config.put("application.id", "test");
@@ -51,6 +52,7 @@ public class StreamsReference {
     try (var driver = new TopologyTestDriver(builder.build(), config)) {
       for (int index = 2; index < fields.length; index++) {
         var input = fields[index].split(",");
+        if (has("corrected")) resetJoinMinTime(driver);
         driver.createInputTopic(input[0], text, text)
             .pipeInput(nullable(input[1]), nullable(input[2]), Long.parseLong(input[3]));
         for (var topic : fields[1].split(",")) {
@@ -62,6 +64,25 @@ public class StreamsReference {
       }
     }
     return output.toString();
+  }
+
+  /**
+   * KStreamKStreamJoin skips its search for closed windows based on `minTime`, which should be the
+   * time of the oldest unmatched record but is left at the last one scanned. This disables the skip.
+   */
+  static void resetJoinMinTime(TopologyTestDriver driver) throws ReflectiveOperationException {
+    var topology = (ProcessorTopology) field(driver.getClass(), "processorTopology").get(driver);
+    var node = topology.processors().stream()
+        .filter(candidate -> candidate.name().startsWith("KSTREAM-OUTER")).findFirst().orElseThrow();
+    var join = field(node.getClass(), "processor").get(node);
+    var tracker = field(join.getClass().getSuperclass(), "sharedTimeTracker").get(join);
+    field(tracker.getClass(), "minTime").setLong(tracker, Long.MIN_VALUE);
+  }
+
+  static java.lang.reflect.Field field(Class<?> type, String name) throws NoSuchFieldException {
+    var field = type.getDeclaredField(name);
+    field.setAccessible(true);
+    return field;
   }
 
   void define() {

@@ -74,7 +74,7 @@ class JoinProcessor implements Processor {
       context.countDropped()
     } else if (record.key === null) {
       this.#emit(record, null, record.timestamp)
-    } else if (this.#nextClosed(now) === undefined) {
+    } else if (record.timestamp < now || this.#nextClosed(now) === undefined) {
       this.#join(record, now)
     } else {
       // Older results go first, so that they are not late for downstream windows.
