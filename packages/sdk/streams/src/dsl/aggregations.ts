@@ -169,6 +169,9 @@ function aggregateWindows(
     const writer = new TableWriter(context, store.name, emission)
     const add = strategy.create(writer, aggregation)
     const watermark = context.task.watermarks.named(store.name)
+    // At least once, the store can be ahead of the offsets. A replay must not restart the windows
+    // that it has expired, and replace their results with partial ones.
+    watermark.advance(writer.store.raw.maxTime)
     return {
       process(record) {
         if (record.key === null || (dropsNullValues && record.value === null)) {

@@ -26,6 +26,9 @@ import {
 } from './graph-builder.ts'
 import type { Suppressed } from './options.ts'
 
+/** Keeps a small cache from causing a commit per row. */
+const minRowsPerCommit = 1000
+
 type Row = [newData: Binary | null, oldData: Binary | null, ...headers: Binary[]]
 
 function encodeHeader({ key, value }: StreamRecord['headers'][number]): Binary {
@@ -80,17 +83,22 @@ class SuppressionBuffer {
     store.put(id, pack([newData, oldData, ...headers.map(encodeHeader)]), timestamp)
   }
 
-  /** Releases the rows up to `maxTime`, and the oldest ones beyond `maxRecords`. */
+  /**
+   * Releases the rows up to `maxTime`, and the oldest ones beyond `maxRecords`.
+   * @returns False if it stopped early, because the cache needs a commit.
+   */
   *release(
     maxTime: number,
     maxRecords: number,
     keepTombstones: boolean,
     position: Step['position'],
-  ): Iterable<Step> {
+  ): Generator<Step, boolean> {
     const store = this.#store
     const timeAt = store.idOf('t').length
+    let released = 0
     for (const entry of this.#queue()) {
-      if (readInt64(entry.id, timeAt) > maxTime && this.#size <= maxRecords) return
+      if (readInt64(entry.id, timeAt) > maxTime && this.#size <= maxRecords) break
+      if (released++ >= minRowsPerCommit && store.raw.isFull) return false
       const key = entry.id.slice(timeAt + 8)
       const id = store.idOf(`r${key}`)
       const row = store.get(id)
@@ -112,6 +120,7 @@ class SuppressionBuffer {
         })
       })
     }
+    return true
   }
 
   /** Hides the updates that have not been released. */
@@ -145,20 +154,34 @@ export function suppress(table: TableFlow, options: Suppressed): TableFlow {
   table.requestOldValues(true)
   const operator: Operator<unknown, Change> = (context) => {
     const buffer = new SuppressionBuffer(context, name, table)
-    const watermark = context.task.watermarks.named(name)
+    const { task } = context
+    const watermark = task.watermarks.named(name)
+    let isPostponed = false
+    const release = function* (position: Step['position']): Iterable<Step> {
+      isPostponed = false
+      const isDone = yield* buffer.release(watermark.time - delayMs, maxRecords, !isFinal, position)
+      if (!isDone) postpone(position)
+    }
+    function postpone(position: Step['position']): void {
+      isPostponed = true
+      const run = () => task.runner.defer(release(position))
+      task.postponed.push({ position, timestamp: watermark.time, run })
+    }
     return {
       init() {
         if (maxRecords < Infinity) buffer.measure()
+        // The last commit may have interrupted a release.
+        const [last] = task.options.committed ?? []
+        const { partition } = task.options
+        if (last !== undefined) postpone({ topic: last.topic, partition, offset: last.offset - 1n })
       },
       process(record) {
         buffer.add(
           isFinal ? (record.key as Windowed<unknown>).window.end : record.timestamp,
           record,
         )
-        const maxTime = watermark.advance(record.timestamp) - delayMs
-        context.task.runner.defer(
-          buffer.release(maxTime, maxRecords, !isFinal, context.recordMetadata),
-        )
+        watermark.advance(record.timestamp)
+        if (!isPostponed) task.runner.defer(release(context.recordMetadata))
       },
     }
   }

@@ -28,6 +28,8 @@ export interface RecordCollector {
   /** Whether the sender should await `drain`. An unbounded collector has neither. */
   readonly isFull?: boolean
   drain?(): Promise<void>
+  /** Once this resolves, a crash cannot keep a later record but lose an earlier one. */
+  barrier?(): Promise<void>
 }
 
 /** The consumer's progress in a partition after a fetch. */

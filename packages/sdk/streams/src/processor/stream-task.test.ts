@@ -403,3 +403,57 @@ describe('Processor API', () => {
     )
   })
 })
+
+describe('closed windows', () => {
+  const countsOf = (stream: KStream<string, number>) =>
+    stream.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 10 }).count({ store: 'counts' })
+  const suppressed = topologyOf((stream) =>
+    countsOf(stream).suppress({ until: 'windowCloses', name: 'buffer' }).toStream().to('out'),
+  )
+
+  it('are acknowledged before the changelogs, which are sent downstream first', async () => {
+    const events: string[] = []
+    const harness = new TaskHarness(suppressed, {
+      collector: {
+        send: ({ topic }) => void (events.at(-1) === topic || events.push(topic)),
+        barrier: async () => void events.push('barrier'),
+      },
+    })
+    harness.add('in', ['k', '1', 0], ['k', '1', 10])
+    await harness.commit()
+    expect(events.join(' ')).toBe('out barrier app-buffer-changelog barrier app-counts-changelog')
+  })
+
+  it('keep their results when the changelog was written but the offsets were not', async () => {
+    const topology = topologyOf((stream) => countsOf(stream).toStream().mapValues(Number).to('out'))
+    const crashed = new TaskHarness(topology)
+    const replayed = [
+      ['k', '1', 2],
+      ['k', '1', 10],
+    ] as const
+    crashed.add('in', ['k', '1', 0], ['k', '1', 1])
+    const committed = await crashed.commit()
+    crashed.add('in', ...replayed)
+    await crashed.commit()
+    expect(crashed.values()).toEqual(['2', '3', '1'])
+    const resumed = new TaskHarness(topology, { committed, changelog: crashed.sent })
+    resumed.add('in', ...replayed)
+    await resumed.commit()
+    expect(resumed.values()).toEqual(['2'])
+  })
+
+  it('leave a large suppression buffer over several commits, even across a restart', async () => {
+    const cacheBytes = 1 << 18
+    const first = new TaskHarness(suppressed, { cacheBytes })
+    for (let key = 0; key < 2500; key++) first.add('in', [`${key}`, '1'])
+    first.add('in', ['k', '1', 10])
+    let committed = await first.commit()
+    while (first.task.bufferedRecords('in') > 0) committed = await first.commit()
+    expect(first.values()).toHaveLength(1000)
+    const second = new TaskHarness(suppressed, { cacheBytes, committed, changelog: first.sent })
+    for (let round = 0; round < 4; round++) await second.commit()
+    const results = [...first.sent, ...second.sent].filter(({ topic }) => topic === 'out')
+    expect(results).toHaveLength(2500)
+    expect(new Set(results.map(({ key }) => String(key))).size).toBe(2500)
+  })
+})

@@ -135,17 +135,11 @@ export class StreamTask {
    */
   async flush(): Promise<TaskOffset[]> {
     const { options, watermarks } = this.#scope
-    const { collector, partition } = options
+    const { partition } = options
     this.#checkOpen()
     this.#state = 'committing'
     while (!this.#drain()) await this.#awaitProgress()
-    for (const store of this.#stores) {
-      const { topic } = store.definition
-      for (const { key, value, timestamp } of store.drainChangelog()) {
-        collector.send({ topic, partition, key, value, timestamp, headers: noHeaders })
-        if (collector.isFull) await this.#awaitProgress()
-      }
-    }
+    await this.#sendChangelogs()
     this.#hasUncommittedWork = false
     this.#scope.isCommitRequested = false
     return this.#queues.flatMap(({ topic, nextOffset: offset, partitionTime }) =>
@@ -220,6 +214,24 @@ export class StreamTask {
     return false
   }
 
+  /**
+   * Logs each store after the output and the stores downstream of it. Without a transaction, a
+   * crash could otherwise keep the removal of a buffered result, and lose the result.
+   */
+  async #sendChangelogs(): Promise<void> {
+    const { collector, partition } = this.#scope.options
+    for (const store of this.#stores.toReversed()) {
+      const { topic } = store.definition
+      let isFirst = true
+      for (const { key, value, timestamp } of store.drainChangelog()) {
+        if (isFirst) await collector.barrier?.()
+        isFirst = false
+        collector.send({ topic, partition, key, value, timestamp, headers: noHeaders })
+        if (collector.isFull) await this.#awaitProgress()
+      }
+    }
+  }
+
   async #awaitProgress(): Promise<void> {
     const { collector } = this.#scope.options
     if (collector.isFull) await collector.drain?.()
@@ -246,6 +258,7 @@ export class StreamTask {
   #nextStep(now: number): Step | undefined {
     const scope = this.#scope
     if (this.#isCacheFull() || this.#awaitsReady()) return undefined
+    if (scope.postponed.length > 0) return scope.postponed.pop()
     const { streamTime, wallClock } = scope.punctuations
     const punctuation = streamTime.takeDue(scope.streamTime) ?? wallClock.takeDue(now)
     if (punctuation !== undefined) return punctuation

@@ -31,6 +31,8 @@ export class TaskScope {
   readonly asyncStages: AsyncStage[] = []
   /** Upstream first. */
   readonly updateBuffers: UpdateBuffer[] = []
+  /** Work that waits for room in the cache. It runs before further input. */
+  readonly postponed: Step[] = []
   streamTime = -1
   isCommitRequested = false
 

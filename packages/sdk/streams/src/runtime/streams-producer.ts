@@ -15,10 +15,12 @@ import type { StreamsConfig } from './config.ts'
 
 const maxCollectedBytes = 256 << 10
 const recordOverheadBytes = 128
+const headerOverheadBytes = 16
 
 /** Sends the output of all tasks in bulk, and commits it with their offsets. */
 export class StreamsProducer implements RecordCollector {
   readonly isTransactional: boolean
+  readonly #bufferMemory: number
   readonly #client: Client
   readonly #consumer: PartitionConsumer
   readonly #producer: Producer
@@ -39,9 +41,10 @@ export class StreamsProducer implements RecordCollector {
     this.isTransactional = config.processingGuarantee === 'exactly_once'
     this.#client = client
     this.#consumer = consumer
+    this.#bufferMemory = config.producer?.bufferMemory ?? 4 << 20
     this.#producer = client.producer({
-      bufferMemory: 4 << 20,
       ...config.producer,
+      bufferMemory: this.#bufferMemory,
       transactionalId: this.isTransactional ? `${config.applicationId}-${processId}` : undefined,
       transactionTimeoutMs: config.transactionTimeoutMs,
     })
@@ -57,14 +60,26 @@ export class StreamsProducer implements RecordCollector {
   }
 
   send(record: OutputRecord): void {
+    const bytes = sizeOf(record)
+    // The producer would report an overload, from which the instance would recover forever.
+    if (bytes > this.#bufferMemory) {
+      throw new RangeError(
+        `A record for ${record.topic} must fit in producer.bufferMemory (${this.#bufferMemory}), got ${bytes} bytes`,
+      )
+    }
     this.#collected.push(record)
-    this.#collectedBytes +=
-      recordOverheadBytes + (record.key?.length ?? 0) + (record.value?.length ?? 0)
+    this.#collectedBytes += bytes
   }
 
   drain(): Promise<void> {
     this.#lastDrain = this.#lastDrain.then(() => this.#sendCollected())
     return this.#lastDrain
+  }
+
+  async barrier(): Promise<void> {
+    if (this.isTransactional) return
+    await this.drain()
+    await this.#flush()
   }
 
   /**
@@ -74,12 +89,7 @@ export class StreamsProducer implements RecordCollector {
   async commit(offsets: readonly TaskOffset[], member: ConsumerGroupMetadata) {
     await this.drain()
     const transaction = await this.#currentTransaction()
-    await Promise.all([
-      transaction?.sendOffsets(offsets, member),
-      this.#producer.flush(),
-      ...this.#sends,
-    ])
-    if (this.#failure !== undefined) throw this.#failure
+    await Promise.all([transaction?.sendOffsets(offsets, member), this.#flush()])
     await (transaction?.commit() ?? this.#consumer.commit(offsets, member))
     const endOffsets = new Map(this.#endOffsets)
     this.#endOffsets.clear()
@@ -91,6 +101,11 @@ export class StreamsProducer implements RecordCollector {
   /** Aborts the open transaction. */
   close(): Promise<void> {
     return this.#producer.close()
+  }
+
+  async #flush(): Promise<void> {
+    await Promise.all([this.#producer.flush(), ...this.#sends])
+    if (this.#failure !== undefined) throw this.#failure
   }
 
   async #currentTransaction(): Promise<Transaction | undefined> {
@@ -127,6 +142,14 @@ export class StreamsProducer implements RecordCollector {
   readonly #onFailed = (error: unknown) => {
     this.#failure ??= error
   }
+}
+
+function sizeOf({ key, value, headers }: OutputRecord): number {
+  let bytes = recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0)
+  for (const header of headers) {
+    bytes += headerOverheadBytes + Buffer.byteLength(header.key) + (header.value?.length ?? 0)
+  }
+  return bytes
 }
 
 function toProducerRecord(

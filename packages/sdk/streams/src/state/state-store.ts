@@ -133,6 +133,11 @@ export class StateStore {
     return this.#cache.budget.isFull
   }
 
+  /** The latest window start or session end, or -1. */
+  get maxTime(): number {
+    return this.#state.maxTime
+  }
+
   /** The earliest window start or session end within retention. */
   get minLiveTime(): number {
     return Math.max(0, this.#state.maxTime - (this.definition.retentionMs ?? 0) + 1)
