@@ -212,7 +212,14 @@ describeOnNaruAndKafka((broker) => {
     const joined: Definition = (input, builder) =>
       input.join(builder.table<string, number>(other), (a) => a)
     await expect(app.start(joined)).rejects.toThrow('must be co-partitioned')
-    await app.start(count)
+    await expect(app.start(count, { deadLetterTopic: app.topic })).rejects.toThrow(
+      'must not be an input',
+    )
+    await app.send()
+    const running = await app.start(count)
+    await poll(async () =>
+      (await broker.client.offsets(`${app.id}-counts-changelog`, 'latest')).get(0),
+    ).toBeGreaterThan(0n)
     const renamed: Definition = (input) => input.groupByKey().count({ store: 'totals' })
     const windowed: Definition = (input) =>
       input.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 5 }).count({ store: 'counts' })
@@ -225,6 +232,45 @@ describeOnNaruAndKafka((broker) => {
     await expect(app.start(renamed, { allowOrphanedState: true })).rejects.toThrow(
       'other sources or stores',
     )
+    // The rejected upgrade must not lock out the current version.
+    await running.close()
+    await expectCounts(await app.start(count), 1)
+  })
+
+  it('does not start with empty state after its changelog was deleted', async () => {
+    const { admin } = broker.client
+    const app = await application()
+    const changelog = `${app.id}-counts-changelog`
+    await (await app.start(count)).close()
+    await admin.deleteTopic(changelog)
+    await poll(async () => (await admin.listTopics()).map(({ name }) => name)).not.toContain(
+      changelog,
+    )
+    const start = () => app.start(count, { client: { unknownTopicTimeoutMs: 500 } })
+    await expect(start()).rejects.toThrow(`${changelog} was deleted`)
+    await admin.createTopic(changelog, { partitions: 2 })
+    await expect(start()).rejects.toThrow(`${changelog} was deleted`)
+  })
+
+  it('rebuilds local state that may have missed compacted tombstones', async () => {
+    const app = await application()
+    const define: Definition = (input) =>
+      input.groupByKey().count({ store: 'counts', logging: { 'delete.retention.ms': '1' } })
+    for (const [index, options] of [{}, { stateDir: temporaryDirectory() }, {}].entries()) {
+      await app.send()
+      await using streams = await app.start(define, options)
+      await expectCounts(streams, index + 1)
+    }
+    expect(app.restores.map(({ startOffset }) => startOffset)).toContain(0n)
+  })
+
+  it('stops at a record that can never be sent', async () => {
+    const app = await application()
+    const streams = await app.start((input) =>
+      input.mapValues(() => 'x'.repeat(5 << 20)).to(`${app.id}-output`),
+    )
+    const [[error]] = await Promise.all([once(streams, 'error'), app.send()])
+    expect(error.message).toContain('must fit in producer.bufferMemory')
   })
 
   it('purges repartition topics, and starts from nothing after a reset', async () => {

@@ -45,6 +45,9 @@ interface LocalStateOptions {
   readonly onRestore: (progress: RestoreProgress) => void
 }
 
+/** Kafka's default `delete.retention.ms`. */
+const defaultDeleteRetentionMs = 86_400_000
+
 const keyspaceOf = ({ name }: PlannedStore, partition: number | 'global') => `${name}/${partition}`
 
 /**
@@ -196,11 +199,17 @@ export class LocalState {
       this.#offsets(sources, 'earliest'),
       this.#offsets(sources, 'latest'),
     ])
-    const isInLog = (offset: bigint, index: number) =>
-      offset >= (starts[index] ?? 0n) && offset <= (ends[index] ?? 0n)
-    return this.#options.directory.acquire(keyspace, this.#originOf(definition), (bytes) =>
-      checkpointedOffsets(bytes).every(isInLog),
+    const deleteRetentionMs = Number(
+      definition.changelogConfig?.['delete.retention.ms'] ?? defaultDeleteRetentionMs,
     )
+    const canResume = (bytes: ByteStore, idleMs: number) =>
+      checkpointedOffsets(bytes).every((offset, index) => {
+        const end = ends[index] ?? 0n
+        // Compaction may have removed tombstones, but not the last record or commit marker.
+        if (idleMs > deleteRetentionMs && offset < end - 1n) return false
+        return offset >= (starts[index] ?? 0n) && offset <= end
+      })
+    return this.#options.directory.acquire(keyspace, this.#originOf(definition), canResume)
   }
 
   #originOf(definition: PlannedStore): string {

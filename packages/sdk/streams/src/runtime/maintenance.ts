@@ -32,6 +32,7 @@ export class Maintenance {
     for (;;) {
       await sleep(config.clock, config.maintenanceIntervalMs, signal)
       if (signal.aborted) return
+      await directory.touch()
       await directory.deleteUnused(config.stateCleanupDelayMs)
       await checkUnchanged(this.#client, this.#deployment).catch(tolerate)
       for (const [topic, offsets] of [...this.#purgeable]) {

@@ -40,7 +40,10 @@ export async function resetApplication(
     topics.length === 0
       ? []
       : await admin.groups.resetOffsets(applicationId, { to, topics }, { dryRun: true })
-  const deletedTopics = [...internal.keys(), manifestTopic]
+  const deletedTopics = [
+    ...internal.keys().filter((topic) => internal.get(topic)?.exists),
+    manifestTopic,
+  ]
   // Also drops the stream times, and the offsets of repartition topics.
   await admin.groups
     .delete(applicationId, { dryRun })

@@ -1,4 +1,4 @@
-import { mkdtempDisposable } from 'node:fs/promises'
+import { cp, mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -52,4 +52,19 @@ it('empties only the keyspaces that are invalid, of another origin or long unuse
     'kept',
     undefined,
   ])
+})
+
+it('gives a copy of a directory the same state but another process ID', async () => {
+  await using parent = await mkdtempDisposable(join(tmpdir(), 'naru-streams-'))
+  const open = (name: string) =>
+    StateDirectory.open(
+      resolveConfig({ applicationId: 'app', bootstrap: '', stateDir: join(parent.path, name) }),
+    )
+  const original = await open('original')
+  await fill(original, 'a')
+  await original[Symbol.asyncDispose]()
+  await cp(join(parent.path, 'original'), join(parent.path, 'copy'), { recursive: true })
+  await using copy = await open('copy')
+  expect(copy.processId).not.toBe(original.processId)
+  expect(String(copy.peek('a', 'origin')?.get(key))).toBe('a')
 })

@@ -1,4 +1,5 @@
 import { mkdir, realpath } from 'node:fs/promises'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { type Clock, randomId } from '@naru/base'
 import type { Level } from 'level'
@@ -62,6 +63,8 @@ interface Keyspace {
   readonly id: number
   /** Identifies what the data was derived from. Null from the start of its deletion. */
   origin: string | null
+  /** When a store last had it open, in epoch milliseconds. */
+  usedAt: number
 }
 
 /**
@@ -71,6 +74,7 @@ interface Keyspace {
 export class StateDirectory implements AsyncDisposable {
   /** Stable across restarts, so that an instance can abort the transaction it left open. */
   readonly processId: string
+  readonly #location: string
   readonly #database: Database
   readonly #clock: Clock
   readonly #keyspaces: Map<string, Keyspace>
@@ -93,7 +97,9 @@ export class StateDirectory implements AsyncDisposable {
 
   private constructor(database: Database, { clock, random }: StreamsConfig) {
     const catalog = JSON.parse(database.getSync(catalogKey)?.toString() ?? '{}')
-    this.processId = catalog.processId ?? randomId(random)
+    this.#location = `${hostname()}:${database.location}`
+    // Instances that start from copies of one directory would otherwise fence each other forever.
+    this.processId = catalog.location === this.#location ? catalog.processId : randomId(random)
     this.#database = database
     this.#clock = clock
     this.#keyspaces = new Map(catalog.keyspaces)
@@ -110,15 +116,17 @@ export class StateDirectory implements AsyncDisposable {
   acquire(
     name: string,
     origin: string,
-    isValid: (bytes: ByteStore) => boolean,
+    isValid: (bytes: ByteStore, idleMs: number) => boolean,
   ): Promise<ByteStore> {
     return this.#inOrder(async () => {
       this.#unusedSince.delete(name)
       const existing = this.peek(name, origin)
-      if (existing !== undefined && isValid(existing)) return existing
+      const now = this.#clock.now()
+      const idleMs = now - (this.#keyspaces.get(name)?.usedAt ?? 0)
+      if (existing !== undefined && isValid(existing, idleMs)) return existing
       await this.#wipe(name)
       const id = this.#keyspaces.get(name)?.id ?? this.#keyspaces.size + 1
-      this.#keyspaces.set(name, { id, origin })
+      this.#keyspaces.set(name, { id, origin, usedAt: now })
       await this.#saveCatalog()
       return new LevelByteStore(this.#database, id)
     })
@@ -126,6 +134,16 @@ export class StateDirectory implements AsyncDisposable {
 
   release(name: string): void {
     this.#unusedSince.set(name, this.#clock.monotonic())
+  }
+
+  /** Records that the acquired keyspaces are still in use. */
+  touch(): Promise<void> {
+    return this.#inOrder(() => {
+      for (const [name, keyspace] of this.#keyspaces) {
+        if (!this.#unusedSince.has(name)) keyspace.usedAt = this.#clock.now()
+      }
+      return this.#saveCatalog()
+    })
   }
 
   deleteUnused(delayMs: number): Promise<void> {
@@ -152,7 +170,11 @@ export class StateDirectory implements AsyncDisposable {
   }
 
   #saveCatalog(): Promise<void> {
-    const catalog = { processId: this.processId, keyspaces: [...this.#keyspaces] }
+    const catalog = {
+      processId: this.processId,
+      location: this.#location,
+      keyspaces: [...this.#keyspaces],
+    }
     return this.#database.put(catalogKey, Buffer.from(JSON.stringify(catalog)), { sync: true })
   }
 

@@ -252,6 +252,12 @@ export class TaskSet {
     const { config, consumer, deployment, producer, state, wake } = this.#options
     const { subtopology, partition, inputs } = local.spec
     await state.promote(local.replicas)
+    if (
+      committed.length === 0 &&
+      local.replicas.some(({ store }) => store.offsets.some((offset) => offset > 0n))
+    ) {
+      config.logger.warn('streams-state-without-offsets', { task: local.spec.id })
+    }
     const startOf = (topic: string) =>
       committed.find((offset) => offset.topic === topic)?.offset ??
       (deployment.plan.repartitionTopics.has(topic) ? 'earliest' : config.autoOffsetReset)

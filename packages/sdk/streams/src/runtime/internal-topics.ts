@@ -1,0 +1,134 @@
+import type { Client, TopicView } from '@naru/client'
+import { kafkaErrors } from '@naru/model'
+import { TopologyError } from '../errors.ts'
+import type { InternalTopic, TopologyPlan } from '../topology/plan.ts'
+import type { StreamsConfig } from './config.ts'
+import { ignoring } from './failures.ts'
+import { type Manifest, manifestTopicOf, readManifest, updateManifest } from './manifest.ts'
+
+/**
+ * Creates the internal topics that are new, and records them in the manifest.
+ * @throws TopologyError if existing state would be misread or orphaned, or has been deleted.
+ */
+export async function ensureInternalTopics(
+  client: Client,
+  plan: TopologyPlan,
+  topics: readonly InternalTopic[],
+  config: StreamsConfig,
+): Promise<{ manifestId: string; views: TopicView[] }> {
+  const { applicationId } = config
+  const manifest = await readManifest(client, applicationId)
+  const names = topics.map(({ name }) => name)
+  const unused = [...manifest].filter(([name]) => !names.includes(name))
+  for (const name of names) checkContent(manifest, name, contentOf(plan, name), config)
+  await checkOrphans(
+    client,
+    unused.flatMap(([name, { exists }]) => (exists ? name : [])),
+    config,
+  )
+
+  const { topicId: manifestId } = await ensureTopic(client, config, {
+    name: manifestTopicOf(applicationId),
+    partitions: 1,
+    config: { 'cleanup.policy': 'compact' },
+  })
+  const added: string[] = []
+  for (const name of names) {
+    const created = manifest.get(name)?.created
+    if (created?.manifestId === manifestId)
+      await checkNotDeleted(client, name, created.topicId, config)
+    else added.push(name)
+  }
+  // Listed before they are created, so that a reset finds them even after a crash.
+  await updateManifest(client, applicationId, [
+    ...added.map((name) => [name, { content: contentOf(plan, name) }] as const),
+    ...unused.filter(([, { exists }]) => !exists).map(([name]) => [name, null] as const),
+  ])
+  const views = await Promise.all(topics.map((topic) => ensureTopic(client, config, topic)))
+  await updateManifest(
+    client,
+    applicationId,
+    views
+      .filter(({ name }) => added.includes(name))
+      .map(({ name, topicId }) => [
+        name,
+        { content: contentOf(plan, name), created: { topicId, manifestId } },
+      ]),
+  )
+  return { manifestId, views }
+}
+
+function contentOf({ subtopologies }: TopologyPlan, topic: string): string {
+  const store = subtopologies.flatMap(({ stores }) => stores).find((entry) => entry.topic === topic)
+  if (store === undefined) return 'repartitioned records'
+  // The key of an aggregate has only its window's start. Join buffers are keyed by record time.
+  const isSized = store.kind === 'window' && !store.retainDuplicates
+  return isSized ? `windows of ${store.windowSizeMs} ms` : `a ${store.kind} store`
+}
+
+const resetHint = (applicationId: string) => `run \`naru streams reset ${applicationId}\``
+
+function checkContent(
+  manifest: Manifest,
+  topic: string,
+  content: string,
+  { applicationId }: StreamsConfig,
+): void {
+  const entry = manifest.get(topic)
+  if (!entry?.exists || entry.content === content) return
+  throw new TopologyError(
+    `${topic} holds ${entry.content}, expected ${content}. To reprocess, ${resetHint(applicationId)}`,
+  )
+}
+
+/** An empty replacement would lose the effects of all input below the committed offsets. */
+async function checkNotDeleted(
+  { admin }: Client,
+  topic: string,
+  topicId: string,
+  { applicationId }: StreamsConfig,
+): Promise<void> {
+  const view = await admin
+    .describeTopic(topic)
+    .catch(ignoring(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION))
+  if (view?.topicId === topicId) return
+  const remedy = `To continue without its data, delete topic ${manifestTopicOf(applicationId)}`
+  throw new TopologyError(
+    `Internal topic ${topic} was deleted. To reprocess, ${resetHint(applicationId)}. ${remedy}`,
+  )
+}
+
+/** Ignores topics that were never written, such as those of an upgrade that the group rejected. */
+async function checkOrphans(
+  client: Client,
+  unused: readonly string[],
+  { applicationId, allowOrphanedState, logger }: StreamsConfig,
+): Promise<void> {
+  const ends = await Promise.all(unused.map((topic) => client.offsets(topic, 'latest')))
+  const topics = unused
+    .filter((_, index) => ends[index]?.values().some((end) => end > 0n))
+    .join(', ')
+  if (topics === '') return
+  if (!allowOrphanedState) {
+    const remedy = `Keep the former names, set allowOrphanedState, or ${resetHint(applicationId)}`
+    throw new TopologyError(`The topology would orphan the state in ${topics}. ${remedy}`)
+  }
+  logger.warn('streams-orphaned-state', { topics })
+}
+
+async function ensureTopic(
+  { admin }: Client,
+  { applicationId, replicationFactor: replicas }: StreamsConfig,
+  { name, partitions, config: configs }: InternalTopic,
+): Promise<TopicView> {
+  if ((await admin.findTopic(name)) === undefined) {
+    await admin
+      .createTopic(name, { partitions, replicas, configs })
+      .catch(ignoring(kafkaErrors.TOPIC_ALREADY_EXISTS))
+  }
+  const view = await admin.describeTopic(name)
+  if (view.partitions.length === partitions) return view
+  throw new TopologyError(
+    `${name} has ${view.partitions.length} partitions, expected ${partitions}. To reprocess, ${resetHint(applicationId)}`,
+  )
+}
