@@ -28,20 +28,21 @@ export class CompactedTopic implements AsyncDisposable {
   readonly name: string
   readonly #context: Context
   readonly #options: CompactedTopicOptions
+  readonly #topicId: string
   readonly #consumer: PartitionConsumer
   readonly #closing = new AbortController()
   /** Settles with the outcome of the current poll. */
   #polled: Promise<void> = Promise.resolve()
   /** Polled, but not yet known to be from the original topic. */
   #unapplied: readonly ConsumedBatch[] | undefined
-  #topicId: string | undefined
   #position = 0n
   #isReadable = true
   #lastLookup: Promise<unknown> = Promise.resolve()
   #nextLookup: Promise<bigint> | undefined
 
-  private constructor(context: Context, options: CompactedTopicOptions) {
+  private constructor(context: Context, options: CompactedTopicOptions, topicId: string) {
     this.name = options.name
+    this.#topicId = topicId
     this.#context = context
     this.#options = options
     this.#consumer = context.client.partitionConsumer({ isolationLevel, autoOffsetReset: 'none' })
@@ -55,8 +56,10 @@ export class CompactedTopic implements AsyncDisposable {
       await sleep(context.clock, retryBackoffMs)
       await ensureTopic(context.client, options)
     })
+    // The client's cache may still hold a deleted topic of the same name.
+    const { topicId } = await context.client.admin.describeTopic(options.name)
     await using onFailure = new AsyncDisposableStack()
-    const topic = onFailure.use(new CompactedTopic(context, options))
+    const topic = onFailure.use(new CompactedTopic(context, options, topicId))
     await topic.#consumer.assign([{ topic: options.name, partition: 0, offset: 'earliest' }])
     void topic.#follow()
     await topic.catchUp()
@@ -112,7 +115,6 @@ export class CompactedTopic implements AsyncDisposable {
   /** A recreated topic has another history, which must not be merged with the caller's state. */
   async #checkTopicId(): Promise<void> {
     const { topicId } = await this.#context.client.topic(this.name, { create: false })
-    this.#topicId ??= topicId
     if (topicId === this.#topicId) return
     this.#isReadable = false
     const message = `Topic ${this.name} was deleted and recreated; a restart discards its former contents`
