@@ -63,7 +63,7 @@ it('FindCoordinator explains how to enable transactions below naru.version 3', a
   const request = { key: 'k', keyType: 1, coordinatorKeys: [] }
   expect(await driver.requestRaw(apis.findCoordinator, 3, request)).toMatchObject({
     errorCode: unsupportedVersion,
-    errorMessage: expect.stringContaining('upgrade --feature naru.version=3'),
+    errorMessage: expect.stringContaining('naru cluster upgrade'),
   })
 })
 
