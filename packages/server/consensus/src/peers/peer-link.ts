@@ -100,12 +100,13 @@ export class PeerLink {
   /** Adds to the frame that is sent at the end of this tick. */
   post(frame: Frame): void {
     if (this.isClosed) return
+    // Queued even if the link is reset below, so that the frame moves to another link.
+    this.#outbox.add(frame)
     const nowMs = this.#options.clock.monotonic()
     if (nowMs - (this.#awaitingResponse.sinceMs ?? nowMs) > responseTimeoutMs) {
       this.reset()
       return
     }
-    this.#outbox.add(frame)
     if (this.#outbox.bytes >= frameBytes) this.#flush()
     else this.#schedule()
   }
@@ -152,7 +153,7 @@ export class PeerLink {
     while (!this.isClosed && !this.#isBlocked && this.#peer !== undefined) {
       const frame = this.#outbox.take(frameBytes)
       if (frame === undefined) return
-      this.#awaitingResponse.sinceMs ??= this.#options.clock.monotonic()
+      if (expectsResponse(frame)) this.#awaitingResponse.sinceMs ??= this.#options.clock.monotonic()
       this.#isBlocked = !this.#options.stream.send(frameToWire(frame))
     }
   }
@@ -194,4 +195,9 @@ export class PeerLink {
     this.#handshakeTimer.cancel()
     this.#options.events.close(this, this.#receivedShutdownNotice ? 'shutdown' : reason)
   }
+}
+
+/** Call results are not acknowledged, so silence after them does not indicate a failure. */
+function expectsResponse({ results = [], calls = [], raft = [] }: Frame): boolean {
+  return results.length === 0 || calls.length + raft.length > 0
 }

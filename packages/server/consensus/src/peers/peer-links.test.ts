@@ -118,3 +118,17 @@ it('uses a new link regardless of how long the old one was unresponsive', async 
   await clock.drive(clock.sleep(100))
   expect(received).toHaveLength(1)
 })
+
+it('delivers a call on a link that has been idle since its last result', async () => {
+  const clock = new SimulatedClock()
+  const hosts = new SimulatedNetwork(clock, new SeededRandom(1))
+  const received: Frame[] = []
+  const broker1 = await startPeers(hosts, 1, [])
+  await startPeers(hosts, 2, received)
+  await clock.drive(broker1.handshake(address(2)))
+  broker1.post(2, { results: [{ id: 1, index: 0n, payload: Buffer.alloc(0) }] })
+  await clock.drive(clock.sleep(10_000))
+  broker1.post(2, { calls: [{ id: 2, operation: 'a', payload: Buffer.alloc(0) }] })
+  await clock.drive(clock.sleep(100))
+  expect(received.at(-1)?.calls).toMatchObject([{ id: 2 }])
+})
