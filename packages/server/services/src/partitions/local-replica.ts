@@ -373,7 +373,9 @@ export class LocalReplica {
     // Completed transactions must be released even if the partition has no consumers.
     const highWatermark = this.leader?.highWatermark ?? this.#followerReplica?.readableEnd
     if (highWatermark !== undefined) {
-      this.state.producers.unstable.advance(this.log.logStartOffset, highWatermark)
+      // The log's start offset runs ahead of the leader's until a deletion is durable.
+      const { logStartOffset } = this.leader ?? this.log
+      this.state.producers.unstable.advance(logStartOffset, highWatermark)
     }
     this.#wakeWatchers()
   }

@@ -182,3 +182,14 @@ it.each([-1n, 1n << 62n])(
     expect(leader.results).toEqual(['INVALID_PRODUCER_ID_MAPPING'])
   },
 )
+
+it('keeps a transaction open until the deletion of its records is durable', async () => {
+  const { replica, send, verify, results } = await startLeader()
+  await send(0)
+  await verify()
+  replica.log.advanceStartOffset(1n)
+  await send(0, { producerId: 8n })
+  await verify()
+  expect(results).toEqual([0n, 1n])
+  expect(replica.lastStableOffset).toBe(0n)
+})
