@@ -1,0 +1,34 @@
+import type { Clock, Logger } from '@naru/base'
+import type { ConfigKeys, ConfigOf, ConfigProblem } from './config.ts'
+
+export interface ConnectorBase<Keys extends ConfigKeys> {
+  /** The value of `connector.class`, such as `PostgresSource`. */
+  readonly name: string
+  /** The Java classes whose configs this connector accepts. */
+  readonly aliases?: readonly string[]
+  /** Any other key that the worker does not define is rejected by name. */
+  readonly keys: Keys
+  /** Checks what the keys cannot express, without I/O. */
+  validate?(config: ConfigOf<Keys>): readonly ConfigProblem[]
+  /** Limits `tasks.max`. */
+  readonly maxTasks?: number
+}
+
+export interface TaskContext<Keys> {
+  readonly connectorName: string
+  /** From 0 to `taskCount - 1`. The tasks of a source divide the work by this id. */
+  readonly taskId: number
+  readonly taskCount: number
+  readonly config: ConfigOf<Keys>
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Aborted when the task must stop. Every wait must end then. */
+  readonly signal: AbortSignal
+  /** Disposed of after the task's last commit, also if it fails. */
+  readonly resources: AsyncDisposableStack
+  /**
+   * Resolves a local path from the config. Connectors must open no other paths.
+   * @throws ConnectError if it leads outside the worker's allowed directories.
+   */
+  resolvePath(path: string): Promise<string>
+}

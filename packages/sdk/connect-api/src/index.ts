@@ -1,0 +1,15 @@
+export type { TopicPartition } from '@naru/model'
+export type { ConfigKeys, ConfigOf, ConfigProblem, ConnectorKey } from './config.ts'
+export type { ConnectorBase, TaskContext } from './connector.ts'
+export { ConnectError, DataError, RetriableError } from './errors.ts'
+export type { ConnectHeader, ConnectRecord, SinkRecord } from './record.ts'
+export type { PartitionOffset, SinkConnector, SinkTask, SinkTaskContext } from './sink.ts'
+export { defineSink } from './sink.ts'
+export type {
+  SourceBatch,
+  SourceConnector,
+  SourceOffset,
+  SourcePosition,
+  SourceTaskContext,
+} from './source.ts'
+export { defineSource } from './source.ts'

@@ -1,0 +1,45 @@
+import type { TopicPartition } from '@naru/model'
+import type { ConfigKeys } from './config.ts'
+import type { ConnectorBase, TaskContext } from './connector.ts'
+import type { DataError } from './errors.ts'
+import type { SinkRecord } from './record.ts'
+
+export interface PartitionOffset extends TopicPartition {
+  /** The offset of the next record to consume. */
+  readonly offset: bigint
+}
+
+/** The worker never overlaps calls. Partitions are named by their original topic. */
+export interface SinkTask {
+  /** Partitions were assigned. Returned offsets override the committed ones. */
+  open?(partitions: readonly TopicPartition[]): Promise<readonly PartitionOffset[]>
+  /**
+   * Receives records in partition order, or none about once a second while the topics are idle.
+   * Unless the task has `preCommit`, the records must be durable when this resolves.
+   */
+  put(records: readonly SinkRecord[]): Promise<void>
+  /** For a task that buffers: returns those of the `consumed` positions that may be committed. */
+  preCommit?(consumed: readonly PartitionOffset[]): Promise<readonly PartitionOffset[]>
+  /** Partitions were revoked or lost. Discard what is buffered for them. */
+  close?(partitions: readonly TopicPartition[]): Promise<void>
+}
+
+export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
+  /**
+   * Skips a record, and sends it to the dead-letter topic if there is one (KIP-610).
+   * @throws `error`, with the record's position, unless `errors.tolerance` is `all`.
+   */
+  reportError(record: SinkRecord, error: DataError): Promise<void>
+}
+
+export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends ConnectorBase<Keys> {
+  readonly type: 'sink'
+  start(context: SinkTaskContext<Keys>): Promise<SinkTask>
+}
+
+/** Infers the types of the config values from `keys`. */
+export function defineSink<const Keys extends ConfigKeys>(
+  connector: Omit<SinkConnector<Keys>, 'type'>,
+): SinkConnector<Keys> {
+  return { ...connector, type: 'sink' }
+}

@@ -1,0 +1,55 @@
+import type { ConfigKeys, ConfigOf } from './config.ts'
+import type { ConnectorBase, TaskContext } from './connector.ts'
+import type { DataError } from './errors.ts'
+import type { ConnectRecord } from './record.ts'
+
+/** A source partition, such as `{ filename }`, or an offset in it, such as `{ position }`. */
+export type SourcePosition = Readonly<Record<string, string | number | bigint | boolean | null>>
+
+export interface SourceOffset {
+  readonly partition: SourcePosition
+  /** Null deletes the stored offset. */
+  readonly offset: SourcePosition | null
+}
+
+export interface SourceBatch {
+  readonly records: readonly ConnectRecord[]
+  /**
+   * Where a restarted task resumes. The worker stores them only after every record up to this batch
+   * is acknowledged, or, under exactly-once, in the same transaction. A transaction ends only at a
+   * batch that has offsets.
+   */
+  readonly offsets?: readonly SourceOffset[] | undefined
+  /**
+   * Called, in batch order, once the records and offsets up to this batch are durable. Acknowledge
+   * to the source system here. A crash can skip the call.
+   */
+  onCommit?(): void | Promise<void>
+}
+
+export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
+  /** The last committed offset of a source partition. */
+  offset(partition: SourcePosition): Promise<SourcePosition | undefined>
+  /** Commits after the next batch, for a source that limits its unacknowledged messages. */
+  requestCommit(): void
+  /** Skips unreadable input if `errors.tolerance` is `all`, and otherwise throws `error`. */
+  reportError(error: DataError): void
+}
+
+export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends ConnectorBase<Keys> {
+  readonly type: 'source'
+  /** Whether resuming from an offset never repeats a record (KIP-618). Default: false. */
+  supportsExactlyOnce?(config: ConfigOf<Keys>): boolean
+  /**
+   * Runs one task. The worker requests the next batch only when its producer has capacity. If the
+   * iteration ends by itself, the source is exhausted.
+   */
+  read(context: SourceTaskContext<Keys>): AsyncIterable<SourceBatch>
+}
+
+/** Infers the types of the config values from `keys`. */
+export function defineSource<const Keys extends ConfigKeys>(
+  connector: Omit<SourceConnector<Keys>, 'type'>,
+): SourceConnector<Keys> {
+  return { ...connector, type: 'source' }
+}
