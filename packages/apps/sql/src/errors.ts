@@ -1,0 +1,138 @@
+/** Why a statement was rejected. Codes are stable; the wording of messages is not. */
+export type ErrorCode =
+  | 'SYNTAX'
+  | 'LIMIT_EXCEEDED'
+  | 'UNKNOWN_SOURCE'
+  | 'UNKNOWN_COLUMN'
+  | 'UNKNOWN_FIELD'
+  | 'UNKNOWN_FUNCTION'
+  | 'UNKNOWN_TYPE'
+  | 'UNKNOWN_TOPIC'
+  | 'UNKNOWN_QUERY'
+  | 'AMBIGUOUS_COLUMN'
+  | 'DUPLICATE_NAME'
+  | 'RESERVED_NAME'
+  | 'ALREADY_EXISTS'
+  | 'IN_USE'
+  | 'READ_ONLY'
+  | 'WRONG_SOURCE_KIND'
+  | 'TYPE_MISMATCH'
+  | 'UNTYPED_NULL'
+  | 'INVALID_TYPE'
+  | 'INVALID_CAST'
+  | 'INVALID_VALUE'
+  | 'INVALID_ARGUMENT'
+  | 'NO_MATCHING_SIGNATURE'
+  | 'INVALID_LAMBDA'
+  | 'MISPLACED_FUNCTION'
+  | 'INVALID_AGGREGATION'
+  | 'INVALID_WINDOW'
+  | 'INVALID_JOIN'
+  | 'INVALID_KEY'
+  | 'KEY_NOT_PROJECTED'
+  | 'NO_VALUE_COLUMNS'
+  | 'INVALID_HEADER_COLUMN'
+  | 'INVALID_TIMESTAMP_COLUMN'
+  | 'INVALID_PROPERTY'
+  | 'INVALID_QUERY'
+  | 'FORMAT_MISMATCH'
+  | 'SCHEMA_MISMATCH'
+  | 'SCHEMA_NOT_FOUND'
+  | 'TOPIC_MISMATCH'
+  | 'INCOMPATIBLE_UPGRADE'
+
+/** A range of the statement's text, in UTF-16 code units. `end` is exclusive. */
+export interface Span {
+  readonly start: number
+  readonly end: number
+}
+
+export interface SqlErrorDetails {
+  readonly at?: Span | undefined
+  /** What the user can do about it. */
+  readonly hint?: string | undefined
+}
+
+/** A statement is invalid. */
+export class SqlError extends Error {
+  override readonly name = 'SqlError'
+  readonly code: ErrorCode
+  readonly hint: string | undefined
+  at: Span | undefined
+
+  constructor(code: ErrorCode, message: string, { at, hint }: SqlErrorDetails = {}) {
+    super(message)
+    this.code = code
+    this.at = at
+    this.hint = hint
+  }
+
+  /** The one-based line and column within `text`, the script that was parsed. */
+  position(text: string): { line: number; column: number } {
+    const lines = text.slice(0, this.at?.start ?? 0).split('\n')
+    return { line: lines.length, column: (lines.at(-1) as string).length + 1 }
+  }
+
+  /** The message with its position, an excerpt of `text`, a caret and the hint. */
+  describe(text: string): string {
+    const hint = this.hint === undefined ? [] : [`Hint: ${this.hint}`]
+    if (this.at === undefined) return [this.message, ...hint].join('\n')
+    const { line, column } = this.position(text)
+    const skipped = Math.max(0, column - 1 - excerptWidth / 2)
+    const excerpt = (text.split('\n')[line - 1] as string).slice(skipped, skipped + excerptWidth)
+    const indent = column - 1 - skipped
+    const width = Math.max(1, Math.min(this.at.end - this.at.start, excerpt.length - indent))
+    return [
+      `line ${line}:${column}: ${this.message}`,
+      `  ${excerpt.replace(/\s/g, ' ').trimEnd()}`,
+      `  ${' '.repeat(indent)}${'^'.repeat(width)}`,
+      ...hint,
+    ].join('\n')
+  }
+}
+
+const excerptWidth = 120
+
+/** An operator or a function cannot process a value. The expression then yields NULL. */
+export class EvaluationError extends Error {
+  override readonly name = 'EvaluationError'
+}
+
+/** Runs `action`, and gives any `SqlError` without a position that of `at`. */
+export function locate<T>(at: Span, action: () => T): T {
+  try {
+    return action()
+  } catch (error) {
+    if (error instanceof SqlError) error.at ??= at
+    throw error
+  }
+}
+
+/** `Did you mean X?` if one of `candidates` is close to `name`. */
+export function didYouMean(name: string, candidates: Iterable<string>): string | undefined {
+  let best: string | undefined
+  let bestDistance = Math.floor(Math.min(name.length, 9) / 3) + 1
+  for (const candidate of candidates) {
+    if (name.length > 64 || Math.abs(candidate.length - name.length) >= bestDistance) continue
+    const distance = editDistance(name.toUpperCase(), candidate.toUpperCase())
+    if (distance < bestDistance) [best, bestDistance] = [candidate, distance]
+  }
+  return best === undefined ? undefined : `Did you mean ${best}?`
+}
+
+/** Optimal string alignment distance: a transposition counts as one edit. */
+function editDistance(a: string, b: string): number {
+  const rows: number[][] = []
+  const at = (i: number, j: number) => rows[i]?.[j] ?? Number.POSITIVE_INFINITY
+  for (let i = 0; i <= a.length; i++) {
+    const row = [i]
+    rows.push(row)
+    for (let j = 1; j <= b.length; j++) {
+      const substitution = at(i - 1, j - 1) + (a[i - 1] === b[j - 1] ? 0 : 1)
+      const isSwap = a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]
+      const swap = isSwap ? at(i - 2, j - 2) + 1 : substitution
+      row.push(Math.min(at(i - 1, j) + 1, at(i, j - 1) + 1, substitution, swap))
+    }
+  }
+  return at(a.length, b.length)
+}

@@ -1,0 +1,126 @@
+/** How functions are declared, whether built in or loaded from a module. */
+import type { SqlType } from '../types/sql-type.ts'
+import type { SqlValue } from '../types/value.ts'
+
+/** A pattern for the type of an argument. */
+export type ParameterType =
+  | SqlType
+  /** A DECIMAL of any precision and scale. */
+  | { readonly kind: 'ANY_DECIMAL' }
+  /** Any type, independently for each argument. */
+  | { readonly kind: 'ANY' }
+  /** Any type, but the same wherever the name occurs in the signature. */
+  | { readonly kind: 'GENERIC'; readonly name: string }
+  | { readonly kind: 'ARRAY'; readonly item: ParameterType }
+  | { readonly kind: 'MAP'; readonly key: ParameterType; readonly value: ParameterType }
+  /** A keyword from MILLISECONDS to DAYS. The argument is the unit's length in milliseconds. */
+  | { readonly kind: 'TIME_UNIT' }
+  | LambdaType
+
+/** The argument is a `Lambda`. Its parameter types must follow from the other arguments. */
+export interface LambdaType {
+  readonly kind: 'LAMBDA'
+  readonly parameters: readonly ParameterType[]
+  readonly returns: ParameterType
+}
+
+export type Lambda = (...values: SqlValue[]) => SqlValue
+
+export const ANY: ParameterType = { kind: 'ANY' }
+export const ANY_DECIMAL: ParameterType = { kind: 'ANY_DECIMAL' }
+export const TIME_UNIT: ParameterType = { kind: 'TIME_UNIT' }
+export const generic = (name: string): ParameterType => ({ kind: 'GENERIC', name })
+export const arrayLike = (item: ParameterType): ParameterType => ({ kind: 'ARRAY', item })
+export const mapLike = (key: ParameterType, value: ParameterType): ParameterType => ({
+  kind: 'MAP',
+  key,
+  value,
+})
+export const lambda = (parameters: ParameterType[], returns: ParameterType): ParameterType => ({
+  kind: 'LAMBDA',
+  parameters,
+  returns,
+})
+
+/** One use of a function in a statement. */
+export interface Call {
+  /** The type of each argument after coercion; for a lambda, that of its result. */
+  readonly types: readonly SqlType[]
+  /** The value of each argument that is a literal, otherwise undefined. */
+  readonly constants: readonly (SqlValue | undefined)[]
+}
+
+export interface BoundCall extends Call {
+  readonly returnType: SqlType
+  /** The properties of the statement, such as `ksql.functions.collect_list.limit`. */
+  readonly properties: Readonly<Record<string, unknown>>
+  /** Wall-clock time in epoch milliseconds. */
+  readonly now: () => number
+}
+
+/**
+ * A call resolves to the overload that needs the least coercion, and on a tie to the first.
+ * `returns` and `create` may reject a call with a `SqlError`; the analyzer adds the position.
+ */
+export interface Signature {
+  readonly parameters: readonly ParameterType[]
+  /** The index of the parameter that takes zero or more arguments. */
+  readonly variadic?: number
+  readonly returns: ParameterType | ((call: Call) => SqlType)
+}
+
+/**
+ * Takes one argument per argument of the call: variadic ones are not collected in an array.
+ * If it throws, the error goes to the processing log and the column is NULL.
+ */
+export type Implementation<Result> = (...values: never[]) => Result
+
+export interface ScalarOverload extends Signature {
+  /** By default, the result is NULL without a call if any argument is NULL. */
+  readonly acceptsNull?: boolean
+  create(call: BoundCall): Implementation<SqlValue>
+}
+
+/** `returns` is the type of one output row. */
+export interface TableOverload extends Signature {
+  /** By default, there are no rows if any argument is NULL. */
+  readonly acceptsNull?: boolean
+  create(call: BoundCall): Implementation<readonly SqlValue[]>
+}
+
+export interface AggregateOverload extends Signature {
+  /** How many of the last arguments must be literals, like the `k` of `TOPK`. */
+  readonly constantParameters?: number
+  create(call: BoundCall): Aggregator
+}
+
+/** A fold over the rows of a group. It must not mutate a state: rows can be rolled back. */
+export interface Aggregator<State extends SqlValue = SqlValue> {
+  /** Determines how the state is serialized. */
+  readonly stateType: SqlType
+  initial(): State
+  /** `values` has every argument of the call, NULLs and constants included. */
+  add(state: State, values: readonly SqlValue[]): State
+  /** Reverts `add`. Only functions that have it can aggregate a table. */
+  undo?(state: State, values: readonly SqlValue[]): State
+  /** Combines two sessions, the earlier one first. */
+  merge(first: State, second: State): State
+  result(state: State): SqlValue
+}
+
+interface Definition<Kind, Overload> {
+  readonly kind: Kind
+  /** In upper case. */
+  readonly name: string
+  readonly description: string
+  readonly overloads: readonly Overload[]
+}
+
+export type ScalarFunction = Definition<'scalar', ScalarOverload>
+export type TableFunction = Definition<'table', TableOverload>
+/** `COUNT(*)` and `COUNT()` are calls with the argument `ROWTIME`. */
+export type AggregateFunction = Definition<'aggregate', AggregateOverload>
+export type FunctionDefinition = ScalarFunction | TableFunction | AggregateFunction
+
+/** Functions by name. */
+export type FunctionRegistry = ReadonlyMap<string, FunctionDefinition>

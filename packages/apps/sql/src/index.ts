@@ -1,0 +1,8 @@
+export { type ErrorCode, EvaluationError, SqlError } from './errors.ts'
+export { builtInFunctions } from './functions/built-in.ts'
+export type { FunctionDefinition, FunctionRegistry } from './functions/definition.ts'
+export { castBetween } from './types/cast.ts'
+export { commonType } from './types/coercion.ts'
+export { valuesEqual } from './types/compare.ts'
+export { formatType, type SqlType } from './types/sql-type.ts'
+export type { Row, SqlValue } from './types/value.ts'

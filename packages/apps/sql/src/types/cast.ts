@@ -1,0 +1,86 @@
+import { EvaluationError } from '../errors.ts'
+import { type DecimalType, type SqlType, type StructType, sameType } from './sql-type.ts'
+import * as text from './text.ts'
+import { Decimal, fitDecimal, millisPerDay, type Row, type SqlMap, type SqlValue } from './value.ts'
+
+/** Maps NULL to NULL, and throws an `EvaluationError` for a value that it cannot convert. */
+export type Converter = (value: SqlValue) => SqlValue
+
+type Conversion = (value: never) => SqlValue
+
+export const identity: Converter = (value) => value
+
+const wrapInteger = (value: bigint) => Number(BigInt.asIntN(32, value))
+const truncate = (value: Decimal) => BigInt(value.toFixed(0, Decimal.ROUND_DOWN))
+
+/** Like Java, narrowing wraps around for exact numbers and saturates for doubles. */
+const conversions: Readonly<Record<string, Conversion>> = {
+  'INTEGER BIGINT': (value: number) => BigInt(value),
+  'INTEGER DOUBLE': identity,
+  'BIGINT INTEGER': wrapInteger,
+  'BIGINT DOUBLE': (value: bigint) => Number(value),
+  'DECIMAL INTEGER': (value: Decimal) => wrapInteger(truncate(value)),
+  'DECIMAL BIGINT': (value: Decimal) => BigInt.asIntN(64, truncate(value)),
+  'DECIMAL DOUBLE': (value: Decimal) => value.toNumber(),
+  'DOUBLE INTEGER': (value: number) => Math.max(-(2 ** 31), Math.min(2 ** 31 - 1, value)) | 0,
+  'DOUBLE BIGINT': (value: number) =>
+    value >= 2 ** 63 ? 2n ** 63n - 1n : BigInt(Math.trunc(Math.max(-(2 ** 63), value || 0))),
+  'STRING BOOLEAN': (value: string) => text.parseBoolean(value) ?? false,
+  'STRING INTEGER': text.parseInteger,
+  'STRING BIGINT': text.parseBigint,
+  'STRING DOUBLE': text.parseDouble,
+  'STRING DATE': text.parseDate,
+  'STRING TIME': text.parseTime,
+  'STRING TIMESTAMP': text.parseTimestamp,
+  'DATE TIMESTAMP': (days: number) => days * millisPerDay,
+  'TIMESTAMP DATE': (millis: number) => Math.floor(millis / millisPerDay),
+  'TIMESTAMP TIME': (millis: number) => ((millis % millisPerDay) + millisPerDay) % millisPerDay,
+}
+
+/** The implementation of `CAST`, or undefined if there is none between the types. */
+export function castBetween(from: SqlType, to: SqlType): Converter | undefined {
+  if (from.kind === 'NULL' || sameType(from, to)) return identity
+  const convert = conversionBetween(from, to)
+  return convert && ((value) => (value === null ? null : convert(value as never)))
+}
+
+function conversionBetween(from: SqlType, to: SqlType): Conversion | undefined {
+  if (to.kind === 'STRING') {
+    return from.kind === 'BYTES' ? undefined : (value) => text.formatValue(value, from)
+  }
+  if (to.kind === 'DECIMAL') return toDecimal(from, to)
+  if (from.kind === 'ARRAY' && to.kind === 'ARRAY') {
+    const item = castBetween(from.item, to.item)
+    return item && ((items: Row) => items.map(item))
+  }
+  if (from.kind === 'MAP' && to.kind === 'MAP') {
+    const key = castBetween(from.key, to.key)
+    const value = castBetween(from.value, to.value)
+    return key && value && ((map: SqlMap) => new Map([...map].map(([k, v]) => [key(k), value(v)])))
+  }
+  if (from.kind === 'STRUCT' && to.kind === 'STRUCT') return toStruct(from, to)
+  return conversions[`${from.kind} ${to.kind}`]
+}
+
+function toDecimal({ kind }: SqlType, to: DecimalType): Conversion | undefined {
+  if (kind === 'DECIMAL') return (value: Decimal) => fitDecimal(value, to)
+  if (kind === 'STRING') return (value: string) => fitDecimal(text.parseDecimal(value), to)
+  if (kind !== 'INTEGER' && kind !== 'BIGINT' && kind !== 'DOUBLE') return undefined
+  return (value: number | bigint) => {
+    if (!Number.isFinite(Number(value))) throw new EvaluationError(`${value} is not a DECIMAL`)
+    return fitDecimal(new Decimal(String(value)), to)
+  }
+}
+
+/** Fields are matched by name. Those that the source lacks become NULL. */
+function toStruct(from: StructType, to: StructType): Conversion | undefined {
+  const readers: ((struct: Row) => SqlValue)[] = []
+  for (const { name, type } of to.fields) {
+    const index = from.fields.findIndex((field) => field.name === name)
+    const source = from.fields[index]
+    const convert = source === undefined ? identity : castBetween(source.type, type)
+    if (convert === undefined) return undefined
+    readers.push((struct) => convert(struct[index] ?? null))
+  }
+  return (struct: Row) => readers.map((read) => read(struct))
+}

@@ -1,0 +1,28 @@
+import { isContainer, type SqlType } from './sql-type.ts'
+import type { Decimal, Row, SqlMap, SqlValue } from './value.ts'
+
+/** Orders two values that are not NULL. */
+export type Comparator = (a: SqlValue, b: SqlValue) => number
+
+/** The order of a type's values. Arrays, maps and structs have none. */
+export function comparatorOf(type: SqlType): Comparator | undefined {
+  if (isContainer(type)) return undefined
+  if (type.kind === 'DECIMAL') return (a, b) => (a as Decimal).comparedTo(b as Decimal)
+  if (type.kind === 'BYTES') return (a, b) => Buffer.compare(a as Buffer, b as Buffer)
+  return (a, b) => ((a as number) < (b as number) ? -1 : (a as number) > (b as number) ? 1 : 0)
+}
+
+/** Deep equality of two values of one type. NULL equals NULL. */
+export function valuesEqual(a: SqlValue, b: SqlValue): boolean {
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return a === b
+  return fingerprint(a) === fingerprint(b)
+}
+
+/** A text that is equal exactly for equal values of one type, for use in a `Set` or `Map`. */
+export function fingerprint(value: SqlValue): string {
+  if (typeof value === 'string') return JSON.stringify(value)
+  if (Buffer.isBuffer(value)) return `x${value.toString('hex')}`
+  if (Array.isArray(value)) return `[${(value as Row).map(fingerprint)}]`
+  if (value instanceof Map) return `{${[...(value as SqlMap)].map(fingerprint).sort()}}`
+  return String(value)
+}

@@ -1,0 +1,117 @@
+import { SqlError } from '../errors.ts'
+
+export type PrimitiveKind =
+  | 'BOOLEAN'
+  | 'INTEGER'
+  | 'BIGINT'
+  | 'DOUBLE'
+  | 'STRING'
+  | 'BYTES'
+  | 'DATE'
+  | 'TIME'
+  | 'TIMESTAMP'
+  /** The type of a bare NULL literal, which converts to every other type. No column has it. */
+  | 'NULL'
+
+/** Types are plain JSON, so plans that contain them can be stored. */
+export type SqlType = PrimitiveType | DecimalType | ArrayType | MapType | StructType
+
+export interface PrimitiveType {
+  readonly kind: PrimitiveKind
+}
+
+export interface DecimalType {
+  readonly kind: 'DECIMAL'
+  readonly precision: number
+  readonly scale: number
+}
+
+export interface ArrayType {
+  readonly kind: 'ARRAY'
+  readonly item: SqlType
+}
+
+export interface MapType {
+  readonly kind: 'MAP'
+  readonly key: SqlType
+  readonly value: SqlType
+}
+
+export interface StructType {
+  readonly kind: 'STRUCT'
+  readonly fields: readonly Field[]
+}
+
+export interface Field {
+  readonly name: string
+  readonly type: SqlType
+}
+
+export const BOOLEAN: PrimitiveType = { kind: 'BOOLEAN' }
+export const INTEGER: PrimitiveType = { kind: 'INTEGER' }
+export const BIGINT: PrimitiveType = { kind: 'BIGINT' }
+export const DOUBLE: PrimitiveType = { kind: 'DOUBLE' }
+export const STRING: PrimitiveType = { kind: 'STRING' }
+export const BYTES: PrimitiveType = { kind: 'BYTES' }
+export const DATE: PrimitiveType = { kind: 'DATE' }
+export const TIME: PrimitiveType = { kind: 'TIME' }
+export const TIMESTAMP: PrimitiveType = { kind: 'TIMESTAMP' }
+export const NULL: PrimitiveType = { kind: 'NULL' }
+
+export const maxPrecision = 500
+
+export function decimalOf(precision: number, scale: number): DecimalType {
+  if (precision < 1 || precision > maxPrecision) {
+    const message = `DECIMAL precision must be between 1 and ${maxPrecision}, got ${precision}`
+    throw new SqlError('INVALID_TYPE', message)
+  }
+  if (scale < 0 || scale > precision) {
+    const message = `DECIMAL scale must be between 0 and the precision ${precision}, got ${scale}`
+    throw new SqlError('INVALID_TYPE', message)
+  }
+  return { kind: 'DECIMAL', precision, scale }
+}
+
+export const arrayOf = (item: SqlType): ArrayType => ({ kind: 'ARRAY', item })
+export const mapOf = (key: SqlType, value: SqlType): MapType => ({ kind: 'MAP', key, value })
+export const structOf = (fields: readonly Field[]): StructType => ({ kind: 'STRUCT', fields })
+
+/** Numeric kinds, from narrowest to widest. */
+export const numericKinds: readonly SqlType['kind'][] = ['INTEGER', 'BIGINT', 'DECIMAL', 'DOUBLE']
+
+export const isNumeric = ({ kind }: SqlType) => numericKinds.includes(kind)
+export const isTemporal = ({ kind }: SqlType) => ['DATE', 'TIME', 'TIMESTAMP'].includes(kind)
+
+/** The types directly inside a container type. */
+export function childTypes(type: SqlType): SqlType[] {
+  if (type.kind === 'ARRAY') return [type.item]
+  if (type.kind === 'MAP') return [type.key, type.value]
+  return type.kind === 'STRUCT' ? type.fields.map((field) => field.type) : []
+}
+
+export const isContainer = ({ kind }: SqlType) => ['ARRAY', 'MAP', 'STRUCT'].includes(kind)
+
+/** Whether `type` or a type within it satisfies `matches`. */
+export function containsType(type: SqlType, matches: (type: SqlType) => boolean): boolean {
+  return matches(type) || childTypes(type).some((child) => containsType(child, matches))
+}
+
+export const sameType = (a: SqlType, b: SqlType) => a === b || formatType(a) === formatType(b)
+
+/** An identifier as it must be written in a statement. */
+export function formatName(name: string): string {
+  return /^[A-Z_][A-Z0-9_]*$/.test(name) ? name : quoteName(name)
+}
+
+export const quoteName = (name: string) => `\`${name.replaceAll('`', '``')}\``
+
+/** The SQL text of a type. */
+export function formatType(type: SqlType, nameOf: (name: string) => string = formatName): string {
+  const format = (child: SqlType) => formatType(child, nameOf)
+  if (type.kind === 'DECIMAL') return `DECIMAL(${type.precision}, ${type.scale})`
+  if (type.kind === 'ARRAY') return `ARRAY<${format(type.item)}>`
+  if (type.kind === 'MAP') return `MAP<${format(type.key)}, ${format(type.value)}>`
+  if (type.kind !== 'STRUCT') return type.kind
+  const fields = type.fields.map((field) => `${nameOf(field.name)} ${format(field.type)}`)
+  return `STRUCT<${fields.join(', ')}>`
+}

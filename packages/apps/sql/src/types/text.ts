@@ -1,0 +1,129 @@
+/** Conversions between values and their text, as in `CAST`. */
+import { EvaluationError } from '../errors.ts'
+import type { SqlType } from './sql-type.ts'
+import { Decimal, millisPerDay, type Row, type SqlMap, type SqlValue } from './value.ts'
+
+/** The text of `CAST(value AS STRING)`. */
+export function formatValue(value: SqlValue, type: SqlType): string {
+  if (value === null) return 'null'
+  switch (type.kind) {
+    case 'DOUBLE':
+      return formatDouble(value as number)
+    case 'DECIMAL':
+      return (value as Decimal).toFixed(type.scale)
+    case 'BYTES':
+      return (value as Buffer).toString('base64')
+    case 'DATE':
+      return formatDate(value as number)
+    case 'TIME':
+      return formatTime(value as number)
+    case 'TIMESTAMP':
+      return formatTimestamp(value as number)
+    case 'ARRAY':
+      return `[${(value as Row).map((item) => formatValue(item, type.item)).join(', ')}]`
+    case 'MAP': {
+      const entries = [...(value as SqlMap)].map(
+        ([key, item]) => `${formatValue(key, type.key)}=${formatValue(item, type.value)}`,
+      )
+      return `{${entries.join(', ')}}`
+    }
+    case 'STRUCT': {
+      const fields = type.fields.flatMap((field, index) => {
+        const item = (value as Row)[index] ?? null
+        return item === null ? [] : `${field.name}=${formatValue(item, field.type)}`
+      })
+      return `Struct{${fields.join(',')}}`
+    }
+    default:
+      return String(value)
+  }
+}
+
+/** Java's `Double.toString`: `1.0`, `1.0E7`. */
+export function formatDouble(value: number): string {
+  if (!Number.isFinite(value)) return String(value)
+  if (value === 0) return Object.is(value, -0) ? '-0.0' : '0.0'
+  const withPoint = (digits: string) => (digits.includes('.') ? digits : `${digits}.0`)
+  if (Math.abs(value) >= 1e-3 && Math.abs(value) < 1e7) return withPoint(String(value))
+  const [mantissa, exponent] = value.toExponential().split('e')
+  return `${withPoint(mantissa as string)}E${Number(exponent)}`
+}
+
+/** `2024-01-31T12:00:00.000`, in UTC. */
+export function formatTimestamp(millis: number): string {
+  const date = new Date(millis)
+  if (Number.isNaN(date.getTime())) throw new EvaluationError(`Timestamp ${millis} is out of range`)
+  return date.toISOString().slice(0, -1)
+}
+
+export const formatDate = (days: number) => formatTimestamp(days * millisPerDay).slice(0, -13)
+
+/** `12:30:15`, or `12:30` on a full minute. */
+export const formatTime = (millis: number) =>
+  formatTimestamp(millis).slice(-12, -4).replace(/:00$/, '')
+
+function invalid(text: string, expected: string): EvaluationError {
+  return new EvaluationError(`'${text.slice(0, 100)}' is not ${expected}`)
+}
+
+/** Accepts any prefix of `true`, `yes`, `false` and `no`. */
+export function parseBoolean(text: string): boolean | undefined {
+  const word = text.trim().toLowerCase()
+  if (word === '') return undefined
+  if ('true'.startsWith(word) || 'yes'.startsWith(word)) return true
+  return 'false'.startsWith(word) || 'no'.startsWith(word) ? false : undefined
+}
+
+export function parseInteger(text: string): number {
+  const value = Number(text)
+  if (/^[+-]?\d+$/.test(text.trim()) && (value | 0) === value) return value | 0
+  throw invalid(text, 'an INTEGER')
+}
+
+export function parseBigint(text: string): bigint {
+  const value = /^[+-]?\d{1,40}$/.test(text.trim()) ? BigInt(text) : undefined
+  if (value !== undefined && BigInt.asIntN(64, value) === value) return value
+  throw invalid(text, 'a BIGINT')
+}
+
+const numberPattern = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d{1,4})?$/i
+
+export function parseDouble(text: string): number {
+  if (numberPattern.test(text.trim()) && Number.isFinite(Number(text))) return Number(text)
+  throw invalid(text, 'a DOUBLE')
+}
+
+export function parseDecimal(text: string): Decimal {
+  if (numberPattern.test(text.trim())) return new Decimal(text.trim())
+  throw invalid(text, 'a DECIMAL')
+}
+
+/** Parses `yyyy[-MM[-dd]]` to days since the epoch. */
+export function parseDate(text: string): number {
+  const [, year, month = '01', day = '01'] = /^(\d{4})(?:-(\d\d)(?:-(\d\d))?)?$/.exec(text) ?? []
+  const date = `${year}-${month}-${day}`
+  const days = Date.parse(date) / millisPerDay
+  if (!Number.isNaN(days) && formatDate(days) === date) return days
+  throw invalid(text, 'a DATE of the form yyyy-MM-dd')
+}
+
+/** Parses `HH[:mm[:ss[.SSS]]]` to milliseconds since midnight. */
+export function parseTime(text: string): number {
+  const match = /^([01]\d|2[0-3])(?::([0-5]\d)(?::([0-5]\d)(?:\.(\d{1,9}))?)?)?$/.exec(text)
+  if (match === null) throw invalid(text, 'a TIME of the form HH:mm:ss.SSS')
+  const [, hours, minutes = 0, seconds = 0, fraction = ''] = match
+  const millis = Number(fraction.padEnd(3, '0').slice(0, 3))
+  return ((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * 1000 + millis
+}
+
+/** Parses a date, then optionally `T`, a time and a UTC offset, to epoch milliseconds. */
+export function parseTimestamp(text: string): number {
+  const match = /^([\d-]+)(?:T([\d:.]*)(?:Z|([+-])(\d\d):?(\d\d)?)?)?$/.exec(text)
+  const [, date = '', time, sign, hours = 0, minutes = 0] = match ?? []
+  try {
+    const offset = (Number(hours) * 60 + Number(minutes)) * (sign === '-' ? -60_000 : 60_000)
+    return parseDate(date) * millisPerDay + parseTime(time || '00') - offset
+  } catch {
+    throw invalid(text, "a TIMESTAMP of the form yyyy-MM-dd'T'HH:mm:ss.SSS")
+  }
+}
