@@ -1,6 +1,8 @@
 export { type ErrorCode, EvaluationError, SqlError } from './errors.ts'
 export { builtInFunctions } from './functions/built-in.ts'
 export type { FunctionDefinition, FunctionRegistry } from './functions/definition.ts'
+export { formatExpression } from './parser/expressions.ts'
+export { parseScript } from './parser/parse.ts'
 export { castBetween } from './types/cast.ts'
 export { commonType } from './types/coercion.ts'
 export { valuesEqual } from './types/compare.ts'

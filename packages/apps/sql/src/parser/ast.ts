@@ -1,0 +1,248 @@
+/** The syntax tree. Unquoted names are in upper case, and durations in milliseconds. */
+import type { Span } from '../errors.ts'
+import type { SqlType } from '../types/sql-type.ts'
+import type { SqlValue } from '../types/value.ts'
+
+export interface Name {
+  readonly name: string
+  readonly at: Span
+}
+
+export type TypeSyntax = { readonly at: Span } & (
+  | { readonly kind: 'named'; readonly name: string; readonly parameters: readonly number[] }
+  | { readonly kind: 'array'; readonly item: TypeSyntax }
+  | { readonly kind: 'map'; readonly key: TypeSyntax; readonly value: TypeSyntax }
+  | { readonly kind: 'struct'; readonly fields: readonly (Name & { readonly type: TypeSyntax })[] }
+)
+
+export type ArithmeticOperator = '+' | '-' | '*' | '/' | '%'
+export type ComparisonOperator = '=' | '<>' | '<' | '<=' | '>' | '>=' | 'IS DISTINCT FROM'
+
+interface Node<Kind, Operands extends readonly Expression[]> {
+  readonly kind: Kind
+  readonly operands: Readonly<Operands>
+  readonly at: Span
+}
+
+export interface Literal extends Node<'literal', []> {
+  readonly type: SqlType
+  readonly value: SqlValue
+}
+
+/** Also a lambda's parameter or a time unit, which only the analyzer can tell from a column. */
+export interface ColumnReference extends Node<'column', []> {
+  readonly source: string | undefined
+  readonly name: string
+}
+
+export interface FunctionCall extends Node<'call', Expression[]> {
+  readonly name: string
+}
+
+export interface LambdaExpression extends Node<'lambda', [body: Expression]> {
+  readonly parameters: readonly string[]
+}
+
+interface FieldAccess extends Node<'field', [struct: Expression]> {
+  readonly name: string
+}
+
+interface Arithmetic extends Node<'arithmetic', [Expression, Expression]> {
+  readonly operator: ArithmeticOperator
+}
+
+export interface Comparison extends Node<'comparison', [Expression, Expression]> {
+  readonly operator: ComparisonOperator
+}
+
+interface Logical extends Node<'logical', [Expression, Expression]> {
+  readonly operator: 'AND' | 'OR'
+}
+
+interface Sign extends Node<'sign', [Expression]> {
+  readonly operator: '+' | '-'
+}
+
+interface Like extends Node<'like', [value: Expression, pattern: Expression]> {
+  readonly escape: string | undefined
+}
+
+interface Cast extends Node<'cast', [Expression]> {
+  readonly type: TypeSyntax
+}
+
+interface StructConstructor extends Node<'struct', Expression[]> {
+  readonly names: readonly string[]
+}
+
+/** Negated predicates such as `NOT IN` and `IS NOT NULL` are wrapped in `not`. */
+export type Expression =
+  | Literal
+  | ColumnReference
+  | FunctionCall
+  | LambdaExpression
+  | FieldAccess
+  | Arithmetic
+  | Comparison
+  | Logical
+  | Sign
+  | Like
+  | Cast
+  | StructConstructor
+  | Node<'not', [Expression]>
+  | Node<'isNull', [Expression]>
+  | Node<'subscript', [container: Expression, index: Expression]>
+  | Node<'between', [value: Expression, low: Expression, high: Expression]>
+  | Node<'in', [value: Expression, ...candidates: Expression[]]>
+  | Node<'array', Expression[]>
+  /** Keys and values alternate. */
+  | Node<'map', Expression[]>
+  /** Conditions and results alternate. An odd last operand is the `ELSE` result. */
+  | Node<'case', Expression[]>
+
+export type SelectItem = { readonly at: Span } & (
+  | { readonly kind: 'all'; readonly source: string | undefined }
+  | { readonly kind: 'allFields'; readonly struct: Expression }
+  | { readonly kind: 'single'; readonly expression: Expression; readonly alias: string | undefined }
+)
+
+export interface Relation extends Name {
+  /** The name itself if there is no alias. */
+  readonly alias: string
+}
+
+export interface JoinWindow {
+  readonly beforeMs: number
+  readonly afterMs: number
+  readonly graceMs: number | undefined
+}
+
+export interface Join {
+  readonly type: 'INNER' | 'LEFT' | 'RIGHT' | 'OUTER'
+  readonly relation: Relation
+  readonly within: JoinWindow | undefined
+  readonly on: Expression
+  readonly at: Span
+}
+
+export type WindowType = 'TUMBLING' | 'HOPPING' | 'SESSION'
+
+export interface WindowClause {
+  readonly type: WindowType
+  /** For a session, the inactivity gap. */
+  readonly sizeMs: number
+  readonly advanceMs: number | undefined
+  readonly retentionMs: number | undefined
+  readonly graceMs: number | undefined
+  readonly at: Span
+}
+
+export interface Query {
+  readonly select: readonly SelectItem[]
+  readonly from: Relation
+  readonly joins: readonly Join[]
+  readonly window: WindowClause | undefined
+  readonly where: Expression | undefined
+  readonly groupBy: readonly Expression[]
+  readonly partitionBy: readonly Expression[]
+  readonly having: Expression | undefined
+  /** A `SELECT` statement without it is a pull query. */
+  readonly emit: 'CHANGES' | 'FINAL' | undefined
+  readonly limit: number | undefined
+  readonly at: Span
+}
+
+export type SourceKind = 'STREAM' | 'TABLE'
+
+export interface ColumnDefinition extends Name {
+  readonly type: TypeSyntax
+  readonly constraint: 'KEY' | 'PRIMARY KEY' | 'HEADERS' | { readonly header: string } | undefined
+}
+
+/** An entry of a `WITH` clause. A name written as a string keeps its case. */
+export interface Property extends Name {
+  readonly value: Literal
+}
+
+export interface CreateClause {
+  readonly sourceKind: SourceKind
+  readonly source: Name
+  readonly orReplace: boolean
+  readonly ifNotExists: boolean
+  /** `CREATE SOURCE STREAM` or `CREATE SOURCE TABLE`. */
+  readonly isReadOnly: boolean
+  readonly properties: readonly Property[]
+}
+
+export type Listing =
+  | 'STREAMS'
+  | 'TABLES'
+  | 'TOPICS'
+  | 'QUERIES'
+  | 'FUNCTIONS'
+  | 'PROPERTIES'
+  | 'TYPES'
+  | 'VARIABLES'
+  | 'CONNECTORS'
+  | 'CONNECTOR PLUGINS'
+
+interface Assertion {
+  readonly exists: boolean
+  readonly timeoutMs: number | undefined
+}
+
+/** The members of each kind of statement. */
+interface Statements {
+  select: { query: Query }
+  createSource: CreateClause & { columns: readonly ColumnDefinition[] }
+  createAsSelect: CreateClause & { query: Query }
+  insertSelect: { target: Name; properties: readonly Property[]; query: Query }
+  insertValues: { target: Name; columns: readonly Name[]; values: readonly Expression[] }
+  alterSource: { sourceKind: SourceKind; source: Name; columns: readonly ColumnDefinition[] }
+  dropSource: { sourceKind: SourceKind; source: Name; ifExists: boolean; deleteTopic: boolean }
+  createType: { name: Name; type: TypeSyntax; ifNotExists: boolean }
+  dropType: { name: Name; ifExists: boolean }
+  /** `query` is undefined for `ALL`. */
+  controlQuery: { action: 'TERMINATE' | 'PAUSE' | 'RESUME'; query: Name | undefined }
+  show: { listing: Listing; scope: 'ALL' | 'SOURCE' | 'SINK' | undefined; extended: boolean }
+  describeSource: { source: Name; extended: boolean }
+  describeSources: { sourceKind: SourceKind; extended: boolean }
+  describeFunction: { name: Name }
+  describeConnector: { name: Name }
+  explainQuery: { query: Name }
+  print: {
+    topic: string
+    fromBeginning: boolean
+    interval: number | undefined
+    limit: number | undefined
+  }
+  set: { name: string; value: string }
+  unset: { name: string }
+  alterSystem: { name: string; value: string }
+  define: { name: string; value: string }
+  undefine: { name: string }
+  runScript: { path: string }
+  createConnector: {
+    connectorKind: 'SOURCE' | 'SINK'
+    name: Name
+    ifNotExists: boolean
+    properties: readonly Property[]
+  }
+  dropConnector: { name: Name; ifExists: boolean }
+  assertTopic: Assertion & { topic: string; properties: readonly Property[] }
+  assertSchema: Assertion & { subject: string | undefined; id: number | undefined }
+}
+
+type PlainBody = {
+  [Kind in keyof Statements]: Readonly<{ kind: Kind } & Statements[Kind]>
+}[keyof Statements]
+
+export type StatementBody = PlainBody | { readonly kind: 'explain'; readonly statement: PlainBody }
+
+export type Statement = StatementBody & {
+  /** With variables substituted and the final semicolon. Spans refer to the whole script. */
+  readonly text: string
+  readonly at: Span
+}
+
+export type StatementOf<Kind extends Statement['kind']> = Extract<Statement, { kind: Kind }>

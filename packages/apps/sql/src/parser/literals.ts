@@ -1,0 +1,49 @@
+import { type Span, SqlError } from '../errors.ts'
+import { BIGINT, DOUBLE, decimalOf, INTEGER, type SqlType } from '../types/sql-type.ts'
+import { Decimal, millisPerDay, type SqlValue } from '../types/value.ts'
+import type { Literal } from './ast.ts'
+
+export function literal(type: SqlType, value: SqlValue, at: Span): Literal {
+  return { kind: 'literal', type, value, operands: [], at }
+}
+
+/** INTEGER or BIGINT without a point, DOUBLE with an exponent, otherwise DECIMAL. */
+export function numberLiteral(text: string, at: Span): Literal {
+  const outOfRange = (type: string) =>
+    new SqlError('INVALID_VALUE', `${text.slice(0, 40)} is out of range for ${type}`, { at })
+  if (/e/i.test(text)) {
+    if (!Number.isFinite(Number(text))) throw outOfRange('DOUBLE')
+    return literal(DOUBLE, Number(text), at)
+  }
+  const [whole = '', fraction] = text.replace(/^[+-]?0*/, '').split('.')
+  if (fraction !== undefined) {
+    const type = decimalOf(Math.max(1, whole.length) + fraction.length, fraction.length)
+    return literal(type, new Decimal(text), at)
+  }
+  const value = whole.length > 19 ? undefined : BigInt(text)
+  if (value === undefined || BigInt.asIntN(64, value) !== value) throw outOfRange('BIGINT')
+  if (BigInt.asIntN(32, value) === value) return literal(INTEGER, Number(value), at)
+  return literal(BIGINT, value, at)
+}
+
+const timeUnits: ReadonlyMap<string, number> = new Map([
+  ['MILLISECOND', 1],
+  ['SECOND', 1000],
+  ['MINUTE', 60_000],
+  ['HOUR', 3_600_000],
+  ['DAY', millisPerDay],
+])
+
+/** The length in milliseconds of a unit such as `DAY` or `SECONDS`. */
+export const timeUnitMs = (name: string) => timeUnits.get(name.toUpperCase().replace(/S$/, ''))
+
+export function durationMs(count: number, unit: string, at: Span): number {
+  const unitMs = timeUnitMs(unit)
+  if (unitMs === undefined) {
+    const hint = 'Use MILLISECONDS, SECONDS, MINUTES, HOURS or DAYS.'
+    throw new SqlError('INVALID_VALUE', `Unknown time unit ${unit}`, { at, hint })
+  }
+  // Leaves room to add durations to timestamps without loss of precision.
+  if (count * unitMs <= 2 ** 50) return count * unitMs
+  throw new SqlError('INVALID_VALUE', `A duration of ${count} ${unit} is too long`, { at })
+}

@@ -1,0 +1,113 @@
+import type { IToken } from 'chevrotain'
+import { didYouMean, locate, SqlError } from '../errors.ts'
+import type { Statement } from './ast.ts'
+import { StatementGrammar } from './statement-grammar.ts'
+import { syntaxError } from './syntax-errors.ts'
+import { isQuoted, spanOf, tokenize, Variable } from './tokens.ts'
+
+const maxScriptLength = 4 << 20
+
+let grammar: StatementGrammar | undefined
+
+/**
+ * Parses statements that end with semicolons; the last one may lack it. `${name}` stands for one
+ * of `variables` or of those that earlier statements `DEFINE`, in any case.
+ */
+export function parseScript(
+  script: string,
+  variables: Readonly<Record<string, unknown>> = {},
+): Statement[] {
+  checkLength(script.length)
+  const defined = new Map(Object.entries(variables).map(([k, v]) => [k.toUpperCase(), String(v)]))
+  const statements: Statement[] = []
+  let length = script.length
+  const lookUp = (name: string) => {
+    const value = defined.get(name.toUpperCase())
+    length += value?.length ?? 0
+    checkLength(length)
+    return value
+  }
+  for (const original of splitAtSemicolons(tokenize(script))) {
+    const tokens = original.map((token) => substitute(token, lookUp, defined))
+    const statement = parseTokens(tokens, script)
+    if (statement.kind === 'define') defined.set(statement.name.toUpperCase(), statement.value)
+    if (statement.kind === 'undefine') defined.delete(statement.name.toUpperCase())
+    statements.push(statement)
+  }
+  return statements
+}
+
+/** Parses exactly one statement. */
+export function parseStatement(text: string, variables?: Readonly<Record<string, unknown>>) {
+  const [statement, extra] = parseScript(text, variables)
+  if (statement !== undefined && extra === undefined) return statement
+  throw new SqlError('SYNTAX', 'Expected exactly one statement', { at: extra?.at })
+}
+
+function checkLength(length: number): void {
+  if (length <= maxScriptLength) return
+  throw new SqlError('LIMIT_EXCEEDED', `A script must have at most ${maxScriptLength} characters`)
+}
+
+function splitAtSemicolons(tokens: readonly IToken[]): IToken[][] {
+  const groups: IToken[][] = [[]]
+  for (const token of tokens) {
+    if (token.image === ';') groups.push([])
+    else groups.at(-1)?.push(token)
+  }
+  return groups.filter((group) => group.length > 0)
+}
+
+/** A variable stands for one name or literal, or for part of a quoted one. It cannot add syntax. */
+function substitute(
+  token: IToken,
+  lookUp: (name: string) => string | undefined,
+  defined: ReadonlyMap<string, string>,
+): IToken {
+  const at = spanOf(token)
+  if (isQuoted(token)) {
+    const quote = token.image.charAt(0)
+    const image = token.image.replace(
+      /\$\{(\w+)\}/g,
+      (reference, name) => lookUp(name)?.replaceAll(quote, quote + quote) ?? reference,
+    )
+    return image === token.image ? token : { ...token, image, endOffset: at.end }
+  }
+  if (token.tokenType !== Variable) return token
+  const name = token.image.slice(2, -1)
+  const value = lookUp(name)
+  if (value === undefined) {
+    const hint = didYouMean(name, defined.keys()) ?? `Define it with DEFINE ${name} = '...'.`
+    throw new SqlError('SYNTAX', `Variable ${name} is not defined`, { at, hint })
+  }
+  const [first, ...rest] = tokenize(value)
+  const isNegative =
+    first?.image === '-' && rest.length === 1 && /^[\d.]/.test(rest[0]?.image ?? '')
+  const replacement = isNegative ? rest.pop() : first
+  if (replacement === undefined || rest.length > 0 || !/^[\w.'"`]/.test(replacement.image)) {
+    const message = `Variable ${name} must be one name or literal, got ${value.slice(0, 40)}`
+    throw new SqlError('SYNTAX', message, { at })
+  }
+  const image = (isNegative ? '-' : '') + replacement.image
+  return { ...replacement, image, startOffset: at.start, endOffset: at.end }
+}
+
+function parseTokens(tokens: IToken[], script: string): Statement {
+  const spans = tokens.map(spanOf)
+  const at = { start: spans[0]?.start ?? 0, end: spans.at(-1)?.end ?? 0 }
+  grammar ??= new StatementGrammar()
+  const parser = grammar
+  parser.input = tokens
+  parser.nesting = 0
+  const body = locate(at, () => parser.statement())
+  const [error] = parser.errors
+  if (error !== undefined) {
+    const before = tokens[tokens.indexOf(error.token) - 1]
+    throw syntaxError(error.message, error.token, before, { start: at.end, end: at.end + 1 })
+  }
+  const parts = tokens.map(
+    ({ image, startOffset }, index) =>
+      script.slice(spans[index - 1]?.end ?? startOffset, startOffset) + image,
+  )
+  return { ...body, text: `${parts.join('')};`, at }
+}
