@@ -2,8 +2,8 @@ export { acceptedKeyGroups, acceptedKeys } from './broker-keys/accepted-keys.ts'
 export { brokerConfigKeys, replicaSelectors } from './broker-keys/config-keys.ts'
 export { parseConnectionOverrides } from './broker-keys/connection-overrides.ts'
 export { ConfigError } from './config-error.ts'
-export type { ConfigKey } from './config-key.ts'
-export { listOf, nearestName, validateConfigValue } from './config-key.ts'
+export type { ConfigKey, ConfigValuesOf } from './config-key.ts'
+export { listOf, nearestName, typedValue, validateConfigValue } from './config-key.ts'
 export {
   brokerKeyFallbacks,
   dynamicBrokerConfigKey,

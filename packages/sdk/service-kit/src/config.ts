@@ -1,11 +1,12 @@
 import {
   ConfigError,
   type ConfigKey,
+  type ConfigValuesOf,
   isServiceLink,
   keyOfVariable,
-  listOf,
   nearestName,
   type Setting,
+  typedValue,
   validateConfigValue,
 } from '@naru/model'
 
@@ -20,21 +21,7 @@ export interface ConfigDefinition<Keys extends ServiceKeys = ServiceKeys> {
   readonly aliases?: Readonly<Record<string, string>>
 }
 
-type ValueOf<Key> = Key extends { type: 'boolean' }
-  ? boolean
-  : Key extends { type: 'list' }
-    ? readonly string[]
-    : Key extends { type: 'string' }
-      ? Key extends { oneOf: readonly (infer Choice)[] }
-        ? Choice
-        : string
-      : Key extends { type: 'short' | 'int' | 'long' | 'double' }
-        ? number
-        : unknown
-
-type ValuesOf<Keys> = { readonly [Name in keyof Keys]: ValueOf<Keys[Name]> }
-
-export type ServiceConfig<Keys = unknown> = ValuesOf<typeof commonKeys> & ValuesOf<Keys>
+export type ServiceConfig<Keys = unknown> = ConfigValuesOf<typeof commonKeys> & ConfigValuesOf<Keys>
 
 export const commonKeys = {
   'bootstrap.servers': {
@@ -143,9 +130,7 @@ function parseValue(key: ConfigKey, { value: text, where }: Setting): unknown {
   if (value === undefined) {
     throw new ConfigError('NARU-CFG-003', { message: problem, where, hint: key.documentation })
   }
-  if (key.type === 'boolean') return value === 'true'
-  if (key.type === 'list') return listOf(value)
-  return key.type === 'string' ? value : Number(value)
+  return typedValue(key, value)
 }
 
 function unknownKey({ name, where }: Setting, names: readonly string[]): ConfigError {

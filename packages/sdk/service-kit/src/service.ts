@@ -27,6 +27,8 @@ export interface ServiceContext<Keys = unknown> {
   readonly app: HttpApp
   readonly config: ServiceConfig<Keys>
   readonly client: Client
+  /** Opens another client with the same settings, which the caller must close. */
+  openClient(clientId: string): Promise<Client>
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -81,14 +83,9 @@ export async function startService<Keys extends ServiceKeys>(
   await using stack = new AsyncDisposableStack()
   const resources = new AsyncDisposableStack()
   const bootstrap = config['bootstrap.servers'].replaceAll('PLAINTEXT://', '')
-  const client = resources.use(
-    await connect(bootstrap, {
-      ...definition.clientOptions,
-      clientId: `naru-${name}`,
-      clock,
-      random,
-    }),
-  )
+  const openClient = (clientId: string) =>
+    connect(bootstrap, { ...definition.clientOptions, clientId, clock, random })
+  const client = resources.use(await openClient(`naru-${name}`))
   stack.defer(() => withDeadline(resources.disposeAsync(), () => void client.destroy()))
 
   let started: ServiceHooks | undefined
@@ -98,7 +95,7 @@ export async function startService<Keys extends ServiceKeys>(
   const { signal } = stack.adopt(new AbortController(), (shutdown) => shutdown.abort())
 
   const context = { app, config, client, clock, random, logger, metrics, signal, resources }
-  const hooks = await definition.start(context)
+  const hooks = await definition.start({ ...context, openClient })
   const url = await listen(app, config)
   await hooks.onListening?.(url)
   started = hooks
