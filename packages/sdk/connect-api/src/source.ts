@@ -3,7 +3,10 @@ import type { ConnectorBase, TaskContext } from './connector.ts'
 import type { DataError } from './errors.ts'
 import type { ConnectRecord } from './record.ts'
 
-/** A source partition, such as `{ filename }`, or an offset in it, such as `{ position }`. */
+/**
+ * A source partition, such as `{ filename }`, or an offset in it, such as `{ position }`. It is
+ * stored as JSON, so an integer is read back as a `number` if it is safe, and else as a `bigint`.
+ */
 export type SourcePosition = Readonly<Record<string, string | number | bigint | boolean | null>>
 
 export interface SourceOffset {

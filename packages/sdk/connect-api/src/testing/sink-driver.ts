@@ -1,0 +1,113 @@
+import type { TopicPartition } from '@naru/model'
+import type { ConfigKeys, ConfigOf, RawConfig } from '../config.ts'
+import type { DataError } from '../errors.ts'
+import type { ConnectRecord, SinkRecord } from '../record.ts'
+import type { PartitionOffset, SinkConnector, SinkTask } from '../sink.ts'
+import { configure, type DriverOptions, taskContext } from './task-context.ts'
+
+/** By default a record has a null key, and belongs to partition 0 of the topic `test`. */
+export type SinkInput = Partial<ConnectRecord> & Pick<ConnectRecord, 'value'>
+
+interface PartitionLog extends TopicPartition {
+  readonly records: SinkRecord[]
+  committed: bigint
+}
+
+interface RunningTask {
+  readonly task: SinkTask
+  /** The next offset to deliver from each open partition. */
+  readonly positions: Map<PartitionLog, bigint>
+}
+
+/** Runs one sink task in the test's process, on partitions that are kept in memory. */
+export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDisposable {
+  /** The records that were skipped under `tolerance: 'all'`. */
+  readonly errors: { readonly record: SinkRecord; readonly error: DataError }[] = []
+  readonly #connector: SinkConnector<Keys>
+  readonly #config: ConfigOf<Keys>
+  readonly #options: DriverOptions
+  readonly #logs = new Map<string, PartitionLog>()
+  #running: RunningTask | undefined
+  #cleanup = new AsyncDisposableStack()
+
+  /** @throws ConnectError if the config is invalid. */
+  constructor(connector: SinkConnector<Keys>, config: RawConfig, options: DriverOptions = {}) {
+    this.#connector = connector
+    this.#config = configure(connector, config)
+    this.#options = options
+  }
+
+  /**
+   * Appends records to their partitions, and delivers all that the task has not received, in one
+   * call. Starts the task and opens partitions as necessary. Rejects if the task fails.
+   */
+  async put(inputs: readonly SinkInput[] = []): Promise<void> {
+    for (const input of inputs) this.#append(input)
+    this.#running ??= await this.#start()
+    const { task, positions } = this.#running
+    const added = [...this.#logs.values()].filter((log) => !positions.has(log))
+    const overrides = added.length === 0 ? [] : ((await task.open?.(added.map(partitionOf))) ?? [])
+    for (const log of added) positions.set(log, log.committed)
+    for (const override of overrides) positions.set(this.#logOf(override), override.offset)
+    await task.put([...positions].flatMap(([log, offset]) => log.records.slice(Number(offset))))
+    for (const [log, offset] of positions) {
+      positions.set(log, BigInt(Math.max(Number(offset), log.records.length)))
+    }
+  }
+
+  /** Commits what the task allows. Returns the committed offsets of all partitions. */
+  async commit(): Promise<PartitionOffset[]> {
+    const { task, positions = [] } = this.#running ?? {}
+    const consumed = [...positions].map(([log, offset]) => ({ ...partitionOf(log), offset }))
+    for (const allowed of (await task?.preCommit?.(consumed)) ?? consumed) {
+      this.#logOf(allowed).committed = allowed.offset
+    }
+    return [...this.#logs.values()].map((log) => ({ ...partitionOf(log), offset: log.committed }))
+  }
+
+  /** Stops the task without committing. The next `put` redelivers from the committed offsets. */
+  async stop(): Promise<void> {
+    const { task, positions } = this.#running ?? {}
+    this.#running = undefined
+    await using _cleanup = this.#cleanup.move()
+    this.#cleanup = new AsyncDisposableStack()
+    if (positions?.size) await task?.close?.([...positions.keys()].map(partitionOf))
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
+  async #start(): Promise<RunningTask> {
+    const stopping = new AbortController()
+    const context = taskContext(this.#config, stopping.signal, this.#options)
+    this.#cleanup.use(context.resources)
+    this.#cleanup.defer(() => stopping.abort())
+    const task = await this.#connector.start({
+      ...context,
+      reportError: async (record, error) => {
+        if (this.#options.tolerance !== 'all') throw error
+        this.errors.push({ record, error })
+      },
+    })
+    return { task, positions: new Map() }
+  }
+
+  #append(input: SinkInput): void {
+    const { topic = 'test', partition = 0, key = { schema: null, value: null } } = input
+    const { records } = this.#logOf({ topic, partition })
+    const offset = BigInt(records.length)
+    records.push({ ...input, topic, originalTopic: topic, partition, key, offset })
+  }
+
+  #logOf({ topic, partition }: TopicPartition): PartitionLog {
+    const name = `${topic}-${partition}`
+    const log = this.#logs.get(name) ?? { topic, partition, records: [], committed: 0n }
+    this.#logs.set(name, log)
+    return log
+  }
+}
+
+function partitionOf({ topic, partition }: TopicPartition): TopicPartition {
+  return { topic, partition }
+}

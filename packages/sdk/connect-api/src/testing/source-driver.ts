@@ -1,0 +1,106 @@
+import type { ConfigKeys, ConfigOf, RawConfig } from '../config.ts'
+import type { DataError } from '../errors.ts'
+import { parsePositions, stringifyPositions } from '../positions.ts'
+import type { ConnectRecord } from '../record.ts'
+import type { SourceBatch, SourceConnector, SourcePosition } from '../source.ts'
+import { configure, type DriverOptions, taskContext } from './task-context.ts'
+
+interface RunningTask {
+  readonly batches: AsyncIterator<SourceBatch>
+  readonly stopping: AbortController
+  readonly resources: AsyncDisposableStack
+}
+
+/** Runs one source task in the test's process, without brokers. The first read starts it. */
+export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDisposable {
+  /** The input that was skipped under `tolerance: 'all'`. */
+  readonly errors: DataError[] = []
+  readonly #connector: SourceConnector<Keys>
+  readonly #config: ConfigOf<Keys>
+  readonly #options: DriverOptions
+  readonly #offsets = new Map<string, string>()
+  #uncommitted: SourceBatch[] = []
+  #isCommitRequested = false
+  #task: RunningTask | undefined
+
+  /** @throws ConnectError if the config is invalid. */
+  constructor(connector: SourceConnector<Keys>, config: RawConfig, options: DriverOptions = {}) {
+    this.#connector = connector
+    this.#config = configure(connector, config)
+    this.#options = options
+  }
+
+  /** Waits for one batch. Undefined if the source is exhausted. Rejects if the task fails. */
+  async next(): Promise<SourceBatch | undefined> {
+    this.#task ??= this.#start()
+    const { done, value: batch } = await this.#task.batches.next()
+    if (done) return undefined
+    this.#uncommitted.push(batch)
+    if (this.#isCommitRequested) await this.commit()
+    return batch
+  }
+
+  /** Reads whole batches until they have `count` records, or the source is exhausted. */
+  async read(count = Infinity): Promise<ConnectRecord[]> {
+    const batches: (readonly ConnectRecord[])[] = []
+    for (let total = 0; total < count; ) {
+      const batch = await this.next()
+      if (batch === undefined) break
+      batches.push(batch.records)
+      total += batch.records.length
+    }
+    return batches.flat()
+  }
+
+  /** Stores the offsets of the batches that were read, and calls their `onCommit`. */
+  async commit(): Promise<void> {
+    this.#isCommitRequested = false
+    const batches = this.#uncommitted.splice(0)
+    for (const { partition, offset } of batches.flatMap(({ offsets = [] }) => offsets)) {
+      this.setOffset(partition, offset)
+    }
+    for (const batch of batches) await batch.onCommit?.()
+  }
+
+  /** The committed offset of a source partition. */
+  offset(partition: SourcePosition): SourcePosition | undefined {
+    const text = this.#offsets.get(stringifyPositions(partition)) ?? 'null'
+    return (parsePositions(text) as SourcePosition | null) ?? undefined
+  }
+
+  setOffset(partition: SourcePosition, offset: SourcePosition | null): void {
+    this.#offsets.set(stringifyPositions(partition), stringifyPositions(offset))
+  }
+
+  /** Stops the task without committing. The next read resumes from the committed offsets. */
+  async stop(): Promise<void> {
+    const task = this.#task
+    this.#task = undefined
+    this.#uncommitted = []
+    this.#isCommitRequested = false
+    await using _resources = task?.resources
+    task?.stopping.abort()
+    await task?.batches.return?.()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
+  #start(): RunningTask {
+    const stopping = new AbortController()
+    const context = taskContext(this.#config, stopping.signal, this.#options)
+    const batches = this.#connector.read({
+      ...context,
+      offset: async (partition) => this.offset(partition),
+      requestCommit: () => {
+        this.#isCommitRequested = true
+      },
+      reportError: (error) => {
+        if (this.#options.tolerance !== 'all') throw error
+        this.errors.push(error)
+      },
+    })
+    return { batches: batches[Symbol.asyncIterator](), stopping, resources: context.resources }
+  }
+}
