@@ -1,0 +1,89 @@
+import {
+  appendFileSync,
+  mkdtempDisposableSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { SinkDriver, SourceDriver } from '@naru/connect-api/testing'
+import { beforeEach, describe, expect, it } from 'vitest'
+import { fileSink } from './sink.ts'
+import { fileSource } from './source.ts'
+
+let file: string
+
+beforeEach(() => {
+  const directory = mkdtempDisposableSync(join(tmpdir(), 'naru-file-'))
+  file = join(directory.path, 'lines.txt')
+  return () => directory.remove()
+})
+
+describe('file source', () => {
+  const follow = (config = {}) =>
+    new SourceDriver(fileSource, { file, topic: 'lines', 'poll.interval.ms': '1', ...config })
+  const lines = async (source: ReturnType<typeof follow>, count: number) =>
+    (await source.read(count)).map(({ value }) => value.value)
+
+  it('waits for the file, and for the end of a line', async () => {
+    await using source = follow()
+    const first = lines(source, 3)
+    writeFileSync(file, 'a\r\n\né\nunfini')
+    expect(await first).toEqual(['a', '', 'é'])
+    appendFileSync(file, 'shed\n')
+    expect(await lines(source, 1)).toEqual(['unfinished'])
+  })
+
+  it('resumes after the last committed batch', async () => {
+    writeFileSync(file, 'a\nb\nc\n')
+    await using source = follow({ 'batch.size': '1' })
+    await source.read(1)
+    await source.commit()
+    await source.read(1)
+    await source.stop()
+    expect(await lines(source, 2)).toEqual(['b', 'c'])
+  })
+
+  it("resumes from an offset of Kafka's connector", async () => {
+    writeFileSync(file, 'a\nb\n')
+    await using source = follow()
+    source.setOffset({ filename: file }, { position: 2 })
+    expect(await lines(source, 1)).toEqual(['b'])
+  })
+
+  it('finishes a rotated file before it reads the new one', async () => {
+    writeFileSync(file, 'a\n')
+    await using source = follow()
+    await source.read(1)
+    renameSync(file, `${file}.1`)
+    appendFileSync(`${file}.1`, 'b\n')
+    writeFileSync(file, 'a longer line\n')
+    expect(await lines(source, 2)).toEqual(['b', 'a longer line'])
+  })
+
+  it('starts over after a truncation', async () => {
+    writeFileSync(file, 'first\n')
+    await using source = follow()
+    await source.read(1)
+    writeFileSync(file, 'b\n')
+    expect(await lines(source, 1)).toEqual(['b'])
+  })
+
+  it('fails at a line that exceeds the limit', async () => {
+    writeFileSync(file, 'abc\nabcd\n')
+    await using source = follow({ 'max.line.bytes': '3' })
+    expect(await lines(source, 1)).toEqual(['abc'])
+    await expect(source.read(1)).rejects.toThrow(/byte 4 .* exceeds max.line.bytes/)
+  })
+})
+
+describe('file sink', () => {
+  it('appends text as it is and other values as JSON, after any partial line', async () => {
+    writeFileSync(file, 'parti')
+    await using sink = new SinkDriver(fileSink, { file })
+    await sink.put(['a', { id: 1 }, null].map((value) => ({ value: { schema: null, value } })))
+    expect(await sink.commit()).toEqual([{ topic: 'test', partition: 0, offset: 3n }])
+    expect(readFileSync(file, 'utf8')).toBe('parti\na\n{"id":1}\nnull\n')
+  })
+})

@@ -1,0 +1,48 @@
+import { constants, type FileHandle, open } from 'node:fs/promises'
+import { ConnectError, defineSink, type SinkRecord } from '@naru/connect-api'
+
+const { O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK, O_RDWR } = constants
+
+export const fileSink = defineSink({
+  name: 'FileStreamSink',
+  aliases: ['org.apache.kafka.connect.file.FileStreamSinkConnector'],
+  maxTasks: 1,
+  keys: {
+    file: { type: 'string', documentation: 'The file to which one line per record is appended.' },
+  },
+
+  async start({ config, resolvePath, resources }) {
+    const file = resources.use(await openForAppend(await resolvePath(config.file)))
+    await endLastLine(file)
+    return {
+      async put(records) {
+        if (records.length > 0) await file.appendFile(records.map(lineOf).join(''))
+      },
+      async preCommit(consumed) {
+        await file.datasync()
+        return consumed
+      },
+    }
+  },
+})
+
+function openForAppend(path: string): Promise<FileHandle> {
+  return open(path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK).catch((error: Error) => {
+    throw new ConnectError(`Cannot write ${path}: ${error.message}`, {
+      hint: 'Check that the directory exists, and that the user of the worker may write to it',
+    })
+  })
+}
+
+/** A crash can leave a partial line, which must not corrupt the next one. */
+async function endLastLine(file: FileHandle): Promise<void> {
+  const { size } = await file.stat()
+  if (size === 0) return
+  const { buffer } = await file.read(Buffer.alloc(1), 0, 1, size - 1)
+  if (buffer.toString() !== '\n') await file.appendFile('\n')
+}
+
+function lineOf({ value: { value } }: SinkRecord): string {
+  const isText = typeof value === 'string' || Buffer.isBuffer(value)
+  return `${isText ? value : JSON.stringify(value, (_, item) => (typeof item === 'bigint' ? String(item) : item))}\n`
+}

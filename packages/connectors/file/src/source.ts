@@ -1,0 +1,123 @@
+import { constants, type FileHandle, open, stat } from 'node:fs/promises'
+import { ConnectError, defineSource, type SourcePosition, sleep } from '@naru/connect-api'
+
+const stringSchema = { type: 'string' } as const
+const nullKey = { schema: null, value: null }
+const newline = 0x0a
+
+export const fileSource = defineSource({
+  name: 'FileStreamSource',
+  aliases: ['org.apache.kafka.connect.file.FileStreamSourceConnector'],
+  maxTasks: 1,
+  keys: {
+    file: { type: 'string', documentation: 'The UTF-8 text file to follow.' },
+    topic: { type: 'string', documentation: 'The topic that receives one record per line.' },
+    'batch.size': {
+      type: 'int',
+      default: '2000',
+      min: 1,
+      documentation: 'Maximum lines per batch.',
+    },
+    'max.line.bytes': {
+      type: 'int',
+      default: '1MiB',
+      min: 1,
+      max: 64 << 20,
+      documentation: 'A longer line fails the task.',
+    },
+    'poll.interval.ms': {
+      type: 'int',
+      default: '200',
+      min: 1,
+      documentation: 'How often to check for new lines at the end of the file.',
+    },
+  },
+  supportsExactlyOnce: () => true,
+
+  async *read({ config, clock, signal, offset, resolvePath }) {
+    const partition = { filename: config.file }
+    const buffer = Buffer.allocUnsafe(config['max.line.bytes'] + 1)
+    let stored = await offset(partition)
+    while (!signal.aborted) {
+      const path = await resolvePath(config.file)
+      await using file = await openIfExists(path)
+      if (file === undefined) {
+        await sleep(clock, config['poll.interval.ms'], signal)
+        continue
+      }
+      const { ino: inode } = await file.stat({ bigint: true })
+      let position = resumePosition(stored, inode)
+      for (let isRotated = false; !signal.aborted; ) {
+        const { bytesRead } = await file.read(buffer, 0, buffer.length, position)
+        const end = buffer.subarray(0, bytesRead).lastIndexOf(newline) + 1
+        if (end === 0 && bytesRead === buffer.length) throw lineTooLong(config.file, position)
+        for (const { lines, bytes } of splitLines(buffer.subarray(0, end), config['batch.size'])) {
+          position += bytes
+          stored = { position, inode }
+          yield {
+            records: lines.map((value) => ({
+              topic: config.topic,
+              key: nullKey,
+              value: { schema: stringSchema, value },
+            })),
+            offsets: [{ partition, offset: stored }],
+          }
+        }
+        if (end > 0) continue
+        // A rotated file is read to its end once more before its successor is opened.
+        if (isRotated) break
+        await sleep(clock, config['poll.interval.ms'], signal)
+        isRotated = (await inodeOf(path)) !== inode
+        if ((await file.stat()).size < position) position = 0
+      }
+    }
+  },
+})
+
+/** The offsets of Kafka's FileStreamSource have no inode. */
+function resumePosition(stored: SourcePosition | undefined, inode: bigint): number {
+  const isSameFile = String(stored?.['inode'] ?? inode) === String(inode)
+  return isSameFile ? Number(stored?.['position'] ?? 0) : 0
+}
+
+/** `text` must end with a newline. */
+function* splitLines(
+  text: Buffer,
+  maxLines: number,
+): Generator<{ lines: string[]; bytes: number }> {
+  for (let start = 0; start < text.length; ) {
+    const first = start
+    const lines: string[] = []
+    while (start < text.length && lines.length < maxLines) {
+      const end = text.indexOf(newline, start)
+      lines.push(text.toString('utf8', start, text[end - 1] === 0x0d ? end - 1 : end))
+      start = end + 1
+    }
+    yield { lines, bytes: start - first }
+  }
+}
+
+async function openIfExists(path: string): Promise<FileHandle | undefined> {
+  // Without O_NONBLOCK, a named pipe would block a thread until it has a writer.
+  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+  return open(path, flags).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return undefined
+    throw new ConnectError(`Cannot read ${path}: ${error.message}`, {
+      hint: 'Check that the user of the worker may read the file',
+    })
+  })
+}
+
+/** Undefined if the file does not exist. */
+function inodeOf(path: string): Promise<bigint | undefined> {
+  return stat(path, { bigint: true }).then(
+    ({ ino }) => ino,
+    () => undefined,
+  )
+}
+
+function lineTooLong(file: string, position: number): ConnectError {
+  return new ConnectError(`The line at byte ${position} of ${file} exceeds max.line.bytes`, {
+    hint: 'Raise max.line.bytes, or alter the offset of the connector to skip the line',
+  })
+}
