@@ -129,7 +129,7 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
 }
 
 /** The newest level of `naru.version` that has records. */
-export const recordLevel = 2
+export const recordLevel = 4
 /** The level that introduced `partitionStates`, `quorumLeader` and compact `partition` records. */
 export const partitionStatesLevel = 2
 

@@ -19,7 +19,9 @@ const transactionVersion = 'transaction.version'
 
 /** The `naru.version` level that introduced transactional batches, markers and their indexes. */
 export const transactionsLevel = 3
-const latestLevel = transactionsLevel
+/** The `naru.version` level that introduced the records of ACLs, quotas and credentials. */
+export const securityLevel = 4
+const latestLevel = securityLevel
 
 export const supportedFeatures: readonly SupportedFeature[] = [
   { name: metadataVersion, min: 7, max: 31 },
@@ -43,10 +45,22 @@ export function initialFeatureRecords(supported: readonly SupportedFeature[]) {
 }
 
 export function validateTransactionsEnabled(image: MetadataImage): KafkaError | undefined {
+  return validateLevel(image, transactionsLevel, 'Transactions')
+}
+
+/** `subject` is a plural noun, such as `ACLs`. */
+export function validateSecurityEnabled(
+  image: MetadataImage,
+  subject: string,
+): KafkaError | undefined {
+  return validateLevel(image, securityLevel, subject)
+}
+
+function validateLevel(image: MetadataImage, required: number, subject: string) {
   const level = image.features.get(naruVersion) ?? 0
-  if (level >= transactionsLevel) return undefined
+  if (level >= required) return undefined
   return kafkaErrors.UNSUPPORTED_VERSION.withMessage(
-    `Transactions require ${naruVersion} ${transactionsLevel}, but the cluster is at ${level}. Upgrade all brokers, then run: naru cluster upgrade`,
+    `${subject} require ${naruVersion} ${required}, but the cluster is at ${level}. Upgrade all brokers, then run: naru cluster upgrade`,
   )
 }
 
