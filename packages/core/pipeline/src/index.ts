@@ -1,5 +1,7 @@
 export type { AclOperation, Action } from './action.ts'
 export { onCluster, onEach, onGroup, onTopic, onTransactionalId } from './action.ts'
+export type { AuditCaller, AuditDetails, AuditEvent, AuditLog } from './audit-log.ts'
+export { noAuditLog, RateLimitedAuditLog } from './audit-log.ts'
 export type { Peer, Principal, PrincipalBuilder, RequestContext } from './request-context.ts'
 export { anonymous } from './request-context.ts'
 export type {

@@ -3,7 +3,7 @@
 import type { Address } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { RequestGate } from '@naru/network'
-import { RequestPipeline } from '@naru/pipeline'
+import { RateLimitedAuditLog, RequestPipeline } from '@naru/pipeline'
 import {
   BrokerHealth,
   defaultTopicConfig,
@@ -54,8 +54,9 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
   const components: BrokerComponents = {}
   const resources = createResources(options, () => components.dynamicConfig ?? options.config)
   const memory = createMemoryPool(options.config, options.clock)
+  const audit = new RateLimitedAuditLog(options.logger.child('audit'), options.clock)
   const pipeline = new RequestPipeline(options)
-  return startBroker({ ...options, ...resources, memory, pipeline }, components)
+  return startBroker({ ...options, ...resources, memory, pipeline, audit }, components)
 }
 
 async function startBroker(options: BrokerContext, components: BrokerComponents): Promise<Broker> {

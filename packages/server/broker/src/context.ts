@@ -9,7 +9,7 @@ import type {
 } from '@naru/base'
 import type { Compactor } from '@naru/log'
 import type { SupportedFeature } from '@naru/metadata'
-import type { PipelineOptions, RequestPipeline } from '@naru/pipeline'
+import type { AuditLog, PipelineOptions, RequestPipeline } from '@naru/pipeline'
 import type {
   GroupCoordinators,
   MarkerChannel,
@@ -53,6 +53,7 @@ export interface BrokerOptions extends PipelineOptions {
 export interface BrokerContext extends BrokerOptions, Resources {
   readonly memory: MemoryPool
   readonly pipeline: RequestPipeline
+  readonly audit: AuditLog
 }
 
 export interface TransactionComponents {
