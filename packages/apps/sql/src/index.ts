@@ -1,6 +1,7 @@
 export { type ErrorCode, EvaluationError, SqlError } from './errors.ts'
 export { builtInFunctions } from './functions/built-in.ts'
 export type { FunctionDefinition, FunctionRegistry } from './functions/definition.ts'
+export { functionsPage } from './functions/reference.ts'
 export { formatExpression } from './parser/expressions.ts'
 export { parseScript } from './parser/parse.ts'
 export { castBetween } from './types/cast.ts'

@@ -1,0 +1,198 @@
+import {
+  arrayOf,
+  BIGINT,
+  type DecimalType,
+  DOUBLE,
+  INTEGER,
+  type SqlType,
+  structOf,
+} from '../../types/sql-type.ts'
+import { Decimal, fitDecimal, type Row, type SqlValue } from '../../types/value.ts'
+import { aggregate, extremeOf, requireOrder, T } from '../builders.ts'
+import { type AggregateOverload, type Aggregator, ANY, ANY_DECIMAL } from '../definition.ts'
+
+const counter: Aggregator<bigint> = {
+  stateType: BIGINT,
+  initial: () => 0n,
+  add: (count, [value]) => (value === null ? count : count + 1n),
+  undo: (count, [value]) => (value === null ? count : count - 1n),
+  merge: (first, second) => first + second,
+  result: (count) => count,
+}
+
+function summing<N extends SqlValue>(
+  stateType: SqlType,
+  zero: N,
+  plus: (a: N, b: N) => N,
+  negate: (value: N) => N,
+): Aggregator<N> {
+  return {
+    stateType,
+    initial: () => zero,
+    add: (sum, [value]) => (value === null ? sum : plus(sum, value as N)),
+    undo: (sum, [value]) => (value === null ? sum : plus(sum, negate(value as N))),
+    merge: plus,
+    result: (sum) => sum,
+  }
+}
+
+/** Integers wrap around, as they do for `+`. */
+const sums: readonly Aggregator[] = [
+  summing<number>(
+    INTEGER,
+    0,
+    (a, b) => (a + b) | 0,
+    (value) => -value,
+  ),
+  summing<bigint>(
+    BIGINT,
+    0n,
+    (a, b) => BigInt.asIntN(64, a + b),
+    (value) => -value,
+  ),
+  summing<number>(
+    DOUBLE,
+    0,
+    (a, b) => a + b,
+    (value) => -value,
+  ),
+]
+
+const decimalSum: AggregateOverload = {
+  parameters: [ANY_DECIMAL],
+  returns: ({ types }) => types[0] as SqlType,
+  create: ({ returnType }) =>
+    summing<Decimal>(
+      returnType,
+      new Decimal(0),
+      (a, b) => fitDecimal(a.plus(b), returnType as DecimalType),
+      (value) => value.negated(),
+    ),
+}
+
+function listSum(sum: Aggregator): AggregateOverload {
+  const total = (items: SqlValue | undefined) => [
+    ((items ?? []) as Row).reduce((state, item) => sum.add(state, [item]), sum.initial()),
+  ]
+  const aggregator: Aggregator = {
+    ...sum,
+    add: (state, [items]) => sum.add(state, total(items)),
+    undo: (state, [items]) => sum.undo?.(state, total(items)) ?? null,
+  }
+  return { parameters: [arrayOf(sum.stateType)], returns: sum.stateType, create: () => aggregator }
+}
+
+function extreme(sign: 1 | -1): AggregateOverload {
+  return {
+    parameters: [T],
+    returns: T,
+    create({ returnType: stateType }) {
+      const compare = requireOrder(stateType)
+      const merge = (a: SqlValue, b: SqlValue) => extremeOf([a, b], compare, sign)
+      return {
+        stateType,
+        initial: () => null,
+        add: (state, [value = null]) => merge(state, value),
+        merge,
+        result: (state) => state,
+      }
+    },
+  }
+}
+
+type Moments = readonly number[]
+
+interface Statistic {
+  readonly fields: readonly string[]
+  /** The state of a single row. */
+  of(...values: number[]): Moments
+  /** Adds the rows of `other`, or with a `sign` of -1 removes them. Default: field by field. */
+  combine?(state: Moments, other: Moments, sign: number): Moments
+  result(state: Moments): number
+}
+
+/** Ignores the rows in which an argument is NULL. */
+function statistic(
+  arity: number,
+  { fields, of, result, combine = addFields }: Statistic,
+): AggregateOverload {
+  const update = (sign: number) => (state: Moments, values: Row) =>
+    values.includes(null) ? state : combine(state, of(...(values as number[])), sign)
+  const aggregator: Aggregator<Moments> = {
+    stateType: structOf(fields.map((name) => ({ name, type: DOUBLE }))),
+    initial: () => fields.map(() => 0),
+    add: update(1),
+    undo: update(-1),
+    merge: (first, second) => combine(first, second, 1),
+    result,
+  }
+  return { parameters: Array(arity).fill(DOUBLE), returns: DOUBLE, create: () => aggregator }
+}
+
+function addFields(state: Moments, other: Moments, sign: number): Moments {
+  return state.map((value, index) => value + sign * (other[index] as number))
+}
+
+/** The algorithm of Youngs and Cramer, which avoids the cancellation of a sum of squares. */
+function variance(finish: (variance: number) => number): AggregateOverload {
+  return statistic(1, {
+    fields: ['COUNT', 'SUM', 'M2'],
+    of: (x) => [1, x, 0],
+    combine(state, other, sign) {
+      const [count = 0, sum = 0, m2 = 0] = addFields(state, other, sign)
+      const [n = 0, part = 0] = other
+      const [total = 0, totalSum = 0] = sign > 0 ? [count, sum] : state
+      if (count < 2) return [count, sum, 0]
+      if (n === 0 || n === total) return [count, sum, m2]
+      const delta = part * total - n * totalSum
+      return [count, sum, Math.max(0, m2 + (sign * (delta * delta)) / (n * total * (total - n)))]
+    },
+    result: ([count = 0, , m2 = 0]) => (count < 2 ? 0 : finish(m2 / (count - 1))),
+  })
+}
+
+export const numericAggregates = [
+  aggregate(
+    'COUNT',
+    'The number of rows in which the argument is not NULL, or with `*` of all rows.',
+    {
+      parameters: [ANY],
+      returns: BIGINT,
+      create: () => counter,
+    },
+  ),
+  aggregate(
+    'SUM',
+    'The sum, in the type of the argument.',
+    sums.map((sum) => ({ parameters: [sum.stateType], returns: sum.stateType, create: () => sum })),
+    decimalSum,
+  ),
+  aggregate('SUM_LIST', 'The sum of the elements of all arrays.', sums.map(listSum)),
+  aggregate('MAX', 'The greatest value.', extreme(1)),
+  aggregate('MIN', 'The least value.', extreme(-1)),
+  aggregate(
+    'AVG',
+    'The arithmetic mean, or 0 without values.',
+    statistic(1, {
+      fields: ['COUNT', 'SUM'],
+      of: (x) => [1, x],
+      result: ([count = 0, sum = 0]) => (count === 0 ? 0 : sum / count),
+    }),
+  ),
+  aggregate('STDDEV_SAMPLE', 'The sample standard deviation.', variance(Math.sqrt)),
+  aggregate(
+    'STDDEV_SAMP',
+    'The sample variance, as in ksqlDB. See STDDEV_SAMPLE.',
+    variance(Number),
+  ),
+  aggregate(
+    'CORRELATION',
+    "Pearson's correlation coefficient.",
+    statistic(2, {
+      fields: ['COUNT', 'X', 'Y', 'XX', 'YY', 'XY'],
+      of: (x, y) => [1, x, y, x * x, y * y, x * y],
+      result: ([n = 0, x = 0, y = 0, xx = 0, yy = 0, xy = 0]) =>
+        (n * xy - x * y) / Math.sqrt((n * xx - x * x) * (n * yy - y * y)),
+    }),
+  ),
+]

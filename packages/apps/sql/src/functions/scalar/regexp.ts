@@ -1,0 +1,98 @@
+/** RE2 matches in linear time. A backtracking engine would let a pattern block the server. */
+import { type Matcher, RE2JS } from 're2js'
+import { EvaluationError } from '../../errors.ts'
+import { arrayOf, INTEGER, STRING } from '../../types/sql-type.ts'
+import type { SqlValue } from '../../types/value.ts'
+import { memoizeLast, optional, scalar } from '../builders.ts'
+import type { ScalarOverload } from '../definition.ts'
+import { checkArrayLength, checkStringLength } from '../limits.ts'
+
+const maxPatternLength = 2000
+/** A search takes at most one step per instruction and character. */
+const maxSteps = 200_000_000
+
+function compile(pattern: string): RE2JS {
+  if (pattern.length <= maxPatternLength) return RE2JS.compile(pattern, RE2JS.LOOKBEHINDS)
+  throw new EvaluationError(
+    `A pattern must have a length <= ${maxPatternLength}, got ${pattern.length}`,
+  )
+}
+
+type Search = (pattern: string, text: string) => Matcher
+
+function searching(
+  parameters: ScalarOverload['parameters'],
+  returns: ScalarOverload['returns'],
+  apply: (search: Search, ...values: never[]) => SqlValue,
+): ScalarOverload {
+  const create = () => {
+    const compiled = memoizeLast(compile)
+    const search: Search = (pattern, text) => {
+      const regexp = compiled(pattern)
+      if (regexp.programSize() * text.length <= maxSteps) return regexp.matcher(text)
+      throw new EvaluationError(`The pattern is too complex for a text of length ${text.length}`)
+    }
+    return (...values: never[]) => apply(search, ...values)
+  }
+  return { parameters, returns, create }
+}
+
+function extract(search: Search, pattern: string, text: string, group = 0): string | null {
+  const matcher = search(pattern, text)
+  return group <= matcher.groupCount() && matcher.find() ? matcher.group(group) : null
+}
+
+function extractAll(search: Search, pattern: string, text: string, group = 0) {
+  const matcher = search(pattern, text)
+  if (group > matcher.groupCount()) return null
+  const matches: (string | null)[] = []
+  while (matcher.find()) matches.push(matcher.group(group))
+  checkArrayLength(matches.length)
+  return matches
+}
+
+function replace(search: Search, text: string, pattern: string, replacement: string): string {
+  const matcher = search(pattern, text)
+  const references = replacement.split('$').length - 1
+  let maxLength = text.length
+  while (matcher.find())
+    maxLength += replacement.length + references * (matcher.end() - matcher.start())
+  checkStringLength(maxLength)
+  return matcher.replaceAll(replacement, true)
+}
+
+function split(search: Search, text: string, pattern: string): string[] {
+  const matcher = search(pattern, text)
+  const parts: string[] = []
+  let start = 0
+  while (matcher.find()) {
+    if (matcher.end() === start || matcher.start() === text.length) continue
+    parts.push(text.slice(start, matcher.start()))
+    start = matcher.end()
+  }
+  checkArrayLength(parts.push(text.slice(start)))
+  return parts
+}
+
+export const regexpFunctions = [
+  scalar(
+    'REGEXP_EXTRACT',
+    'The first match of a pattern in a text, or a group of that match.',
+    optional(1, searching([STRING, STRING, INTEGER], STRING, extract)),
+  ),
+  scalar(
+    'REGEXP_EXTRACT_ALL',
+    'All matches of a pattern in a text, or a group of each.',
+    optional(1, searching([STRING, STRING, INTEGER], arrayOf(STRING), extractAll)),
+  ),
+  scalar(
+    'REGEXP_REPLACE',
+    'In a text, replaces each match of a pattern. In the replacement, `$1` is the first group.',
+    searching([STRING, STRING, STRING], STRING, replace),
+  ),
+  scalar(
+    'REGEXP_SPLIT_TO_ARRAY',
+    'Splits a text at each match of a pattern.',
+    searching([STRING, STRING], arrayOf(STRING), split),
+  ),
+]
