@@ -78,6 +78,15 @@ export default defineConfig({
           hookTimeout: 240_000,
         },
       },
+      {
+        test: {
+          name: 'connectors',
+          include: ['test/connectors/**/*.test.ts'],
+          testTimeout: 300_000,
+          // The first run downloads the servers.
+          hookTimeout: 1_200_000,
+        },
+      },
       { test: { name: 'fuzz', include: ['test/fuzz/*.test.ts'] } },
       {
         test: {

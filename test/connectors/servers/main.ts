@@ -1,0 +1,31 @@
+/** `npm run servers -- NAME` runs one server until it is interrupted. */
+import { once } from 'node:events'
+import { startElasticsearch } from './elasticsearch.ts'
+import { startHdfs } from './hdfs.ts'
+import { startOpenSearch } from './opensearch.ts'
+import { startOpenSsh } from './openssh.ts'
+import { startSeaweedFs } from './seaweedfs.ts'
+import type { Server } from './server.ts'
+import { startVsftpd } from './vsftpd.ts'
+
+const servers: Readonly<Record<string, () => Promise<Server>>> = {
+  elasticsearch: startElasticsearch,
+  hdfs: startHdfs,
+  opensearch: startOpenSearch,
+  openssh: startOpenSsh,
+  seaweedfs: startSeaweedFs,
+  vsftpd: startVsftpd,
+}
+
+const name = process.argv[2] ?? ''
+const start = servers[name]
+if (start === undefined) {
+  console.error(`Usage: npm run servers -- ${Object.keys(servers).join('|')}`)
+  process.exit(2)
+}
+const interrupted = Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')])
+console.error(`Starting ${name}. The first start downloads it.`)
+await using server = await start()
+console.log(JSON.stringify({ ...server, user: server.user }, null, 2))
+console.error('Press Ctrl-C to stop the server and delete its data.')
+await interrupted
