@@ -205,8 +205,10 @@ function groupSuite(
     await using slow = join({ maxPollIntervalMs: 1_000 })
     await slow.until('all partitions', () => slow.partitions.length === partitions)
     const release = slow.blockAt(0)
-    await write(0, 8)
+    // Alone, because the member would commit records of other partitions that it received first.
+    await write(0, 1)
     await slow.until('the record', () => slow.isBlocked)
+    await write(1, 8)
     await using other = join()
     await other.until('all records', () => other.values.length === 8)
     expect(slow.lost).toBeGreaterThan(0)

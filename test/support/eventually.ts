@@ -2,9 +2,12 @@ const pollIntervalMs = 10
 /** Generous enough for a heavily loaded machine. */
 const defaultTimeoutMs = 60_000
 
-/** Polls until `check` returns a value. Rejects with the description on timeout. */
+/**
+ * Polls until `check` returns a value. Rejects with the description on timeout; a function can
+ * describe the state at that time.
+ */
 export async function eventually<T>(
-  description: string,
+  description: string | (() => string),
   check: () => Promise<T | undefined> | T | undefined,
   timeoutMs = defaultTimeoutMs,
 ): Promise<T> {
@@ -12,8 +15,10 @@ export async function eventually<T>(
   for (;;) {
     const result = await check()
     if (result !== undefined) return result
-    if (performance.now() >= deadline)
-      throw new Error(`Timed out after ${timeoutMs} ms waiting for: ${description}`)
+    if (performance.now() >= deadline) {
+      const subject = typeof description === 'string' ? description : description()
+      throw new Error(`Timed out after ${timeoutMs} ms waiting for: ${subject}`)
+    }
     await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))
   }
 }

@@ -40,7 +40,7 @@ export class GroupReader implements AsyncDisposable {
 
   until(description: string, condition: () => boolean): Promise<true> {
     return eventually(
-      `${description} (partitions [${this.partitions}], ${this.values.length} records)`,
+      () => `${description} (partitions [${this.partitions}], values [${this.values}])`,
       () => {
         if (this.#error !== undefined) throw this.#error
         return condition() || undefined
