@@ -10,7 +10,8 @@ RUN find packages -type f ! -name package.json -delete
 FROM node:24-bookworm-slim AS dependencies
 WORKDIR /opt/naru
 COPY --from=manifests /opt/naru ./
-RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund
+# The root package's only dependency is Node itself, which the base image provides.
+RUN npm ci --omit=dev --workspaces --ignore-scripts --no-audit --no-fund
 
 FROM dependencies AS build
 COPY . .

@@ -157,7 +157,7 @@ it('lists dead brokers as unreachable when no controller is left to fence them',
 
 /** Omits the install step, which must not run concurrently with other tests. */
 const startScript: string = JSON.parse(readFileSync('package.json', 'utf8')).scripts.start.replace(
-  'dev/install && ',
+  'dev/install --runtime && ',
   '',
 )
 

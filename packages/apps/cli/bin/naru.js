@@ -26,7 +26,7 @@ if (!isCheckout) {
   await import('../src/main.ts')
 } else {
   if (!existsSync(node24)) {
-    const install = spawnSync(join(root, 'dev', 'install'), { cwd: root, stdio: 'inherit' })
+    const install = spawnSync('dev/install', ['--runtime'], { cwd: root, stdio: 'inherit' })
     if (install.status !== 0) process.exit(install.status ?? 1)
   }
   const child = spawn(node24, [fileURLToPath(import.meta.url), ...process.argv.slice(2)], {
