@@ -8,10 +8,11 @@ import {
   typeName,
 } from '@naru/schemas/avro'
 import { mismatch } from '../errors.ts'
-import type { Traversal } from '../traversal.ts'
+import { defaultLimits } from '../limits.ts'
+import { memoize } from '../memoize.ts'
+import { Traversal } from '../traversal.ts'
 import { type Struct, setOwn, toBytes } from '../values/primitives.ts'
 import { logicalTypeOf } from './logical-types.ts'
-import { memoize } from './memoize.ts'
 import { defaultDatum } from './to-datum.ts'
 import { type AvroUnion, branchesOf } from './unions.ts'
 import { type MapDatum, memberIndex, memberKey } from './wire.ts'
@@ -94,6 +95,17 @@ export class DatumReader {
     this.#traversal.countName(symbol)
     return symbol
   }
+}
+
+/** The default of a field, as a value. */
+export function defaultValueOf(field: AvroField): unknown {
+  return Traversal.run(0, defaultLimits.maxValues, (traversal) =>
+    new DatumReader('value', traversal).read(
+      field.type,
+      field.type,
+      defaultDatum(field, traversal),
+    ),
+  )
 }
 
 function canRead(writer: AvroType, reader: AvroType): boolean {

@@ -1,6 +1,7 @@
 import { type AvroType, printJson } from '@naru/schemas/avro'
 import { Temporal } from 'temporal-polyfill'
 import { mismatch } from '../errors.ts'
+import { memoize } from '../memoize.ts'
 import { decimalFromBytes, decimalToBytes, maxDigits, toDecimal } from '../values/decimal.ts'
 import { toBytes, toText } from '../values/primitives.ts'
 import {
@@ -14,7 +15,6 @@ import {
   type TimeUnit,
   toUnits,
 } from '../values/time.ts'
-import { memoize } from './memoize.ts'
 
 /** Converts between a value and the underlying Avro type. */
 export interface LogicalType {

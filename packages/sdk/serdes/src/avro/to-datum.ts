@@ -8,6 +8,7 @@ import {
   typeName,
 } from '@naru/schemas/avro'
 import { mismatch } from '../errors.ts'
+import { memoize } from '../memoize.ts'
 import type { Traversal } from '../traversal.ts'
 import { parseJson } from '../values/json.ts'
 import {
@@ -26,7 +27,6 @@ import {
   toText,
 } from '../values/primitives.ts'
 import { logicalTypeOf } from './logical-types.ts'
-import { memoize } from './memoize.ts'
 import { type AvroUnion, branchesOf } from './unions.ts'
 import { type MapDatum, memberKey, typeKey } from './wire.ts'
 

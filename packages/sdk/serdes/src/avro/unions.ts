@@ -1,6 +1,6 @@
 import { type AvroType, typeName } from '@naru/schemas/avro'
+import { memoize } from '../memoize.ts'
 import { logicalTypeOf } from './logical-types.ts'
-import { memoize } from './memoize.ts'
 import { typeKey } from './wire.ts'
 
 export type AvroUnion = Extract<AvroType, { kind: 'union' }>

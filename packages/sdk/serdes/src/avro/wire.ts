@@ -6,8 +6,8 @@ import { ByteReader } from '@naru/base'
 import type { AvroType } from '@naru/schemas/avro'
 import avsc from 'avsc'
 import { mismatch } from '../errors.ts'
+import { memoize } from '../memoize.ts'
 import type { Traversal } from '../traversal.ts'
-import { memoize } from './memoize.ts'
 
 /** A map is encoded like an array of pairs, which can also hold the key `__proto__`. */
 export interface MapDatum {
