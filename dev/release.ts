@@ -7,6 +7,8 @@ const root = join(import.meta.dirname, '..')
 const publicPackages = [
   '@naru/cli',
   '@naru/client',
+  '@naru/connect-api',
+  '@naru/data',
   '@naru/serdes',
   '@naru/streams',
   '@naru/testing',

@@ -1,0 +1,22 @@
+import type { SchemaAndValue } from '../schema.ts'
+
+/**
+ * Converts keys or values. A null value and null bytes, a tombstone, stand for each other. A method
+ * returns a promise only while it loads a schema.
+ *
+ * Invalid data fails with `SerializationError` or `SchemaError`, and a failed registry request with
+ * `SchemaRegistryError`.
+ */
+export interface Converter {
+  serialize(topic: string, data: SchemaAndValue): Buffer | null | Promise<Buffer | null>
+  deserialize(topic: string, bytes: Buffer | null): SchemaAndValue | Promise<SchemaAndValue>
+}
+
+/** A converter that never waits, and can therefore convert headers too. */
+export interface SyncConverter extends Converter {
+  serialize(topic: string, data: SchemaAndValue): Buffer | null
+  deserialize(topic: string, bytes: Buffer | null): SchemaAndValue
+}
+
+/** An absent key, or the value of a tombstone. */
+export const nullData: SchemaAndValue = { schema: null, value: null }

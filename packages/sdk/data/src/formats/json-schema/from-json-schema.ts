@@ -1,0 +1,168 @@
+import type { ResolvedReference } from '@naru/schemas'
+import { parseJson, SerializationError, type Value } from '@naru/serdes'
+import { getOwn, isStruct, mismatch, setOwn, toStruct } from '@naru/serdes/values'
+import type { DataSchema } from '../../schema.ts'
+import { SchemaWalk } from '../../schema-walk.ts'
+import { defaultOf } from '../../schemas.ts'
+import { typeMismatch } from '../../values/validate.ts'
+import {
+  annotated,
+  applyAt,
+  arrayOf,
+  type Binding,
+  bind,
+  entryMapOf,
+  jsonText,
+  type Member,
+  nullable,
+  objectMapOf,
+  type Struct,
+  structSchemaOf,
+  unionOf,
+} from '../binding.ts'
+import { jsonSchemaNames } from '../names.ts'
+import { branchesOf, Documents, isNullType, type Keywords, listOf, typeOf } from './nodes.ts'
+import { attributesOf, bindScalar } from './scalars.ts'
+
+export function bindJsonSchema(text: string, references: readonly ResolvedReference[]): Binding {
+  const root = parseJson(text)
+  return new JsonSchemaBinder(new Documents(references)).bind(root, root)
+}
+
+interface Property extends Member {
+  /** Whether the property is left out rather than written as null. */
+  readonly omitsNull?: boolean
+}
+
+class JsonSchemaBinder {
+  readonly #walk = new SchemaWalk()
+  readonly #documents: Documents
+  /** The properties of the bindings of objects, for `allOf` to merge. */
+  readonly #properties = new WeakMap<Binding, readonly Property[]>()
+
+  constructor(documents: Documents) {
+    this.#documents = documents
+  }
+
+  bind(json: unknown, document: unknown): Binding {
+    if (!isStruct(json)) return jsonText
+    const { $ref, title } = json
+    return this.#walk.enter(json, String($ref ?? title ?? 'a schema'), () => {
+      if (typeof $ref === 'string' && json['properties'] === undefined) {
+        const target = this.#documents.resolve($ref, document)
+        return this.bind(target.json, target.document)
+      }
+      const branches = branchesOf(json)
+      const binding = branches ? this.#union(branches, document) : this.#typed(json, document)
+      return withDefault(binding, json['default'])
+    })
+  }
+
+  #typed(json: Keywords, document: unknown): Binding {
+    const type = typeOf(json)
+    const parts = [...listOf(json['allOf']), ...('$ref' in json ? [{ $ref: json['$ref'] }] : [])]
+    if (type === 'array') return annotated(this.#array(json, document), attributesOf(json))
+    if (type !== 'object' && type !== undefined) return bindScalar(type, json)
+    const bound = parts.map((part) => this.bind(part, document))
+    const inherited = bound.flatMap((part) => this.#properties.get(part) ?? [])
+    if (json['properties'] === undefined && inherited.length === 0) {
+      if (type === undefined) return bound.find((part) => part !== jsonText) ?? jsonText
+      const values = this.bind(json['additionalProperties'], document)
+      return annotated(objectMapOf(values), attributesOf(json))
+    }
+    const all = [...inherited, ...this.#ownProperties(json, document)]
+    const properties = [...new Map(all.map((property) => [property.name, property])).values()]
+    const binding = annotated(objectOf(properties), attributesOf(json))
+    this.#properties.set(binding, properties)
+    return binding
+  }
+
+  #array(json: Keywords, document: unknown): Binding {
+    const items = this.bind('prefixItems' in json ? true : json['items'], document)
+    const entry = json['connect.type'] === 'map' ? this.#properties.get(items) : undefined
+    const [key, value] = ['key', 'value'].map((part) => entry?.find(({ name }) => name === part))
+    return key && value ? entryMapOf(key, value) : arrayOf(items)
+  }
+
+  #ownProperties(json: Keywords, document: unknown): Property[] {
+    const required = new Set(listOf(json['required']))
+    return Object.entries(json['properties'] ?? {})
+      .map(([name, child]) => ({ name, child, index: Object(child)['connect.index'] }))
+      .sort((a, b) => Number(a.index ?? 0) - Number(b.index ?? 0))
+      .map(({ name, child, index }) => {
+        const binding = this.bind(child, document)
+        // Connect's own schemas mark optional fields with a null branch instead of `required`.
+        if (required.has(name) || index !== undefined) return { ...binding, name }
+        return { ...nullable(binding), name, omitsNull: !binding.schema.optional }
+      })
+  }
+
+  #union(branches: readonly unknown[], document: unknown): Binding {
+    const members = branches
+      .filter((branch) => !isNullType(branch))
+      .map((branch, index) => ({
+        ...this.bind(branch, document),
+        name: `${jsonSchemaNames.union}.field.${index}`,
+      }))
+    const choice = () => unionOf(members, (value) => readBranch(members, value))
+    const binding =
+      members.length > 1
+        ? annotated(choice(), { name: jsonSchemaNames.union })
+        : (members[0] ?? jsonText)
+    return members.length < branches.length ? nullable(binding) : binding
+  }
+}
+
+/** As in Confluent's converter, undeclared properties are not read. */
+function objectOf(properties: readonly Property[]): Binding {
+  const read = (json: Value) => {
+    const members = toStruct(json)
+    const struct: Struct = {}
+    for (const { name, schema, read: convert } of properties) {
+      const item = getOwn(members, name)
+      const value = item === undefined ? defaultOf(schema) : applyAt(name, convert, item)
+      if (value === null && !schema.optional) {
+        throw new SerializationError(typeMismatch(schema, item).message, [name])
+      }
+      setOwn(struct, name, value)
+    }
+    return struct
+  }
+  const write = (value: Value) => {
+    const json = { ...toStruct(value) } as Struct
+    for (const { name, omitsNull, write: convert } of properties) {
+      const item = applyAt(name, convert, getOwn(json, name))
+      if (item === null && omitsNull) delete json[name]
+      else setOwn(json, name, item)
+    }
+    return json
+  }
+  return bind(structSchemaOf(properties), read, write)
+}
+
+/** The first branch that can read the value. Among objects, the one that drops the least. */
+function readBranch(members: readonly Member[], value: Value): [Member, Value] {
+  const coverage = ({ schema }: { schema: DataSchema }) =>
+    schema.type === 'struct' && isStruct(value)
+      ? schema.fields.filter(({ name }) => Object.hasOwn(value, name)).length
+      : 0
+  for (const member of members.toSorted((a, b) => coverage(b) - coverage(a))) {
+    const result = attempt(member, value)
+    if (result !== undefined) return [member, result]
+  }
+  throw mismatch('a value of one of the alternatives', value)
+}
+
+function attempt({ read = (value) => value }: Binding, json: unknown): Value | undefined {
+  try {
+    return read(json as Value)
+  } catch {
+    return undefined
+  }
+}
+
+/** JSON Schema does not require a default to be valid. An invalid one is ignored. */
+function withDefault(binding: Binding, json: unknown): Binding {
+  const value = json === undefined ? null : (attempt(binding, json) ?? null)
+  return value === null ? binding : annotated(binding, { default: value })
+}

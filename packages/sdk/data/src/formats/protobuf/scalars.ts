@@ -1,0 +1,135 @@
+/** The Protobuf types that are scalars in the data model. */
+import { type Decimal, Temporal, type Value } from '@naru/serdes'
+import { memoize, mismatch, toInt64 } from '@naru/serdes/values'
+import type { Enum, FieldBase, Type } from 'protobufjs'
+import type { PrimitiveType } from '../../schema.ts'
+import { logicalTypes, scalarSchema } from '../../schemas.ts'
+import { toUnscaledBytes } from '../../values/numbers.ts'
+import {
+  annotated,
+  applyAt,
+  type Binding,
+  bind,
+  enumParameters,
+  jsonText,
+  type Struct,
+  structSchemaOf,
+} from '../binding.ts'
+import { protobufNames } from '../names.ts'
+import type { MappingOptions } from '../options.ts'
+
+const scalarTypes: Readonly<Record<string, PrimitiveType>> = {
+  bool: 'boolean',
+  float: 'float32',
+  double: 'float64',
+  string: 'string',
+  bytes: 'bytes',
+}
+
+export function bindScalar(type: string, field?: FieldBase): Binding {
+  if (type === 'uint32' || type === 'fixed32') return bind({ type: 'int64' }, toInt64, undefined)
+  if (type === 'uint64' || type === 'fixed64') {
+    // As in Java, the upper half of the range is negative.
+    return bind(
+      { type: 'int64' },
+      (value: bigint) => BigInt.asIntN(64, value),
+      (value) => BigInt.asUintN(64, toInt64(value)),
+    )
+  }
+  if (!type.endsWith('32')) return { schema: { type: scalarTypes[type] ?? 'int64' } }
+  const narrowed = field && paramOf(field, 'connect.type')
+  return { schema: { type: narrowed === 'int8' || narrowed === 'int16' ? narrowed : 'int32' } }
+}
+
+/** A number that the enum does not declare becomes its digits. */
+export const bindEnum = memoize(({ name, values }: Enum): Binding => {
+  const symbols = Object.entries(values).map(([symbol, number]) => [symbol, `${number}`] as const)
+  const parameters = enumParameters(protobufNames.enum, name, symbols)
+  return bind({ type: 'string', name, parameters }, String, (symbol: string) =>
+    /^-?\d+$/.test(symbol) ? Number(symbol) : symbol,
+  )
+})
+
+export function bindWellKnown(
+  type: Type,
+  field: FieldBase,
+  options: MappingOptions,
+): Binding | undefined {
+  const name = type.fullName.slice(1)
+  if (name === 'confluent.type.Decimal') return bindDecimal(field)
+  if (!/^google\.protobuf\.(Double|Float|U?Int(32|64)|Bool|String|Bytes)Value$/.test(name)) {
+    return wellKnownTypes.get(name)
+  }
+  const scalar = bindScalar(type.fields['value']?.type ?? 'string', field)
+  if (options.unwrapPrimitives ?? true) return scalar
+  const wrapper = bind(
+    structSchemaOf([{ name: 'value', schema: { ...scalar.schema, optional: true } }]),
+    (value) => ({ value: applyAt('value', scalar.read, value) }),
+    ({ value }: Struct) => ({ value: applyAt('value', scalar.write, value) }),
+  )
+  return annotated(wrapper, { name })
+}
+
+function bindDecimal(field: FieldBase): Binding {
+  const parameters: Record<string, string> = { scale: paramOf(field, 'scale') ?? '0' }
+  const precision = paramOf(field, 'precision')
+  if (precision !== undefined) parameters['connect.decimal.precision'] = precision
+  const schema = scalarSchema('bytes', { name: logicalTypes.decimal.name, parameters })
+  const scale = Number(parameters['scale'])
+  // Java readers require the scale of the schema.
+  return bind(schema, undefined, (value: Decimal) => ({
+    value: toUnscaledBytes(value, scale),
+    precision: Math.max(1, value.isZero() ? 1 : value.e + 1 + scale),
+    scale,
+  }))
+}
+
+const nanosPerSecond = 1_000_000_000n
+const toMillisecond = { smallestUnit: 'millisecond', roundingMode: 'floor' } as const
+
+const wellKnownTypes = new Map<string, Binding>(
+  Object.entries({
+    'google.protobuf.Timestamp': bind(
+      { type: 'timestamp' },
+      (value: Temporal.Instant) => Temporal.Instant.fromEpochMilliseconds(value.epochMilliseconds),
+      undefined,
+    ),
+    'google.type.TimeOfDay': bind(
+      { type: 'time' },
+      (value: Temporal.PlainTime) => value.round(toMillisecond),
+      undefined,
+    ),
+    'google.type.Date': bind(
+      { type: 'date' },
+      (value: Value) => {
+        if (value instanceof Temporal.PlainDate) return value
+        throw mismatch('a date with year, month and day', value)
+      },
+      undefined,
+    ),
+    'google.type.Decimal': bind({ type: 'string' }, String, undefined),
+    'google.protobuf.Duration': bind(
+      structSchemaOf([
+        { name: 'seconds', schema: { type: 'int64', optional: true } },
+        { name: 'nanos', schema: { type: 'int32', optional: true } },
+      ]),
+      (value: Temporal.Duration) => {
+        const total = new Temporal.Instant(0n).add(value).epochNanoseconds
+        return { seconds: total / nanosPerSecond, nanos: Number(total % nanosPerSecond) }
+      },
+      undefined,
+    ),
+    'google.protobuf.Struct': jsonText,
+    'google.protobuf.Value': jsonText,
+    'google.protobuf.ListValue': jsonText,
+  }),
+)
+
+/** A parameter of Confluent's `field_meta` option. */
+function paramOf({ parsedOptions }: FieldBase, key: string): string | undefined {
+  const params = Object.values(parsedOptions ?? []).flatMap(
+    (option) => Object(option)['(confluent.field_meta)']?.params ?? [],
+  )
+  const value = params.find((param) => param?.key === key)?.value
+  return value === undefined ? undefined : String(value)
+}

@@ -1,0 +1,47 @@
+import type { Decimal } from '@naru/serdes'
+import { decimalToBytes, maxDigits, mismatch } from '@naru/serdes/values'
+
+/** The big-endian two's-complement unscaled value. Never rounds. */
+export function toUnscaledBytes(decimal: Decimal, scale: number): Buffer {
+  const shifted = scale < 0 ? decimal.times(`1e${scale}`) : decimal
+  checkScale(shifted, Math.max(scale, 0))
+  return decimalToBytes(shifted, { precision: 2 * maxDigits, scale: Math.max(scale, 0) })
+}
+
+/** Plain notation with `scale` fraction digits. Never rounds. */
+export function formatDecimal(decimal: Decimal, scale: number): string {
+  checkScale(decimal, Math.max(scale, 0))
+  return decimal.toFixed(Math.max(scale, 0))
+}
+
+function checkScale(decimal: Decimal, scale: number): void {
+  if (!(decimal.decimalPlaces() <= scale)) throw mismatch(`a decimal of scale ${scale}`, decimal)
+}
+
+/** Formats like Java's `Double.toString`: `1.0`, `1.5E10`. */
+export function formatFloat64(value: number): string {
+  const magnitude = Math.abs(value)
+  if (magnitude >= 1e-3 && magnitude < 1e7)
+    return Number.isInteger(value) ? `${value}.0` : `${value}`
+  if (value === 0) return Object.is(value, 0) ? '0.0' : '-0.0'
+  if (!Number.isFinite(value)) return `${value}`
+  const [digits = '', exponent] = value.toExponential().split('e')
+  return `${digits}${digits.includes('.') ? '' : '.0'}E${Number(exponent)}`
+}
+
+/** Formats like Java's `Float.toString`. */
+export function formatFloat32(value: number): string {
+  return formatFloat64(shortestFloat32(value))
+}
+
+/** The double with the fewest digits that rounds to the same float: 0.1 for 0.10000000149. */
+export function shortestFloat32(value: number): number {
+  const float = Math.fround(value)
+  if (float === 0) return float
+  // Up to six digits always survive, and trailing zeros vanish.
+  for (let digits = 6; digits <= 9; digits++) {
+    const candidate = Number(float.toPrecision(digits))
+    if (Math.fround(candidate) === float) return candidate
+  }
+  return float
+}

@@ -1,0 +1,58 @@
+/** Dates and times as Kafka Connect stores them. Temporal's own arithmetic is much slower. */
+import { Temporal } from '@naru/serdes'
+import { mismatch } from '@naru/serdes/values'
+
+const daysPerEra = 146_097
+/** From 0000-03-01, where an era of 400 years starts, to 1970-01-01. */
+const epochShift = 719_468
+
+/** Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms". */
+export function toEpochDays({ year, month, day }: Temporal.PlainDate): number {
+  const marchYear = month <= 2 ? year - 1 : year
+  const era = Math.floor(marchYear / 400)
+  const yearOfEra = marchYear - era * 400
+  const dayOfYear = Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 1
+  return era * daysPerEra + daysBefore(yearOfEra) + dayOfYear - epochShift
+}
+
+export function fromEpochDays(days: number): Temporal.PlainDate {
+  const era = Math.floor((days + epochShift) / daysPerEra)
+  const dayOfEra = days + epochShift - era * daysPerEra
+  const leapDays =
+    Math.floor(dayOfEra / 1460) - Math.floor(dayOfEra / 36_524) + Math.floor(dayOfEra / 146_096)
+  const yearOfEra = Math.floor((dayOfEra - leapDays) / 365)
+  const dayOfYear = dayOfEra - daysBefore(yearOfEra)
+  const marchMonth = Math.floor((5 * dayOfYear + 2) / 153)
+  const month = ((marchMonth + 2) % 12) + 1
+  const day = dayOfYear - Math.floor((153 * marchMonth + 2) / 5) + 1
+  return new Temporal.PlainDate(era * 400 + yearOfEra + (month <= 2 ? 1 : 0), month, day)
+}
+
+function daysBefore(yearOfEra: number): number {
+  return yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100)
+}
+
+export function toMillisOfDay({ hour, minute, second, millisecond }: Temporal.PlainTime): number {
+  return ((hour * 60 + minute) * 60 + second) * 1000 + millisecond
+}
+
+export function fromMillisOfDay(ms: number): Temporal.PlainTime {
+  if (ms < 0 || ms >= 86_400_000) throw mismatch('the milliseconds of a time of day', ms)
+  const count = (unitMs: number) => Math.floor(ms / unitMs)
+  return new Temporal.PlainTime(count(3_600_000), count(60_000) % 60, count(1000) % 60, ms % 1000)
+}
+
+export interface TimeCount<T> {
+  toCount(value: T): number
+  fromCount(count: number): T
+}
+
+/** Days for a date, and milliseconds for the others. */
+export const timeCounts: Readonly<Record<'date' | 'time' | 'timestamp', TimeCount<unknown>>> = {
+  date: { toCount: toEpochDays, fromCount: fromEpochDays },
+  time: { toCount: toMillisOfDay, fromCount: fromMillisOfDay },
+  timestamp: {
+    toCount: (value: Temporal.Instant) => value.epochMilliseconds,
+    fromCount: (ms) => Temporal.Instant.fromEpochMilliseconds(ms),
+  },
+}
