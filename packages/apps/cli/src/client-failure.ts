@@ -14,6 +14,7 @@ const reasons: Record<Exclude<NaruErrorCode, 'NARU_BROKER'>, NaruErrorName> = {
   NARU_INVALID: 'USAGE',
   NARU_UNREACHABLE: 'CONNECTION_LOST',
   NARU_NOT_KAFKA: 'NOT_KAFKA',
+  NARU_AUTHENTICATION: 'AUTHENTICATION_FAILED',
   NARU_TIMEOUT: 'REQUEST_TIMEOUT',
   NARU_CLOSED: 'CLOSED',
   NARU_UNSUPPORTED: 'UNSUPPORTED_API',
@@ -36,7 +37,8 @@ export function clientFailure(
     hint: error.hint,
     cause: error,
   }
-  if (error.kafka !== undefined) return new Failure(error.kafka, error.message, options)
+  if (error.kafka !== undefined && error.code !== 'NARU_AUTHENTICATION')
+    return new Failure(error.kafka, error.message, options)
   if (error.code === 'NARU_BROKER') return error
   const reason = error.reason ?? reasons[error.code]
   const hint = reason === 'CONNECTION_REFUSED' ? connectionRefusedHint : error.hint

@@ -26,6 +26,10 @@ export interface ByteServer {
 export interface ByteSocket {
   readonly remote: Address
   readonly local: Address
+  /** The subject of the client's verified TLS certificate. Known before the first data. */
+  readonly certificateSubject?: string | undefined
+  /** Set if the server knows the client from the transport, so that no login is needed. */
+  readonly isAuthenticated?: boolean
   handle(events: {
     /** Delivers chunks in order. The receiver owns the buffer; the transport never reuses it. */
     data(chunk: Buffer): void

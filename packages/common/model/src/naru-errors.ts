@@ -147,7 +147,7 @@ const table = {
   TLS_ON_PORT: [
     'NARU-NET-004',
     'The port speaks TLS, and the connection is plaintext',
-    'Use the plaintext listener: this version has no TLS',
+    'Enable TLS in the client: security.protocol=SSL or SASL_SSL',
   ],
   HTTP_ON_PORT: [
     'NARU-NET-005',
@@ -167,7 +167,7 @@ const table = {
   CLOSED_WITHOUT_RESPONSE: [
     'NARU-NET-008',
     'The server accepted the connection and closed it without a response',
-    'Verify that the port is a plaintext Kafka listener, and check the broker log',
+    'Verify that the port is a Kafka listener with the same security.protocol, and check the broker log',
   ],
   ADVERTISED_ADDRESS: [
     'NARU-NET-009',
@@ -198,6 +198,16 @@ const table = {
     'NARU-NET-014',
     'The broker cannot listen on the address',
     'Use a local address and a port that this user may bind',
+  ],
+  AUTHENTICATION_FAILED: [
+    'NARU-SEC-001',
+    'The broker rejected the login',
+    'Check the credentials and sasl.mechanism, and the audit log of the broker',
+  ],
+  TLS_HANDSHAKE_FAILED: [
+    'NARU-SEC-002',
+    'The TLS handshake failed',
+    'Check that the port uses TLS, and that the certificate is trusted, current and names the host',
   ],
   REGISTRY_UNAVAILABLE: [
     'NARU-SCH-001',

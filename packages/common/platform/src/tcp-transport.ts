@@ -2,6 +2,7 @@ import net from 'node:net'
 import {
   type Address,
   admitSocket,
+  type ByteServer,
   type ByteSocket,
   type ByteTransport,
   TransportError,
@@ -17,60 +18,79 @@ const readAheadBytes = 16 << 10
 
 /** TCP on Node's sockets. */
 export const tcpTransport: ByteTransport = {
-  listen: async (address, accept) => {
-    const options = { noDelay: true, keepAlive: true, highWaterMark: readAheadBytes }
-    const server = net.createServer(options, (socket) => accept(new TcpSocket(socket)))
-    return {
-      address: await listenOn(server, address),
-      close: () => new Promise((resolve) => server.close(() => resolve())),
-    }
-  },
-
-  connect: (address, timeoutMs, quota = unlimitedConnections) =>
-    new Promise((resolve, reject) => {
-      const socket = net.connect({ ...address, noDelay: true })
-      if (!admitSocket(quota, socket, () => true)) {
-        throw new TransportError(
-          'EMFILE',
-          `Cannot connect to ${address.host}:${address.port}: the connection limit is reached`,
-        )
-      }
-      socket.setTimeout(timeoutMs, () => {
-        socket.destroy()
-        const { host, port } = address
-        reject(
-          new TransportError(
-            'ETIMEDOUT',
-            `Connection to ${host}:${port} timed out after ${timeoutMs} ms`,
-          ),
-        )
-      })
-      socket.once('error', (error) => reject(transportError(error, address)))
-      socket.once('connect', () => {
-        socket.setTimeout(0)
-        socket.removeAllListeners('timeout')
-        socket.removeAllListeners('error')
-        resolve(new TcpSocket(socket))
-      })
-    }),
+  listen: (address, accept) => listenTcp(address, (socket) => accept(new TcpSocket(socket))),
+  connect: async (address, timeoutMs, quota) =>
+    new TcpSocket(await connectTcp(address, timeoutMs, quota)),
 }
 
-class TcpSocket implements ByteSocket {
+export async function listenTcp(
+  address: Address,
+  accept: (socket: net.Socket) => void,
+): Promise<ByteServer> {
+  const options = { noDelay: true, keepAlive: true, highWaterMark: readAheadBytes }
+  const server = net.createServer(options, accept)
+  return {
+    address: await listenOn(server, address),
+    close: () => new Promise((resolve) => server.close(() => resolve())),
+  }
+}
+
+export function connectTcp(
+  address: Address,
+  timeoutMs: number,
+  quota = unlimitedConnections,
+): Promise<net.Socket> {
+  const { host, port } = address
+  return new Promise((resolve, reject) => {
+    const socket = net.connect({ ...address, noDelay: true })
+    if (!admitSocket(quota, socket, () => true)) {
+      const message = `Cannot connect to ${host}:${port}: the connection limit is reached`
+      throw new TransportError('EMFILE', message)
+    }
+    socket.setTimeout(timeoutMs, () => {
+      socket.destroy()
+      const message = `Connection to ${host}:${port} timed out after ${timeoutMs} ms`
+      reject(new TransportError('ETIMEDOUT', message))
+    })
+    socket.on('error', (error) => reject(transportError(error, address)))
+    socket.once('connect', () => {
+      socket.setTimeout(0)
+      socket.removeAllListeners('timeout')
+      resolve(socket)
+    })
+  })
+}
+
+export class TcpSocket implements ByteSocket {
   readonly remote: Address
   readonly local: Address
-  readonly #socket: net.Socket
+  certificateSubject: string | undefined
+  readonly #tcp: net.Socket
+  /** The socket that carries the data: `#tcp`, or the TLS socket on top of it. */
+  #socket: net.Socket
+  /** While set, the bytes on `#tcp` belong to a TLS handshake. */
+  #awaitsTls: boolean
+  #events: Events | undefined
   #error: TransportError | undefined
 
-  constructor(socket: net.Socket) {
+  constructor(socket: net.Socket, { awaitsTls = false } = {}) {
+    this.#tcp = socket
     this.#socket = socket
+    this.#awaitsTls = awaitsTls
     // A dual-stack listener reports IPv4 peers as IPv4-mapped addresses.
     const host = (socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '')
     this.remote = { host, port: socket.remotePort ?? 0 }
     this.local = { host: socket.localAddress ?? '', port: socket.localPort ?? 0 }
-    // An error before `handle` is called must not crash the process; `close` follows it.
-    socket.on('error', (error) => {
-      this.#error = transportError(error, this.remote)
-    })
+    this.#recordErrors()
+  }
+
+  /** Continues on the TLS socket that wraps the connection. */
+  upgrade(secure: net.Socket, certificateSubject?: string): void {
+    this.#socket = secure
+    this.#awaitsTls = false
+    this.certificateSubject = certificateSubject
+    this.#recordErrors()
+    if (this.#events !== undefined) this.#forwardData(this.#events)
   }
 
   get queuedBytes(): number {
@@ -78,8 +98,8 @@ class TcpSocket implements ByteSocket {
   }
 
   handle(events: Events): void {
-    this.#socket.on('data', (chunk: Buffer) => events.data(chunk))
-    this.#socket.on('drain', () => events.drain())
+    this.#events = events
+    if (!this.#awaitsTls) this.#forwardData(events)
     this.#socket.on('close', () => events.close(this.#error))
   }
 
@@ -103,15 +123,31 @@ class TcpSocket implements ByteSocket {
   }
 
   resume(): void {
-    this.#socket.resume()
+    if (!this.#awaitsTls) this.#socket.resume()
   }
 
   end(): void {
     // `socket.end()` would wait for the peer, which may never close.
-    if (!this.#socket.writableEnded) this.#socket.destroySoon()
+    if (this.#awaitsTls) this.#tcp.destroy()
+    else if (!this.#socket.writableEnded) this.#socket.destroySoon()
   }
 
   reset(): void {
-    resetSocket(this.#socket)
+    if (this.#socket === this.#tcp) resetSocket(this.#tcp)
+    // A TLS socket cannot send RST, and one that is closing has a shutdown pending.
+    else if (this.#socket.writableEnded || this.#socket.destroyed) this.#socket.destroy()
+    else this.#tcp.resetAndDestroy()
+  }
+
+  #forwardData(events: Events): void {
+    this.#socket.on('data', (chunk: Buffer) => events.data(chunk))
+    this.#socket.on('drain', () => events.drain())
+  }
+
+  /** An error before `handle` is called must not crash the process; `close` follows it. */
+  #recordErrors(): void {
+    this.#socket.on('error', (error) => {
+      this.#error = transportError(error, this.remote)
+    })
   }
 }

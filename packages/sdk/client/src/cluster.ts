@@ -92,6 +92,10 @@ export class Cluster {
     return Math.ceil(0.9 * this.#options.requestTimeoutMs)
   }
 
+  get security(): ClusterOptions['security'] {
+    return this.#options.security
+  }
+
   get appendLocal(): LocalAppend | undefined {
     return this.#options.appendLocal
   }
@@ -144,7 +148,7 @@ export class Cluster {
       return await connections.get(address)
     } catch (error) {
       const isBootstrap = this.#options.bootstrap.some((entry) => isSameAddress(entry, address))
-      if (isBootstrap || !(error instanceof NaruError)) throw error
+      if (isBootstrap || !NaruError.is(error) || error.code === 'NARU_AUTHENTICATION') throw error
       throw advertisedAddressError(nodeId, address, error)
     }
   }
@@ -349,6 +353,9 @@ function isSameAddress(a: Address, b: Address): boolean {
 /** Combines the failures of all addresses into one error with the code of the first. */
 function combineFailures(failures: readonly NaruError[]): NaruError {
   const [first] = failures
+  // A rejected login explains more than a broker that is down, and must not be retried.
+  const rejection = failures.find(({ code }) => code === 'NARU_AUTHENTICATION')
+  if (rejection !== undefined) return rejection
   const byMessage = Map.groupBy(failures, withoutAddress)
   const messages = [...byMessage].map(([text, errors]) =>
     text.startsWith(' ') ? `${[...new Set(errors.map(addressOf))].join(', ')}${text}` : text,

@@ -1,14 +1,16 @@
 import type { Address, ByteTransport, Clock, Random } from '@naru/base'
-import { foregroundClock, systemClock, systemRandom, tcpTransport } from '@naru/platform'
+import { foregroundClock, systemClock, systemRandom } from '@naru/platform'
 import { Client } from './client.ts'
 import { Cluster, type ClusterOptions } from './cluster.ts'
 import { notKafkaError, probeOtherProtocols } from './connection/diagnosis.ts'
 import { NaruError } from './errors.ts'
 import { createObserver, type InstrumentationOptions } from './instrumentation.ts'
+import { Security } from './security/security.ts'
+import type { SecurityOptions } from './security/security-options.ts'
 
 const defaultPorts = { kafka: 9092, grpc: 9192 } as const
 
-export interface ConnectOptions extends InstrumentationOptions {
+export interface ConnectOptions extends InstrumentationOptions, SecurityOptions {
   /** The transport. `grpc` needs only the gRPC ports of Naru brokers. Default: `kafka`. */
   readonly protocol?: 'kafka' | 'grpc'
   readonly clientId?: string
@@ -22,12 +24,13 @@ export interface ConnectOptions extends InstrumentationOptions {
   readonly metadataMaxAgeMs?: number
   readonly clock?: Clock
   readonly random?: Random
+  /** Replaces TCP and TLS. */
   readonly transport?: Pick<ByteTransport, 'connect'>
 }
 
 /**
  * Connects to the first reachable server in `bootstrap` (`host:port,host:port`). Rejects with
- * NARU_UNREACHABLE if none responds.
+ * NARU_UNREACHABLE if none responds, and with NARU_AUTHENTICATION if TLS or the login fails.
  */
 export async function connect(bootstrap: string, options: ConnectOptions = {}): Promise<Client> {
   const port = defaultPorts[options.protocol ?? 'kafka']
@@ -52,6 +55,8 @@ export function resolveOptions(
   options: ConnectOptions,
 ): ClusterOptions {
   const { clock = systemClock, protocol = 'kafka', unknownTopicTimeoutMs } = options
+  const random = options.random ?? systemRandom
+  const security = new Security(options, random)
   return {
     bootstrap,
     clock,
@@ -63,17 +68,20 @@ export function resolveOptions(
     requestTimeoutMs: options.requestTimeoutMs ?? 10_000,
     retryTimeoutMs: options.retryTimeoutMs ?? 30_000,
     metadataMaxAgeMs: options.metadataMaxAgeMs ?? 60_000,
-    random: options.random ?? systemRandom,
-    transport: options.transport ?? (protocol === 'grpc' ? grpcTransport(clock) : tcpTransport),
+    random,
+    security,
+    transport:
+      options.transport ??
+      (protocol === 'grpc' ? grpcTransport(clock, security) : security.transport),
   }
 }
 
 /** Loads gRPC lazily, on the first connection. */
-function grpcTransport(clock: Clock): Pick<ByteTransport, 'connect'> {
+function grpcTransport(clock: Clock, security: Security): Pick<ByteTransport, 'connect'> {
   return {
     connect: async (address, timeoutMs) => {
       const { connectOverGrpc } = await import('./grpc/grpc-transport.ts')
-      return connectOverGrpc(address, { clock, timeoutMs })
+      return connectOverGrpc(address, { clock, timeoutMs, security })
     },
   }
 }

@@ -12,6 +12,7 @@ export type NaruErrorCode =
   | 'NARU_INVALID'
   | 'NARU_UNREACHABLE'
   | 'NARU_NOT_KAFKA'
+  | 'NARU_AUTHENTICATION'
   | 'NARU_TIMEOUT'
   | 'NARU_CLOSED'
   | 'NARU_UNSUPPORTED'

@@ -151,6 +151,8 @@ function transactionActions(onTopics: TopicActionFactory) {
 }
 
 const clusterActions = {
+  saslHandshake: () => [],
+  saslAuthenticate: () => [],
   // Clients need these two to bootstrap.
   apiVersions: () => [],
   describeCluster: () => [],

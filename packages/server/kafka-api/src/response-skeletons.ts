@@ -36,6 +36,8 @@ export const responseSkeletons: SkeletonTable = {
     })),
   }),
   metadata: ({ topics }) => (topics?.length ? { topics, errorCode: 0 } : closeConnection),
+  saslHandshake: topLevel,
+  saslAuthenticate: topLevel,
   listOffsets: sameTopics,
   offsetForLeaderEpoch: sameTopics,
   offsetCommit: sameTopics,

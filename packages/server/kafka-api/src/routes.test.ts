@@ -59,7 +59,7 @@ it.each(routes)('$api.name declares its actions and reports a denial in every ve
       exchange.throttle(7)
       return error
     })
-    if (['ApiVersions', 'DescribeCluster'].includes(name)) expect(actions).toEqual([])
+    if (/^(ApiVersions|DescribeCluster|Sasl\w+)$/.test(name)) expect(actions).toEqual([])
     else if (name === 'ListGroups')
       expect(actions).toEqual([{ operation: 'DESCRIBE', resourceType: 'GROUP' }])
     else if (name === 'ListTransactions')
@@ -68,7 +68,7 @@ it.each(routes)('$api.name declares its actions and reports a denial in every ve
     // Before v3 it has no top-level error code, and Kafka too responds with an empty list.
     const hasErrorCode = name !== 'DescribeLogDirs' || version >= 3
     expect(hasError(response, error.code), `v${version}`).toBe(hasErrorCode)
-    if (version === maxVersion && !['DescribeQuorum', 'WriteTxnMarkers'].includes(name)) {
+    if (version === maxVersion && !/^(DescribeQuorum|WriteTxnMarkers|Sasl\w+)$/.test(name)) {
       expect(response).toMatchObject({ throttleTimeMs: 7 })
     }
   }

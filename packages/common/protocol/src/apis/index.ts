@@ -40,6 +40,8 @@ import { offsetFetchApi } from './offset-fetch.ts'
 import { offsetForLeaderEpochApi } from './offset-for-leader-epoch.ts'
 import { produceApi } from './produce.ts'
 import { removeRaftVoterApi } from './remove-raft-voter.ts'
+import { saslAuthenticateApi } from './sasl-authenticate.ts'
+import { saslHandshakeApi } from './sasl-handshake.ts'
 import { syncGroupApi } from './sync-group.ts'
 import { txnOffsetCommitApi } from './txn-offset-commit.ts'
 import { unregisterBrokerApi } from './unregister-broker.ts'
@@ -53,6 +55,8 @@ export const apis = {
   listOffsets: listOffsetsApi,
   metadata: metadataApi,
   findCoordinator: findCoordinatorApi,
+  saslHandshake: saslHandshakeApi,
+  saslAuthenticate: saslAuthenticateApi,
   apiVersions: apiVersionsApi,
   createTopics: createTopicsApi,
   deleteTopics: deleteTopicsApi,

@@ -16,13 +16,16 @@ import {
   type Api,
   apis,
   type ForwardedIdentity,
+  type HeaderTags,
   hasResponseHeaderTags,
   readHeaderTags,
   writeRequestHeader,
 } from '@naru/protocol'
 import { NaruError } from '../errors.ts'
 import type { Observer } from '../instrumentation.ts'
+import type { Security } from '../security/security.ts'
 import { formatAddress, notKafkaError, unreachableError } from './diagnosis.ts'
+import { SaslSession } from './sasl-session.ts'
 import { Throttle } from './throttle.ts'
 
 const maxResponseBytes = 256 << 20
@@ -47,6 +50,7 @@ interface InFlightRequest {
 export interface ConnectionOptions {
   readonly transport: Pick<ByteTransport, 'connect'>
   readonly clock: Clock
+  readonly security?: Security | undefined
   readonly clientId: string
   readonly requestTimeoutMs: number
   /** The caller on whose behalf a broker opens the connection. */
@@ -65,6 +69,7 @@ export class Connection {
   readonly #versions = new Map<number, { min: number; max: number }>()
   readonly #features = new Map<string, number>()
   readonly #throttle: Throttle
+  readonly #sasl: SaslSession | undefined
   #nextSequence = 1
   /** Highest request sequence that has received a response. */
   #lastCompletedSequence = 0
@@ -77,6 +82,16 @@ export class Connection {
     this.#socket = socket
     this.#options = options
     this.#throttle = new Throttle(options.clock)
+    const sasl = socket.isAuthenticated ? undefined : options.security?.sasl
+    this.#sasl =
+      sasl &&
+      new SaslSession(sasl, {
+        address,
+        clock: options.clock,
+        send: (api, request) =>
+          this.#send(api, this.versionOf(api), request, { isUnordered: false }),
+        abort: (error) => this.#abort(error),
+      })
     socket.handle({
       data: (chunk) => this.#receive(chunk),
       drain() {},
@@ -84,7 +99,7 @@ export class Connection {
     })
   }
 
-  /** Connects and negotiates API versions, unless `signal` aborts first. */
+  /** Connects, negotiates API versions and logs in, unless `signal` aborts first. */
   static async open(
     address: Address,
     options: ConnectionOptions,
@@ -101,7 +116,7 @@ export class Connection {
     signal.addEventListener('abort', abort)
     try {
       if (signal.aborted) abort()
-      await connection.#negotiateVersions()
+      await connection.#handshake()
     } catch (error) {
       socket.reset()
       throw error
@@ -139,7 +154,9 @@ export class Connection {
     { maxVersion = api.maxVersion, ...options }: RequestOptions & { maxVersion?: number } = {},
   ): Promise<R> {
     const apiVersion = this.versionOf(api, maxVersion)
-    return this.#throttle.run(() => this.#send(api, apiVersion, request, options))
+    const send = () => this.#send(api, apiVersion, request, options)
+    const sasl = this.#sasl
+    return this.#throttle.run(sasl === undefined ? send : () => sasl.run(send))
   }
 
   close(): void {
@@ -157,9 +174,20 @@ export class Connection {
     return this.#versions.size > 0
   }
 
-  async #negotiateVersions(): Promise<void> {
+  async #handshake(): Promise<void> {
+    const { forwardedFor } = this.#options
+    if (this.#sasl !== undefined) {
+      await this.#negotiateVersions(undefined)
+      await this.#sasl.login()
+      if (forwardedFor === undefined) return
+    }
+    // Only a broker that has logged in may forward an identity.
+    await this.#negotiateVersions(forwardedFor)
+  }
+
+  async #negotiateVersions(forwardedFor: ForwardedIdentity | undefined): Promise<void> {
     const api = apis.apiVersions
-    let response = await this.#send(api, 3, clientSoftware)
+    let response = await this.#send(api, 3, clientSoftware, { forwardedFor })
     // A broker that does not support this version responds with a v0 error (KIP-511).
     if (response.errorCode === kafkaErrors.UNSUPPORTED_VERSION.code) {
       response = await this.#send(api, 0, clientSoftware)
@@ -176,14 +204,17 @@ export class Connection {
     api: Api<Q, R>,
     apiVersion: number,
     request: Q,
-    { maxWaitMs = 0, isUnordered = this.#options.isUnordered ?? false }: RequestOptions = {},
+    {
+      maxWaitMs = 0,
+      isUnordered = this.#options.isUnordered ?? false,
+      forwardedFor,
+    }: RequestOptions & HeaderTags = {},
   ): Promise<R> {
     if (this.#closeError !== undefined) return Promise.reject(this.#closeError)
     const sequence = this.#nextSequence++
     const correlationId = sequence & 0x7fffffff
     const writer = new ByteWriter(256)
     const { clientId } = this.#options
-    const forwardedFor = this.#isNegotiated ? undefined : this.#options.forwardedFor
     try {
       writeRequestHeader(writer, api, {
         apiVersion,

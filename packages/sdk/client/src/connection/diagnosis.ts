@@ -22,8 +22,10 @@ interface ProbeOptions {
 
 /** Builds the error for a failed connection attempt. */
 export function unreachableError(address: Address, cause: unknown): NaruError {
+  if (NaruError.is(cause)) return cause
   const hostPort = formatAddress(address)
   const code = cause instanceof TransportError ? cause.code : String(cause)
+  if (code === 'ETLS') return tlsError(address, cause as TransportError)
   const [reason, text] = ((): [NaruErrorName, string] => {
     switch (code) {
       case 'ECONNREFUSED':
@@ -31,6 +33,8 @@ export function unreachableError(address: Address, cause: unknown): NaruError {
       case 'ENOTFOUND':
       case 'EAI_AGAIN':
         return ['UNKNOWN_HOST', `the host name ${address.host} cannot be resolved`]
+      case 'ECONNRESET':
+        return ['CLOSED_WITHOUT_RESPONSE', `${hostPort} closed the connection`]
       case 'ETIMEDOUT':
         return ['NO_ROUTE', `${hostPort} did not accept the connection in time`]
       default:
@@ -38,6 +42,12 @@ export function unreachableError(address: Address, cause: unknown): NaruError {
     }
   })()
   return new NaruError('NARU_UNREACHABLE', `${text} (${code})`, { reason, address, cause })
+}
+
+export function tlsError(address: Address, cause: Error): NaruError {
+  const text = `the TLS handshake with ${formatAddress(address)} failed: ${cause.message}`
+  const reason = 'TLS_HANDSHAKE_FAILED'
+  return new NaruError('NARU_AUTHENTICATION', text, { reason, address, cause })
 }
 
 /** Builds the error for a non-Kafka server from the first bytes it sent. */

@@ -94,7 +94,7 @@ class EventReader {
 
   async *#readFrom(address: Address): AsyncGenerator<ClusterEvent, NaruError | undefined> {
     const { watchService } = await import('../grpc/grpc-client.ts')
-    const { clock, requestTimeoutMs: timeoutMs } = this.#cluster
+    const { clock, security, requestTimeoutMs: timeoutMs } = this.#cluster
     const { signal } = this.#request
     let isOpen = false
     this.#progress.startStream()
@@ -104,6 +104,7 @@ class EventReader {
       request: this.#buildRequest(),
       operation,
       clock,
+      security,
       timeoutMs,
       signal,
       onOpen: () => {

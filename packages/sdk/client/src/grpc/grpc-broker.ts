@@ -12,11 +12,11 @@ export async function callAnyBroker<S extends ServiceName, M extends MethodName<
   call: Omit<GrpcCall<S, M>, 'clock' | 'timeoutMs'>,
 ): Promise<ResponseOf<S, M>> {
   const { callService } = await import('./grpc-client.ts')
-  const { clock, requestTimeoutMs: timeoutMs } = cluster
+  const { clock, security, requestTimeoutMs: timeoutMs } = cluster
   let lastError: NaruError | undefined
   for await (const address of grpcAddresses(cluster)) {
     try {
-      return await callService(address, { ...call, clock, timeoutMs })
+      return await callService(address, { ...call, clock, security, timeoutMs })
     } catch (error) {
       const isUnsent = NaruError.is(error, 'NARU_UNREACHABLE') && error.outcome === 'not-applied'
       if (!isUnsent) throw error
@@ -32,10 +32,10 @@ export async function callEachBroker<S extends ServiceName, M extends MethodName
   call: Omit<GrpcCall<S, M>, 'clock' | 'timeoutMs'>,
 ): Promise<ResponseOf<S, M>[]> {
   const { callService } = await import('./grpc-client.ts')
-  const { clock, requestTimeoutMs: timeoutMs } = cluster
+  const { clock, security, requestTimeoutMs: timeoutMs } = cluster
   const calls: Promise<ResponseOf<S, M>>[] = []
   for await (const address of grpcAddresses(cluster)) {
-    const response = callService(address, { ...call, clock, timeoutMs })
+    const response = callService(address, { ...call, clock, security, timeoutMs })
     response.catch(() => {})
     calls.push(response)
   }

@@ -1,4 +1,4 @@
-import { type ChannelOptions, Client, credentials, type ServiceError, status } from '@grpc/grpc-js'
+import { type ServiceError, status } from '@grpc/grpc-js'
 import type { Address, Clock } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import {
@@ -11,7 +11,9 @@ import {
 } from '@naru/proto'
 import { formatAddress } from '../connection/diagnosis.ts'
 import { brokerError, NaruError } from '../errors.ts'
+import type { Security } from '../security/security.ts'
 import { errorReason } from './error-reason.ts'
+import { openChannel } from './grpc-channel.ts'
 
 export interface GrpcCall<S extends ServiceName, M extends keyof Services[S]> {
   readonly service: S
@@ -21,6 +23,7 @@ export interface GrpcCall<S extends ServiceName, M extends keyof Services[S]> {
   readonly operation: string
   readonly clock: Clock
   readonly timeoutMs: number
+  readonly security?: Security | undefined
 }
 
 interface WatchOptions {
@@ -35,7 +38,7 @@ export async function callService<S extends ServiceName, M extends MethodName<S,
   call: GrpcCall<S, M>,
 ): Promise<ResponseOf<S, M>> {
   const { path, requestSerialize, responseDeserialize } = loadService(call.service)[call.method]
-  const client = createGrpcClient(address)
+  const { client, metadata } = await openChannel(address, call.security)
   const options = { deadline: call.clock.now() + call.timeoutMs }
   try {
     return await new Promise((resolve, reject) => {
@@ -48,6 +51,7 @@ export async function callService<S extends ServiceName, M extends MethodName<S,
         requestSerialize,
         responseDeserialize,
         call.request,
+        metadata,
         options,
         callback,
       )
@@ -67,7 +71,7 @@ export async function* watchService<
 >(address: Address, call: GrpcCall<S, M> & WatchOptions): AsyncGenerator<ResponseOf<S, M>> {
   const { clock, timeoutMs, signal, onOpen } = call
   const { path, requestSerialize, responseDeserialize } = loadService(call.service)[call.method]
-  const client = createGrpcClient(address, {
+  const { client, metadata } = await openChannel(address, call.security, {
     'grpc.keepalive_time_ms': timeoutMs,
     'grpc.keepalive_timeout_ms': timeoutMs,
   })
@@ -76,6 +80,7 @@ export async function* watchService<
     requestSerialize,
     responseDeserialize,
     call.request,
+    metadata,
   )
   const cancel = () => stream.cancel()
   let isTimedOut = false
@@ -100,14 +105,6 @@ export async function* watchService<
     cancel()
     client.close()
   }
-}
-
-function createGrpcClient(address: Address, options: ChannelOptions = {}): Client {
-  return new Client(formatAddress(address), credentials.createInsecure(), {
-    'grpc.use_local_subchannel_pool': 1,
-    'grpc.enable_retries': 0,
-    ...options,
-  })
 }
 
 function toNaruError(

@@ -1,31 +1,32 @@
 /**
  * Tunnels the Kafka protocol through `naru.v1.KafkaService`, for clients limited to the gRPC port.
  */
-import { Client, credentials, Metadata, type StatusObject, status } from '@grpc/grpc-js'
+import { type StatusObject, status } from '@grpc/grpc-js'
 import { type Address, type ByteSocket, type Clock, TransportError } from '@naru/base'
 import { MessageSocket } from '@naru/platform'
 import { loadService } from '@naru/proto'
 import { formatAddress } from '../connection/diagnosis.ts'
+import { NaruError } from '../errors.ts'
+import type { Security } from '../security/security.ts'
+import { openChannel } from './grpc-channel.ts'
 
 const windowBytes = 4 << 20
 const unknownAddress: Address = { host: '', port: 0 }
 
-export function connectOverGrpc(
+export async function connectOverGrpc(
   address: Address,
-  { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
+  { clock, timeoutMs, security }: { clock: Clock; timeoutMs: number; security?: Security },
 ): Promise<ByteSocket> {
   const { path, requestSerialize, responseDeserialize } =
     loadService('naru.v1.KafkaService').Connect
-  const client = new Client(formatAddress(address), credentials.createInsecure(), {
-    'grpc.use_local_subchannel_pool': 1,
-    'grpc.enable_retries': 0,
+  const { client, metadata } = await openChannel(address, security, {
     'grpc-node.flow_control_window': windowBytes,
   })
   const call = client.makeBidiStreamRequest(
     path,
     requestSerialize,
     responseDeserialize,
-    new Metadata(),
+    metadata,
     {},
   )
   const reset = () => call.cancel()
@@ -47,18 +48,23 @@ export function connectOverGrpc(
     })
     call.once('metadata', () => {
       timer.cancel()
-      resolve(socket)
+      resolve(Object.assign(socket, { isAuthenticated: true }))
     })
     // The `status` event reports the same error.
     call.on('error', () => {})
     call.on('status', (finalStatus: StatusObject) => {
       timer.cancel()
       const error = errorOf(finalStatus)
-      reject(error)
+      reject(finalStatus.code === status.UNAUTHENTICATED ? loginError(address, error) : error)
       socket.handleClose(finalStatus.code === status.OK ? undefined : error)
       client.close()
     })
   })
+}
+
+function loginError(address: Address, { message }: Error): NaruError {
+  const text = `${formatAddress(address)} rejected the login: ${message}`
+  return new NaruError('NARU_AUTHENTICATION', text, { reason: 'AUTHENTICATION_FAILED', address })
 }
 
 function errorOf({ code, details }: StatusObject): TransportError {
@@ -68,6 +74,7 @@ function errorOf({ code, details }: StatusObject): TransportError {
       `The server does not implement naru.v1.KafkaService: ${details}`,
     )
   }
+  if (/certificate|SSL routines/.test(details)) return new TransportError('ETLS', details)
   const errno = /\b(ECONNREFUSED|ENOTFOUND|ECONNRESET|ETIMEDOUT)\b/.exec(details)?.[1]
   return new TransportError(errno ?? 'ECONNRESET', details)
 }

@@ -10,6 +10,7 @@ const kafkaErrorByClientCode: Readonly<Record<NaruErrorCode, KafkaError>> = {
   NARU_CLOSED: kafkaErrors.BROKER_NOT_AVAILABLE,
   NARU_UNSUPPORTED: kafkaErrors.UNSUPPORTED_VERSION,
   NARU_BROKER: kafkaErrors.UNKNOWN_SERVER_ERROR,
+  NARU_AUTHENTICATION: kafkaErrors.BROKER_NOT_AVAILABLE,
   NARU_OVERLOADED: kafkaErrors.THROTTLING_QUOTA_EXCEEDED,
 }
 

@@ -42,6 +42,7 @@ import { offsetFetch } from './offset-fetch.ts'
 import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
 import { produce } from './produce.ts'
 import { removeRaftVoter } from './remove-raft-voter.ts'
+import { saslAuthenticate, saslHandshake } from './sasl.ts'
 import { syncGroup } from './sync-group.ts'
 import { unregisterBroker } from './unregister-broker.ts'
 import { updateFeatures } from './update-features.ts'
@@ -55,6 +56,8 @@ export function createHandlers(ports: Ports): Record<keyof typeof apis, Handler>
     listOffsets: listOffsets(ports),
     metadata: metadata(ports),
     findCoordinator: findCoordinator(ports),
+    saslHandshake,
+    saslAuthenticate,
     apiVersions: apiVersions(ports),
     createTopics: createTopics(ports),
     deleteTopics: deleteTopics(ports),

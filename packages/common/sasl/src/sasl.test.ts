@@ -1,0 +1,142 @@
+import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
+import type { Cryptography } from '@naru/base'
+import { isError, type Result } from '@naru/model'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { parseJaas } from './jaas.ts'
+import { decodeBearer, encodeBearer } from './oauthbearer.ts'
+import { decodePlain, encodePlain } from './plain.ts'
+import { scramCredential } from './scram.ts'
+import { ScramClient } from './scram-client.ts'
+import { decoyCredential, ScramServer } from './scram-server.ts'
+
+const cryptography: Cryptography = {
+  hash: (algorithm, data) => createHash(algorithm).update(data).digest(),
+  hmac: (algorithm, key, data) => createHmac(algorithm, key).update(data).digest(),
+  pbkdf2: () => Promise.reject(new Error('not used')),
+  equals: (a, b) => a.equals(b),
+}
+const textOf = (result: Result<{ message: Buffer }>) =>
+  isError(result) ? result.message : result.message.toString()
+
+describe('SCRAM', () => {
+  // The example of RFC 7677 §3.
+  const options = { mechanism: 'SCRAM-SHA-256', cryptography } as const
+  const parameters = { salt: Buffer.from('W22ZaJ0SNY7soEsUEjb6gQ==', 'base64'), iterations: 4096 }
+  const clientNonce = 'rOprNGfwEbeRWgbNEkqO'
+  const serverNonce = '%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0'
+  const challenge = `r=${clientNonce}${serverNonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`
+  const proof = `c=biws,r=${clientNonce}${serverNonce},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`
+  const signature = 'v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4='
+  const salted = (password: string) => pbkdf2Sync(password, parameters.salt, 4096, 32, 'sha256')
+
+  function exchange({ username = 'user', nonce = serverNonce } = {}) {
+    const users = new Map([['user', scramCredential(options, salted('pencil'), parameters)]])
+    const credentialOf = (name: string) =>
+      users.get(name) ?? decoyCredential(options, Buffer.from('secret'), name)
+    const server = new ScramServer({ ...options, nonce, credentialOf })
+    const client = new ScramClient(options, username, clientNonce)
+    const first = textOf(server.receive(client.start()))
+    client.receiveChallenge(Buffer.from(first))
+    return { server, client, first, users }
+  }
+
+  it('reproduces the messages of RFC 7677', () => {
+    const { server, client, first } = exchange()
+    expect(first).toBe(challenge)
+    expect(client.prove(salted('pencil')).toString()).toBe(proof)
+    expect(textOf(server.receive(Buffer.from(proof)))).toBe(signature)
+    expect(client.verifyServer(Buffer.from(signature))).toBeUndefined()
+  })
+
+  it('rejects a wrong password and an unknown user alike', () => {
+    const errors = ['user', 'a=b,c'].map((username) => {
+      const { server, client, first } = exchange({ username })
+      expect(server.username).toBe(username)
+      expect(exchange({ username }).first).toBe(first)
+      return textOf(server.receive(client.prove(salted('pen'))))
+    })
+    expect(errors).toEqual(Array(2).fill('Authentication failed: invalid username or password'))
+  })
+
+  it('rejects a replayed proof, also with the new nonce substituted or appended', () => {
+    const replays = [
+      proof,
+      proof.replace(serverNonce, 'fresh'),
+      proof.replace(serverNonce, `${serverNonce}${clientNonce}fresh`),
+    ]
+    for (const replay of replays) {
+      const { server } = exchange({ nonce: 'fresh' })
+      expect(textOf(server.receive(Buffer.from(replay)))).toMatch(/^Authentication failed/)
+    }
+  })
+
+  it('allows one proof per challenge', () => {
+    const { server, client } = exchange()
+    server.receive(client.prove(salted('pen')))
+    expect(isError(server.receive(Buffer.from(proof)))).toBe(true)
+  })
+
+  it('rejects a user that was deleted after the challenge', () => {
+    const { server, users } = exchange()
+    users.clear()
+    expect(isError(server.receive(Buffer.from(proof)))).toBe(true)
+  })
+
+  it('rejects arbitrary proofs', () => {
+    const property = fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+      const forged = proof.replace(/,p=.*/, `,p=${Buffer.from(bytes).toString('base64')}`)
+      return isError(exchange().server.receive(Buffer.from(forged)))
+    })
+    fc.assert(property, { numRuns: 20 })
+  })
+
+  it('makes the client reject a forged signature, a foreign nonce and a weak iteration count', () => {
+    const { client } = exchange()
+    client.prove(salted('pencil'))
+    expect(client.verifyServer(Buffer.from('v=AAAA'))?.message).toMatch(/signature/)
+    for (const forged of [challenge.replace('rOpr', 'x'), challenge.replace('4096', '1')]) {
+      expect(isError(client.receiveChallenge(Buffer.from(forged)))).toBe(true)
+    }
+  })
+})
+
+describe('PLAIN', () => {
+  it('round-trips credentials', () => {
+    const credentials = { username: 'jürgen', password: 'a b=,' }
+    expect(decodePlain(encodePlain(credentials))).toEqual(credentials)
+  })
+
+  it.each(['', '\0alice\0', '\0\0secret', 'admin\0alice\0secret', '\0alice\0secret\0'])(
+    'rejects %j',
+    (message) => expect(isError(decodePlain(Buffer.from(message)))).toBe(true),
+  )
+})
+
+describe('OAUTHBEARER', () => {
+  it('round-trips a token and skips extensions', () => {
+    expect(decodeBearer(encodeBearer('a.b.c'))).toEqual({ token: 'a.b.c', authorizationId: '' })
+    const message = Buffer.from('n,a=bob,\x01auth=Bearer a.b.\x01trace=1\x01\x01')
+    expect(decodeBearer(message)).toEqual({ token: 'a.b.', authorizationId: 'bob' })
+  })
+
+  it.each(['', '\x01', 'n,,\x01auth=Basic abc\x01\x01'])('rejects %j', (message) =>
+    expect(isError(decodeBearer(Buffer.from(message)))).toBe(true),
+  )
+})
+
+describe('parseJaas', () => {
+  it('reads quoted, escaped and bare values', () => {
+    const text = `a.B required\n username="x\\"; y" password='p w' user_bob = bare ;`
+    expect(Object.fromEntries(parseJaas(text) ?? [])).toEqual({
+      username: 'x"; y',
+      password: 'p w',
+      user_bob: 'bare',
+    })
+  })
+
+  it.each(['a.B required a="b"', 'a.B a="b";', 'a.B required; c.D required;'])(
+    'rejects %j',
+    (text) => expect(parseJaas(text)).toBeUndefined(),
+  )
+})

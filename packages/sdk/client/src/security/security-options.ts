@@ -1,0 +1,40 @@
+import { type PasswordCredentials, type ScramMechanism, saslMechanisms } from '@naru/sasl'
+import { NaruError } from '../errors.ts'
+import { invalidValue } from '../validation.ts'
+
+export interface SecurityOptions {
+  /** Enables TLS. `true` trusts the system's certificate authorities. */
+  readonly ssl?: boolean | SslOptions | undefined
+  readonly sasl?: SaslOptions | undefined
+}
+
+/** Certificates and keys are PEM text, not paths. */
+export interface SslOptions {
+  /** The authorities to trust instead of the system's. */
+  readonly ca?: string | Buffer
+  /** The client's certificate chain, for mutual TLS. */
+  readonly cert?: string | Buffer
+  readonly key?: string | Buffer
+  /** Decrypts `key`. */
+  readonly passphrase?: string
+  /** Whether a broker's certificate must name its host. Default: true. */
+  readonly checkHostname?: boolean
+}
+
+export type SaslOptions =
+  | (PasswordCredentials & { readonly mechanism: 'PLAIN' | ScramMechanism })
+  | {
+      readonly mechanism: 'OAUTHBEARER'
+      /** A function is called for each login, and should cache its token until near expiry. */
+      readonly token: string | (() => string | Promise<string>)
+    }
+
+export function validateSasl(sasl: SaslOptions): void {
+  if (!saslMechanisms.includes(sasl.mechanism)) {
+    throw invalidValue('sasl.mechanism', `one of ${saslMechanisms.join(', ')}`, sasl.mechanism)
+  }
+  const isBearer = sasl.mechanism === 'OAUTHBEARER'
+  if (isBearer ? sasl.token : sasl.username && sasl.password) return
+  const expected = isBearer ? 'a token' : 'a username and a password'
+  throw new NaruError('NARU_INVALID', `SASL mechanism ${sasl.mechanism} requires ${expected}`)
+}

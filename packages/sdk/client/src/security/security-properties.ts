@@ -1,0 +1,91 @@
+import { readFileSync } from 'node:fs'
+import { systemClock } from '@naru/platform'
+import { readKeyMaterial, type SettingLookup } from '@naru/platform/key-material'
+import { jaasFormat, parseJaas } from '@naru/sasl'
+import { NaruError } from '../errors.ts'
+import { invalidValue, requireOneOf } from '../validation.ts'
+import {
+  type SaslOptions,
+  type SecurityOptions,
+  type SslOptions,
+  validateSasl,
+} from './security-options.ts'
+import { tokenProvider } from './token-endpoint.ts'
+
+const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
+/** The files of librdkafka, by the Java key that takes their content. */
+const librdkafkaFiles: Readonly<Record<string, string>> = {
+  'ssl.truststore.certificates': 'ssl.ca.location',
+  'ssl.keystore.certificate.chain': 'ssl.certificate.location',
+  'ssl.keystore.key': 'ssl.key.location',
+}
+
+/** Whether {@link securityOptions} may read the property. Its value may be a secret. */
+export function isSecurityProperty(name: string): boolean {
+  return /^(security\.protocol$|ssl\.|sasl\.)/.test(name)
+}
+
+/**
+ * Converts `security.protocol`, `ssl.*` and `sasl.*` properties, as Java or librdkafka names them,
+ * to options of `connect`. Reads the files that they name, and ignores other properties.
+ *
+ * @throws NaruError with the code NARU_INVALID
+ */
+export function securityOptions(
+  properties: Readonly<Record<string, string | undefined>>,
+): SecurityOptions {
+  const get: SettingLookup = (name) => properties[name]
+  const protocol = get('security.protocol')?.toUpperCase() || undefined
+  requireOneOf('security.protocol', protocol, protocols)
+  const stray = Object.keys(properties).find((name) => isSecurityProperty(name) && get(name))
+  if (protocol === undefined && stray !== undefined) {
+    throw new NaruError('NARU_INVALID', `${stray} requires security.protocol`)
+  }
+  const sasl = protocol?.startsWith('SASL') ? saslOptions(get) : undefined
+  if (sasl !== undefined) validateSasl(sasl)
+  return { ...(protocol?.endsWith('SSL') && { ssl: sslOptions(get) }), ...(sasl && { sasl }) }
+}
+
+function sslOptions(get: SettingLookup): SslOptions {
+  const algorithm = get('ssl.endpoint.identification.algorithm')?.toLowerCase()
+  requireOneOf('ssl.endpoint.identification.algorithm', algorithm || undefined, ['https', 'none'])
+  const withFiles: SettingLookup = (name) => {
+    const path = get(librdkafkaFiles[name] ?? '')
+    return get(name) || (path && readFileSync(path, 'utf8'))
+  }
+  try {
+    return { ...readKeyMaterial(withFiles), checkHostname: (algorithm ?? 'https') === 'https' }
+  } catch (cause) {
+    throw new NaruError('NARU_INVALID', (cause as Error).message, { cause })
+  }
+}
+
+function saslOptions(get: SettingLookup): SaslOptions {
+  const mechanism = (get('sasl.mechanism') ?? get('sasl.mechanisms'))?.toUpperCase()
+  const text = get('sasl.jaas.config')
+  const jaas = text ? parseJaas(text) : new Map<string, string>()
+  if (jaas === undefined) {
+    throw new NaruError('NARU_INVALID', `sasl.jaas.config must have the form ${jaasFormat}`)
+  }
+  if (mechanism !== 'OAUTHBEARER') {
+    const username = get('sasl.username') ?? jaas.get('username')
+    const password = get('sasl.password') ?? jaas.get('password')
+    return { mechanism, username, password } as SaslOptions
+  }
+  const urlKey = 'sasl.oauthbearer.token.endpoint.url'
+  const url = URL.parse(get(urlKey) ?? '')
+  if (url === null) throw invalidValue(urlKey, 'a URL', get(urlKey))
+  const oauth = (name: string) => get(`sasl.oauthbearer.${name}`)
+  const client = (name: string, jaasName: string) =>
+    oauth(`client.credentials.client.${name}`) ??
+    oauth(`client.${name}`) ??
+    jaas.get(jaasName) ??
+    ''
+  const endpoint = {
+    url,
+    clientId: client('id', 'clientId'),
+    clientSecret: client('secret', 'clientSecret'),
+    scope: oauth('scope') ?? jaas.get('scope'),
+  }
+  return { mechanism, token: tokenProvider(endpoint, systemClock) }
+}

@@ -1,0 +1,50 @@
+import type { Address, ByteTransport, Random } from '@naru/base'
+import { systemCryptography, tcpTransport } from '@naru/platform'
+import type { TlsClientOptions } from '@naru/platform/tls'
+import { NaruError } from '../errors.ts'
+import { SaslClient } from './sasl-client.ts'
+import { type SecurityOptions, type SslOptions, validateSasl } from './security-options.ts'
+
+/** The security settings of a client, in the form that each of its transports needs. */
+export class Security {
+  readonly sasl: SaslClient | undefined
+  readonly #ssl: SslOptions | undefined
+  #tls: Promise<TlsClientOptions> | undefined
+
+  constructor({ ssl, sasl }: SecurityOptions, random: Random) {
+    if (sasl !== undefined) validateSasl(sasl)
+    this.sasl = sasl && new SaslClient(sasl, { random, cryptography: systemCryptography })
+    this.#ssl = ssl === true ? {} : ssl || undefined
+  }
+
+  /** Undefined without TLS. */
+  async tls(): Promise<TlsClientOptions | undefined> {
+    if (this.#ssl !== undefined) this.#tls ??= loadTls(this.#ssl)
+    return this.#tls
+  }
+
+  get transport(): Pick<ByteTransport, 'connect'> {
+    if (this.#ssl === undefined) return tcpTransport
+    return {
+      connect: async (address: Address, timeoutMs: number) => {
+        const { tlsConnector } = await import('@naru/platform/tls')
+        return tlsConnector((await this.tls()) as TlsClientOptions).connect(address, timeoutMs)
+      },
+    }
+  }
+
+  /** The `authorization` header of gRPC calls. */
+  async authorization(): Promise<string | undefined> {
+    return this.sasl?.authorization({ isEncrypted: this.#ssl !== undefined })
+  }
+}
+
+async function loadTls({ checkHostname = true, ...keys }: SslOptions): Promise<TlsClientOptions> {
+  const { createSecureContext } = await import('node:tls')
+  try {
+    return { context: createSecureContext(keys), checkHostname }
+  } catch (cause) {
+    const message = `ssl must have valid PEM keys and certificates: ${(cause as Error).message}`
+    throw new NaruError('NARU_INVALID', message, { cause })
+  }
+}
