@@ -1,6 +1,32 @@
+export type {
+  AccessRequest,
+  Acl,
+  AclFilter,
+  AclOperation,
+  AclPatternType,
+  AclPermission,
+  AclResourceType,
+} from './acl.ts'
+export {
+  aclKey,
+  aclOperations,
+  aclPatternTypes,
+  aclPermissions,
+  aclResourceTypes,
+  aclWildcard,
+  clusterResourceName,
+  decidingAcl,
+  formatAcl,
+  matchesAclFilter,
+  parseSuperUsers,
+  wildcardPrincipal,
+} from './acl.ts'
 export { acceptedKeyGroups, acceptedKeys } from './broker-keys/accepted-keys.ts'
+export { standardAuthorizer } from './broker-keys/authorization-keys.ts'
 export { brokerConfigKeys, replicaSelectors } from './broker-keys/config-keys.ts'
 export { parseConnectionOverrides } from './broker-keys/connection-overrides.ts'
+export type { ClientQuota, ClientQuotaKey, QuotaEntity } from './client-quota.ts'
+export { clientQuotaKeys, quotaEntityKey } from './client-quota.ts'
 export { ConfigError } from './config-error.ts'
 export type { ConfigKey, ConfigValuesOf } from './config-key.ts'
 export { listOf, nearestName, typedValue, validateConfigValue } from './config-key.ts'
@@ -41,5 +67,5 @@ export {
   transactionStateTopic,
   validateTopicName,
 } from './topic-name.ts'
-export { parseDuration } from './units.ts'
+export { parseDuration, parseSize } from './units.ts'
 export { isCaughtUp } from './voter-health.ts'

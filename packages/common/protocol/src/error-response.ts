@@ -45,6 +45,8 @@ function fill({ shape }: Codec<unknown>, value: unknown, error: Fields): unknown
   if (shape.kind === 'array' && Array.isArray(value)) {
     return value.map((element) => fill(shape.element, element, error))
   }
+  // A null that the skeleton echoes is meaningful, such as the name of a default quota entity.
+  if (value === null && shape.isNullable) return null
   // Empty rather than null, which some clients fail to parse even where the schema allows it.
   if (shape.kind !== 'struct') return value ?? placeholders[shape.kind]
   if (shape.isNullable) return null

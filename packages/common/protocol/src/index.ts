@@ -1,3 +1,10 @@
+export {
+  type AclFilterFields,
+  aclFields,
+  aclFilterFields,
+  parseAcl,
+  parseAclFilter,
+} from './acl-fields.ts'
 export type { Api, RequestOf, ResponseOf } from './api.ts'
 export { apis } from './apis/index.ts'
 export { BoundedReader } from './bounded-reader.ts'
@@ -6,6 +13,12 @@ export { errorResponse, type Skeleton } from './error-response.ts'
 export type { KeyAndValue, StoredGroupRecord } from './group-records/index.ts'
 export { decodeGroupRecord, encodeGroupRecord } from './group-records/index.ts'
 export { protocolPage } from './protocol-page.ts'
+export {
+  parseQuotaEntity,
+  quotaComponents,
+  quotaEntityTypes,
+  quotaMatchTypes,
+} from './quota-fields.ts'
 export type { ForwardedIdentity, HeaderTags, RequestHeader } from './request-header.ts'
 export {
   hasResponseHeaderTags,
@@ -17,6 +30,7 @@ export type { Codec, Shape, Type, ValueOf } from './schema.ts'
 export {
   array,
   boolean,
+  float64,
   int8,
   int16,
   int32,

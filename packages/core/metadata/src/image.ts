@@ -1,4 +1,4 @@
-import type { NodeId, TopicId } from '@naru/model'
+import type { Acl, ClientQuota, NodeId, TopicId } from '@naru/model'
 import type { PartitionImage } from './partition-image.ts'
 import type { RecordOf } from './records/records.ts'
 
@@ -39,6 +39,10 @@ export interface MetadataImage {
   readonly deletedIds: Set<TopicId>
   nextProducerId: bigint
   readonly features: Map<string, number>
+  /** Keyed by `aclKey`. */
+  readonly acls: Map<string, Acl>
+  /** Keyed by `quotaEntityKey`. */
+  readonly clientQuotas: Map<string, ClientQuota>
 }
 
 export function emptyImage(): MetadataImage {
@@ -52,6 +56,8 @@ export function emptyImage(): MetadataImage {
     deletedIds: new Set(),
     nextProducerId: 0n,
     features: new Map(),
+    acls: new Map(),
+    clientQuotas: new Map(),
   }
 }
 
@@ -71,6 +77,8 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     deletedIds: new Set(image.deletedIds),
     nextProducerId: image.nextProducerId,
     features: new Map(image.features),
+    acls: new Map(image.acls),
+    clientQuotas: new Map(image.clientQuotas),
   }
 }
 

@@ -1,3 +1,4 @@
+export { validateAcl } from './access/acls.ts'
 export type { LivenessOutput, LivenessTiming } from './brokers/broker-liveness.ts'
 export { BrokerLiveness, defaultTiming } from './brokers/broker-liveness.ts'
 export type { SessionHeartbeat, SessionState } from './brokers/broker-session.ts'
@@ -34,7 +35,7 @@ export {
   uncleanElectionCandidates,
   uncleanElectionKey,
 } from './partitions/unclean-elections.ts'
-export { imageRecords, restoreImage } from './records/image-records.ts'
+export { imageRecords, isSnapshot, restoreImage } from './records/image-records.ts'
 export type { MetadataRecord } from './records/records.ts'
 export {
   decodeMetadataRecords,

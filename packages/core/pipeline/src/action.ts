@@ -1,23 +1,13 @@
-export type AclOperation =
-  | 'READ'
-  | 'WRITE'
-  | 'CREATE'
-  | 'DELETE'
-  | 'ALTER'
-  | 'DESCRIBE'
-  | 'CLUSTER_ACTION'
-  | 'DESCRIBE_CONFIGS'
-  | 'ALTER_CONFIGS'
-  | 'IDEMPOTENT_WRITE'
-
-export type ResourceType = 'TOPIC' | 'GROUP' | 'CLUSTER' | 'TRANSACTIONAL_ID'
+import { type AclOperation, type AclResourceType, clusterResourceName } from '@naru/model'
 
 /** An operation on a resource, in the terms of Kafka's authorizer (KIP-504). */
 export interface Action {
   readonly operation: AclOperation
-  readonly resourceType: ResourceType
+  readonly resourceType: AclResourceType
   /** Undefined if the request does not name its resources; see `onEach`. */
   readonly resourceName: string | undefined
+  /** Suffices instead. If it has no resource name, any one resource of its type suffices. */
+  readonly alternative?: Action
 }
 
 export function onTopic(operation: AclOperation, resourceName: string): Action {
@@ -33,10 +23,25 @@ export function onTransactionalId(operation: AclOperation, resourceName: string)
 }
 
 export function onCluster(operation: AclOperation): Action {
-  return { operation, resourceType: 'CLUSTER', resourceName: 'kafka-cluster' }
+  return { operation, resourceType: 'CLUSTER', resourceName: clusterResourceName }
 }
 
 /** An operation on every resource that the handler selects: a listing, pattern or fetch session. */
-export function onEach(operation: AclOperation, resourceType: ResourceType): Action {
+export function onEach(operation: AclOperation, resourceType: AclResourceType): Action {
   return { operation, resourceType, resourceName: undefined }
 }
+
+export function either(action: Action, alternative: Action): Action {
+  return { ...action, alternative }
+}
+
+export function onTopicCreation(name: string): Action {
+  return either(onTopic('CREATE', name), onCluster('CREATE'))
+}
+
+export function onTopicDeletion(name: string): Action {
+  return either(onTopic('DELETE', name), onCluster('DELETE'))
+}
+
+/** Whoever may write to a topic may obtain a producer id (KIP-679). */
+export const idempotentWrite = either(onCluster('IDEMPOTENT_WRITE'), onEach('WRITE', 'TOPIC'))

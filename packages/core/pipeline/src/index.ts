@@ -1,5 +1,17 @@
-export type { AclOperation, Action } from './action.ts'
-export { onCluster, onEach, onGroup, onTopic, onTransactionalId } from './action.ts'
+export type { AclOperation } from '@naru/model'
+export { AccessControl, operationBits } from './access-control.ts'
+export type { Action } from './action.ts'
+export {
+  either,
+  idempotentWrite,
+  onCluster,
+  onEach,
+  onGroup,
+  onTopic,
+  onTopicCreation,
+  onTopicDeletion,
+  onTransactionalId,
+} from './action.ts'
 export type { AuditCaller, AuditDetails, AuditEvent, AuditLog } from './audit-log.ts'
 export { noAuditLog, RateLimitedAuditLog } from './audit-log.ts'
 export type { Peer, Principal, PrincipalBuilder, RequestContext } from './request-context.ts'

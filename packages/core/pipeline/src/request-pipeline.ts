@@ -23,6 +23,10 @@ export interface InterceptedRequest {
   readonly requestBytes?: number
   /** Computes the permissions that the request needs. */
   actions(): readonly Action[]
+  /** Set if the route checks the actions itself, to report a denial for each resource. */
+  readonly handlesDenials?: boolean
+  /** Ends the request with an error. Set for a stream, which outlasts changes of permissions. */
+  readonly revoke?: ((denial: KafkaError) => void) | undefined
 }
 
 export interface Completion {
@@ -30,6 +34,8 @@ export interface Completion {
   readonly status: 'completed' | 'denied' | 'failed' | 'cancelled'
   /** Kafka responses only. */
   readonly responseBytes?: number
+  /** Time for which the transport and the handler's synchronous part blocked the event loop. */
+  readonly busyMs: number
 }
 
 /**
@@ -89,6 +95,8 @@ export class RequestPipeline {
 /** The state of one request, from its admission to its response. */
 export class Exchange {
   denial: KafkaError | undefined
+  /** Added to by the transport; see `Completion`. */
+  busyMs = 0
   #throttleTimeMs = 0
   #callbacks: ((completion: Completion) => void)[] | undefined
 
@@ -114,6 +122,7 @@ export class Exchange {
     this.#callbacks = undefined
     const completion: Completion = {
       status: this.denial === undefined ? status : 'denied',
+      busyMs: this.busyMs,
       ...(responseBytes !== undefined && { responseBytes }),
     }
     for (const callback of callbacks) callback(completion)

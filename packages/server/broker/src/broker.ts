@@ -10,6 +10,7 @@ import {
   logEndsOperation,
   PartitionHistory,
 } from '@naru/services'
+import { ClientPolicy } from './access/client-policy.ts'
 import { createCleanupTasks } from './cleanup.ts'
 import type { BoundAddresses } from './config/bound-addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
@@ -55,8 +56,10 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
   const resources = createResources(options, () => components.dynamicConfig ?? options.config)
   const memory = createMemoryPool(options.config, options.clock)
   const audit = new RateLimitedAuditLog(options.logger.child('audit'), options.clock)
-  const pipeline = new RequestPipeline(options)
-  return startBroker({ ...options, ...resources, memory, pipeline, audit }, components)
+  const policy = new ClientPolicy(options, audit)
+  const interceptors = [...policy.interceptors, ...(options.interceptors ?? [])]
+  const pipeline = new RequestPipeline({ ...options, interceptors })
+  return startBroker({ ...options, ...resources, memory, pipeline, audit, policy }, components)
 }
 
 async function startBroker(options: BrokerContext, components: BrokerComponents): Promise<Broker> {
@@ -69,8 +72,9 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   const health = new BrokerHealth({ nodeId: config.nodeId, clock: options.clock })
   const http = await startHttpListener(options, health, disposables)
   const history = new PartitionHistory()
-  const hooks = metadataHooks(config, components, history)
+  const hooks = metadataHooks(options, components, history)
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
+  options.policy.load(metadata.image)
 
   health.stage = 'recovering'
   const local = await startPartitions(options, metadata, {
@@ -142,7 +146,7 @@ async function startClientListeners(
 
 /** Routes metadata changes and inter-broker requests to the components that exist so far. */
 function metadataHooks(
-  config: BrokerConfig,
+  { config, policy }: BrokerContext,
   components: BrokerComponents,
   history: PartitionHistory,
 ): Parameters<typeof openMetadata>[2] {
@@ -153,6 +157,7 @@ function metadataHooks(
       components.groups?.onEvents(events)
     },
     onApplied: (records) => {
+      policy.onMetadataRecords(records)
       components.groups?.onMetadataRecords(records)
       components.watches?.onMetadataRecords(records)
       components.dynamicConfig?.refresh()

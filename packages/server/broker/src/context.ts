@@ -20,6 +20,7 @@ import type {
   ReplicaLogEnds,
   TransactionCoordinators,
 } from '@naru/services'
+import type { ClientPolicy } from './access/client-policy.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { Replication } from './replication.ts'
@@ -54,6 +55,7 @@ export interface BrokerContext extends BrokerOptions, Resources {
   readonly memory: MemoryPool
   readonly pipeline: RequestPipeline
   readonly audit: AuditLog
+  readonly policy: ClientPolicy
 }
 
 export interface TransactionComponents {

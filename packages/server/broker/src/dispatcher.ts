@@ -28,6 +28,9 @@ export function createDispatcher(
     nodeId: config.nodeId,
     clock,
     memory: options.memory,
+    audit: options.audit,
+    access: options.policy.access,
+    fetchAllowance: options.policy.meter.fetchAllowance,
     ...services,
     topics,
     fetchSessions: new FetchSessions({ clock, random, slots }),
@@ -53,6 +56,7 @@ export function createDispatcher(
   return new Dispatcher({
     routes,
     pipeline: options.pipeline,
+    clock,
     interBrokerListener: config.interBrokerListener,
     logger: logger.child('network'),
   })

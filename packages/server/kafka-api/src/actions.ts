@@ -3,10 +3,13 @@ import { resourceTypes, type TopicId } from '@naru/model'
 import {
   type AclOperation,
   type Action,
+  either,
+  idempotentWrite,
   onCluster,
   onEach,
   onGroup,
   onTopic,
+  onTopicCreation,
   onTransactionalId,
 } from '@naru/pipeline'
 import type { apis, RequestOf } from '@naru/protocol'
@@ -36,7 +39,7 @@ export function declareActions(
   const onTopics: TopicActionFactory = (operation, topics) =>
     topics === null
       ? [onEach(operation, 'TOPIC')]
-      : topics.flatMap(namesOf).flatMap((name) => (name ? [onTopic(operation, name)] : []))
+      : topics.flatMap(namesOf).flatMap((name) => (name ? [onNamedTopic(operation, name)] : []))
   const isAutoCreated = (name: string | null) =>
     ports.autoCreateTopics && name !== null && !ports.metadata.image.topics.has(name)
   return {
@@ -45,6 +48,10 @@ export function declareActions(
     ...transactionActions(onTopics),
     ...clusterActions,
   }
+}
+
+function onNamedTopic(operation: AclOperation, name: string): Action {
+  return operation === 'CREATE' ? onTopicCreation(name) : onTopic(operation, name)
 }
 
 function topicActions(
@@ -57,9 +64,7 @@ function topicActions(
       ...onTopics('WRITE', topicData),
     ],
     initProducerId: ({ transactionalId }) => [
-      transactionalId === null
-        ? onCluster('IDEMPOTENT_WRITE')
-        : onTransactionalId('WRITE', transactionalId),
+      transactionalId === null ? idempotentWrite : onTransactionalId('WRITE', transactionalId),
     ],
     // An incremental fetch also reads the partitions of its session (KIP-227).
     fetch: ({ topics, sessionEpoch }) => [
@@ -74,7 +79,8 @@ function topicActions(
       ),
     ],
     listOffsets: ({ topics }) => onTopics('DESCRIBE', topics),
-    offsetForLeaderEpoch: ({ topics }) => onTopics('DESCRIBE', topics),
+    offsetForLeaderEpoch: ({ topics }) =>
+      onTopics('DESCRIBE', topics).map((action) => either(action, onCluster('CLUSTER_ACTION'))),
     describeTopicPartitions: ({ topics }) =>
       onTopics('DESCRIBE', topics.length > 0 ? topics : null),
     describeProducers: ({ topics }) => onTopics('READ', topics),
@@ -141,7 +147,7 @@ function transactionActions(onTopics: TopicActionFactory) {
       ...onTopics('READ', topics),
     ],
     endTxn: ({ transactionalId }) => [onTransactionalId('WRITE', transactionalId)],
-    writeTxnMarkers: () => [onCluster('CLUSTER_ACTION')],
+    writeTxnMarkers: () => [either(onCluster('CLUSTER_ACTION'), onCluster('ALTER'))],
     describeTransactions: ({ transactionalIds }) => [
       ...transactionalIds.map((id) => onTransactionalId('DESCRIBE', id)),
       onEach('DESCRIBE', 'TOPIC'),
@@ -169,6 +175,11 @@ const clusterActions = {
   unregisterBroker: () => [onCluster('ALTER')],
   addRaftVoter: () => [onCluster('ALTER')],
   removeRaftVoter: () => [onCluster('ALTER')],
+  describeAcls: () => [onCluster('DESCRIBE')],
+  createAcls: () => [onCluster('ALTER')],
+  deleteAcls: () => [onCluster('ALTER')],
+  describeClientQuotas: () => [onCluster('DESCRIBE_CONFIGS')],
+  alterClientQuotas: () => [onCluster('ALTER_CONFIGS')],
 } satisfies Partial<ActionTable>
 
 function onConfigResources(operation: AclOperation) {

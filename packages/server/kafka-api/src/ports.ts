@@ -2,6 +2,7 @@ import type { Clock, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import type { NodeId } from '@naru/model'
+import type { AccessControl, AuditLog, RequestContext } from '@naru/pipeline'
 import type {
   BrokerConfigs,
   ClusterAdmin,
@@ -62,4 +63,9 @@ export interface Ports {
   /** `num.partitions` */
   readonly defaultPartitions: number
   readonly limits: ResponseLimits
+  /** Undefined without an authorizer. */
+  readonly access?: AccessControl | undefined
+  readonly audit: AuditLog
+  /** The most bytes that the caller's quota allows in a fetch response now. */
+  readonly fetchAllowance?: (context: RequestContext) => number
 }

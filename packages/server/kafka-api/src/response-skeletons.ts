@@ -1,5 +1,6 @@
 import { closeConnection } from '@naru/network'
 import type { apis, RequestOf, ResponseOf, Skeleton } from '@naru/protocol'
+import { authorizedOperationsOmitted } from './authorized-operations.ts'
 
 type SkeletonTable = {
   readonly [A in keyof typeof apis]: (
@@ -9,7 +10,10 @@ type SkeletonTable = {
 
 const topLevel = () => ({})
 const sameTopics = <T>({ topics }: { topics: T }) => ({ topics })
-const toGroup = (groupId: string) => ({ groupId })
+const toGroup = (groupId: string) => ({
+  groupId,
+  authorizedOperations: authorizedOperationsOmitted,
+})
 const withPartitions = <T extends { partitionIndexes: number[] }>(topic: T) => ({
   ...topic,
   partitions: topic.partitionIndexes.map((partitionIndex) => ({ partitionIndex })),
@@ -84,6 +88,11 @@ export const responseSkeletons: SkeletonTable = {
   describeTransactions: ({ transactionalIds }) => ({
     transactionStates: transactionalIds.map((transactionalId) => ({ transactionalId })),
   }),
+  createAcls: ({ creations }) => ({ results: creations.map(topLevel) }),
+  deleteAcls: ({ filters }) => ({ filterResults: filters.map(topLevel) }),
+  alterClientQuotas: ({ entries }) => ({ entries }),
+  describeAcls: topLevel,
+  describeClientQuotas: topLevel,
   addOffsetsToTxn: topLevel,
   endTxn: topLevel,
   listTransactions: topLevel,

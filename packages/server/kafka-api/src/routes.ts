@@ -1,22 +1,29 @@
 import { closeConnection, type Route } from '@naru/network'
 import { type apis, errorResponse } from '@naru/protocol'
 import { declareActions } from './actions.ts'
+import { withChangeAudit } from './change-audit.ts'
 import { createHandlers } from './handlers/index.ts'
+import { withPartialDenials } from './partial-denials.ts'
 import type { Ports } from './ports.ts'
 import { responseSkeletons } from './response-skeletons.ts'
 
 /** Joins the handler, actions and error response of each API. A missing one is a compile error. */
 export function createRoutes(ports: Ports): Route[] {
+  const { access, audit } = ports
   const handlers = createHandlers(ports)
   const actions = declareActions(ports)
-  return (Object.keys(handlers) as (keyof typeof apis)[]).map((name) => ({
-    ...handlers[name],
-    actions: actions[name],
-    deny(request, apiVersion, { code, message }) {
-      const skeleton = responseSkeletons[name](request as never)
-      if (skeleton === closeConnection) return closeConnection
-      const fields = { errorCode: code, errorMessage: message }
-      return errorResponse(handlers[name].api, apiVersion, skeleton, fields) as object
-    },
-  }))
+  return (Object.keys(handlers) as (keyof typeof apis)[]).map((name) => {
+    const route: Route = {
+      ...handlers[name],
+      actions: actions[name],
+      deny(request, apiVersion, { code, message }) {
+        const skeleton = responseSkeletons[name](request as never)
+        if (skeleton === closeConnection) return closeConnection
+        const fields = { errorCode: code, errorMessage: message }
+        return errorResponse(handlers[name].api, apiVersion, skeleton, fields) as object
+      },
+    }
+    if (access === undefined) return route
+    return withPartialDenials(name, withChangeAudit(name, route, audit), access)
+  })
 }

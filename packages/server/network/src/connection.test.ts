@@ -139,6 +139,8 @@ function connect({
     dispatcher,
     memory,
     clock: {
+      monotonic: () => 0,
+      setTimer: () => ({ cancel() {} }),
       setImmediate(callback) {
         pausedBetweenTicks.push(socket.isPaused)
         queueMicrotask(callback)

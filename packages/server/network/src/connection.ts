@@ -11,6 +11,7 @@ import {
 import type { Dispatcher, Outcome, Session } from './dispatcher.ts'
 import { closeConnection } from './handler.ts'
 import { InFlightRequests } from './in-flight-requests.ts'
+import { Mute } from './mute.ts'
 import { RequestReader } from './request-reader.ts'
 import { type ResponseResources, ResponseWriter } from './response-writer.ts'
 
@@ -18,7 +19,7 @@ export interface ConnectionOptions {
   readonly socket: ByteSocket
   readonly dispatcher: Dispatcher
   readonly memory: MemoryPool
-  readonly clock: Pick<Clock, 'setImmediate'>
+  readonly clock: Pick<Clock, 'monotonic' | 'setImmediate' | 'setTimer'>
   /** Shared by the connections of a listener. */
   readonly slicer: TimeSlicer
   readonly logger: Logger
@@ -41,6 +42,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   readonly #reader: RequestReader
   readonly #requests: InFlightRequests
   readonly #writer: ResponseWriter
+  readonly #mute: Mute
   readonly #unwatch: () => void
   #state: State = 'open'
   #isPaused = false
@@ -63,6 +65,10 @@ export class Connection implements MemoryHolder<MemoryKind> {
       onCapacity: () => this.#scheduleFlush(),
     })
     this.#writer = new ResponseWriter(socket, memory, () => this.#scheduleFlush())
+    this.#mute = new Mute(options.clock, () => this.#read())
+    options.session.mute = (timeMs) => {
+      if (this.#state === 'open') this.#mute.extend(timeMs)
+    }
     this.#unwatch = memory.watch(this)
     socket.handle({
       data: (chunk) => this.#receive(chunk),
@@ -215,7 +221,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
     this.#writer.flush()
     this.#startRequests()
     this.#updatePause()
-    if (this.#reader.hasBacklog) this.#scheduleRead()
+    if (this.#reader.hasBacklog && !this.#mute.isActive) this.#scheduleRead()
     if (this.#state === 'draining' && this.#requests.isEmpty) this.#state = 'closing'
     if (this.#state === 'closing' && this.#writer.isFlushed) this.#options.socket.end()
   }
@@ -235,7 +241,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   get #isFull(): boolean {
-    return this.#requests.isFull || this.#writer.isBlocked
+    return this.#requests.isFull || this.#writer.isBlocked || this.#mute.isActive
   }
 
   #updatePause(): void {
@@ -264,6 +270,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   #close(): void {
     this.#state = 'closed'
     this.#unwatch()
+    this.#mute.cancel()
     this.#reader.close()
     this.#requests.interrupt()
     this.#requests.abandon({ startWrites: false })

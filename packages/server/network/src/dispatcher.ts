@@ -1,5 +1,5 @@
 /** The path of every Kafka request: decode, pass the request pipeline, handle, encode. */
-import { ByteWriter, DecodeError, type Logger } from '@naru/base'
+import { ByteWriter, type Clock, DecodeError, type Logger } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { type Exchange, onCluster, type Principal, type RequestPipeline } from '@naru/pipeline'
 import {
@@ -31,6 +31,8 @@ export interface Session {
   principal: Principal | undefined
   clientAddress: string
   isForwarded: boolean
+  /** Stops reading from the connection for this long (KIP-219). Set by the connection. */
+  mute?: (timeMs: number) => void
 }
 
 export interface Dispatch {
@@ -46,6 +48,8 @@ export interface DispatcherOptions {
   readonly pipeline: RequestPipeline
   /** The only listener that accepts forwarded identities. */
   readonly interBrokerListener?: string
+  /** Measures the processing time of requests. */
+  readonly clock?: Pick<Clock, 'monotonic'>
   readonly logger: Logger
 }
 
@@ -54,6 +58,7 @@ interface Call {
   readonly header: RequestHeader
   readonly request: unknown
   readonly requestBytes: number
+  readonly decodeMs: number
   readonly session: Session
   readonly forwardedFor: ForwardedIdentity | undefined
 }
@@ -74,6 +79,7 @@ export class Dispatcher {
    * Decodes a request. Throws DecodeError if the only valid reaction is to close the connection.
    */
   prepare(frame: Buffer, session: Session): Dispatch {
+    const startMs = this.#now()
     const reader = new BoundedReader(frame)
     const header = readRequestHeader(reader)
     const route = this.#routes.get(header.apiKey)
@@ -81,12 +87,13 @@ export class Dispatcher {
     const { api, isPipelined } = route
     const requestBytes = frame.length
     if (!api.has(header.apiVersion))
-      return this.#prepareUnsupported({ route, header, requestBytes, session })
+      return this.#prepareUnsupported({ route, header, requestBytes, decodeMs: 0, session })
     const tags = api.isFlexible(header.apiVersion) ? readHeaderTags(reader) : undefined
     const forwardedFor = tags?.forwardedFor
     if (forwardedFor !== undefined) this.#validateForwarding(header, session)
     const request = api.decodeRequest(reader, header.apiVersion)
-    const call = { route, header, request, requestBytes, session, forwardedFor }
+    const decodeMs = this.#now() - startMs
+    const call = { route, header, request, requestBytes, decodeMs, session, forwardedFor }
     // A forwarding connection multiplexes independent calls.
     const mayReorder = isPipelined || (session.isForwarded && !longPolls.has(api.key))
     return {
@@ -135,6 +142,7 @@ export class Dispatcher {
         api: route.api.name,
         context,
         requestBytes: call.requestBytes,
+        handlesDenials: route.handlesDenials === true,
         actions: () =>
           call.forwardedFor
             ? [onCluster('CLUSTER_ACTION')]
@@ -168,14 +176,37 @@ export class Dispatcher {
 
   #respond(call: Call, context: HandlerContext, exchange: Exchange): Outcome | Promise<Outcome> {
     try {
+      const startMs = this.#now()
       const result = invoke(call, context, exchange)
-      if (!(result instanceof Promise)) return complete(call, exchange, result)
+      exchange.busyMs += call.decodeMs + this.#now() - startMs
+      if (!(result instanceof Promise)) return this.#complete(call, exchange, result)
       return result
-        .then((value) => complete(call, exchange, value))
+        .then((value) => this.#complete(call, exchange, value))
         .catch((error: unknown) => this.#handleError(call, error, exchange))
     } catch (error) {
       return this.#handleError(call, error, exchange)
     }
+  }
+
+  #complete(call: Call, exchange: Exchange, result: HandlerResult<unknown>): Outcome {
+    if (result === closeConnection) {
+      exchange.complete('failed')
+      return closeConnection
+    }
+    const { throttleTimeMs } = exchange
+    const startMs = this.#now()
+    const writer = result === noResponse ? undefined : encode(call, result, throttleTimeMs)
+    exchange.busyMs += this.#now() - startMs
+    exchange.complete('completed', writer?.position)
+    if (exchange.throttleTimeMs > 0) call.session.mute?.(exchange.throttleTimeMs)
+    if (result === noResponse || writer === undefined) return undefined
+    // The throttle time may depend on the size of the response that carries it.
+    const isCurrent = exchange.throttleTimeMs === throttleTimeMs
+    return frame(isCurrent ? writer : encode(call, result, exchange.throttleTimeMs))
+  }
+
+  #now(): number {
+    return this.#options.clock?.monotonic() ?? 0
   }
 
   /** Logs an uncaught error and closes the connection, which makes the client retry. */
@@ -205,19 +236,6 @@ function invoke(
     session.isForwarded = true
   }
   return denial ? route.deny(request, context.apiVersion, denial) : route.handle(request, context)
-}
-
-function complete(call: Call, exchange: Exchange, result: HandlerResult<unknown>): Outcome {
-  if (result === noResponse || result === closeConnection) {
-    exchange.complete(result === noResponse ? 'completed' : 'failed')
-    return result === noResponse ? undefined : closeConnection
-  }
-  const { throttleTimeMs } = exchange
-  const writer = encode(call, result, throttleTimeMs)
-  exchange.complete('completed', writer.position)
-  // The throttle time may depend on the size of the response that carries it.
-  const isCurrent = exchange.throttleTimeMs === throttleTimeMs
-  return frame(isCurrent ? writer : encode(call, result, exchange.throttleTimeMs))
 }
 
 function encode(

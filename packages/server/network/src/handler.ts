@@ -49,6 +49,8 @@ export interface Handler<Q = unknown, R = unknown> {
 /** A handler with the declarations that the request pipeline needs. */
 export interface Route<Q = unknown, R = unknown> extends Handler<Q, R> {
   actions(request: Q, apiVersion: number): readonly Action[]
+  /** See `InterceptedRequest`. */
+  readonly handlesDenials?: boolean
   /** Builds the response to a request that an interceptor denied. */
   deny(request: Q, apiVersion: number, denial: KafkaError): HandlerResult<R>
 }

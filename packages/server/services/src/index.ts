@@ -45,7 +45,7 @@ export type {
   FetchRequest,
   FollowerReads,
 } from './records/fetch.ts'
-export { fetch } from './records/fetch.ts'
+export { fetch, fetchError } from './records/fetch.ts'
 export { FetchMemory, relayFootprint } from './records/fetch-memory.ts'
 export type { SessionPartition, SessionPlan } from './records/fetch-sessions.ts'
 export { FetchSessions } from './records/fetch-sessions.ts'

@@ -155,7 +155,7 @@ export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
   },
   {
     reason:
-      'Sets the sampling window of a quota, not the quota. Replication throttles use a fixed window.',
+      'Sets the sampling window of a quota, not the quota. Client quotas and replication throttles use a fixed window.',
     keys: {
       'alter.log.dirs.replication.quota.window.num': ['int', '11'],
       'alter.log.dirs.replication.quota.window.size.seconds': ['int', '1'],

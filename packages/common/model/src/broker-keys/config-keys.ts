@@ -1,6 +1,7 @@
 /** The broker keys that take effect. The others are in accepted-keys.ts. */
 
 import type { ConfigKey } from '../config-key.ts'
+import { authorizationKeys } from './authorization-keys.ts'
 import { cleanerKeys } from './cleaner-keys.ts'
 import { groupKeys } from './group-keys.ts'
 import { networkKeys } from './network-keys.ts'
@@ -372,6 +373,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
   },
   ...groupKeys,
   ...transactionKeys,
+  ...authorizationKeys,
   {
     name: 'naru.log.level',
     ...string,

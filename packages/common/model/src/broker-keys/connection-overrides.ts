@@ -1,4 +1,5 @@
 import { listOf } from '../config-key.ts'
+import { canonicalIpAddress } from '../ip-address.ts'
 
 /** Parses `max.connections.per.ip.overrides` into limits by IP address. Undefined if malformed. */
 export function parseConnectionOverrides(text: string): Map<string, number> | undefined {
@@ -15,8 +16,6 @@ export function parseConnectionOverrides(text: string): Map<string, number> | un
 /** In the canonical form that sockets report. Empty if `host` is not an IP address. */
 function ipAddressesOf(host: string): string[] {
   if (host === 'localhost') return ['127.0.0.1', '::1']
-  const address = /^\d+(\.\d+){3}$/.test(host)
-    ? URL.parse(`http://${host}`)?.hostname
-    : URL.parse(`http://[${host}]`)?.hostname.slice(1, -1)
+  const address = canonicalIpAddress(host)
   return address === undefined ? [] : [address]
 }

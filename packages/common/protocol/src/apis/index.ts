@@ -1,16 +1,21 @@
 import { addOffsetsToTxnApi } from './add-offsets-to-txn.ts'
 import { addPartitionsToTxnApi } from './add-partitions-to-txn.ts'
 import { addRaftVoterApi } from './add-raft-voter.ts'
+import { alterClientQuotasApi } from './alter-client-quotas.ts'
 import { alterConfigsApi } from './alter-configs.ts'
 import { alterPartitionReassignmentsApi } from './alter-partition-reassignments.ts'
 import { apiVersionsApi } from './api-versions.ts'
 import { consumerGroupDescribeApi } from './consumer-group-describe.ts'
 import { consumerGroupHeartbeatApi } from './consumer-group-heartbeat.ts'
+import { createAclsApi } from './create-acls.ts'
 import { createPartitionsApi } from './create-partitions.ts'
 import { createTopicsApi } from './create-topics.ts'
+import { deleteAclsApi } from './delete-acls.ts'
 import { deleteGroupsApi } from './delete-groups.ts'
 import { deleteRecordsApi } from './delete-records.ts'
 import { deleteTopicsApi } from './delete-topics.ts'
+import { describeAclsApi } from './describe-acls.ts'
+import { describeClientQuotasApi } from './describe-client-quotas.ts'
 import { describeClusterApi } from './describe-cluster.ts'
 import { describeConfigsApi } from './describe-configs.ts'
 import { describeGroupsApi } from './describe-groups.ts'
@@ -78,6 +83,9 @@ export const apis = {
   endTxn: endTxnApi,
   writeTxnMarkers: writeTxnMarkersApi,
   txnOffsetCommit: txnOffsetCommitApi,
+  describeAcls: describeAclsApi,
+  createAcls: createAclsApi,
+  deleteAcls: deleteAclsApi,
   describeConfigs: describeConfigsApi,
   alterConfigs: alterConfigsApi,
   describeLogDirs: describeLogDirsApi,
@@ -86,6 +94,8 @@ export const apis = {
   incrementalAlterConfigs: incrementalAlterConfigsApi,
   alterPartitionReassignments: alterPartitionReassignmentsApi,
   listPartitionReassignments: listPartitionReassignmentsApi,
+  describeClientQuotas: describeClientQuotasApi,
+  alterClientQuotas: alterClientQuotasApi,
   describeQuorum: describeQuorumApi,
   updateFeatures: updateFeaturesApi,
   describeCluster: describeClusterApi,

@@ -206,10 +206,12 @@ function encodeAssignment(
   { subscription, assignment }: ConsumerMember,
   topics: GroupTopics,
 ): Buffer {
-  const assignedPartitions = [...subscribedTopicNames(subscription, topics)].flatMap((topic) => {
-    const partitions = assignment.assigned.get(topics.get(topic)?.topicId ?? '')
-    return partitions === undefined ? [] : [{ topic, partitions: [...partitions] }]
-  })
+  const assignedPartitions = [...subscribedTopicNames({ subscription }, topics)].flatMap(
+    (topic) => {
+      const partitions = assignment.assigned.get(topics.get(topic)?.topicId ?? '')
+      return partitions === undefined ? [] : [{ topic, partitions: [...partitions] }]
+    },
+  )
   // Every client can decode version 0.
   return consumerAssignment.encode(0, { assignedPartitions, userData: null })
 }

@@ -43,6 +43,11 @@ export interface MemberAssignment {
 export interface ConsumerMember {
   readonly memberId: string
   subscription: MemberSubscription
+  /**
+   * The matches of its pattern that the member could describe at its last heartbeat. Not stored.
+   * Undefined without an authorizer, and until the first heartbeat after a load.
+   */
+  visibleMatches?: ReadonlySet<string> | undefined
   assignment: MemberAssignment
   /**
    * The epoch in which each partition was assigned, by `topicPartitionKey`. May be too high after

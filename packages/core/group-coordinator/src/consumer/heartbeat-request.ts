@@ -19,6 +19,8 @@ export interface ConsumerHeartbeat {
   readonly topicNames: readonly string[] | null
   /** An empty string clears the regex subscription. */
   readonly topicPattern: string | null
+  /** Restricts the topics that the pattern matches. Undefined without an authorizer. */
+  readonly mayDescribe?: ((topic: string) => boolean) | undefined
   readonly assignor: string | null
   /** The partitions that the member currently owns. */
   readonly owned: Partitions | null

@@ -22,7 +22,7 @@ import {
   validateMember,
 } from './membership.ts'
 import { isSubset, type Partitions, partitionsEqual } from './partitions.ts'
-import { normalizeTopicNames, subscribe } from './subscribe.ts'
+import { normalizeTopicNames, restrictMatches, subscribe } from './subscribe.ts'
 
 export interface ConsumerHeartbeatResult {
   readonly memberId: string
@@ -46,7 +46,9 @@ export function heartbeat(
   const { assigned } = member.assignment
   const subscription = mergeSubscription(request, member.subscription)
   const isResubscribed = subscribe(group, member, subscription, context)
-  advanceMember(group, member, { owned: request.owned, isResubscribed }, context)
+  const hasOtherMatches = restrictMatches(member, request.mayDescribe, context)
+  const update = { owned: request.owned, isResubscribed: isResubscribed || hasOtherMatches }
+  advanceMember(group, member, update, context)
   member.sessionDeadlineMs =
     context.nowMs + groupTimeouts(group.groupId, context.settings).sessionTimeoutMs
   const { memberId, assignment } = member

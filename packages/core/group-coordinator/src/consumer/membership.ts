@@ -58,7 +58,7 @@ export function advanceMember(
   else refreshTopicMetadata(group, context)
   maybeUpdateTargetAssignment(group, context)
   const { memberId, subscription } = member
-  const subscribedIds = isResubscribed ? subscribedTopicIds(subscription, topics) : undefined
+  const subscribedIds = isResubscribed ? subscribedTopicIds(member, topics) : undefined
   const value = reconcile(group, member, { owned, topics: subscribedIds })
   if (value === member.assignment) return
   const { groupId } = group

@@ -21,6 +21,24 @@ export function subscribe(
   return after.topicNames !== before.topicNames || after.topicPattern !== before.topicPattern
 }
 
+/** Limits a pattern to the topics that the member may describe. Returns whether they changed. */
+export function restrictMatches(
+  member: ConsumerMember,
+  mayDescribe: ((topic: string) => boolean) | undefined,
+  { topics }: GroupContext,
+): boolean {
+  const { topicPattern } = member.subscription
+  if (mayDescribe === undefined || topicPattern === '') {
+    member.visibleMatches = undefined
+    return false
+  }
+  const matches = topics.matching(topicPattern)
+  const before = member.visibleMatches ?? matches
+  const after = new Set(matches.values().filter(mayDescribe))
+  member.visibleMatches = after
+  return before.size !== after.size || !after.isSubsetOf(before)
+}
+
 /**
  * Sorts and deduplicates `names`. Returns `before` if equal, so that callers can compare by
  * reference.

@@ -6,25 +6,27 @@ import { groupTimeouts } from '../settings.ts'
 import type { AssignorMember } from './assignor.ts'
 import { type AssignorName, assignors, isAssignor } from './assignors.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
-import type { MemberSubscription } from './consumer-member.ts'
+import type { ConsumerMember, MemberSubscription } from './consumer-member.ts'
 import type { GroupTopics } from './group-topics.ts'
 import { noPartitions, partitionsEqual } from './partitions.ts'
 
+interface Subscriber extends Pick<ConsumerMember, 'visibleMatches'> {
+  readonly subscription: Pick<MemberSubscription, 'topicNames' | 'topicPattern'>
+}
+
 /** Names of the topics that a member subscribes to; some may not exist. */
 export function subscribedTopicNames(
-  { topicNames, topicPattern }: Pick<MemberSubscription, 'topicNames' | 'topicPattern'>,
+  { subscription: { topicNames, topicPattern }, visibleMatches }: Subscriber,
   topics: GroupTopics,
 ): ReadonlySet<string> {
-  return new Set([...topicNames, ...(topicPattern === '' ? [] : topics.matching(topicPattern))])
+  const matches = topicPattern === '' ? [] : (visibleMatches ?? topics.matching(topicPattern))
+  return new Set([...topicNames, ...matches])
 }
 
 /** Ids of the subscribed topics that exist. */
-export function subscribedTopicIds(
-  subscription: MemberSubscription,
-  topics: GroupTopics,
-): ReadonlySet<TopicId> {
+export function subscribedTopicIds(member: Subscriber, topics: GroupTopics): ReadonlySet<TopicId> {
   const ids = new Set<TopicId>()
-  for (const name of subscribedTopicNames(subscription, topics)) {
+  for (const name of subscribedTopicNames(member, topics)) {
     const topic = topics.get(name)
     if (topic !== undefined) ids.add(topic.topicId)
   }
@@ -33,8 +35,8 @@ export function subscribedTopicIds(
 
 export function groupTopicNames(group: ConsumerGroup, topics: GroupTopics): ReadonlySet<string> {
   const names = new Set<string>()
-  for (const { subscription } of group.members.values()) {
-    for (const name of subscribedTopicNames(subscription, topics)) names.add(name)
+  for (const member of group.members.values()) {
+    for (const name of subscribedTopicNames(member, topics)) names.add(name)
   }
   return names
 }
@@ -85,12 +87,11 @@ export function selectAssignor(group: ConsumerGroup, context: GroupContext): Ass
 
 function computeTargets(group: ConsumerGroup, context: GroupContext) {
   const { topics } = context
-  const members = [...group.members.values()].map(
-    ({ memberId, subscription, target }): AssignorMember => {
-      const { instanceId } = subscription
-      return { memberId, instanceId, topics: subscribedTopicIds(subscription, topics), target }
-    },
-  )
+  const members = [...group.members.values()].map((member): AssignorMember => {
+    const { memberId, subscription, target } = member
+    const { instanceId } = subscription
+    return { memberId, instanceId, topics: subscribedTopicIds(member, topics), target }
+  })
   const counts = new Map<TopicId, number>()
   for (const name of groupTopicNames(group, topics)) {
     const topic = topics.get(name)

@@ -1,3 +1,4 @@
+import { accessCommands } from './access-commands.ts'
 import { brokerCommands } from './broker-commands.ts'
 import { configCommands } from './config-commands.ts'
 import { featureCommands } from './feature-commands.ts'
@@ -13,4 +14,5 @@ export const definitions = {
   ...brokerCommands,
   ...partitionCommands,
   ...featureCommands,
+  ...accessCommands,
 }

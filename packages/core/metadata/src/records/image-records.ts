@@ -1,4 +1,5 @@
 /** Converts an image to records for a snapshot, and back. */
+import { quotaRecord } from '../access/client-quotas.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from './records.ts'
 import { replay } from './replay.ts'
@@ -28,6 +29,8 @@ export function imageRecords(image: MetadataImage): MetadataRecord[] {
       records.push({ type: 'config', resourceType, resourceName, name, value })
     }
   }
+  for (const acl of image.acls.values()) records.push({ type: 'acl', acl })
+  for (const quota of image.clientQuotas.values()) records.push(quotaRecord(quota))
   records.push({ type: 'producerIds', nextProducerId: image.nextProducerId })
   return records
 }
@@ -44,12 +47,17 @@ function deletionRecords({ deletedTopics, deletedIds }: MetadataImage): Metadata
   })
 }
 
+/** Whether applied records may have replaced the whole image. Only those name the cluster. */
+export function isSnapshot(records: readonly MetadataRecord[]): boolean {
+  return records.some(({ type }) => type === 'cluster')
+}
+
 /** Replaces the image's contents in place, because other components hold references to it. */
 export function restoreImage(image: MetadataImage, records: readonly MetadataRecord[]): void {
   image.clusterId = ''
   image.nextProducerId = 0n
   const { brokers, topics, topicsById, configs, deletedTopics, deletedIds, features } = image
   const collections = [brokers, topics, topicsById, configs, deletedTopics, deletedIds, features]
-  for (const collection of collections) collection.clear()
+  for (const collection of [...collections, image.acls, image.clientQuotas]) collection.clear()
   for (const record of records) replay(image, record)
 }

@@ -8,6 +8,7 @@ import {
   array,
   boolean,
   type Codec,
+  float64,
   int16,
   int32,
   int64,
@@ -21,6 +22,7 @@ import {
   type ValueOf,
 } from '@naru/protocol'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
+import { acl, quotaEntity } from './access-codecs.ts'
 import { compactPartition, partitionStates } from './partition-codecs.ts'
 
 const schemas = {
@@ -102,6 +104,13 @@ const schemas = {
   partitionStates,
   /** The first record of a new controller. */
   quorumLeader: struct({ nodeId: int32, leaderEpoch: int32 }),
+  acl: struct({ acl }),
+  removeAcl: struct({ acl }),
+  /** Replaces all quotas of the entity. */
+  clientQuota: struct({
+    entity: quotaEntity,
+    values: array(struct({ key: string, value: float64 })),
+  }),
 }
 
 type Schemas = typeof schemas
@@ -126,6 +135,9 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   change: [1],
   partitionStates: [2],
   quorumLeader: [2],
+  acl: [4],
+  removeAcl: [4],
+  clientQuota: [4],
 }
 
 /** The newest level of `naru.version` that has records. */

@@ -1,5 +1,13 @@
 import { assert } from '@naru/base'
-import { type NodeId, resourceTypes, type TopicId } from '@naru/model'
+import {
+  aclKey,
+  isError,
+  type NodeId,
+  quotaEntityKey,
+  resourceTypes,
+  type TopicId,
+} from '@naru/model'
+import { parseQuotaEntity } from '@naru/protocol'
 import { configKey, type DeletedTopic, type MetadataImage, type TopicImage } from '../image.ts'
 import { partitionWith } from '../partition-image.ts'
 import type { MetadataRecord, RecordOf } from './records.ts'
@@ -87,6 +95,19 @@ const handlers: ReplayHandlers = {
   },
   feature(image, { name, level }) {
     image.features.set(name, level)
+  },
+  acl(image, { acl }) {
+    image.acls.set(aclKey(acl), acl)
+  },
+  removeAcl(image, { acl }) {
+    image.acls.delete(aclKey(acl))
+  },
+  clientQuota({ clientQuotas }, record) {
+    const entity = parseQuotaEntity(record.entity)
+    assert(!isError(entity), 'clientQuota record has an invalid entity')
+    const values = Object.fromEntries(record.values.map(({ key, value }) => [key, value]))
+    if (record.values.length === 0) clientQuotas.delete(quotaEntityKey(entity))
+    else clientQuotas.set(quotaEntityKey(entity), { entity, values })
   },
   change() {},
   quorumLeader() {},

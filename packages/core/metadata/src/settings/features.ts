@@ -5,7 +5,7 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { naruVersion, transactionsLevel } from './feature-levels.ts'
+import { naruVersion, securityLevel, transactionsLevel } from './feature-levels.ts'
 
 export interface FeatureUpdate {
   readonly name: string
@@ -55,6 +55,10 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
     name === naruVersion && current >= transactionsLevel && level < transactionsLevel
   if (disablesTransactions && image.topics.has(transactionStateTopic)) {
     return 'transactions have been used, and older brokers would expose aborted records'
+  }
+  const hasSecurityRecords = [image.acls, image.clientQuotas].some(({ size }) => size > 0)
+  if (name === naruVersion && level < securityLevel && hasSecurityRecords) {
+    return 'older brokers cannot read ACLs, quotas or credentials; delete them first'
   }
   return undefined
 }

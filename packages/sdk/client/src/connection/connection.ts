@@ -286,8 +286,7 @@ export class Connection {
   }
 
   #applyThrottle({ throttleTimeMs = 0 }): void {
-    // A forwarded call is throttled once, where it entered the cluster.
-    if (throttleTimeMs <= 0 || this.#options.forwardedFor !== undefined) return
+    if (throttleTimeMs <= 0) return
     this.#throttle.extend(throttleTimeMs)
     this.#options.observe?.({ type: 'throttle', broker: this.#name, throttleTimeMs })
   }

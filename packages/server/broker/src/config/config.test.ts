@@ -99,7 +99,7 @@ describe('resolveConfig()', () => {
     const mapped = 'listeners=SECURE://:9092\nlistener.security.protocol.map=SECURE:SSL'
     expect(() => parse(mapped)).toThrow('Listener SECURE must use PLAINTEXT, got SSL')
     expect(() => parse('listener.security.protocol.map=A')).toThrow('Cannot parse A')
-    expect(() => parse('authorizer.class.name=X')).toThrow('no authorization')
+    expect(() => parse('authorizer.class.name=X')).toThrow('StandardAuthorizer')
   })
 
   it('accepts unit suffixes only for durations and sizes', () => {

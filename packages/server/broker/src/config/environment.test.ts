@@ -107,7 +107,7 @@ it('resolves the environment of a Bitnami cluster', () => {
     advertised: [{ host: 'localhost' }, { host: 'kafka-0' }],
   })
   const secured = environmentSettings({ KAFKA_CFG_AUTHORIZER_CLASS_NAME: 'X' })
-  expect(() => resolveConfig(secured.settings)).toThrow('no authorization')
+  expect(() => resolveConfig(secured.settings)).toThrow('StandardAuthorizer')
 })
 
 it('resolves the environment of a Confluent broker', () => {

@@ -45,10 +45,6 @@ export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
     reason: noAuthentication,
   },
   {
-    names: ['authorizer.class.name'],
-    reason: 'this version has no authorization: every client would have full access',
-  },
-  {
     names: ['listener.name.*.max.connections', 'listener.name.*.max.connection.creation.rate'],
     off: '2147483647',
     reason: 'connection limits cannot be set per listener',
@@ -57,11 +53,11 @@ export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
     names: ['create.topic.policy.class.name', 'alter.config.policy.class.name'],
     reason: 'this version has no policies',
   },
-  { names: ['client.quota.callback.class'], reason: 'this version has no quotas' },
+  { names: ['client.quota.callback.class'], reason: 'quotas cannot be customized' },
   {
     names: ['quota.producer.default', 'quota.consumer.default'],
     off: '9223372036854775807',
-    reason: 'this version has no quotas',
+    reason: 'set default quotas with naru quota set',
   },
   {
     names: ['*.replication.throttled.rate'],
@@ -95,8 +91,6 @@ export const ignoredKeys: readonly KeyRule[] = [
       'sasl.*',
       'security.providers',
       'listener.name.*',
-      'super.users',
-      'allow.everyone.if.no.acl.found',
       'config.providers.*',
       'remote.log.*',
     ],

@@ -11,11 +11,13 @@ import type { BrokerContext } from '../context.ts'
  * the write as a forwarded Produce request.
  */
 export function appendLocal(
-  { memory, pipeline }: Pick<BrokerContext, 'memory' | 'pipeline'>,
+  { memory, pipeline, policy }: Pick<BrokerContext, 'memory' | 'pipeline' | 'policy'>,
   partitions: Partitions,
   context: RequestContext,
 ): LocalAppend {
   return ({ topic, partition }, { records, acks, timeoutMs }) => {
+    // Throttling pauses a connection, and this path has none.
+    if (policy.meter.hasProduceQuota(context)) return undefined
     const isAcksAll = acks === 'all'
     const replica = isAcksAll
       ? partitions.getLeader(topic, partition)

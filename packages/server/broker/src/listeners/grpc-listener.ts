@@ -38,7 +38,8 @@ export async function startGrpcListener(
   if (config.grpc === undefined) return undefined
   const { listen, advertised } = config.grpc
   const { cluster: admin, watches, metadata, dispatcher } = services
-  const localMetadata = { nodeId: config.nodeId, image: metadata.image, admin, watches }
+  const { access } = options.policy
+  const localMetadata = { nodeId: config.nodeId, image: metadata.image, admin, watches, access }
   const quota = options.connectionQuotas.addListener('grpc', 'client')
   // Kafka connections tunneled over gRPC use their own listener, which advertises the gRPC ports.
   const acceptKafka = await listenInProcess(options, dispatcher, {

@@ -19,7 +19,7 @@ export function adminServices(ports: AdminPorts): AnyService[] {
   const { admin, events, partitions, localMetadata, health } = ports
   const { image } = localMetadata
   return [
-    clusterService({ admin, events }),
+    clusterService({ admin, events }, localMetadata),
     topicService(image),
     configService(image),
     brokerService({ image, health }),

@@ -7,6 +7,7 @@ import type {
   ReplicaStatus,
   VoterKey,
 } from '@naru/services'
+import { type LocalMetadata, visibilityFor } from '../calls/local-metadata.ts'
 import { timestampOf } from '../calls/proto-time.ts'
 import type { Service, UnaryHandlers } from '../calls/service.ts'
 import { watchEvents } from './watch-events.ts'
@@ -23,15 +24,19 @@ export type QuorumAdmin = Pick<
   'health' | 'quorum' | 'transferLeader' | 'addVoter' | 'removeVoter'
 >
 
-export function clusterService({
-  admin,
-  events,
-}: ClusterServices): Service<'naru.admin.v1.ClusterService'> {
+export function clusterService(
+  { admin, events }: ClusterServices,
+  metadata: Pick<LocalMetadata, 'access'> = {},
+): Service<'naru.admin.v1.ClusterService'> {
   return {
     name: 'naru.admin.v1.ClusterService',
     unary: clusterHandlers(admin),
     streams: {
-      WatchEvents: (request, { signal }) => watchEvents(events, request, signal),
+      WatchEvents: (request, { caller, signal }) =>
+        watchEvents(events, request, {
+          signal,
+          isVisible: visibilityFor(metadata, caller.context),
+        }),
     },
   }
 }

@@ -10,6 +10,7 @@ import type {
   WatchEventsResponse,
 } from '@naru/proto/admin'
 import type { EventsPage, EventWatcher } from '@naru/services'
+import type { TopicVisibility } from '../calls/local-metadata.ts'
 import { millisecondsOf, timestampOf } from '../calls/proto-time.ts'
 import { nodeIdOf } from '../data/topic-message.ts'
 
@@ -20,20 +21,24 @@ type ClusterEvent = (Item & { kind: 'events' })['events'][number]
 export async function* watchEvents(
   events: EventWatcher,
   { fromIndex, maxAge, follow }: WatchEventsRequest,
-  signal: AbortSignal,
+  { signal, isVisible }: { readonly signal: AbortSignal; readonly isVisible: TopicVisibility },
 ): AsyncGenerator<Result<WatchEventsResponse>> {
   const maxAgeMs = maxAge == null ? Number.POSITIVE_INFINITY : millisecondsOf(maxAge)
   const request = { fromIndex: BigInt(fromIndex), maxAgeMs, follow }
   for await (const page of events.watch(request, signal)) {
     if (isError(page)) yield page
-    else yield { events: page.items.flatMap(eventsOf), nextIndex: String(page.nextIndex) }
+    else {
+      const visible = page.items.flatMap((item) => eventsOf(item, isVisible))
+      yield { events: visible, nextIndex: String(page.nextIndex) }
+    }
   }
 }
 
-function eventsOf(item: Item): EventMessage[] {
+function eventsOf(item: Item, isVisible: TopicVisibility): EventMessage[] {
   const index = String(item.index)
   if (item.kind === 'gap') return [{ index, cause: '', eventsMissing: gapMessage(item) }]
-  return item.events.map((event) => {
+  const visible = item.events.filter((event) => !('topic' in event) || isVisible(event.topic))
+  return visible.map((event) => {
     const { timestampMs, cause } = event
     return { index, time: timestampOf(timestampMs), cause: formatCause(cause), ...detailsOf(event) }
   })

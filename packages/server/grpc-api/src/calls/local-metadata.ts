@@ -5,6 +5,7 @@
 
 import type { BrokerImage, MetadataImage, TopicImage } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
+import type { AccessControl, RequestContext } from '@naru/pipeline'
 import type { ClusterAdmin, MetadataWatcher } from '@naru/services'
 import { invalidField } from './rejection.ts'
 
@@ -14,6 +15,18 @@ export interface LocalMetadata {
   readonly image: MetadataImage
   readonly admin: Pick<ClusterAdmin, 'controllerId'>
   readonly watches: MetadataWatcher
+  /** Undefined without an authorizer. */
+  readonly access?: AccessControl | undefined
+}
+
+/** Whether the caller may learn that a topic exists. */
+export type TopicVisibility = (topic: string) => boolean
+
+export function visibilityFor(
+  { access }: Pick<LocalMetadata, 'access'>,
+  context: RequestContext,
+): TopicVisibility {
+  return (topic) => access?.mayDescribe(context, topic) ?? true
 }
 
 /** `field` is the request field that holds the topic name. */

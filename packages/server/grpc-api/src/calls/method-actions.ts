@@ -3,10 +3,13 @@ import { assert } from '@naru/base'
 import {
   type AclOperation,
   type Action,
+  idempotentWrite,
   onCluster,
   onEach,
   onGroup,
   onTopic,
+  onTopicCreation,
+  onTopicDeletion,
   onTransactionalId,
 } from '@naru/pipeline'
 import type { RequestOf, ServiceName, Services } from '@naru/proto'
@@ -41,7 +44,7 @@ const naruServices: ActionTable = {
   'naru.v1.ProducerService': {
     Produce: ({ topic }) => [onTopic('WRITE', topic)],
     ProduceStream: ({ batch }) => (batch ? [onTopic('WRITE', batch.topic)] : []),
-    InitProducer: () => [onCluster('IDEMPOTENT_WRITE')],
+    InitProducer: () => [idempotentWrite],
     Transact: ({ start, step }) => [
       ...(start ? [onTransactionalId('WRITE', start.transactionalId)] : []),
       ...(start?.group ? [onGroup('READ', start.group)] : []),
@@ -78,7 +81,7 @@ const naruServices: ActionTable = {
   },
   'naru.v1.KafkaService': { Connect: unrestricted },
   'naru.admin.v1.TopicService': {
-    CreateTopic: ({ name }) => [onTopic('CREATE', name)],
+    CreateTopic: ({ name }) => [onTopicCreation(name)],
     UpdateTopic: ({ name, partitions, configs, updateMask }) => {
       const paths = updateMask?.paths ?? []
       const altersPartitions = paths.length > 0 ? paths.includes('partitions') : partitions !== 0
@@ -91,7 +94,7 @@ const naruServices: ActionTable = {
         ...(altersConfigs || !altersPartitions ? [onTopic('ALTER_CONFIGS', name)] : []),
       ]
     },
-    DeleteTopic: ({ name }) => [onTopic('DELETE', name)],
+    DeleteTopic: ({ name }) => [onTopicDeletion(name)],
     TrimTopic: ({ name }) => [onTopic('DELETE', name)],
   },
   'naru.admin.v1.ConfigService': {

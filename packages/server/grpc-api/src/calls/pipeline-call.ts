@@ -5,9 +5,10 @@ import {
   type ServerInterceptor,
   status,
 } from '@grpc/grpc-js'
-import type { Logger, Random } from '@naru/base'
+import type { Clock, Logger, Random } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import {
+  type Action,
   type Exchange,
   type RequestContext,
   type RequestPipeline,
@@ -22,6 +23,7 @@ import { parsePeer } from './peer-address.ts'
 export interface PipelinePorts {
   readonly pipeline: RequestPipeline
   readonly callers: Callers
+  readonly clock: Pick<Clock, 'monotonic'>
   readonly random: Random
   readonly logger: Logger
 }
@@ -57,6 +59,8 @@ class PipelineCall extends ServerInterceptingCall {
   #context: RequestContext | undefined
   #exchange: Exchange | undefined
   #lease: ReturnType<Callers['acquire']>
+  /** Those of the first message, which determines what a stream may send. */
+  #firstActions: readonly Action[] | undefined
   #isEnded = false
 
   constructor(ports: PipelinePorts, method: Method, call: Call) {
@@ -72,10 +76,12 @@ class PipelineCall extends ServerInterceptingCall {
         if (this.#passes(() => this.#open(metadata))) listener.onReceiveMetadata(metadata)
       },
       onReceiveMessage: (message: object) => {
-        if (isTunnel || this.#passes(() => this.#admit(message))) listener.onReceiveMessage(message)
+        if (isTunnel) listener.onReceiveMessage(message)
+        else if (this.#passes(() => this.#admit(message)))
+          this.#timed(() => listener.onReceiveMessage(message))
       },
       onReceiveHalfClose: () => {
-        if (!this.#isEnded) listener.onReceiveHalfClose()
+        if (!this.#isEnded) this.#timed(() => listener.onReceiveHalfClose())
       },
       // grpc-js calls this at the end of every call.
       onCancel: () => {
@@ -90,7 +96,7 @@ class PipelineCall extends ServerInterceptingCall {
 
   /** After a denial, the handler of a stream runs until it sees the cancellation. */
   override sendMessage(message: unknown, callback: () => void): void {
-    if (!this.#isEnded) super.sendMessage(message, callback)
+    if (!this.#isEnded) this.#timed(() => super.sendMessage(message, callback))
   }
 
   override sendStatus(result: Parameters<Call['sendStatus']>[0]): void {
@@ -117,21 +123,37 @@ class PipelineCall extends ServerInterceptingCall {
   }
 
   #admit(message: object | undefined): KafkaError | undefined {
-    const { path } = this.#method
+    const { path, responseStream } = this.#method
+    const isStreamMessage = this.#exchange !== undefined
+    // A malformed message decodes to an error, and never reaches the handler.
+    const actions = () =>
+      message === undefined || isError(message) ? [] : actionsOf(path, message)
+    if (responseStream && message !== undefined) this.#firstActions ??= actions()
+    const isStreamStart = responseStream && !isStreamMessage
     const exchange = this.#ports.pipeline.begin({
       protocol: 'grpc',
       api: path,
       context: this.#context as RequestContext,
-      isStreamMessage: this.#exchange !== undefined,
-      // A malformed message decodes to an error, and never reaches the handler.
-      actions: () => (message === undefined || isError(message) ? [] : actionsOf(path, message)),
+      isStreamMessage,
+      actions: isStreamStart ? () => this.#firstActions ?? [] : actions,
+      revoke: isStreamStart ? (denial) => this.#passes(() => denial) : undefined,
     })
     if (this.#exchange === undefined) this.#exchange = exchange
     else {
+      // A stream is charged as it runs.
+      exchange.busyMs = this.#exchange.busyMs
+      this.#exchange.busyMs = 0
       exchange.complete('completed')
       this.#exchange.throttle(exchange.throttleTimeMs)
     }
     return exchange.denial
+  }
+
+  #timed(work: () => void): void {
+    const { clock } = this.#ports
+    const startMs = clock.monotonic()
+    work()
+    if (this.#exchange !== undefined) this.#exchange.busyMs += clock.monotonic() - startMs
   }
 
   /** Ends the call if `check` returns an error or throws. */

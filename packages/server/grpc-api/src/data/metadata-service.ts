@@ -12,7 +12,9 @@ import {
   type LocalMetadata,
   lookupTopic,
   lookupTopics,
+  type TopicVisibility,
   validatePartitions,
+  visibilityFor,
 } from '../calls/local-metadata.ts'
 import { paginate } from '../calls/page.ts'
 import { invalidField } from '../calls/rejection.ts'
@@ -33,7 +35,8 @@ export function metadataService(
     name: 'naru.v1.MetadataService',
     unary: {
       GetCluster: async () => ({ ...clusterMessage(localMetadata), maxMessageBytes }),
-      ListTopics: async (request) => listTopics(localMetadata.image, request),
+      ListTopics: async (request, { caller }) =>
+        listTopics(localMetadata.image, request, visibilityFor(localMetadata, caller.context)),
       GetTopic: async ({ name }) => {
         const topic = lookupTopic(localMetadata.image, name, 'name')
         return isError(topic) ? topic : { topic: topicMessage(topic) }
@@ -43,8 +46,12 @@ export function metadataService(
         listOffsets(localMetadata.image, caller.client.withSignal(signal), request),
     },
     streams: {
-      WatchMetadata: ({ topics }, { signal }) =>
-        watchMetadata(localMetadata.watches, topics, signal),
+      WatchMetadata: ({ topics }, { caller, signal }) =>
+        watchMetadata(
+          localMetadata.watches,
+          { topics, isVisible: visibilityFor(localMetadata, caller.context) },
+          signal,
+        ),
     },
   }
 }
@@ -63,10 +70,15 @@ function clusterMessage({
   }
 }
 
-function listTopics({ topics }: MetadataImage, request: ListTopicsRequest) {
+function listTopics(
+  { topics }: MetadataImage,
+  request: ListTopicsRequest,
+  isVisible: TopicVisibility,
+) {
   const { prefix, includeInternal } = request
   const selected = [...topics.values()].filter(
-    ({ name }) => name.startsWith(prefix) && (includeInternal || !isInternalTopic(name)),
+    ({ name }) =>
+      name.startsWith(prefix) && (includeInternal || !isInternalTopic(name)) && isVisible(name),
   )
   const page = paginate(selected, ({ name }) => name, request, isFull)
   if (isError(page)) return page

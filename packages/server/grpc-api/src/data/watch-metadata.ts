@@ -3,11 +3,15 @@
 import { isError, type Result } from '@naru/model'
 import type { WatchMetadataResponse } from '@naru/proto/v1'
 import type { MetadataWatcher } from '@naru/services'
+import type { TopicVisibility } from '../calls/local-metadata.ts'
 import { brokerMessage, topicMessage } from './topic-message.ts'
 
 export async function* watchMetadata(
   watches: MetadataWatcher,
-  topics: readonly string[],
+  {
+    topics,
+    isVisible,
+  }: { readonly topics: readonly string[]; readonly isVisible: TopicVisibility },
   signal: AbortSignal,
 ): AsyncGenerator<Result<WatchMetadataResponse>> {
   for await (const update of watches.watch(topics.length > 0 ? topics : undefined, signal)) {
@@ -16,7 +20,8 @@ export async function* watchMetadata(
       yield {
         ...update,
         brokers: update.brokers.map(brokerMessage),
-        topics: update.topics.map(topicMessage),
+        topics: update.topics.filter(({ name }) => isVisible(name)).map(topicMessage),
+        deletedTopics: update.deletedTopics.filter(isVisible),
       }
     }
   }

@@ -1,5 +1,12 @@
 import { kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
+import {
+  type AccessControl,
+  onCluster,
+  onTopic,
+  onTransactionalId,
+  type RequestContext,
+} from '@naru/pipeline'
 import { apis, type RequestOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 import { transactionErrorCode } from '../transaction-errors.ts'
@@ -10,10 +17,16 @@ type Entry = RequestOf<typeof apis.addPartitionsToTxn>['transactions'][number]
 export function addPartitionsToTxn({
   transactions,
   executor,
-}: Pick<Ports, 'transactions' | 'executor'>) {
-  return defineHandler(apis.addPartitionsToTxn, async (request, { apiVersion }) => {
+  access,
+}: Pick<Ports, 'transactions' | 'executor' | 'access'>) {
+  return defineHandler(apis.addPartitionsToTxn, async (request, context) => {
+    const { apiVersion } = context
     const errorCode = kafkaErrors.NONE.code
     if (apiVersion >= 4) {
+      const denial = access?.check(context, onCluster('CLUSTER_ACTION'))
+      if (denial !== undefined) {
+        return { errorCode: denial.code, resultsByTransaction: [], resultsByTopicV3AndBelow: [] }
+      }
       const resultsByTransaction = await executor.mutate(request.transactions, async (entry) => ({
         transactionalId: entry.transactionalId,
         topicResults: await add(transactions, entry, apiVersion),
@@ -27,8 +40,28 @@ export function addPartitionsToTxn({
       topics: request.v3AndBelowTopics,
       verifyOnly: false,
     }
-    const resultsByTopicV3AndBelow = await add(transactions, entry, apiVersion)
+    const resultsByTopicV3AndBelow =
+      (access && denyAll(access, context, entry)) ?? (await add(transactions, entry, apiVersion))
     return { errorCode, resultsByTransaction: [], resultsByTopicV3AndBelow }
+  })
+}
+
+/** Partitions are added atomically, so one denied topic fails the others too. */
+function denyAll(
+  access: AccessControl,
+  context: RequestContext,
+  { transactionalId, topics }: Entry,
+) {
+  const common = access.check(context, onTransactionalId('WRITE', transactionalId))
+  const denials = topics.map(({ name }) => common ?? access.check(context, onTopic('WRITE', name)))
+  if (common === undefined && denials.every((denial) => denial === undefined)) return undefined
+  return topics.map(({ name, partitions }, index) => {
+    const partitionErrorCode = (denials[index] ?? kafkaErrors.OPERATION_NOT_ATTEMPTED).code
+    const resultsByPartition = partitions.map((partitionIndex) => ({
+      partitionIndex,
+      partitionErrorCode,
+    }))
+    return { name, resultsByPartition }
   })
 }
 

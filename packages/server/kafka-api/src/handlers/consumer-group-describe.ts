@@ -3,33 +3,42 @@ import type { MetadataImage } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { authorizedOperationsOmitted, groupOperations } from '../authorized-operations.ts'
+import { authorizedOperations, authorizedOperationsOmitted } from '../authorized-operations.ts'
 import { partitionLists } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 
 type DescribedGroup = ResponseOf<typeof apis.consumerGroupDescribe>['groups'][number]
 
 const memberTypes = { classic: 0, consumer: 1 }
+const hasHiddenTopics = kafkaErrors.TOPIC_AUTHORIZATION_FAILED.withMessage(
+  'The group is assigned topics that the caller is not authorized to describe',
+)
 
 export function consumerGroupDescribe({
   executor,
   groups,
   metadata,
-}: Pick<Ports, 'executor' | 'groups' | 'metadata'>) {
+  access,
+}: Pick<Ports, 'executor' | 'groups' | 'metadata' | 'access'>) {
   return defineHandler(
     apis.consumerGroupDescribe,
-    async ({ groupIds, includeAuthorizedOperations }) => {
-      const authorizedOperations = includeAuthorizedOperations
-        ? groupOperations
-        : authorizedOperationsOmitted
+    async ({ groupIds, includeAuthorizedOperations }, context) => {
       const described = await executor.query(groupIds, async (groupId) => {
         const view = await groups.execute<ConsumerGroupView>(
           groupId,
           (coordinator, respond, time) => coordinator.describeConsumerGroup(groupId, respond, time),
         )
-        return isError(view)
-          ? errorResult(groupId, view)
-          : { ...describedGroup(view, metadata.image), authorizedOperations }
+        if (isError(view)) return errorResult(groupId, view)
+        const group = describedGroup(view, metadata.image)
+        if (access && !topicNamesOf(group).every((name) => access.mayDescribe(context, name))) {
+          return errorResult(groupId, hasHiddenTopics)
+        }
+        return {
+          ...group,
+          authorizedOperations: includeAuthorizedOperations
+            ? authorizedOperations(access, context, 'GROUP', groupId)
+            : authorizedOperationsOmitted,
+        }
       })
       return { groups: described }
     },
@@ -62,6 +71,12 @@ function describedGroup(
       memberType: subscription.classic === null ? memberTypes.consumer : memberTypes.classic,
     })),
   }
+}
+
+function topicNamesOf({ members }: Pick<DescribedGroup, 'members'>): string[] {
+  return members
+    .flatMap(({ assignment, targetAssignment }) => [assignment, targetAssignment])
+    .flatMap(({ topicPartitions }) => topicPartitions.map(({ topicName }) => topicName))
 }
 
 /** Omits deleted topics, whose names cannot be resolved. */

@@ -5,34 +5,33 @@ import { apis } from '@naru/protocol'
 import { memberHost, partitionLists } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 
-export function consumerGroupHeartbeat({ groups }: Pick<Ports, 'groups'>) {
-  return defineHandler(
-    apis.consumerGroupHeartbeat,
-    async (request, { apiVersion, clientId, clientAddress }) => {
-      const { groupId, memberId, topicPartitions } = request
-      // From v1, clients generate their own member ids (KIP-1082).
-      const needsMemberId = apiVersion === 0 && memberId === '' && request.memberEpoch === 0
-      const heartbeat = {
-        groupId,
-        memberId: needsMemberId ? groups.newMemberId(clientId) : memberId,
-        memberEpoch: request.memberEpoch,
-        instanceId: request.instanceId,
-        rackId: request.rackId,
-        clientId,
-        clientHost: memberHost(clientAddress),
-        rebalanceTimeoutMs: request.rebalanceTimeoutMs,
-        topicNames: request.subscribedTopicNames,
-        topicPattern: request.subscribedTopicRegex,
-        assignor: request.serverAssignor,
-        owned: topicPartitions === null ? null : partitionsOf(topicPartitions),
-      }
-      const result = await groups.execute<ConsumerHeartbeatResult>(
-        groupId,
-        (coordinator, respond, time) => coordinator.consumerHeartbeat(heartbeat, respond, time),
-      )
-      return isError(result) ? errorResponse(result) : toResponse(result)
-    },
-  )
+export function consumerGroupHeartbeat({ groups, access }: Pick<Ports, 'groups' | 'access'>) {
+  return defineHandler(apis.consumerGroupHeartbeat, async (request, context) => {
+    const { apiVersion, clientId, clientAddress } = context
+    const { groupId, memberId, topicPartitions } = request
+    // From v1, clients generate their own member ids (KIP-1082).
+    const needsMemberId = apiVersion === 0 && memberId === '' && request.memberEpoch === 0
+    const heartbeat = {
+      groupId,
+      memberId: needsMemberId ? groups.newMemberId(clientId) : memberId,
+      memberEpoch: request.memberEpoch,
+      instanceId: request.instanceId,
+      rackId: request.rackId,
+      clientId,
+      clientHost: memberHost(clientAddress),
+      rebalanceTimeoutMs: request.rebalanceTimeoutMs,
+      topicNames: request.subscribedTopicNames,
+      topicPattern: request.subscribedTopicRegex,
+      mayDescribe: access && ((topic: string) => access.mayDescribe(context, topic)),
+      assignor: request.serverAssignor,
+      owned: topicPartitions === null ? null : partitionsOf(topicPartitions),
+    }
+    const result = await groups.execute<ConsumerHeartbeatResult>(
+      groupId,
+      (coordinator, respond, time) => coordinator.consumerHeartbeat(heartbeat, respond, time),
+    )
+    return isError(result) ? errorResponse(result) : toResponse(result)
+  })
 }
 
 function toResponse({ assigned, ...member }: ConsumerHeartbeatResult) {

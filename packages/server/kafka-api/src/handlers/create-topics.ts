@@ -1,6 +1,7 @@
 import { maxPartitionsPerRequest, tooManyPartitions } from '@naru/metadata'
 import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
 import { defineHandler } from '@naru/network'
+import { onTopic } from '@naru/pipeline'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
@@ -15,8 +16,9 @@ export function createTopics({
   topics,
   topicConfigs,
   clock,
-}: Pick<Ports, 'executor' | 'defaultPartitions' | 'topics' | 'topicConfigs' | 'clock'>) {
-  return defineHandler(apis.createTopics, async (request) => {
+  access,
+}: Pick<Ports, 'executor' | 'defaultPartitions' | 'topics' | 'topicConfigs' | 'clock' | 'access'>) {
+  return defineHandler(apis.createTopics, async (request, context) => {
     const remainingMs = timeLeft(clock, request.timeoutMs)
     const total = request.topics.reduce((sum, topic) => sum + partitionCount(topic), 0)
     const limitError = total > maxPartitionsPerRequest ? tooManyPartitions(total) : undefined
@@ -27,7 +29,11 @@ export function createTopics({
         ? errorResult(name, kafkaErrors.INVALID_REQUEST.code, `Duplicate topic ${name} in request`)
         : create(requested, request.validateOnly, remainingMs())
     })
-    return { topics: created }
+    const mayDescribeConfigs = ({ name, errorCode }: TopicResult) =>
+      errorCode !== 0 || (access?.allows(context, onTopic('DESCRIBE_CONFIGS', name)) ?? true)
+    return {
+      topics: created.map((topic) => (mayDescribeConfigs(topic) ? topic : withoutConfigs(topic))),
+    }
   })
 
   function partitionCount({ assignments, numPartitions }: RequestedTopic): number {
@@ -73,6 +79,11 @@ export function createTopics({
       })),
     }
   }
+}
+
+function withoutConfigs(topic: TopicResult): TopicResult {
+  const topicConfigErrorCode = kafkaErrors.TOPIC_AUTHORIZATION_FAILED.code
+  return { ...topic, topicConfigErrorCode, numPartitions: -1, replicationFactor: -1, configs: [] }
 }
 
 function errorResult(name: string, errorCode: number, errorMessage: string): TopicResult {

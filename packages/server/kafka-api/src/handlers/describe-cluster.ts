@@ -12,8 +12,10 @@ export function describeCluster({
   nodeId,
   metadata,
   cluster,
-}: Pick<Ports, 'nodeId' | 'metadata' | 'cluster'>) {
-  return defineHandler(apis.describeCluster, (request, { listener }) => {
+  access,
+}: Pick<Ports, 'nodeId' | 'metadata' | 'cluster' | 'access'>) {
+  return defineHandler(apis.describeCluster, (request, context) => {
+    const { listener } = context
     const { image } = metadata
     if (request.endpointType !== brokersType) return errorResponse(request.endpointType)
     const addresses = request.includeFencedBrokers
@@ -28,7 +30,7 @@ export function describeCluster({
       controllerId: cluster.controllerId,
       brokers,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
-        ? clusterOperations
+        ? clusterOperations(access, context)
         : authorizedOperationsOmitted,
     }
   })

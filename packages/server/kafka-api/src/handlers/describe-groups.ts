@@ -2,23 +2,29 @@ import type { GroupView } from '@naru/group-coordinator'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { authorizedOperationsOmitted, groupOperations } from '../authorized-operations.ts'
+import { authorizedOperations, authorizedOperationsOmitted } from '../authorized-operations.ts'
 import type { Ports } from '../ports.ts'
 
 type DescribedGroup = ResponseOf<typeof apis.describeGroups>['groups'][number]
 
-export function describeGroups({ executor, groups }: Pick<Ports, 'executor' | 'groups'>) {
+export function describeGroups({
+  executor,
+  groups,
+  access,
+}: Pick<Ports, 'executor' | 'groups' | 'access'>) {
   return defineHandler(
     apis.describeGroups,
-    async ({ groups: groupIds, includeAuthorizedOperations }, { apiVersion }) => {
-      const authorizedOperations = includeAuthorizedOperations
-        ? groupOperations
-        : authorizedOperationsOmitted
+    async ({ groups: groupIds, includeAuthorizedOperations }, context) => {
       const described = await executor.query(groupIds, async (groupId) => {
         const view = await groups.execute<GroupView>(groupId, (coordinator, respond) =>
           coordinator.describeGroup(groupId, respond),
         )
-        return { ...describedGroup(groupId, view, apiVersion), authorizedOperations }
+        return {
+          ...describedGroup(groupId, view, context.apiVersion),
+          authorizedOperations: includeAuthorizedOperations
+            ? authorizedOperations(access, context, 'GROUP', groupId)
+            : authorizedOperationsOmitted,
+        }
       })
       return { groups: described }
     },

@@ -7,8 +7,9 @@ import {
   zeroTopicId,
 } from '@naru/model'
 import { defineHandler, type ResponseBody } from '@naru/network'
+import { onTopic } from '@naru/pipeline'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import { authorizedOperationsOmitted, topicOperations } from '../authorized-operations.ts'
+import { authorizedOperations, authorizedOperationsOmitted } from '../authorized-operations.ts'
 import type { Ports } from '../ports.ts'
 import { type ReplicaViewContext, replicaView } from '../replica-view.ts'
 
@@ -17,42 +18,65 @@ type Response = ResponseBody<ResponseOf<typeof apis.describeTopicPartitions>>
 type Topic = Response['topics'][number]
 
 /** Pages through topics by name; the cursor names the next partition to describe. */
-export function describeTopicPartitions({
-  nodeId,
-  metadata,
-  partitions,
-  limits,
-}: Pick<Ports, 'nodeId' | 'metadata' | 'partitions' | 'limits'>) {
-  return defineHandler(apis.describeTopicPartitions, (request, { listener }) => {
-    const { image } = metadata
+export function describeTopicPartitions(
+  ports: Pick<Ports, 'nodeId' | 'metadata' | 'partitions' | 'limits' | 'access'>,
+) {
+  const { access, metadata, limits } = ports
+  return defineHandler(apis.describeTopicPartitions, (request, context) => {
     if (!isCursorValid(request)) return errorResponse(request)
-    const ports = { nodeId, metadata, partitions, listener }
-    let remaining = Math.max(
-      1,
-      Math.min(request.responsePartitionLimit, limits.maxDescribedPartitions),
-    )
-    const topics: Topic[] = []
-    for (const { name, first } of topicsFromCursor(request, [...image.topics.keys()])) {
-      const topic = image.topics.get(name)
-      if (topic === undefined) {
-        const isInvalid = validateTopicName(name) !== undefined
-        const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION } = kafkaErrors
-        topics.push(
-          errorTopic(name, isInvalid ? INVALID_TOPIC_EXCEPTION : UNKNOWN_TOPIC_OR_PARTITION),
-        )
-        continue
-      }
-      if (remaining === 0) return page(topics, { topicName: name, partitionIndex: first })
-      const described = topic.partitions.slice(first, first + remaining)
-      remaining -= described.length
-      topics.push(describeTopic(topic, described, ports))
-      const next = first + described.length
-      if (next < topic.partitions.length) {
-        return page(topics, { topicName: name, partitionIndex: next })
-      }
+    const requested = topicsFromCursor(request, [...metadata.image.topics.keys()])
+    const isAllowed = ({ name }: Position) => access?.mayDescribe(context, name) ?? true
+    const { topics, nextCursor } = describePage(requested.filter(isAllowed), {
+      ports: { ...ports, listener: context.listener },
+      limit: Math.max(1, Math.min(request.responsePartitionLimit, limits.maxDescribedPartitions)),
+    })
+    for (const topic of topics) {
+      topic.topicAuthorizedOperations = authorizedOperations(
+        access,
+        context,
+        'TOPIC',
+        topic.name ?? '',
+      )
     }
-    return page(topics, null)
+    for (const { name } of request.topics.length === 0 ? [] : requested) {
+      const denial = access?.check(context, onTopic('DESCRIBE', name))
+      if (denial !== undefined) topics.push(errorTopic(name, denial))
+    }
+    return page(topics, nextCursor)
   })
+}
+
+/** A topic, and the first of its partitions to describe. */
+interface Position {
+  readonly name: string
+  readonly first: number
+}
+
+function describePage(
+  requested: readonly Position[],
+  { ports, limit }: { ports: ReplicaViewContext; limit: number },
+): Response {
+  let remaining = limit
+  const topics: Topic[] = []
+  for (const { name, first } of requested) {
+    const topic = ports.metadata.image.topics.get(name)
+    if (topic === undefined) {
+      const isInvalid = validateTopicName(name) !== undefined
+      const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION } = kafkaErrors
+      topics.push(
+        errorTopic(name, isInvalid ? INVALID_TOPIC_EXCEPTION : UNKNOWN_TOPIC_OR_PARTITION),
+      )
+      continue
+    }
+    if (remaining === 0) return page(topics, { topicName: name, partitionIndex: first })
+    const described = topic.partitions.slice(first, first + remaining)
+    remaining -= described.length
+    topics.push(describeTopic(topic, described, ports))
+    const next = first + described.length
+    if (next < topic.partitions.length)
+      return page(topics, { topicName: name, partitionIndex: next })
+  }
+  return page(topics, null)
 }
 
 /** The cursor has to name one of the requested topics, unless all are requested. */
@@ -63,16 +87,15 @@ function isCursorValid({ cursor, topics }: Request): boolean {
 }
 
 function errorResponse({ topics }: Request): Response {
-  const operations = { topicAuthorizedOperations: authorizedOperationsOmitted }
   const error = kafkaErrors.INVALID_REQUEST
   return page(
-    topics.map(({ name }) => ({ ...errorTopic(name, error), ...operations })),
+    topics.map(({ name }) => errorTopic(name, error)),
     null,
   )
 }
 
 /** The requested topics, or all topics, sorted by name and starting at the cursor. */
-function topicsFromCursor(request: Request, all: string[]): { name: string; first: number }[] {
+function topicsFromCursor(request: Request, all: string[]): Position[] {
   const { cursor } = request
   const names = request.topics.length === 0 ? all : request.topics.map(({ name }) => name)
   return [...new Set(names)]
@@ -95,7 +118,7 @@ function errorTopic(name: string, error: KafkaError): Topic {
     topicId: zeroTopicId,
     isInternal: false,
     partitions: [],
-    topicAuthorizedOperations: topicOperations,
+    topicAuthorizedOperations: authorizedOperationsOmitted,
   }
 }
 
@@ -123,6 +146,6 @@ function describeTopic(
         offlineReplicas,
       }
     }),
-    topicAuthorizedOperations: topicOperations,
+    topicAuthorizedOperations: authorizedOperationsOmitted,
   }
 }

@@ -15,8 +15,9 @@ const unknownState = {
 export function describeTransactions({
   transactions,
   executor,
-}: Pick<Ports, 'transactions' | 'executor'>) {
-  return defineHandler(apis.describeTransactions, async ({ transactionalIds }) => ({
+  access,
+}: Pick<Ports, 'transactions' | 'executor' | 'access'>) {
+  return defineHandler(apis.describeTransactions, async ({ transactionalIds }, context) => ({
     transactionStates: await executor.query(transactionalIds, async (transactionalId) => {
       const result = await transactions.describe(transactionalId)
       if (isError(result)) return { errorCode: result.code, transactionalId, ...unknownState }
@@ -28,7 +29,9 @@ export function describeTransactions({
         transactionStartTimeMs: BigInt(result.startTimestampMs),
         producerId: result.producerId,
         producerEpoch: result.producerEpoch,
-        topics: Array.from(result.partitions, ([topic, ids]) => ({ topic, partitions: [...ids] })),
+        topics: [...result.partitions]
+          .filter(([topic]) => access?.mayDescribe(context, topic) ?? true)
+          .map(([topic, ids]) => ({ topic, partitions: [...ids] })),
       }
     }),
   }))

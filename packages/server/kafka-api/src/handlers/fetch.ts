@@ -1,12 +1,14 @@
 import { BufferPool } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler, type HandlerContext, type ResponseBody } from '@naru/network'
+import { onTopic } from '@naru/pipeline'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
   type FetchedPartition,
   FetchMemory,
   type FetchPartition,
   type FollowerReads,
+  fetchError,
   fetch as read,
   type SessionPartition,
   type SessionPlan,
@@ -19,7 +21,15 @@ type Topic = Response['responses'][number]
 
 type FetchPorts = Pick<
   Ports,
-  'partitions' | 'fetchSessions' | 'clock' | 'metadata' | 'limits' | 'replicaSelector' | 'memory'
+  | 'partitions'
+  | 'fetchSessions'
+  | 'clock'
+  | 'metadata'
+  | 'limits'
+  | 'replicaSelector'
+  | 'memory'
+  | 'access'
+  | 'fetchAllowance'
 >
 
 /** From this version, clients send their rack and can be redirected to a follower (KIP-392). */
@@ -31,28 +41,35 @@ export function fetch(ports: FetchPorts) {
   const bufferPool = new BufferPool(bufferPoolBytes)
   return defineHandler(apis.fetch, async (request, context) => {
     const { apiVersion, onClose } = context
-    const plan = ports.fetchSessions.plan(sessionRequest(request, apiVersion))
-    if (plan.error !== kafkaErrors.NONE) return toResponse(plan, [])
+    const plan = ports.fetchSessions.plan(sessionRequest(request, context))
+    const allowance = ports.fetchAllowance?.(context) ?? Number.POSITIVE_INFINITY
+    if (plan.error !== kafkaErrors.NONE || allowance === 0) return toResponse(plan, [])
     const isReadCommitted = request.isolationLevel === 1
     const followers = followerReads(ports, request, context)
     const memory = new FetchMemory(ports.memory, bufferPool, context)
     const results = await read(ports, {
       partitions: plan.partitions.map((partition) =>
-        resolvePartition(ports, partition, { apiVersion, followers }),
+        resolvePartition(ports, partition, { context, followers }),
       ),
       maxWaitMs: Math.max(0, request.maxWaitMs),
       minBytes: request.minBytes,
-      maxBytes: Math.min(request.maxBytes, ports.limits.maxFetchBytes),
+      maxBytes: Math.min(request.maxBytes, ports.limits.maxFetchBytes, allowance),
       isReadCommitted,
       followers,
       onClose,
       memory,
     }).finally(() => context.attachToResponse(memory.finish(), () => memory.release()))
-    return toResponse(plan, groupByTopic(plan, results, { isReadCommitted, apiVersion }))
+    // A long poll may have outlasted the caller's permission.
+    const allowed = results.map((result, index) => {
+      const partition = plan.partitions[index] as SessionPartition
+      const denial = result.records.length > 0 ? checkAccess(ports, partition, context) : undefined
+      return denial === undefined ? result : fetchError(denial)
+    })
+    return toResponse(plan, groupByTopic(plan, allowed, { isReadCommitted, apiVersion }))
   })
 }
 
-function sessionRequest(request: Request, apiVersion: number) {
+function sessionRequest(request: Request, { apiVersion, principal }: HandlerContext) {
   const partitions: SessionPartition[] = []
   for (const { topic, topicId, partitions: requested } of request.topics) {
     for (const { partition, partitionMaxBytes: maxBytes, ...rest } of requested) {
@@ -65,7 +82,14 @@ function sessionRequest(request: Request, apiVersion: number) {
     numbers.map((partition) => ({ topic, topicId, partition })),
   )
   const { sessionId, sessionEpoch } = request
-  return { sessionId, sessionEpoch, usesTopicIds: apiVersion >= 13, partitions, forgotten }
+  return {
+    principal,
+    sessionId,
+    sessionEpoch,
+    usesTopicIds: apiVersion >= 13,
+    partitions,
+    forgotten,
+  }
 }
 
 /** Undefined for older clients and replicas, which read from leaders only. */
@@ -82,13 +106,26 @@ function followerReads(
   }
 }
 
+function topicNameOf({ partitions }: FetchPorts, partition: SessionPartition, apiVersion: number) {
+  return apiVersion >= 13 ? partitions.topicName(partition.topicId) : partition.topic
+}
+
+/** Covers the cached partitions of a session too, so that a revocation applies to it. */
+function checkAccess(ports: FetchPorts, partition: SessionPartition, context: HandlerContext) {
+  const name = ports.access && topicNameOf(ports, partition, context.apiVersion)
+  return name === undefined ? undefined : ports.access?.check(context, onTopic('READ', name))
+}
+
 function resolvePartition(
-  { partitions }: Pick<Ports, 'partitions'>,
+  ports: FetchPorts,
   partition: SessionPartition,
-  { apiVersion, followers }: { apiVersion: number; followers: FollowerReads | undefined },
+  { context, followers }: { context: HandlerContext; followers: FollowerReads | undefined },
 ): FetchPartition {
+  const denial = checkAccess(ports, partition, context)
+  if (denial !== undefined) return { ...partition, replica: undefined, missing: denial }
+  const { partitions } = ports
   const number = partition.partition
-  const name = apiVersion >= 13 ? partitions.topicName(partition.topicId) : partition.topic
+  const name = topicNameOf(ports, partition, context.apiVersion)
   const replica =
     name === undefined
       ? kafkaErrors.UNKNOWN_TOPIC_ID

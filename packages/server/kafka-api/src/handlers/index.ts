@@ -1,12 +1,14 @@
 import type { Handler } from '@naru/network'
 import type { apis } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
+import { createAcls, deleteAcls, describeAcls } from './acls.ts'
 import { addOffsetsToTxn } from './add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './add-partitions-to-txn.ts'
 import { addRaftVoter } from './add-raft-voter.ts'
 import { alterConfigs, incrementalAlterConfigs } from './alter-configs.ts'
 import { alterPartitionReassignments } from './alter-partition-reassignments.ts'
 import { apiVersions } from './api-versions.ts'
+import { alterClientQuotas, describeClientQuotas } from './client-quotas.ts'
 import { consumerGroupDescribe } from './consumer-group-describe.ts'
 import { consumerGroupHeartbeat } from './consumer-group-heartbeat.ts'
 import { createPartitions } from './create-partitions.ts'
@@ -79,6 +81,9 @@ export function createHandlers(ports: Ports): Record<keyof typeof apis, Handler>
     offsetForLeaderEpoch: offsetForLeaderEpoch(ports),
     writeTxnMarkers: writeTxnMarkers(ports),
     txnOffsetCommit: txnOffsetCommit(ports),
+    describeAcls: describeAcls(ports),
+    createAcls: createAcls(ports),
+    deleteAcls: deleteAcls(ports),
     describeConfigs: describeConfigs(ports),
     alterConfigs: alterConfigs(ports),
     describeLogDirs: describeLogDirs(ports),
@@ -87,6 +92,8 @@ export function createHandlers(ports: Ports): Record<keyof typeof apis, Handler>
     incrementalAlterConfigs: incrementalAlterConfigs(ports),
     alterPartitionReassignments: alterPartitionReassignments(ports),
     listPartitionReassignments: listPartitionReassignments(ports),
+    describeClientQuotas: describeClientQuotas(ports),
+    alterClientQuotas: alterClientQuotas(ports),
     describeQuorum: describeQuorum(ports),
     updateFeatures: updateFeatures(ports),
     describeCluster: describeCluster(ports),

@@ -1,12 +1,13 @@
 import type { GroupSummary } from '@naru/group-coordinator'
 import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
+import { either, onCluster, onGroup } from '@naru/pipeline'
 import { apis, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 
 /** Lists the groups that this broker coordinates. Clients query every broker. */
-export function listGroups({ groups }: Pick<Ports, 'groups'>) {
-  return defineHandler(apis.listGroups, async ({ statesFilter, typesFilter }) => {
+export function listGroups({ groups, access }: Pick<Ports, 'groups' | 'access'>) {
+  return defineHandler(apis.listGroups, async ({ statesFilter, typesFilter }, context) => {
     const states = new Set(statesFilter.map((state) => state.toLowerCase()))
     const kinds = new Set(typesFilter.map((type) => type.toLowerCase()))
     const results = await groups.executeAll<readonly GroupSummary[]>((coordinator, respond) =>
@@ -23,6 +24,8 @@ export function listGroups({ groups }: Pick<Ports, 'groups'>) {
         listed.push({ groupId, protocolType, groupState: state, groupType: kind })
       }
     }
-    return { errorCode: kafkaErrors.NONE.code, groups: listed }
+    const mayDescribe = ({ groupId }: { groupId: string }) =>
+      access?.allows(context, either(onGroup('DESCRIBE', groupId), onCluster('DESCRIBE'))) ?? true
+    return { errorCode: kafkaErrors.NONE.code, groups: listed.filter(mayDescribe) }
   })
 }

@@ -1,6 +1,7 @@
 import { compilePattern, validatePattern } from '@naru/group-coordinator'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
+import { onTransactionalId } from '@naru/pipeline'
 import { apis, type RequestOf } from '@naru/protocol'
 import { type Transaction, transactionStates } from '@naru/transaction-coordinator'
 import type { Ports } from '../ports.ts'
@@ -15,14 +16,17 @@ export function listTransactions({
   transactions,
   executor,
   clock,
-}: Pick<Ports, 'transactions' | 'executor' | 'clock'>) {
-  return defineHandler(apis.listTransactions, async (request) => {
+  access,
+}: Pick<Ports, 'transactions' | 'executor' | 'clock' | 'access'>) {
+  return defineHandler(apis.listTransactions, async (request, context) => {
     const matches = filterOf(request, clock.now())
     if (isError(matches)) return errorResponse(matches)
     const all = await transactions.list()
     if (isError(all)) return errorResponse(all)
     const listed = await executor.query(all, (transaction) => {
       const { transactionalId, producerId, state: transactionState } = transaction
+      if (access?.allows(context, onTransactionalId('DESCRIBE', transactionalId)) === false)
+        return undefined
       return matches(transaction) ? { transactionalId, producerId, transactionState } : undefined
     })
     return {

@@ -9,12 +9,18 @@ import {
   validateTopicName,
   zeroTopicId,
 } from '@naru/model'
-import { closeConnection, defineHandler, type ResponseBody } from '@naru/network'
+import {
+  closeConnection,
+  defineHandler,
+  type HandlerContext,
+  type ResponseBody,
+} from '@naru/network'
+import { onTopic, onTopicCreation } from '@naru/pipeline'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
+  authorizedOperations,
   authorizedOperationsOmitted,
   clusterOperations,
-  topicOperations,
 } from '../authorized-operations.ts'
 import { advertisedControllerId, listedBrokers } from '../brokers.ts'
 import type { Ports } from '../ports.ts'
@@ -31,20 +37,30 @@ type Topic = Response['topics'][number]
 type RequestedTopic = { readonly name: string | null; readonly topicId: TopicId }
 
 export function metadata(
-  ports: Pick<Ports, 'cluster' | 'nodeId' | 'metadata' | 'partitions'> & CreationPorts,
+  ports: Pick<Ports, 'cluster' | 'nodeId' | 'metadata' | 'partitions' | 'access'> & CreationPorts,
 ) {
   const { image } = ports.metadata
-  return defineHandler(apis.metadata, async (request, { apiVersion, listener }) => {
+  return defineHandler(apis.metadata, async (request, caller) => {
+    const { apiVersion, listener } = caller
     if (usesUnsupportedTopicIds(request, apiVersion)) return errorResponse(request)
-    const operations = request.includeTopicAuthorizedOperations
-      ? topicOperations
-      : authorizedOperationsOmitted
-    const requested = [...requestedTopics(request, apiVersion, ports)]
-    const missing =
-      ports.autoCreateTopics && request.allowAutoTopicCreation ? creatable(ports, requested) : []
+    const requested = requestedTopics(request, caller, ports)
+    const createsTopics = ports.autoCreateTopics && request.allowAutoTopicCreation
+    const mayCreate = (name: string) =>
+      [onTopic('DESCRIBE', name), onTopicCreation(name)].every(
+        (action) => ports.access?.allows(caller, action) ?? true,
+      )
+    const missing = createsTopics ? creatable(ports, requested).filter(mayCreate) : []
     const creationErrors = missing.length > 0 ? await autoCreate(ports, missing) : undefined
     const context = { ...ports, listener }
-    const topics = requested.map((topic) => describe(context, topic, creationErrors))
+    const topics = requested.map((requestedTopic) => {
+      const denial = checkAccess(ports, caller, requestedTopic, createsTopics)
+      if (denial !== undefined)
+        return errorTopic(requestedTopic.name, requestedTopic.topicId, denial)
+      const topic = describe(context, requestedTopic, creationErrors)
+      if (!request.includeTopicAuthorizedOperations || topic.name === null) return topic
+      const operations = authorizedOperations(ports.access, caller, 'TOPIC', topic.name)
+      return { ...topic, topicAuthorizedOperations: operations }
+    })
     const brokers = listedBrokers(image, listener, ports.nodeId)
     // This broker was unregistered. The client keeps the brokers it knows and tries another.
     if (brokers.length === 0) return closeConnection
@@ -52,9 +68,9 @@ export function metadata(
       brokers,
       clusterId: image.clusterId,
       controllerId: advertisedControllerId(brokers, ports.cluster.controllerId),
-      topics: topics.map((topic) => ({ ...topic, topicAuthorizedOperations: operations })),
+      topics,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
-        ? clusterOperations
+        ? clusterOperations(ports.access, caller)
         : authorizedOperationsOmitted,
       errorCode: kafkaErrors.NONE.code,
     }
@@ -82,22 +98,41 @@ function errorResponse(request: Request): Response {
 }
 
 /**
- * Null (or an empty list in v0) means all topics. An id takes precedence over a name. Duplicates
- * are removed.
+ * Null (or an empty list in v0) means all topics that the caller may describe. An id takes
+ * precedence over a name. Duplicates are removed.
  */
 function requestedTopics(
   request: Request,
-  apiVersion: number,
-  ports: Pick<Ports, 'metadata'>,
-): Iterable<RequestedTopic> {
-  const isAll = request.topics === null || (apiVersion === 0 && request.topics.length === 0)
-  if (isAll) return [...ports.metadata.image.topics.values()]
+  caller: HandlerContext,
+  { metadata: { image }, access }: Pick<Ports, 'metadata' | 'access'>,
+): RequestedTopic[] {
+  const isAll = request.topics === null || (caller.apiVersion === 0 && request.topics.length === 0)
+  if (isAll) {
+    return [...image.topics.values()].filter(
+      ({ name }) => access?.mayDescribe(caller, name) ?? true,
+    )
+  }
   const requested = new Map<string, RequestedTopic>()
   for (const { name, topicId } of request.topics ?? []) {
     if (topicId === zeroTopicId && name !== null) requested.set(`name ${name}`, { name, topicId })
     else requested.set(`id ${topicId}`, { name: null, topicId })
   }
-  return requested.values()
+  return [...requested.values()]
+}
+
+/** A denial does not reveal whether a named topic exists, or the name that belongs to an id. */
+function checkAccess(
+  { metadata: { image }, access }: Pick<Ports, 'metadata' | 'access'>,
+  caller: HandlerContext,
+  requested: RequestedTopic,
+  createsTopics: boolean,
+): KafkaError | undefined {
+  if (access === undefined) return undefined
+  const name = requested.name ?? image.topicsById.get(requested.topicId)?.name
+  if (name === undefined) return undefined
+  const denial = access.check(caller, onTopic('DESCRIBE', name))
+  if (denial !== undefined || !createsTopics || image.topics.has(name)) return denial
+  return access.check(caller, onTopicCreation(name))
 }
 
 function describe(

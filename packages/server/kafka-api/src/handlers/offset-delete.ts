@@ -1,13 +1,22 @@
 import type { Outcomes } from '@naru/group-coordinator'
 import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
+import { onGroup, onTopic } from '@naru/pipeline'
 import { apis } from '@naru/protocol'
 import { toErrorCode } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 
-export function offsetDelete({ groups, metadata }: Pick<Ports, 'groups' | 'metadata'>) {
-  return defineHandler(apis.offsetDelete, async ({ groupId, topics }) => {
-    const topicPartitions = topics.flatMap(({ name: topic, partitions }) =>
+export function offsetDelete({
+  groups,
+  metadata,
+  access,
+}: Pick<Ports, 'groups' | 'metadata' | 'access'>) {
+  return defineHandler(apis.offsetDelete, async ({ groupId, topics }, context) => {
+    const denial = access?.check(context, onGroup('DELETE', groupId))
+    if (denial !== undefined) return { errorCode: denial.code, topics: [] }
+    const denials = topics.map(({ name }) => access?.check(context, onTopic('READ', name)))
+    const allowed = topics.filter((_, index) => denials[index] === undefined)
+    const topicPartitions = allowed.flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partitionIndex: partition }) => ({ topic, partition })),
     )
     const outcomes = await groups.execute<Outcomes>(groupId, (coordinator, respond, time) =>
@@ -15,12 +24,15 @@ export function offsetDelete({ groups, metadata }: Pick<Ports, 'groups' | 'metad
     )
     if (isError(outcomes)) return { errorCode: outcomes.code, topics: [] }
     let next = 0
-    const results = topics.map(({ name, partitions }) => ({
+    const results = topics.map(({ name, partitions }, index) => ({
       name,
       partitions: partitions.map(({ partitionIndex }) => {
         const isKnown = metadata.image.topics.get(name)?.partitions[partitionIndex] !== undefined
         const missing = isKnown ? undefined : kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION
-        return { partitionIndex, errorCode: toErrorCode(outcomes[next++] ?? missing) }
+        return {
+          partitionIndex,
+          errorCode: toErrorCode(denials[index] ?? outcomes[next++] ?? missing),
+        }
       }),
     }))
     return { errorCode: kafkaErrors.NONE.code, topics: results }

@@ -7,7 +7,8 @@ import {
   type TopicPartition,
   zeroTopicId,
 } from '@naru/model'
-import { defineHandler } from '@naru/network'
+import { defineHandler, type HandlerContext } from '@naru/network'
+import { onGroup, onTopic } from '@naru/pipeline'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 
@@ -16,14 +17,16 @@ type RequestedTopic = NonNullable<RequestedGroup['topics']>[number]
 type FetchedGroup = ResponseOf<typeof apis.offsetFetch>['groups'][number]
 type FetchedTopic = FetchedGroup['topics'][number]
 
-export function offsetFetch(ports: Pick<Ports, 'executor' | 'groups' | 'metadata'>) {
-  return defineHandler(apis.offsetFetch, async (request, { apiVersion }) => {
+type FetchPorts = Pick<Ports, 'executor' | 'groups' | 'metadata' | 'access'>
+
+export function offsetFetch(ports: FetchPorts) {
+  return defineHandler(apis.offsetFetch, async (request, context) => {
     const success = { errorCode: kafkaErrors.NONE.code }
     const fetchAll = (all: RequestedGroup[]) =>
       ports.executor.query(all, (group) =>
-        fetchGroup(group, { apiVersion, requireStable: request.requireStable }, ports),
+        fetchGroup(group, { context, requireStable: request.requireStable }, ports),
       )
-    if (apiVersion < 8) {
+    if (context.apiVersion < 8) {
       const { groupId } = request
       const topics = request.topics?.map((topic) => ({ ...topic, topicId: zeroTopicId })) ?? null
       const requested = { groupId, memberId: null, memberEpoch: -1, topics }
@@ -37,26 +40,33 @@ export function offsetFetch(ports: Pick<Ports, 'executor' | 'groups' | 'metadata
 
 async function fetchGroup(
   { groupId, memberId, memberEpoch: generationId, topics }: RequestedGroup,
-  { apiVersion, requireStable }: { apiVersion: number; requireStable: boolean },
-  { groups, metadata }: Pick<Ports, 'groups' | 'metadata'>,
+  { context, requireStable }: { context: HandlerContext; requireStable: boolean },
+  ports: FetchPorts,
 ): Promise<FetchedGroup> {
+  const { groups, metadata, access } = ports
   const member = memberId === null ? undefined : { memberId, generationId, groupInstanceId: null }
   let unstable: readonly TopicPartition[] = []
-  const offsets = await groups.execute<GroupOffsets>(groupId, (coordinator, respond) => {
-    if (requireStable) unstable = coordinator.unstablePartitions(groupId)
-    coordinator.fetchOffsets(groupId, respond, member)
-  })
+  const offsets =
+    access?.check(context, onGroup('DESCRIBE', groupId)) ??
+    (await groups.execute<GroupOffsets>(groupId, (coordinator, respond) => {
+      if (requireStable) unstable = coordinator.unstablePartitions(groupId)
+      coordinator.fetchOffsets(groupId, respond, member)
+    }))
   if (isError(offsets)) {
     // Version 1 has no top-level error code.
     const errorTopics =
-      apiVersion < 2 ? (topics ?? []).map((topic) => errorTopic(topic, offsets)) : []
+      context.apiVersion < 2 ? (topics ?? []).map((topic) => errorTopic(topic, offsets)) : []
     return { groupId, errorCode: offsets.code, topics: errorTopics }
   }
-  const fetched = topics?.map((topic) => fetchedTopic(topic, offsets, { apiVersion, metadata }))
+  const fetched =
+    topics?.map((topic) => fetchedTopic(topic, offsets, context, ports)) ??
+    allTopics(offsets, metadata.image).filter(
+      ({ name }) => access?.mayDescribe(context, name) ?? true,
+    )
   return {
     groupId,
     errorCode: kafkaErrors.NONE.code,
-    topics: withoutUnstable(fetched ?? allTopics(offsets, metadata.image), unstable),
+    topics: withoutUnstable(fetched, unstable),
   }
 }
 
@@ -71,6 +81,7 @@ function withoutUnstable(
   return topics.map((topic) => ({
     ...topic,
     partitions: topic.partitions.map((fetched) =>
+      fetched.errorCode === kafkaErrors.NONE.code &&
       names.has(`${topic.name}-${fetched.partitionIndex}`)
         ? { ...fetchedPartition(fetched.partitionIndex, undefined), errorCode }
         : fetched,
@@ -81,12 +92,15 @@ function withoutUnstable(
 function fetchedTopic(
   topic: RequestedTopic,
   offsets: GroupOffsets,
-  { apiVersion, metadata }: { apiVersion: number } & Pick<Ports, 'metadata'>,
+  context: HandlerContext,
+  { metadata, access }: FetchPorts,
 ): FetchedTopic {
   const { topicId, partitionIndexes } = topic
-  const byId = apiVersion >= 10
+  const byId = context.apiVersion >= 10
   const name = byId ? metadata.image.topicsById.get(topicId)?.name : topic.name
   if (name === undefined) return errorTopic(topic, kafkaErrors.UNKNOWN_TOPIC_ID)
+  const denial = access?.check(context, onTopic('DESCRIBE', name))
+  if (denial !== undefined) return errorTopic(topic, denial)
   const committed = offsets.get(name)
   const partitions = partitionIndexes.map((index) => fetchedPartition(index, committed?.get(index)))
   return { name, topicId, partitions }

@@ -23,6 +23,7 @@ export interface ReportedOffsets {
 }
 
 interface Session {
+  readonly principal: string | undefined
   epoch: number
   lastUsedMs: number
   sizeBytes: number
@@ -34,6 +35,8 @@ interface Session {
 }
 
 export interface SessionRequest {
+  /** Only the principal that created a session can use or close it. */
+  readonly principal?: string
   readonly sessionId: number
   readonly sessionEpoch: number
   readonly usesTopicIds: boolean
@@ -88,12 +91,13 @@ export class FetchSessions {
   /** Updates the session and resolves the partitions to fetch. */
   plan(request: SessionRequest): SessionPlan {
     const { sessionId, sessionEpoch } = request
+    const found = this.#sessions.get(sessionId)
+    const session = found?.principal === request.principal ? found : undefined
     if (sessionEpoch === finalEpoch || sessionEpoch === initialEpoch) {
-      this.#remove(sessionId)
+      if (session !== undefined) this.#remove(sessionId)
       if (sessionEpoch === finalEpoch) return this.#full(0, request)
       return this.#create(request)
     }
-    const session = this.#sessions.get(sessionId)
     if (session === undefined) return this.#reject(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)
     if (sessionEpoch !== session.epoch) {
       return this.#reject(kafkaErrors.INVALID_FETCH_SESSION_EPOCH)
@@ -108,6 +112,7 @@ export class FetchSessions {
     const sizeBytes = sizeOf(request.partitions)
     if (!this.#ensureCapacity(1, sizeBytes)) return this.#full(0, request)
     const session: Session = {
+      principal: request.principal,
       epoch: 1,
       sizeBytes,
       lastUsedMs: this.#clock.monotonic(),

@@ -164,14 +164,14 @@ async function readPartition(
   const { replica, fetchOffset } = partition
   const { followers, memory } = request
   if (replica === undefined)
-    return errorResult(partition.missing ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
+    return fetchError(partition.missing ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
   const view = replica.readable({ allowFollower: followers !== undefined })
-  if (isError(view)) return errorResult(view)
+  if (isError(view)) return fetchError(view)
   const base = emptyResult(view)
   const divergence = validatePosition(view, partition)
   if (isError(divergence)) {
     const isEarly = isError(divergence, kafkaErrors.OFFSET_NOT_AVAILABLE)
-    return isEarly ? { ...base, error: divergence } : errorResult(divergence)
+    return isEarly ? { ...base, error: divergence } : fetchError(divergence)
   }
   if (divergence !== undefined) return { ...base, divergingEpoch: divergence }
   if (replica.leader !== undefined) {
@@ -202,7 +202,7 @@ async function readPartition(
       ? { ...base, ...(await readStableRecords(log, state.aborted, read)) }
       : { ...base, records: await readRecords(log, read) }
   } catch (error) {
-    return errorResult(replica.toClientError(error))
+    return fetchError(replica.toClientError(error))
   }
 }
 
@@ -215,7 +215,7 @@ function emptyResult({
   return { error: kafkaErrors.NONE, ...state, records: noRecords, divergingEpoch: null }
 }
 
-function errorResult(error: KafkaError): FetchedPartition {
+export function fetchError(error: KafkaError): FetchedPartition {
   return {
     error,
     highWatermark: -1n,
@@ -226,7 +226,7 @@ function errorResult(error: KafkaError): FetchedPartition {
   }
 }
 
-const unconfirmedLeaderResult = errorResult(kafkaErrors.OFFSET_NOT_AVAILABLE)
+const unconfirmedLeaderResult = fetchError(kafkaErrors.OFFSET_NOT_AVAILABLE)
 
 /** Waits until a high watermark advances, the timeout expires or the connection closes. */
 function awaitRecords(

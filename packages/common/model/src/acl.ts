@@ -1,0 +1,135 @@
+/** Access control entries and filters, with the semantics of Kafka's StandardAuthorizer. */
+import { canonicalIpAddress } from './ip-address.ts'
+
+/** The values are Kafka's wire codes. The metadata log stores the position: only append. */
+export const aclOperations = {
+  ALL: 2,
+  READ: 3,
+  WRITE: 4,
+  CREATE: 5,
+  DELETE: 6,
+  ALTER: 7,
+  DESCRIBE: 8,
+  CLUSTER_ACTION: 9,
+  DESCRIBE_CONFIGS: 10,
+  ALTER_CONFIGS: 11,
+  IDEMPOTENT_WRITE: 12,
+  CREATE_TOKENS: 13,
+  DESCRIBE_TOKENS: 14,
+  TWO_PHASE_COMMIT: 15,
+} as const
+export const aclResourceTypes = {
+  TOPIC: 2,
+  GROUP: 3,
+  CLUSTER: 4,
+  TRANSACTIONAL_ID: 5,
+  DELEGATION_TOKEN: 6,
+  USER: 7,
+} as const
+export const aclPatternTypes = { LITERAL: 3, PREFIXED: 4 } as const
+export const aclPermissions = { DENY: 2, ALLOW: 3 } as const
+
+export type AclOperation = keyof typeof aclOperations
+export type AclResourceType = keyof typeof aclResourceTypes
+export type AclPatternType = keyof typeof aclPatternTypes
+export type AclPermission = keyof typeof aclPermissions
+
+/** As a literal resource name or a host, matches all. */
+export const aclWildcard = '*'
+export const wildcardPrincipal = 'User:*'
+export const clusterResourceName = 'kafka-cluster'
+
+export interface Acl {
+  readonly resourceType: AclResourceType
+  readonly resourceName: string
+  readonly patternType: AclPatternType
+  /** `type:name`, such as `User:alice`. */
+  readonly principal: string
+  /** An IP address, or `*`. */
+  readonly host: string
+  readonly operation: AclOperation
+  readonly permission: AclPermission
+}
+
+/** An omitted field matches all. `MATCH` selects the patterns that apply to `resourceName`. */
+export type AclFilter = {
+  readonly [F in Exclude<keyof Acl, 'patternType'>]?: Acl[F] | undefined
+} & {
+  readonly patternType?: AclPatternType | 'MATCH' | undefined
+}
+
+/** An operation that a principal attempts from a host. */
+export type AccessRequest = Omit<Acl, 'patternType' | 'permission'>
+
+/** An allowed operation also allows the one that it implies. A denial implies nothing. */
+const impliedOperations: Partial<Record<AclOperation, AclOperation>> = {
+  READ: 'DESCRIBE',
+  WRITE: 'DESCRIBE',
+  DELETE: 'DESCRIBE',
+  ALTER: 'DESCRIBE',
+  ALTER_CONFIGS: 'DESCRIBE_CONFIGS',
+}
+
+/** Equal for equal ACLs. */
+export function aclKey(acl: Acl): string {
+  const { resourceType, resourceName, patternType, principal, host, operation, permission } = acl
+  const fields = [resourceType, resourceName, patternType, principal, host, operation, permission]
+  return JSON.stringify(fields)
+}
+
+/** For example `ALLOW User:alice READ on TOPIC orders (PREFIXED) from *`. */
+export function formatAcl(acl: Acl): string {
+  const { resourceType, resourceName, patternType, principal, host, operation, permission } = acl
+  return `${permission} ${principal} ${operation} on ${resourceType} ${resourceName} (${patternType}) from ${host}`
+}
+
+export function matchesAclFilter(filter: AclFilter, acl: Acl): boolean {
+  const matches = (field: keyof Acl) => filter[field] === undefined || filter[field] === acl[field]
+  const matchesPattern =
+    filter.patternType === 'MATCH'
+      ? filter.resourceName === undefined || coversName(acl, filter.resourceName)
+      : matches('patternType') && matches('resourceName')
+  return matchesPattern && plainFields.every(matches)
+}
+
+const plainFields = ['resourceType', 'principal', 'host', 'operation', 'permission'] as const
+
+function coversName({ patternType, resourceName }: Acl, name: string): boolean {
+  if (patternType === 'PREFIXED') return name.startsWith(resourceName)
+  return resourceName === name || resourceName === aclWildcard
+}
+
+/** Of the ACLs whose patterns cover the resource, the first that denies, or else allows. */
+export function decidingAcl(candidates: Iterable<Acl>, request: AccessRequest): Acl | undefined {
+  let allowing: Acl | undefined
+  for (const acl of candidates) {
+    if (!appliesTo(acl, request)) continue
+    if (acl.permission === 'DENY') return acl
+    allowing ??= acl
+  }
+  return allowing
+}
+
+function appliesTo(acl: Acl, { principal, host, operation }: AccessRequest): boolean {
+  const matchesOperation =
+    acl.operation === operation ||
+    acl.operation === 'ALL' ||
+    (acl.permission === 'ALLOW' && impliedOperations[acl.operation] === operation)
+  return (
+    matchesOperation &&
+    (acl.principal === principal || acl.principal === wildcardPrincipal) &&
+    (acl.host === aclWildcard || isSameHost(acl.host, host))
+  )
+}
+
+/** An IPv6 address has many spellings, and Java's differs from Node's. */
+function isSameHost(a: string, b: string): boolean {
+  if (a === b) return true
+  if (!a.includes(':') && !b.includes(':')) return false
+  return (canonicalIpAddress(a) ?? a) === (canonicalIpAddress(b) ?? b)
+}
+
+/** Parses `super.users`. The separator is a semicolon, because X.500 names contain commas. */
+export function parseSuperUsers(text: string): string[] {
+  return text.split(';').flatMap((principal) => principal.trim() || [])
+}

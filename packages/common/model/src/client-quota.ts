@@ -1,0 +1,26 @@
+/** Client quotas and the entities that they apply to (KIP-546). */
+
+export const clientQuotaKeys = [
+  'producer_byte_rate',
+  'consumer_byte_rate',
+  'request_percentage',
+] as const
+
+export type ClientQuotaKey = (typeof clientQuotaKeys)[number]
+
+/** At least one field is present. Null is the default, which applies to each name separately. */
+export interface QuotaEntity {
+  /** The name of a principal, without `User:`. */
+  readonly user?: string | null | undefined
+  readonly clientId?: string | null | undefined
+}
+
+export interface ClientQuota {
+  readonly entity: QuotaEntity
+  readonly values: Readonly<Partial<Record<ClientQuotaKey, number>>>
+}
+
+/** Equal for equal entities. */
+export function quotaEntityKey({ user, clientId }: QuotaEntity): string {
+  return JSON.stringify({ user, clientId })
+}

@@ -1,0 +1,109 @@
+import { type AccessRequest, type Acl, aclKey, decidingAcl, matchesAclFilter } from '@naru/model'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { AclAuthorizer } from './acl-authorizer.ts'
+
+const request: AccessRequest = {
+  principal: 'User:alice',
+  host: '10.0.0.1',
+  operation: 'READ',
+  resourceType: 'TOPIC',
+  resourceName: 'orders',
+}
+const allow = (fields: Partial<Acl> = {}): Acl => ({
+  ...request,
+  host: '*',
+  patternType: 'LITERAL',
+  permission: 'ALLOW',
+  ...fields,
+})
+const deny = (fields: Partial<Acl> = {}) => allow({ permission: 'DENY', ...fields })
+const prefix = (resourceName: string) => ({ patternType: 'PREFIXED', resourceName }) as const
+
+function authorizerOf(acls: readonly Acl[], allowsByDefault = false): AclAuthorizer {
+  const authorizer = new AclAuthorizer({ superUsers: ['User:admin'], allowsByDefault })
+  authorizer.load(acls)
+  return authorizer
+}
+
+it.each<[string, Acl[], Partial<AccessRequest>]>([
+  ['a literal ACL', [allow()], {}],
+  ['a wildcard resource', [allow({ resourceName: '*' })], {}],
+  ['a prefix', [allow(prefix('ord'))], {}],
+  ['a prefix that is the whole name', [allow(prefix('orders'))], {}],
+  ['the wildcard principal', [allow({ principal: 'User:*' })], {}],
+  ['a matching host', [allow({ host: '10.0.0.1' })], {}],
+  ['an IPv4-mapped client address', [allow({ host: '10.0.0.1' })], { host: '::ffff:10.0.0.1' }],
+  ["Java's spelling of an IPv6 host", [allow({ host: '0:0:0:0:0:0:0:1' })], { host: '::1' }],
+  ['ALL', [allow({ operation: 'ALL' })], {}],
+  ['an implied operation', [allow()], { operation: 'DESCRIBE' }],
+  ['DESCRIBE despite denied READ', [allow(), deny()], { operation: 'DESCRIBE' }],
+  ['a denial for another host', [allow(), deny({ host: '10.0.0.2' })], {}],
+  ['a denied super user', [deny({ principal: 'User:*' })], { principal: 'User:admin' }],
+])('allows with %s', (_, acls, fields) => {
+  expect(authorizerOf(acls).authorize({ ...request, ...fields })).toBe(true)
+})
+
+it.each<[string, Acl[]]>([
+  ['no ACLs', []],
+  ['another resource type', [allow({ resourceType: 'GROUP' })]],
+  ['another principal', [allow({ principal: 'User:bob' })]],
+  ['another host', [allow({ host: '10.0.0.2' })]],
+  ['another operation', [allow({ operation: 'WRITE' })]],
+  ['a longer prefix', [allow(prefix('orders-'))]],
+  ['an asterisk as a prefix', [allow(prefix('*'))]],
+  ['a less specific denial', [allow(), deny({ ...prefix('o'), principal: 'User:*' })]],
+  ['a denial of ALL', [allow(), deny({ operation: 'ALL' })]],
+])('denies with %s', (_, acls) => {
+  expect(authorizerOf(acls).authorize(request)).toBe(false)
+})
+
+it('allows by default only resources that no ACL covers', () => {
+  const authorizer = authorizerOf([allow({ ...prefix('ord'), principal: 'User:bob' })], true)
+  expect(authorizer.authorize(request)).toBe(false)
+  expect(authorizer.authorize({ ...request, resourceName: 'payments' })).toBe(true)
+})
+
+it('does not allow by default before the ACLs are loaded', () => {
+  expect(new AclAuthorizer({ superUsers: [], allowsByDefault: true }).authorize(request)).toBe(
+    false,
+  )
+})
+
+it.each<[Acl[], boolean]>([
+  [[], false],
+  [[allow()], true],
+  [[allow(prefix('orders')), deny()], true],
+  [[allow(), deny(prefix('o'))], false],
+  [[allow(prefix('ord')), deny({ resourceName: '*' })], false],
+])('finds whether any resource is allowed: %#', (acls, expected) => {
+  expect(authorizerOf(acls).authorizeAny(request)).toBe(expected)
+})
+
+it('decides like a scan of all ACLs after any additions and removals', () => {
+  const name = fc.constantFrom('a', 'ab', 'abc', 'b', '*')
+  const acl = fc.record({
+    resourceName: name,
+    patternType: fc.constantFrom('LITERAL', 'PREFIXED'),
+    principal: fc.constantFrom('User:alice', 'User:bob', 'User:*'),
+    permission: fc.constantFrom('ALLOW', 'DENY'),
+  })
+  fc.assert(
+    fc.property(fc.array(acl.map(allow), { size: 'medium' }), name, (toggled, resourceName) => {
+      const authorizer = authorizerOf([], true)
+      const acls = new Map<string, Acl>()
+      for (const each of toggled) {
+        if (acls.delete(aclKey(each))) authorizer.remove(each)
+        else {
+          acls.set(aclKey(each), each)
+          authorizer.add(each)
+        }
+      }
+      const filter = { patternType: 'MATCH', resourceName } as const
+      const covering = [...acls.values()].filter((each) => matchesAclFilter(filter, each))
+      const expected =
+        covering.length === 0 || decidingAcl(covering, request)?.permission === 'ALLOW'
+      expect(authorizer.authorize({ ...request, resourceName })).toBe(expected)
+    }),
+  )
+})

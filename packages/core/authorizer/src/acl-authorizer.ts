@@ -1,0 +1,76 @@
+import {
+  type AccessRequest,
+  type Acl,
+  type AclResourceType,
+  decidingAcl,
+  wildcardPrincipal,
+} from '@naru/model'
+import { PatternIndex } from './pattern-index.ts'
+
+export interface AuthorizerSettings {
+  /** `super.users` */
+  readonly superUsers: readonly string[]
+  /** `allow.everyone.if.no.acl.found` */
+  readonly allowsByDefault: boolean
+}
+
+/** Allows only super users until the ACLs are loaded. */
+export class AclAuthorizer {
+  readonly #superUsers: ReadonlySet<string>
+  readonly #allowsByDefault: boolean
+  readonly #indexes = new Map<AclResourceType, PatternIndex>()
+  #isLoaded = false
+
+  constructor({ superUsers, allowsByDefault }: AuthorizerSettings) {
+    this.#superUsers = new Set(superUsers)
+    this.#allowsByDefault = allowsByDefault
+  }
+
+  /** Replaces all ACLs. */
+  load(acls: Iterable<Acl>): void {
+    this.#indexes.clear()
+    for (const acl of acls) this.add(acl)
+    this.#isLoaded = true
+  }
+
+  add(acl: Acl): void {
+    this.#indexOf(acl.resourceType).add(acl)
+  }
+
+  remove(acl: Acl): void {
+    this.#indexOf(acl.resourceType).remove(acl)
+  }
+
+  authorize(request: AccessRequest): boolean {
+    if (this.#superUsers.has(request.principal)) return true
+    if (!this.#isLoaded) return false
+    const patterns = this.#indexOf(request.resourceType).covering(request.resourceName)
+    if (patterns.length === 0) return this.#allowsByDefault
+    const candidates: Acl[] = []
+    for (const acls of patterns) {
+      for (const acl of acls.get(request.principal) ?? []) candidates.push(acl)
+      for (const acl of acls.get(wildcardPrincipal) ?? []) candidates.push(acl)
+    }
+    return decidingAcl(candidates, request)?.permission === 'ALLOW'
+  }
+
+  /** Whether the operation is allowed on at least one resource of the type, existing or not. */
+  authorizeAny(request: Omit<AccessRequest, 'resourceName'>): boolean {
+    const isAllowed = (resourceName: string) => this.authorize({ ...request, resourceName })
+    // Only the wildcard covers the empty name.
+    if (isAllowed('')) return true
+    const principals = [request.principal, wildcardPrincipal]
+    return Iterator.from(this.#indexOf(request.resourceType).sampleNames(principals)).some(
+      isAllowed,
+    )
+  }
+
+  #indexOf(resourceType: AclResourceType): PatternIndex {
+    let index = this.#indexes.get(resourceType)
+    if (index === undefined) {
+      index = new PatternIndex()
+      this.#indexes.set(resourceType, index)
+    }
+    return index
+  }
+}

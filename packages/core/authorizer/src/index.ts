@@ -1,0 +1,1 @@
+export { AclAuthorizer, type AuthorizerSettings } from './acl-authorizer.ts'

@@ -1,0 +1,118 @@
+import {
+  type AccessRequest,
+  type AclOperation,
+  type AclResourceType,
+  aclOperations,
+  type KafkaError,
+  kafkaErrors,
+} from '@naru/model'
+import { type Action, onTopic } from './action.ts'
+import type { AuditLog } from './audit-log.ts'
+import type { RequestContext } from './request-context.ts'
+import type { InterceptedRequest, Interceptor } from './request-pipeline.ts'
+
+export interface Authorizer {
+  authorize(request: AccessRequest): boolean
+  /** Whether the operation is allowed on at least one resource of the type. */
+  authorizeAny(request: Omit<AccessRequest, 'resourceName'>): boolean
+}
+
+const denials: Partial<Record<AclResourceType, KafkaError>> = {
+  TOPIC: kafkaErrors.TOPIC_AUTHORIZATION_FAILED,
+  GROUP: kafkaErrors.GROUP_AUTHORIZATION_FAILED,
+  TRANSACTIONAL_ID: kafkaErrors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+}
+
+const changes: ReadonlySet<AclOperation> = new Set(['CREATE', 'DELETE', 'ALTER', 'ALTER_CONFIGS'])
+
+/** Enforces an authorizer's decisions, and audits denials. A broker without ACLs has none. */
+export class AccessControl {
+  readonly #authorizer: Authorizer
+  readonly #audit: AuditLog
+  readonly #openStreams = new Set<InterceptedRequest>()
+
+  constructor(authorizer: Authorizer, audit: AuditLog) {
+    this.#authorizer = authorizer
+    this.#audit = audit
+  }
+
+  /** Denies a request if any of its actions is denied, unless its route handles denials. */
+  readonly interceptor: Interceptor = (request, exchange) => {
+    if (request.handlesDenials) return undefined
+    const { api, context, protocol } = request
+    const actions = request.actions()
+    const denial = this.#checkAll(request, actions)
+    if (denial !== undefined) return denial
+    if (request.revoke !== undefined) {
+      this.#openStreams.add(request)
+      exchange.onComplete(() => this.#openStreams.delete(request))
+    }
+    // Kafka routes audit their changes in more detail.
+    const change = protocol !== 'kafka' && actions.find(({ operation }) => changes.has(operation))
+    if (change) {
+      exchange.onComplete(({ status: outcome }) =>
+        this.#audit.record('admin-change', context, { api, change: change.resourceName, outcome }),
+      )
+    }
+    return undefined
+  }
+
+  /** Ends the open streams that are no longer allowed. Called when ACLs change. */
+  reauthorizeStreams(): void {
+    for (const request of this.#openStreams) {
+      const denial = this.#checkAll(request, request.actions())
+      if (denial !== undefined) request.revoke?.(denial)
+    }
+  }
+
+  /** For filtering, where a denial is not worth auditing. An action of `onEach` is allowed. */
+  allows(context: RequestContext, action: Action): boolean {
+    if (action.resourceName === undefined || this.#authorize(context, action)) return true
+    return action.alternative !== undefined && this.#authorize(context, action.alternative)
+  }
+
+  /** Whether the caller may learn that the topic exists. */
+  mayDescribe(context: RequestContext, topic: string): boolean {
+    return this.allows(context, onTopic('DESCRIBE', topic))
+  }
+
+  /** The error does not name the resource, which the caller may know only by its id. */
+  check(context: RequestContext, action: Action): KafkaError | undefined {
+    if (this.allows(context, action)) return undefined
+    const { operation, resourceType, resourceName } = action
+    this.#audit.record('access-denied', context, { operation, resourceType, resourceName })
+    return denials[resourceType] ?? kafkaErrors.CLUSTER_AUTHORIZATION_FAILED
+  }
+
+  /** The allowed ones of the operations, as a bit field of their codes (KIP-430). */
+  allowedOperations(
+    context: RequestContext,
+    resource: Omit<Action, 'operation'>,
+    operations: readonly AclOperation[],
+  ): number {
+    return operationBits(
+      operations.filter((operation) => this.allows(context, { ...resource, operation })),
+    )
+  }
+
+  #checkAll({ context, protocol }: InterceptedRequest, actions: readonly Action[]) {
+    const denied = actions.find((action) => !this.allows(context, action))
+    const denial = denied && this.check(context, denied)
+    if (denied === undefined || protocol === 'kafka') return denial
+    const { operation, resourceType, resourceName } = denied
+    return denial?.withMessage(
+      `${context.principal} is not authorized for ${operation} on ${resourceType} ${resourceName}`,
+    )
+  }
+
+  #authorize({ principal, clientAddress: host }: RequestContext, action: Action): boolean {
+    const { operation, resourceType, resourceName } = action
+    return resourceName === undefined
+      ? this.#authorizer.authorizeAny({ principal, host, operation, resourceType })
+      : this.#authorizer.authorize({ principal, host, operation, resourceType, resourceName })
+  }
+}
+
+export function operationBits(operations: readonly AclOperation[]): number {
+  return operations.reduce((bits, operation) => bits | (1 << aclOperations[operation]), 0)
+}

@@ -1,0 +1,1 @@
+export { ClientQuotas, type QuotaClient } from './client-quotas.ts'

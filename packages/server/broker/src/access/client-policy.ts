@@ -1,0 +1,60 @@
+import { AclAuthorizer } from '@naru/authorizer'
+import type { Clock } from '@naru/base'
+import { isSnapshot, type MetadataImage, type MetadataRecord } from '@naru/metadata'
+import { parseSuperUsers } from '@naru/model'
+import { AccessControl, type AuditLog, type Interceptor } from '@naru/pipeline'
+import { ClientQuotas } from '@naru/quotas'
+import type { BrokerConfig } from '../config/config.ts'
+import { QuotaMeter } from './quota-meter.ts'
+
+/** The ACLs and quotas that the broker enforces, kept current with the metadata. */
+export class ClientPolicy {
+  /** Undefined without an authorizer. */
+  readonly access: AccessControl | undefined
+  readonly meter: QuotaMeter
+  readonly #authorizer: AclAuthorizer | undefined
+  readonly #quotas = new ClientQuotas()
+  #image: MetadataImage | undefined
+
+  constructor({ config, clock }: { config: BrokerConfig; clock: Clock }, audit: AuditLog) {
+    this.meter = new QuotaMeter(this.#quotas, clock)
+    if (config.text('authorizer.class.name') === '') return
+    this.#authorizer = new AclAuthorizer({
+      superUsers: parseSuperUsers(config.text('super.users')),
+      allowsByDefault: config.flag('allow.everyone.if.no.acl.found'),
+    })
+    this.access = new AccessControl(this.#authorizer, audit)
+  }
+
+  /** The meter is first, so that denied requests are charged too. */
+  get interceptors(): Interceptor[] {
+    return [this.meter.interceptor, ...(this.access ? [this.access.interceptor] : [])]
+  }
+
+  /** Called once the image has caught up with the quorum. */
+  load(image: MetadataImage): void {
+    this.#image = image
+    this.#quotas.load(image.clientQuotas.values())
+    this.#authorizer?.load(image.acls.values())
+    this.access?.reauthorizeStreams()
+  }
+
+  /** Called after `records` have been applied to the image. */
+  onMetadataRecords(records: readonly MetadataRecord[]): void {
+    if (this.#image === undefined) return
+    if (isSnapshot(records)) this.load(this.#image)
+    else this.#applyChanges(this.#image, records)
+  }
+
+  #applyChanges(image: MetadataImage, records: readonly MetadataRecord[]): void {
+    if (records.some(({ type }) => type === 'clientQuota')) {
+      this.#quotas.load(image.clientQuotas.values())
+    }
+    const changes = records.filter((record) => 'acl' in record)
+    for (const { type, acl } of changes) {
+      if (type === 'acl') this.#authorizer?.add(acl)
+      else this.#authorizer?.remove(acl)
+    }
+    if (changes.length > 0) this.access?.reauthorizeStreams()
+  }
+}

@@ -1,0 +1,76 @@
+/** Audits the requests that change the cluster. */
+import { formatAcl, isError, kafkaErrorByCode } from '@naru/model'
+import type { Route } from '@naru/network'
+import type { AuditLog } from '@naru/pipeline'
+import { type apis, parseAcl, parseAclFilter, type RequestOf } from '@naru/protocol'
+
+type ApiName = keyof typeof apis
+
+/** The audit log would suppress further ones. */
+const maxAuditedChanges = 1_000
+
+const topicNames = ({ topics }: { topics: readonly { name: string }[] }) =>
+  topics.map(({ name }) => name)
+/** Omits the values, which may be secrets. */
+const configNames = ({ resources }: RequestOf<typeof apis.alterConfigs>) =>
+  resources.map(
+    ({ resourceName, configs }) => `${resourceName}: ${configs.map(({ name }) => name).join(', ')}`,
+  )
+const voter = ({ voterId }: { voterId: number }) => [`voter ${voterId}`]
+
+/** Describes each change of a request. */
+const changes: { readonly [A in ApiName]?: (request: RequestOf<(typeof apis)[A]>) => string[] } = {
+  createTopics: topicNames,
+  createPartitions: topicNames,
+  deleteRecords: topicNames,
+  alterPartitionReassignments: topicNames,
+  deleteTopics: ({ topics, topicNames: names }) => [
+    ...names,
+    ...topics.map(({ name, topicId }) => name ?? topicId),
+  ],
+  electLeaders: ({ topicPartitions }) => topicPartitions?.map(({ topic }) => topic) ?? ['*'],
+  deleteGroups: ({ groupsNames }) => groupsNames,
+  offsetDelete: ({ groupId }) => [groupId],
+  writeTxnMarkers: ({ markers }) => markers.map(({ producerId }) => `producer ${producerId}`),
+  alterConfigs: configNames,
+  incrementalAlterConfigs: configNames,
+  updateFeatures: ({ featureUpdates }) =>
+    featureUpdates.map(({ feature, maxVersionLevel }) => `${feature}=${maxVersionLevel}`),
+  unregisterBroker: ({ brokerId }) => [`broker ${brokerId}`],
+  addRaftVoter: voter,
+  removeRaftVoter: voter,
+  createAcls: ({ creations }) =>
+    creations.map(parseAcl).map((acl) => (isError(acl) ? acl.message : formatAcl(acl))),
+  deleteAcls: ({ filters }) => filters.map((filter) => JSON.stringify(parseAclFilter(filter))),
+  alterClientQuotas: ({ entries }) => entries.map((entry) => JSON.stringify(entry)),
+}
+
+export function withChangeAudit(name: ApiName, route: Route, audit: AuditLog): Route {
+  const describe = changes[name]
+  if (describe === undefined) return route
+  return {
+    ...route,
+    async handle(request, context) {
+      const response = await route.handle(request, context)
+      if ((request as { validateOnly?: boolean }).validateOnly) return response
+      const details = { api: route.api.name, outcome: outcomeOf(response) }
+      for (const change of describe(request as never).slice(0, maxAuditedChanges)) {
+        audit.record('admin-change', context, { ...details, change })
+      }
+      return response
+    },
+  }
+}
+
+/** `completed`, or the errors that the response reports for any of its items. */
+function outcomeOf(response: unknown): string {
+  const codes = new Set<number>()
+  const visit = (value: unknown) => {
+    if (typeof value !== 'object' || value === null) return
+    const { errorCode } = value as { errorCode?: number }
+    if (errorCode) codes.add(errorCode)
+    for (const field of Object.values(value)) visit(field)
+  }
+  visit(response)
+  return [...codes].map((code) => kafkaErrorByCode(code).name).join(', ') || 'completed'
+}
