@@ -180,7 +180,7 @@ describe('hygiene', () => {
 
 describe('size', () => {
   it('has at most 12 imports per file, except in indexes and composition roots', () => {
-    const exempt = /\/index\.ts$|\/broker\.ts$|\/program\.ts$|\/log-directory\.ts$/
+    const exempt = /\/index\.ts$|\/broker\.ts$|\/program\.ts$|\/log-directory\.ts$|\/admin\.ts$/
     const violations = production.filter(
       (file) => !exempt.test(file.path) && importsOf(file.text).length > 12,
     )

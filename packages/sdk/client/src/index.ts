@@ -1,3 +1,12 @@
+export type {
+  AccessRequest,
+  Acl,
+  AclFilter,
+  AclOperation,
+  ClientQuota,
+  QuotaEntity,
+} from '@naru/model'
+export { type AccessDecision, AclAdmin } from './admin/acl-admin.ts'
 export type { TopicConfigEntry } from './admin/admin.ts'
 export { Admin } from './admin/admin.ts'
 export type { FeatureUpdate, VoterKey } from './admin/cluster-admin.ts'
@@ -24,6 +33,7 @@ export type {
   ReplicaExplanation,
 } from './admin/partition-explanation.ts'
 export type { PartitionProgress } from './admin/partition-progress.ts'
+export { QuotaAdmin } from './admin/quota-admin.ts'
 export type {
   ProducerView,
   TransactionAdmin,

@@ -4,11 +4,13 @@ import type { Cluster } from '../cluster.ts'
 import { checkErrorCode } from '../errors.ts'
 import { availableOffsetBounds, type OffsetBounds } from '../offsets.ts'
 import type { TopicView } from '../topic-view.ts'
+import { AclAdmin } from './acl-admin.ts'
 import { ClusterAdmin } from './cluster-admin.ts'
 import { ConfigAdmin } from './config-admin.ts'
 import { deleteRecords, dryRunDeleteRecords } from './delete-records.ts'
 import { GroupAdmin } from './group-admin.ts'
 import { PartitionAdmin } from './partition-admin.ts'
+import { QuotaAdmin } from './quota-admin.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 
 export interface TopicConfigEntry {
@@ -28,6 +30,8 @@ export class Admin {
   readonly groups: GroupAdmin
   readonly configs: ConfigAdmin
   readonly transactions: TransactionAdmin
+  readonly acls: AclAdmin
+  readonly quotas: QuotaAdmin
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster
@@ -36,6 +40,8 @@ export class Admin {
     this.groups = new GroupAdmin(cluster)
     this.configs = new ConfigAdmin(cluster)
     this.transactions = new TransactionAdmin(cluster)
+    this.acls = new AclAdmin(cluster)
+    this.quotas = new QuotaAdmin(cluster)
   }
 
   listTopics(): Promise<TopicView[]> {

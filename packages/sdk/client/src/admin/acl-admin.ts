@@ -1,0 +1,126 @@
+import {
+  type AccessRequest,
+  type Acl,
+  type AclFilter,
+  type AclOperation,
+  aclOperations,
+  decidingAcl,
+  isError,
+  kafkaErrors,
+  parseSuperUsers,
+  zeroTopicId,
+} from '@naru/model'
+import { aclFields, aclFilterFields, apis, parseAcl, type ResponseOf } from '@naru/protocol'
+import type { Cluster } from '../cluster.ts'
+import { brokerError, checkErrorCode } from '../errors.ts'
+import { ConfigAdmin } from './config-admin.ts'
+
+/** Why an operation is allowed or denied. */
+export interface AccessDecision {
+  readonly isAllowed: boolean
+  /** `no-match`: ACLs cover the resource, but none allows. `no-acls`: the default applies. */
+  readonly reason: 'super-user' | 'acl' | 'no-match' | 'no-acls'
+  /** Set if the reason is `acl`. */
+  readonly acl?: Acl
+}
+
+type WireAcl = Omit<
+  ResponseOf<typeof apis.deleteAcls>['filterResults'][number]['matchingAcls'][number],
+  'errorCode' | 'errorMessage'
+>
+
+/** Manages ACLs (KIP-140). Without an authorizer, changes and listings fail: SECURITY_DISABLED. */
+export class AclAdmin {
+  readonly #cluster: Cluster
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  async list(filter: AclFilter = {}): Promise<Acl[]> {
+    const response = await this.#cluster.sendToAnyBroker(apis.describeAcls, aclFilterFields(filter))
+    checkErrorCode(response.errorCode, 'list ACLs', { message: response.errorMessage })
+    return response.resources.flatMap(({ acls, ...pattern }) =>
+      acls.map((entry) => aclOf({ ...pattern, ...entry })),
+    )
+  }
+
+  /** An ACL that exists already is not an error. If one is invalid, the others are still added. */
+  async create(acls: readonly Acl[]): Promise<void> {
+    const request = { creations: acls.map(aclFields) }
+    const { results } = await this.#cluster.sendToAnyBroker(apis.createAcls, request)
+    for (const { errorCode, errorMessage: message } of results) {
+      checkErrorCode(errorCode, 'create ACLs', { message })
+    }
+  }
+
+  /** Deletes the ACLs that match any of the filters, and returns them. `{}` matches all. */
+  async delete(filters: readonly AclFilter[]): Promise<Acl[]> {
+    const request = { filters: filters.map(aclFilterFields) }
+    const { filterResults } = await this.#cluster.sendToAnyBroker(apis.deleteAcls, request)
+    return filterResults.flatMap(({ errorCode, errorMessage: message, matchingAcls }) => {
+      checkErrorCode(errorCode, 'delete ACLs', { message })
+      return matchingAcls.map(aclOf)
+    })
+  }
+
+  /**
+   * Evaluates a request of any principal as a broker would. Requires DESCRIBE and DESCRIBE_CONFIGS
+   * on the cluster. Apache Kafka does not reveal its super users or its default, so the result
+   * there reflects only the ACLs.
+   */
+  async check(request: AccessRequest): Promise<AccessDecision> {
+    const { resourceType, resourceName, principal } = request
+    const covering = await this.list({ resourceType, resourceName, patternType: 'MATCH' })
+    const { brokers } = await this.#cluster.metadata([])
+    const broker = { kind: 'broker', name: String(brokers[0]?.nodeId) } as const
+    const configs = await new ConfigAdmin(this.#cluster).describe(broker)
+    const setting = (key: string) => configs.find(({ name }) => name === key)?.value ?? ''
+    if (parseSuperUsers(setting('super.users')).includes(principal)) {
+      return { isAllowed: true, reason: 'super-user' }
+    }
+    if (covering.length === 0) {
+      return { isAllowed: setting('allow.everyone.if.no.acl.found') === 'true', reason: 'no-acls' }
+    }
+    const acl = decidingAcl(covering, request)
+    if (acl === undefined) return { isAllowed: false, reason: 'no-match' }
+    return { isAllowed: acl.permission === 'ALLOW', reason: 'acl', acl }
+  }
+
+  /**
+   * What this client may do with each topic, existing or not (KIP-430). Empty for a topic that it
+   * may not describe.
+   */
+  async topicOperations(names: readonly string[]): Promise<Map<string, AclOperation[]>> {
+    const { topics } = await this.#cluster.sendToAnyBroker(apis.metadata, {
+      topics: names.map((name) => ({ name, topicId: zeroTopicId })),
+      allowAutoTopicCreation: false,
+      includeClusterAuthorizedOperations: false,
+      includeTopicAuthorizedOperations: true,
+    })
+    const bits = new Map(topics.map((topic) => [topic.name, topic.topicAuthorizedOperations]))
+    return new Map(names.map((name) => [name, operationsOf(bits.get(name) ?? 0)]))
+  }
+
+  /** What this client may do with the cluster. Empty if it may not describe the cluster. */
+  async clusterOperations(): Promise<AclOperation[]> {
+    const response = await this.#cluster.sendToAnyBroker(apis.describeCluster, {
+      includeClusterAuthorizedOperations: true,
+      endpointType: 1,
+      includeFencedBrokers: false,
+    })
+    checkErrorCode(response.errorCode, 'describe the cluster', { message: response.errorMessage })
+    return operationsOf(response.clusterAuthorizedOperations)
+  }
+}
+
+function operationsOf(bits: number): AclOperation[] {
+  const all = Object.keys(aclOperations) as AclOperation[]
+  return all.filter((operation) => (bits & (1 << aclOperations[operation])) !== 0)
+}
+
+function aclOf(fields: WireAcl): Acl {
+  const acl = parseAcl({ ...fields, resourcePatternType: fields.patternType })
+  if (!isError(acl)) return acl
+  throw brokerError(kafkaErrors.UNSUPPORTED_VERSION, 'decode an ACL', { message: acl.message })
+}

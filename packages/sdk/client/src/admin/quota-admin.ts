@@ -1,0 +1,44 @@
+import { type ClientQuota, type ClientQuotaKey, isError, type QuotaEntity } from '@naru/model'
+import { apis, parseQuotaEntity, quotaComponents, quotaMatchTypes } from '@naru/protocol'
+import type { Cluster } from '../cluster.ts'
+import { checkErrorCode } from '../errors.ts'
+
+/** Manages the quotas of users and client ids (KIP-546). Each broker enforces them separately. */
+export class QuotaAdmin {
+  readonly #cluster: Cluster
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** Lists the quotas of the entities that have all components of `filter`. */
+  async list(filter: QuotaEntity = {}): Promise<ClientQuota[]> {
+    const components = quotaComponents(filter).map(({ entityType, entityName: match }) => {
+      const matchType = match === null ? quotaMatchTypes.default : quotaMatchTypes.exact
+      return { entityType, matchType, match }
+    })
+    const request = { components, strict: false }
+    const response = await this.#cluster.sendToAnyBroker(apis.describeClientQuotas, request)
+    checkErrorCode(response.errorCode, 'list quotas', { message: response.errorMessage })
+    return (response.entries ?? []).flatMap((entry) => {
+      const entity = parseQuotaEntity(entry.entity)
+      const values = Object.fromEntries(entry.values.map(({ key, value }) => [key, value]))
+      // Apache Kafka also has quotas for IP addresses.
+      return isError(entity) ? [] : [{ entity, values }]
+    })
+  }
+
+  /** Null removes a quota. Byte rates are per second. */
+  async alter(
+    entity: QuotaEntity,
+    changes: Readonly<Partial<Record<ClientQuotaKey, number | null>>>,
+    { validateOnly = false } = {},
+  ): Promise<void> {
+    const ops = Object.entries(changes).map(([key, value]) => {
+      return { key, value: value ?? 0, remove: value === null }
+    })
+    const request = { entries: [{ entity: quotaComponents(entity), ops }], validateOnly }
+    const [result] = (await this.#cluster.sendToAnyBroker(apis.alterClientQuotas, request)).entries
+    checkErrorCode(result?.errorCode ?? -1, 'alter quotas', { message: result?.errorMessage })
+  }
+}
