@@ -86,7 +86,7 @@ export function failureText({ message, where, hint, outcome, code }: Failure): s
 /** Hints for common Kafka errors. */
 const kafkaRemedies: Partial<Record<string, string>> = {
   BROKER_ID_NOT_REGISTERED: '`naru broker list` lists the registered brokers',
-  CLUSTER_AUTHORIZATION_FAILED: 'Request the required permission, or use another listener',
+  CLUSTER_AUTHORIZATION_FAILED: '`naru acl check` shows which rule denies the operation',
   DUPLICATE_VOTER: '`naru quorum status` shows the voters',
   ELECTION_NOT_NEEDED: '`naru quorum status` shows the current leader',
   GROUP_ID_NOT_FOUND: '`naru group list` lists the existing groups',

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { usageError } from '../failure.ts'
 import { version } from '../version.ts'
+import { addAclCommands, addQuotaCommands } from './access-commands.ts'
 import { addBrokerCommands } from './broker-commands.ts'
 import { addBrokerViews, addClusterCommands } from './cluster-commands.ts'
 import { addDemos } from './demo-commands.ts'
@@ -41,6 +42,8 @@ export function program(): Command {
   addClusterCommands(naru)
   addBrokerViews(naru)
   addQuorumCommands(naru)
+  addAclCommands(naru)
+  addQuotaCommands(naru)
   naru.commandsGroup('Monitor:')
   addTop(naru)
   addEvents(naru)

@@ -1,0 +1,20 @@
+import type { Acl } from '@naru/client'
+import { type AclOptions, aclView, requestsOf } from '../access/acl-options.ts'
+import { withClient } from '../connection.ts'
+import { printRows } from '../output/output.ts'
+
+export const view = aclView('AclCreation')
+
+export function run(options: AclOptions): Promise<void> {
+  const acls = requestsOf(options).map(
+    (request): Acl => ({
+      ...request,
+      patternType: options.prefix && request.resourceType !== 'CLUSTER' ? 'PREFIXED' : 'LITERAL',
+      permission: options.deny ? 'DENY' : 'ALLOW',
+    }),
+  )
+  return withClient(options, 'add ACLs', async ({ admin }) => {
+    await admin.acls.create(acls)
+    await printRows(view, acls, options)
+  })
+}

@@ -1,0 +1,39 @@
+import type { AccessDecision, AccessRequest } from '@naru/client'
+import { formatAcl } from '@naru/model'
+import { type AclOptions, requestsOf } from '../access/acl-options.ts'
+import { withClient } from '../connection.ts'
+import { printRows, type View } from '../output/output.ts'
+
+type Row = AccessRequest & AccessDecision
+
+export const view: View<Row> = {
+  kind: 'AclCheck',
+  name: decisionOf,
+  fields: [
+    { name: 'operation', type: 'string', value: ({ operation }) => operation },
+    { name: 'resourceType', type: 'string', value: ({ resourceType }) => resourceType },
+    { name: 'resourceName', type: 'string', value: ({ resourceName }) => resourceName },
+    { name: 'decision', type: 'string', value: decisionOf },
+    { name: 'rule', type: 'string', value: ruleOf },
+  ],
+}
+
+export function run(options: AclOptions): Promise<void> {
+  const requests = requestsOf(options)
+  return withClient(options, 'check ACLs', async ({ admin }) => {
+    const rows = await Promise.all(
+      requests.map(async (request) => ({ ...request, ...(await admin.acls.check(request)) })),
+    )
+    await printRows(view, rows, options)
+  })
+}
+
+function decisionOf({ isAllowed }: Row): string {
+  return isAllowed ? 'allowed' : 'denied'
+}
+
+function ruleOf({ reason, acl, isAllowed }: Row): string {
+  if (acl !== undefined) return formatAcl(acl)
+  if (reason === 'super-user') return 'super.users'
+  return reason === 'no-acls' ? `allow.everyone.if.no.acl.found=${isAllowed}` : 'no ACL allows it'
+}

@@ -1,0 +1,11 @@
+import { entityOf, type QuotaOptions, quotaView } from '../access/quota-options.ts'
+import { withClient } from '../connection.ts'
+import { printRows } from '../output/output.ts'
+
+export const view = quotaView('QuotaList')
+
+export function run(options: QuotaOptions): Promise<void> {
+  return withClient(options, 'list quotas', async ({ admin }) => {
+    await printRows(view, await admin.quotas.list(entityOf(options)), options)
+  })
+}
