@@ -36,6 +36,8 @@ export { jsonReader } from './json/reader.ts'
 export { type JsonOptions, jsonWriter } from './json/writer.ts'
 export type * from './schema.ts'
 export { optional, schemasEqual } from './schemas.ts'
+export { compileTimePattern, type TimePattern } from './time-patterns/patterns.ts'
+export { type TimeZone, timeZoneOf } from './time-patterns/zones.ts'
 export { displayText } from './values/display.ts'
 export { withInferredSchema } from './values/infer.ts'
 export {

@@ -1,128 +1,27 @@
-/** Formats and parses with the patterns of java.time, such as `yyyy-MM-dd'T'HH:mm:ss[.SSS]X`. */
+/** The time patterns and zones of `@naru/data`, failing with `EvaluationError`. */
+import * as data from '@naru/data'
 import { EvaluationError } from '../errors.ts'
-import {
-  fieldOf,
-  literalField,
-  type Moment,
-  type ParsedFields,
-  type PatternField,
-} from './time-fields.ts'
-import { type TimeZone, utc } from './time-zones.ts'
 
-export interface TimePattern {
-  format(epochMs: number, zone?: TimeZone): string
-  /** Returns epoch milliseconds. Absent fields are those of the epoch. A parsed zone wins. */
-  parse(text: string, zone?: TimeZone): number
+function evaluating<A extends unknown[], R>(action: (...args: A) => R): (...args: A) => R {
+  return (...args) => {
+    try {
+      return action(...args)
+    } catch (cause) {
+      throw cause instanceof RangeError ? new EvaluationError(cause.message, { cause }) : cause
+    }
+  }
 }
 
-/** A nested list is an optional section. */
-type Section = readonly (PatternField | Section)[]
+export const timeZoneOf = evaluating(data.timeZoneOf)
 
-const maxPatternLength = 256
-
-/** With `only`, rejects a pattern that has other fields. Throws an `EvaluationError`. */
-export function compileTimePattern(pattern: string, only?: 'date' | 'time'): TimePattern {
-  const section = parsePattern(pattern, only)
-  return {
-    format(epochMs, zone = utc) {
-      const local = new Date(epochMs + zone.offsetAt(epochMs))
-      if (Number.isNaN(local.getTime()))
-        throw new EvaluationError(`Time ${epochMs} is out of range`)
-      return format(section, { epochMs, zone, local })
-    },
-    parse(text, zone = utc) {
-      const fields: ParsedFields = { numbers: {} }
-      if (read(section, text, 0, fields) === text.length)
-        return (fields.zone ?? zone).instantOf(resolve(fields))
-      throw new EvaluationError(`'${text.slice(0, 100)}' does not match the pattern ${pattern}`)
-    },
-  }
+/** With `only`, rejects a pattern that has other fields. */
+export function compileTimePattern(pattern: string, only?: 'date' | 'time'): data.TimePattern {
+  const { format, parse } = evaluating(data.compileTimePattern)(pattern, only)
+  return { format: evaluating(format), parse: evaluating(parse) }
 }
 
 /** Parses to epoch milliseconds. A text without a zone is in UTC. */
 export function compileTimestampParser(pattern: string): (text: string) => number {
   const { parse } = compileTimePattern(pattern)
   return (text) => parse(text)
-}
-
-function parsePattern(pattern: string, only: string | undefined): Section {
-  const invalid = (reason: string) =>
-    new EvaluationError(`Invalid time pattern ${pattern.slice(0, 100)}: ${reason}`)
-  if (pattern.length > maxPatternLength) throw invalid(`it is longer than ${maxPatternLength}`)
-  const open: (PatternField | Section)[][] = [[]]
-  for (const [token, letter, quoted] of pattern.matchAll(/([a-zA-Z])\1*|'((?:[^']|'')*)'|./gs)) {
-    const section = open.at(-1) as (PatternField | Section)[]
-    if (token === "'") throw invalid('a quote is not closed')
-    if (token === '[') {
-      open.push([])
-      section.push(open.at(-1) as Section)
-    } else if (token === ']') {
-      if (open.length === 1) throw invalid('] has no matching [')
-      open.pop()
-    } else if (letter === undefined) {
-      section.push(literalField(quoted === undefined ? token : quoted.replaceAll("''", "'") || "'"))
-    } else {
-      const field = fieldOf(letter, token.length)
-      if (field === undefined) throw invalid(`${token} is not a field; put literal text in quotes`)
-      if (field.part !== (only ?? field.part)) throw invalid(`${token} is not a field of a ${only}`)
-      section.push(field)
-    }
-  }
-  return open[0] as Section
-}
-
-function format(section: Section, moment: Moment): string {
-  let text = ''
-  for (const item of section) text += 'syntax' in item ? item.format(moment) : format(item, moment)
-  return text
-}
-
-/** Returns the index after the section, or undefined if it does not match. */
-function read(
-  section: Section,
-  text: string,
-  start: number,
-  fields: ParsedFields,
-): number | undefined {
-  let index = start
-  for (const item of section) {
-    if ('syntax' in item) {
-      item.syntax.lastIndex = index
-      const [match] = item.syntax.exec(text) ?? []
-      if (match === undefined || !item.read(match, fields)) return undefined
-      index += match.length
-    } else {
-      const attempt = { ...fields, numbers: { ...fields.numbers } }
-      const end = read(item, text, index, attempt)
-      if (end !== undefined) Object.assign(fields, attempt)
-      index = end ?? index
-    }
-  }
-  return index
-}
-
-/** The local time as if it were UTC. As in java.time, April 31 is April 30. */
-function resolve({ numbers }: ParsedFields): number {
-  const {
-    Y = 1970,
-    y = Y,
-    M = 1,
-    d = 1,
-    D,
-    a = 0,
-    K = 0,
-    h = K,
-    k,
-    H = k,
-    m = 0,
-    s = 0,
-    n = 0,
-    A,
-  } = numbers
-  const local = new Date(0)
-  local.setUTCFullYear(y, M, 0)
-  if (D === undefined) local.setUTCDate(Math.min(d, local.getUTCDate()))
-  else local.setUTCMonth(0, D)
-  const hour = H === undefined ? (h % 12) + 12 * a : H % 24
-  return local.getTime() + (A ?? ((hour * 60 + m) * 60 + s) * 1000 + Math.floor(n / 1e6))
 }

@@ -6,8 +6,17 @@ const daysPerEra = 146_097
 /** From 0000-03-01, where an era of 400 years starts, to 1970-01-01. */
 const epochShift = 719_468
 
+export const millisPerDay = 86_400_000
+
+/** A date of the proleptic Gregorian calendar, such as a `Temporal.PlainDate`. */
+export interface CivilDate {
+  readonly year: number
+  readonly month: number
+  readonly day: number
+}
+
 /** Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms". */
-export function toEpochDays({ year, month, day }: Temporal.PlainDate): number {
+export function toEpochDays({ year, month, day }: CivilDate): number {
   const marchYear = month <= 2 ? year - 1 : year
   const era = Math.floor(marchYear / 400)
   const yearOfEra = marchYear - era * 400
@@ -16,6 +25,11 @@ export function toEpochDays({ year, month, day }: Temporal.PlainDate): number {
 }
 
 export function fromEpochDays(days: number): Temporal.PlainDate {
+  const { year, month, day } = civilDateOf(days)
+  return new Temporal.PlainDate(year, month, day)
+}
+
+export function civilDateOf(days: number): CivilDate {
   const era = Math.floor((days + epochShift) / daysPerEra)
   const dayOfEra = days + epochShift - era * daysPerEra
   const leapDays =
@@ -25,7 +39,7 @@ export function fromEpochDays(days: number): Temporal.PlainDate {
   const marchMonth = Math.floor((5 * dayOfYear + 2) / 153)
   const month = ((marchMonth + 2) % 12) + 1
   const day = dayOfYear - Math.floor((153 * marchMonth + 2) / 5) + 1
-  return new Temporal.PlainDate(era * 400 + yearOfEra + (month <= 2 ? 1 : 0), month, day)
+  return { year: era * 400 + yearOfEra + (month <= 2 ? 1 : 0), month, day }
 }
 
 function daysBefore(yearOfEra: number): number {
@@ -37,7 +51,7 @@ export function toMillisOfDay({ hour, minute, second, millisecond }: Temporal.Pl
 }
 
 export function fromMillisOfDay(ms: number): Temporal.PlainTime {
-  if (ms < 0 || ms >= 86_400_000) throw mismatch('the milliseconds of a time of day', ms)
+  if (ms < 0 || ms >= millisPerDay) throw mismatch('the milliseconds of a time of day', ms)
   const count = (unitMs: number) => Math.floor(ms / unitMs)
   return new Temporal.PlainTime(count(3_600_000), count(60_000) % 60, count(1000) % 60, ms % 1000)
 }

@@ -11,8 +11,7 @@ import {
 import { millisPerDay, type SqlValue } from '../../types/value.ts'
 import { fixed, memoizeLast, optional, scalar } from '../builders.ts'
 import { type ScalarOverload, TIME_UNIT } from '../definition.ts'
-import { compileTimePattern } from '../time-patterns.ts'
-import { timeZoneOf } from '../time-zones.ts'
+import { compileTimePattern, timeZoneOf } from '../time-patterns.ts'
 
 /** How the values of a type relate to epoch milliseconds. */
 interface Scale {

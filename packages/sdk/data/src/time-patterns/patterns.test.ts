@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { compileTimePattern } from './time-patterns.ts'
-import { timeZoneOf } from './time-zones.ts'
+import { compileTimePattern } from './patterns.ts'
+import { timeZoneOf } from './zones.ts'
 
 const instant = Date.parse('2023-12-31T18:05:09.042Z')
 

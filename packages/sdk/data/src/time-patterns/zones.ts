@@ -1,5 +1,4 @@
-import { Temporal } from '@naru/data'
-import { EvaluationError } from '../errors.ts'
+import { Temporal } from '@naru/serdes'
 
 export interface TimeZone {
   readonly id: string
@@ -38,7 +37,7 @@ export function timeZoneOf(id: string): TimeZone {
   try {
     return regionZone(Temporal.Instant.fromEpochMilliseconds(0).toZonedDateTimeISO(id).timeZoneId)
   } catch (cause) {
-    throw new EvaluationError(`Unknown time zone '${id.slice(0, 100)}'`, { cause })
+    throw new RangeError(`Unknown time zone '${id.slice(0, 100)}'`, { cause })
   }
 }
 

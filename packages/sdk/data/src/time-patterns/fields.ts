@@ -1,12 +1,20 @@
 /** The pattern letters of java.time's `DateTimeFormatter`, in English. */
-import { millisPerDay } from '../types/value.ts'
-import { namedTimeZone, type TimeZone } from './time-zones.ts'
+import { type CivilDate, civilDateOf, millisPerDay, toEpochDays } from '../values/time.ts'
+import { namedTimeZone, type TimeZone } from './zones.ts'
+
+interface LocalTime extends CivilDate {
+  /** Milliseconds and days since the epoch, as if the time were UTC. */
+  readonly ms: number
+  readonly days: number
+  /** Sunday is 0. */
+  readonly weekday: number
+  readonly msOfDay: number
+}
 
 export interface Moment {
   readonly epochMs: number
   readonly zone: TimeZone
-  /** The local time, in the UTC fields. */
-  readonly local: Date
+  readonly local: LocalTime
 }
 
 /** Numbers are by pattern letter. */
@@ -28,7 +36,7 @@ interface Quantity {
   readonly part: 'date' | 'time'
   readonly min: number
   readonly max: number
-  of(local: Date): number
+  of(local: LocalTime): number
 }
 
 const date = (min: number, max: number, of: Quantity['of']): Quantity => ({
@@ -44,34 +52,44 @@ const time = (min: number, max: number, of: Quantity['of']): Quantity => ({
   of,
 })
 
-const daysOf = (local: Date) => Math.floor(local.getTime() / millisPerDay)
-const dayOfYear = (local: Date) =>
-  (local.getTime() - new Date(local).setUTCMonth(0, 1)) / millisPerDay + 1
+export function localTimeOf(localMs: number): LocalTime {
+  const days = Math.floor(localMs / millisPerDay)
+  const weekday = (((days + 4) % 7) + 7) % 7
+  return {
+    ...civilDateOf(days),
+    ms: localMs,
+    days,
+    weekday,
+    msOfDay: localMs - days * millisPerDay,
+  }
+}
+
+const hourOf = ({ msOfDay }: LocalTime) => Math.floor(msOfDay / 3_600_000)
+const dayOfYear = ({ days, year }: LocalTime) => days - toEpochDays({ year, month: 1, day: 1 }) + 1
 /** Weeks start on Sunday, and belong to the year of their Saturday. */
-const endOfWeek = (local: Date) =>
-  new Date(local.getTime() + (6 - local.getUTCDay()) * millisPerDay)
+const endOfWeek = ({ ms, weekday }: LocalTime) => localTimeOf(ms + (6 - weekday) * millisPerDay)
 
 const quantities: Readonly<Record<string, Quantity>> = {
-  G: date(0, 1, (local) => Number(local.getUTCFullYear() > 0)),
-  y: date(0, 9999, (local) => local.getUTCFullYear()),
-  Y: date(0, 9999, (local) => endOfWeek(local).getUTCFullYear()),
-  Q: date(1, 4, (local) => Math.floor(local.getUTCMonth() / 3) + 1),
-  M: date(1, 12, (local) => local.getUTCMonth() + 1),
+  G: date(0, 1, (local) => Number(local.year > 0)),
+  y: date(0, 9999, (local) => local.year),
+  Y: date(0, 9999, (local) => endOfWeek(local).year),
+  Q: date(1, 4, (local) => Math.ceil(local.month / 3)),
+  M: date(1, 12, (local) => local.month),
   w: date(1, 53, (local) => Math.ceil(dayOfYear(endOfWeek(local)) / 7)),
-  W: date(1, 6, (local) => Math.ceil((local.getUTCDate() + 6 - local.getUTCDay()) / 7)),
-  F: date(1, 5, (local) => Math.ceil(local.getUTCDate() / 7)),
+  W: date(1, 6, (local) => Math.ceil((local.day + 6 - local.weekday) / 7)),
+  F: date(1, 5, (local) => Math.ceil(local.day / 7)),
   D: date(1, 366, dayOfYear),
-  d: date(1, 31, (local) => local.getUTCDate()),
-  e: date(1, 7, (local) => local.getUTCDay() + 1),
-  a: time(0, 1, (local) => Number(local.getUTCHours() >= 12)),
-  H: time(0, 23, (local) => local.getUTCHours()),
-  k: time(1, 24, (local) => local.getUTCHours() || 24),
-  K: time(0, 11, (local) => local.getUTCHours() % 12),
-  h: time(1, 12, (local) => local.getUTCHours() % 12 || 12),
-  m: time(0, 59, (local) => local.getUTCMinutes()),
-  s: time(0, 59, (local) => local.getUTCSeconds()),
-  n: time(0, 999_999_999, (local) => local.getUTCMilliseconds() * 1e6),
-  A: time(0, millisPerDay - 1, (local) => local.getTime() - daysOf(local) * millisPerDay),
+  d: date(1, 31, (local) => local.day),
+  e: date(1, 7, (local) => local.weekday + 1),
+  a: time(0, 1, (local) => Number(hourOf(local) >= 12)),
+  H: time(0, 23, (local) => hourOf(local)),
+  k: time(1, 24, (local) => hourOf(local) || 24),
+  K: time(0, 11, (local) => hourOf(local) % 12),
+  h: time(1, 12, (local) => hourOf(local) % 12 || 12),
+  m: time(0, 59, (local) => Math.floor(local.msOfDay / 60_000) % 60),
+  s: time(0, 59, (local) => Math.floor(local.msOfDay / 1000) % 60),
+  n: time(0, 999_999_999, (local) => (local.msOfDay % 1000) * 1e6),
+  A: time(0, millisPerDay - 1, (local) => local.msOfDay),
 }
 
 const synonyms: Readonly<Record<string, string>> = { u: 'y', L: 'M', q: 'Q', c: 'e' }
@@ -138,7 +156,10 @@ function textField(letter: string, names: readonly string[]): PatternField {
 function fractionField(width: number): PatternField {
   return {
     part: 'time',
-    format: ({ local }) => pad(local.getUTCMilliseconds(), 3).padEnd(width, '0').slice(0, width),
+    format: ({ local }) =>
+      pad(local.msOfDay % 1000, 3)
+        .padEnd(width, '0')
+        .slice(0, width),
     syntax: new RegExp(`\\d{${width}}`, 'y'),
     read(text, { numbers }) {
       numbers['n'] = Number(text.padEnd(9, '0'))
@@ -174,7 +195,7 @@ function offsetField(letter: string, width: number): PatternField {
   return {
     part: 'zone',
     format({ local, epochMs }) {
-      const offset = Math.trunc((local.getTime() - epochMs) / 60_000)
+      const offset = Math.trunc((local.ms - epochMs) / 60_000)
       if (offset === 0 && zeroText !== undefined) return zeroText
       const hours = pad(Math.floor(Math.abs(offset) / 60), isLocalized && isShort ? 1 : 2)
       const minutes = Math.abs(offset) % 60
